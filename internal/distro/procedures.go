@@ -7,17 +7,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// StopSteps are the steps of "node stop". The API server comes first: without etcd it stops slowly, and
-// while it runs without etcd, the kubelet starts pods late.
+// StopSteps are the steps of "node stop".
 func (n Node) StopSteps() Steps {
 	return slices.Concat(n.APIServer.step(StopAPIServer, "stop the API server"), n.Etcd.step(StopEtcd, "stop etcd"))
-}
-
-// StartSteps are the steps of "node start".
-func (n Node) StartSteps() Steps { return n.startWith() }
-
-func (n Node) startWith(between ...Step) Steps {
-	return slices.Concat(n.Etcd.step(StartEtcd, "start etcd"), between, n.APIServer.step(StartAPIServer, "start the API server"))
 }
 
 // step returns a step, or none if the node does not have the service.
@@ -26,44 +18,6 @@ func (s Service) step(action Action, why string) Steps {
 		return nil
 	}
 	return Steps{{Action: action, Why: why}}
-}
-
-// RestoreSteps are the steps of "node restore". The old data stays in place until the new data is complete.
-func (n Node) RestoreSteps() Steps {
-	return slices.Concat(n.StopSteps(), Steps{
-		{Action: RestoreData, Why: "restore the source as the only member of a new cluster"},
-		{Action: Configure, Why: "set --" + FlagClusterState + "=existing"},
-		{Action: SetAside, Why: "set the old data aside"},
-		{Action: PlaceData, Why: "move the restored data into place"},
-	}, n.StartSteps())
-}
-
-// RebuildSteps are the steps of "node rebuild". The kubelet sees no manifest until the data is in place.
-func RebuildSteps(hasEncryptedSecrets bool) Steps {
-	steps := Steps{
-		{Action: CheckMachine, Why: "let kubeadm check this machine and pull the images"},
-		{Action: PlaceFiles, Why: "put the keys of the backup in place"},
-		{Action: Configure, Why: "write the certificates and manifests of this node"},
-		{Action: RestoreData, Why: "restore the source as the only member of a new cluster"},
-		{Action: SetAside, Why: "set old data aside, if there is any"},
-		{Action: PlaceData, Why: "move the restored data into place"},
-		{Action: StartEtcd, Why: "start the control plane with kubeadm init, without add-ons"},
-	}
-	if hasEncryptedSecrets {
-		steps = append(steps, Step{Action: CheckSecrets, Why: "check that the API server reads and writes encrypted Secrets"})
-	}
-	return steps
-}
-
-// RejoinSteps are the steps of "node rejoin". The data directory becomes empty only when the settings
-// can no longer start a new cluster from it.
-func (n Node) RejoinSteps() Steps {
-	return slices.Concat(Steps{{Action: AwaitLearner, Why: "wait until no other node is joining"}}, n.StopSteps(), Steps{
-		{Action: RemoveMember, Why: "remove the old member, if the cluster has it"},
-		{Action: AddLearner, Why: "add this node as a learner"},
-		{Action: Configure, Why: "set --" + FlagCluster + " and --" + FlagClusterState + "=existing"},
-		{Action: SetAside, Why: "set the old data aside"},
-	}, n.startWith(Step{Action: Promote, Why: "promote the learner when it has caught up"}))
 }
 
 // RejoinCommand gives the member of a node new data from its cluster.

@@ -1,4 +1,4 @@
-// Package node carries out the procedures of package distro on this machine: it stops and starts etcd
+// Package node carries out the recovery procedures on this machine: it stops and starts etcd
 // and the API server, restores a cluster, and joins one.
 //
 // Each procedure has a function that checks its guards and returns a Plan, which Machine.Run runs. A Job
@@ -38,71 +38,9 @@ type Machine struct {
 	Now      func() time.Time
 
 	// Starting is called before each step, with its index.
-	Starting func(index int, step distro.Step)
+	Starting func(index int, step Step)
 	// Waiting is called with the reason while a step takes long.
 	Waiting func(reason error)
-}
-
-// actions are the functions that carry out steps.
-type actions = map[distro.Action]func(context.Context) error
-
-// Plan is a procedure that has passed its guards.
-type Plan struct {
-	Job      *Job
-	Steps    distro.Steps
-	Warnings []string     // what to know before the first step
-	Next     distro.Steps // what to do after the last one
-
-	do actions
-}
-
-func (p *Plan) warn(format string, args ...any) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
-}
-
-// newPlan returns a plan with the actions that all procedures share.
-func (m *Machine) newPlan(job *Job, steps distro.Steps) *Plan {
-	p := &Plan{Job: job, Steps: steps}
-	p.do = actions{
-		distro.StopAPIServer: m.stopAPIServer,
-		distro.StopEtcd:      m.stopEtcd,
-		distro.SetAside:      func(context.Context) error { return m.setAside(job) },
-		distro.StartAPIServer: func(ctx context.Context) error {
-			alarm := m.alarm(ctx)
-			if alarm == "" {
-				return m.startAPIServer(ctx)
-			}
-			why := "the API server may not become ready while the alarm " + alarm + " blocks writes; on this node, follow the advice of"
-			p.Next = slices.Insert(p.Next, 0, distro.Step{Why: why, Command: checkHealth().Command})
-			return start(ctx, m.APIServer)
-		},
-	}
-	return p
-}
-
-// Run carries out the steps that are not done. The caller holds the Lock since before it made the plan.
-func (m *Machine) Run(ctx context.Context, p *Plan) error {
-	if err := p.Job.save(); err != nil {
-		return err
-	}
-	for i, step := range p.Steps {
-		if p.Job.IsDone(step.Action) {
-			continue
-		}
-		m.Starting(i, step)
-		err := context.Cause(ctx)
-		if err == nil {
-			err = p.do[step.Action](ctx)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", step.Why, err)
-		}
-		p.Job.Done = append(p.Job.Done, step.Action)
-		if err := p.Job.save(); err != nil {
-			return err
-		}
-	}
-	return p.Job.finish()
 }
 
 const (
@@ -136,13 +74,24 @@ func (m *Machine) await(ctx context.Context, try func(context.Context) error) er
 }
 
 // refuseForcedCluster refuses to start an etcd that would leave its cluster.
-func (m *Machine) refuseForcedCluster() error {
+func (m *Machine) refuseForcedCluster(context.Context, *Plan) error {
 	if !m.ForcesNewCluster {
 		return nil
 	}
 	return hint.With(refuse("etcd has the setting force-new-cluster, with which each start makes a cluster of its own"),
 		"remove it from the manifest or the unit, and run the command again")
 }
+
+// canSet requires that the settings of etcd can be given these flags.
+func (m *Machine) canSet(flags map[string]string) precondition {
+	return func(context.Context, *Plan) error {
+		_, err := m.WithFlags(root(), flags)
+		return err
+	}
+}
+
+// canStop requires that a stop of this node lasts.
+func (m *Machine) canStop(_ context.Context, p *Plan) error { return m.checkPods(p) }
 
 // owns reports whether one of the peer URLs is that of this node.
 func (m *Machine) owns(peerURLs []string) bool { return sharesAddress(m.PeerURLs, peerURLs) }

@@ -54,19 +54,25 @@ func (m *Machine) PlanRebuild(ctx context.Context, job *Job, source Source, plan
 			job.Lost = slices.DeleteFunc(job.Lost, func(name string) bool { return name == old.Name })
 		}
 	}
-	p := m.newPlan(job, distro.RebuildSteps(plane.HasEncryptedSecrets))
-	p.do[distro.CheckMachine] = plane.Preflight
-	p.do[distro.PlaceFiles] = func(context.Context) error { return plane.PlaceFiles() }
-	p.do[distro.Configure] = func(ctx context.Context) error { return m.configurePlane(ctx, job, plane) }
-	p.do[distro.RestoreData] = func(ctx context.Context) error { return m.restoreData(ctx, job, source) }
-	p.do[distro.PlaceData] = func(context.Context) error { return m.placeData(job) }
-	p.do[distro.StartEtcd] = func(ctx context.Context) error { return m.startPlane(ctx, job, plane) }
-	p.do[distro.CheckSecrets] = func(ctx context.Context) error {
-		return withLogs(m.APIServer, withClient(ctx, m.Client.At(m.LocalURL), func(client *clientv3.Client) error {
-			return plane.CheckSecrets(ctx, &keyspace.Cluster{Client: client, Timeout: m.Timeout})
-		}))
+	p := &Plan{Job: job, Warnings: plane.Warnings, Next: m.afterRebuild(job)}
+	// The kubelet sees no manifest until the data is in place.
+	p.Steps = []Step{
+		{distro.CheckMachine, "let kubeadm check this machine and pull the images", plane.Preflight},
+		{distro.PlaceFiles, "put the keys of the backup in place", func(context.Context) error { return plane.PlaceFiles() }},
+		{distro.Configure, "write the certificates and manifests of this node", func(ctx context.Context) error { return m.configurePlane(ctx, job, plane) }},
+		{distro.RestoreData, "restore the source as the only member of a new cluster", func(ctx context.Context) error { return m.restoreData(ctx, job, source) }},
+		{distro.SetAside, "set old data aside, if there is any", func(context.Context) error { return m.setAside(job) }},
+		{distro.PlaceData, "move the restored data into place", func(context.Context) error { return m.placeData(job) }},
+		{distro.StartEtcd, "start the control plane with kubeadm init, without add-ons", func(ctx context.Context) error { return m.startPlane(ctx, job, plane) }},
 	}
-	p.Warnings, p.Next = plane.Warnings, m.afterRebuild(job)
+	if plane.HasEncryptedSecrets {
+		checkSecrets := func(ctx context.Context) error {
+			return withLogs(m.APIServer, withClient(ctx, m.Client.At(m.LocalURL), func(client *clientv3.Client) error {
+				return plane.CheckSecrets(ctx, &keyspace.Cluster{Client: client, Timeout: m.Timeout})
+			}))
+		}
+		p.Steps = append(p.Steps, Step{distro.CheckSecrets, "check that the API server reads and writes encrypted Secrets", checkSecrets})
+	}
 	if plane.Edits != nil {
 		p.warn("these edits of the manifests are kept, but \"kubeadm upgrade\" drops them, and a node that joins lacks them; add them to the ConfigMap kubeadm-config:\n- %s",
 			strings.Join(plane.Edits, "\n- "))

@@ -30,32 +30,37 @@ type joining struct {
 
 // PlanRejoin plans to replace this node's member by a new one in the cluster that its peers run.
 func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
-	if err := m.refuseForcedCluster(); err != nil {
+	j := &joining{Machine: m, job: job}
+	p := &Plan{Job: job}
+	err := p.require(ctx,
+		m.refuseForcedCluster,
+		m.canStop,
+		j.check, // from here on, j knows the cluster
+	)
+	if err != nil {
 		return nil, err
 	}
-	j, p := &joining{Machine: m, job: job}, m.newPlan(job, m.RejoinSteps())
-	if err := m.checkPods(p); err != nil {
-		return nil, err
-	}
-	if err := j.check(ctx, p); err != nil {
-		return nil, err
-	}
-	p.do[distro.AwaitLearner] = j.until(j.noOtherLearner)
-	p.do[distro.RemoveMember] = j.until(j.remove)
-	p.do[distro.AddLearner] = j.until(j.add)
-	p.do[distro.Configure] = j.setFlags
-	p.do[distro.StartEtcd] = func(ctx context.Context) error { return m.startEtcd(ctx, job.ClusterID) }
-	p.do[distro.Promote] = func(ctx context.Context) error {
+	// The data directory becomes empty only when the settings can no longer start a new cluster from it.
+	p.Steps = slices.Concat([]Step{
+		{distro.AwaitLearner, "wait until no other node is joining", j.until(j.noOtherLearner)},
+	}, m.stopSteps(), []Step{
+		{distro.RemoveMember, "remove the old member, if the cluster has it", j.until(j.remove)},
+		{distro.AddLearner, "add this node as a learner", j.until(j.add)},
+		{distro.Configure, "set --" + distro.FlagCluster + " and --" + distro.FlagClusterState + "=existing", j.setFlags},
+		{distro.SetAside, "set the old data aside", func(context.Context) error { return m.setAside(job) }},
+		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startEtcd(ctx, job.ClusterID) }},
+		{distro.Promote, "promote the learner when it has caught up", j.becomeVoter},
+	}, m.apiServerSteps(p))
+	return p, nil
+}
+
+func (j *joining) becomeVoter(ctx context.Context) error {
+	if !j.isPromoted {
 		if err := j.until(j.promote)(ctx); err != nil {
 			return err
 		}
-		return m.awaitQuorum(ctx)
 	}
-	if j.isPromoted {
-		p.do[distro.Configure] = func(context.Context) error { return nil }
-		p.do[distro.Promote] = m.awaitQuorum
-	}
-	return p, nil
+	return j.awaitQuorum(ctx)
 }
 
 // until returns a step that calls change with the current members until it succeeds. etcd refuses changes
@@ -129,6 +134,9 @@ func (j *joining) add(ctx context.Context, members []Peer) error {
 }
 
 func (j *joining) setFlags(ctx context.Context) error {
+	if j.isPromoted {
+		return nil
+	}
 	var flags map[string]string
 	read := j.until(func(_ context.Context, members []Peer) error {
 		flags = j.flagsToJoin(members)

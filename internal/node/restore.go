@@ -50,36 +50,41 @@ type Written struct {
 // PlanRestore plans to make this node a cluster of one member. If only other nodes are in the way, it
 // returns the plan with the error.
 func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Plan, error) {
-	if err := m.refuseForcedCluster(); err != nil {
-		return nil, err
-	}
+	job.Peers = m.others(job.Peers, m.peers(ctx), peersOf(source.Members))
 	// With data, etcd ignores this flag. After a lost disk, it prevents a second cluster.
 	flags := map[string]string{distro.FlagClusterState: existing}
-	if _, err := m.WithFlags(root(), flags); err != nil {
+	p := &Plan{Job: job}
+	err := p.require(ctx,
+		m.refuseForcedCluster,
+		m.canSet(flags),
+		m.canStop,
+	)
+	if err != nil {
 		return nil, err
 	}
-	job.Peers = m.others(job.Peers, m.peers(ctx), peersOf(source.Members))
-	p := m.newPlan(job, m.RestoreSteps())
-	if err := m.checkPods(p); err != nil {
-		return nil, err
-	}
-	p.do[distro.RestoreData] = func(ctx context.Context) error { return m.restoreData(ctx, job, source) }
-	p.do[distro.Configure] = func(context.Context) error { return m.configure(job, flags) }
-	p.do[distro.PlaceData] = func(context.Context) error { return m.placeData(job) }
-	p.do[distro.StartEtcd] = func(ctx context.Context) error {
-		if err := m.refuseOthers(ctx, job); err != nil { // the question and the restore can take long
-			return err
-		}
-		if err := m.startEtcd(ctx, job.ClusterID); err != nil {
-			return err
-		}
-		return m.awaitQuorum(ctx)
-	}
+	// The old data stays in place until the new data is complete.
+	p.Steps = slices.Concat(m.stopSteps(), []Step{
+		{distro.RestoreData, "restore the source as the only member of a new cluster", func(ctx context.Context) error { return m.restoreData(ctx, job, source) }},
+		{distro.Configure, "set --" + distro.FlagClusterState + "=existing", func(context.Context) error { return m.configure(job, flags) }},
+		{distro.SetAside, "set the old data aside", func(context.Context) error { return m.setAside(job) }},
+		{distro.PlaceData, "move the restored data into place", func(context.Context) error { return m.placeData(job) }},
+		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startRestored(ctx, job) }},
+	}, m.apiServerSteps(p))
 	p.Next = afterRestore(job)
 	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.storedMembers(ctx)) == 0 {
 		p.warn("no other node was checked, because neither this node nor the source lists the members")
 	}
 	return p, m.refuseOthers(ctx, job)
+}
+
+func (m *Machine) startRestored(ctx context.Context, job *Job) error {
+	if err := m.refuseOthers(ctx, job); err != nil { // the question and the restore can take long
+		return err
+	}
+	if err := m.startEtcd(ctx, job.ClusterID); err != nil {
+		return err
+	}
+	return m.awaitQuorum(ctx)
 }
 
 // restoreData writes the new member beside the old one.

@@ -17,8 +17,8 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := m.newPlan(&Job{Procedure: Stop}, m.StopSteps())
-	if err := m.checkPods(p); err != nil {
+	p := &Plan{Job: &Job{Procedure: Stop}, Steps: m.stopSteps()}
+	if err := p.require(ctx, m.canStop); err != nil {
 		return nil, err
 	}
 	p.Next = distro.Steps{{Why: "on this node, to start it again", Command: "etcdkit node start"}}
@@ -33,9 +33,9 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 	switch {
 	case job == nil:
 	case abandon:
-		p.Steps = append(p.Steps, distro.Step{Action: distro.Abandon, Why: "give up the unfinished " + string(job.Procedure)})
+		giveUp := func(context.Context) error { return errors.Join(job.finish(), m.removeStaged(job)) }
+		p.Steps = append(p.Steps, Step{distro.Abandon, "give up the unfinished " + string(job.Procedure), giveUp})
 		p.Job.OldData, p.Job.OldSettings = job.OldData, job.OldSettings
-		p.do[distro.Abandon] = func(context.Context) error { return errors.Join(job.finish(), m.removeStaged(job)) }
 		if job.Procedure == Rebuild && !job.IsDone(distro.PlaceData) {
 			p.Next = distro.Steps{{Why: "on this machine, begin anew", Command: "etcdkit node rebuild SOURCE"}}
 		}
@@ -69,16 +69,22 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 	if err := job.refuseOtherCommand(); err != nil {
 		return nil, err
 	}
-	p := m.newPlan(&Job{Procedure: Start}, m.StartSteps())
-	p.Next = distro.Steps{checkHealth()}
+	p := &Plan{Job: &Job{Procedure: Start}, Next: distro.Steps{checkHealth()}}
 	if !m.Operable() { // it has only an API server
+		p.Steps = m.apiServerSteps(p)
 		return p, nil
 	}
 	own := m.identity(ctx)
+	err = p.require(ctx,
+		m.refuseForcedCluster,
+	)
+	if err != nil {
+		return nil, err
+	}
 	if err := m.refuseSecondCluster(ctx, p, own); err != nil {
 		return nil, err
 	}
-	p.do[distro.StartEtcd] = func(ctx context.Context) error {
+	startEtcd := func(ctx context.Context) error {
 		if job != nil { // what it has resolved is outdated when the cluster runs again
 			if err := errors.Join(job.finish(), m.removeStaged(job)); err != nil {
 				return err
@@ -89,6 +95,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 		}
 		return m.awaitPossibleQuorum(ctx, p)
 	}
+	p.Steps = slices.Concat([]Step{{distro.StartEtcd, "start etcd", startEtcd}}, m.apiServerSteps(p))
 	return p, nil
 }
 
@@ -100,15 +107,12 @@ func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
 		return m.awaitQuorum(ctx)
 	}
 	p.Next = distro.Steps{{Why: "the cluster has no quorum yet; on " + namesOf(peersIn(failed)) + ", start etcd", Command: m.Advice.Start}, checkHealth()}
-	p.do[distro.StartAPIServer] = func(ctx context.Context) error { return start(ctx, m.APIServer) }
+	p.lacksQuorum = true
 	return nil
 }
 
 // refuseSecondCluster returns an error unless the member would start in the cluster of its peers.
 func (m *Machine) refuseSecondCluster(ctx context.Context, p *Plan, own identity) error {
-	if err := m.refuseForcedCluster(); err != nil {
-		return err
-	}
 	rejoin := m.ToReplace("this node")
 	if !m.hasWAL() && !m.Force {
 		return hint.With(refuse("%s has no WAL, so etcd could start a new, empty cluster", m.DataDir),

@@ -153,7 +153,7 @@ func (o *options) run(ctx context.Context, a *app.App, m *node.Machine, p *node.
 			return err
 		}
 	}
-	m.Starting = func(i int, step distro.Step) { a.Note("[%d/%d] %s", i+1, len(p.Steps), step.Why) }
+	m.Starting = func(i int, step node.Step) { a.Note("[%d/%d] %s", i+1, len(p.Steps), step.Why) }
 	m.Waiting = func(reason error) {
 		a.Note("still waiting: %s", strings.TrimSpace(reason.Error()+"\n"+hint.Of(reason)))
 	}

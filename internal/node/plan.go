@@ -1,0 +1,103 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+)
+
+// Step is one change to the machine or to its cluster.
+type Step struct {
+	Action distro.Action // the name under which a job records the step
+	Why    string
+	do     func(context.Context) error
+}
+
+// Plan is a procedure that has passed its guards.
+type Plan struct {
+	Job      *Job
+	Steps    []Step
+	Warnings []string     // what to know before the first step
+	Next     distro.Steps // what to do after the last one
+
+	// lacksQuorum means that etcd has started, but needs further nodes. The API server cannot become ready until they run.
+	lacksQuorum bool
+}
+
+func (p *Plan) warn(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}
+
+// A precondition looks at the machine or the source before the first step, also in a dry run. It changes
+// nothing. It returns a refusal, or adds a warning to the plan if it cannot tell.
+type precondition func(context.Context, *Plan) error
+
+// require returns the error of the first precondition that does not hold.
+func (p *Plan) require(ctx context.Context, preconditions ...precondition) error {
+	for _, check := range preconditions {
+		if err := check(ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stepFor returns a step, or none if the node does not have the service.
+func stepFor(s distro.Service, step Step) []Step {
+	if s.Manager == distro.Unmanaged {
+		return nil
+	}
+	return []Step{step}
+}
+
+// stopSteps stop the node. The API server comes first: without etcd it stops slowly, and while it runs
+// without etcd, the kubelet starts pods late.
+func (m *Machine) stopSteps() []Step {
+	return slices.Concat(
+		stepFor(m.APIServer, Step{distro.StopAPIServer, "stop the API server", m.stopAPIServer}),
+		stepFor(m.Etcd, Step{distro.StopEtcd, "stop etcd", m.stopEtcd}),
+	)
+}
+
+// apiServerSteps end a procedure that has started etcd.
+func (m *Machine) apiServerSteps(p *Plan) []Step {
+	return stepFor(m.APIServer, Step{distro.StartAPIServer, "start the API server", func(ctx context.Context) error {
+		if p.lacksQuorum {
+			return start(ctx, m.APIServer)
+		}
+		alarm := m.alarm(ctx)
+		if alarm == "" {
+			return m.startAPIServer(ctx)
+		}
+		why := "the API server may not become ready while the alarm " + alarm + " blocks writes; on this node, follow the advice of"
+		p.Next = slices.Insert(p.Next, 0, distro.Step{Why: why, Command: checkHealth().Command})
+		return start(ctx, m.APIServer)
+	}})
+}
+
+// Run carries out the steps that are not done. The caller holds the Lock since before it made the plan.
+func (m *Machine) Run(ctx context.Context, p *Plan) error {
+	if err := p.Job.save(); err != nil {
+		return err
+	}
+	for i, step := range p.Steps {
+		if p.Job.IsDone(step.Action) {
+			continue
+		}
+		m.Starting(i, step)
+		err := context.Cause(ctx)
+		if err == nil {
+			err = step.do(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", step.Why, err)
+		}
+		p.Job.Done = append(p.Job.Done, step.Action)
+		if err := p.Job.save(); err != nil {
+			return err
+		}
+	}
+	return p.Job.finish()
+}
