@@ -32,8 +32,9 @@ shell, such as AWS_SECRET_ACCESS_KEY, go to /etc/etcdkit. For another user than
 root, they go to ~/.config/etcdkit, and with --config to the folder of that file.
 
 The defaults are --compress zstd, --node-files on a node, and for a repository
-without backups --keep-hourly 48 --keep-daily 14 --keep-weekly 8. If there is a
-recipient, no key is created, and the drill runs only with its identity.
+without backups --keep-within 24h --keep-hourly 48 --keep-daily 14
+--keep-weekly 8 --keep-log 7d. If there is a recipient, no key is created, and
+the drill runs only with its identity.
 
 Exit codes: 0 set up; 1 a step failed; 2 wrong usage or configuration; 3 the
 store lacks a permission, or the backup is damaged; 4 no quorum, or the drill

@@ -298,9 +298,11 @@ func (s *setup) setDefault(setting, value string) {
 func (s *setup) planDefaults() {
 	s.setDefault("compress", "zstd")
 	if !s.hasRules() && len(s.listing.Clusters()) == 0 {
+		s.setDefault("keep-within", "24h") // else a save after a mistake displaces the backup from before it
 		s.setDefault("keep-hourly", "48")
 		s.setDefault("keep-daily", "14")
 		s.setDefault("keep-weekly", "8")
+		s.setDefault("keep-log", "7d") // else one backup with --keep holds the change log for ever
 	}
 	paths := s.a.Global.Node().Files
 	if len(paths) == 0 || s.has("node-files") {

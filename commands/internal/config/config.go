@@ -189,9 +189,11 @@ repositories:
     url: s3://backups/etcd/prod
     region: eu-central-1
     compress: zstd
+    keepWithin: 24h
     keepHourly: 48
     keepDaily: 14
     keepWeekly: 8
+    keepLog: 7d
   disk:
     url: /var/backups/etcd/
     keepWithin: 7d

@@ -9,6 +9,7 @@ repositories:
     # Backups contain all Secrets. To encrypt them, add the public key, and the Secret etcdkit-key.
     # encryptTo: age1...
     # identity: /etc/etcdkit-key/backup.key
+    keepWithin: 24h
     keepHourly: 48
     keepDaily: 14
     keepWeekly: 8
