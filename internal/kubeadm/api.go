@@ -1,70 +1,59 @@
 package kubeadm
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
-	"fmt"
-	"io"
-	"net/http"
+	"net"
 	"path"
 	"strings"
-	"time"
 
-	"sigs.k8s.io/yaml"
-
-	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/apiserver"
 )
 
-// apiClient is the administrator's client of this node's API server. It uses neither the load balancer nor a proxy.
-type apiClient struct {
-	client  *http.Client
-	address string
-}
-
-func (c *ControlPlane) dialAPI() (*apiClient, error) {
-	const file = home + "/admin.conf"
-	raw, err := c.read(file)
+// adminClient returns the administrator's client of this node's API server. It does not use the load balancer.
+func (c *ControlPlane) adminClient() (apiserver.Client, error) {
+	admin, err := apiserver.ReadUser(home+"/admin.conf", c.read)
 	if err != nil {
-		return nil, err
-	}
-	var kubeconfig struct {
-		Users []struct{ User map[string][]byte }
-	}
-	if yaml.Unmarshal(raw, &kubeconfig) != nil || len(kubeconfig.Users) == 0 { // the error can quote the key
-		return nil, fmt.Errorf("%s is not as kubeadm has written it", file)
-	}
-	user := kubeconfig.Users[0].User
-	pair, err := tls.X509KeyPair(user["client-certificate-data"], user["client-key-data"])
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return apiserver.Client{}, err
 	}
 	ca, err := c.read(path.Join(c.config.CertificatesDir, "ca.crt"))
 	if err != nil {
-		return nil, err
+		return apiserver.Client{}, err
 	}
-	config := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	config := &tls.Config{Certificates: []tls.Certificate{admin.Certificate}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
 	config.RootCAs.AppendCertsFromPEM(ca)
-	return &apiClient{&http.Client{Transport: &http.Transport{TLSClientConfig: config}, Timeout: time.Minute}, c.apiAddress()}, nil
+	return apiserver.Client{Address: c.apiAddress(), TLS: config}, nil
 }
 
-// send sends a request for a path below the namespaces. It reads only the answer to a failed one.
-func (a *apiClient) send(ctx context.Context, method, path, body string) error {
-	request, err := http.NewRequestWithContext(ctx, method, "https://"+a.address+"/api/v1/namespaces/"+path, strings.NewReader(body))
+// Endpoint returns the host and the port through which the nodes reach the control plane, or "" if it has none.
+func (c *ControlPlane) Endpoint() string {
+	endpoint := c.config.Endpoint
+	if _, _, err := net.SplitHostPort(endpoint); err == nil || endpoint == "" {
+		return endpoint
+	}
+	return net.JoinHostPort(strings.Trim(endpoint, "[]"), c.apiPort()) // as kubeadm does
+}
+
+// IsEndpointTaken reports whether an API server other than that of this machine answers at the endpoint of the
+// control plane. Each API server has a certificate of its own.
+func (c *ControlPlane) IsEndpointTaken(ctx context.Context) bool {
+	// A load balancer takes turns between its backends, one of which can be this machine.
+	const tries = 6
+	host, _, err := net.SplitHostPort(c.Endpoint())
 	if err != nil {
-		return err
+		return false
 	}
-	request.Header.Set("Content-Type", "application/json")
-	response, err := a.client.Do(request)
-	if err != nil {
-		return err
+	for range tries {
+		there, answers := apiserver.Probe(ctx, c.Endpoint(), host)
+		if !answers {
+			continue
+		}
+		own, _ := apiserver.Probe(ctx, c.apiAddress(), host) // nil while this machine has no API server
+		if !bytes.Equal(there, own) {
+			return ctx.Err() == nil // a request that was cut off is no evidence
+		}
 	}
-	defer response.Body.Close()
-	if response.StatusCode < http.StatusMultipleChoices {
-		return nil
-	}
-	var status struct{ Message string }
-	_ = json.NewDecoder(io.LimitReader(response.Body, largestFile)).Decode(&status) // the code says enough
-	return fmt.Errorf("%s: %s", response.Status, output.Printable(status.Message))
+	return false
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
@@ -78,6 +80,7 @@ type world struct {
 	keyspace.Source
 	files, keys, machine map[string]string
 	version, address     string
+	dryRunFolder         string // below the one that kubeadm is given
 	calls                []string
 	config               string // of the last call
 }
@@ -132,6 +135,8 @@ func (w *world) kubeadm(_ context.Context, variables []string, args ...string) (
 	config, err := os.ReadFile(args[len(args)-1])
 	w.config, w.calls = string(config), append(w.calls, strings.Join(args, " "))
 	_, dir, _ := strings.Cut(variables[0], "=")
+	dir = filepath.Join(dir, w.dryRunFolder)
+	err = errors.Join(err, os.MkdirAll(dir, 0o700))
 	for _, name := range components() {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name+".yaml"), []byte(plainManifest(name, "cp4", w.address)), 0o600))
 	}
@@ -180,7 +185,7 @@ func TestTheNewNodeKeepsWhatWasSetByHand(t *testing.T) {
 	for _, want := range []string{
 		"--name=cp4", "--initial-cluster=cp4=https://10.0.0.4:2380\n", "--listen-metrics-urls=http://10.0.0.4:2381", "{host: 10.0.0.4}", "endpoint: 10.0.0.4:6443",
 		"issuer=https://10.0.0.1:6443 # for old tokens", "https://10.0.0.4:2379,https://110.0.0.1:2379", "mountPath: /enc",
-		"advertiseAddress: 10.0.0.4", "\n---\n" + cluster, "\n---\nmaxPods: 200", "\n---\nmode: nftables", "control-plane,addon",
+		"advertiseAddress: 10.0.0.4", "\n---\n" + cluster, "\n---\nmaxPods: 200", "\n---\nmode: nftables", "control-plane,addon,upload-config/kubeadm,",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
@@ -246,6 +251,7 @@ func TestWhatPrepareFindsInAdvance(t *testing.T) {
 		"identity comes first": {func(w *world) { w.files[encFile] = encryptionWith("identity: {}", aesgcm("key1")) }, "would not encrypt new ones"},
 		"no flag":              {func(w *world) { w.edit(apiServer, "--encryption-provider-config", "--x") }, "had no --encryption-provider-config"},
 		"another kubeadm":      {func(w *world) { w.version = "v1.35.0" }, "error: this machine has kubeadm v1.35.0"},
+		"kubeadm 1.31":         {func(w *world) { w.dryRunFolder = "tmp/kubeadm-init-dryrun123" }, "missing []"},
 		"no etcd on the node":  {func(w *world) { delete(w.files, manifestOf(etcdPod)) }, "error: " + ErrOtherKind.Error()},
 		"an external etcd": {func(w *world) {
 			w.setConfigMap("kubeadm-config", "ClusterConfiguration", cluster+"etcd: {external: {}}")
@@ -314,6 +320,50 @@ func TestTheAPIServerMustReadAndEncrypt(t *testing.T) {
 		}
 		if err := c.CheckSecrets(t.Context(), w); !strings.Contains(fmt.Sprint(err), want) || w.keys[probe] != "" {
 			t.Errorf("got %v; want %s, and no Secret left behind", err, want)
+		}
+	}
+}
+
+func TestWhoAnswersAtTheEndpoint(t *testing.T) {
+	t.Parallel()
+	serve := func(status int, certificates ...tls.Certificate) *httptest.Server {
+		server := httptest.NewUnstartedServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) { out.WriteHeader(status) }))
+		server.TLS = &tls.Config{Certificates: certificates}
+		server.StartTLS()
+		t.Cleanup(server.Close)
+		return server
+	}
+	public, key, _ := ed25519.GenerateKey(nil)
+	certificate, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	own := serve(http.StatusOK, tls.Certificate{Certificate: [][]byte{certificate}, PrivateKey: key})
+	ownHost, ownPort, _ := net.SplitHostPort(own.Listener.Addr().String())
+	for name, tc := range map[string]struct {
+		endpoint string
+		isTaken  bool
+	}{
+		"no endpoint":                  {"", false},
+		"this machine":                 {own.Listener.Addr().String(), false},
+		"this machine, without a port": {ownHost, false},
+		"a proxy without a backend":    {serve(http.StatusServiceUnavailable).Listener.Addr().String(), false},
+		"another API server":           {serve(http.StatusOK).Listener.Addr().String(), true},
+		"another one that starts":      {serve(http.StatusForbidden).Listener.Addr().String(), true},
+	} {
+		w := newWorld()
+		w.address = ownHost
+		w.addFlags(apiServer, "--secure-port="+ownPort)
+		w.setConfigMap("kubeadm-config", "ClusterConfiguration", strings.Replace(cluster, "api:6443", tc.endpoint, 1))
+		c, err := w.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.IsEndpointTaken(t.Context()); got != tc.isTaken {
+			t.Errorf("%s: taken is %t", name, got)
+		}
+		if tc.endpoint == ownHost && c.Endpoint() != own.Listener.Addr().String() {
+			t.Errorf("the endpoint %s lacks the port of the API server", c.Endpoint())
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -88,7 +89,7 @@ func (c *ControlPlane) plainPods(ctx context.Context) (map[string]*pod, error) {
 			}
 		}
 		for _, name := range components() {
-			raw, err := regular.ReadFile(filepath.Join(dir, name+".yaml"), largestFile)
+			raw, err := readDryRun(dir, name+".yaml")
 			if err == nil {
 				pods[name], err = parsePod(name, raw)
 			}
@@ -98,6 +99,16 @@ func (c *ControlPlane) plainPods(ctx context.Context) (map[string]*pod, error) {
 		}
 		return nil
 	})
+}
+
+// readDryRun returns a file that a dry run has written. kubeadm writes into dir since 1.32. Before, each run has a new
+// folder below it.
+func readDryRun(dir, name string) ([]byte, error) {
+	file := name
+	if older, _ := fs.Glob(os.DirFS(dir), "tmp/kubeadm-init-dryrun*/"+name); len(older) > 0 { // the pattern is valid
+		file = older[0]
+	}
+	return regular.ReadFile(filepath.Join(dir, file), largestFile)
 }
 
 // minor returns "1.34" for "v1.34.3".
@@ -124,8 +135,11 @@ func (c *ControlPlane) IssueCertificates(ctx context.Context) error {
 }
 
 // Start lets kubeadm start the kubelet, wait for the control plane, and register the node. It can be repeated.
+//
+// kubeadm must not upload its own configuration: it takes the skipped add-ons for disabled ones, and later upgrades
+// would leave them out. The stored ConfigMap has nothing that depends on the node.
 func (c *ControlPlane) Start(ctx context.Context) error {
-	skipped := "preflight,certs,kubeconfig,etcd,control-plane,addon,show-join-command"
+	skipped := "preflight,certs,kubeconfig,etcd,control-plane,addon,upload-config/kubeadm,show-join-command"
 	if c.config.Endpoint != "" { // otherwise, that phase must publish the new address for nodes that join
 		skipped += ",bootstrap-token"
 	}

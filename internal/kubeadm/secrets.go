@@ -1,19 +1,20 @@
 package kubeadm
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/etcdkit/etcdkit/internal/apiserver"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // encryptionFile returns the path of the API server's encryption configuration on the node, or "".
@@ -70,23 +71,10 @@ func (c *ControlPlane) decrypt(ctx context.Context, config *kube.EncryptionConfi
 	return kube.NewOpener(config, plugins).Open(ctx, k, key, value)
 }
 
-// sample is an encrypted Secret.
-type sample struct {
-	kube.Storage
-	key, value []byte
-}
-
 // samples returns one Secret for each key that has encrypted any.
-func (c *ControlPlane) samples(ctx context.Context, keys keyspace.Source) (all []sample, err error) {
-	seen := map[kube.Storage]bool{}
-	_, err = keys.Each(ctx, keyspace.Range{Prefix: c.prefix() + "/secrets/"}, func(r *keyspace.Record) error {
-		if s := kube.Classify(r.Value); s.Format == kube.Encrypted && !seen[s] && !bytes.HasSuffix(r.Key, []byte("/"+probeName)) {
-			seen[s] = true
-			all = append(all, sample{s, bytes.Clone(r.Key), bytes.Clone(r.Value)})
-		}
-		return nil
-	})
-	return all, err
+func (c *ControlPlane) samples(ctx context.Context, keys keyspace.Source) ([]apiserver.Sample, error) {
+	all, err := apiserver.Samples(ctx, keys, c.prefix())
+	return slices.DeleteFunc(all, func(s apiserver.Sample) bool { return !s.IsEncrypted() }), err
 }
 
 // checkEncryption returns an error if it is certain in advance that CheckSecrets would fail.
@@ -104,17 +92,8 @@ func (c *ControlPlane) checkEncryption(ctx context.Context, keys keyspace.Source
 		return nil
 	}
 	const ownFile = "put a configuration %s at %s; a file of this machine takes the place of that in the backup"
-	var closed []string
-	for _, s := range samples {
-		if strings.HasPrefix(s.Provider, kube.KMS) { // its plugin may start only with the kubelet
-			continue
-		}
-		if _, err := c.decrypt(ctx, config, s.key, s.value); err != nil {
-			closed = append(closed, output.Printable(s.Provider+" "+s.Key))
-		}
-	}
-	if closed != nil {
-		err := fmt.Errorf("%s does not open the Secrets that need these keys: %s", file, strings.Join(closed, ", "))
+	if closed := apiserver.Unreadable(ctx, config, samples); len(closed) > 0 {
+		err := fmt.Errorf("%s does not open the Secrets that need these keys: %s", file, apiserver.Providers(closed))
 		if len(closed) == len(samples) {
 			return hint.With(err, ownFile, "with these keys", file)
 		}
@@ -126,23 +105,29 @@ func (c *ControlPlane) checkEncryption(ctx context.Context, keys keyspace.Source
 	return nil
 }
 
-// probeName is the name of the Secret that CheckSecrets creates and deletes.
-const probeName = "etcdkit-rebuild-check"
+const (
+	// probeName is the name of the Secret that CheckSecrets creates and deletes.
+	probeName  = apiserver.TestSecret
+	namespaces = "/api/v1/namespaces/"
+	// checkTime limits CheckSecrets. It is longer than an API server takes to give up a request.
+	checkTime = 5 * time.Minute
+)
 
 // CheckSecrets returns an error unless this node's API server reads a restored Secret that is encrypted, and
 // encrypts a new one. live is the restored etcd.
 func (c *ControlPlane) CheckSecrets(ctx context.Context, live keyspace.Source) error {
-	api, err := c.dialAPI()
+	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	api, err := c.adminClient()
 	if err != nil {
 		return err
 	}
-	defer api.client.CloseIdleConnections()
 	if err := c.checkReading(ctx, api, live); err != nil {
 		return fmt.Errorf("the API server does not read the encrypted Secrets: %w", err)
 	}
-	const secrets = "kube-system/secrets"
-	_ = api.send(ctx, http.MethodDelete, secrets+"/"+probeName, "") // an interrupted run can leave it
-	if err := api.send(ctx, http.MethodPost, secrets, `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"`+probeName+`"}}`); err != nil {
+	const secrets = namespaces + "kube-system/secrets"
+	_ = api.Send(ctx, http.MethodDelete, secrets+"/"+probeName, "") // an interrupted run can leave it
+	if err := api.Send(ctx, http.MethodPost, secrets, `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"`+probeName+`"}}`); err != nil {
 		return fmt.Errorf("create a Secret to check its encryption: %w", err)
 	}
 	verdict := errors.New("the API server does not write to the restored etcd")
@@ -153,18 +138,17 @@ func (c *ControlPlane) CheckSecrets(ctx context.Context, live keyspace.Source) e
 		}
 		return nil
 	})
-	return errors.Join(cmp.Or(err, verdict), api.send(ctx, http.MethodDelete, secrets+"/"+probeName, ""))
+	return errors.Join(cmp.Or(err, verdict), api.Send(ctx, http.MethodDelete, secrets+"/"+probeName, ""))
 }
 
 // checkReading takes its samples from the live cluster, because Kubernetes deletes expired tokens as soon as it runs.
-func (c *ControlPlane) checkReading(ctx context.Context, api *apiClient, live keyspace.Source) error {
+func (c *ControlPlane) checkReading(ctx context.Context, api apiserver.Client, live keyspace.Source) error {
 	samples, err := c.samples(ctx, live)
 	if err != nil {
 		return err
 	}
 	for _, s := range samples {
-		k, _ := kube.ParseKey(c.prefix(), s.key)
-		if err = api.send(ctx, http.MethodGet, k.Namespace+"/secrets/"+k.Name, ""); err == nil {
+		if err = api.Send(ctx, http.MethodGet, namespaces+s.Object.Namespace+"/secrets/"+s.Object.Name, ""); err == nil {
 			break
 		}
 	}
