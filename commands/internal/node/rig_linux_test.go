@@ -78,12 +78,26 @@ type machine struct {
 	api   *http.Server
 	off   bool
 	order []string // of the starts and stops
+
+	habits    habits
+	dueAt     time.Time // when etcd starts; zero while no start is planned
+	startedAt time.Time
+	crashes   int // since the last stop or reboot
+}
+
+// habits make the kubelet or systemd of a machine less convenient than it is by default.
+type habits struct {
+	startDelay time.Duration // between the order to start etcd and its start
+	restarts   bool          // an etcd that has crashed starts again, after a pause that doubles
+	onAPIStart func()        // is called when the API server has started, except at a boot
 }
 
 const (
 	manifests = "/etc/kubernetes/manifests/"
 	pki       = "/etc/kubernetes/pki/etcd/"
 	variables = "/etc/default/etcd"
+	etcdUnit  = "/etc/systemd/system/etcd.service"
+	etcdLog   = "/etcd.log"
 	jobFile   = "/var/lib/etcdkit-node/job.json"
 	configMap = `/registry/configmaps/default/c {"apiVersion":"v1","kind":"ConfigMap"}`
 	namespace = `/registry/namespaces/default {"apiVersion":"v1","kind":"Namespace","metadata":{"uid":"8f0a3f0e-7c3c-4b0e-9b53-3d0a8c1f2f11"}}`
@@ -93,15 +107,31 @@ const (
 func isolated(t *testing.T) bool { return isolatedWith(t, reference.Etcd37) }
 
 func isolatedWith(t *testing.T, server reference.Program) bool {
-	if os.Getenv(inRig) != "" {
-		must(t, exec.Command("ip", "link", "set", "lo", "up").Run())
+	if enterIsolation(t) {
 		return true
 	}
 	t.Parallel()
+	runIsolated(t, server)
+	return false
+}
+
+// enterIsolation prepares the namespaces of runIsolated, and reports whether this process is in them.
+func enterIsolation(t *testing.T) bool {
+	if os.Getenv(inRig) == "" {
+		return false
+	}
+	must(t, exec.Command("ip", "link", "set", "lo", "up").Run())
+	_ = syscall.Mount("proc", "/proc", "proc", 0, "") // where a container forbids it, discovery only reads more processes
+	return true
+}
+
+// runIsolated runs the test again in namespaces of its own, with further flags of the test binary.
+func runIsolated(t *testing.T, server reference.Program, flags ...string) {
 	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
 		t.Skip("SKIPPED: machines of their own need root, and ip from iproute2")
 	}
-	cmd := exec.CommandContext(t.Context(), self(t), "-test.v", "-test.timeout=9m", "-test.run", "^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
+	cmd := exec.CommandContext(t.Context(), self(t), "-test.v", "-test.timeout=20m", "-test.run", "^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), inRig + "=" + reference.Path(t, server)}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()
@@ -110,7 +140,6 @@ func isolatedWith(t *testing.T, server reference.Program) bool {
 	}
 	t.Logf("%s", out)
 	must(t, err)
-	return false
 }
 
 func self(t *testing.T) string {
@@ -146,7 +175,9 @@ func newCluster(t *testing.T, size int, systemd bool, flags ...string) (all []*m
 		m := &machine{t: t, name: fmt.Sprint("cp", i+1), address: fmt.Sprint("10.0.0.", i+1), root: t.TempDir(), systemd: systemd}
 		m.write(pki+"ca.crt", string(caFile))
 		cert := certificate(m.name)
-		cert.IPAddresses = []net.IP{{10, 0, 0, 1}, {10, 0, 0, 2}, {10, 0, 0, 3}} // the source of a connection is its target
+		for last := range byte(max(size, 3)) { // the source of a connection is its target
+			cert.IPAddresses = append(cert.IPAddresses, net.IP{10, 0, 0, last + 1})
+		}
 		must(t, ca.Issue(cert, m.root+pki+"server.crt", m.root+pki+"server.key"))
 		all, members = append(all, m), append(members, m.name+"=https://"+m.address+":2380")
 	}
@@ -197,7 +228,7 @@ func (m *machine) install(more []string) {
 	}
 	m.write(variables, text)
 	m.write("/etc/passwd", "root:x:0:0::/:\netcd:x:123:124::/:\n")
-	m.write("/etc/systemd/system/etcd.service", "[Service]\nUser=etcd\nEnvironmentFile=-/etc/default/%p\nExecStart=/usr/bin/etcd\n")
+	m.write(etcdUnit, "[Service]\nUser=etcd\nEnvironmentFile=-/etc/default/%p\nExecStart=/usr/bin/etcd\n")
 }
 
 func pod(program string, flags ...string) string {
@@ -239,30 +270,70 @@ func (m *machine) command(line ...string) *exec.Cmd {
 	cmd := exec.Command("sh", append([]string{"-c", enter, m.root}, line...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Setsid: true}
 	cmd.Env = []string{"PATH=/run/bin:" + os.Getenv("PATH"), "HOME=" + m.root, "TMPDIR=" + os.TempDir(), "ETCDCTL_COMMAND_TIMEOUT=15s", "ETCDCTL_DIAL_TIMEOUT=15s"}
+	cmd.Env = append(cmd.Env, "GOMAXPROCS=1", "GOGC=400") // many machines share few cores
 	return cmd
 }
 
 func (m *machine) supervise() {
-	for ; m.t.Context().Err() == nil; time.Sleep(50 * time.Millisecond) {
+	for ; m.t.Context().Err() == nil; time.Sleep(100 * time.Millisecond) {
 		m.mu.Lock()
+		hadAPIServer := m.api != nil
 		m.reconcile()
+		if started := !hadAPIServer && m.api != nil; started && m.habits.onAPIStart != nil {
+			m.habits.onAPIStart()
+		}
 		m.mu.Unlock()
 	}
 }
 
-// wantedEtcd returns the process that the settings describe, or nil.
-func (m *machine) wantedEtcd() *exec.Cmd {
-	text := m.read(m.settings())
-	if m.off || text == "" || m.glob("/run/stopped") != nil {
-		return nil
+func (m *machine) has(name string) bool {
+	_, err := os.Stat(m.root + name)
+	return err == nil
+}
+
+// wantsEtcd reports whether the kubelet or systemd is told to run etcd.
+func (m *machine) wantsEtcd() bool {
+	if m.systemd {
+		return m.has(etcdUnit) && !m.has("/run/stopped")
 	}
+	return m.has(m.settings())
+}
+
+// unitText returns etcd.service, followed by its drop-ins.
+func (m *machine) unitText() string {
+	text := m.read(etcdUnit)
+	for _, file := range m.glob(etcdUnit + ".d/*.conf") {
+		text += "\n" + m.read(strings.TrimPrefix(file, m.root))
+	}
+	return text
+}
+
+// isHeldStopped reports whether a boot would leave etcd stopped.
+func (m *machine) isHeldStopped() bool {
+	if m.systemd {
+		return strings.Contains(m.unitText(), "Assert")
+	}
+	return !m.wantsEtcd()
+}
+
+// etcdCommand returns the process that the settings describe, or nil if the manifest has just been moved away.
+func (m *machine) etcdCommand() *exec.Cmd {
 	must(m.t, os.MkdirAll(m.root+"/bin", 0o700))
 	server := m.root + "/bin/server" // discovery on the other machines would find a process called etcd
 	_ = os.Symlink(os.Getenv(inRig), server)
 	cmd := m.command(server)
+	text := m.read(m.settings())
 	if m.systemd {
+		for line := range strings.Lines(m.unitText()) {
+			if assignments, ok := strings.CutPrefix(line, "Environment="); ok {
+				cmd.Env = append(cmd.Env, strings.Fields(strings.ReplaceAll(assignments, `"`, ""))...)
+			}
+		}
 		cmd.Env = append(cmd.Env, strings.Fields(text)...)
 		return cmd
+	}
+	if text == "" {
+		return nil
 	}
 	var manifest struct {
 		Spec struct{ Containers []struct{ Command []string } }
@@ -272,20 +343,60 @@ func (m *machine) wantedEtcd() *exec.Cmd {
 	return cmd
 }
 
-// reconcile starts and stops both programs. An etcd that crashes stays down until its next start.
-func (m *machine) reconcile() {
-	switch wanted := m.wantedEtcd(); {
-	case wanted == nil && m.etcd != nil:
-		_ = m.etcd.Process.Signal(syscall.SIGTERM)
-		<-m.ended
-		m.etcd, m.order = nil, append(m.order, "-etcd")
-	case wanted != nil && m.etcd == nil:
-		must(m.t, wanted.Start())
-		ended := make(chan struct{})
-		go func() { _ = wanted.Wait(); close(ended) }()
-		m.etcd, m.ended, m.order = wanted, ended, append(m.order, "+etcd")
+func (m *machine) startEtcd() {
+	cmd := m.etcdCommand()
+	if cmd == nil {
+		return
 	}
-	switch wanted := !m.off && m.read(manifests+"kube-apiserver.yaml") != ""; {
+	messages, err := os.Create(m.root + etcdLog)
+	must(m.t, err)
+	defer messages.Close()
+	cmd.Stderr = messages
+	must(m.t, cmd.Start())
+	ended := make(chan struct{})
+	go func() { _ = cmd.Wait(); close(ended) }()
+	m.etcd, m.ended, m.order = cmd, ended, append(m.order, "+etcd")
+	m.startedAt = time.Now()
+}
+
+func (m *machine) hasEtcdEnded() bool {
+	select {
+	case <-m.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+// reconcileEtcd starts and stops etcd. Without habits.restarts, an etcd that crashes stays down until its next start.
+func (m *machine) reconcileEtcd() {
+	switch {
+	case m.off || !m.wantsEtcd():
+		if m.etcd != nil {
+			_ = m.etcd.Process.Signal(syscall.SIGTERM)
+			<-m.ended
+			m.etcd, m.order = nil, append(m.order, "-etcd")
+		}
+		m.dueAt = time.Time{}
+		m.crashes = 0
+	case m.etcd == nil:
+		if m.dueAt.IsZero() {
+			m.dueAt = time.Now().Add(m.habits.startDelay)
+		}
+		if !time.Now().Before(m.dueAt) {
+			m.startEtcd()
+		}
+	case m.habits.restarts && m.hasEtcdEnded():
+		m.etcd = nil
+		m.dueAt = time.Now().Add(time.Second << min(m.crashes, 4))
+		m.crashes++
+	}
+}
+
+// reconcile starts and stops both programs.
+func (m *machine) reconcile() {
+	m.reconcileEtcd()
+	switch wanted := !m.off && m.has(manifests+"kube-apiserver.yaml"); {
 	case !wanted && m.api != nil:
 		_ = m.api.Close()
 		m.api, m.order = nil, append(m.order, "-api")
@@ -327,8 +438,9 @@ func (m *machine) reboot() {
 	m.powerOff()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.glob("/etc/systemd/system/etcd.service.d/*.conf") == nil {
-		_ = os.Remove(m.root + "/run/stopped")
+	_ = os.Remove(m.root + "/run/stopped")
+	if m.systemd && m.isHeldStopped() {
+		m.write("/run/stopped", "")
 	}
 	m.off = false
 	m.reconcile()
