@@ -62,6 +62,8 @@ type Local struct {
 	Renew    string   // the next step for a certificate that expires
 	// Node has the steps that start, replace and restore members. The zero value selects those of a bare etcd.
 	Node distro.Node
+	// Past, if set, returns the peers and the clusters that the node has known.
+	Past func() distro.Past
 }
 
 // serves reports whether a member was asked at the local endpoint.
@@ -157,7 +159,7 @@ func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options
 	}
 	awaitSameLeader(ctx, doors, probes, opts)
 	answered()                         // the sample takes its time in a healthy cluster, too
-	former := make(chan []sighting, 1) // they may be off, so they are asked during the sample
+	former := make(chan []formerPeer, 1) // they may be off, so they are asked during the sample
 	go func() { former <- findFormerPeers(ctx, doors, list, opts) }()
 	examineAll(ctx, doors, given, probes, list, opts)
 	facts.former, facts.diverged = <-former, compareRevisions(ctx, probes, opts)

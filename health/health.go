@@ -118,8 +118,8 @@ type Facts struct {
 	others []OtherAnswer // see withoutOtherClusters
 	local  Local
 
-	former   []sighting  // see findFormerPeers
-	diverged *divergence // nil unless the revisions prove different data
+	former   []formerPeer // see findFormerPeers
+	diverged *divergence  // nil unless the revisions prove different data
 }
 
 // Cluster is the state of the cluster as a whole.

@@ -143,17 +143,6 @@ func askAsClient(ctx context.Context, doors Doors, endpoint string) sighting {
 	return s
 }
 
-// findFormerPeers returns the servers that still list the member of this node, although it is alone in its own list.
-func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberListResponse, opts Options) []sighting {
-	own := doors.Local.PeerURLs
-	if opts.Only || !doors.asksPeers() || list == nil || len(list.Members) != 1 || !SharesURL(list.Members[0].PeerURLs, own) {
-		return nil
-	}
-	return slices.DeleteFunc(askPeers(ctx, doors, doors.Local.Node.PossiblePeers()), func(s sighting) bool {
-		return len(s.Members) < 2 || !s.lists(own) // a single member is this one, at another address
-	})
-}
-
 // secondCluster reports another cluster at the address of a member.
 func (j *judge) secondCluster(m Member) {
 	j.find(Critical, m.Label(), KindMembers, j.secondClusterNext(m),
@@ -175,27 +164,6 @@ func (j *judge) secondClusterNext(m Member) string {
 		next += "then replace the member" + j.replaceNext(m)
 	}
 	return next
-}
-
-// formerPeers reports a cluster that the member of this node has left without its knowledge.
-func (j *judge) formerPeers() {
-	var through []string
-	for _, s := range j.facts.former {
-		for _, m := range s.Members {
-			if HasURL(m.PeerURLs, s.url) {
-				through = append(through, m.ClientURLs...)
-			}
-		}
-	}
-	rejoin := "stop it, and replace its member in the other cluster; see:" + hint.Topic("recovery")
-	if j.facts.local.Node.ReplacesMembers() {
-		rejoin = j.rejoinNext("this node", through)
-	}
-	next := "if you have restored the cluster on this node, stop etcd on the other nodes, and let them join this one\n" +
-		"only if this etcd has started without its data: " + rejoin
-	for _, s := range j.facts.former {
-		j.find(Critical, "", KindMembers, next, "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, s.describe(j.facts.Cluster.ID))
-	}
 }
 
 // rejoinNext returns the distribution's steps for a node that runs a cluster of its own. Its data names no other

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,9 +20,11 @@ import (
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
+	"github.com/etcdkit/etcdkit/internal/node"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -35,7 +38,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 	if err != nil {
 		return health.Doors{}, nil, etcd.Diagnose(ctx, conn, err)
 	}
-	node := a.Global.Found
+	found := a.Global.Found
 	return health.Doors{
 		Dial: func(ctx context.Context, endpoint string) (health.Client, error) {
 			return a.dialMember(ctx, conn, endpoint)
@@ -45,13 +48,21 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Explain: func(ctx context.Context, endpoint string, err error) error {
 			return etcd.Diagnose(ctx, conn.At(endpoint), err)
 		},
-		Scrape:    scraper(httpClient(conn, cfg.TLS), metricsURLs, node),
+		Scrape:    scraper(httpClient(conn, cfg.TLS), metricsURLs, found),
 		Handshake: health.Handshaker(cfg.TLS, conn.DialContext),
 		Knock:     health.Knocker(cfg.TLS, conn.DialContext),
-		AskPeer:   peerAsker(conn, cfg.TLS, node.PeerTLS),
+		AskPeer:   peerAsker(conn, cfg.TLS, found.PeerTLS),
 		Now:       a.Now,
-		Local:     health.Local{Endpoint: node.LocalURL, PeerURLs: node.PeerURLs, Renew: node.Advice.Renew.String(), Node: node},
+		Local:     health.Local{Endpoint: found.LocalURL, PeerURLs: found.PeerURLs, Renew: found.Advice.Renew.String(), Node: found, Past: a.pastOf(ctx, found)},
 	}, conn.Endpoints, nil
+}
+
+// pastOf returns a Local.Past that reads the files of this node once, and only for a check that needs them.
+func (a *App) pastOf(ctx context.Context, found distro.Node) func() distro.Past {
+	if a.Root != nil { // its paths are not those of this machine
+		return nil
+	}
+	return sync.OnceValue(func() distro.Past { return node.PastOf(ctx, found) })
 }
 
 // peerAsker returns a Doors.AskPeer. It shows the peer certificate of this node if it can read it, and else that of the client.

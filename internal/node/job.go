@@ -54,6 +54,8 @@ type Job struct {
 	Pinned json.RawMessage `json:"pinned,omitempty"` // what Source meant in the first run
 	Peers  []Peer          `json:"peers,omitempty"`
 	Lost   []string        `json:"lost,omitempty"` // names of Peers
+	// SourcePeers are the Peers that only the source has named, if it does not list this node.
+	SourcePeers []Peer `json:"sourcePeers,omitempty"`
 	// Continues are the clusters whose backups the new one continues, according to the operator.
 	Continues []string `json:"continues,omitempty"`
 	// Host is this machine according to the first run of a rebuild.
@@ -91,16 +93,21 @@ func Lock() (unlock func() error, err error) {
 
 // unfinished returns the job that an earlier run has left, or nil.
 func unfinished() (*Job, error) {
-	raw, err := regular.ReadFile(jobFile, maxFileBytes)
+	job, err := readJob(jobFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	return job, err
+}
+
+func readJob(path string) (*Job, error) {
+	raw, err := regular.ReadFile(path, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
 	var job Job
 	if err := json.Unmarshal(raw, &job); err != nil {
-		return nil, hint.With(fmt.Errorf("read %s: %w", jobFile, err), "delete this file to begin anew")
+		return nil, hint.With(fmt.Errorf("read %s: %w", path, err), "delete this file to begin anew")
 	}
 	return &job, nil
 }

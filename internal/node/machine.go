@@ -41,6 +41,14 @@ type Machine struct {
 	Starting func(index int, step Step)
 	// Waiting is called with the reason while a step takes long.
 	Waiting func(reason error)
+	// Warn, if set, is called with each warning that comes up apart from the making of a plan.
+	Warn func(text string)
+}
+
+func (m *Machine) tell(warning string) {
+	if m.Warn != nil {
+		m.Warn(warning)
+	}
 }
 
 const (

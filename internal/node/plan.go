@@ -26,8 +26,11 @@ type Plan struct {
 	lacksQuorum bool
 }
 
+// warn adds a warning, once. A step can call it, too.
 func (p *Plan) warn(format string, args ...any) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Warnings, text) {
+		p.Warnings = append(p.Warnings, text)
+	}
 }
 
 // A precondition looks at the machine or the source before the first step, also in a dry run. It changes
@@ -88,8 +91,12 @@ func (m *Machine) Run(ctx context.Context, p *Plan) error {
 		}
 		m.Starting(i, step)
 		err := context.Cause(ctx)
+		told := len(p.Warnings)
 		if err == nil {
 			err = step.do(ctx)
+		}
+		for _, warning := range p.Warnings[told:] {
+			m.tell(warning)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", step.Why, err)

@@ -48,7 +48,7 @@ func (m *Machine) PlanRebuild(ctx context.Context, job *Job, source Source, plan
 		return nil, err
 	}
 	m.Client.TLS, job.Host = m.TLS, plane.Host()
-	job.Peers = m.others(job.Peers, m.peers(ctx), peersOf(source.Members))
+	m.addPeers(ctx, job, source.Members)
 	for _, old := range source.Members {
 		if m.owns(old.PeerURLs) { // this machine has taken its address
 			job.Lost = slices.DeleteFunc(job.Lost, func(name string) bool { return name == old.Name })
@@ -63,7 +63,7 @@ func (m *Machine) PlanRebuild(ctx context.Context, job *Job, source Source, plan
 		{distro.RestoreData, "restore the source as the only member of a new cluster", func(ctx context.Context) error { return m.restoreData(ctx, job, source) }},
 		{distro.SetAside, "set old data aside, if there is any", func(context.Context) error { return m.setAside(job) }},
 		{distro.PlaceData, "move the restored data into place", func(context.Context) error { return m.placeData(job) }},
-		{distro.StartEtcd, "start the control plane with kubeadm init, without add-ons", func(ctx context.Context) error { return m.startPlane(ctx, job, plane) }},
+		{distro.StartEtcd, "start the control plane with kubeadm init, without add-ons", func(ctx context.Context) error { return m.startPlane(ctx, p, plane) }},
 	}
 	if plane.HasEncryptedSecrets {
 		checkSecrets := func(ctx context.Context) error {
@@ -85,7 +85,7 @@ func (m *Machine) PlanRebuild(ctx context.Context, job *Job, source Source, plan
 	default:
 		return p, hint.With(refuse(missing, strings.Join(plane.Missing, ", ")), "put each file there, and start each KMS plugin; if a static pod creates them, add --force")
 	}
-	return p, m.refuseOthers(ctx, job)
+	return p, m.refuseOthers(ctx, p)
 }
 
 func staticPod(program string) distro.Service {
@@ -114,8 +114,8 @@ func (m *Machine) configurePlane(ctx context.Context, job *Job, plane *kubeadm.C
 	return err
 }
 
-func (m *Machine) startPlane(ctx context.Context, job *Job, plane *kubeadm.ControlPlane) error {
-	if err := m.refuseOthers(ctx, job); err != nil { // the earlier steps can take long
+func (m *Machine) startPlane(ctx context.Context, p *Plan, plane *kubeadm.ControlPlane) error {
+	if err := m.refuseOthers(ctx, p); err != nil { // the earlier steps can take long
 		return err
 	}
 	for program := range plane.Manifests() {
@@ -128,7 +128,10 @@ func (m *Machine) startPlane(ctx context.Context, job *Job, plane *kubeadm.Contr
 	if err := plane.Start(limited); err != nil {
 		return err
 	}
-	if err := m.startEtcd(ctx, job.ClusterID); err != nil {
+	if err := m.startEtcd(ctx, p.Job.ClusterID); err != nil {
+		return err
+	}
+	if err := m.lookAfterStart(ctx, p, m.knownPeers(ctx, p.Job.Peers), m.isAlone); err != nil {
 		return err
 	}
 	return m.startAPIServer(ctx)

@@ -4,20 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
-	"net"
 	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/owner"
 )
-
-// ErrUnknownNode means that a name among the lost nodes is none of the cluster.
-var ErrUnknownNode = errors.New("unknown node")
 
 // Source is what a restore reads.
 type Source struct {
@@ -50,7 +43,7 @@ type Written struct {
 // PlanRestore plans to make this node a cluster of one member. If only other nodes are in the way, it
 // returns the plan with the error.
 func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Plan, error) {
-	job.Peers = m.others(job.Peers, m.peers(ctx), peersOf(source.Members))
+	m.addPeers(ctx, job, source.Members)
 	// With data, etcd ignores this flag. After a lost disk, it prevents a second cluster.
 	flags := map[string]string{distro.FlagClusterState: existing}
 	p := &Plan{Job: job}
@@ -68,20 +61,23 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		{distro.Configure, "set --" + distro.FlagClusterState + "=existing", func(context.Context) error { return m.configure(job, flags) }},
 		{distro.SetAside, "set the old data aside", func(context.Context) error { return m.setAside(job) }},
 		{distro.PlaceData, "move the restored data into place", func(context.Context) error { return m.placeData(job) }},
-		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startRestored(ctx, job) }},
+		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startRestored(ctx, p) }},
 	}, m.apiServerSteps(p))
 	p.Next = afterRestore(job)
 	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.storedMembers(ctx)) == 0 {
 		p.warn("no other node was checked, because neither this node nor the source lists the members")
 	}
-	return p, m.refuseOthers(ctx, job)
+	return p, m.refuseOthers(ctx, p)
 }
 
-func (m *Machine) startRestored(ctx context.Context, job *Job) error {
-	if err := m.refuseOthers(ctx, job); err != nil { // the question and the restore can take long
+func (m *Machine) startRestored(ctx context.Context, p *Plan) error {
+	if err := m.refuseOthers(ctx, p); err != nil { // the question and the restore can take long
 		return err
 	}
-	if err := m.startEtcd(ctx, job.ClusterID); err != nil {
+	if err := m.startEtcd(ctx, p.Job.ClusterID); err != nil {
+		return err
+	}
+	if err := m.lookAfterStart(ctx, p, m.knownPeers(ctx, p.Job.Peers), m.isAlone); err != nil {
 		return err
 	}
 	return m.awaitQuorum(ctx)
@@ -118,65 +114,4 @@ func afterRestore(job *Job) (next distro.Steps) {
 		next = append(next, distro.Step{Why: "if " + strings.Join(job.Lost, " or ") + " comes back, run this there before it serves again", Command: distro.RejoinCommand})
 	}
 	return append(next, checkHealth())
-}
-
-// refuseOthers returns an error unless each of job.Peers is stopped, lost, or a member of the new cluster.
-func (m *Machine) refuseOthers(ctx context.Context, job *Job) error {
-	for _, name := range job.Lost {
-		if !slices.ContainsFunc(job.Peers, func(p Peer) bool { return p.Name == name }) {
-			return fmt.Errorf("--lost: %w %q; the other nodes are [%s]", ErrUnknownNode, name, namesOf(job.Peers))
-		}
-	}
-	var running, unknown []Peer
-	var evidence []string
-	for i, seen := range atOnce(job.Peers, func(p Peer) port { return m.look(ctx, p) }) {
-		p := job.Peers[i]
-		switch {
-		case seen.state == silent && !job.isLost(p):
-			unknown = append(unknown, p)
-		case seen.state != listening:
-		case job.ClusterID == 0 || m.ask(ctx, p).clusterID != job.ClusterID:
-			running, evidence = append(running, p), append(evidence, fmt.Sprintf("%s answers on %s (%s)", seen.program, p.Name, seen.address))
-		}
-	}
-	var next []string
-	if len(running) > 0 {
-		next = append(next, "on "+namesOf(running)+", stop the node:"+hint.Command("etcdkit", "node", "stop"))
-	}
-	if names := namesOf(unknown); names != "" {
-		evidence = append(evidence, "no answer from "+names+", where etcd may still run")
-		next = append(next, "if that machine is off or gone, and stays so, add --lost "+hint.ShellLine(strings.ReplaceAll(names, ", ", ",")))
-	}
-	if ctx.Err() != nil || next == nil {
-		return context.Cause(ctx)
-	}
-	return hint.With(refuse("there could be two clusters: %s", strings.Join(evidence, "; ")), "%s", strings.Join(next, "\n"))
-}
-
-// port is where a program of another node would listen.
-type port struct {
-	program, address string
-	mayBeHidden      bool // by a firewall, while the cluster works
-	state            portState
-}
-
-// look returns the port of a peer that says most against a new cluster.
-func (m *Machine) look(ctx context.Context, p Peer) port {
-	var ports []port
-	for _, peerURL := range p.PeerURLs {
-		ports = append(ports, port{program: "etcd", address: etcd.HostPort(peerURL)})
-	}
-	if p.host() != hostOf(m.PeerURLs[0]) {
-		ports = append(ports,
-			port{program: "etcd", address: net.JoinHostPort(p.host(), portOf(m.LocalURL)), mayBeHidden: true},
-			port{program: "an API server", address: net.JoinHostPort(p.host(), portOf(m.APIAddress)), mayBeHidden: m.APIServer.Manager == distro.Unmanaged})
-	}
-	ports = atOnce(ports, func(at port) port {
-		at.state = m.knock(ctx, at.address)
-		if at.state == silent && at.mayBeHidden {
-			at.state = closed
-		}
-		return at
-	})
-	return slices.MaxFunc(ports, func(a, b port) int { return int(a.state - b.state) })
 }

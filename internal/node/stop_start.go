@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"syscall"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -81,7 +79,9 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := m.refuseSecondCluster(ctx, p, own); err != nil {
+	mayStop := m.mayTakeBackStart(ctx) // before the peers are asked
+	known := m.knownPeers(ctx, m.peers(ctx))
+	if err := m.refuseSecondCluster(ctx, p, known, own); err != nil {
 		return nil, err
 	}
 	startEtcd := func(ctx context.Context) error {
@@ -93,10 +93,29 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 		if err := m.startEtcd(ctx, own.clusterID); err != nil {
 			return err
 		}
+		if err := m.lookAfterStart(ctx, p, known, mayStop); err != nil {
+			return err
+		}
 		return m.awaitPossibleQuorum(ctx, p)
 	}
 	p.Steps = slices.Concat([]Step{{distro.StartEtcd, "start etcd", startEtcd}}, m.apiServerSteps(p))
 	return p, nil
+}
+
+// mayTakeBackStart returns whether "node start" may stop its etcd again, given the members that it has by then.
+//
+// An etcd that runs already stays: the other cluster came later, so the command that started it finds this one. The
+// members that the data lists do not protect it, because they may be starting at this moment, and then all find the
+// other cluster. A member that has joined since does.
+func (m *Machine) mayTakeBackStart(ctx context.Context) func(members []Peer) bool {
+	wasRunning := m.ask(ctx, Peer{PeerURLs: m.PeerURLs}).err == nil
+	before := m.peers(ctx)
+	return func(members []Peer) bool {
+		hasGrown := slices.ContainsFunc(m.others(members), func(p Peer) bool {
+			return !slices.ContainsFunc(before, func(old Peer) bool { return old.ID == p.ID })
+		})
+		return !wasRunning && !hasGrown
+	}
 }
 
 // awaitPossibleQuorum does not wait on the first nodes of a cluster that starts, because the operator starts the others next.
@@ -108,35 +127,5 @@ func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
 	}
 	p.Next = distro.Steps{{Why: "the cluster has no quorum yet; on " + namesOf(peersIn(failed)) + ", start etcd", Command: m.Advice.Start}, checkHealth()}
 	p.lacksQuorum = true
-	return nil
-}
-
-// refuseSecondCluster returns an error unless the member would start in the cluster of its peers.
-func (m *Machine) refuseSecondCluster(ctx context.Context, p *Plan, own identity) error {
-	rejoin := m.ToReplace("this node")
-	if !m.hasWAL() && !m.Force {
-		return hint.With(refuse("%s has no WAL, so etcd could start a new, empty cluster", m.DataDir),
-			"if the cluster runs, then %s\notherwise, restore it; --force starts etcd anyway", rejoin)
-	}
-	answered, failed := m.askAll(ctx, m.peers(ctx))
-	for _, a := range failed {
-		if !errors.Is(a.err, syscall.ECONNREFUSED) {
-			p.warn("the cluster of %s was not checked: %v", a.Name, a.err)
-		}
-	}
-	if own.clusterID == 0 {
-		p.warn("the cluster of this node was not checked, because its WAL cannot be read")
-		return nil
-	}
-	for _, a := range answered {
-		if a.clusterID != own.clusterID {
-			return hint.With(refuse("%s answers for cluster %s, but the data of this node belongs to %s", a.Name, output.ID(a.clusterID), output.ID(own.clusterID)),
-				"if %[1]s has the right data, as after a restore, then %[2]s\notherwise, on %[1]s:\n%[3]s", a.Name, rejoin, hint.Indent+m.Advice.Stop)
-		}
-		if !m.Force && !slices.ContainsFunc(a.members, func(member Peer) bool { return member.ID == own.memberID }) {
-			return hint.With(refuse("%s does not know this member: it was removed, or %[1]s has started a cluster of its own", a.Name),
-				"if it was removed, then %s\n--force starts etcd anyway", rejoin)
-		}
-	}
 	return nil
 }

@@ -1,0 +1,112 @@
+package health
+
+import (
+	"context"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// relation is what the cluster at the address of a former peer has to do with this node.
+type relation int
+
+const (
+	sameCluster   relation = iota
+	reusedAddress          // nothing
+	knownCluster           // it has a member name or an ID that this node has known, or lists this node
+	leftBehind             // it lists this node, whose own member list names nobody else
+)
+
+// A formerPeer answers at an address that is not in the member list.
+type formerPeer struct {
+	sighting
+	relation relation
+}
+
+// findFormerPeers asks the peers that this node has known, and that its cluster does not list. findSecondClusters
+// asks those that it lists.
+func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberListResponse, opts Options) (found []formerPeer) {
+	if opts.Only || list == nil {
+		return nil
+	}
+	own := doors.Local.PeerURLs
+	isListed := func(urls []string) bool {
+		return slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return SharesURL(m.PeerURLs, urls) })
+	}
+	if !doors.asksPeers() || !isListed(own) {
+		return nil
+	}
+	var past distro.Past
+	if doors.Local.Past != nil {
+		past = doors.Local.Past()
+	}
+	urls := slices.Clone(past.PeerURLs)
+	if len(list.Members) == 1 { // it may have lost all that it knew
+		urls = append(urls, doors.Local.Node.PossiblePeers()...)
+	}
+	slices.Sort(urls)
+	urls = slices.DeleteFunc(slices.Compact(urls), func(u string) bool { return isListed([]string{u}) })
+	for _, s := range askPeers(ctx, doors, urls) {
+		r := relate(s, list, past, own)
+		isKnownPeer := slices.Contains(past.PeerURLs, s.url) // any host can connect to the peer port
+		if r == leftBehind || (r != sameCluster && isKnownPeer) {
+			found = append(found, formerPeer{s, r})
+		}
+	}
+	return found
+}
+
+// relate compares an answer with the member list of this node, which has the peer URLs own. The first member of a
+// cluster gets the same IDs again if it starts without its data, so the cluster ID alone proves nothing.
+func relate(s sighting, list *clientv3.MemberListResponse, past distro.Past, own []string) relation {
+	sharesMember := slices.ContainsFunc(s.Members, func(other etcd.RosterMember) bool {
+		return slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return m.ID == other.ID })
+	})
+	isAloneOnlyHere := len(list.Members) == 1 && len(s.Members) > 1 // a single member can be this one, at another address
+	switch {
+	case len(s.Members) == 0: // no answer, or one of a member that starts
+		return sameCluster
+	case isAloneOnlyHere && s.lists(own):
+		return leftBehind
+	case s.Cluster == list.Header.GetClusterId() && sharesMember:
+		return sameCluster
+	case past.Recognizes(s.Roster, own):
+		return knownCluster
+	}
+	return reusedAddress
+}
+
+// formerPeers reports the other clusters that run on former peers of this node.
+func (j *judge) formerPeers() {
+	var through []string
+	for _, s := range j.facts.former {
+		for _, m := range s.Members {
+			if s.relation != reusedAddress && HasURL(m.PeerURLs, s.url) {
+				through = append(through, m.ClientURLs...)
+			}
+		}
+	}
+	rejoin := "stop it, and replace its member in the other cluster; see:" + hint.Topic("recovery")
+	if j.facts.local.Node.ReplacesMembers() {
+		rejoin = j.rejoinNext("this node", through)
+	}
+	const join = "stop etcd on the other nodes, and let them join this one\n"
+	for _, s := range j.facts.former {
+		cluster := s.describe(j.facts.Cluster.ID)
+		switch s.relation {
+		case leftBehind:
+			next := "if you have restored the cluster on this node, " + join + "only if this etcd has started without its data: " + rejoin
+			j.find(Critical, "", KindMembers, next, "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, cluster)
+		case knownCluster:
+			next := "if the cluster of this node has the right data, " + join + "only if the other cluster has it: " + rejoin
+			j.find(Critical, "", KindMembers, next, "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", s.url, cluster)
+		default:
+			j.find(Info, "", KindMembers, "nothing, if that address was given to another machine", "an unrelated cluster answers at %s, the address of a former peer: %s", s.url, cluster)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package node
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// knownPeers are all peers that this node has known. A restore leaves data that lists nobody else, so the newest
+// data alone would hide the old cluster.
+type knownPeers struct {
+	// current are the members of the node's cluster, and in a restore also those of the source.
+	current []Peer
+	// former are the others. Their machines may have been retired long ago, so their silence never blocks a command.
+	former []Peer
+	past   distro.Past
+}
+
+func (k knownPeers) all() []Peer { return slices.Concat(k.current, k.former) }
+
+func (k knownPeers) isFormer(p Peer) bool { return hasAddress(k.former, p) }
+
+func hasAddress(peers []Peer, p Peer) bool {
+	return slices.ContainsFunc(peers, func(other Peer) bool { return sharesAddress(other.PeerURLs, p.PeerURLs) })
+}
+
+// PastOf returns what a node has known. It leaves out the files that this user cannot read.
+func PastOf(ctx context.Context, n distro.Node) distro.Past {
+	return (&Machine{Node: n}).knownPeers(ctx, nil).past
+}
+
+// knownPeers adds to the current peers those in the data of this node, in the data that it has set aside, in its
+// settings, and in the records of its jobs.
+func (m *Machine) knownPeers(ctx context.Context, current []Peer) knownPeers {
+	members := slices.Clone(current)
+	var clusterIDs []uint64
+	if m.DataDir != "" {
+		for _, dir := range m.generations() {
+			members = append(members, membersIn(ctx, dir)...)
+			id, _ := raftlog.ClusterID(m.walOf(dir)) // damaged data tells less
+			clusterIDs = append(clusterIDs, id)
+		}
+	}
+	members = append(members, m.configuredPeers()...)
+	for _, job := range records() {
+		members = append(members, job.ownPeers()...)
+		clusterIDs = append(clusterIDs, job.ClusterID)
+	}
+	return m.sortPeers(current, members, clusterIDs)
+}
+
+// sortPeers tells the current peers from the former ones among all members that this node has known.
+func (m *Machine) sortPeers(current, members []Peer, clusterIDs []uint64) knownPeers {
+	k := knownPeers{current: current}
+	k.past.ClusterIDs = slices.DeleteFunc(clusterIDs, func(id uint64) bool { return id == 0 })
+	k.past.Names = []string{m.MemberName}
+	for _, member := range members {
+		k.past.Names = append(k.past.Names, member.Name)
+	}
+	for _, p := range m.others(members) {
+		k.past.PeerURLs = append(k.past.PeerURLs, p.PeerURLs...)
+		if !hasAddress(current, p) {
+			k.former = append(k.former, p)
+		}
+	}
+	return k
+}
+
+// membersIn returns the members that a database lists. It does not search a damaged file, which would slow down health.
+func membersIn(ctx context.Context, dir datadir.Dir) (members []Peer) {
+	readDatabase(dir, func(wreck *mvccdb.Wreck) {
+		for _, db := range wreck.Trees {
+			if state, err := db.State(ctx); err == nil && len(state.Members) > 0 {
+				members = peersOf(state.Members)
+				return
+			}
+		}
+	})
+	return members
+}
+
+// walOf returns the WAL of one generation of the data. A WAL outside the data directory is set aside with the same ending.
+func (m *Machine) walOf(dir datadir.Dir) string {
+	if m.WALDir == "" {
+		return dir.WAL("")
+	}
+	return m.WALDir + strings.TrimPrefix(dir.Member, m.data().Member)
+}
+
+// records returns the jobs of this node that can be read, the newest first.
+func records() (jobs []*Job) {
+	finished, _ := filepath.Glob(filepath.Join(stateDir, "*", filepath.Base(jobFile))) // the pattern is valid
+	for _, path := range slices.Backward(append(finished, jobFile)) {
+		if job, err := readJob(path); err == nil {
+			jobs = append(jobs, job)
+		}
+	}
+	return jobs
+}
+
+// addPeers records whom a restore or a rebuild must find stopped: the members of this node's cluster, and those of the source.
+func (m *Machine) addPeers(ctx context.Context, job *Job, ofSource []mvccdb.Member) {
+	own := m.others(job.Peers, m.peers(ctx))
+	job.Peers = m.others(own, peersOf(ofSource))
+	if m.own(peersOf(ofSource)).ID == 0 {
+		job.SourcePeers = append(job.SourcePeers, job.Peers[len(own):]...)
+	}
+}
+
+// ownPeers returns the peers of a job that have been peers of this node. After a rehearsal with the backup of another
+// cluster, that cluster rightly goes on running.
+func (j *Job) ownPeers() []Peer {
+	if len(j.Continues) > 0 {
+		return j.Peers
+	}
+	return slices.DeleteFunc(slices.Clone(j.Peers), func(p Peer) bool { return hasAddress(j.SourcePeers, p) })
+}
+
+// recognizes reports whether the cluster that a peer answers for has to do with this node.
+func (m *Machine) recognizes(k knownPeers, a answer) bool {
+	roster := etcd.Roster{Cluster: a.clusterID}
+	for _, member := range a.members {
+		roster.Members = append(roster.Members, etcd.RosterMember(member))
+	}
+	return k.past.Recognizes(roster, m.PeerURLs)
+}
