@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -61,6 +60,7 @@ type Facts struct {
 	isKubeletStopped bool
 	failure          failure
 	disks            []disk
+	oldData          oldData
 	denied           []string // files that etcd's user cannot open
 
 	certificates []certificateFile
@@ -76,6 +76,7 @@ func Gather(ctx context.Context, root fs.FS, known Known) Facts {
 		return f
 	}
 	f.failure, f.disks, f.denied = lastFailure(readRuns(ctx, root, known)), disksOf(n), deniedFiles(n)
+	f.oldData = spareOldData(n)
 	if known.State == Answers {
 		mayWork := func(url string) bool { return !isLoopback(url) || !refuses(ctx, etcd.HostPort(url)) }
 		f.isAPIAstray = !slices.ContainsFunc(apiEndpoints(n), mayWork) && !refuses(ctx, etcd.HostPort(n.LocalURL))
@@ -84,26 +85,9 @@ func Gather(ctx context.Context, root fs.FS, known Known) Facts {
 	f.isStopped = refuses(ctx, etcd.HostPort(n.LocalURL)) && len(n.PIDs(root, n.Etcd)) == 0
 	if n.Etcd.Manager == distro.Kubelet {
 		text, _ := readEnd(root, n.Etcd.Manifest()) // it is elsewhere after a stop
-		f.manifest, f.isKubeletStopped = string(text), isInactive(ctx, distro.KubeletOf(root))
+		f.manifest, f.isKubeletStopped = string(text), IsKubeletInactive(ctx, root)
 	}
 	return f
-}
-
-// isInactive reports whether systemd says that a service does not run.
-func isInactive(ctx context.Context, s distro.Service) bool {
-	const inactive = 3
-	if s.Manager != distro.Systemd {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	exit, ok := errors.AsType[*exec.ExitError](exec.CommandContext(ctx, "systemctl", "is-active", "--quiet", s.Unit()).Run())
-	return ok && exit.ExitCode() == inactive
-}
-
-// imageVersion returns the minor version of etcd in its manifest, or "".
-func (f Facts) imageVersion() string {
-	return submatch(`(?m)^[ -]*image: \S*etcd:v?(3\.\d+)\.`, f.manifest)
 }
 
 // submatch returns what the only group of a pattern matches in a text, or "".

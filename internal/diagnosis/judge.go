@@ -138,8 +138,8 @@ func (f Facts) access() []Finding {
 }
 
 func (f Facts) version() []Finding {
-	image := f.imageVersion()
-	if !isOlder(image, f.Data.Version) {
+	image := imageVersion(f.manifest)
+	if !IsOlder(image, f.Data.Version) {
 		return nil
 	}
 	return find(Warning, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
@@ -147,17 +147,17 @@ func (f Facts) version() []Finding {
 
 // oldFlags needs no message: after a change of the manifest, the kubelet can take minutes to try it.
 func (f Facts) oldFlags() (all []Finding) {
-	image, gone := f.imageVersion(), removedFlags()
+	image, gone := imageVersion(f.manifest), removedFlags()
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
-		if image != "" && !isOlder(image, gone[name].in) && f.Node.EtcdFlags.IsFlag(name) {
+		if image != "" && !IsOlder(image, gone[name].in) && f.Node.EtcdFlags.IsFlag(name) {
 			all = append(all, find(Warning, f.dropRemoved(name, gone[name]).String(), "etcd %s does not start with --%s", image, name)...)
 		}
 	}
 	return all
 }
 
-// isOlder reports whether both minor versions are known, and a is before b.
-func isOlder(a, b string) bool {
+// IsOlder reports whether both minor versions are known, and a is before b.
+func IsOlder(a, b string) bool {
 	first, err := semver.NewVersion(a + ".0")
 	second, otherErr := semver.NewVersion(b + ".0")
 	return err == nil && otherErr == nil && first.LessThan(*second)

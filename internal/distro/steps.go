@@ -30,6 +30,8 @@ const (
 	CheckMachine   Action = "check-machine"
 	PlaceFiles     Action = "place-files"
 	CheckSecrets   Action = "check-secrets"
+
+	RestartControllers Action = "restart-controllers"
 )
 
 // Step is an instruction, with a shell command if there is one.

@@ -24,6 +24,15 @@ type Plan struct {
 
 	// lacksQuorum means that etcd has started, but needs further nodes. The API server cannot become ready until they run.
 	lacksQuorum bool
+
+	// MayContinue means that only the operator knows whether the new cluster continues the backups of its source.
+	MayContinue bool
+	foreign     []Peer // the members of a foreign source whose place the new cluster takes
+	isCopy      bool   // the source is foreign, and its cluster may go on running
+
+	// KubernetesWorks means that the API server was ready for a user, and has read Secrets.
+	KubernetesWorks bool
+	restarting      []distro.Service // the controllers that this run has ended
 }
 
 // warn adds a warning, once. A step can call it, too.
@@ -62,22 +71,6 @@ func (m *Machine) stopSteps() []Step {
 		stepFor(m.APIServer, Step{distro.StopAPIServer, "stop the API server", m.stopAPIServer}),
 		stepFor(m.Etcd, Step{distro.StopEtcd, "stop etcd", m.stopEtcd}),
 	)
-}
-
-// apiServerSteps end a procedure that has started etcd.
-func (m *Machine) apiServerSteps(p *Plan) []Step {
-	return stepFor(m.APIServer, Step{distro.StartAPIServer, "start the API server", func(ctx context.Context) error {
-		if p.lacksQuorum {
-			return start(ctx, m.APIServer)
-		}
-		alarm := m.alarm(ctx)
-		if alarm == "" {
-			return m.startAPIServer(ctx)
-		}
-		why := "the API server may not become ready while the alarm " + alarm + " blocks writes; on this node, follow the advice of"
-		p.Next = slices.Insert(p.Next, 0, distro.Step{Why: why, Command: checkHealth().Command})
-		return start(ctx, m.APIServer)
-	}})
 }
 
 // Run carries out the steps that are not done. The caller holds the Lock since before it made the plan.

@@ -55,6 +55,9 @@ func (m *Machine) PlanRebuild(ctx context.Context, job *Job, source Source, plan
 		}
 	}
 	p := &Plan{Job: job, Warnings: plane.Warnings, Next: m.afterRebuild(job)}
+	if err := p.require(ctx, m.belongsHere(source), m.canHold(source)); err != nil {
+		return nil, err
+	}
 	// The kubelet sees no manifest until the data is in place.
 	p.Steps = []Step{
 		{distro.CheckMachine, "let kubeadm check this machine and pull the images", plane.Preflight},
@@ -85,7 +88,13 @@ func (m *Machine) PlanRebuild(ctx context.Context, job *Job, source Source, plan
 	default:
 		return p, hint.With(refuse(missing, strings.Join(plane.Missing, ", ")), "put each file there, and start each KMS plugin; if a static pod creates them, add --force")
 	}
-	return p, m.refuseOthers(ctx, p)
+	if err := m.refuseOthersAndSource(ctx, p); err != nil {
+		return p, err
+	}
+	if m.hasStartedPlane() { // a refusal would leave it running, so its step looks at the endpoint
+		return p, nil
+	}
+	return p, m.refuseTakenEndpoint(ctx, plane)
 }
 
 func staticPod(program string) distro.Service {
@@ -115,7 +124,10 @@ func (m *Machine) configurePlane(ctx context.Context, job *Job, plane *kubeadm.C
 }
 
 func (m *Machine) startPlane(ctx context.Context, p *Plan, plane *kubeadm.ControlPlane) error {
-	if err := m.refuseOthers(ctx, p); err != nil { // the earlier steps can take long
+	if err := m.refuseOthersAndSource(ctx, p); err != nil { // the earlier steps can take long
+		return err
+	}
+	if err := m.leaveTakenEndpoint(ctx, plane); err != nil {
 		return err
 	}
 	for program := range plane.Manifests() {
@@ -125,7 +137,9 @@ func (m *Machine) startPlane(ctx context.Context, p *Plan, plane *kubeadm.Contro
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, m.Deadline, errors.New("kubeadm init was not done by --deadline"))
 	defer cancel()
-	if err := plane.Start(limited); err != nil {
+	failure := plane.Start(limited)
+	// kubeadm fails if it reaches another control plane, and leaves this one running.
+	if err := cmp.Or(m.leaveTakenEndpoint(ctx, plane), failure); err != nil {
 		return err
 	}
 	if err := m.startEtcd(ctx, p.Job.ClusterID); err != nil {
@@ -134,7 +148,7 @@ func (m *Machine) startPlane(ctx context.Context, p *Plan, plane *kubeadm.Contro
 	if err := m.lookAfterStart(ctx, p, m.knownPeers(ctx, p.Job.Peers), m.isAlone); err != nil {
 		return err
 	}
-	return m.startAPIServer(ctx)
+	return m.awaitKubernetes(ctx, p)
 }
 
 func (m *Machine) afterRebuild(job *Job) (next distro.Steps) {

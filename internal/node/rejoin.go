@@ -35,7 +35,10 @@ func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
 	err := p.require(ctx,
 		m.refuseForcedCluster,
 		m.canStop,
+		m.kubeletRuns,
 		j.check, // from here on, j knows the cluster
+		j.canHoldCluster,
+		j.canReadCluster,
 	)
 	if err != nil {
 		return nil, err

@@ -14,7 +14,9 @@ import (
 
 // Source is what a restore reads.
 type Source struct {
-	Members []mvccdb.Member // nil if it has not been read
+	// Members and Contents are nil if it has not been read.
+	Members  []mvccdb.Member
+	Contents *Contents
 	// Write creates the data of the only member of a new cluster.
 	Write func(context.Context, Target) (Written, error)
 }
@@ -43,7 +45,6 @@ type Written struct {
 // PlanRestore plans to make this node a cluster of one member. If only other nodes are in the way, it
 // returns the plan with the error.
 func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Plan, error) {
-	m.addPeers(ctx, job, source.Members)
 	// With data, etcd ignores this flag. After a lost disk, it prevents a second cluster.
 	flags := map[string]string{distro.FlagClusterState: existing}
 	p := &Plan{Job: job}
@@ -51,10 +52,15 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		m.refuseForcedCluster,
 		m.canSet(flags),
 		m.canStop,
+		m.kubeletRuns,
+		m.belongsHere(source),
+		m.canHold(source),
+		m.canReadSource(source),
 	)
 	if err != nil {
 		return nil, err
 	}
+	m.addPeers(ctx, job, p.membersToAsk(source))
 	// The old data stays in place until the new data is complete.
 	p.Steps = slices.Concat(m.stopSteps(), []Step{
 		{distro.RestoreData, "restore the source as the only member of a new cluster", func(ctx context.Context) error { return m.restoreData(ctx, job, source) }},
@@ -62,16 +68,16 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		{distro.SetAside, "set the old data aside", func(context.Context) error { return m.setAside(job) }},
 		{distro.PlaceData, "move the restored data into place", func(context.Context) error { return m.placeData(job) }},
 		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startRestored(ctx, p) }},
-	}, m.apiServerSteps(p))
+	}, m.controllerSteps(p), m.apiServerSteps(p))
 	p.Next = afterRestore(job)
 	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.storedMembers(ctx)) == 0 {
 		p.warn("no other node was checked, because neither this node nor the source lists the members")
 	}
-	return p, m.refuseOthers(ctx, p)
+	return p, m.refuseOthersAndSource(ctx, p)
 }
 
 func (m *Machine) startRestored(ctx context.Context, p *Plan) error {
-	if err := m.refuseOthers(ctx, p); err != nil { // the question and the restore can take long
+	if err := m.refuseOthersAndSource(ctx, p); err != nil { // the question and the restore can take long
 		return err
 	}
 	if err := m.startEtcd(ctx, p.Job.ClusterID); err != nil {

@@ -69,12 +69,16 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 	}
 	p := &Plan{Job: &Job{Procedure: Start}, Next: distro.Steps{checkHealth()}}
 	if !m.Operable() { // it has only an API server
+		if err := p.require(ctx, m.kubeletRuns); err != nil {
+			return nil, err
+		}
 		p.Steps = m.apiServerSteps(p)
 		return p, nil
 	}
 	own := m.identity(ctx)
 	err = p.require(ctx,
 		m.refuseForcedCluster,
+		m.kubeletRuns,
 	)
 	if err != nil {
 		return nil, err

@@ -33,7 +33,9 @@ type nodeView struct {
 	Next       []nextView     `json:"next"`
 	Seconds    float64        `json:"seconds"` // that the steps of this run took
 
-	next distro.Steps
+	next            distro.Steps
+	oldData         []node.Kept
+	kubernetesWorks bool
 }
 
 type sourceView struct {
@@ -61,7 +63,7 @@ func viewOf(m *node.Machine, p *node.Plan, source *sourceView, dryRun bool) node
 		Command: job.Procedure, DryRun: dryRun, Name: m.MemberName, PeerURLs: append([]string{}, m.PeerURLs...), DataDir: m.DataDir,
 		Revision: job.Revision, Source: source, Warnings: append([]string{}, p.Warnings...), next: p.Next,
 		Kept: append(append([]node.Kept{}, job.OldData...), job.OldSettings...), WayBack: append([]string{}, job.WayBack()...),
-		RestoreOld: m.RestoreOld(job),
+		RestoreOld: m.RestoreOld(job), oldData: job.OldData, kubernetesWorks: p.KubernetesWorks,
 	}
 	if job.ClusterID != 0 {
 		v.ClusterID = output.ID(job.ClusterID)
@@ -136,12 +138,27 @@ func (v nodeView) outcome(w io.Writer) {
 	if v.Revision > 0 {
 		row(w, "revision", fmt.Sprint(v.Revision))
 	}
+	if v.kubernetesWorks {
+		row(w, "API", "the API server is ready, and reads Secrets")
+	}
 	if len(v.WayBack) > 0 {
 		fmt.Fprintln(w)
-		output.Advice(w, "", v.wayBack())
+		output.Advice(w, "", v.wayBack()+v.whenToDelete())
 	}
 	fmt.Fprintln(w)
 	output.Advice(w, "Next: ", v.next.String())
+}
+
+// whenToDelete says how long the old data is needed. After a stop that has given up a job, it may be the only data.
+func (v nodeView) whenToDelete() string {
+	if v.Command == node.Stop || len(v.oldData) == 0 {
+		return ""
+	}
+	line := []string{"rm", "-r"}
+	for _, kept := range v.oldData {
+		line = append(line, kept.At)
+	}
+	return "\nWhen the cluster is healthy, lacks nothing and has a new backup, you may delete the old data:" + hint.Command(line...)
 }
 
 func (v nodeView) wayBack() string {
