@@ -122,7 +122,7 @@ func encryptSteps(r *Report, config *kube.EncryptionConfig, distribution string)
 	}
 	// An API server without the key cannot list the resource any more as soon as another one has encrypted an object.
 	rollOut := Step{Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time, so that all of them know the key; " +
-		"only then move the encrypting provider to the first place, and restart them again"}
+		"only then move the encrypting provider to the first place, and restart them again; " + distro.WhereAPIServersRead(distribution)}
 	if config != nil {
 		add := Step{Why: "if the encryption configuration has no encrypting provider for " + joinWithCommas(plain) + ", add one after identity, and keep the existing providers"}
 		return []Step{add, rollOut}
@@ -132,8 +132,8 @@ func encryptSteps(r *Report, config *kube.EncryptionConfig, distribution string)
 	if slices.ContainsFunc(plain, isResourceName) {
 		write.Command = fmt.Sprintf(newConfig, strings.Join(slices.DeleteFunc(plain, func(s string) bool { return !isResourceName(s) }), ", "))
 	}
-	if distribution == distro.Kubeadm && write.Command != "" {
-		return append([]Step{write}, stepsOf(distro.KubeadmEncryption(newConfigFile))...)
+	if own := distro.EncryptionSteps(distribution, newConfigFile); own != nil && write.Command != "" {
+		return append([]Step{write}, stepsOf(own)...)
 	}
 	return []Step{write, rollOut}
 }

@@ -97,6 +97,9 @@ func (c Cause) nextOn(f Facts) string { return c.steps(f, c.Next).String() }
 // start returns the steps that start etcd. The kubelet waits for minutes after a crash, and beside an API server without etcd.
 func (f Facts) start(lead string) distro.Steps {
 	switch {
+	case f.Node.LacksManifest():
+		missing := distro.Step{Why: lead + "put the manifest back: " + f.Node.Obstacle.Why}
+		return slices.Concat(distro.Steps{missing}, f.Node.Obstacle.Next, distro.Steps{{Why: "then start etcd", Command: f.Node.Advice.Start}})
 	case f.manifest == "":
 		return distro.Steps{{Why: lead + "start etcd", Command: f.Node.Advice.Start}}
 	case !f.Node.Operable() || f.Data.IsEmpty: // "node start" needs data

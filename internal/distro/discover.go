@@ -57,7 +57,7 @@ func distributions() []distribution {
 		{"kops", kops},
 		{"k8s-snap", k8sSnap},
 		{"microk8s", microk8s},
-		{"minikube", minikube},
+		{Minikube, minikube},
 		{Kubeadm, kubeadm},
 		{"kubespray", kubespray},
 		{"etcd.conf", packaged("/etc/etcd/etcd.conf", "/etc/etcd/etcd.env")},
@@ -67,8 +67,11 @@ func distributions() []distribution {
 	}
 }
 
-// Kubeadm is the name of that distribution.
-const Kubeadm = "kubeadm"
+// The names of these distributions.
+const (
+	Kubeadm  = "kubeadm"
+	Minikube = "minikube"
+)
 
 // packageDefaults is the name of an etcd whose settings are in /etc/default.
 const packageDefaults = "default"
@@ -182,13 +185,14 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 	n.EtcdFlags, n.APIFlags, n.SettingsFiles = member, api, h.existing(d.etcd)
 	if n.Etcd.Manager == Systemd {
 		u := h.readUnit(programEtcd)
-		n.Journal, n.SettingsFiles = n.Etcd.Unit(), h.existing(slices.Concat(n.SettingsFiles, []string{u.flags()["config-file"]}, u.variableFiles, u.files))
+		n.Journal, n.SettingsFiles = n.Etcd.Unit(), h.existing(slices.Concat(n.SettingsFiles, []string{u.configFile()}, u.variableFiles, u.files))
 	}
 	h.applyEtcd(&n, member)
-	if n.Operable() {
+	applyAPIServer(&n, api, member != nil)
+	n.Obstacle = h.obstacle(d, n)
+	if n.Operable() || n.LacksManifest() {
 		n.Advice.Stop, n.Advice.Start = "etcdkit node stop", "etcdkit node start"
 	}
-	applyAPIServer(&n, api, member != nil)
 	if len(n.Endpoints) == 0 {
 		return Node{}, fs.ErrNotExist
 	}
@@ -217,6 +221,9 @@ func (h *host) applyEtcd(n *Node, member Settings) {
 		n.EncryptionConfig = ""
 	}
 	n.DataDir = cmp.Or(member["data-dir"], n.DataDir)
+	if member[keyUnmapped] != "" {
+		n.DataDir = "" // a folder of the node with the same path says nothing about this member
+	}
 	n.LocalURL = cmp.Or(h.clientURL(member), n.LocalURL)
 	applyMembership(n, member)
 	if pages := slices.Concat(member.list("listen-metrics-urls"), member.list("listen-client-http-urls")); pages != nil {

@@ -41,6 +41,8 @@ type Node struct {
 
 	// Etcd and APIServer say what starts these programs, unless the distribution does.
 	Etcd, APIServer Service
+	// Obstacle can say why the node is not Operable.
+	Obstacle Obstacle
 	// EtcdFlags and APIFlags are the settings of these programs; nil if unknown.
 	EtcdFlags, APIFlags Settings
 	// SettingsFiles are where the settings of etcd can be changed.

@@ -21,24 +21,78 @@ const (
 	FlagClusterState = "initial-cluster-state"
 )
 
-// WithFlags returns the new content of each file that must change to give the node's etcd these
-// flags. It writes nothing, and returns an error unless the new files have the wanted effect.
+// ErrSettings means that the settings of etcd cannot be changed as needed.
+var ErrSettings = errors.New("cannot change the settings of etcd")
+
+// WithFlags returns the new content of each file that must change to give the node's etcd these flags. A file may not
+// exist yet. It writes nothing, and returns an error unless the new files have the wanted effect, also after a reboot.
+//
+// FlagCluster must list n.PeerURLs. etcd compares it with the URLs that it advertises, so they are set, too.
 func (n Node) WithFlags(root fs.FS, flags map[string]string) (map[string][]byte, error) {
 	h := &host{root: root, edited: map[string][]byte{}}
+	if members := flags[FlagCluster]; members != "" {
+		current := h.settingsOf(n.Etcd)
+		if err := n.checkJoining(current, members); err != nil {
+			return nil, err
+		}
+		if !slices.Equal(current.list(flagPeerURLs), n.PeerURLs) {
+			flags = maps.Clone(flags)
+			flags[flagPeerURLs] = strings.Join(n.PeerURLs, ",")
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
-		value := flags[name]
-		if h.settingsOf(n.Etcd)[name] == value {
-			continue
-		}
-		err := h.setFlag(n.Etcd, name, value)
-		if err == nil && h.settingsOf(n.Etcd)[name] != value {
-			err = errors.New("its settings have an unknown form")
-		}
-		if err != nil {
-			return nil, hint.With(fmt.Errorf("set --%s of etcd: %w", name, err), "set %s by hand, and run the command again", hint.ShellLine("--"+name+"="+value))
+		if err := h.ensureFlag(n.Etcd, name, flags[name]); err != nil {
+			return nil, hint.With(fmt.Errorf("%w: set --%s: %w", ErrSettings, name, err),
+				"set %s by hand, and run the command again", hint.ShellLine("--"+name+"="+flags[name]))
 		}
 	}
 	return h.edited, nil
+}
+
+// checkJoining returns an error if etcd could not join the members of an --initial-cluster with its other settings.
+func (n Node) checkJoining(current Settings, members string) error {
+	where := ""
+	if len(n.SettingsFiles) > 0 {
+		where = " in " + strings.Join(n.SettingsFiles, " or ")
+	}
+	var discovery []string
+	for _, name := range []string{"discovery", "discovery-srv", "discovery-endpoints", "discovery-token"} {
+		if current[name] != "" {
+			discovery = append(discovery, current.Spelling(name, name))
+		}
+	}
+	if names := strings.Join(discovery, " and "); names != "" {
+		return hint.With(fmt.Errorf("%w: etcd does not start with --%s beside %s", ErrSettings, FlagCluster, names),
+			"remove %s%s, and run the command again; a member needs discovery only for its first start", names, where)
+	}
+	if hasOtherHosts(members) && !slices.ContainsFunc(n.PeerURLs, func(u string) bool { return !isLoopback(u) }) {
+		return hint.With(fmt.Errorf("%w: the other members cannot reach its peer URL %s", ErrSettings, strings.Join(n.PeerURLs, ",")),
+			"set --%s and --listen-peer-urls to the address of this node%s, and run the command again", flagPeerURLs, where)
+	}
+	return nil
+}
+
+// ensureFlag sets a flag unless it has the value, and checks the result.
+func (h *host) ensureFlag(s Service, name, value string) error {
+	if h.settingsOf(s)[name] == value {
+		return nil
+	}
+	if err := h.setFlag(s, name, value); err != nil {
+		return err
+	}
+	if h.settingsOf(s)[name] != value {
+		return errors.New("the settings have an unknown form")
+	}
+	for _, file := range slices.Sorted(maps.Keys(h.edited)) {
+		if isVolatile(file) {
+			return fmt.Errorf("it stands in %s, which a reboot deletes", file)
+		}
+	}
+	return nil
+}
+
+func isVolatile(file string) bool {
+	return strings.HasPrefix(file, "/run/") || strings.HasPrefix(file, "/var/run/")
 }
 
 // settingsOf returns the flags with which etcd will start, or nil.
@@ -46,7 +100,7 @@ func (h *host) settingsOf(s Service) Settings {
 	if s.Manager == Systemd {
 		return h.etcdOf(h.readUnit(programEtcd))
 	}
-	flags, _ := h.firstSettings(podFiles(programEtcd), programEtcd) // setFlag reports the error
+	flags, _ := h.firstSettings(h.podFiles(programEtcd), programEtcd) // setFlag reports the error
 	return flags
 }
 
@@ -57,16 +111,14 @@ func (h *host) setFlag(s Service, name, value string) error {
 	setKey := func(file *yaml.Node) { *child(file, name) = *scalar(value) }
 	if s.Manager == Systemd {
 		u := h.readUnit(programEtcd)
-		if file := u.flags()["config-file"]; file != "" {
+		if file := u.configFile(); file != "" {
 			return h.editYAML(file, setKey)
 		}
 		return h.setInUnit(u, name, value)
 	}
-	manifest := s.Manifest()
-	if !h.exists(manifest) {
-		manifest = s.StoppedManifest()
-	}
-	flags, err := h.readSettings(manifest, programEtcd)
+	places := h.podFiles(programEtcd)
+	manifest := places[max(0, slices.IndexFunc(places, h.exists))]
+	flags, _, err := h.readSettings(manifest, programEtcd)
 	if err != nil {
 		return err
 	}
@@ -93,16 +145,33 @@ func (h *host) setInUnit(u unit, name, value string) error {
 	if found {
 		return nil
 	}
-	file, line := u.files[len(u.files)-1], "[Service]\nEnvironment="+variable+"="+value
-	if len(u.variableFiles) > 0 {
-		file, line = u.variableFiles[len(u.variableFiles)-1], variable+"="+value
-	}
+	file, line := u.placeFor(variable + "=" + value)
 	raw, err := h.read(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		raw = []byte("# Written by etcdkit. With these settings, an empty data directory starts no second cluster.")
+	} else if err != nil {
+		return err
+	}
 	h.edited[file] = []byte(strings.TrimSuffix(string(raw), "\n") + "\n" + line + "\n")
-	return err
+	return nil
 }
 
-// setInPod sets a flag of the container etcd.
+// placeFor returns the file to which a new variable is added, and its line there. The file must outlast a reboot and an
+// upgrade of etcd's package, so it can be a new drop-in.
+func (u unit) placeFor(assignment string) (file, line string) {
+	for _, file := range slices.Backward(u.variableFiles) {
+		if !isVolatile(file) {
+			return file, assignment
+		}
+	}
+	file = u.files[len(u.files)-1]
+	if !strings.HasPrefix(file, unitFolder+"/") {
+		file = unitFolder + "/" + Service{Program: programEtcd}.Unit() + ".d/" + settingsDropIn
+	}
+	return file, "[Service]\nEnvironment=" + assignment
+}
+
+// setInPod changes a setting of the container etcd where it stands, or adds a flag.
 func setInPod(pod *yaml.Node, name, value string) {
 	for _, c := range child(child(pod, "spec"), "containers").Content {
 		if child(c, "name").Value != programEtcd {
@@ -111,9 +180,12 @@ func setInPod(pod *yaml.Node, name, value string) {
 		var last *yaml.Node
 		found := false
 		for i := 0; i+1 < len(c.Content); i += 2 {
-			if key := c.Content[i].Value; key == "command" || key == "args" {
+			switch c.Content[i].Value {
+			case "command", "args":
 				last = c.Content[i+1]
 				found = replaceFlag(last.Content, name, value) || found
+			case "env":
+				found = replaceVariable(c.Content[i+1].Content, variableOf(name), value) || found
 			}
 		}
 		if last != nil && !found {
@@ -129,6 +201,16 @@ func replaceFlag(words []*yaml.Node, name, value string) (found bool) {
 			word.Value, found = "--"+name+"="+value, true
 		case word.Value == "--"+name && i+1 < len(words):
 			words[i+1].Value, found = value, true
+		}
+	}
+	return found
+}
+
+func replaceVariable(variables []*yaml.Node, name, value string) (found bool) {
+	for _, variable := range variables {
+		if child(variable, "name").Value == name {
+			variable.Content = []*yaml.Node{scalar("name"), scalar(name), scalar("value"), scalar(value)}
+			found = true
 		}
 	}
 	return found

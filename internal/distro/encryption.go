@@ -13,12 +13,47 @@ const flagEncryption = "encryption-provider-config"
 // RestartCommand restarts etcd and the API server of a node, and waits for both.
 const RestartCommand = "etcdkit node stop && etcdkit node start"
 
-// KubeadmEncryption returns the steps that turn on encryption with a new file, whose last two lines are identity and
-// the new provider.
-func KubeadmEncryption(newFile string) Steps {
+// EncryptionSteps returns the steps that turn on encryption with a new file, whose last two lines are identity and
+// the new provider. It returns nil for a distribution whose way is not known.
+func EncryptionSteps(distribution, newFile string) Steps {
+	switch distribution {
+	case Kubeadm:
+		return kubeadmEncryption(newFile)
+	case Minikube:
+		return minikubeEncryption(newFile)
+	}
+	return nil
+}
+
+// WhereAPIServersRead says where a file must be so that the API servers of a distribution can read it.
+func WhereAPIServersRead(distribution string) string {
+	if distribution == Minikube {
+		return "the file must be in " + minikubeCerts + ", because " + minikubeResets
+	}
+	return "an API server in a pod needs a mount for the file"
+}
+
+// minikubeResets is what StartCluster in pkg/minikube/bootstrapper/kubeadm does.
+const minikubeResets = "minikube start deletes all data of the cluster if the API server does not start"
+
+// minikubeEncryption uses the only folder of minikube that the API server's pod mounts. A new --extra-config replaces
+// all earlier ones: see updateExistingConfigFromFlags in cmd/minikube/cmd.
+func minikubeEncryption(newFile string) Steps {
+	const file = minikubeCerts + "/encryption-config.yaml"
+	return append(Steps{
+		{ByHand, "on each control-plane node, put that file into the folder that the API server's pod mounts", "(umask 077; set -C; cat " + newFile + " > " + file + ")"},
+		{ByHand, "take a backup, because " + minikubeResets, "etcdkit snapshot save REPO"},
+		{
+			ByHand, "where you run minikube, restart the API server with the file; also repeat each --extra-config of your earlier starts, which this one replaces",
+			"minikube start --extra-config=apiserver." + flagEncryption + "=" + file,
+		},
+	}, useNewKey(file)...)
+}
+
+func kubeadmEncryption(newFile string) Steps {
 	const dir = "/etc/kubernetes/encryption"
 	const file = dir + "/config.yaml"
-	return Steps{
+	return append(Steps{
 		{ByHand, "copy that file to every control-plane node, and put it in place on each", "(umask 077; set -C; mkdir -p " + dir + "; cat " + newFile + " > " + file + ")"},
 		{
 			ByHand, "add the flag and the mount to apiServer in the ClusterConfiguration, where an upgrade keeps them: " +
@@ -31,6 +66,12 @@ func KubeadmEncryption(newFile string) Steps {
 				"first add your own changes of them to the ClusterConfiguration, or pass your --patches",
 			"kubeadm upgrade node phase control-plane --etcd-upgrade=false --certificate-renewal=false",
 		},
+	}, useNewKey(file)...)
+}
+
+// useNewKey returns the steps that make the API servers encrypt with the last provider of their file.
+func useNewKey(file string) Steps {
+	return Steps{
 		{
 			ByHand, "only when all API servers know the key, move identity to the last place on each node",
 			"sed -i '/- identity:/{$!{h;d}};${/- identity:/!G}' " + file,

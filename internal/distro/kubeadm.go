@@ -5,6 +5,7 @@ import "path"
 const (
 	localEndpoint = "https://127.0.0.1:2379"
 	manifests     = "/etc/kubernetes/manifests"
+	minikubeCerts = "/var/lib/minikube/certs"
 )
 
 // kubeadm runs etcd and the API server as static pods. Source: cmd/kubeadm/app/phases/etcd/local.go
@@ -12,11 +13,11 @@ const (
 // reference. The renewal is the command that minikube runs.
 func kubeadm(h *host) description {
 	certs := "/etc/kubernetes/pki"
-	member, _ := h.firstSettings(podFiles(programEtcd), programEtcd) // find reports the error
+	member, _ := h.firstSettings(h.podFiles(programEtcd), programEtcd) // find reports the error
 	if dir := path.Dir(member["trusted-ca-file"]); path.Base(dir) == "etcd" && h.exists(dir+"/healthcheck-client.crt") {
 		certs = path.Dir(dir) // certificatesDir
 	}
-	d := staticPods(certs, "/var/lib/etcd")
+	d := h.staticPods(certs, "/var/lib/etcd")
 	d.defaults.Advice.Renew = Steps{
 		{ByHand, "on each control-plane node, renew the certificates", "kubeadm certs renew all"},
 		{ByHand, "then restart the static pods of that node", ""},
@@ -31,18 +32,18 @@ func kubeadm(h *host) description {
 
 // minikube is kubeadm with other folders. Source: GuestKubernetesCertsDir in pkg/minikube/vmpath, and
 // EtcdDataDir. The renewal is where it prints "kubeadm certificates have expired".
-func minikube(*host) description {
-	d := staticPods("/var/lib/minikube/certs", "/var/lib/minikube/etcd")
+func minikube(h *host) description {
+	d := h.staticPods(minikubeCerts, "/var/lib/minikube/etcd")
 	d.defaults.Advice.Renew = Steps{{ByHand, "restart minikube, which renews expired certificates", "minikube stop && minikube start"}}
 	return d
 }
 
-func staticPods(certs, dataDir string) description {
+func (h *host) staticPods(certs, dataDir string) description {
 	return description{
 		cas:         []string{certs + "/etcd/ca.crt"},
 		clients:     pairs(certs+"/etcd/healthcheck-client", certs+"/etcd/server", certs+"/apiserver-etcd-client"),
-		etcd:        podFiles(programEtcd),
-		apiServer:   podFiles(programAPIServer),
+		etcd:        h.podFiles(programEtcd),
+		apiServer:   h.podFiles(programAPIServer),
 		hasServices: true,
 		defaults: Node{
 			LocalURL: localEndpoint, MetricsURLs: []string{usualMetrics}, DataDir: dataDir,
@@ -73,10 +74,10 @@ func kubespray(h *host) description {
 // packaged is an etcd that a service manager starts with a file of variables or of YAML, as the
 // packages of Debian, Fedora and SUSE do. The file is the source of all facts.
 func packaged(files ...string) func(*host) description {
-	return func(*host) description {
+	return func(h *host) description {
 		return description{
 			etcd:        files,
-			apiServer:   podFiles(programAPIServer),
+			apiServer:   h.podFiles(programAPIServer),
 			hasServices: true,
 			defaults:    Node{Files: files, Advice: Advice{Stop: "systemctl stop etcd", Start: "systemctl start etcd"}},
 		}
@@ -84,10 +85,10 @@ func packaged(files ...string) func(*host) description {
 }
 
 // unknown leaves everything to the flags of the static pods, of the units or of the running processes.
-func unknown(*host) description {
+func unknown(h *host) description {
 	return description{
-		etcd:        append(podFiles(programEtcd), manifests+"/etcd.manifest"),
-		apiServer:   append(podFiles(programAPIServer), manifests+"/kube-apiserver.manifest"),
+		etcd:        append(h.podFiles(programEtcd), manifests+"/etcd.manifest"),
+		apiServer:   append(h.podFiles(programAPIServer), manifests+"/kube-apiserver.manifest"),
 		hasServices: true,
 	}
 }

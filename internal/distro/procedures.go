@@ -7,19 +7,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// StopSteps are the steps of "node stop".
-func (n Node) StopSteps() Steps {
-	return slices.Concat(n.APIServer.step(StopAPIServer, "stop the API server"), n.Etcd.step(StopEtcd, "stop etcd"))
-}
-
-// step returns a step, or none if the node does not have the service.
-func (s Service) step(action Action, why string) Steps {
-	if s.Manager == Unmanaged {
-		return nil
-	}
-	return Steps{{Action: action, Why: why}}
-}
-
 // RejoinCommand gives the member of a node new data from its cluster.
 const RejoinCommand = "etcdkit node rejoin"
 

@@ -90,7 +90,7 @@ func (h *host) flagsOf(dir, program string) Settings {
 		}
 	}
 	all["data-dir"] = cmp.Or(all["data-dir"], cmp.Or(all["name"], defaultName)+".etcd")
-	all["listen-client-urls"] = cmp.Or(all["listen-client-urls"], "http://localhost:2379")
+	all["listen-client-urls"] = cmp.Or(all["listen-client-urls"], defaultClientURL)
 	maps.DeleteFunc(all, func(name, _ string) bool { return strings.HasPrefix(name, "etcdctl-") }) // inherited, perhaps for another cluster
 	all.movePaths(onNode)
 	if isTemporary(all["data-dir"]) {
@@ -163,13 +163,18 @@ func (h *host) only(matches func(process) bool) (flags Settings) {
 // isDefaultTaken reports whether something else than the node's etcd listens on the default
 // endpoint, such as a tunnel. Commands without settings then mean that one.
 func (h *host) isDefaultTaken(n Node) bool {
-	const port, listening = ":094B", "0A" // 2379
 	listensThere := func(p process) bool {
 		return slices.ContainsFunc(p.flags.clientURLs(), func(u string) bool { return isLoopback(u) && portOf(u) == portOf(localEndpoint) })
 	}
 	if portOf(n.LocalURL) == portOf(localEndpoint) && (isLoopback(n.LocalURL) || h.only(listensThere) != nil) {
 		return false
 	}
+	return h.hasDefaultListener()
+}
+
+// hasDefaultListener reports whether a program listens on port 2379 of loopback.
+func (h *host) hasDefaultListener() bool {
+	const port, listening = ":094B", "0A" // 2379
 	for line := range strings.Lines(h.text("/proc/net/tcp") + h.text("/proc/net/tcp6")) {
 		fields := strings.Fields(line)
 		if len(fields) < 4 || fields[3] != listening {

@@ -44,15 +44,22 @@ func (s Service) StoppedManifest() string { return StoppedManifests + "/" + s.Pr
 // Unit returns the name of a service of systemd.
 func (s Service) Unit() string { return s.Program + ".service" }
 
+// The drop-ins that etcdkit writes. Their names make systemd read them last.
+const (
+	stopDropIn     = "zz-etcdkit-stop.conf"
+	settingsDropIn = "zz-etcdkit-settings.conf"
+)
+
 // StopFile returns the drop-in that keeps a unit stopped.
-func (s Service) StopFile() string { return unitFolder + "/" + s.Unit() + ".d/zz-etcdkit-stop.conf" }
+func (s Service) StopFile() string { return unitFolder + "/" + s.Unit() + ".d/" + stopDropIn }
 
 // PIDs returns the processes of a service of the node below root. One with another address is not among them.
 func (n Node) PIDs(root fs.FS, s Service) (pids []int) {
+	peerURLs := slices.Concat(n.PeerURLs, n.EtcdFlags.list(flagPeerURLs)) // the flag may be outdated
 	for _, p := range (&host{root: root}).running() {
 		isOwn := apiAddress(p.flags) == n.APIAddress
 		if p.program == programEtcd {
-			isOwn = slices.ContainsFunc(p.flags.list("initial-advertise-peer-urls"), func(u string) bool { return slices.Contains(n.PeerURLs, u) })
+			isOwn = slices.ContainsFunc(p.flags.peerURLs(), func(u string) bool { return slices.Contains(peerURLs, u) })
 		}
 		if p.program == s.Program && isOwn {
 			pids = append(pids, p.pid)
@@ -82,7 +89,7 @@ func (s Service) Copies(root fs.FS) (files []string) {
 		}
 		return pod.Metadata
 	}
-	own := cmp.Or(podIn(s.Manifest()), podIn(s.StoppedManifest()))
+	own := cmp.Or(podIn(s.Manifest()), podIn(s.StoppedManifest()), podIn(h.movedManifest(s)))
 	if own.Name == "" {
 		return nil
 	}
@@ -95,10 +102,10 @@ func (s Service) Copies(root fs.FS) (files []string) {
 	return files
 }
 
-// podFiles returns where the manifest of a static pod can be.
-func podFiles(program string) []string {
-	s := Service{Program: program}
-	return []string{s.Manifest(), s.StoppedManifest()}
+// Obstacle is why the node commands cannot operate an etcd of a kind that they know.
+type Obstacle struct {
+	Why  string // "" if there is none
+	Next Steps  // remove it
 }
 
 // Operable reports whether the node commands can stop, start and configure the member of this node.
@@ -110,7 +117,7 @@ func (n Node) Operable() bool {
 // can be nil. servers are the endpoints of the node's API server.
 func (h *host) etcdService(d description, member Settings, servers []string) (Service, Settings) {
 	pod := Service{Manager: Kubelet, Program: programEtcd}
-	if slices.Contains(d.etcd, pod.Manifest()) && h.existing(podFiles(programEtcd)) != nil {
+	if slices.Contains(d.etcd, pod.Manifest()) && h.existing(h.podFiles(programEtcd)) != nil {
 		return pod, member
 	}
 	u := h.readUnit(programEtcd)
@@ -118,18 +125,52 @@ func (h *host) etcdService(d description, member Settings, servers []string) (Se
 	if member != nil {
 		servers = member.clientURLs()
 	}
+	if ofUnit != nil && ofUnit.clientURLs() == nil {
+		if !u.callsEtcd() || h.hasOtherDefaultEtcd(ofUnit, member, servers) {
+			return Service{}, member
+		}
+		ofUnit["listen-client-urls"] = defaultClientURL
+	}
 	if ofUnit == nil || (servers != nil && !ofUnit.listensAt(servers)) {
 		return Service{}, member
 	}
 	for name, value := range member {
 		ofUnit[name] = cmp.Or(ofUnit[name], value)
 	}
+	if u.callsEtcd() {
+		ofUnit[flagListenPeerURLs] = cmp.Or(ofUnit[flagListenPeerURLs], defaultPeerURL)
+	}
 	return Service{Manager: Systemd, Program: programEtcd, User: u.user}, ofUnit
+}
+
+// hasOtherDefaultEtcd reports whether the default endpoint is that of another etcd than the one of a unit without
+// client URLs. A package installs such a unit, also where it is never used. member and servers can be nil.
+func (h *host) hasOtherDefaultEtcd(ofUnit, member Settings, servers []string) bool {
+	if member != nil {
+		return member["data-dir"] != ofUnit["data-dir"]
+	}
+	usesTLS := slices.ContainsFunc(servers, func(server string) bool { return parseURL(server).Scheme == "https" })
+	return usesTLS || h.hasDefaultListener()
+}
+
+// obstacle returns what keeps the node commands from the etcd of a node.
+func (h *host) obstacle(d description, n Node) Obstacle {
+	isUsuallyAPod := slices.Contains(d.etcd, Service{Program: programEtcd}.Manifest()) && d.cas != nil
+	switch unmapped := n.EtcdFlags[keyUnmapped]; {
+	case unmapped != "":
+		return Obstacle{
+			"etcd runs in a container, and it is unknown where its " + unmapped + " is on this node",
+			Steps{{ByHand, "mount that path from a folder of the node, or work without the node commands", ""}},
+		}
+	case isUsuallyAPod && n.Etcd.Manager == Unmanaged && n.LocalURL != "":
+		return h.missingManifest()
+	}
+	return Obstacle{}
 }
 
 // apiService returns what starts the node's API server, and the flags of its unit if api is nil.
 func (h *host) apiService(api Settings) (Service, Settings) {
-	if h.existing(podFiles(programAPIServer)) != nil {
+	if h.existing(h.podFiles(programAPIServer)) != nil {
 		return Service{Manager: Kubelet, Program: programAPIServer}, api
 	}
 	u := h.readUnit(programAPIServer)
@@ -148,7 +189,10 @@ func applyMembership(n *Node, member Settings) {
 		return
 	}
 	n.MemberName, n.InitialCluster = cmp.Or(member["name"], defaultName), member[FlagCluster]
-	n.PeerURLs = member.list("initial-advertise-peer-urls")
+	n.PeerURLs = member.list(flagPeerURLs)
+	if n.Etcd.Manager == Systemd && member[flagListenPeerURLs] != "" {
+		n.PeerURLs = member.peerURLs()
+	}
 	n.PeerTLS = etcd.TLS{
 		CACert: member["peer-trusted-ca-file"],
 		Cert:   cmp.Or(member["peer-client-cert-file"], member["peer-cert-file"]),

@@ -68,6 +68,36 @@ func TestFlagsAreSetWhereTheNodeKeepsThem(t *testing.T) {
 			after:  "initial-cluster: a=b,c=d\nforce-new-cluster: false\ninitial-cluster-state: existing\n",
 			others: []string{units + "etcd.service\nExecStart=/bin/etcd --config-file /opt/etcd.yml\n"},
 		},
+		"a variable of a pod": {
+			file: manifests + "etcd.yaml", head: podHead,
+			before: "    env:\n    - {name: ETCD_INITIAL_CLUSTER_STATE, value: new}\n",
+			after:  "    - --initial-cluster=a=b,c=d\n    env:\n    - {name: ETCD_INITIAL_CLUSTER_STATE, value: existing}\n",
+		},
+		"a manifest that was moved by hand": {
+			file: "etc/kubernetes/etcd.yaml", head: podHead,
+			after: "    - --initial-cluster=a=b,c=d\n    - --initial-cluster-state=existing\n",
+		},
+		"a stopped unit without a file of variables": {
+			file: units + "etcd.service", head: "[Service]\nExecStart=/bin/etcd" + unitFlags + "\n",
+			after:  "[Service]\nEnvironment=ETCD_INITIAL_CLUSTER=a=b,c=d\n[Service]\nEnvironment=ETCD_INITIAL_CLUSTER_STATE=existing\n",
+			others: []string{units + "etcd.service.d/zz-etcdkit-stop.conf\n[Unit]\n"},
+		},
+		"a unit without a peer URL": {
+			file: "etc/default/etcd", head: "ETCD_NAME=n1\nETCD_DATA_DIR=/data\nETCD_LISTEN_PEER_URLS=http://10.0.0.1:2380\n",
+			after:  "ETCD_INITIAL_ADVERTISE_PEER_URLS=http://10.0.0.1:2380\nETCD_INITIAL_CLUSTER=a=b,c=d\nETCD_INITIAL_CLUSTER_STATE=existing\n",
+			others: []string{units + "etcd.service\nEnvironmentFile=/etc/default/etcd\nEnvironmentFile=/run/more\nExecStart=/bin/etcd\n", "run/more\nA=b\n"},
+		},
+		"a container with a file of variables": {
+			file: "opt/etcd.env", head: unitValues + "ETCD_NAME=n1\nETCD_DATA_DIR=/inside\n",
+			after:  "ETCD_INITIAL_CLUSTER=a=b,c=d\nETCD_INITIAL_CLUSTER_STATE=existing\n",
+			others: []string{units + "etcd.service\nExecStart=/usr/bin/podman run --name etcd --env-file /opt/etcd.env -v /data:/inside:Z etcd:3\n"},
+		},
+		"a container does not get the variables of its unit": {
+			file: units + "etcd.service", head: "[Service]\nExecStart=/usr/bin/docker run -v /data:/data etcd:3 etcd" + unitFlags + "\n",
+		},
+		"a flag that a reboot would delete": {
+			file: "run/systemd/system/etcd.service", head: "[Service]\nExecStart=/bin/etcd" + unitFlags + " --initial-cluster old\n",
+		},
 		"a shell in a pod is left alone": {
 			file: manifests + "etcd.yaml", head: "spec:\n  containers:\n  - name: etcd\n    command: [sh, -c, 'exec etcd" + unitFlags + "']\n",
 		},
@@ -95,7 +125,7 @@ func TestFlagsAreSetWhereTheNodeKeepsThem(t *testing.T) {
 func TestTheUnitOfAnotherEtcdIsNotOperated(t *testing.T) {
 	t.Parallel()
 	root := node(units+"etcd.service\nExecStart=/bin/etcd"+unitFlags, manifests+"kube-apiserver.yaml\n"+withFlags("--etcd-servers=http://10.0.1.1:2379"))
-	if n, err := distro.Discover(root, ""); err != nil || n.Operable() || len(n.StopSteps()) != 1 {
+	if n, err := distro.Discover(root, ""); err != nil || n.Operable() || n.APIServer.Manager != distro.Kubelet {
 		t.Errorf("want only the API server: %+v, %v", n, err)
 	}
 }

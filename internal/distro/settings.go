@@ -108,9 +108,10 @@ func (s Settings) movePaths(to func(string) string) {
 // firstSettings returns the flags in the first file that exists, or nil.
 func (h *host) firstSettings(files []string, program string) (Settings, error) {
 	for _, name := range files {
-		s, err := h.readSettings(name, program)
+		s, seen, err := h.readSettings(name, program)
 		if err == nil && s["config-file"] != "" && program == programEtcd { // etcd then ignores all other flags
 			s, err = h.readYAML(s["config-file"])
+			s.moveToNode(seen)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
 			return s, err
@@ -119,29 +120,31 @@ func (h *host) firstSettings(files []string, program string) (Settings, error) {
 	return nil, nil
 }
 
-// readSettings reads a file in the format that its place implies.
-func (h *host) readSettings(name, program string) (Settings, error) {
+// readSettings reads a file in the format that its place implies. Only a pod has mounts.
+func (h *host) readSettings(name, program string) (Settings, mounts, error) {
 	dir, ext := path.Base(path.Dir(name)), path.Ext(name)
-	isPod := strings.HasSuffix(dir, "manifests")
+	isMovedPod := strings.HasPrefix(name, kubernetesFolder+"/") && path.Base(name) == program+".yaml"
+	isPod := strings.HasSuffix(dir, "manifests") || isMovedPod
 	if !isPod && (ext == ".yaml" || ext == ".yml" || path.Base(name) == "config") {
-		return h.readYAML(name)
+		s, err := h.readYAML(name)
+		return s, nil, err
 	}
 	raw, err := h.read(name)
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	case isPod:
-		s, err := parsePod(raw, program)
+		s, seen, err := parsePod(raw, program)
 		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", name, err)
+			return nil, nil, fmt.Errorf("read %s: %w", name, err)
 		}
-		return s, nil
+		return s, seen, nil
 	case dir == "args": // of a snap, in /var/snap/NAME/{current,common}
 		snap := path.Dir(path.Dir(path.Dir(name)))
 		expand := strings.NewReplacer("${SNAP_DATA}", snap+"/current", "${SNAP_COMMON}", snap+"/common")
-		return parseFlags(words(expand.Replace(string(raw)))), nil
+		return parseFlags(words(expand.Replace(string(raw)))), nil, nil
 	}
-	return parseVariables(strings.Split(string(raw), "\n")), nil
+	return parseVariables(strings.Split(string(raw), "\n")), nil, nil
 }
 
 // readYAML reads a configuration file of etcd, k3s or RKE2, whose keys are the names of flags.
@@ -167,6 +170,7 @@ func (h *host) readYAML(name string) (Settings, error) {
 	add("", file)
 	add("", file["client-transport-security"])
 	add("peer-", file["peer-transport-security"])
+	add("discovery-", file["discovery-config"])
 	return s, nil
 }
 
@@ -196,10 +200,10 @@ type container struct {
 }
 
 // parsePod returns the flags of the container that is called program or runs it, with the paths of the node.
-func parsePod(raw []byte, program string) (Settings, error) {
+func parsePod(raw []byte, program string) (Settings, mounts, error) {
 	var p pod
 	if err := yaml.Unmarshal(raw, &p); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, c := range p.Spec.Containers {
 		if c.Name != program && (len(c.Command) == 0 || path.Base(c.Command[0]) != program) {
@@ -216,27 +220,23 @@ func parsePod(raw []byte, program string) (Settings, error) {
 			}
 		}
 		maps.Copy(s, parseFlags(line))
-		s.movePaths(func(name string) string { return p.onNode(c, name) })
-		return s, nil
+		s.moveToNode(p.mountsOf(c))
+		return s, p.mountsOf(c), nil
 	}
-	return nil, fmt.Errorf("no container runs %s: %w", program, fs.ErrNotExist)
+	return nil, nil, fmt.Errorf("no container runs %s: %w", program, fs.ErrNotExist)
 }
 
-// onNode returns where a path in a container is on the node.
-func (p pod) onNode(c container, name string) string {
-	found, longest := name, 0
-	for _, mount := range c.Mounts {
-		at := strings.TrimSuffix(mount.MountPath, "/")
-		if len(at) <= longest || !strings.HasPrefix(name+"/", at+"/") {
-			continue
-		}
+func (p pod) mountsOf(c container) (all mounts) {
+	for _, used := range c.Mounts {
+		m := mount{at: used.MountPath}
 		for _, v := range p.Spec.Volumes {
-			if v.Name == mount.Name && v.HostPath.Path != "" {
-				found, longest = path.Join(v.HostPath.Path, mount.SubPath, name[len(at):]), len(at)
+			if v.Name == used.Name && v.HostPath.Path != "" {
+				m.source = path.Join(v.HostPath.Path, used.SubPath)
 			}
 		}
+		all = append(all, m)
 	}
-	return found
+	return all
 }
 
 // words splits command lines whose arguments contain no spaces. It drops quotes, comments and the

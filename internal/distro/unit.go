@@ -21,13 +21,17 @@ type unit struct {
 	variables     map[string]string
 	command       []string
 	user, workDir string
+	// mounts are not nil if the unit runs a container. The other fields but files then describe that container.
+	mounts mounts
 }
 
 // readUnit returns the service of a program. It is empty if there is none.
 func (h *host) readUnit(program string) unit {
 	u := unit{files: h.unitFiles(program + ".service"), variables: map[string]string{}}
-	hostname := strings.TrimSpace(h.text("/proc/sys/kernel/hostname"))
-	specifiers := strings.NewReplacer("%p", program, "%N", program, "%H", hostname, "%S", "/var/lib", "%%", "%")
+	if u.files == nil {
+		return u
+	}
+	specifiers := h.specifiers(program)
 	var start string
 	for _, file := range u.files {
 		for name, value := range h.assignments(file) {
@@ -49,16 +53,51 @@ func (h *host) readUnit(program string) unit {
 			}
 		}
 	}
-	for _, file := range u.variableFiles { // they override Environment=
+	h.loadVariables(u) // the files override Environment=
+	u.command = words(os.Expand(strings.ReplaceAll(start, `\"`, ""), func(name string) string { return u.variables[name] }))
+	if run := parseContainerRun(u.command); run != nil {
+		return h.inContainer(u, run)
+	}
+	return u
+}
+
+// specifiers replaces what systemd replaces in the unit of a program.
+func (h *host) specifiers(program string) *strings.Replacer {
+	hostname := strings.TrimSpace(h.text("/proc/sys/kernel/hostname"))
+	shortName, _, _ := strings.Cut(hostname, ".")
+	return strings.NewReplacer(
+		"%n", program+".service", "%N", program, "%p", program, "%j", program,
+		"%H", hostname, "%l", shortName, "%m", strings.TrimSpace(h.text("/etc/machine-id")),
+		"%S", "/var/lib", "%E", "/etc", "%L", "/var/log", "%C", "/var/cache", "%t", "/run", "%%", "%")
+}
+
+// loadVariables adds those in the files of a unit.
+func (h *host) loadVariables(u unit) {
+	for _, file := range u.variableFiles {
 		for name, value := range h.assignments(file) {
 			u.variables[name] = strings.Trim(value, `"'`)
 		}
 	}
-	u.command = words(os.Expand(strings.ReplaceAll(start, `\"`, ""), func(name string) string { return u.variables[name] }))
+}
+
+// inContainer returns a unit as the program in its container sees it. That has neither the user of the unit, nor
+// its variables, unless they are passed on.
+func (h *host) inContainer(outer unit, run *containerRun) unit {
+	u := unit{files: outer.files, variableFiles: h.existing(run.variableFiles), variables: map[string]string{}, command: run.command, mounts: run.mounts}
+	h.loadVariables(u)
+	for _, variable := range run.variables {
+		name, value, hasValue := strings.Cut(variable, "=")
+		if !hasValue {
+			value = outer.variables[name]
+		}
+		u.variables[name] = value
+	}
+	u.variableFiles = h.existing(slices.Concat(outer.variableFiles, u.variableFiles))
 	return u
 }
 
-// unitFiles returns the file of a unit and its drop-ins, in the order in which systemd applies them.
+// unitFiles returns the file of a unit and its drop-ins, in the order in which systemd applies them. It omits
+// the drop-in of a stop, which the next start deletes.
 func (h *host) unitFiles(name string) (files []string) {
 	dropIns := map[string]string{}
 	for _, dir := range []string{"/lib/systemd/system", "/usr/lib/systemd/system", "/usr/local/lib/systemd/system", "/run/systemd/system", unitFolder} {
@@ -72,6 +111,12 @@ func (h *host) unitFiles(name string) (files []string) {
 	if files == nil {
 		return nil
 	}
+	for file := range h.edited { // it may not exist yet
+		if path.Dir(file) == unitFolder+"/"+name+".d" {
+			dropIns[path.Base(file)] = file
+		}
+	}
+	delete(dropIns, stopDropIn)
 	for _, base := range slices.Sorted(maps.Keys(dropIns)) {
 		files = append(files, dropIns[base])
 	}
@@ -115,16 +160,33 @@ func (u unit) flags() Settings {
 	return all
 }
 
-// etcdOf returns the settings of a unit's etcd, or nil if they name no client URL.
+// callsEtcd reports whether the unit starts etcd itself, so that etcd's defaults apply. A script could add flags.
+func (u unit) callsEtcd() bool {
+	return len(u.command) > 0 && path.Base(u.command[0]) == programEtcd
+}
+
+// configFile returns where the --config-file of the unit's etcd is on the node, or "".
+func (u unit) configFile() string {
+	flags := u.flags()
+	flags.moveToNode(u.mounts)
+	return flags["config-file"]
+}
+
+// etcdOf returns the settings of a unit's etcd. They are nil if they name neither a client URL nor a data directory,
+// as in a unit that runs a script.
 func (h *host) etcdOf(u unit) Settings {
 	all := u.flags()
-	if file := all["config-file"]; file != "" { // etcd then ignores all other flags
-		all, _ = h.readYAML(file)
+	if all["config-file"] != "" { // etcd then ignores all other flags
+		all, _ = h.readYAML(u.configFile())
 	}
-	if all.clientURLs() == nil {
+	if all.clientURLs() == nil && all["data-dir"] == "" {
 		return nil
 	}
 	all["data-dir"] = cmp.Or(all["data-dir"], cmp.Or(all["name"], defaultName)+".etcd")
+	if u.mounts != nil {
+		all.moveToNode(u.mounts)
+		return all
+	}
 	all.movePaths(func(name string) string {
 		if path.IsAbs(name) {
 			return name

@@ -196,12 +196,19 @@ func (m *Machine) isDataInUse() bool {
 
 // dataOwner returns who must own the files of etcd, or nil for the user of this process.
 func (m *Machine) dataOwner() *owner.IDs {
-	if account, err := user.Lookup(m.Etcd.User); err == nil {
+	account, err := user.Lookup(m.Etcd.User)
+	if err != nil {
+		account, err = user.LookupId(m.Etcd.User)
+	}
+	if err == nil {
 		uid, uidErr := strconv.Atoi(account.Uid)
 		gid, gidErr := strconv.Atoi(account.Gid)
 		if uidErr == nil && gidErr == nil {
 			return &owner.IDs{UID: uid, GID: gid}
 		}
+	}
+	if uid, err := strconv.Atoi(m.Etcd.User); err == nil { // its account may be in a directory service, which this program cannot ask
+		return &owner.IDs{UID: uid, GID: uid}
 	}
 	return cmp.Or(owner.Of(m.data().Member), owner.Of(m.DataDir))
 }

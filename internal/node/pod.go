@@ -33,6 +33,11 @@ type podEnd struct {
 // since its start, as after a reboot during an outage, ignores the removal: it would go on starting etcd with
 // the old flags, even from an empty directory. A new one does not know the pod, and leaves its process to us.
 func (m *Machine) removePod(ctx context.Context, s distro.Service, address string) (end podEnd, err error) {
+	if moved := s.MovedManifest(root()); moved != "" {
+		if err := move(moved, s.StoppedManifest()); err != nil {
+			return end, err
+		}
+	}
 	if exists(s.Manifest()) {
 		if m.knock(ctx, address) != listening { // a pod that crashes may be about to start
 			end.settled = time.Now().Add(kubeletLag)

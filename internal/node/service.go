@@ -2,12 +2,12 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -21,11 +21,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
 // stop stops a service that listens at an address, also for the time after a reboot, and waits until it has ended.
@@ -68,7 +66,7 @@ func start(ctx context.Context, s distro.Service) error {
 		if exists(s.Manifest()) {
 			return nil
 		}
-		return move(s.StoppedManifest(), s.Manifest())
+		return move(cmp.Or(s.MovedManifest(root()), s.StoppedManifest()), s.Manifest())
 	}
 	if exists(s.StopFile()) {
 		if err := errors.Join(os.Remove(s.StopFile()), wholefile.SyncDir(filepath.Dir(s.StopFile()))); err != nil {
@@ -183,61 +181,4 @@ func (m *Machine) checkAPIServer(ctx context.Context) error {
 		return fmt.Errorf("the API server is not ready: %s", resp.Status)
 	}
 	return nil
-}
-
-// configure sets flags of etcd, and keeps each file as it was before the job.
-func (m *Machine) configure(job *Job, flags map[string]string) error {
-	files, err := m.WithFlags(root(), flags)
-	if err != nil {
-		return err
-	}
-	for _, path := range slices.Sorted(maps.Keys(files)) {
-		if err := job.keepSettings(path); err != nil {
-			return err
-		}
-		if err := rewrite(path, files[path]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (j *Job) keepSettings(path string) error {
-	kept := Kept{Path: path, At: filepath.Join(j.folder(), filepath.Base(path))}
-	if slices.ContainsFunc(j.OldSettings, func(k Kept) bool { return k.At == kept.At }) {
-		return nil
-	}
-	old, err := regular.ReadFile(path, maxFileBytes)
-	if err != nil {
-		return err
-	}
-	if err := writeFile(kept.At, old, 0o600); err != nil {
-		return err
-	}
-	j.OldSettings = append(j.OldSettings, kept)
-	return j.save()
-}
-
-// rewrite replaces the content of a file, and keeps its mode, its owner and the links to it.
-func rewrite(path string, content []byte) error {
-	path, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return err
-	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
-	f, err := wholefile.Create(path)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if ids := owner.Of(path); ids != nil {
-		err = errors.Join(err, f.Chown(ids.UID, ids.GID))
-	}
-	if err := errors.Join(err, f.Chmod(info.Mode().Perm())); err != nil {
-		return errors.Join(err, f.Discard())
-	}
-	return f.Keep()
 }

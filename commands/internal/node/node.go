@@ -96,12 +96,18 @@ func byHand(found distro.Node, steps distro.Steps) error {
 	if found.LocalURL == "" {
 		return cli.Guard(hint.With(errors.New("nothing was changed: etcd runs on other machines"), "run the command there: %s", strings.Join(found.Endpoints, ", ")))
 	}
+	if found.LacksManifest() {
+		return cli.Guard(hint.With(errors.New("nothing was changed: "+found.Obstacle.Why), "%s\nthen run the command again", found.Obstacle.Next))
+	}
+	if found.Obstacle.Why != "" {
+		return cli.Guard(hint.With(errors.New("nothing was changed: "+found.Obstacle.Why), "%s\n%s", found.Obstacle.Next, steps))
+	}
 	err := fmt.Errorf("nothing was changed: the etcd of this node (%s) is neither a static pod of kubeadm nor etcd.service with a peer URL", found.Name)
 	return cli.Guard(hint.With(err, "%s", steps))
 }
 
 // onMachine calls work while no other node command runs, and gives its error an exit code.
-func (o *options) onMachine(a *app.App, found distro.Node, work func(*node.Machine) error) (err error) {
+func (o *options) onMachine(ctx context.Context, a *app.App, found distro.Node, work func(*node.Machine) error) (err error) {
 	if o.deadline <= 0 {
 		return cli.Usagef("--deadline must be positive")
 	}
@@ -111,10 +117,13 @@ func (o *options) onMachine(a *app.App, found distro.Node, work func(*node.Machi
 	}
 	if err == nil {
 		m := &node.Machine{Node: found, Client: clientOf(a, found), Timeout: a.Global.CommandTimeout, Deadline: o.deadline, Force: a.Global.Force, Now: a.Now}
+		for _, warning := range m.Inspect(ctx) {
+			a.Warn("%s", warning)
+		}
 		err = errors.Join(work(m), unlock())
 	}
 	switch {
-	case errors.Is(err, node.ErrRefused):
+	case errors.Is(err, node.ErrRefused), errors.Is(err, distro.ErrSettings):
 		return cli.Guard(err)
 	case errors.Is(err, node.ErrUnknownNode):
 		return cli.Usage(err)

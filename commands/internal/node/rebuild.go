@@ -67,7 +67,7 @@ func newRebuildCmd(a *app.App) *cobra.Command {
 		case a.Root != nil: // its files are not those that the steps would change
 			return cli.Usagef("rebuild needs the root folder of this machine")
 		}
-		return explainRebuild(o.onMachine(a, distro.Node{}, func(m *node.Machine) error { return o.rebuild(ctx, a, m, args[0]) }), access)
+		return explainRebuild(o.onMachine(ctx, a, distro.Node{}, func(m *node.Machine) error { return o.rebuild(ctx, a, m, args[0]) }), access)
 	})
 	o.bind(cmd)
 	flags := cmd.Flags()

@@ -74,7 +74,7 @@ func (o *options) switchServices(ctx context.Context, a *app.App, procedure node
 		}
 		return byHand(found, distro.Steps{step})
 	}
-	return o.onMachine(a, found, func(m *node.Machine) error {
+	return o.onMachine(ctx, a, found, func(m *node.Machine) error {
 		p, err := plan(m)
 		if err != nil {
 			return err
