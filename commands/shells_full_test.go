@@ -60,7 +60,7 @@ func TestShellsComplete(t *testing.T) {
 	for name, shell := range shells() {
 		t.Run(name, func(t *testing.T) {
 			if _, err := exec.LookPath(name); err != nil {
-				t.Skipf("NOT TESTED: %s is not here", name)
+				t.Skipf("needs %s, which is not in PATH", name)
 			}
 			argv := strings.Fields(shell.start)
 			cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)

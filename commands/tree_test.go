@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // A command line that begins with a command's name builds that command alone:
@@ -95,6 +96,7 @@ func (mute) Write(p []byte) (int, error) { return len(p), nil }
 // top can run for weeks.
 func TestLongACommandInTopLeavesNoMemoryBehind(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	list, err := etcdtest.Client(t, endpoint).MemberList(t.Context())
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
@@ -81,6 +82,7 @@ func bulk(o *disk.Options, p disk.Pattern) {
 }
 
 func TestLongNothingStaysBehind(t *testing.T) {
+	need.SecondTier(t)
 	for name, change := range map[string]func(*disk.Options){
 		"after a run":             func(*disk.Options) {},
 		"with several writers":    func(o *disk.Options) { o.Jobs = 3 },

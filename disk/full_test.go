@@ -14,17 +14,14 @@ import (
 
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // mounted returns a folder on a new filesystem of its own, on a loop device.
 func mounted(t *testing.T, megabytes int64, mkfs string, options ...string) string {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED, only root can mount a filesystem to measure")
-	}
-	if _, err := exec.LookPath("mkfs." + mkfs); err != nil {
-		t.Skipf("SKIPPED, there is no mkfs.%s", mkfs)
-	}
+	need.Root(t)
+	need.Program(t, "mkfs."+mkfs)
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
 	if err := os.WriteFile(image, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -36,7 +33,7 @@ func mounted(t *testing.T, megabytes int64, mkfs string, options ...string) stri
 		t.Fatalf("mkfs.%s: %v\n%s", mkfs, err, out)
 	}
 	if out, err := exec.Command("mount", "-o", "loop", image, dir).CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED, no loop device can be mounted here: %s", out)
+		need.Granted(t, need.LoopDevices, errors.New(string(out)))
 	}
 	t.Cleanup(func() {
 		// Lazily, for an etcd that has failed in this process may keep files open

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
@@ -91,9 +92,7 @@ func alone() *syscall.SysProcAttr {
 // inside runs TestMain's measurement and returns the lines about each folder.
 func inside(t *testing.T, attr *syscall.SysProcAttr, prepare string, dirs ...string) map[string]string {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: needs root, for namespaces and mounts")
-	}
+	need.Root(t)
 	program := filepath.Join(openDir(t), "disk.test")
 	tempdir.InstallProgram(t, program)
 	cmd := exec.CommandContext(t.Context(), program)
@@ -102,7 +101,7 @@ func inside(t *testing.T, attr *syscall.SysProcAttr, prepare string, dirs ...str
 	cmd.SysProcAttr = attr
 	out, err := cmd.CombinedOutput()
 	if errors.Is(err, fs.ErrPermission) || strings.Contains(string(out), "CANNOT PREPARE") {
-		t.Skipf("SKIPPED: this system gives no namespaces or mounts: %v %s", err, out)
+		need.Granted(t, need.Namespaces, errors.Join(err, errors.New(string(out))))
 	}
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -156,6 +155,7 @@ func TestAnEtcdInAnotherPIDNamespaceIsFound(t *testing.T) {
 
 // Another user cannot look into the processes of root, but sees their names, arguments and ports.
 func TestLongWhatReducesTheLoadForAnotherUser(t *testing.T) {
+	need.SecondTier(t)
 	const user = "12346"
 	etcd := filepath.Join(openDir(t), "etcd")
 	startEtcd := func(flag string) string {

@@ -1,6 +1,7 @@
 package packaging_test
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -8,11 +9,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // With timers on several nodes, each backup prunes the previous one of the same hour.
 func TestLongABackupIsVerifiedWhileAnotherNodePrunes(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for moment, request := range map[string]string{"before the download": ".db", "before the record": "-ok-decoded.json"} {
 		t.Run(moment, func(t *testing.T) {
 			t.Parallel()
@@ -45,7 +49,7 @@ func TestLongABackupIsVerifiedWhileAnotherNodePrunes(t *testing.T) {
 func TestAConfigMapCausesNoWarning(t *testing.T) {
 	t.Parallel()
 	if out, err := runScript(t, t.TempDir(), nil, "unshare -rm mount --bind -o ro . ."); err != nil {
-		t.Skipf("SKIPPED: this user cannot mount folders: %s", out)
+		need.Granted(t, need.Mounts, errors.New(out))
 	}
 	for setup, warnings := range map[string]int{
 		"ln -s . v/..data; mount --bind -o ro v v": 0,

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdkit/etcdkit/commands/commandstest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // manifest is the part of a Kubernetes object that the tests check.
@@ -160,6 +161,7 @@ func (p pod) runsOn(role string) bool {
 // Backups contain all Secrets, so no job runs on a worker.
 func TestLongJobsRunWhereTheirDistributionHasEtcd(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	kustomize, folders := tool(t, "kustomize"), withArchive(t)
 	for name, role := range map[string]string{"kubeadm": "control-plane", "talos": "control-plane", "k3s": "etcd", "rke2": "etcd", "openshift": "master"} {
 		pods := map[string]pod{}
@@ -192,6 +194,7 @@ func TestLongJobsRunWhereTheirDistributionHasEtcd(t *testing.T) {
 // The patches for each distribution must keep the rules, too.
 func TestLongKustomizedJobsHaveNoMoreRightsThanTheyNeed(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	kustomize, folders := tool(t, "kustomize"), withArchive(t)
 	for _, name := range overlays() {
 		t.Run(name, func(t *testing.T) {

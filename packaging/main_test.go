@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // The test binary is etcdkit if it is called by this name.
@@ -27,6 +28,7 @@ func TestMain(m *testing.M) {
 // tool returns the path of a program that internal/tools pins, and builds it if necessary.
 func tool(t *testing.T, name string) string {
 	t.Helper()
+	need.FirstTier(t)
 	cmd := exec.CommandContext(t.Context(), "go", "tool", "-n", "-modfile=../internal/tools/"+name+".mod", name)
 	var errs strings.Builder
 	cmd.Stderr = &errs

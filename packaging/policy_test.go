@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
@@ -109,6 +110,7 @@ func TestThePolicyOfTheGuideIsSufficient(t *testing.T) {
 // check-store must report each right that is missing.
 func TestLongThePolicyOfTheGuideGrantsOnlyWhatIsNecessary(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newPolicyRig(t)
 	for _, s := range readPolicy(t).Statement {
 		for _, action := range s.Action {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // jobs starts each service as an operator does, and prints the exit codes. The first check
@@ -91,12 +92,10 @@ func newNode(t *testing.T, alertURL string) string {
 // The sandbox of the services must allow all that they do.
 func TestTheServicesWorkInTheirSandbox(t *testing.T) {
 	t.Parallel()
-	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: systemd needs root")
-	}
+	need.Root(t)
 	for _, path := range []string{"/lib/systemd/systemd", "/usr/bin/unshare", "/usr/bin/curl"} {
 		if _, err := os.Stat(path); err != nil {
-			t.Skipf("SKIPPED: %v", err)
+			t.Skipf("needs %s", path)
 		}
 	}
 	alerts, root := make(chan string, 10), ""

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/commands/commandstest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func units(t *testing.T, pattern string) []string {
@@ -59,17 +60,14 @@ func unitFolder(t *testing.T) (root, dir string) {
 
 func TestServicesAreSandboxed(t *testing.T) {
 	t.Parallel()
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("SKIPPED: systemd-analyze is not installed")
-	}
+	analyze := need.Program(t, "systemd-analyze")
 	root, _ := unitFolder(t)
 	for _, path := range units(t, "*.service") {
 		name := strings.Replace(filepath.Base(path), "@.", "@test.", 1)
 		// The threshold is ten times the exposure level.
 		out, err := exec.CommandContext(t.Context(), analyze, "security", "--offline=yes", "--threshold=29", "--no-pager", "--root="+root, name).CombinedOutput()
 		if strings.Contains(string(out), "unrecognized option") {
-			t.Skip("SKIPPED: this systemd-analyze cannot judge files")
+			t.Skip("needs a systemd-analyze that can judge files")
 		}
 		if err != nil {
 			t.Errorf("%s: %v\n%s", name, err, out)
@@ -79,10 +77,7 @@ func TestServicesAreSandboxed(t *testing.T) {
 
 func TestUnitsAreValid(t *testing.T) {
 	t.Parallel()
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("SKIPPED: systemd-analyze is not installed")
-	}
+	analyze := need.Program(t, "systemd-analyze")
 	_, dir := unitFolder(t)
 	args := []string{"verify"}
 	for _, path := range units(t, "*.*") {

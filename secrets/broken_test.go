@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/secrets"
 )
 
@@ -229,6 +230,7 @@ func total(r *secrets.Report) int {
 
 // A scan must succeed even if the member writes all the time.
 func TestLongARunningMemberIsScanned(t *testing.T) {
+	need.SecondTier(t)
 	c := newCluster(t)
 	c.put("/registry/secrets/ns/a", inClear)
 	ctx, cancel := context.WithCancel(t.Context())

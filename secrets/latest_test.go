@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func heap() int64 {
@@ -17,6 +19,7 @@ func heap() int64 {
 // In a cluster without encryption, a scan can have a finding for each object. Its
 // memory must not grow with their names.
 func TestLongMemoryForEachKey(t *testing.T) {
+	need.SecondTier(t)
 	const keys, perKey = 1_000_000, 36 // perKey includes a table that is half empty after it doubled
 	before := heap()
 	tally := newTally(newScope([]string{"/registry"}, Options{}), Options{MostNamed: 100})

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/secrets"
 )
@@ -325,6 +326,7 @@ func TestTheNewestVersionIsScanned(t *testing.T) {
 
 func TestLongOlderVersionsAreScanned(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	checkScanned(t, reference.OlderServers()...)
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/klauspost/compress/zstd"
@@ -42,6 +43,7 @@ func rewrite(t *testing.T, repo *store.Folder, b *repository.Backup, change func
 // manifest.
 func TestLongDecompressionStopsAtTheSizeInTheManifest(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	repo, b := saved(t, snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}})
 	o, err := repository.OpenBackup(t.Context(), repo, "", b.Name, repository.OpenOptions{})
 	if err != nil {

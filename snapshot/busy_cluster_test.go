@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -44,6 +45,7 @@ func live(ctx context.Context, c *clientv3.Client, r *rand.Rand) error {
 // lineage.
 func TestLongABusyClusterStaysOneHistory(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	c := etcdtest.Start(t, embedded.Options{Members: 3})
 	repos := []store.Store{store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())}
 	ctx, stop := context.WithCancel(t.Context())

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"google.golang.org/grpc"
@@ -111,6 +112,7 @@ func (c *chosen) ActiveConnection() *grpc.ClientConn {
 // bytes cannot have sent the last ones.
 func TestLongIfAMemberIsKilledTheNextOneIsUsed(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	etcdtest.Fill(t, etcdtest.Client(t, servers.Endpoints()...), "/key/", 5000, 12_000)
 	var used []string // the members whose streams were opened, in order

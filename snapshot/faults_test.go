@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -83,6 +84,7 @@ func faults() []fault {
 // runs only include one fault of each kind.
 func TestLongFaults(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	members := bigCluster(t)
 	server := s3test.Start(t, s3test.Options{})
 	server.Setenv(t)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -78,6 +79,7 @@ func TestALineageIsOneHistory(t *testing.T) {
 
 func TestLongALineageIsOneHistoryInOlderVersions(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	checkLineages(t, reference.OlderServers()...)
 }
 
@@ -147,6 +149,7 @@ func checkLineages(t *testing.T, programs ...reference.Program) {
 // continue to run, and save to the same place.
 func TestLongARestoredCopyAndItsOriginalKeepTheirBackups(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	const peer, token = "http://127.0.0.1:1", "copies"
 	flags := []string{"--initial-advertise-peer-urls=" + peer, "--initial-cluster=m1=" + peer, "--initial-cluster-token=" + token}
 	original := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: flags})

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -180,6 +181,7 @@ func (w *world) killAtManifest(ctx context.Context, p *os.Process) {
 // of interrupted uploads (minio/minio-go#737, minio/minio#21456).
 func TestLongKilledRuns(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	members := bigCluster(t)
 	server := s3test.Start(t, s3test.Options{})
 	server.Setenv(t)

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -80,6 +81,7 @@ func (l *logged) merge(repo store.Store) (removed int, err error) {
 // An apparent gap can be a base that is unreadable for a moment, or an incomplete listing.
 func TestLongOneWrongAnswerNeverPrunesAKeptLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	l := newLogged(t, store.NewFolder(t.TempDir()))
 	l.write(20)
 	l.save()
@@ -189,6 +191,7 @@ func (s *slowMerge) Get(ctx context.Context, key string) (io.ReadCloser, int64, 
 
 func TestLongALogIsReadWhileItIsMerged(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	l := newLogged(t, store.NewFolder(t.TempDir()))
 	l.write(250)
 	l.archive()

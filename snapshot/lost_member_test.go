@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
@@ -28,6 +29,7 @@ func (s afterUpload) Put(ctx context.Context, key string, src io.Reader, opts st
 // The snapshot may be the last one.
 func TestLongACompleteSnapshotOutlivesItsMember(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	repo := store.NewFolder(t.TempDir())
 	dying := afterUpload{repo, sync.OnceFunc(func() { cluster.Members[0].Kill() })}

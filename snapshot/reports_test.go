@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/minio/minio-go/v7"
@@ -48,6 +49,7 @@ func TestAStalledSaveToAFileEndsAndLeavesNoFile(t *testing.T) {
 // the next member is tried.
 func TestLongAfterASilentStreamTheNextMemberIsTried(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	c := cluster(t, 1, 200)
 	done := make(chan struct{})
 	defer close(done)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
@@ -31,6 +32,7 @@ func verifyBytes(t *testing.T, b []byte, level repository.Level) *repository.Ver
 // internal/mvccdb tests bit flips that the SHA-256 does not reveal.
 func TestLongVerifyCatchesEveryBitFlip(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	const flips = 1000
 	good := snapshottest.Kubernetes()
 	r := rand.New(rand.NewPCG(3, 3))

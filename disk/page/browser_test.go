@@ -12,14 +12,13 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/disk/page"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // TestABrowserShowsThePage looks at the page as a reader does: at its pixels.
 func TestABrowserShowsThePage(t *testing.T) {
-	browser, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Skip("SKIPPED, there is no chromium: apt-get install chromium")
-	}
+	need.FirstTier(t)
+	browser := need.Program(t, "chromium")
 	dir := t.TempDir()
 	name, picture := filepath.Join(dir, "page.html"), filepath.Join(dir, "page.png")
 	f, err := os.Create(name)

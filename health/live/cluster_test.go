@@ -20,12 +20,14 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 // An idle cluster has no requests, because the monitor does not count its own. If all members stop, they keep their names.
 func TestLongAnIdleClusterHasNoRequests(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Options: health.Options{
 		Timeout: time.Minute, Sample: 10 * time.Millisecond, Limits: healthtest.Lenient(),
@@ -72,6 +74,7 @@ func TestTheNewestVersionIsMeasured(t *testing.T) {
 
 func TestLongOlderVersionsAreMeasured(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	checkMeasured(t, reference.OlderServers()...)
 }
 
@@ -120,6 +123,7 @@ func checkMeasured(t *testing.T, programs ...reference.Program) {
 // The timeout is longer than the test, so a single request that waits for it fails the test.
 func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Patience: 200 * time.Millisecond, Options: health.Options{
 		Timeout: time.Hour, Sample: 10 * time.Millisecond, Limits: healthtest.Lenient(),
@@ -272,6 +276,7 @@ func TestMembersThatAllDieDuringAMeasurementStayKnown(t *testing.T) {
 // A learner answers, but does not return the member list. The voter dies after it has returned the list.
 func TestLongVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for name, killing := range map[string]func(health.Client, func()) health.Client{
 		"before its reads": func(c health.Client, kill func()) health.Client { return killingClient{c, kill} },
 		"after its reads":  func(c health.Client, kill func()) health.Client { return alarmKillingClient{c, kill} },
@@ -308,6 +313,7 @@ func loseTheVoter(t *testing.T, killing func(health.Client, func()) health.Clien
 // A repeated check must not end because of an endpoint that it has added itself. It stays with the first cluster.
 func TestLongAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers, other := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	first := servers.Endpoints()[0]
 	alias := strings.Replace(first, "127.0.0.1", "localhost", 1)

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -23,6 +24,7 @@ import (
 // A denied read does not return the revision.
 func TestLongAUserWhoMayNotReadSeesThatDataWasLost(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35})
 	member, m := servers.Members[0], &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()}
 	client := healthtest.Connect(t, member.Endpoint)
@@ -62,6 +64,7 @@ func TestALossIsNoticedAfterAStartWithoutQuorum(t *testing.T) {
 // Without a user, the members refuse their status. A learner also refuses reads, as expected.
 func TestLongALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd36})
 	client, learner := etcdtest.Client(t, servers.Members[0].Endpoint), servers.Join(t)
 	if _, err := client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {
@@ -84,6 +87,7 @@ func TestLongALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
 // A gRPC proxy returns a member list of its own.
 func TestLongAGRPCProxyIsNoMember(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers, address, dir := etcdtest.StartServers(t, etcdtest.ServerOptions{}), etcdtest.ReservePort(t), t.TempDir()
 	proxy := process.Start(t, process.Command{Path: reference.Path(t, reference.Etcd36), Log: filepath.Join(dir, "log"), Args: []string{
 		"grpc-proxy", "start", "--endpoints", servers.Endpoints()[0], "--listen-addr", address, "--advertise-client-url", address, "--data-dir", dir,

@@ -16,12 +16,14 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // While alarm CORRUPT is armed, etcd refuses to write the lock and the note. The member can still
 // be replaced, even in several runs.
 func TestLongReplaceOfACorruptMember(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	cluster := healthtest.Start(t, 3, nil)
 	endpoints := cluster.Endpoints()
 	client := healthtest.Connect(t, endpoints[1:]...)
@@ -71,6 +73,7 @@ func TestLongReplaceOfACorruptMember(t *testing.T) {
 // Two refusals must never refer to each other.
 func TestLongReplaceWhileTheQuotaIsUsedUp(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	cluster := healthtest.Start(t, 3, nil)
 	endpoints := cluster.Endpoints()
 	client := healthtest.Connect(t, endpoints[1:]...)

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -32,6 +33,7 @@ const serversAtOnce = 8
 // run again with -run 'TestLongModelOnServers/seed_7$'.
 func TestLongModelOnServers(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	seeds := make(chan uint64)
 	var workers sync.WaitGroup
 	for range serversAtOnce {

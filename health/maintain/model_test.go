@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // newWorld creates a random cluster with random faults.
@@ -130,6 +131,7 @@ const (
 // better than the real state, no accepted change may cost quorum, and no command may do harm or
 // refuse after its first change. The packages of raft decide the real state.
 func TestLongModelOfBrokenClusters(t *testing.T) {
+	need.SecondTier(t)
 	synctest.Test(t, func(t *testing.T) {
 		seen := map[string]int{}
 		for seed := range uint64(modelClusters) {

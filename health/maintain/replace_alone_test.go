@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // followed remembers the last endpoints of a lock.
@@ -27,6 +28,7 @@ func (f *followed) Follow(endpoints []string) {
 // The only given endpoint belongs to the member that is replaced. The lock and the last steps must
 // use the other members, or the new one.
 func TestLongReplaceThroughTheMemberThatLeaves(t *testing.T) {
+	need.SecondTier(t)
 	for name, tc := range map[string]struct {
 		members int
 		sameURL bool

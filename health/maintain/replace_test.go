@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // join starts a member with the settings of a start command. It stops at the end of the test.
@@ -174,6 +175,7 @@ func TestAFinishedReplacementDoesNotAffectAnother(t *testing.T) {
 // The command is interrupted after each step, and then rerun.
 func TestLongReplaceResumesAfterAnInterruption(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	cluster := healthtest.Start(t, 3, nil)
 	cluster.Members[0].Stop()
 	healthtest.Leader(t, cluster)

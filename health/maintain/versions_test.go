@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -45,6 +46,7 @@ func TestTheNewestVersionIsJudgedAndRecovered(t *testing.T) {
 
 func TestLongOlderVersionsAreJudgedAndRecovered(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	checkJudgedAndRecovered(t, reference.OlderServers()...)
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -59,6 +60,7 @@ func TestCausesOfARealEtcd(t *testing.T) {
 
 func TestLongCausesOfOlderVersions(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for _, server := range reference.OlderServers() {
 		t.Run(string(server), func(t *testing.T) { testCauses(t, server) })
 	}
@@ -94,9 +96,7 @@ func TestAnOrderlyStopIsNoFailure(t *testing.T) {
 
 // runAlone runs a script with a network, a disk and processes of its own.
 func runAlone(t *testing.T, server reference.Program, script string) (lines run) {
-	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
-		t.Skip("SKIPPED: namespaces need root, and ip from iproute2")
-	}
+	need.Networks(t)
 	env := []string{
 		"PATH=" + os.Getenv("PATH"), "SERVER=" + reference.Path(t, server),
 		"NEWEST=" + reference.Path(t, reference.Etcd37), "CTL=" + reference.Path(t, reference.Etcdctl),
@@ -109,7 +109,7 @@ func runAlone(t *testing.T, server reference.Program, script string) (lines run)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.Output()
 	if cmd.ProcessState == nil {
-		t.Skipf("SKIPPED: no namespaces here: %v", err)
+		need.Granted(t, need.Namespaces, err)
 	}
 	if err != nil {
 		t.Fatalf("%v\n%s", err, &stderr)

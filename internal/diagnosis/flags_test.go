@@ -8,11 +8,13 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 func TestLongRemovedFlagsAgreeWithTheServers(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	ask := func(server reference.Program, args ...string) string {
 		out, _ := exec.CommandContext(t.Context(), reference.Path(t, server), append(args, "--help")...).CombinedOutput()
 		return string(out)

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // store is a database file that is open in etcd's own code.
@@ -238,6 +239,7 @@ func etcdHash(h mvccdb.HashKV) mvcc.KeyValueHash {
 // kinds of changes.
 func TestLongGoodDatabasesOfEveryShapeAreGood(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for seed := range uint64(6) {
 		path := filepath.Join(t.TempDir(), "db")
 		r := rand.New(rand.NewPCG(seed, 1))

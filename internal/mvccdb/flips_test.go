@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 const flips = 1000
@@ -17,6 +18,7 @@ const recordFlips = 150
 
 func TestLongEveryBitFlipInASnapshotIsFound(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	good := kubernetes(t)
 	r := rand.New(rand.NewPCG(1, 1))
 	for range flips {
@@ -34,6 +36,7 @@ func TestLongEveryBitFlipInASnapshotIsFound(t *testing.T) {
 // found.
 func TestLongEveryBitFlipInTheStructureIsFoundWithoutTheHash(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	good := kubernetes(t)
 	structure := structureOf(t, good)
 	r := rand.New(rand.NewPCG(2, 2))

@@ -11,6 +11,8 @@ import (
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 const (
@@ -22,6 +24,7 @@ const (
 // Exceptions are values, the ID of a lease, names of keys that have no other
 // version, and numbers that refer to compacted versions.
 func TestLongDamageThatChangesWhatEtcdReadsIsFound(t *testing.T) {
+	need.SecondTier(t)
 	path := filepath.Join(t.TempDir(), "db")
 	s := openStore(t, path)
 	s.churn(t, rand.New(rand.NewPCG(8, 8)), 60, 200, compacted)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // places returns the offsets and the lengths of all values in the key bucket.
@@ -39,6 +40,7 @@ func places(t *testing.T, b []byte) (at, size []int) {
 // A changed bit in a tag or length can turn the key of a record into a field
 // that etcd ignores.
 func TestLongEveryBitFlipInTheFieldsOfARecordIsFound(t *testing.T) {
+	need.SecondTier(t)
 	good := kubernetes(t)
 	at, size := places(t, good)
 	r := rand.New(rand.NewPCG(3, 3))

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -31,6 +32,7 @@ var (
 
 func TestLongAccidents(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	v35, v36, v37 := reference.Path(t, reference.Etcd35), reference.Path(t, reference.Etcd36), reference.Path(t, reference.Etcd37)
 	counts := map[string]int{}
 	for _, k := range []kind{

@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -35,6 +36,7 @@ func TestRescueNeverClaimsMoreThanIsTrue(t *testing.T) {
 
 func TestLongRescueNeverClaimsMoreThanIsTrue(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	v35, v36, v37 := reference.Path(t, reference.Etcd35), reference.Path(t, reference.Etcd36), reference.Path(t, reference.Etcd37)
 	kinds := []kind{
 		{name: "3.5", etcd: v35, members: 1},

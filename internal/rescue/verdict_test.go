@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -209,6 +210,7 @@ func TestANewerPartOfTheTreeHasReplacedItsRoot(t *testing.T) {
 
 func TestLongAMemberThatWasDownDoesNotHideTheOthers(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	f := newCluster(t, kind{name: "3.7", etcd: reference.Path(t, reference.Etcd37), members: 3}, 3)
 	f.write(60)
 	f.shoot()

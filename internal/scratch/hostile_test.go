@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // What is not certainly the caller's own dead folder is left alone and told of,
@@ -49,8 +50,8 @@ func TestWhatIsNotOursIsLeftAlone(t *testing.T) {
 		}, ErrOwner, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if tc.root && os.Geteuid() != 0 {
-				t.Skip("SKIPPED: needs root, to give files away")
+			if tc.root {
+				need.Root(t)
 			}
 			parent := t.TempDir()
 			dir := filepath.Join(parent, kind.Prefix+"1")

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -132,6 +133,7 @@ func (w *week) reads(repo store.Store) map[string]int {
 
 func TestLongTenTimesTheArchiveNeedsNoMoreRequests(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	short, long := indexedDays(t, 1), indexedDays(t, 10)
 	if few, many := short.reads(short.repo), long.reads(long.repo); !maps.Equal(few, many) {
 		t.Errorf("with signatures: %v requests for a day, but %v for ten", few, many)

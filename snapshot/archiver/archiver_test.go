@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -304,6 +305,7 @@ func TestAStandbyTakesOver(t *testing.T) {
 // A standby still waits after a compaction and a restart of its member.
 func TestLongAStandbySurvivesACompaction(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	stop := start(t, r.Options)
 	r.awaitLog()

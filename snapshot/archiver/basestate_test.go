@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -73,6 +74,7 @@ func TestABaseOfACorruptClusterKeepsItsAlarm(t *testing.T) {
 // The alarm CORRUPT makes the data of a member doubtful, and so a base from it.
 func TestLongACorruptMemberIsAvoidedAndItsBaseReplaced(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 2)
 	start(t, r.Options)
 	r.awaitLog()
@@ -98,6 +100,7 @@ func TestLongACorruptMemberIsAvoidedAndItsBaseReplaced(t *testing.T) {
 // Members with etcd 3.4 crash on a request through raft that they do not know.
 func TestLongUsersAreNotReadDuringAnUpgradeFrom34(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigOf(t, etcdtest.ServerOptions{Program: reference.Etcd35})
 	var upgraded atomic.Bool
 	answer := func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) error {
@@ -175,6 +178,7 @@ func TestABacklogFromABaseShowsChangedUsers(t *testing.T) {
 // No watch may wait for such a change, and no comparison may require it.
 func TestLongACompactedLastDeletionLeavesTheArchiveFreshAndGood(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.Connect = nil // a lock would be a later change
 	r.create("key", 5)

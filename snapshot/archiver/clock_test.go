@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -54,6 +55,7 @@ func (s *sameClock) Now(context.Context) (time.Time, error) { return s.clock.now
 // A clock that was hours ahead does not spoil the times after it was set back.
 func TestLongTheLogFollowsACorrectedClock(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	clock := &wrongClock{}
 	clock.by.Store(int64(5 * time.Hour))

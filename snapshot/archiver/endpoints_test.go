@@ -12,12 +12,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
 
 func TestLongAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r, other := newRig(t, 1), etcdtest.NewServers(t, etcdtest.ServerOptions{})
 	r.Source.Endpoints = append(r.Source.Endpoints, other.Endpoints()...)
 	stop := start(t, r.Options)
@@ -40,6 +42,7 @@ func TestLongAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
 
 func TestLongTheLockUsesOnlyMembersThatServe(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 3)
 	var locking atomic.Pointer[clientv3.Client]
 	connect := r.Connect
@@ -74,6 +77,7 @@ func (r *rig) join(add func(context.Context, []string) (*clientv3.MemberAddRespo
 
 func TestLongAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	first := r.servers.Members[0]
 	active, stopActive := context.WithCancel(t.Context())

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -47,6 +48,7 @@ func newForkedRig(t *testing.T) (r *rig, lost *repository.Manifest) {
 // A rollback keeps the oldest keys, so a common lineage does not prove that a backup and a change log are one history.
 func TestLongABackupAfterTheLogRequiresANewBase(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r, _ := newForkedRig(t)
 	r.once()
 	r.checkEnd(r.revision() - 1)
@@ -72,6 +74,7 @@ func TestABaseAfterTheLogCannotReplaceTheNextOne(t *testing.T) {
 
 func TestLongARestoreComparesItsBaseWithTheLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r, lost := newForkedRig(t)
 	key := lost.ClusterID + "/" + lost.Name + repository.ManifestSuffix
 	fail(t, r.Repository.Delete(t.Context(), key)) // the archiver does not see this backup
@@ -99,6 +102,7 @@ func TestLongARestoreComparesItsBaseWithTheLog(t *testing.T) {
 // The log has no time for the revisions that were written after the rollback, so the time selects the backup before it.
 func TestLongARestoreToATimeComparesItsBackupWithTheLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r, lost := newForkedRig(t)
 	at := time.Now()
 	key := lost.ClusterID + "/" + lost.Name + repository.ManifestSuffix
@@ -117,6 +121,7 @@ func TestLongARestoreToATimeComparesItsBackupWithTheLog(t *testing.T) {
 
 func TestLongABackupAtTheEndOfAnotherHistoryBeginsALineage(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.Connect = nil
 	r.create("first", 2)
@@ -148,6 +153,7 @@ func TestBackupsBetweenRunsKeepOneWindow(t *testing.T) {
 // The changes after the gap cannot be restored yet. The next run finds the same gap.
 func TestLongAStopBetweenAGapAndItsBaseFails(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.once()
 	r.once()
@@ -175,6 +181,7 @@ func TestLongAStopBetweenAGapAndItsBaseFails(t *testing.T) {
 
 func TestLongTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	stop := start(t, r.Options)
 	r.awaitLog()
@@ -206,6 +213,7 @@ func TestLongTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
 
 func TestLongALostBaseOfTheNewestHistoryIsReported(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigWithSpool(t)
 	rollBack := r.copyDisk()
 	r.write(20)
@@ -228,6 +236,7 @@ func TestLongALostBaseOfTheNewestHistoryIsReported(t *testing.T) {
 
 func TestLongABaseKeepsTheLineageOfItsLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigWithSpool(t)
 	r.write(3)
 	r.saveWriteOnly()
@@ -242,6 +251,7 @@ func TestLongABaseKeepsTheLineageOfItsLog(t *testing.T) {
 
 func TestLongManyOtherLineagesDoNotEndARunningLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	var ahead atomic.Int64
 	opts := r.Options
@@ -266,6 +276,7 @@ func TestLongManyOtherLineagesDoNotEndARunningLog(t *testing.T) {
 
 func TestLongManyOtherLineagesDoNotEndAStoppedLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigWithSpool(t)
 	for range 10 {
 		r.write(1)
@@ -278,6 +289,7 @@ func TestLongManyOtherLineagesDoNotEndAStoppedLog(t *testing.T) {
 
 func TestLongOneFailedListingDoesNotHideTheBaseOfALog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigWithSpool(t)
 	lineage := r.bases()[0].Lineage
 	for range 10 {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
@@ -94,6 +95,7 @@ func TestARevisionAfterTheLogIsRestoredFromTheNextBackup(t *testing.T) {
 // the writer's lock.
 func TestLongARolledBackDiskIsFoundByItsKeys(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for name, tc := range map[string]struct {
 		encrypted, running bool
 		backlog            int64
@@ -160,6 +162,7 @@ func (r *rig) create(prefix string, count int) {
 // A deletion of all keys also deletes the lock, but not its lease. A standby then becomes active, too.
 func TestLongADeletedLockIsLost(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	start(t, r.Options)
 	first := r.awaitLog()
@@ -195,6 +198,7 @@ func TestARunDoesNotWaitForItsOwnLock(t *testing.T) {
 // It goes on standby and does not exit, because the other run may fail next.
 func TestLongARunThatLosesItsLockAtTheStartContinues(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	opts, connections := r.Options, new(atomic.Int32)
 	opts.Dial = func(ctx context.Context, endpoint string) (archiver.Client, error) {
@@ -214,6 +218,7 @@ func TestLongARunThatLosesItsLockAtTheStartContinues(t *testing.T) {
 // The changes after a gap cannot be restored until they have a base.
 func TestLongAFailedBaseIsSoonRetried(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.once()
 	var attempts atomic.Int32

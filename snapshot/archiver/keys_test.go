@@ -10,6 +10,7 @@ import (
 	"aead.dev/minisign"
 	"filippo.io/age"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -129,6 +130,7 @@ func TestAnEncryptedBaseWithoutALogIsNotContinuedSilently(t *testing.T) {
 
 func TestLongARunThatSignsLeavesNothingUnsignedAfterItsBase(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	plain := r.Repository
 	sign := func() {

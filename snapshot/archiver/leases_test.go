@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
@@ -69,6 +70,7 @@ func TestALeaseThatIsGrantedAgainGetsItsNewTimeToLive(t *testing.T) {
 // since the oldest key that still has the lease.
 func TestLongTheTimeToLiveOfAnotherGrantIsNeverRestored(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r, want := newRig(t, 1), map[int64]int64{}
 	r.Connect = nil // a lock would have a lease, too
 	use := func(ttl, restored int64) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
@@ -34,6 +35,7 @@ func (r *rig) delete(key string) int64 {
 // does one that replaces it.
 func TestLongArchivingContinuesWithoutSpace(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigOf(t, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=16000000"}})
 	holder := r.startProcess()
 	first := r.awaitLog()
@@ -92,6 +94,7 @@ func (r *rig) watchers() int {
 // Changes that were already received wait for room, because etcd may have compacted them since.
 func TestLongAFullSpoolEndsTheWatch(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	repo := &unreliable{Store: r.Repository}
 	r.Repository, r.Spool, r.MaxSpool, r.MaxBytes, r.MaxBacklog = repo, t.TempDir(), 10_000, 2_000, 50
@@ -121,6 +124,7 @@ func TestLongAFullSpoolEndsTheWatch(t *testing.T) {
 // A transaction is never torn, whatever its size.
 func TestLongAHugeTransactionIsOneSegment(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	start(t, r.Options)
 	r.awaitLog()

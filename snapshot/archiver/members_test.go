@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -16,6 +17,7 @@ import (
 // Clients keep writing while three members are restored. Between two restores, the archiver stores segments and a new base.
 func TestLongMembersRestoredBesideARunningArchiverFormOneCluster(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.BaseEvery, r.Connect = time.Nanosecond, nil // a restored lock would expire, which changes the hash
 	stopArchiver := start(t, r.Options)

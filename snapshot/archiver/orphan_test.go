@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
@@ -31,6 +32,7 @@ func (s *unlistedOnce) List(ctx context.Context, prefix string) ([]store.Object,
 // Deleting a change log without backups requires its lineage, --force, a second listing and a newer backup.
 func TestLongALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.loseTwoSegments()
 	base, segment := r.bases()[0], r.Repository.URL()+r.segments()[0].Key()
@@ -89,6 +91,7 @@ func (yearAhead) Now(context.Context) (time.Time, error) { return inAYear(), nil
 // A doubt about the clock protects the change log, even if no backup would be deleted.
 func TestLongAClockThatHasJumpedDeletesNoLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.once()
 	r.write(3)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -26,6 +27,7 @@ import (
 // Get returned it while it was live.
 func TestLongEveryRevisionSurvivesKills(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, proofMembers)
 	p := &pair{rig: r}
 	defer p.explainFailure()
@@ -287,6 +289,7 @@ func (r *rig) checkComplete(after, upTo int64) (changes int) {
 // A lock does not stop a paused writer, but each run has names of its own, so no segment is overwritten.
 func TestLongAPausedRunIsReplaced(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	p := r.startProcess()
 	first := r.awaitLog()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -33,6 +34,7 @@ func protectFor(d time.Duration) func() store.Lock {
 // Segments are useless without their base, so it is locked for as long as they are.
 func TestLongLockedSegmentsGetALockedBase(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
 	r.useBucket(server, server.LockedBucket(t))
 	r.once()
@@ -57,6 +59,7 @@ func TestLongLockedSegmentsGetALockedBase(t *testing.T) {
 // A pack is locked for as long as its segments before these are deleted, so merging never shortens a lock.
 func TestLongLockedSegmentsAreMergedIntoALockedPack(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
 	r.useBucket(server, server.LockedBucket(t))
 	r.Protect = protectFor(48 * time.Hour)
@@ -146,6 +149,7 @@ func (r *refusingLocks) SetLock(ctx context.Context, key string, lock store.Lock
 
 func TestLongALockThatFailsIsSetLater(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
 	r.useBucket(server, server.LockedBucket(t))
 	repo, opts := &refusingLocks{Store: r.Repository}, r.Options

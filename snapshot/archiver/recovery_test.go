@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -122,6 +123,7 @@ func TestARolledBackDiskBeginsANewLineage(t *testing.T) {
 // The second rollback leads back into the first lineage, although the log now ends in another one.
 func TestLongADiskThatIsRolledBackTwiceBeginsAThirdLineage(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for name, writes := range map[string]int{"before the end of the first log": 1, "beyond it": 60} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -172,6 +174,7 @@ func TestALogDoesNotContinueAForeignBackup(t *testing.T) {
 // Changes after a lost object cannot be restored, so the archiver must notice it and take a base.
 func TestLongADamagedArchiveGetsANewBase(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	garble := func(path string) error { return os.WriteFile(path, []byte("x"), 0o600) }
 	for name, damage := range map[string]func(dir string, all []*archive.Manifest) error{
 		"a missing segment":       func(dir string, all []*archive.Manifest) error { return os.Remove(dir + all[0].Key()) },
@@ -241,6 +244,7 @@ func TestSpooledChangesDoNotCountAsArchived(t *testing.T) {
 // A restored cluster contains the lock of the archiver that took the backup, and those of its standbys.
 func TestLongOnceWaitsForAnAbandonedLock(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	for _, ttl := range []int64{4, 5} {
 		lease, err := r.client.Grant(t.Context(), ttl)
@@ -254,6 +258,7 @@ func TestLongOnceWaitsForAnAbandonedLock(t *testing.T) {
 // The key for whose deletion a standby waits does not exist in a cluster that was restored from an older backup.
 func TestLongAStandbyTakesOverARestoredCluster(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	rollBack := r.copyDisk()
 	_, err := r.client.Put(t.Context(), archiver.LockKey+"/other", "", clientv3.WithLease(r.lease))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -22,6 +23,7 @@ import (
 // The watch of etcd's gRPC proxy continues silently after the cluster was restored, so the log would mix two histories.
 func TestLongAGRPCProxyIsRefused(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for _, program := range archivedVersions() {
 		r := newRigOf(t, etcdtest.ServerOptions{Program: program})
 		address, dir := etcdtest.ReservePort(t), t.TempDir()
@@ -39,6 +41,7 @@ func TestLongAGRPCProxyIsRefused(t *testing.T) {
 // etcd reports a denied watch only as text, and version 3.5 has its own text for a denied snapshot.
 func TestLongMissingRightsAreNamed(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigOf(t, etcdtest.ServerOptions{Program: reference.Etcd35})
 	r.once()
 	r.write(1)

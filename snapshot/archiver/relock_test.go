@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -61,6 +62,7 @@ func (r *rig) awaitReport(text string) {
 // One network outage separates a run from both the repository and the cluster.
 func TestLongTheSpoolIsUsedAfterALostLock(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	repo, opts := &absent{unreliable: unreliable{Store: r.Repository}}, r.Options
 	var segments atomic.Int64
@@ -194,6 +196,7 @@ func TestAVanishedBaseIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 // The base may be the last copy of the data, so a lost lock does not cancel its upload.
 func TestLongTheLastBaseOfALostClusterIsCompleted(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigWithSpool(t)
 	r.MaxBacklog = 10
 	end := r.write(30)
@@ -215,6 +218,7 @@ func TestLongTheLastBaseOfALostClusterIsCompleted(t *testing.T) {
 // A node that shuts down stops etcd and the archiver at about the same time.
 func TestLongAStoppedRunCompletesTheLastBaseOfALostCluster(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigWithSpool(t)
 	r.MaxBacklog = 10
 	end := r.write(30)
@@ -233,6 +237,7 @@ func TestLongAStoppedRunCompletesTheLastBaseOfALostCluster(t *testing.T) {
 // Answers after a snapshot count only if the member still has its data.
 func TestLongTheLastBaseOutlivesTheDataOfItsMember(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	toEmpty := r.copyDisk()
 	r.create("first", 3)
@@ -259,6 +264,7 @@ func TestLongTheLastBaseOutlivesTheDataOfItsMember(t *testing.T) {
 
 func TestLongALostMemberDoesNotContradictAFasterSave(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.create("first", 3)
 	saved, err := snapshot.Save(t.Context(), r.Source, afterBaseData{r.Repository, func() {
@@ -275,6 +281,7 @@ func TestLongALostMemberDoesNotContradictAFasterSave(t *testing.T) {
 // The folder below a mount point can have an old copy of the base. The first loss may be found by the check after the start.
 func TestLongAVanishedSegmentIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	start(t, r.Options)
 	r.awaitLog()
@@ -290,6 +297,7 @@ func TestLongAVanishedSegmentIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 
 func TestLongARepairingBaseOutlivesTheDataOfItsMember(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	toEmpty := r.copyDisk()
 	for range 4 {

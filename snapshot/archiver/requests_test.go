@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -23,6 +24,7 @@ import (
 
 func TestLongAWeekIsListedAndContinued(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	public, private, err := minisign.GenerateKey(nil)
 	fail(t, err)
 	for name, signing := range map[string]repository.Signing{"unsigned": {}, "signed": {Key: &private, Trust: []minisign.PublicKey{public}}} {

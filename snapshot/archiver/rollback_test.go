@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
 
@@ -53,6 +54,7 @@ func (r *rig) onceAfter(write func()) {
 // The next run cannot decrypt the log. The last transactions of both histories have the same revisions and versions.
 func TestLongARestartFindsARollbackOfAnEncryptedLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for name, tc := range map[string]struct {
 		beforeLock, onlyBase, compact bool
 		want                          string
@@ -144,6 +146,7 @@ func TestAnOverwrittenLockIsNotARollback(t *testing.T) {
 // The run sees the rollback while the base is on its way. The changes of the new history must not follow that base.
 func TestLongARollbackDuringTheUploadOfABase(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for name, regular := range map[string]bool{"the first base": false, "a regular base": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
@@ -69,6 +70,7 @@ func (r *rig) loseTwoSegments() {
 // proof enough.
 func TestLongAWriteOnlySaveNeitherHidesNorRevivesASetback(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.loseTwoSegments()
 	lost := r.bases()[0].Lineage
@@ -126,6 +128,7 @@ func TestAFallIntoAnEarlierLineageIsASetback(t *testing.T) {
 // After the compaction, only the raft offset shows the rollback. The last base is a part of both histories.
 func TestLongALargeBacklogDoesNotHideARollback(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for name, next := range map[string]func(*rig){"a base": (*rig).once, "a backup": func(r *rig) { r.saveBackup() }} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -151,6 +154,7 @@ func TestLongALargeBacklogDoesNotHideARollback(t *testing.T) {
 // A backup and a change log can have different clocks. A backup is never newer than its arrival in the store.
 func TestLongAClockThatIsAheadIsNoSetback(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.attach("lasting", 0) // the random writes can delete all others, which causes a warning of its own
 	start(t, r.Options)

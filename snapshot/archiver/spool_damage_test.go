@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
@@ -43,6 +44,7 @@ func newRigWithSpool(t *testing.T) *rig {
 
 func TestLongADamagedSegmentInTheSpoolIsReportedOnce(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for name, damage := range map[string]func(data, manifest string) error{
 		"truncated": func(data, _ string) error { return os.Truncate(data, 1) },
 		// On Linux, reading this file fails like a bad sector.
@@ -90,6 +92,7 @@ func TestADamagedEndOfTheSpoolIsReadFromTheClusterAgain(t *testing.T) {
 // Another machine begins the new lineage, while the spool still has higher revisions of the old one.
 func TestLongTheSpoolOfAnEarlierHistoryDoesNotEndTheLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigWithSpool(t)
 	rollBack, spool := r.copyDisk(), r.Spool
 	r.write(10)
@@ -116,6 +119,7 @@ func TestLongTheSpoolOfAnEarlierHistoryDoesNotEndTheLog(t *testing.T) {
 
 func TestLongALossInTheSpoolIsFoundAfterALateUpload(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRigWithSpool(t)
 	r.spoolChanges(3)
 	fail(t, os.Remove(strings.TrimSuffix(r.spoolChanges(3)[0], ".log.zst")+".json"))
@@ -159,6 +163,7 @@ func TestASpoolBelongsToAFolderInEverySpelling(t *testing.T) {
 // Damage after the last base requires a new base, whichever step finds it.
 func TestLongDamageThatAMergeFindsCausesOneBase(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r, now := newRig(t, 1), time.Now().Truncate(time.Hour).Add(-2*time.Hour)
 	behind := time.Since(now)
 	r.Repository, r.Save.Now = clockless{r.Repository}, func() time.Time { return time.Now().Add(-behind) }

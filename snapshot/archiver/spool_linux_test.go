@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // A filesystem becomes read-only after an error of its disk.
@@ -13,9 +15,7 @@ func TestAReadOnlySpoolIsUploaded(t *testing.T) {
 	r := newRigWithSpool(t)
 	r.spoolChanges(3)
 	dir := filepath.Dir(r.spoolChanges(3)[0])
-	if err := unix.Mount(dir, dir, "", unix.MS_BIND, ""); err != nil {
-		t.Skipf("SKIPPED: cannot mount the spool: %v", err)
-	}
+	need.Granted(t, need.Mounts, unix.Mount(dir, dir, "", unix.MS_BIND, ""))
 	t.Cleanup(func() { fail(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	fail(t, unix.Mount("", dir, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, ""))
 	end := r.write(3)

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -97,6 +98,7 @@ func TestTheLagGrowsWhileTheSpoolIsFull(t *testing.T) {
 // A run remembers what it has spooled, so it notices a segment that is deleted or damaged.
 func TestLongAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for name, lose := range map[string]func(string) error{"deleted": os.Remove, "damaged": func(path string) error { return os.Truncate(path, 1) }} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -155,6 +157,7 @@ func TestARunThatIsStoppedWithABacklogFails(t *testing.T) {
 
 func TestLongArchivingOnlyWorksAgainWithTheRepository(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	r := newRig(t, 1)
 	repo := &unreliable{Store: r.Repository}
 	var spooled atomic.Int64

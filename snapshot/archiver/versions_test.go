@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
@@ -15,6 +16,7 @@ import (
 // them and in all later ones, and has the hash of the live cluster.
 func TestLongEveryVersionIsArchived(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for _, program := range archivedVersions() {
 		t.Run(string(program), func(t *testing.T) {
 			t.Parallel()

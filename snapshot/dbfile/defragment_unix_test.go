@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
@@ -16,9 +17,7 @@ import (
 // If root defragments a database, it keeps its owner, so etcd can still open it.
 func TestDefragmentingKeepsOwnerAndMode(t *testing.T) {
 	t.Parallel()
-	if os.Getuid() != 0 {
-		t.Skip("only root can change the owner of files")
-	}
+	need.Root(t)
 	content := snapshottest.Kubernetes()
 	path := filepath.Join(t.TempDir(), "member", "snap", "db")
 	fail(t, os.MkdirAll(filepath.Dir(path), 0o700))

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
@@ -63,9 +64,7 @@ func describe(t *testing.T, path string) string {
 // Whoever owns a data directory may lead root to another file by a link. Where only the
 // caller can have made the link, it counts.
 func TestNoDatabaseBehindAForeignLinkIsRewritten(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give files away")
-	}
+	need.Root(t)
 	from := stoppedMember(t)
 	for name, rewrite := range rewriters(t) {
 		for _, link := range []string{"member", "member/snap", "member/snap/db"} {

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -142,6 +143,7 @@ func (w *indexedWeek) list(repo store.Store) int {
 // uses it.
 func TestLongTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	w, index := newIndexedWeek(t), archive.Folder(indexedCluster)+"index.zst"
 	if plain, trusting := w.list(w.plain), w.list(w.trusting); max(plain, trusting) >= len(w.keys) {
 		t.Errorf("%d requests, and %d with signatures; want fewer than backups", plain, trusting)
@@ -237,6 +239,7 @@ func (s withoutChecksums) List(ctx context.Context, prefix string) ([]store.Obje
 // A restore reads the object with the signature, so its copy in the metadata of a record must not hide damage.
 func TestLongAnAttachedSignatureHidesNoDamage(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	w := newIndexedWeek(t)
 	w.must(w.plain.Delete(t.Context(), archive.Folder(indexedCluster)+"index.zst"))
 	signature := w.keys[3] + repository.SignatureSuffix

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -19,9 +20,7 @@ import (
 func smallDisk(t *testing.T, options string) string {
 	t.Helper()
 	disk := t.TempDir()
-	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, options); err != nil {
-		t.Skipf("SKIPPED: cannot mount a small filesystem: %v", err)
-	}
+	need.Granted(t, need.Mounts, unix.Mount("tmpfs", disk, "tmpfs", 0, options))
 	t.Cleanup(func() { fail(t, unix.Unmount(disk, unix.MNT_DETACH)) })
 	return disk
 }

@@ -34,7 +34,7 @@ const (
 func TestVictim(t *testing.T) {
 	at := os.Getenv(envPoint)
 	if at == "" {
-		t.Skip("only killedRestore runs it")
+		return
 	}
 	var left int
 	_, err := fmt.Sscan(at, &left)

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -30,6 +31,7 @@ import (
 // A plan must be the same for the same file on every machine, because the members
 // of a cluster are restored separately.
 func TestLongAPlanDoesNotDependOnTheNumberOfCores(t *testing.T) {
+	need.SecondTier(t)
 	for name, tc := range map[string]struct {
 		file []byte
 		bump bool

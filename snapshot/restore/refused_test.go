@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -94,6 +95,7 @@ func TestADamagedSnapshotLeavesNothingBehind(t *testing.T) {
 // still report the same damage as a restore of the newest state.
 func TestLongARestoreToARevisionHidesNoDamage(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	good, damaged := snapshottest.Kubernetes(), 0
 	errorOf := func(b []byte, revision int64) error {
 		opts := snapshottest.Single(filepath.Join(t.TempDir(), "d"))

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
@@ -171,6 +172,7 @@ func contentOf(t *testing.T, c *clientv3.Client) string {
 // directories get different tokens.
 func TestLongTheTokenDependsOnTheLog(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	from := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: snapshottest.LazyBackend()})
 	m := from.Members[0]
 	etcdtest.Fill(t, etcdtest.Client(t, from.Endpoints()...), "k/", 100, 10)

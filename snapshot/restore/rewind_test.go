@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -225,6 +226,7 @@ func TestTheTokenDependsOnTheRevision(t *testing.T) {
 // Free pages count toward the quota. A restore to the moment before a flood must not be as large as the flood.
 func TestLongARestoreBeforeAFloodIsSmall(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	c := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
 	etcdtest.Fill(t, c, "large/", 1, 1<<20)
 	etcdtest.Fill(t, c, "small/", 100, 1000)

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
@@ -69,6 +70,7 @@ func (b *bucket) remove(key string) {
 // A restore refuses every segment that is not the one that was written, names it, and offers the last revision before it.
 func TestLongDamagedSegmentsAreRefusedByName(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	server := s3test.Start(t, s3test.Options{})
 	server.Setenv(t)
 	b := &bucket{t, server.Client(t), server.Bucket(t)}

@@ -13,12 +13,14 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
 
 // The unit file names one endpoint, and finds the other members with --cluster.
 func TestLongAnArchiveOutlivesItsOnlyEndpoint(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers, repo := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), t.TempDir()+"/"
 	args := []string{"etcdkit", "snapshot", "archive", repo, "--cluster", "--interval", "1s", "--endpoints", servers.Endpoints()[0]}
 	env := &cli.Env{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Now: time.Now, Environ: clitest.Environ(t, args)}

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -180,6 +181,7 @@ func TestAHistoryReadsTheLogAfterAChangeOfKeys(t *testing.T) {
 // etcd 3.7 shows the revision of the users to everybody.
 func TestLongAnArchiverWithoutTheRoleRootWarns(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	do := lineChecker(t, t.TempDir(), etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35}).Endpoints()[0])
 	const once = "snapshot archive DIR/repo/ --once"
 	for _, line := range []string{

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -159,6 +160,7 @@ func TestADeletionAndALostSegmentAreFound(t *testing.T) {
 // A backup that was taken during maintenance contains the lock, and so does a cluster that is restored from it.
 func TestLongMaintenanceWaitsForAnAbandonedLock(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	endpoints := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 1}).Endpoints()
 	client := etcdtest.Client(t, endpoints...)
 	args := []string{"defrag-all", "--all", "--yes", "--endpoints", endpoints[0]}

@@ -30,7 +30,7 @@ func xfs(t *testing.T) string {
 	}
 	for _, args := range [][]string{{"mkfs.xfs", "-q", "-m", "reflink=1", image}, {"mount", "-o", "loop", image, dir}} {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Skipf("SKIPPED: %s: %v %s", args[0], err, out)
+			t.Skipf("needs an XFS filesystem on a loop device: %s: %v %s", args[0], err, out)
 		}
 	}
 	t.Cleanup(func() {

@@ -9,12 +9,14 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // After a restore, a repository can contain two clusters. Each command then refuses to guess, and says how to name the
 // newest one. What it says works for this very command.
 func TestLongEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	first := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	dir := t.TempDir() + "/"
 	repo := dir + "repo/"

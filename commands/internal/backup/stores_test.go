@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
@@ -59,6 +60,7 @@ func TestRetentionWithoutTheRightToReadLocks(t *testing.T) {
 
 func TestLongASaveBeginsAgainIfItsChecksumsAreRefusedAtTheEnd(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	server := s3test.Start(t, s3test.Options{})
 	proxy := faultproxy.NewHTTP(t, server.URL)
 	proxy.Add(faultproxy.Rule{Method: http.MethodPost, Path: "uploadId", Status: 400, Code: "MalformedXML", Times: 2})

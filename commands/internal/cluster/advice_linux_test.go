@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
 
@@ -43,6 +44,7 @@ func paste(t *testing.T, endpoints, dir, line string) (string, error) {
 // exactly this state, and can be copied from a terminal of 80 columns.
 func TestLongTheAdviceOfHealthWorksWhenItIsPrinted(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--heartbeat-interval=500", "--election-timeout=5000"}})
 	endpoints := strings.Join(servers.Endpoints(), ",")
 

@@ -26,6 +26,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -130,6 +131,7 @@ func TestASaveOfTheClusterWorksThroughALoadBalancer(t *testing.T) {
 // One silent connection says nothing about a load balancer, so a late request is repeated over new connections.
 func TestLongAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{
 		Program: reference.Etcd35, Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},
 	})

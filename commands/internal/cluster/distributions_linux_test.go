@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -207,6 +208,7 @@ func (n *node) fill() {
 
 // With etcd 3.5, the quota is only in the metrics, which each server of k3s keeps to itself.
 func TestLongK3sWithMetricsOnlyOnEachNode(t *testing.T) {
+	need.SecondTier(t)
 	onNode(t, reference.Etcd35, func(n *node) {
 		const quota, certs = " --quota-backend-bytes=2000000", "/var/lib/rancher/k3s/server/tls/etcd/"
 		rancher("k3s", three+quota)(n)
@@ -233,6 +235,7 @@ func TestLongK3sWithMetricsOnlyOnEachNode(t *testing.T) {
 
 // Only the local member of k0s can be asked.
 func TestLongK0sWithThreeControllers(t *testing.T) {
+	need.SecondTier(t)
 	onNode(t, reference.Etcd37, func(n *node) {
 		const flags = three + " --quota-backend-bytes=2000000"
 		k0s(n, 1, flags)
@@ -269,6 +272,7 @@ func member(i int, peerCert string) string {
 const atFirst = lenient + " --endpoints https://10.0.0.1:2379 --cacert /ca.crt --cert /good.crt --key /good.key"
 
 func TestLongHealthNamesAWrongPeerCertificate(t *testing.T) {
+	need.SecondTier(t)
 	for want, change := range map[string]func(*node, *x509.Certificate){
 		"is for another host": func(_ *node, c *x509.Certificate) { c.IPAddresses = []net.IP{{10, 0, 0, 9}} },
 		"lacks the usage":     func(_ *node, c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[1:] },
@@ -296,6 +300,7 @@ func TestLongHealthNamesAWrongPeerCertificate(t *testing.T) {
 
 // A member that starts without the others returns no member list, so its peer URL comes from the node.
 func TestLongALoneMemberWaitsForItsPeers(t *testing.T) {
+	need.SecondTier(t)
 	onNode(t, reference.Etcd35, func(n *node) {
 		rancher("k3s", three)(n)
 		n.await(4, lenient, "waits for its peers since its start", "start the other members first", "!resume")
@@ -303,6 +308,7 @@ func TestLongALoneMemberWaitsForItsPeers(t *testing.T) {
 }
 
 func TestLongHealthNamesAnOutdatedPeerURL(t *testing.T) {
+	need.SecondTier(t)
 	onNode(t, reference.Etcd37, func(n *node) {
 		n.issue("/good.crt", "/good.key", nil)
 		n.etcd(member(1, "/good"))
@@ -320,6 +326,7 @@ func TestLongHealthNamesAnOutdatedPeerURL(t *testing.T) {
 }
 
 func TestLongV2KeysAreNamed(t *testing.T) {
+	need.SecondTier(t)
 	onNode(t, reference.Etcd35, func(n *node) {
 		server := n.etcd("--data-dir=/tmp/d --enable-v2 --snapshot-count=5")
 		n.await(0, lenient+" --upgrade-to 3.6", "READY", "!v2")

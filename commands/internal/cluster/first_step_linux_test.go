@@ -8,10 +8,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 func TestLongTheFirstStepWorksForSpace(t *testing.T) {
+	need.SecondTier(t)
 	const fragmented = "--min-free 1 --max-fragmentation 0.0001"
 	p := newPatient(t)
 	third := p.status(2).Header.MemberId
@@ -51,6 +53,7 @@ func (p *patient) fillWithLiveKeys() {
 
 func TestLongTheFirstStepWorksForLiveKeysThatFillTheQuota(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{})
 	p.fillWithLiveKeys()
 	p.run(0, p.firstStep("--sample 1ms", "NOSPACE is armed", "live keys may fill", "alarm recover"), "/logs/")
@@ -61,6 +64,7 @@ func TestLongTheFirstStepWorksForLiveKeysThatFillTheQuota(t *testing.T) {
 
 func TestLongTheFirstStepWorksForLiveKeysBesideManySmallRevisions(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{})
 	p.write(3 * patientQuota / 4096)
 	if _, err := p.client.Compact(t.Context(), 2); err != nil {
@@ -76,6 +80,7 @@ func TestLongTheFirstStepWorksForLiveKeysBesideManySmallRevisions(t *testing.T) 
 
 func TestLongTheFirstStepWorksForAFullLearner(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{})
 	learner := p.Join(t)
 	p.add(p.client.MemberAddAsLearner, learner.PeerURL)
@@ -88,6 +93,7 @@ func TestLongTheFirstStepWorksForAFullLearner(t *testing.T) {
 
 func TestLongTheFirstStepWorksForTwoVoters(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{Members: 2})
 	third := p.Join(t)
 	p.run(0, strings.NewReplacer("NAME", third.Name, "URL", third.PeerURL).Replace(p.firstStep("", "2 voters tolerate 0 failures")))
@@ -98,6 +104,7 @@ func TestLongTheFirstStepWorksForTwoVoters(t *testing.T) {
 
 func TestLongTheFirstStepWorksForVersions(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Program: reference.Etcd36})
 	upgrade := func(m *etcdtest.Server) {
 		m.Use(reference.Etcd37)
@@ -114,6 +121,7 @@ func TestLongTheFirstStepWorksForVersions(t *testing.T) {
 }
 
 func TestLongTheFirstStepWorksForMembers(t *testing.T) {
+	need.SecondTier(t)
 	p := newPatient(t)
 	p.add(p.client.MemberAdd, "http://"+etcdtest.ReservePort(t))
 	p.run(0, p.firstStep("", "never started", "!ANOTHER")+" --yes", "emoved")
@@ -132,6 +140,7 @@ func TestLongTheFirstStepWorksForMembers(t *testing.T) {
 }
 
 func TestLongTheFirstStepWorksForAlarmsAndDowngrades(t *testing.T) {
+	need.SecondTier(t)
 	p := newPatient(t)
 	p.arm(0xabc, pb.AlarmType_CORRUPT)
 	p.run(0, p.firstStep("", "for a removed member"), "EQUAL")
@@ -146,6 +155,7 @@ func TestLongTheFirstStepWorksForAlarmsAndDowngrades(t *testing.T) {
 
 // The restores also give the members different compact revisions, so no hashes can be compared.
 func TestLongMembersFromDifferentSnapshots(t *testing.T) {
+	need.SecondTier(t)
 	p := newPatient(t)
 	p.run(0, "etcdkit put a 1 && etcdkit snapshot save old.db && etcdkit put b 1 && etcdkit snapshot save new.db")
 	for _, m := range p.Members {
@@ -164,6 +174,7 @@ func TestLongMembersFromDifferentSnapshots(t *testing.T) {
 
 // The members have the same revision, so only their hashes differ.
 func TestLongTheFirstStepWorksForAChangedValue(t *testing.T) {
+	need.SecondTier(t)
 	p := newPatient(t)
 	p.run(0, "etcdkit put key stored-value")
 	p.recovers()
@@ -179,6 +190,7 @@ func TestLongTheFirstStepWorksForAChangedValue(t *testing.T) {
 }
 
 func TestLongTheFirstStepWorksForAnInterruptedReplacement(t *testing.T) {
+	need.SecondTier(t)
 	p := newPatient(t)
 	fourth := p.Join(t)
 	p.run(1, "etcdkit member replace m3 --yes --deadline 8s --name m4 --peer-urls "+fourth.PeerURL)
@@ -194,6 +206,7 @@ func TestLongTheFirstStepWorksForAnInterruptedReplacement(t *testing.T) {
 
 func TestLongTheFirstStepWorksBeforeAnUpgrade(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{Program: reference.Etcd36})
 	const check = "--upgrade-to 3.7"
 	other := etcdtest.StartServers(t, etcdtest.ServerOptions{})

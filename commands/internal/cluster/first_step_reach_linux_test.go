@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // replace runs the step that replaces a stopped member without data, and starts the member when it has been added.
@@ -29,6 +30,7 @@ func (p *patient) replace(m *etcdtest.Server, step string) {
 }
 
 func TestLongTheFirstStepWorksForAMemberWithAnEmptyDisk(t *testing.T) {
+	need.SecondTier(t)
 	p := newPatient(t)
 	m := p.Members[2]
 	p.wipe(m)
@@ -41,6 +43,7 @@ func TestLongTheFirstStepWorksForAMemberWithAnEmptyDisk(t *testing.T) {
 
 func TestLongTheFirstStepWorksForAForcedNewCluster(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{Members: 3, PeerProxies: true})
 	p.run(0, "etcdkit move-leader m1")
 	m := p.Members[2]
@@ -56,6 +59,7 @@ func TestLongTheFirstStepWorksForAForcedNewCluster(t *testing.T) {
 }
 
 func TestLongTheFirstStepWorksForSharedNamesAndURLs(t *testing.T) {
+	need.SecondTier(t)
 	p := newPatient(t)
 	m := p.Members[2]
 	restart := func(name, url string) {
@@ -72,6 +76,7 @@ func TestLongTheFirstStepWorksForSharedNamesAndURLs(t *testing.T) {
 
 func TestLongTheFirstStepWorksForMembersThatThisHostCannotReach(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"}})
 	p.finds("", "DEGRADED", "this host sees only", "pass the endpoints of the other members", "!member replace")
 	p.finds("--endpoints "+startBalancer(t, p.Endpoints()), "DEGRADED", "is a load balancer", "pass the address of each member", "!member replace")
@@ -82,6 +87,7 @@ func TestLongTheFirstStepWorksForMembersThatThisHostCannotReach(t *testing.T) {
 
 func TestLongTheFirstStepWorksForTheWrongEndpointOrUser(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{})
 	learner := p.Join(t)
 	p.add(p.client.MemberAddAsLearner, learner.PeerURL)
@@ -96,6 +102,7 @@ func TestLongTheFirstStepWorksForTheWrongEndpointOrUser(t *testing.T) {
 
 func TestLongTheFirstStepWorksForAnOnlyMemberThatHasMoved(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{})
 	m, moved := p.Members[0], "http://"+etcdtest.ReservePort(t)
 	m.Stop()

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -48,11 +49,13 @@ func repeat(t *testing.T, clients int, pause time.Duration, request func(context
 }
 
 func TestLongTheFirstStepWorksForSlowReads(t *testing.T) {
+	need.SecondTier(t)
 	p := newPatient(t)
 	p.opensTop(p.firstStep("--max-latency 1ns", "linearizable reads take", "FSYNC P99, and ROUND TRIPS P99 in panel 2"))
 }
 
 func TestLongTheFirstStepWorksForLeaderChanges(t *testing.T) {
+	need.SecondTier(t)
 	p := newPatient(t)
 	repeat(t, 1, 700*time.Millisecond, func(context.Context) {
 		_ = clitest.Program(t, "etcdkit", p.Members[0].Endpoint, "move-leader --to-any").Run()
@@ -63,6 +66,7 @@ func TestLongTheFirstStepWorksForLeaderChanges(t *testing.T) {
 // Each transaction compares all keys many times, so the member commits far faster than it applies.
 func TestLongTheFirstStepWorksForAnOverloadedMember(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{})
 	etcdtest.Fill(t, p.client, "k", 50_000, 1)
 	all := slices.Repeat([]clientv3.Cmp{clientv3.Compare(clientv3.Version("k"), ">", 0).WithPrefix()}, 3)
@@ -83,6 +87,7 @@ func TestLongTheFirstStepWorksForAnOverloadedMember(t *testing.T) {
 
 func TestLongTheFirstStepWorksForAMemberThatIsCutOff(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{Members: 3, PeerProxies: true})
 	learner := p.Join(t)
 	p.add(p.client.MemberAddAsLearner, learner.PeerURL)
@@ -106,6 +111,7 @@ func TestLongTheFirstStepWorksForAMemberThatIsCutOff(t *testing.T) {
 }
 
 func TestLongTheFirstStepWorksForASlowDisk(t *testing.T) {
+	need.SecondTier(t)
 	onNode(t, reference.Etcd37, func(n *node) {
 		const flags = "--name=a --data-dir=/disk/data --listen-client-urls=http://127.0.0.1:2379 --advertise-client-urls=http://127.0.0.1:2379"
 		n.write("/etc/systemd/system/etcd.service", "ExecStart=/bin/etcd "+flags)

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
 
@@ -71,6 +72,7 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 
 func TestLongAdviceAvoidsAnEndpointThatHasDied(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
 	given := cluster.Endpoints()[0]
 	watch := pty.Start(t, 300, clitest.Program(t, "etcdkit", "", "health --sample 0 --max-latency 1m --watch 100ms --endpoints "+given))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
@@ -38,9 +39,7 @@ func onNode(t *testing.T, server reference.Program, test func(*node)) {
 		return
 	}
 	t.Parallel()
-	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
-		t.Skip("SKIPPED: a node of its own needs root, and ip from iproute2")
-	}
+	need.Networks(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +49,7 @@ func onNode(t *testing.T, server reference.Program, test func(*node)) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
-		t.Skipf("SKIPPED: no namespaces here: %v", err)
+		need.Granted(t, need.Namespaces, err)
 	}
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // advertising starts a cluster whose members advertise these client URLs, and
@@ -173,6 +174,7 @@ func TestAStoppedMemberDoesNotUseUpTheDeadlineOfTheOthers(t *testing.T) {
 // What ends a lease's renewal is told as what it is.
 func TestLongKeepAliveTellsALostClusterFromALostLease(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	s := &clitest.Session{T: t, Endpoint: servers.Endpoints()[0], Client: etcdtest.Client(t, servers.Endpoints()...)}
 	if got := s.Run("lease", "keep-alive", "1234", "--endpoints", "127.0.0.1:1"); got.Code != 1 || !strings.Contains(got.Err, "connection refused") {

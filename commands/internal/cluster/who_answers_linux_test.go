@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -15,6 +16,7 @@ const withCerts = " --cacert /ca.crt --cert /good.crt --key /good.key"
 
 // The first node of kubeadm names only itself in --initial-cluster. Without its data, it begins a cluster with the same ID.
 func TestLongAReplacementStartsItsOwnCluster(t *testing.T) {
+	need.SecondTier(t)
 	onNode(t, reference.Etcd37, func(n *node) {
 		const alone, atSecond = " --strict-reconfig-check=false --initial-cluster=n1=https://10.0.0.1:2380", withCerts + " --endpoints https://10.0.0.2:2379"
 		n.issue("/good.crt", "/good.key", nil)
@@ -54,6 +56,7 @@ func TestLongAReplacementStartsItsOwnCluster(t *testing.T) {
 }
 
 func TestLongAWaitingMemberNamesItsPeers(t *testing.T) {
+	need.SecondTier(t)
 	for _, server := range []reference.Program{reference.Etcd35, reference.Etcd37} {
 		t.Run(server.Version(), func(t *testing.T) {
 			onNode(t, server, func(n *node) {
@@ -78,6 +81,7 @@ func TestLongAWaitingMemberNamesItsPeers(t *testing.T) {
 }
 
 func TestLongAStoppedPodBehindAServiceDegrades(t *testing.T) {
+	need.SecondTier(t)
 	onNode(t, reference.Etcd37, func(n *node) {
 		const check = atFirst + " --resolve localhost:9=10.0.0.1:2379"
 		n.issue("/good.crt", "/good.key", nil)

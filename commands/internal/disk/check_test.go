@@ -85,7 +85,7 @@ func memoryDir(t *testing.T) string {
 			return fields[1]
 		}
 	}
-	t.Skip("SKIPPED: no tmpfs is mounted")
+	t.Skip("needs a mounted tmpfs")
 	return ""
 }
 

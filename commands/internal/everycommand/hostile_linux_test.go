@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
@@ -69,9 +70,8 @@ func hostileFolders(endpoint string) []hostileFolder {
 // pipes and hard links into it at random: nothing outside of it is touched, and
 // no command hangs.
 func TestLongHostileFolders(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: needs root, to act as two other users")
-	}
+	need.SecondTier(t)
+	need.Root(t)
 	for name, uid := range map[string]uint32{"as root": 0, "as another user": victimUID} {
 		t.Run(name, func(t *testing.T) {
 			// The thread of an attacker ends with it, and so does what it has started. A

@@ -10,12 +10,14 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // What a session holds ends with its lease. A cluster that does not answer must
 // not keep the program until then.
 func TestLongASignalEndsALockOfAClusterThatIsStopped(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for name, tc := range map[string]struct {
 		holder []string // has it already, so that args queue for it
 		args   []string

@@ -22,6 +22,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -75,6 +76,7 @@ func TestEveryCommandAgreesOnEveryFormOfSource(t *testing.T) {
 
 func TestLongAPlaygroundStartsFromEveryFormOfSource(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	checkSources(t, []sourceCommand{
 		{"playground --from SOURCE -- etcdkit get /registry --prefix --keys-only", sources.Databases, `shop/STATE`, true},
 	})

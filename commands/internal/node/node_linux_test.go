@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/testing/guide"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -44,6 +45,7 @@ func wantVoters(t *testing.T, state string, all ...*machine) {
 func TestRestoreOfThreeNodes(t *testing.T) { restoreThreeNodes(t, reference.Etcd37) }
 
 func TestLongRestoreOfThreeNodesWithTheOldestEtcd(t *testing.T) {
+	need.SecondTier(t)
 	restoreThreeNodes(t, reference.Etcd35)
 }
 

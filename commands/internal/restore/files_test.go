@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -23,6 +24,7 @@ func TestUpstreamRestoresThePlainSnapshotOfAnySource(t *testing.T) {
 
 func TestLongAPlainSnapshotKeepsItsStorageVersion(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for _, server := range reference.OlderServers() {
 		checkPlainSnapshots(t, server)
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // A link is not followed wherever it leads: one that stays in the folder is
@@ -63,16 +65,14 @@ func TestWhatIsMountedBelowStays(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := unix.Mount(filepath.Join(base, "outside"), filepath.Join(base, "dead", "sub"), "", unix.MS_BIND, ""); err != nil {
-			t.Skipf("SKIPPED: no mounts: %v", err)
+			t.Fatal(err) // a skip in this process would not be seen
 		}
 		if err := d.RemoveAll("dead"); !errors.Is(err, ErrMount) {
 			t.Errorf("remove: %v, want ErrMount", err)
 		}
 		return
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: needs root, for a mount")
-	}
+	need.Root(t)
 	base := t.TempDir()
 	precious := filepath.Join(base, "outside", "precious")
 	err := errors.Join(os.MkdirAll(filepath.Join(base, "dead", "sub"), 0o700), os.Mkdir(filepath.Join(base, "outside"), 0o700), os.WriteFile(precious, nil, 0o600))
@@ -84,7 +84,7 @@ func TestWhatIsMountedBelowStays(t *testing.T) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()
 	if errors.Is(err, os.ErrPermission) {
-		t.Skipf("SKIPPED: no mount namespace: %v", err)
+		need.Granted(t, need.Namespaces, err)
 	}
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 const (
@@ -33,7 +35,7 @@ func New(t *testing.T, megabytes int64) *Disk {
 	t.Helper()
 	fd, err := unix.MemfdCreate("disk", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	if err != nil {
-		t.Skipf("SKIPPED, no file in memory: %v", err)
+		t.Skipf("needs files in memory: %v", err)
 	}
 	d := &Disk{Dir: t.TempDir(), image: os.NewFile(uintptr(fd), "disk")}
 	t.Cleanup(func() { _ = d.image.Close() })
@@ -53,7 +55,7 @@ func mustExecute(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := exec.Command(args[0], args[1:]...).CombinedOutput()
 	if err != nil {
-		t.Skipf("SKIPPED, no disk that fails can be made here: %s: %v %s", args[0], err, out)
+		need.Granted(t, need.LoopDevices, fmt.Errorf("%s: %w: %s", args[0], err, out))
 	}
 	return strings.TrimSpace(string(out))
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
@@ -90,6 +91,7 @@ func Installed(t *testing.T, dir string) string {
 // own one-member cluster at $ENDPOINT when it asks for one with a first line
 // "# cluster".
 func RunScripts(t *testing.T) {
+	need.FirstTier(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,

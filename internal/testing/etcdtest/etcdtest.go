@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // wait bounds everything that a healthy machine does within seconds.
@@ -26,6 +27,7 @@ const wait = 90 * time.Second
 // cheap to check: a login waits for no processor.
 func Start(t testing.TB, opts embedded.Options) *embedded.Cluster {
 	t.Helper()
+	need.FirstTier(t)
 	ctx, cancel := context.WithTimeout(t.Context(), wait)
 	defer cancel()
 	configure := opts.Configure

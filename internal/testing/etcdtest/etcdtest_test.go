@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -30,6 +31,7 @@ func TestAServerKeepsItsDataOverAKill(t *testing.T) {
 
 func TestLongOlderServersKeepTheirDataOverAKill(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	checkKill(t, reference.OlderServers()...)
 }
 

@@ -5,11 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // The tests of the sample miss one limit: what decides at exactly three days.
 func TestLongSurvivorsAreWhatNoTestNotices(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	const survivors = "library.go:17: other answer when equal: late <= 3*day\n" +
 		"library.go:17: (3*day)*9/8 instead of 3*day\n"
 	args := []string{"-longest", "1m", "./testdata/library"}

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // Net is a network of hosts, each with an address on a network for clients
@@ -31,16 +33,11 @@ type Net struct {
 // is skipped.
 func New(t testing.TB, hosts int) *Net {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: network namespaces need root")
-	}
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip("SKIPPED: network namespaces need ip from iproute2")
-	}
+	need.Networks(t)
 	n := &Net{t: t, name: fmt.Sprintf("etcdkit-%d-%s", os.Getpid(), rand.Text()[:4]), hosts: hosts}
 	n.watch()
 	if out, err := exec.Command("ip", "netns", "add", n.hub()).CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED: no network namespaces here: %v: %s", err, out)
+		need.Granted(t, need.Namespaces, fmt.Errorf("%w: %s", err, out))
 	}
 	for _, bridge := range []string{"c", "p"} {
 		n.ip("-n", n.hub(), "link", "add", bridge, "type", "bridge")

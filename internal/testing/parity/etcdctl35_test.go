@@ -11,12 +11,14 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/parity"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 func TestLongEtcdctlOnFilesAsIn35(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := programs(t)
 	p.Upstream = t.TempDir()
 	link(t, reference.Path(t, reference.Etcdctl35), filepath.Join(p.Upstream, "etcdctl"))
@@ -50,6 +52,7 @@ func TestBackupScriptFor35(t *testing.T) {
 
 func TestLongBackupScriptFor35OnItsServer(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	backupScript(t, reference.Etcd35)
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/parity"
 )
 
@@ -36,6 +37,7 @@ func TestEtcdctlOneMember(t *testing.T) {
 
 func TestLongEtcdctlNoSpace(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	big := make([]byte, 1<<20)
 	for i := range big {
 		big[i] = 'x'

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/parity"
 )
 
@@ -21,6 +22,7 @@ func globalValues() map[string]string {
 
 func TestLongEtcdctlFlagsAndVariables(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	lines := parity.Lines("etcdctl put a 1")
 	with := func(line string, env ...string) {
 		l := parity.L(line)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/parity"
 )
 
@@ -52,6 +53,7 @@ func TestEtcdctlCertificates(t *testing.T) {
 
 func TestLongEtcdctlRightAndWrongCertificates(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	var lines []parity.Line
 	for _, flags := range []string{
 		trusted + " --insecure-transport=false", trusted + " --insecure-skip-tls-verify", " --cert=client.pem --key=client-key.pem --insecure-skip-tls-verify",

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/parity"
 )
 
@@ -38,6 +39,7 @@ func etcdctlTree(t *testing.T, p parity.Programs) parity.Command {
 
 func TestLongEtcdctlHelpAndAbbreviations(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := programs(t)
 	var lines, others []parity.Line
 	for _, c := range etcdctlTree(t, p).All() {
@@ -59,6 +61,7 @@ func TestLongEtcdctlHelpAndAbbreviations(t *testing.T) {
 
 func TestLongEtcdctlWrongUsage(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := programs(t)
 	var lines []parity.Line
 	for _, c := range etcdctlTree(t, p).All() {

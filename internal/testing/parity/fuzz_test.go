@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/parity"
 )
 
@@ -22,6 +23,7 @@ const seedVariable = "ETCDKIT_PARITY_SEED"
 // they leave behind: keys, leases, users, members and files.
 func TestLongRandomSessions(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	seeds, lines := []uint64{1}, 40
 	if wholeMatrix {
 		seeds, lines = nil, 250

@@ -4,12 +4,14 @@ package parity_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/parity"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
@@ -27,7 +29,8 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 func run(m *testing.M) int {
 	process.HeedSignals()
 	candidate = os.Getenv(candidateVariable)
-	if candidate != "" {
+	flag.Parse()
+	if candidate != "" || testing.Short() {
 		return m.Run()
 	}
 	dir, err := os.MkdirTemp("", "etcdkit-parity-")
@@ -66,6 +69,7 @@ func link(t *testing.T, from, to string) {
 
 func TestLongUpstreamDoesNotDifferFromItself(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	p := programs(t)
 	p.Ours = p.Upstream
 	lease := parity.L("etcdctl lease grant 500")

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // wait is the time limit for steps that usually take seconds.
@@ -49,6 +51,7 @@ type Process struct {
 // ended by then.
 func Start(t testing.TB, c Command) *Process {
 	t.Helper()
+	need.FirstTier(t)
 	log, err := os.OpenFile(c.Log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		t.Fatal(err)

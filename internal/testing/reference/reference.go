@@ -24,6 +24,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // A Program is one upstream program at one version, written as name-version.
@@ -102,6 +104,7 @@ func (p Program) module() string {
 // fails the test if that is not possible.
 func Path(t testing.TB, p Program) string {
 	t.Helper()
+	need.FirstTier(t)
 	path, err := Build(t.Context(), p)
 	if err != nil {
 		t.Fatal(err)

@@ -10,10 +10,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 func TestLongEachProgramIsTheVersionItIsNamedAfter(t *testing.T) {
+	need.SecondTier(t)
 	for _, p := range reference.All() {
 		t.Run(string(p), func(t *testing.T) {
 			info, err := buildinfo.ReadFile(reference.Path(t, p))
@@ -31,6 +33,7 @@ func TestLongEachProgramIsTheVersionItIsNamedAfter(t *testing.T) {
 }
 
 func TestLongManyWhoAskAtOnceGetOneBuild(t *testing.T) {
+	need.SecondTier(t)
 	t.Setenv(reference.EnvDir, t.TempDir())
 	var wg sync.WaitGroup
 	paths := make([]string, 4)

@@ -10,14 +10,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // The modules that the linker has put in, as against those that the notices
 // were made from.
 func TestLongEveryLinkedModuleHasItsNotice(t *testing.T) {
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip("NOT TESTED: the go command is not here")
-	}
+	need.SecondTier(t)
+	need.Program(t, "go")
 	binary := filepath.Join(t.TempDir(), "etcdkit")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, program).CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
