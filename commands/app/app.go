@@ -46,6 +46,8 @@ type App struct {
 	conn *etcd.Config // the last connection settings, for explaining errors
 	ran  bool         // the command's own code has started
 
+	changesCluster bool // see Changes
+
 	allColumns bool // of tables, for --write-out wide
 	endless    bool // the user ends the command with Ctrl-C
 
@@ -144,6 +146,7 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.ran = true
+		a.changesCluster = cmd.Annotations[changesMark] != ""
 		if len(a.Global.Several) > 0 {
 			return a.withTemplateError(a.runFleet(cmd.Context(), cmd, args))
 		}

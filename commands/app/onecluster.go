@@ -14,11 +14,15 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // admitInterval is the pause before asking silent endpoints again.
 const admitInterval = time.Second
+
+// lateWaitOfChanges is how long a command that changes a cluster waits for a slow endpoint, which may belong to another one.
+const lateWaitOfChanges = 5 * time.Second
 
 // listLife is how long new clients use the result for a list of endpoints. A command that runs for months outlives its members.
 const listLife = 5 * time.Second
@@ -63,9 +67,15 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 	if known != nil && time.Since(known.asked) < listLife {
 		return known, nil
 	}
+	// The first answers select the cluster of the whole run. Later ones only say which of its members are up.
+	selectsWhatChanges := a.changesCluster && known == nil
+	if selectsWhatChanges {
+		ctx = etcd.WithLateWait(ctx, lateWaitOfChanges)
+	}
 	bounded, cancel := a.Timeout(ctx)
 	defer cancel()
-	found, err := etcd.Clusters(bounded, c)
+	answers, err := etcd.Clusters(bounded, c)
+	found := answers.Found
 	if known != nil && len(known.answered) > 0 { // the run stays with its cluster
 		maps.DeleteFunc(found, func(_ string, answer etcd.Answer) bool { return answer.ClusterID != known.cluster })
 		if len(found) == 0 {
@@ -81,6 +91,10 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 	}
 	if err := health.CheckOneCluster(ids); err != nil {
 		return nil, cli.Usage(err)
+	}
+	if selectsWhatChanges && len(answers.Late) > 0 {
+		a.Warn("no answer from %s, so it was not checked that all endpoints belong to one cluster; using cluster %s",
+			strings.Join(etcd.Shown(answers.Late), ", "), output.ID(l.cluster))
 	}
 	for _, ep := range c.Endpoints {
 		if answer, ok := found[ep]; ok && l.serves(answer) {
@@ -123,10 +137,10 @@ func (l *endpointList) admit(ctx context.Context, c etcd.Config, client *clientv
 			return
 		}
 		bounded, cancel := context.WithTimeout(ctx, admitInterval)
-		found, _ := etcd.Clusters(bounded, c.At(missing...)) // silent endpoints are asked again
+		answers, _ := etcd.Clusters(bounded, c.At(missing...)) // silent endpoints are asked again
 		cancel()
 		before := len(admitted)
-		for ep, answer := range found {
+		for ep, answer := range answers.Found {
 			if l.serves(answer) {
 				admitted = append(admitted, ep)
 			}

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,14 +26,35 @@ type Answer struct {
 	HasLeader bool // a member without one is cut off, or its cluster has no quorum
 }
 
-// Clusters returns the answer of each endpoint. It asks all of them at the
-// same time and omits an endpoint that does not respond, or responds much later
-// than the first. It returns an error if all reachable endpoints stay silent until
-// ctx ends.
-func Clusters(ctx context.Context, c Config) (map[string]Answer, error) {
+// Answers are the results of Clusters.
+type Answers struct {
+	Found map[string]Answer // by endpoint
+	// Late are the endpoints that have neither answered nor refused the connection. They may belong to any cluster.
+	Late []string
+}
+
+type lateWaitKey struct{}
+
+// WithLateWait returns a context in which Clusters waits at least this long for the other endpoints after the first
+// answer. It still leaves half of the time until the deadline to the caller.
+func WithLateWait(ctx context.Context, wait time.Duration) context.Context {
+	return context.WithValue(ctx, lateWaitKey{}, max(wait, lateWait(ctx)))
+}
+
+func lateWait(ctx context.Context) time.Duration {
+	wait, _ := ctx.Value(lateWaitKey{}).(time.Duration)
+	if deadline, ok := ctx.Deadline(); ok {
+		return min(wait, time.Until(deadline)/2)
+	}
+	return wait
+}
+
+// Clusters asks all endpoints at the same time. It does not wait for one that responds much later than the first.
+// It returns an error if all reachable endpoints stay silent until ctx ends.
+func Clusters(ctx context.Context, c Config) (Answers, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	found := map[string]Answer{}
+	answers := Answers{Found: map[string]Answer{}}
 	var mu sync.Mutex
 	var silent error
 	var wg sync.WaitGroup
@@ -42,22 +64,30 @@ func Clusters(ctx context.Context, c Config) (map[string]Answer, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case err == nil && answer.HasLeader:
-				time.AfterFunc(answerGrace, cancel)
-				found[ep] = answer
 			case err == nil:
-				time.AfterFunc(leaderlessGrace, cancel)
-				found[ep] = answer
+				time.AfterFunc(max(graceAfter(answer), lateWait(ctx)), cancel)
+				answers.Found[ep] = answer
 			case errors.Is(err, context.DeadlineExceeded):
 				silent = err
+				answers.Late = append(answers.Late, ep)
+			case errors.Is(err, context.Canceled):
+				answers.Late = append(answers.Late, ep)
 			}
 		})
 	}
 	wg.Wait()
-	if len(found) == 0 {
-		return nil, silent
+	if len(answers.Found) == 0 {
+		return Answers{}, silent
 	}
-	return found, nil
+	slices.Sort(answers.Late)
+	return answers, nil
+}
+
+func graceAfter(first Answer) time.Duration {
+	if first.HasLeader {
+		return answerGrace
+	}
+	return leaderlessGrace
 }
 
 // answerAt asks the only endpoint of c. It sends a password

@@ -1,6 +1,7 @@
 package everycommand_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,14 +9,18 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
 )
 
 // written tells what a cluster holds, and how much was proposed to it by others
@@ -48,6 +53,7 @@ func TestNoCommandWritesToOneOfTwoClusters(t *testing.T) {
 	one, two := clitest.NewSession(t), clitest.NewSession(t)
 	before := [2]string{written(t, one.Client), written(t, two.Client)}
 	dir := t.TempDir()
+	patient := etcd.WithLateWait(t.Context(), time.Minute) // the next test is about late endpoints
 	for i, args := range [][]string{
 		{"put", "a", "1"},
 		{"get", "a"},
@@ -82,7 +88,7 @@ func TestNoCommandWritesToOneOfTwoClusters(t *testing.T) {
 		if i%2 == 1 {
 			both[0], both[1] = both[1], both[0]
 		}
-		got := one.Run(append(args, "--endpoints", strings.Join(both, ","), "--yes")...)
+		got := one.RunIn(patient, &clitest.LockedBuffer{}, append(args, "--endpoints", strings.Join(both, ","), "--yes")...)
 		if got.Code != 2 || !strings.Contains(got.Err, "the endpoints belong to more than one cluster") {
 			t.Errorf("%q: %+v; want 2 and that there are two clusters", args, got)
 		}
@@ -94,6 +100,30 @@ func TestNoCommandWritesToOneOfTwoClusters(t *testing.T) {
 	}
 	if after := [2]string{written(t, one.Client), written(t, two.Client)}; after != before {
 		t.Errorf("before %q, after %q", before, after)
+	}
+}
+
+// The proxy holds each answer of the second cluster for longer than a reading command waits. The write must be refused
+// or, if the machine is so busy that even its wait is too short, say what it has not compared.
+func TestAWriteNeverOverlooksASlowSecondCluster(t *testing.T) {
+	t.Parallel()
+	one, two := clitest.NewSession(t), clitest.NewSession(t)
+	slow := faultproxy.NewTCP(t, strings.TrimPrefix(two.Endpoint, "http://"))
+	put := []string{"put", "a", "1", "--endpoints", one.Endpoint + ",http://" + slow.Addr()}
+	warning := "warning: no answer from http://" + slow.Addr() + ", so it was not checked"
+
+	slow.Set(faultproxy.Faults{ToClient: faultproxy.Flow{Delay: 600 * time.Millisecond}})
+	etcdtest.Until(t, "a refusal", func(context.Context) bool {
+		got := one.Run(put...)
+		if got.Code == 0 && !strings.Contains(got.Err, warning) {
+			t.Fatalf("a write without a warning: %+v", got)
+		}
+		return got.Code == 2 && strings.Contains(got.Err, "more than one cluster")
+	})
+
+	slow.Set(faultproxy.Faults{Swallow: true})
+	if got := one.Run(put...); got.Code != 0 || !strings.Contains(got.Err, warning) {
+		t.Errorf("with a silent endpoint: %+v; want a write with a warning", got)
 	}
 }
 
