@@ -117,8 +117,7 @@ func (k *keeper) unchanged(ctx context.Context, c *candidate) *repository.Manife
 	}
 	newest, err := repository.Latest(all, false)
 	if err != nil || newest.Unread() != "" || !k.serves(newest) || newest.EarliestRevision() != newest.LatestRevision() || newest.LatestRevision() != c.revision ||
-		newest.AppliedIndex == 0 || newest.AppliedIndex != c.status.RaftAppliedIndex ||
-		(newest.RaftTerm != 0 && newest.RaftTerm != c.status.RaftTerm) {
+		!c.isStillAt(ctx, position{index: newest.AppliedIndex, term: newest.RaftTerm}) {
 		return nil
 	}
 	// Two clusters that were set up by one script can have the same log index. The content

@@ -197,6 +197,22 @@ func (c *candidate) probe(ctx context.Context) {
 	}
 }
 
+// isStillAt reports whether the cluster has committed nothing after a position, whose term may be unknown.
+//
+// It asks anew, because c.status is from before the quorum read. A member acknowledges a write before it raises its
+// applied index, and a follower hears of the write later still. Only after the quorum read does the status
+// cover every acknowledged write.
+func (c *candidate) isStillAt(ctx context.Context, p position) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	status, err := c.client.Status(ctx, c.endpoint)
+	if err != nil || p.index == 0 {
+		return false
+	}
+	hasSameTerm := p.term == 0 || p.term == status.RaftTerm
+	return hasSameTerm && p.index == max(status.RaftIndex, status.RaftAppliedIndex)
+}
+
 // awaitDefrag asks a member again that did not answer during a defragmentation, which does
 // not mean that it lacks quorum.
 func (c *candidate) awaitDefrag(ctx context.Context, patience time.Duration) {

@@ -1,0 +1,59 @@
+package snapshot_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot"
+)
+
+// lagging is a member that reports an old status until a quorum read makes it catch up, as a busy one does.
+type lagging struct {
+	snapshot.Client
+	old      *clientv3.StatusResponse
+	caughtUp atomic.Bool
+}
+
+func (l *lagging) Status(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error) {
+	if !l.caughtUp.Load() {
+		return l.old, nil
+	}
+	return l.Client.Status(ctx, endpoint)
+}
+
+func (l *lagging) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	l.caughtUp.Store(true)
+	return l.Client.Get(ctx, key, opts...)
+}
+
+func TestAChangeThatTheMemberAppliesLateIsSaved(t *testing.T) {
+	t.Parallel()
+	endpoint := cluster(t, 1, 20).Endpoints()[0]
+	client := etcdtest.Client(t, endpoint)
+	repo := store.NewFolder(t.TempDir())
+	opts := snapshot.SaveOptions{SkipUnchanged: true}
+	etcdtest.Until(t, "a run that finds no change", func(ctx context.Context) bool {
+		saved, err := snapshot.Save(ctx, source(endpoint), repo, opts)
+		return err == nil && saved.Unchanged
+	})
+	old, err := client.Status(t.Context(), endpoint)
+	fail(t, err)
+	_, err = client.Grant(t.Context(), 600)
+	fail(t, err)
+
+	late := source(endpoint)
+	late.Dial = func(ctx context.Context, endpoint string) (snapshot.Client, error) {
+		member, err := dial(ctx, endpoint)
+		return &lagging{Client: member, old: old}, err
+	}
+	saved, err := snapshot.Save(t.Context(), late, repo, opts)
+	fail(t, err)
+	if saved.Unchanged {
+		t.Error("the lease was granted before the run, but is in no backup")
+	}
+}
