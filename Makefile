@@ -2,6 +2,7 @@
 # programs are built from pinned Go modules.
 .DEFAULT_GOAL := build
 SHELL := bash
+.SHELLFLAGS := -o pipefail -c
 
 # PKG narrows test, lint, fuzz and bench: make test PKG=./disk/...
 PKG ?= ./...
@@ -55,23 +56,41 @@ reference: ## build the upstream programs that tests compare with
 # Without debug information, the test programs are linked faster. make lint runs vet.
 TEST = $(GO) test -vet=off -ldflags=-w -p 4 -parallel 6
 
+# SUMMARY turns the JSON of go test into a report that ends with the skipped tests and their reasons. With PRIVILEGED=1, a
+# skip for lack of root or namespaces is a failure. SLOWEST=20 lists the tests that took longest.
+SUMMARY = $(GO) run ./internal/testing/summary $(if $(PRIVILEGED),-privileged) $(if $(SLOWEST),-slowest $(SLOWEST))
+
 # Tests whose names begin with TestLong are the second tier: repetitions, long waits and older versions of etcd.
 LONG = ^TestLong
 WITH_LONG_TESTS = $(filter $(shell $(GO) list $(PKG)),$(patsubst ./%/,$(MODULE)/%,$(dir \
 	$(shell grep -rl --include='*_test.go' '^func TestLong' .))))
 
+.PHONY: test-short
+test-short: ## run the tests that start no server and build no program
+	$(TEST) -short $(PKG)
+
 .PHONY: test
 test: ## run the first tier of tests, which covers every command
 	@$(GO) run ./internal/testing/reference/build -newest >/dev/null
-	$(TEST) -timeout 30m -skip '$(LONG)' $(PKG)
+	$(TEST) -json -timeout 30m -skip '$(LONG)' $(PKG) | $(SUMMARY)
 
 .PHONY: test-long
 test-long: reference ## run the second tier of tests: repetitions, long waits and older versions of etcd
-	$(if $(WITH_LONG_TESTS),$(TEST) -timeout 30m -run '$(LONG)' $(sort $(WITH_LONG_TESTS)))
+	$(if $(WITH_LONG_TESTS),$(TEST) -json -timeout 30m -run '$(LONG)' $(sort $(WITH_LONG_TESTS)) | $(SUMMARY))
 
 .PHONY: test-full
 test-full: reference ## run both tiers, and the tests that take many minutes or need other programs
-	$(GO) test -timeout 90m -tags full $(PKG)
+	$(GO) test -json -timeout 90m -tags full -run . $(PKG) | $(SUMMARY)
+
+# SEED is the first seed of test-seeds. Each day has 10,000 of its own.
+SEED ?= $(shell echo $$(($$(date -u +%s) / 86400 * 10000)))
+
+.PHONY: test-seeds
+test-seeds: reference ## run the generated tests with the seeds of today, or from SEED on
+	@echo 'To repeat this run: make test-seeds SEED=$(SEED)'
+	$(TEST) -timeout 90m -run '^Test(Long)?Model$$' ./snapshot -first-seed $(SEED) -seeds 5000
+	$(TEST) -timeout 90m -run '^TestLong(Accidents|RescueNeverClaimsMoreThanIsTrue)$$' ./internal/rescue -rescue.seed $(SEED)
+	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./internal/testing/parity
 
 # RUN selects scenarios. If RIG names a folder, the cluster is kept there for the next run.
 .PHONY: test-nodes
@@ -80,7 +99,7 @@ test-nodes: build ## run the commands of the guides on real kubeadm nodes (needs
 
 .PHONY: test-race
 test-race: reference ## run both tiers under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(TEST) -timeout 45m -parallel 4 -race $(RACEFLAGS) $(PKG)
+	CGO_ENABLED=1 $(TEST) -timeout 45m -parallel 4 -race -json -run . $(RACEFLAGS) $(PKG) | $(SUMMARY)
 
 # Packages in which goroutines share data, for the race step of CI. The excluded ones start no
 # goroutines, or mostly run other processes.
@@ -94,7 +113,7 @@ test-race-sharing: ## run the first tier with -race for packages whose goroutine
 
 .PHONY: compat
 compat: ## check that programs and data of earlier releases still work
-	$(TEST) -count=1 -tags compat ./internal/testing/compat
+	$(TEST) -json -count=1 -tags compat -skip '^TestRecord$$' ./internal/testing/compat | $(SUMMARY)
 
 .PHONY: compat-record
 compat-record: ## write the record of the tag RELEASE for make compat
@@ -106,7 +125,7 @@ RUNS ?= 5
 .PHONY: test-stress
 test-stress: reference ## run both tiers RUNS times under CPU and disk load (takes hours)
 	$(GO) build -o bin/stress ./internal/testing/stress
-	bin/stress -runs $(RUNS) -cpu 8 -within 2h -- $(GO) test -count=1 -timeout 60m $(PKG)
+	bin/stress -runs $(RUNS) -cpu 8 -within 2h -- $(GO) test -count=1 -timeout 60m -run . $(PKG)
 
 # FUZZTIME is how long make fuzz runs each fuzz test.
 FUZZTIME ?= 1m

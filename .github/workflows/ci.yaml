@@ -35,6 +35,21 @@ jobs:
           key: reference-${{ runner.arch }}-${{ hashFiles('internal/testing/reference/**') }}
       - run: .ci/run
 
+  as-root: # the tests of node, and all others that need namespaces or mounts
+    name: tests as root
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: sudo cp -r . /root/etcdkit
+      - run: sudo -H env PATH="$PATH" make -k -C /root/etcdkit test test-long compat PRIVILEGED=1
+
   other-systems:
     name: build and try (${{ matrix.runner }})
     strategy:

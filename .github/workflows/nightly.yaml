@@ -50,9 +50,9 @@ jobs:
           go-version-file: go.mod
       - run: make test-race
 
-  packaging: # the alerts, the dashboard, the image, the services, and the jobs on an API server
+  seeds: # each night has other seeds; the output says how to repeat them
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
@@ -61,6 +61,26 @@ jobs:
         with:
           go-version-file: go.mod
           cache: false
-      # Without root, the checks that need namespaces are skipped.
       - run: sudo cp -r . /root/etcdkit
-      - run: sudo -H env PATH="$PATH" make -C /root/etcdkit test-full PKG=./packaging
+      - run: sudo -H env PATH="$PATH" make -C /root/etcdkit test-seeds
+
+  full: # both tiers, the stores, real API servers, the packaging and the fixtures of Kubernetes
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
+        with:
+          go-version-file: go.mod
+          cache: false
+      - name: Install the stores, as CONTRIBUTING.md says
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix /opt/stores --override-channels -c conda-forge minio-server minio-client seaweedfs nodejs=22
+          PATH=/opt/stores/bin:$PATH npm install --global --prefix /opt/stores azurite
+          sudo apt-get update
+          sudo apt-get install --yes --no-install-recommends radosgw ceph-mon ceph-osd xfsprogs zsh fish
+          for program in minio mc weed azurite-blob radosgw; do PATH=/opt/stores/bin:$PATH command -v $program; done
+      - run: sudo cp -r . /root/etcdkit
+      - run: sudo -H env PATH="/opt/stores/bin:$PATH" make -C /root/etcdkit test-full PRIVILEGED=1

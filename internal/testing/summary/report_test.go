@@ -1,0 +1,46 @@
+package main
+
+import (
+	"bytes"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
+)
+
+func TestSummaryOfRealRuns(t *testing.T) {
+	t.Parallel()
+	need.FirstTier(t)
+	for name, c := range map[string]struct {
+		args  string // of go test
+		opts  options
+		want  []string
+		fails bool
+	}{
+		"skips":          {args: "./testdata/skips", want: []string{"ok  ", "2 skipped: needs root\n", "1 skipped: needs chromium\n", "\n2 passed, 0 failed, 3 skipped\n"}},
+		"a lack of root": {args: "./testdata/skips", opts: options{isPrivileged: true}, fails: true},
+		"another lack":   {args: "./testdata/skips -run Browser", opts: options{isPrivileged: true}},
+		"a failure":      {args: "./testdata/fails", want: []string{"the cause", "--- FAIL: TestFails", "0 passed, 1 failed"}, fails: true},
+		"a timeout":      {args: "./testdata/hangs -timeout 1s", want: []string{"test timed out"}, fails: true},
+		"a broken build": {args: "./testdata/broken", want: []string{"undefined: missing"}, fails: true},
+		"a wrong flag":   {args: "-count=many", fails: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			events, _ := exec.CommandContext(t.Context(), "go", strings.Fields("test -json -vet=off "+c.args)...).Output()
+			var out strings.Builder
+			if err := summarize(bytes.NewReader(events), &out, c.opts); (err != nil) != c.fails {
+				t.Errorf("error %v, want a failure: %t", err, c.fails)
+			}
+			for _, want := range c.want {
+				if !strings.Contains(out.String(), want) {
+					t.Errorf("the report lacks %q:\n%s", want, &out)
+				}
+			}
+			if strings.Contains(out.String(), "of no interest") {
+				t.Errorf("the report has the output of a test that did not fail:\n%s", &out)
+			}
+		})
+	}
+}

@@ -1,0 +1,11 @@
+package hangs
+
+import (
+	"testing"
+	"time"
+)
+
+func TestHangs(t *testing.T) {
+	t.Log("the last words")
+	time.Sleep(time.Hour)
+}
