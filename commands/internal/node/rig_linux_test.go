@@ -30,6 +30,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -127,16 +128,14 @@ func enterIsolation(t *testing.T) bool {
 
 // runIsolated runs the test again in namespaces of its own, with further flags of the test binary.
 func runIsolated(t *testing.T, server reference.Program, flags ...string) {
-	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
-		t.Skip("SKIPPED: machines of their own need root, and ip from iproute2")
-	}
+	need.Networks(t)
 	cmd := exec.CommandContext(t.Context(), self(t), "-test.v", "-test.timeout=20m", "-test.run", "^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
 	cmd.Args = append(cmd.Args, flags...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), inRig + "=" + reference.Path(t, server)}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
-		t.Skipf("SKIPPED: no namespaces here: %v", err)
+		need.Granted(t, need.Namespaces, err)
 	}
 	t.Logf("%s", out)
 	must(t, err)

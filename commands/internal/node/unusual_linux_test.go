@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func TestManifestsThatWereMovedByHand(t *testing.T) {
@@ -53,6 +55,7 @@ func TestAManifestInAnUnknownPlace(t *testing.T) {
 }
 
 func TestLongRejoinWithAnOutdatedPeerURLAndWithDiscovery(t *testing.T) {
+	need.SecondTier(t)
 	if !isolated(t) {
 		return
 	}
