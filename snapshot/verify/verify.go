@@ -216,6 +216,10 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 		return nil, err
 	}
 	if opts.Level == repository.LevelRestored && v.close().OK {
+		found, _ := exam.result() // checkDatabase has handled its error
+		if err := v.askEtcdutl(ctx, from.File, found.report, opts); err != nil {
+			return nil, err
+		}
 		if err := v.drill(ctx, from, opts); err != nil {
 			return nil, err
 		}
