@@ -94,19 +94,20 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if a.LowerPriority != nil { // a base would otherwise take half a core from etcd or its clients
 		a.LowerPriority()
 	}
-	target, err := f.OrDefault(a, args)
+	text, err := f.OrDefault(a, args)
 	if err != nil {
 		return err
 	}
-	if slices.Contains([]string{"status", "list", "ls", "info"}, target) {
-		return cli.Usage(hint.With(fmt.Errorf("snapshot archive has no command %q", target),
+	if slices.Contains([]string{"status", "list", "ls", "info"}, text) {
+		return cli.Usage(hint.With(fmt.Errorf("snapshot archive has no command %q", text),
 			"show what can be restored, and how recent the archive is:\n  etcdkit snapshot list\n  etcdkit snapshot age"))
 	}
-	if !sources.IsRepository(target) {
-		return cli.Usagef("%q is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", target)
+	target := sources.ParseTarget(text)
+	if target.Kind != sources.Repository {
+		return cli.Usagef("%q is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", text)
 	}
-	f.Target = target
-	target, err = f.Locate(a, target)
+	f.Target = text
+	target.Path, err = f.Locate(a, text)
 	if err != nil {
 		return err
 	}
@@ -121,7 +122,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err := f.checkTarget(target, opts.Save); err != nil {
 		return cli.Usage(err)
 	}
-	opts.Repository, err = f.OpenTarget(ctx, a, target)
+	opts.Repository, err = f.OpenTarget(ctx, a, target.Path)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func newSnapshotCopyCmd(a *app.App) *cobra.Command {
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository, app.ArgRepository, app.ArgBackup, app.ArgMore).
 			CommonFlags("cluster-id to-s3-endpoint to-s3-profile"),
 		Use:   "copy FROM TO [NAME...]",
-		Short: "Copy backups from one repository to another",
+		Short: "Copy backups to another repository, or one to a plain file",
 		Long: `Copies all backups, or only those named, from FROM to TO. Each of the two is a
 folder, an s3:// or azblob:// URL, or @NAME; latest names the newest backup. Backups
 that TO already has are skipped. Between buckets of one account, the S3 service
@@ -40,29 +40,36 @@ If FROM is a snapshot file, also one that another tool has packed, it is checked
 and imported as a backup. It is compressed, encrypted and signed as TO is
 configured, or as --encrypt-to says.
 
+If TO is a new local file NAME.db, one backup is written to it as a plain
+snapshot, which etcdutl accepts. The file is not encrypted.
+
 Exit codes: 0 copied, or already in TO; 1 failed; 2 wrong usage or
 configuration.`,
-		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy /var/backups/etcd/ s3://vault/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
+		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy @main/latest etcd.db\n  etcdkit snapshot copy /var/backups/etcd/ s3://vault/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
 		Args:    app.Named(cobra.MinimumNArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			src, err := from.ResolveIn(ctx, a, args[0], sources.Files|sources.Repositories|sources.Backup, &opts.Cluster)
 			if err != nil {
 				return err
 			}
-			location, err := to.Locate(a, args[1])
+			target := sources.ParseCopyTarget(args[1])
+			if target.Kind == sources.File {
+				return runExport(ctx, a, &from, src, target, args[2:], opts.Cluster)
+			}
+			target.Path, err = to.Locate(a, target.Text)
 			if err != nil {
 				return err
 			}
-			if err := to.RefuseMisplacedEndpoint(a.Env, src.Path, location); err != nil {
+			if err := to.RefuseMisplacedEndpoint(a.Env, src.Path, target.Path); err != nil {
 				return err
 			}
 			if src.Kind.Has(sources.Files) {
 				return runImport(ctx, a, &from, &to, src, args, opts.Cluster)
 			}
 			if from.FlagSet.Changed("encrypt-to") || from.FlagSet.Changed("identity") {
-				return cli.Usagef("--encrypt-to and --identity require a file as FROM: backups are copied as they are stored")
+				return cli.Usagef("--encrypt-to and --identity require a file as FROM or TO: backups are copied as they are stored")
 			}
-			dst, err := to.OpenTarget(ctx, a, location)
+			dst, err := to.OpenTarget(ctx, a, target.Path)
 			if err != nil {
 				return err
 			}

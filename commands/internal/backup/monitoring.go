@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -40,7 +41,7 @@ type outcome struct {
 	lockedUntil time.Time // zero without a lock
 	saved       *snapshot.Saved
 	pruned      *retention.Pruned
-	target      string
+	target      sources.Target
 	unusual     string // see destination.check
 }
 

@@ -161,16 +161,16 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	}
 	done.target, done.lockedUntil, f.savedName = target, opts.Lock.Until, done.saved.Manifest.Name
 	if isFileInBucket(f.Target) && done.saved.NewRepository {
-		f.adviseOneRepository(a, target)
-	} else if sources.IsRepository(target) {
+		f.adviseOneRepository(a, target.Path)
+	} else if target.Kind == sources.Repository {
 		f.destination.expectsNew = f.isFirst
 		done.unusual = f.destination.check(a, done.saved)
 	}
 	if err := f.judge(done.saved); err != nil { // such a backup must not replace better ones
 		return errors.Join(err, f.printSaved(a, done))
 	}
-	if policy := f.Retention.Rules(); sources.IsRepository(target) && !f.isFirst && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
-		done.pruned, err = f.prune(ctx, a, target, policy, done.saved)
+	if policy := f.Retention.Rules(); target.Kind == sources.Repository && !f.isFirst && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
+		done.pruned, err = f.prune(ctx, a, target.Path, policy, done.saved)
 		if done.pruned != nil {
 			for _, note := range done.pruned.Notes {
 				a.Warn("%s", note)
@@ -217,42 +217,43 @@ func confirmClearText(a *app.App, target string) error {
 }
 
 // target returns where to save. A configured repository is resolved.
-func (f *saveFlags) target(a *app.App, args []string) (string, error) {
-	target, err := f.OrDefault(a, args)
+func (f *saveFlags) target(a *app.App, args []string) (target sources.Target, err error) {
+	f.Target, err = f.OrDefault(a, args)
 	if err != nil {
-		return "", err
+		return target, err
 	}
-	if err := a.RefuseFormat("snapshot save -"); err != nil && target == "-" {
-		return "", err
+	target = sources.ParseTarget(f.Target)
+	if err := a.RefuseFormat("snapshot save -"); err != nil && target.Kind == sources.Pipe {
+		return target, err
 	}
-	if advice := sources.MissingAtSign(a, target); advice != "" {
-		if !sources.IsRepository(target) {
-			return "", cli.Usage(hint.With(fmt.Errorf("ambiguous target %s: a configured repository has this name", target),
-				"write @%s for the repository, or ./%[1]s for a single file", target))
+	if advice := sources.MissingAtSign(a, target.Text); advice != "" {
+		if target.Kind != sources.Repository {
+			return target, cli.Usage(hint.With(fmt.Errorf("ambiguous target %s: a configured repository has this name", target.Text),
+				"write @%s for the repository, or ./%[1]s for a single file", target.Text))
 		}
 		a.Remind("%s", advice)
 	}
-	f.Target = target
-	if err := sources.Refuse(a, target, sources.Targets); err != nil {
-		return "", err
+	if err := sources.Refuse(a, target.Text, sources.Targets); err != nil {
+		return target, err
 	}
-	if !sources.IsRepository(target) {
+	if target.Kind != sources.Repository {
 		return target, nil
 	}
 	if err := f.ConfirmTypedRules(a); err != nil {
-		return "", err
+		return target, err
 	}
-	return f.Locate(a, target)
+	target.Path, err = f.Locate(a, target.Text)
+	return target, err
 }
 
 // printSaved prints the result of a save, unless the snapshot itself went to standard output.
 func (f *saveFlags) printSaved(a *app.App, done outcome) error {
-	if done.target == "-" {
+	if done.target.Kind == sources.Pipe {
 		return nil
 	}
 	err := a.Print(savedResult(done))
-	if !sources.IsRepository(done.target) && filepath.Ext(done.target) == "" {
-		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, name a folder that ends with a slash", done.target)
+	if done.target.Kind == sources.File && filepath.Ext(done.target.Path) == "" {
+		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, name a folder that ends with a slash", done.target.Path)
 	}
 	return err
 }
@@ -361,24 +362,24 @@ func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, er
 }
 
 // save writes the snapshot to target.
-func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, target string, opts snapshot.SaveOptions) (*snapshot.Saved, error) {
-	if err := store.CheckPath(target); err != nil && !store.IsRemote(target) {
+func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, target sources.Target, opts snapshot.SaveOptions) (*snapshot.Saved, error) {
+	if err := store.CheckPath(target.Path); err != nil && !store.IsRemote(target.Path) {
 		return nil, err
 	}
 	if err := f.checkTarget(target, opts); err != nil {
 		return nil, cli.Usage(err)
 	}
 	switch {
-	case target == "-" && a.OutTTY:
+	case target.Kind == sources.Pipe && a.OutTTY:
 		return nil, cli.Usage(hint.With(errors.New("refusing to write a binary snapshot to a terminal"), "redirect standard output, or name a file"))
-	case target == "-":
+	case target.Kind == sources.Pipe:
 		return snapshot.SaveTo(ctx, src, a.Out, opts)
-	case sources.IsRepository(target):
-		repo, err := f.OpenTarget(ctx, a, target)
+	case target.Kind == sources.Repository:
+		repo, err := f.OpenTarget(ctx, a, target.Path)
 		if err != nil {
 			return nil, err
 		}
-		if err := f.checkNewRepository(ctx, repo, target); err != nil {
+		if err := f.checkNewRepository(ctx, repo, target.Path); err != nil {
 			return nil, err
 		}
 		if err := f.claim(ctx, a, repo); err != nil {
@@ -391,14 +392,15 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 		}
 		return saved, err
 	}
-	if info, err := os.Stat(target); err == nil && info.IsDir() {
-		return nil, cli.Usage(hint.With(fmt.Errorf("%s is a folder", target), "write %s/ to store backups in that folder, or name a file", target))
+	if info, err := os.Stat(target.Path); err == nil && info.IsDir() {
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s is a folder", target.Path), "write %s/ to store backups in that folder, or name a file", target.Path))
 	}
-	return snapshot.SaveFile(ctx, src, target, opts)
+	return snapshot.SaveFile(ctx, src, target.Path, opts)
 }
 
 // checkTarget rejects flags that the target does not support, before anything is stored.
-func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error {
+func (f *saveFlags) checkTarget(target sources.Target, opts snapshot.SaveOptions) error {
+	needsRepository := !f.Retention.Rules().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate || len(f.Supersede) > 0
 	switch {
 	case f.Parallel < 0:
 		return fmt.Errorf("invalid --parallel %d: it cannot be negative", f.Parallel)
@@ -406,17 +408,17 @@ func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error 
 		return fmt.Errorf("--part-size %s is too large: S3 allows 5 GiB at most", output.Bytes(int64(f.partSize)))
 	case f.StallTimeout < 0 || f.MaxDuration < 0:
 		return errors.New("--stall-timeout and --max-duration cannot be negative")
-	case opts.Lock != (store.Lock{}) && !store.TraitsAt(target).Locks:
+	case opts.Lock != (store.Lock{}) && !store.TraitsAt(target.Path).Locks:
 		return hint.With(errors.New("--lock-until and --legal-hold require an S3 bucket with object lock"), "omit them; other stores can protect backups with a policy of their own")
-	case (!f.Retention.Rules().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate || len(f.Supersede) > 0) && !sources.IsRepository(target):
+	case needsRepository && target.Kind != sources.Repository:
 		return hint.With(errors.New("--no-create, --keep, --keep-*, --supersede and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
-	case len(f.continues) > 0 && !sources.IsRepository(target):
+	case len(f.continues) > 0 && target.Kind != sources.Repository:
 		return hint.With(errors.New("--continues requires a folder or bucket, not a single file or a pipe"), "name the repository of the old cluster")
-	case opts.Signing.Key != nil && target == "-":
+	case opts.Signing.Key != nil && target.Kind == sources.Pipe:
 		return errors.New("--sign-with cannot be used with standard output: it signs the manifest, which a pipe does not store")
 	case opts.Signing.Trusting() && opts.Signing.Key == nil:
 		return errors.New("--trust requires --sign-with here: an unsigned backup would not be trusted later")
-	case f.Overwrite && (sources.IsRepository(target) || target == "-"):
+	case f.Overwrite && target.Kind != sources.File:
 		return errors.New("--overwrite requires a single file: in a folder or bucket, each backup gets its own name")
 	}
 	return nil

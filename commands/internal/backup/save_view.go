@@ -59,9 +59,9 @@ func savedResult(o outcome) output.Result {
 			}
 			where := backupPath(o.target, m)
 			if output.IsScreen(w) { // the ID replaces the path, which is longer than a line
-				where = o.target
+				where = o.target.Path
 			}
-			if output.IsScreen(w) && !sources.IsRepository(o.target) {
+			if output.IsScreen(w) && o.target.Kind == sources.File {
 				where = "the file " + where
 			}
 			tone, lead := output.Good, "Saved "
@@ -86,10 +86,10 @@ func writeLock(w io.Writer, until time.Time) {
 }
 
 // savedDetails returns the second line of a save.
-func savedDetails(target string, saved *snapshot.Saved) string {
+func savedDetails(target sources.Target, saved *snapshot.Saved) string {
 	m := saved.Manifest
 	line := fmt.Sprintf("%s, %s stored in %s", revisionOf(m), output.Bytes(m.StoredBytes), output.Seconds(m.TookSeconds))
-	if sources.IsRepository(target) {
+	if target.Kind == sources.Repository {
 		line = "ID " + repository.ShortID(m.Name) + ", " + line
 	}
 	if saved.Included > 0 {
@@ -102,9 +102,9 @@ func savedDetails(target string, saved *snapshot.Saved) string {
 }
 
 // backupPath returns the path or URL of a backup.
-func backupPath(target string, m *repository.Manifest) string {
-	if sources.IsRepository(target) {
-		return store.WithSlash(target) + m.ClusterID + "/" + m.Data
+func backupPath(target sources.Target, m *repository.Manifest) string {
+	if target.Kind == sources.Repository {
+		return store.WithSlash(target.Path) + m.ClusterID + "/" + m.Data
 	}
-	return target
+	return target.Path
 }

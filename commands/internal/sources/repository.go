@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -131,11 +130,6 @@ func CheckRepositories(file *config.File) error {
 func badRepositorySetting(file *config.File, name, flag string, err error) error {
 	return cli.Usage(text.Fault(fmt.Errorf("configuration file %s: line %d: repository %s: %s: %w",
 		file.Path, file.Repositories[name].Settings[flag].Line, name, config.RepositoryKey(flag), err)))
-}
-
-// IsRepository reports whether a target names a repository instead of a file.
-func IsRepository(target string) bool {
-	return store.BeginsLikeURL(target) || strings.HasPrefix(target, "@") || strings.HasSuffix(target, "/") || strings.HasSuffix(target, string(os.PathSeparator))
 }
 
 // Locate resolves @NAME to the repository's location and takes its settings
