@@ -73,15 +73,19 @@ func placesOf(dirs, walDirs []string) ([]dbfile.Place, error) {
 }
 
 func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time.Duration) (verdict error) {
-	for _, p := range places {
-		if err := sources.Refuse(a, p.DataDir, sources.DataDir|sources.Folder|sources.File|sources.Pipe); err != nil {
-			return sources.Unreachable(err)
-		}
+	refused, err := refuseOtherKinds(a, places)
+	if err != nil {
+		return err
 	}
 	all, best, err := dbfile.Compare(ctx, places, wait)
 	mixed := errors.Is(err, dbfile.ErrClusters) || errors.Is(err, dbfile.ErrUndecided)
 	if err != nil && !mixed {
 		return err
+	}
+	for i, c := range all {
+		if refused[i] != nil && c.Unread {
+			c.Problem = refused[i].Error()
+		}
 	}
 	v := comparisonOf(all, best)
 	v.undecided = mixed
@@ -95,9 +99,12 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 		defer func() { verdict = hint.Append(verdict, damage.Advice(ctx, a, damaged...)) }()
 	}
 	unread, way := 0, ""
-	for _, c := range all {
+	for i, c := range all {
 		if c.Unread {
 			unread++
+		}
+		if kind, ok := errors.AsType[*sources.KindError](refused[i]); ok && kind.Kind.Has(sources.Files|sources.Backup) {
+			way = "to rank " + c.DataDir + ", write it to a plain file first:" + hint.Command("etcdkit", "snapshot", "copy", c.DataDir, "plain.db")
 		}
 		if c.NoLog {
 			way = "name a write-ahead log outside of its data directory with --wal-dir"
@@ -112,6 +119,19 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 		return cli.Verdict(errors.New("no data directory is usable for recovery"))
 	}
 	return nil
+}
+
+// refuseOtherKinds returns for each place why its kind cannot be ranked, or nil. Such a place counts as unreadable, so the others are
+// still ranked. Only a usage error ends the command.
+func refuseOtherKinds(a *app.App, places []dbfile.Place) (refused []error, _ error) {
+	for _, p := range places {
+		err := sources.Refuse(a, p.DataDir, sources.DataDir|sources.Folder|sources.File|sources.Pipe)
+		if errors.Is(err, cli.ErrUsage) {
+			return nil, err
+		}
+		refused = append(refused, err)
+	}
+	return refused, nil
 }
 
 // damagedFirst returns all directories as the sources of a rescue, or nil if none is damaged.
