@@ -181,16 +181,23 @@ func AdviseClusterCommand(err error, command []string, source string, flags []st
 		}
 		lines = append(lines, ambiguous.describeSuccession(cluster)+output.Printable(about)+hint.Command(slices.Concat(command, []string{InCluster(source, cluster)}, flags)...))
 	}
-	return hint.With(err, "%s", strings.Join(append(lines, ambiguous.adviseClaims()...), "\n"))
+	repo, _ := splitSelection(source)
+	return hint.With(err, "%s", strings.Join(append(lines, ambiguous.adviseClaims(repo)...), "\n"))
 }
 
 // InCluster inserts the folder of a cluster into REPO, REPO/latest or REPO/@MOMENT.
 func InCluster(source, cluster string) string {
+	repo, selection := splitSelection(source)
+	return repo + cluster + "/" + selection
+}
+
+// splitSelection splits REPO, REPO/latest or REPO/@MOMENT after the slash of the repository.
+func splitSelection(source string) (repo, selection string) {
 	repo, last := path.Split(source)
 	if isLatest(last) || (repo != "" && strings.HasPrefix(last, "@")) {
-		return repo + cluster + "/" + last
+		return repo, last
 	}
-	return store.WithSlash(source) + cluster + "/"
+	return store.WithSlash(source), ""
 }
 
 // HasClusters reports whether a store contains folders of clusters, and is therefore a repository.

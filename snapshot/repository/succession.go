@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -136,22 +137,29 @@ func (e *AmbiguousError) successorsFirst() (sorted []string) {
 	return sorted
 }
 
-// adviseClaims returns a line for each cluster that seems to continue another one, but is not followed.
-func (e *AmbiguousError) adviseClaims() (lines []string) {
+// adviseClaims says why no cluster is followed, and which commands end that. repo is the repository as the user has named it.
+func (e *AmbiguousError) adviseClaims(repo string) (lines []string) {
 	for _, c := range e.Succession {
 		for _, claim := range e.Succession.Void(c.ID) {
-			lines = append(lines, fmt.Sprintf("%s does not continue %s, which has stored something since it was replaced. "+
-				"If that cluster is gone now, save the new one once with --continues %[2]s --yes", c.ID, claim.ClusterID),
-				fmt.Sprintf("if you have returned to %s instead, save it once with --continues %s --yes", claim.ClusterID, c.ID))
+			lines = append(lines, fmt.Sprintf("%s does not continue %s, which has stored something since it was replaced", c.ID, claim.ClusterID))
 		}
 		if c.LogUnread {
 			lines = append(lines, "it is unknown whether "+c.ID+" still runs, because the end of its change log is unreadable")
 		}
-		if replaced := e.replacedBy(c.ID, e.Clusters, nil); len(replaced) > 0 && len(c.Claims) == 0 {
-			lines = append(lines, fmt.Sprintf("to let all commands follow %s, save it once with --continues %s", c.ID, strings.Join(replaced, ",")))
-		}
 	}
-	return lines
+	takeovers := e.Succession.Takeovers()
+	if len(takeovers) == 0 {
+		return lines
+	}
+	lines = append(lines, "if only one cluster is still in use, stop the others, and save it once with the flags of its backup job; all commands then follow it")
+	for _, t := range takeovers {
+		args := []string{"etcdkit", "snapshot", "save", repo, "--continues", strings.Join(t.Continues, ",")}
+		if t.Renews {
+			args = append(args, "--yes")
+		}
+		lines = append(lines, "if that is "+t.ClusterID+":"+hint.Command(args...))
+	}
+	return append(lines, "if a cluster was only a rehearsal, delete its backups instead:"+hint.Command("etcdkit", "snapshot", "delete", repo+"CLUSTERID/", "--all", "--force"))
 }
 
 // describeSuccession returns the beginning of a line about a cluster that has replaced another one or was replaced, or "".

@@ -21,10 +21,12 @@ var ErrProtected = errors.New("refusing to delete")
 type DeleteOptions struct {
 	Names   []string // names or short IDs
 	Cluster string   // "" means all clusters of the repository
-	DryRun  bool
-	Force   bool // also delete protected backups, except locked and unreadable ones
-	Runs    repository.Runs
-	Now     func() time.Time
+	// Whole also deletes the change log of Cluster. Names must have all of its backups, or be empty to select them.
+	Whole  bool
+	DryRun bool
+	Force  bool // also delete protected backups, except locked and unreadable ones
+	Runs   repository.Runs
+	Now    func() time.Time
 }
 
 // Delete deletes backups by name. It deletes nothing if one of them is unknown or protected.
@@ -39,8 +41,18 @@ func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned,
 		return nil, err
 	}
 	p := &Pruned{DryRun: opts.DryRun, Leftovers: []Leftover{}}
+	if opts.Whole && len(opts.Names) == 0 {
+		for _, b := range all {
+			opts.Names = append(opts.Names, b.Name)
+		}
+	}
 	if err := p.selectNamed(all, opts.Names); err != nil {
 		return nil, l.SuggestList(err)
+	}
+	if opts.Whole {
+		if err := p.checkWhole(l, all, opts.Cluster); err != nil {
+			return nil, err
+		}
 	}
 	now, unsure := repository.StorageNow(ctx, repo, opts.Now(), false)
 	if unsure != nil {
@@ -61,10 +73,15 @@ func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned,
 			p.Notes = append(p.Notes, repository.ShortID(b.Name)+" is archived, so its protection cannot be read")
 		}
 	}
-	switch {
-	case len(p.Notes) > 0 && !opts.Force:
+	if len(p.Notes) > 0 && !opts.Force {
 		return nil, hint.With(fmt.Errorf("%w: %s", ErrProtected, p.Notes[0]), "nothing was deleted; to accept this loss, add --force")
-	case opts.DryRun:
+	}
+	if opts.Whole {
+		if err := p.deleteRemains(ctx, l, opts.Cluster, now); err != nil {
+			return nil, err
+		}
+	}
+	if opts.DryRun {
 		return p, nil
 	}
 	if err := p.delete(ctx, repo, opts.Runs); err != nil {

@@ -167,7 +167,7 @@ func TestAClaimIsVoidOnceTheOldClusterStoresSomething(t *testing.T) {
 		}
 	}
 
-	back := []string{"--continues", output.ID(next.id), "--yes"}
+	back := []string{"--continues", output.ID(next.id)}
 	if _, errs := expectRun(t, 4, "snapshot", "age", repo); !strings.Contains(errs, strings.Join(back, " ")) {
 		t.Errorf("age does not name the step after a return to the old cluster: %s", errs)
 	}

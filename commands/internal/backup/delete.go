@@ -26,9 +26,11 @@ func newSnapshotDeleteCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgBackupPath, app.ArgBackup, app.ArgMore).OnlyInRepositories(),
 		Use:         "delete [REPO] ID...",
-		Short:       "Delete single backups by their IDs",
+		Short:       "Delete backups by their IDs, or all of one cluster",
 		Long: `Deletes backups of REPO, after confirmation or with --yes. ID is the ID that
 snapshot list shows, or the name of a backup. To delete by age, use prune.
+REPO/CLUSTERID/ with --all deletes all backups and the change log of that
+cluster, such as one of a rehearsal.
 
 Locked and unreadable backups are never deleted. These backups require --force:
 the newest good one and all after it, the newest verified one, those saved with
@@ -39,12 +41,13 @@ archive tier. If any deletion is refused, nothing is deleted.
 
 Exit codes: 0 deleted; 1 failed, or a backup does not exist; 2 wrong usage or
 configuration; 5 refused: a backup is protected, or not confirmed.`,
-		Example: "  etcdkit snapshot delete 820d451d\n  etcdkit snapshot delete s3://backups/prod/ 820d451d 0a1b2c3d --dry-run",
+		Example: "  etcdkit snapshot delete 820d451d\n  etcdkit snapshot delete s3://backups/prod/ 820d451d 0a1b2c3d --dry-run\n  etcdkit snapshot delete @main/d42a3e1724e2b8c8/ --all --force",
 		Args:    cobra.ArbitraryArgs,
 		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotDelete(ctx, a, &f, args, opts) }),
 	}
 	f.BindS3(cmd, "")
 	f.BindTrust()
+	cmd.Flags().BoolVar(&opts.Whole, "all", false, "delete all backups and the change log of the cluster that REPO/CLUSTERID/ names")
 	cmd.Flags().BoolVar(&opts.Force, "force", false, "also delete protected backups, except locked and unreadable ones")
 	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "show what would be deleted, without deleting it")
 	return cmd
@@ -66,7 +69,13 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *sources.RepoFlags, ar
 	if source.Backup != "" {
 		opts.Names = append([]string{source.Backup}, opts.Names...)
 	}
-	if len(opts.Names) == 0 {
+	switch namesCluster := source.Cluster != "" && len(opts.Names) == 0; {
+	case opts.Whole && !namesCluster:
+		return cli.Usage(hint.With(errors.New("--all requires REPO/CLUSTERID/, and no ID of a backup"),
+			"list the clusters:%s", hint.Command("etcdkit", "snapshot", "list", source.In("").Folder())))
+	case !opts.Whole && namesCluster:
+		return hint.Append(missing, "to delete all backups of this cluster, add --all")
+	case !opts.Whole && len(opts.Names) == 0:
 		return missing
 	}
 	if slices.Contains(opts.Names, sources.Latest) { // an ID means the same backup for every cluster
@@ -104,10 +113,26 @@ func deleteConfirmed(ctx context.Context, a *app.App, repo store.Store, opts ret
 	for _, b := range plan.Backups() {
 		opts.Names, described = append(opts.Names, b.Name), append(described, describeBackup(b)+" of "+b.Origin())
 	}
+	if opts.Whole {
+		described = describeCluster(plan)
+	}
 	if err := a.Confirm("delete " + strings.Join(described, " and ") + "?"); err != nil {
 		return nil, err
 	}
 	return retention.Delete(ctx, repo, opts)
+}
+
+// describeCluster describes the plan to delete a whole cluster.
+func describeCluster(plan *retention.Pruned) []string {
+	all := plan.Backups()
+	last := all[len(all)-1]
+	described := []string{fmt.Sprintf("%s of cluster %s, last saved %s", output.Count(len(all), "backup"),
+		repository.DescribeCluster(all, last.ClusterID), output.Time(last.CreatedAt))}
+	if len(plan.Logs) > 0 {
+		described[0] += ","
+		described = append(described, "its change log")
+	}
+	return described
 }
 
 func describeBackup(b *repository.Backup) string {
@@ -118,7 +143,11 @@ func deletedResult(p *retention.Pruned) output.Result {
 	result := prunedResult(p)
 	result.Simple = func(w io.Writer) {
 		for i, row := range prunedRows(p) {
-			output.Lead(w, 2, output.ToneOfChange(row[0]), row[0]+" ", describeBackup(p.Decisions[i].Backup))
+			what := "the change " + row[1] // its row follows those of the backups
+			if i < len(p.Decisions) {
+				what = describeBackup(p.Decisions[i].Backup)
+			}
+			output.Lead(w, 2, output.ToneOfChange(row[0]), row[0]+" ", what)
 		}
 	}
 	return result

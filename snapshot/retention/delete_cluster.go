@@ -1,0 +1,83 @@
+package retention
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// checkWhole returns an error unless the decisions are about all backups of one cluster.
+func (p *Pruned) checkWhole(l *repository.Listing, all []*repository.Backup, cluster string) error {
+	switch {
+	case cluster == "":
+		return errors.New("delete a whole cluster: its ID is missing")
+	case len(all) == 0:
+		return l.SuggestList(fmt.Errorf("cluster %s: %w", cluster, repository.ErrNoBackup))
+	case len(p.Decisions) < len(all):
+		return hint.With(fmt.Errorf("%w: cluster %s has just saved another backup", ErrProtected, cluster), "nothing was deleted; the cluster still runs, so check that it is the one that you mean")
+	}
+	return nil
+}
+
+// remains is what a cluster has besides its backups: its change log, and its "unchanged" records. They go with its last
+// backup, because no prune looks at a cluster without backups.
+type remains struct {
+	log     archive.Trimmed
+	objects [][]string // see store.DeleteAll
+}
+
+// findRemains returns the remains of a cluster, or ErrProtected if a part of its change log is locked.
+func findRemains(ctx context.Context, l *repository.Listing, cluster string, now time.Time) (*remains, error) {
+	r := &remains{log: archive.Trimmed{ClusterID: cluster, UpTo: l.View(cluster, nil).Timeline.Reached()}}
+	for _, o := range l.Logs[cluster] {
+		lock, err := l.Repo.Locked(ctx, o.Key)
+		reason := lockReason(lock, now)
+		switch {
+		case errors.Is(err, store.ErrProtected):
+			reason = protectedReason(err)
+		case err != nil && !errors.Is(err, store.ErrNotExist):
+			return nil, fmt.Errorf("read the lock of the change log: %w", err)
+		}
+		if reason != "" {
+			return nil, fmt.Errorf("%w: the change log of cluster %s is %s", ErrProtected, cluster, reason)
+		}
+		r.objects = append(r.objects, []string{o.Key})
+		r.log.Objects++
+		r.log.Bytes += o.Size
+	}
+	for _, o := range l.Of(cluster).Seen {
+		r.objects = append(r.objects, append([]string{cluster + "/" + o.Base + repository.SeenSuffix}, l.SignaturesOf(o)...))
+	}
+	return r, nil
+}
+
+// deleteRemains deletes the remains of a cluster. It runs before the backups are deleted, so that the same command
+// can finish an interrupted deletion.
+func (p *Pruned) deleteRemains(ctx context.Context, l *repository.Listing, cluster string, now time.Time) error {
+	r, err := findRemains(ctx, l, cluster, now)
+	if err != nil {
+		return err
+	}
+	if !p.DryRun {
+		done, err := store.DeleteAll(ctx, l.Repo, r.objects)
+		if err != nil {
+			return fmt.Errorf("delete the change log: %w", err)
+		}
+		for _, d := range done {
+			if d.Err != nil {
+				return fmt.Errorf("%w: a part of cluster %s is %s", ErrProtected, cluster, protectedReason(d.Err))
+			}
+		}
+		r.log.Deleted = true
+	}
+	if r.log.Objects > 0 {
+		p.Logs = append(p.Logs, r.log)
+	}
+	return nil
+}
