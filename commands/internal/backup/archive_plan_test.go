@@ -194,8 +194,8 @@ func TestLongAnArchiverWithoutTheRoleRootWarns(t *testing.T) {
 	do(0, "snapshot restore DIR/repo/@end --data-dir DIR/new", "authentication was turned on")
 }
 
-// Clients may know the newest revision in the repository. The bump is never derived from it, because members are restored at
-// different times.
+// Clients may know the newest revision in the repository. The automatic bump passes it in large steps, because members are
+// restored at different times.
 func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -221,7 +221,7 @@ func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 	if err := os.WriteFile(logs[0]+"/0000000002000000000-0000000002000000000-4567abcd-0123abcd.log", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	do(0, "snapshot restore DIR/repo/@5 --plan", "by 1000000000 is not enough")
+	do(0, "snapshot restore DIR/repo/@5 --plan", "--bump-revision 3000000000")
 }
 
 // Members with different bumps would form a cluster that looks healthy.

@@ -91,7 +91,7 @@ func (s *source) addSnapshot(ctx context.Context, a *app.App, o restoreOptions, 
 	if err := o.point.resolve(&opts, s); err != nil {
 		return nil, err
 	}
-	if err := s.checkBump(opts, s.isPinned()); err != nil {
+	if err := s.settleBump(ctx, a, o, &opts); err != nil {
 		return nil, err
 	}
 	folder, err := sources.TemporaryFolder(files.Dir) // the system's one can be small, or in memory

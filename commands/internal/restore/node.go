@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -12,7 +11,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
 // printSteps prints the steps of a distribution as a numbered list.
@@ -62,8 +60,3 @@ func warnOwnRestore(a *app.App, node distro.Node) {
 
 // missedWrites is what happens to the clients of a cluster that is restored without a bump.
 const missedWrites = "clients that still watch will silently miss writes: restart them, or restore with"
-
-// bumpFlags are the flags that end old watches.
-func bumpFlags() string {
-	return "--bump-revision " + strconv.FormatUint(restore.KubernetesBump, 10) + " --mark-compacted"
-}

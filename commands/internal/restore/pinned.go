@@ -61,32 +61,10 @@ func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, er
 	}
 	if src.inRepository() {
 		p.BackupTime = src.opened.Manifest.CreatedAt
-		p.Backup, p.Highest = src.pinned.Backup, src.highestRevision(ctx, a)
+		p.Backup = src.pinned.Backup
+		p.Highest = src.readReached(ctx, a).all.revision
 	}
 	return p, context.Cause(ctx)
-}
-
-// highestRevision returns the highest revision that the repository shows. All clusters count, because clients may have
-// seen the revisions of an earlier restore.
-func (s *source) highestRevision(ctx context.Context, a *app.App) int64 {
-	highest := max(s.opened.Reached, s.opened.Revision, s.opened.Manifest.LatestRevision())
-	if s.later != nil {
-		highest = max(highest, s.later.last)
-	}
-	found, err := repository.ReadContents(ctx, s.from.Store, "")
-	if err != nil {
-		a.Warn("the repository may have higher revisions than those that could be read: %v", err)
-	}
-	if found == nil {
-		return highest
-	}
-	for _, b := range found.Backups {
-		highest = max(highest, b.LatestRevision(), b.RevisionAfter)
-	}
-	for _, w := range found.Windows {
-		highest = max(highest, w.Last+w.MissingAfter, w.BrokenUpTo)
-	}
-	return highest
 }
 
 // with opens a pinned source, calls fn, and closes it.

@@ -45,11 +45,12 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 	access := sources.EffectiveFlags(a, o.flags, source, func(flag string) bool { return sources.IsAccess(flag) && flag != "config" })
 	files := append(filesOnNodes(o, src), sources.FilesIn(access)...)
 	warnAll(a, o.point.warnings(opts.ToRevision, facts.UnknownTTLs, facts.OldUsers))
-	switch {
-	case opts.ToRevision > 0 && facts.Bump.Auto:
-		src.warnSmallBump(a, opts.ToRevision, restore.KubernetesBump)
-	case src.later != nil:
-		src.warnSmallBump(a, src.opened.Manifest.LatestRevision(), facts.Bump.By)
+	if src.inRepository() {
+		by := facts.Bump.By
+		if facts.Bump.Auto { // the members will decide; it is at most the usual bump
+			by = restore.KubernetesBump
+		}
+		src.warnSmallBump(a, src.restoredRevision(opts), by)
 	}
 	opts.InitialCluster = plannedCluster(a, o, facts.State, unread)
 	plan := planSteps(o, opts, facts, source, access)
@@ -84,7 +85,7 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 				script.WriteString("# each node needs the credentials of the store\n")
 			}
 			if !facts.Bump.Auto && facts.Bump.By == 0 {
-				fmt.Fprintf(&script, "# no bump, so %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags())
+				fmt.Fprintf(&script, "# no bump, so %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags(restore.KubernetesBump))
 			}
 			printPlan(&script, plan, files, opts.DataDir, a.Global.NodeAt(opts.DataDir).Advice, output.IsScreen(w) && len(plan) > 1)
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))

@@ -142,51 +142,6 @@ func (p *restorePoint) warnings(revision int64, ttls restore.UnknownTTLs, oldUse
 	return all
 }
 
-// parseBump returns how much to bump the restored revision.
-func (o *restoreOptions) parseBump() (restore.Bump, error) {
-	switch o.bumpText {
-	case "auto":
-		if o.compacted {
-			return restore.Bump{}, cli.Usagef("--mark-compacted requires a number for --bump-revision; auto sets both")
-		}
-		return restore.Bump{Auto: true}, nil
-	case "none", "0":
-		if o.compacted {
-			return restore.Bump{}, cli.Usagef("--mark-compacted requires a number for --bump-revision")
-		}
-		return restore.Bump{}, nil
-	}
-	by, err := strconv.ParseUint(o.bumpText, 10, 63)
-	if err != nil {
-		return restore.Bump{}, cli.Usagef("invalid --bump-revision %q: want a number, none or auto", o.bumpText)
-	}
-	if !o.compacted {
-		return restore.Bump{}, cli.Usage(hint.With(errors.New("--bump-revision requires --mark-compacted: without it, watches would miss events"), "add --mark-compacted"))
-	}
-	return restore.Bump{By: by, Compacted: true}, nil
-}
-
-// checkBump returns an error if the bump of an earlier revision does not exceed the newest revision in the repository.
-// A pinned command, as in a plan, is accepted: it must work for the last member too, even if the log has grown.
-func (s *source) checkBump(opts restore.Options, pinned bool) error {
-	if pinned || opts.ToRevision == 0 {
-		return nil
-	}
-	return opts.Bump.CheckPasses(opts.ToRevision, s.opened.Reached)
-}
-
-// warnSmallBump warns about a bump that is too small, but was not refused. The bump is never adjusted, because
-// members that are restored at different times would get different revisions.
-func (s *source) warnSmallBump(a *app.App, revision int64, by uint64) {
-	reached := s.opened.Reached
-	if s.later != nil {
-		reached = s.later.last
-	}
-	if err := (restore.Bump{By: by}).CheckPasses(revision, reached); err != nil {
-		a.Warn("%v; restore all members with the same larger --bump-revision, or restart all clients", err)
-	}
-}
-
 // adviseOthers names the source that gives the other members the same data and the same token.
 func (s *source) adviseOthers(a *app.App, o restoreOptions) {
 	source := strings.Join(append([]string{s.pinned.Text}, o.point.args()...), " ")

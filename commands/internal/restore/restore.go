@@ -32,8 +32,9 @@ repository, latest, an ID and @MOMENT refer to the default repository.
 
 Restore all members from the same snapshot and with the same --initial-cluster;
 --plan prints their commands. For Kubernetes, the revision is bumped, which makes
-clients discard their caches. The default token is derived from the snapshot and
-the bump, so members with different data cannot join.
+clients discard their caches. The bump also passes the revisions that the
+repository shows of earlier restores. The default token is derived from the
+snapshot and the bump, so members with different data cannot join.
 
 --to-revision, --to-time and REPO/@MOMENT restore an earlier state: any in a
 change log (see snapshot list), or one since the last compaction of a snapshot
@@ -45,8 +46,8 @@ The folder then also gets a plain snapshot with the bump: for a distribution tha
 restores itself, such as k3s, a source without files, a moment, or --compact.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: a target directory
-is not empty or in use, the member belongs on another node, or skipping the
-change log was not confirmed.`
+is not empty or in use, the member belongs on another node, skipping the change
+log was not confirmed, or a token of your own requires a --bump-revision.`
 
 const (
 	defaultName    = "default"
@@ -133,7 +134,7 @@ func (o *restoreOptions) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&o.token, "initial-cluster-token", "", "token of the new cluster (default derived from the snapshot)")
 	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster, of this node, or of the only old member)")
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
-		"how much to bump the revision: a number, none, or auto (one billion with --mark-compacted for Kubernetes, else none)")
+		"how much to bump the revision: a number, none, or auto (one billion with --mark-compacted for Kubernetes, else none; more after an earlier bump)")
 	fs.StringVar(&o.filesTo, "files-to", "", "new or empty folder for the files that were saved with the backup")
 	fs.StringVar(&o.owner, "owner", "", "owner of the restored files, as USER or USER:GROUP")
 	fs.BoolVar(&o.moveAside, "move-aside", false, "rename an existing member directory to member.old-TIME")
@@ -193,7 +194,7 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	if err := o.point.resolve(&opts, src); err != nil {
 		return errors.Join(err, src.close())
 	}
-	if err := src.checkBump(opts, src.isPinned() && !o.plan); err != nil {
+	if err := src.settleBump(ctx, a, o, &opts); err != nil {
 		return errors.Join(err, src.close())
 	}
 	if err := src.later.confirm(a, o); err != nil {

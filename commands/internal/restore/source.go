@@ -90,6 +90,7 @@ type source struct {
 	signing  repository.Signing // of a plain file
 	warnings []string           // found while the source was read
 	later    *laterChanges      // nil if nothing is left out
+	reached  *reached           // nil outside a repository, and before settleBump
 }
 
 // open opens a source of any kind.

@@ -129,7 +129,7 @@ func (v restoredView) facts(w io.Writer) {
 		row("revision", "%d, bumped by %s from %d and compacted", v.Revision, humanize.Comma(int64(v.BumpedBy)), v.SourceRevision)
 	} else {
 		row("revision", "%d", v.Revision)
-		row("no bump", "%s %s", missedWrites, bumpFlags())
+		row("no bump", "%s %s", missedWrites, bumpFlags(restore.KubernetesBump))
 	}
 	if v.NewestRevision > v.SourceRevision {
 		row("left out", "all changes after revision %d; the newest revision of the source is %d", v.SourceRevision, v.NewestRevision)
@@ -198,7 +198,7 @@ func (v restoredView) nextSteps(w io.Writer) {
 	step("Check the cluster" + tls + ":")
 	output.Script(w, hint.Indent+hint.ShellLine(append([]string{"etcdkit", "health"}, endpoints...)...))
 	if v.backup != nil {
-		step("Take a backup, with the same connection flags:")
+		step("Unless this is a rehearsal, take a backup, with the same connection flags:")
 		output.Script(w, hint.Indent+hint.ShellLine(slices.Concat(v.backup, endpoints)...))
 	}
 	if v.check != nil {
