@@ -29,8 +29,8 @@ func ControllersOf(root fs.FS) (all []Service) {
 func ControllerPIDs(root fs.FS, s Service) (pids []int) {
 	const nameBytes = 15 // the kernel cuts longer names of programs
 	h := &host{root: root}
-	own, _ := h.readSettings(s.Manifest(), s.Program) // the kubelet cannot start an invalid manifest either
-	entries, _ := fs.ReadDir(root, "proc")            // other systems have none
+	own, _, _ := h.readSettings(s.Manifest(), s.Program) // the kubelet cannot start an invalid manifest either
+	entries, _ := fs.ReadDir(root, "proc")               // other systems have none
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
 		dir := "/proc/" + entry.Name()
