@@ -92,11 +92,38 @@ func (m *Machine) storedMembers(ctx context.Context) (members []mvccdb.Member) {
 	if len(members) == 0 {
 		return m.loggedMembers(ctx)
 	}
+	return m.completeMembers(members)
+}
+
+// completeMembers adds what a database lacks. etcd 3.5.1 to 3.5.19 never update a member there, so one that has joined
+// as a learner, as with kubeadm, stays a learner without a name. The raft snapshot has the right entries.
+// Source: etcd's pull request 19563.
+func (m *Machine) completeMembers(members []mvccdb.Member) []mvccdb.Member {
+	if !slices.ContainsFunc(members, func(member mvccdb.Member) bool { return member.Name == "" }) {
+		return members
+	}
+	inSnapshot := m.snapshotMembers()
+	for i, member := range members {
+		if member.Name != "" {
+			continue
+		}
+		if known := inSnapshot[member.ID]; known.Name != "" {
+			members[i].Name = known.Name
+			members[i].ClientURLs = known.ClientURLs
+			members[i].Learner = member.Learner && known.Learner
+			continue
+		}
+		for _, configured := range m.configuredPeers() {
+			if sharesAddress(configured.PeerURLs, member.PeerURLs) {
+				members[i].Name = configured.Name
+			}
+		}
+	}
 	return members
 }
 
-// loggedMembers returns the members in the newest raft snapshot and in the WAL, for a database that is destroyed.
-func (m *Machine) loggedMembers(ctx context.Context) (members []mvccdb.Member) {
+// snapshotMembers returns the members in the newest raft snapshot by their IDs.
+func (m *Machine) snapshotMembers() map[uint64]Peer {
 	byID := map[uint64]Peer{}
 	if files, _ := m.data().RaftSnapshots(); len(files) > 0 { // they may be gone, too
 		raw, _ := regular.ReadFile(files[len(files)-1], maxFileBytes)
@@ -109,6 +136,12 @@ func (m *Machine) loggedMembers(ctx context.Context) (members []mvccdb.Member) {
 			}
 		}
 	}
+	return byID
+}
+
+// loggedMembers returns the members in the newest raft snapshot and in the WAL, for a database that is destroyed.
+func (m *Machine) loggedMembers(ctx context.Context) (members []mvccdb.Member) {
+	byID := m.snapshotMembers()
 	if wal, err := raftlog.Read(ctx, m.data().WAL(m.WALDir)); err == nil {
 		defer wal.Close()
 		applyChanges(byID, wal)

@@ -89,6 +89,8 @@ func (m *Machine) peerPort(ctx context.Context, p Peer) portState {
 	return m.knock(ctx, etcd.HostPort(p.PeerURLs[0]))
 }
 
+const anAPIServer = "an API server"
+
 // port is where a program of another node would listen.
 type port struct {
 	program, address string
@@ -105,10 +107,14 @@ func (m *Machine) look(ctx context.Context, p Peer) port {
 	if p.host() != hostOf(m.PeerURLs[0]) {
 		ports = append(ports,
 			port{program: "etcd", address: net.JoinHostPort(p.host(), portOf(m.LocalURL)), mayBeHidden: true},
-			port{program: "an API server", address: net.JoinHostPort(p.host(), portOf(m.APIAddress)), mayBeHidden: m.APIServer.Manager == distro.Unmanaged})
+			port{program: anAPIServer, address: net.JoinHostPort(p.host(), portOf(m.APIAddress)), mayBeHidden: m.APIServer.Manager == distro.Unmanaged})
 	}
 	ports = atOnce(ports, func(at port) port {
-		at.state = m.knock(ctx, at.address)
+		if at.program == anAPIServer {
+			at.state = m.knockAtAPIServer(ctx, at.address)
+		} else {
+			at.state = m.knock(ctx, at.address)
+		}
 		if at.state == silent && at.mayBeHidden {
 			at.state = closed
 		}

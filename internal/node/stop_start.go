@@ -124,7 +124,11 @@ func (m *Machine) mayTakeBackStart(ctx context.Context) func(members []Peer) boo
 
 // awaitPossibleQuorum does not wait on the first nodes of a cluster that starts, because the operator starts the others next.
 func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
-	members := peersOf(m.storedMembers(ctx))
+	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs}) // the database may take voters for learners: see completeMembers
+	members := own.members
+	if own.err != nil {
+		members = peersOf(m.storedMembers(ctx))
+	}
 	answered, failed := m.askAll(ctx, m.others(members))
 	if voters, running := votes(members, answered); running+1 > voters/2 {
 		return m.awaitQuorum(ctx)
