@@ -45,6 +45,11 @@ func plainManifest(component, name, address string) string {
 		etcdPod:   "--name=NAME --initial-advertise-peer-urls=https://IP:2380 --data-dir=/var/lib/etcd --initial-cluster=NAME=https://IP:2380 --listen-client-urls=https://127.0.0.1:2379,https://IP:2379",
 		apiServer: "--advertise-address=IP --allow-privileged=true --tls-cert-file=/etc/kubernetes/pki/apiserver.crt",
 	}[component]
+	var dataMount, dataVolume string
+	if component == etcdPod {
+		dataMount = "    - {name: data, mountPath: /var/lib/etcd}\n"
+		dataVolume = "  - {name: data, hostPath: {path: /var/lib/etcd}}\n"
+	}
 	return strings.NewReplacer("NAME", name, "IP", address).Replace(`metadata:
   annotations:
     kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint: IP:6443
@@ -56,8 +61,8 @@ spec:
     livenessProbe: {httpGet: {host: IP}}
     volumeMounts:
     - {name: certs, mountPath: /etc/kubernetes/pki}
-  volumes:
-  - {name: certs, hostPath: {path: /etc/kubernetes/pki, type: DirectoryOrCreate}}
+` + dataMount + `  volumes:
+` + dataVolume + `  - {name: certs, hostPath: {path: /etc/kubernetes/pki, type: DirectoryOrCreate}}
 `)
 }
 
