@@ -38,7 +38,7 @@ func (v verifier) drill(ctx context.Context, from *stream.Copy, opts Options) (e
 	start := opts.Now()
 	into := restore.Throwaway(dir)
 	into.Now, into.Progress = opts.Now, opts.Progress
-	_, err = restore.Run(ctx, restore.Source{Name: v.Name, Reader: io.NewSectionReader(from.File, 0, from.Size), Size: from.Size}, into)
+	restored, err := restore.Run(ctx, restore.Source{Name: v.Name, Reader: io.NewSectionReader(from.File, 0, from.Size), Size: from.Size}, into)
 	switch {
 	case ctx.Err() != nil:
 		return errors.Join(err, context.Cause(ctx))
@@ -49,6 +49,10 @@ func (v verifier) drill(ctx context.Context, from *stream.Copy, opts Options) (e
 		return fmt.Errorf("restore %s for the drill: %w", v.Name, err)
 	}
 	v.add("restore", repository.ResultOK, "to a temporary data directory", opts.Now().Sub(start))
+	if reason := whyTooNew(restored.Report.State); reason != "" {
+		v.add("boot", repository.ResultSkipped, reason, 0)
+		return nil
+	}
 
 	start = opts.Now()
 	bootCtx, cancel := context.WithTimeout(ctx, bootTimeout)

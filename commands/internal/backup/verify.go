@@ -30,7 +30,8 @@ type verifyFlags struct {
 	chain            bool
 	cluster          string
 	encryptionConfig string
-	listing          *repository.Listing // from which the backups were chosen
+	listing          *repository.Listing        // from which the backups were chosen
+	results          []*repository.Verification // of those backups
 }
 
 const verifyHelp = `Verifies backups of REPO (the latest, NAME, or all with --all) or a FILE, up to
@@ -49,7 +50,8 @@ to the next one, and compares all keys. A gap in the change log counts as damage
 
 The result is recorded beside the backup, for list, show and age. Without an
 identity, an encrypted backup is verified only to level stored, with a warning.
-With --level decoded or --drill, a missing identity is an error.
+With --level decoded or --drill, a missing identity is an error. For a backup of
+an etcd that is newer than etcdkit, a drill ends at level decoded, with a warning.
 
 Files that were saved with the backup are verified, too. If Kubernetes has
 encrypted Secrets, a note says whether the stored encryption configuration, or
@@ -61,8 +63,9 @@ Exit codes: 0 verified; 2 wrong usage; 3 damaged, or the cluster has lost data
 since an earlier backup; 4 unknown: the backup could not be read, has neither a
 SHA-256 nor a manifest, or requires another identity.`
 
-func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
-	f := &verifyFlags{}
+func newSnapshotVerifyCmd(a *app.App) *cobra.Command { return newVerifyCmdWith(a, &verifyFlags{}) }
+
+func newVerifyCmdWith(a *app.App, f *verifyFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup).Lists().
 			CommonFlags("drill latest all identity level"),
@@ -145,6 +148,7 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 	if !f.all {
 		sources.WarnOtherContext(a, &chosen[0].Manifest)
 	}
+	f.results = results
 	verdict := reportVerified(a, results)
 	if errors.Is(verdict, cli.ErrVerdict) && !f.all && !verify.OnlyFilesDamaged(results[0]) {
 		verdict = f.adviseFallback(ctx, source, chosen[0], len(names) == 0, verdict)
@@ -331,6 +335,9 @@ func reportVerified(a *app.App, results []*repository.Verification) error {
 		needsIdentity = needsIdentity || v.NeedsIdentity
 		if v.WithoutQuorum {
 			a.Warn("%s was taken from a member without quorum; even if it is intact, its data may be outdated", v.Name)
+		}
+		if reason := whyNotBooted(v); reason != "" {
+			a.Warn("%s; upgrade etcdkit to complete the drill", reason)
 		}
 		for _, l := range v.LeftAlone {
 			a.Warn("%s", l)

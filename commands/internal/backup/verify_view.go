@@ -13,10 +13,21 @@ import (
 
 // verdictOf returns the verdict on one backup.
 func verdictOf(v *repository.Verification) (string, output.Tone) {
-	if v.OK && v.NeedsIdentity {
+	isPartial := v.NeedsIdentity || whyNotBooted(v) != ""
+	if v.OK && isPartial {
 		return "PARTLY VERIFIED", output.Warning
 	}
 	return strings.ToUpper(string(v.Result)), output.ToneOf(string(v.Result))
+}
+
+// whyNotBooted returns why a drill has skipped the start of etcd, or "".
+func whyNotBooted(v *repository.Verification) string {
+	for _, c := range v.Checks {
+		if c.Name == "boot" && c.Result == repository.ResultSkipped {
+			return c.Detail
+		}
+	}
+	return ""
 }
 
 // verifiedTotal counts the backups with each verdict.
