@@ -12,6 +12,9 @@ remove | deconfigure | 0)
 	if [ -d /run/systemd/system ]; then
 		systemctl disable --now etcdkit-backup.timer etcdkit-verify.timer etcdkit-age.timer etcdkit-health.timer etcdkit-scan.timer \
 			etcdkit-archive.service || true
+		for timer in /etc/systemd/system/etcdkit-backup-*.timer; do # snapshot init has written them for further clusters
+			[ ! -e "$timer" ] || systemctl disable --now "${timer##*/}" || true
+		done
 	fi
 	;;
 esac

@@ -1,16 +1,19 @@
 package backupjob
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -18,60 +21,164 @@ const maxFileSize = 1 << 20
 
 // Variables is a file with lines NAME=VALUE, which both a shell and systemd read.
 type Variables struct {
-	Path   string
-	Values map[string]string
-	Added  []string // the names that the file does not have yet
+	Path    string
+	Values  map[string]string
+	Changed []string // the names whose values are not written yet
 
-	lacksNewline bool
+	lines []string
 }
 
-// ReadVariables reads a file, which may be missing. It refuses a line that a shell and systemd could read differently.
+// ReadVariables reads the file of a job that is to run. The file may be missing. It refuses a line that a shell and
+// systemd could read differently.
 func ReadVariables(path string) (*Variables, error) {
 	raw, err := regular.ReadFile(path, maxFileSize)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	v := &Variables{Path: path, Values: map[string]string{}, lacksNewline: len(raw) > 0 && raw[len(raw)-1] != '\n'}
-	assignment := regexp.MustCompile(`^([A-Za-z_]\w*)=(?:'([^']*)'|"((?:[^"\\$\x60]|\\["\\$\x60])*)"|([^\s'"\\$\x60;&|<>()]*))$`)
-	escape := regexp.MustCompile(`\\(.)`)
-	for i, line := range strings.Split(string(raw), "\n") {
-		line = strings.Trim(line, " \t")
-		if line == "" || line[0] == '#' {
+	if decoded := text.Decode(raw); len(decoded) != len(raw) {
+		return nil, hint.With(fmt.Errorf("%s: a shell cannot read a file with a byte order mark, or in UTF-16", path), "save it as plain UTF-8")
+	}
+	v, err := parseVariables(path, string(raw))
+	if err != nil {
+		return nil, err
+	}
+	for i, line := range v.lines {
+		if problem := whyNotPortable(line); problem != "" {
+			return nil, hint.With(fmt.Errorf("%s: line %d: a shell and systemd would not read the same variable, because of %s", path, i+1, problem), lineHint)
+		}
+	}
+	return v, nil
+}
+
+// VariablesOf returns the variables of the job that uses a configuration file, for a command outside that job. They
+// are empty if there is no such job.
+//
+// Whoever can change either file could send the credentials to a server of their own. So it is an error if anybody but
+// this user and root can. The file may be a copy from a password manager, so more forms are accepted than in ReadVariables.
+func VariablesOf(configFile string) (map[string]string, error) {
+	if configFile == "" {
+		return nil, nil
+	}
+	path := filepath.Join(filepath.Dir(configFile), VariablesFile)
+	raw, err := regular.ReadFile(path, maxFileSize)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range []string{path, configFile} {
+		if who := cli.WritableByOthers(file); who != "" {
+			return nil, fmt.Errorf("%s: %s", file, who)
+		}
+	}
+	v, err := parseVariables(path, strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text.Decode(raw))))
+	if err != nil {
+		return nil, err
+	}
+	// Only the names are compared, because the folder may be a copy in another place.
+	if filepath.Base(cmp.Or(v.Values[ConfigVariable], ConfigFile)) != filepath.Base(configFile) {
+		return nil, nil
+	}
+	return v.Values, nil
+}
+
+const lineHint = "write NAME='VALUE', and nothing else in that line"
+
+// assignment matches a line that sets a variable to a literal value. A value that a shell would expand or run does not match.
+// Its groups are the name, and the value in single quotes, in double quotes and without quotes.
+func assignment() *regexp.Regexp {
+	return regexp.MustCompile(`^\s*(?:export\s+)?` + namePattern + `\s*=\s*` + valuePattern + `(?:\s+#.*)?\s*$`)
+}
+
+const (
+	namePattern  = `([A-Za-z_]\w*)`
+	valuePattern = `(?:'([^']*)'|"((?:[^"\\$\x60]|\\["\\$\x60])*)"|([^\s'"\\$\x60;&|<>()]*))`
+)
+
+func isComment(line string) bool {
+	line = strings.TrimSpace(line)
+	return line == "" || line[0] == '#'
+}
+
+// parseVariables never quotes a line in its error, because the line can contain a secret.
+func parseVariables(path, content string) (*Variables, error) {
+	v := &Variables{Path: path, Values: map[string]string{}}
+	pattern, escape := assignment(), regexp.MustCompile(`\\(.)`)
+	for line := range strings.Lines(content) {
+		line = strings.TrimSuffix(line, "\n")
+		v.lines = append(v.lines, line)
+		if isComment(line) {
 			continue
 		}
-		parts := assignment.FindStringSubmatch(line)
-		if parts == nil { // not shown, because it can contain a secret
-			return nil, hint.With(fmt.Errorf("%s: line %d: a shell and systemd would not read the same variable", path, i+1),
-				"write NAME='VALUE', without export, a comment or the line ends of Windows")
+		parts := pattern.FindStringSubmatch(line)
+		if parts == nil {
+			return nil, hint.With(fmt.Errorf("%s: line %d: want a variable with a literal value", path, len(v.lines)), lineHint)
 		}
 		v.Values[parts[1]] = parts[2] + escape.ReplaceAllString(parts[3], "$1") + parts[4]
 	}
 	return v, nil
 }
 
+// whyNotPortable names what a shell and systemd read differently in a valid line, or returns "".
+func whyNotPortable(line string) string {
+	line = strings.Trim(line, " \t")
+	switch {
+	case line == "" || line[0] == '#':
+		return ""
+	case strings.HasSuffix(line, "\r"):
+		return "the line ends of Windows"
+	case strings.HasPrefix(line, "export "):
+		return "the word export"
+	case !regexp.MustCompile(`^` + namePattern + `=` + valuePattern + `$`).MatchString(line):
+		return "a comment or a space"
+	}
+	return ""
+}
+
 // Add adds variables that belong together, such as the halves of a key. If the file has other values for some,
 // it adds none, and returns their names.
 func (v *Variables) Add(values map[string]string) (differing []string) {
-	var missing []string
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if own, exists := v.Values[name]; !exists {
-			missing = append(missing, name)
-		} else if own != values[name] {
+	names := slices.Sorted(maps.Keys(values))
+	for _, name := range names {
+		if own, exists := v.Values[name]; exists && own != values[name] {
 			differing = append(differing, name)
 		}
 	}
 	if differing != nil {
 		return differing
 	}
-	for _, name := range missing {
-		v.Values[name], v.Added = values[name], append(v.Added, name)
+	for _, name := range names {
+		v.Set(name, values[name])
 	}
 	return nil
 }
 
+// Set adds a variable, or changes its value.
+func (v *Variables) Set(name, value string) {
+	own, exists := v.Values[name]
+	if exists && own == value {
+		return
+	}
+	v.Values[name] = value
+	v.Changed = append(v.Changed, name)
+	if !regexp.MustCompile(`^[\w/.:,+=@-]*$`).MatchString(value) {
+		value = `"` + regexp.MustCompile(`["\\$\x60]`).ReplaceAllString(value, `\$0`) + `"`
+	}
+	if !exists {
+		v.lines = append(v.lines, name+"="+value)
+		return
+	}
+	for i, line := range v.lines {
+		if strings.HasPrefix(strings.TrimSpace(line), name+"=") {
+			v.lines[i] = name + "=" + value
+		}
+	}
+}
+
 // Check returns an error if a value cannot be stored.
 func (v *Variables) Check() error {
-	for _, name := range v.Added {
+	for _, name := range v.Changed {
 		if strings.ContainsAny(v.Values[name], "\r\n") {
 			return fmt.Errorf("the variable %s contains a line break", name)
 		}
@@ -79,31 +186,19 @@ func (v *Variables) Check() error {
 	return nil
 }
 
-// Write appends the added variables, and makes the file private.
+// Write stores the changes, if there are any, and makes the file private. All other lines stay as they are.
 func (v *Variables) Write() error {
-	var lines strings.Builder
-	if v.lacksNewline {
-		lines.WriteString("\n")
+	if len(v.Changed) == 0 {
+		return nil
 	}
-	plain, special := regexp.MustCompile(`^[\w/.:,+=@-]*$`), regexp.MustCompile(`["\\$\x60]`)
-	for _, name := range v.Added {
-		value := v.Values[name]
-		if !plain.MatchString(value) {
-			value = `"` + special.ReplaceAllString(value, `\$0`) + `"`
-		}
-		fmt.Fprintf(&lines, "%s=%s\n", name, value)
-	}
-	f, err := os.OpenFile(v.Path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
+	if err := replaceFile(v.Path, strings.Join(v.lines, "\n")+"\n", 0o600); err != nil {
 		return err
 	}
-	if err = f.Chmod(0o600); err == nil {
-		_, err = f.WriteString(lines.String())
-	}
-	return errors.Join(err, f.Sync(), f.Close())
+	v.Changed = nil
+	return nil
 }
 
-// StoreVariables returns those variables of a shell that a job needs to reach the store at a location.
+// StoreVariables returns those variables of an environment that are needed to reach the store at a location.
 func StoreVariables(environ []string, location string) map[string]string {
 	scheme, _, isRemote := strings.Cut(location, "://")
 	own := "AWS"
@@ -119,7 +214,10 @@ func StoreVariables(environ []string, location string) map[string]string {
 	return values
 }
 
-// LoadCommand returns the line of a hint that loads the variables into a shell.
-func (v *Variables) LoadCommand() string {
-	return "\n" + hint.Indent + "set -a; . " + hint.ShellLine(v.Path) + "; set +a"
+// Environ returns variables in the form of an environment.
+func Environ(values map[string]string) (environ []string) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		environ = append(environ, name+"="+values[name])
+	}
+	return environ
 }

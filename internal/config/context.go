@@ -95,7 +95,7 @@ func (f *File) Validate(env *cli.Env) error {
 		flags := contextFlags()
 		for _, key := range slices.Sorted(maps.Keys(f.Contexts[name])) {
 			value := f.Contexts[name][key]
-			if err := setFromFile(flags.Lookup(key), value, env); err != nil {
+			if err := f.setFromContext(flags.Lookup(key), name, env); err != nil {
 				return text.Fault(fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.Path, value.Line, name, key, err))
 			}
 		}

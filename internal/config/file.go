@@ -62,8 +62,8 @@ type File struct {
 
 // Load reads the configuration file: path if it is set, otherwise the user's file,
 // otherwise the system's. The result is empty if path is NoFile or both default
-// files are missing. An unreadable default file is a warning; an unreadable path
-// is an error.
+// files are missing. An unreadable file of the user is a warning; an unreadable
+// path is an error.
 func Load(path string, env *cli.Env) (*File, error) {
 	switch path {
 	case "":
@@ -84,6 +84,8 @@ func Load(path string, env *cli.Env) (*File, error) {
 			warnings = append(warnings, fmt.Sprintf("configuration file %s is a broken symbolic link; the file is ignored", p))
 			continue
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR): // HOME is /dev/null for many services
+			continue
+		case errors.Is(err, fs.ErrPermission) && p == systemPath(env): // it is root's; Searched names it if a setting is missing
 			continue
 		case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.ELOOP), errors.Is(err, syscall.ENAMETOOLONG):
 			warnings = append(warnings, fmt.Sprintf("%v; the file is ignored", err))
@@ -137,10 +139,12 @@ func defaultPaths(env *cli.Env) []string {
 		dir = filepath.Join(home, ".config")
 	}
 	if dir == "" {
-		return []string{systemFile}
+		return []string{systemPath(env)}
 	}
-	return []string{filepath.Join(dir, "etcdkit", "config.yaml"), systemFile}
+	return []string{filepath.Join(dir, "etcdkit", "config.yaml"), systemPath(env)}
 }
+
+func systemPath(env *cli.Env) string { return env.RootDir + systemFile }
 
 // Parse decodes the content of a configuration file at path.
 func Parse(path string, content []byte) (*File, error) {

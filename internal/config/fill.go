@@ -49,6 +49,7 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	if f.IgnoreContext {
 		return f.fillAll(fs, env, contextChoice{})
 	}
+	f.Context = cmp.Or(f.Context, f.contextOfJob(fs, env))
 	settings, err := file.context(f.Context)
 	if err != nil {
 		return err
@@ -126,7 +127,7 @@ func (f *Flags) fillFlag(flag *pflag.Flag, env *cli.Env, choice contextChoice) e
 	if f.outer != nil && isReferable(flag.Name) { // the login is already known
 		return nil
 	}
-	if err := setFromFile(flag, value, env); err != nil {
+	if err := f.File.setFromContext(flag, choice.name, env); err != nil {
 		return text.Fault(fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.File.Path, value.Line, choice.name, flag.Name, err))
 	}
 	return nil

@@ -72,7 +72,7 @@ func (f *Flags) refuseMixture(c contextChoice) error {
 	var fromVariable, fromFile []string
 	for _, flag := range clusterSettings() {
 		switch source := f.sources[flag]; {
-		case source == sourceFile:
+		case source == sourceFile, source == sourcePrefix+c.settings.variableOf(flag): // the context itself refers to that variable
 			fromFile = append(fromFile, flag)
 		case strings.HasPrefix(source, sourcePrefix) && !c.wantsPassword(flag) && !f.isSubset(flag, c):
 			fromVariable = append(fromVariable, strings.TrimPrefix(source, sourcePrefix))

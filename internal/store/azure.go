@@ -51,6 +51,7 @@ func openAzure(ctx context.Context, l Location, opts Options) (Store, error) {
 	if _, err := checkContainerName(l.Root); err != nil {
 		return nil, hint.With(fmt.Errorf("%w: %w", ErrConfig, err), "use azblob://CONTAINER/PREFIX/; the account belongs in AZURE_STORAGE_ACCOUNT")
 	}
+	opts = opts.orAzureFallback()
 	account, err := readAzureAccount(opts)
 	if err != nil {
 		return nil, opts.withFlagPrefix(err)

@@ -52,6 +52,10 @@ type Options struct {
 	Retrying func(err error)
 	// FlagPrefix is put before the flag names in hints, such as "to-".
 	FlagPrefix string
+	// Fallback has variables for this store alone. They apply unless a variable, a profile or a credentials file does.
+	Fallback map[string]string
+
+	usesFallback bool
 }
 
 // S3Options is Options.

@@ -63,12 +63,12 @@ func newS3(ctx context.Context, bucket, prefix string, opts Options) (*S3, error
 	if err := opts.checkS3(); err != nil {
 		return nil, err
 	}
-	account, err := loadAWS(ctx, opts)
+	account, err := loadAWSOrFallback(ctx, opts)
 	if err != nil {
 		return nil, err
 	}
-	isRegionChosen := opts.Region != ""
-	opts = account.complete(ctx, opts)
+	isRegionChosen := account.opts.Region != ""
+	opts = account.complete(ctx, account.opts)
 	s := &S3{bucket: bucket, prefix: prefix, creds: credentials.New(account)}
 	s.remote, err = newRemote(Location{s3Scheme, bucket, prefix}, opts)
 	if err != nil {

@@ -57,6 +57,9 @@ func loadAWS(ctx context.Context, opts Options) (*awsAccount, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
+	if opts.usesFallback {
+		env.Credentials = opts.fallbackKeys()
+	}
 	a := &awsAccount{opts: opts, env: env, named: opts.Profile, loaded: time.Now()}
 	if !env.Credentials.HasKeys() && env.SharedConfigProfile != config.DefaultSharedConfigProfile {
 		a.named = cmp.Or(a.named, env.SharedConfigProfile)
@@ -112,6 +115,9 @@ func (a *awsAccount) load(ctx context.Context, client *http.Client, settingsFile
 		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }))
 	if err != nil {
 		return err
+	}
+	if a.opts.usesFallback && a.hasVariables() {
+		a.config.Credentials = aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return a.env.Credentials, nil })
 	}
 	machine.Client = imds.NewFromConfig(a.config, func(o *imds.Options) {
 		o.HTTPClient, o.DisableDefaultTimeout, o.Retryer = client, true, aws.NopRetryer{} // half a second is too short for a busy machine

@@ -77,6 +77,9 @@ func newTransport(opts Options) (*transport, error) {
 func (o Options) proxy() (func(*http.Request) (*url.URL, error), error) {
 	switch o.Proxy {
 	case "":
+		if o.usesFallback {
+			return o.fallbackProxy(), nil
+		}
 		return environmentProxy, nil
 	case "none":
 		return nil, nil

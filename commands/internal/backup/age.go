@@ -99,6 +99,7 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	}
 	err = judgeAge(judgeSetback(err, repo))
 	sources.WarnOfHidden(ctx, a, repo.Store, f.cluster, age.Newest == "")
+	f.noteJobLimit(a, repo.Path)
 	for _, note := range age.Notes {
 		a.Warn("%s", note)
 	}
@@ -106,6 +107,17 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 		err = errors.Join(err, metricsfile.Write(f.metricsFile, ageMetrics(age)))
 	}
 	return errors.Join(a.Print(ageResult(age)), err)
+}
+
+// noteJobLimit names the limit that fits the schedule of the backup job, if this check has used the default instead.
+func (f *ageFlags) noteJobLimit(a *app.App, location string) {
+	if f.FlagSet.Changed("max") {
+		return
+	}
+	var ofJob flagvalue.Duration
+	if text := sources.JobLimit(a, location); text != "" && ofJob.Set(text) == nil && ofJob != f.limit {
+		a.Note("the limit of the backup job is %s, and not the default; to check that, add --max %[1]s", text)
+	}
 }
 
 // judgeAge turns the verdict on an age into an exit code.

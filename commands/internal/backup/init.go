@@ -1,11 +1,10 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -24,12 +23,17 @@ import (
 
 const initHelp = `Sets up encrypted backups to URL: a folder, s3://BUCKET/PREFIX/ or
 azblob://CONTAINER/PREFIX/. It checks the store, creates a key, takes the first
-backup, and proves that it can be restored. It never prunes, overwrites no key
-and no setting, and can be repeated, then also without URL.
+backup, and proves that it can be restored. It then runs the job once as its
+scheduler will, and fails if that fails. It never prunes, overwrites no key and
+no setting, and can be repeated, then also without URL.
+
+On a machine that is set up, --schedule changes or ends the job, and --dry-run
+only shows it: its schedule, its last and next run, and whether the key is here.
 
 The key, the repository @main, the connection, and the store's variables in this
 shell, such as AWS_SECRET_ACCESS_KEY, go to /etc/etcdkit. For another user than
 root, they go to ~/.config/etcdkit, and with --config to the folder of that file.
+Each folder has a job of its own, so a second cluster needs a second folder.
 
 The defaults are --compress zstd, --node-files on a node, and for a repository
 without backups --keep-within 24h --keep-hourly 48 --keep-daily 14
@@ -45,7 +49,7 @@ const mainRepository = "@" + backupjob.Repository
 
 type initFlags struct {
 	sources.RepoFlags
-	schedule backupjob.Schedule
+	schedule string
 	dryRun   bool
 	all      *cobra.Command // has the global flags, too
 }
@@ -63,7 +67,8 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 		Short: "Set up scheduled, encrypted and tested backups",
 		Long:  initHelp,
 		Example: "  etcdkit snapshot init s3://backups/etcd/ --schedule hourly\n" +
-			"  etcdkit snapshot init /var/backups/etcd/ --schedule daily --dry-run",
+			"  etcdkit snapshot init /var/backups/etcd/ --schedule daily --dry-run\n" +
+			"  etcdkit snapshot init --schedule 6h",
 		Args: app.Named(cobra.MaximumNArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			s, err := planSetup(ctx, a, f, args)
@@ -82,15 +87,18 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	for _, name := range config.RepositorySettings() {
 		fs.AddFlag(f.FlagSet.Lookup(name))
 	}
-	fs.StringVar((*string)(&f.schedule), "schedule", "", "install a timer, or a cron line without systemd: hourly or daily")
-	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the files, but change nothing")
+	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, an interval such as 6h, or off")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
 	config.Filled(fs, "schedule")
-	app.DeclareValues(cmd, "schedule", string(backupjob.Hourly), string(backupjob.Daily))
+	app.DeclareValues(cmd, "schedule", "hourly", "daily", "6h", "off")
 	return cmd
 }
 
 // apply writes the settings, proves them, and then schedules the job.
 func (s *setup) apply(ctx context.Context) error {
+	if s.keepsSettings { // a job must end even if the cluster or the store is gone
+		return s.applyJob(ctx)
+	}
 	checks, err := repository.CheckStore(ctx, s.store, s.a.Now)
 	if errors.Is(err, repository.ErrStoreLacks) {
 		return errors.Join(s.a.Print(checkStoreResult(s.store.URL(), checks)), cli.Verdict(err))
@@ -98,26 +106,22 @@ func (s *setup) apply(ctx context.Context) error {
 	if err != nil {
 		return sources.StoreKind(err)
 	}
-	passed := 0
 	for _, c := range checks {
-		if c.Result == repository.ResultOK {
-			passed++
-		} else {
+		if c.Result != repository.ResultOK {
 			s.a.Note("%s: %s", c.Name, c.Detail)
 		}
 	}
-	s.a.Note("the store has passed %s", output.Count(passed, "check"))
 	if err := s.write(ctx); err != nil {
 		return err
 	}
-	err = s.saveAndDrill(ctx)
-	if err == nil && s.installation != nil {
-		err = s.installation.Apply(ctx)
+	if err := s.saveAndDrill(ctx); err != nil {
+		return hint.Append(err, s.adviseRepeating())
 	}
-	if err != nil {
-		return hint.Append(err, "the settings stay in "+s.folder+", but this run has scheduled nothing; repeat it when the cause is gone")
-	}
-	return nil
+	return s.applyJob(ctx)
+}
+
+func (s *setup) adviseRepeating() string {
+	return "the settings stay in " + s.folder + ", but this run has scheduled nothing; repeat it when the cause is gone"
 }
 
 // write stores the key first, so that no setting names a key that does not exist.
@@ -132,10 +136,8 @@ func (s *setup) write(ctx context.Context) error {
 		}
 		s.setDefault("encrypt-to", recipient)
 	}
-	if len(s.variables.Added) > 0 {
-		if err := s.variables.Write(); err != nil {
-			return err
-		}
+	if err := s.variables.Write(); err != nil {
+		return err
 	}
 	_, _, err := sources.EditConfigAt(ctx, s.a, s.file.Path, s.edit)
 	return err
@@ -144,35 +146,36 @@ func (s *setup) write(ctx context.Context) error {
 func (s *setup) saveAndDrill(ctx context.Context) error {
 	flags := &saveFlags{isFirst: true}
 	save := func(a *app.App) *cobra.Command { return newSnapshotSaveCmd(a, flags) }
-	if err := s.asJob(ctx, s.file.Path, save, mainRepository, "--cluster", "--require-quorum"); err != nil {
+	if err := s.asJob(ctx, s.file.Path, save, mainRepository, "--cluster", "--require-quorum", backupjob.NoPrune); err != nil {
 		return fmt.Errorf("take the first backup: %w", err)
 	}
 	s.backup = repository.ShortID(flags.savedName)
 	if s.key == "" {
 		return nil
 	}
-	if err := s.asJob(ctx, s.file.Path, newSnapshotVerifyCmd, mainRepository, flags.savedName, "--drill"); err != nil {
+	drill := &verifyFlags{}
+	verify := func(a *app.App) *cobra.Command { return newVerifyCmdWith(a, drill) }
+	if err := s.asJob(ctx, s.file.Path, verify, mainRepository, flags.savedName, "--drill"); err != nil {
 		return fmt.Errorf("restore the first backup: %w", err)
 	}
+	s.drill = drill.results[0]
 	return nil
 }
 
-// asJob runs a command as the job would: with its variables, a configuration file, and nobody to ask.
+// asJob runs a command as the job would: with its variables, a configuration file, and nobody to ask. Its result
+// is shown only if it fails.
 func (s *setup) asJob(ctx context.Context, file string, command func(*app.App) *cobra.Command, args ...string) error {
 	env := *s.a.Env
 	env.InTTY, env.TTY = false, func() (cli.Terminal, error) { return nil, errors.New("a job has no terminal") }
 	env.In = strings.NewReader("")
-	if s.a.Format != output.Simple {
-		env.Out = io.Discard
-	}
+	var result bytes.Buffer
+	env.Out = &result
 	env.Environ = slices.DeleteFunc(slices.Clone(env.Environ), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
 		_, isStored := s.variables.Values[name]
 		return isStored
 	})
-	for _, name := range slices.Sorted(maps.Keys(s.variables.Values)) {
-		env.Environ = append(env.Environ, name+"="+s.variables.Values[name])
-	}
+	env.Environ = append(env.Environ, backupjob.Environ(s.variables.Values)...)
 	if err := cli.Export(&env, s.variables.Values); err != nil {
 		return err
 	}
@@ -193,5 +196,9 @@ func (s *setup) asJob(ctx context.Context, file string, command func(*app.App) *
 	if err := a.Prepare(cmd, nil); err != nil {
 		return err
 	}
-	return cmd.RunE(cmd, cmd.Flags().Args())
+	err := cmd.RunE(cmd, cmd.Flags().Args())
+	if err != nil && s.a.Format == output.Simple {
+		output.Raw(s.a.Out, result.String())
+	}
+	return err
 }

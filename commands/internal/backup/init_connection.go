@@ -14,12 +14,10 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-const contextVariable = "ETCDKIT_CONTEXT"
-
 // planConnection makes the connection of this shell the context of the job.
 func (s *setup) planConnection() error {
 	g := &s.a.Global
-	ofJob := s.variables.Values[contextVariable]
+	ofJob := s.variables.Values[backupjob.ContextVariable]
 	selected := cmp.Or(g.Context, ofJob, g.File.Current, s.file.Current)
 	isGiven := func(flag string) bool { return g.Typed(flag) || g.Variable(flag) != "" }
 	hasEndpoints := isGiven("endpoints") || isGiven("discovery-srv") || (g.Typed("discover") && g.Discover != "none")
@@ -61,7 +59,7 @@ func (s *setup) checkConnection() error {
 			"omit them, or change them first with config set-context; for another cluster, name a file in another folder with --config"))
 	}
 	_, isSetUp := s.file.Repositories[backupjob.Repository]
-	if isSetUp && len(s.variables.Values) > 0 && s.context != cmp.Or(s.variables.Values[contextVariable], s.file.Current) {
+	if isSetUp && len(s.variables.Values) > 0 && s.context != cmp.Or(s.variables.Values[backupjob.ContextVariable], s.file.Current) {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to change the connection of the job in %s", s.folder),
 			"omit the flags and variables that select a cluster; for another cluster, name a file in another folder with --config"))
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -8,11 +9,10 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -38,6 +38,7 @@ type setup struct {
 	file      *config.File // as it was before
 	content   []byte       // of file
 	variables *backupjob.Variables
+	wasSetUp  bool // an earlier run has written these files
 
 	repository config.Repository
 	context    string // "" if the job finds its etcd by itself
@@ -45,18 +46,25 @@ type setup struct {
 	key        string // the file with the secret key; "" if this machine has none
 	createsKey bool
 
-	store        store.Store
-	listing      *repository.Listing
-	installation *backupjob.Installation // nil without a schedule
-	backup       string                  // the ID of the first one
+	// keepsSettings means that the machine is set up, and this run only shows or ends its job.
+	keepsSettings bool
+
+	job     setupJob
+	store   store.Store
+	listing *repository.Listing
+	backup  string                   // the ID of the first one
+	drill   *repository.Verification // of that backup; nil without the key
 }
 
 // planSetup decides all settings, and changes nothing. So a mistyped one is not stored.
 func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*setup, error) {
-	if !slices.Contains([]backupjob.Schedule{"", backupjob.Hourly, backupjob.Daily}, f.schedule) {
-		return nil, cli.Usagef("invalid --schedule %q: want hourly or daily", f.schedule)
-	}
 	s := &setup{a: a, flags: f, machine: machineOf(a)}
+	if f.schedule != "" {
+		var err error
+		if s.job.wanted, err = backupjob.ParseSchedule(f.schedule); err != nil {
+			return nil, cli.Usagef("invalid --schedule %v", err)
+		}
+	}
 	if err := s.read(); err != nil {
 		return nil, cli.Usage(err)
 	}
@@ -72,23 +80,21 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 	if err := s.planJob(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.reach(ctx); err != nil {
+	draft, err := s.draft()
+	if err != nil {
+		return nil, err
+	}
+	isSetUp := bytes.Equal(draft, s.content) && s.has("encrypt-to") && s.wasSetUp
+	s.keepsSettings = isSetUp && (f.dryRun || s.job.wanted == backupjob.Off)
+	if s.keepsSettings {
+		s.lookForLastBackup(ctx)
+		return s, s.planKey()
+	}
+	if err := s.reach(ctx, draft); err != nil {
 		return nil, err
 	}
 	s.planDefaults()
 	return s, s.planKey()
-}
-
-func machineOf(a *app.App) backupjob.Machine {
-	m := backupjob.Machine{Root: a.RootDir, ConfigHome: a.Getenv("XDG_CONFIG_HOME")}
-	m.IsRoot = os.Geteuid() == 0 || m.Root != "" // whoever has a root folder of their own is root in it
-	if home := a.Getenv("HOME"); m.ConfigHome == "" && home != "" {
-		m.ConfigHome = filepath.Join(home, ".config")
-	}
-	if u, err := user.Current(); err == nil {
-		m.User = u.Username
-	}
-	return m
 }
 
 // read reads the files of an earlier run.
@@ -100,9 +106,9 @@ func (s *setup) read() error {
 	switch {
 	case path != "":
 	case s.machine.IsRoot:
-		path = filepath.Join(s.machine.Root+backupjob.SystemFolder, "config.yaml")
+		path = filepath.Join(s.machine.Root+backupjob.SystemFolder, backupjob.ConfigFile)
 	case s.machine.ConfigHome != "":
-		path = filepath.Join(s.machine.ConfigHome, "etcdkit", "config.yaml")
+		path = filepath.Join(s.machine.ConfigHome, "etcdkit", backupjob.ConfigFile)
 	default:
 		return hint.With(errors.New("HOME is not set"), "name the configuration file with --config")
 	}
@@ -117,6 +123,7 @@ func (s *setup) read() error {
 	}
 	s.folder, s.file, s.content = filepath.Dir(path), edit.File, content
 	s.variables, err = backupjob.ReadVariables(filepath.Join(s.folder, backupjob.VariablesFile))
+	s.wasSetUp = err == nil && s.variables.Values[backupjob.ConfigVariable] != ""
 	return err
 }
 
@@ -150,7 +157,7 @@ func (s *setup) planRepository(args []string) error {
 	}
 	if len(other) > 0 {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite settings of %s in %s: %s", mainRepository, from.Path, strings.Join(other, ", ")),
-			"omit them, or change them first:%s", hint.Command(append([]string{"etcdkit", "config", "set-repository", backupjob.Repository, "--config", from.Path}, change...)...)))
+			"omit them; for a second cluster, name a file in another folder with --config; or change them first:%s", hint.Command(append([]string{"etcdkit", "config", "set-repository", backupjob.Repository, "--config", from.Path}, change...)...)))
 	}
 	maps.Copy(s.repository.Settings, stored.Settings)
 	return nil
@@ -168,18 +175,15 @@ func differing(stored, given map[string]config.FileSetting) (names []string) {
 
 // planVariables gives the job those variables of this shell that it needs.
 func (s *setup) planVariables() error {
-	own := map[string]string{"ETCDKIT_CONFIG": s.file.Path}
+	own := map[string]string{backupjob.ConfigVariable: s.file.Path}
 	if s.context != "" { // config use-context must not send the job to another cluster
-		own[contextVariable] = s.context
-	}
-	if s.flags.schedule != "" {
-		own[backupjob.MaxAgeVariable] = s.flags.schedule.MaxAge()
+		own[backupjob.ContextVariable] = s.context
 	}
 	if other := s.variables.Add(own); other != nil {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite %s in %s", strings.Join(other, ", "), s.variables.Path),
-			"that job has another schedule, context or configuration file; to change it, delete the line first"))
+			"that job has another context or configuration file; to change it, delete the line first; for a second cluster, name a file in another folder with --config"))
 	}
-	if s.flags.schedule != "" {
+	if s.job.installs() {
 		s.variables.Add(map[string]string{backupjob.FlagsVariable: backupjob.NoCreate}) // flags of the operator stay
 	}
 	access := backupjob.StoreVariables(s.a.Environ, s.repository.URL)
@@ -202,28 +206,6 @@ func (s *setup) planVariables() error {
 	return nil
 }
 
-func (s *setup) planJob(ctx context.Context) (err error) {
-	if s.flags.schedule == "" {
-		return nil
-	}
-	job := backupjob.Job{Schedule: s.flags.schedule, Variables: s.variables.Path}
-	job.Host, _ = os.Hostname()
-	if !store.IsRemote(s.repository.URL) {
-		job.Folder = s.repository.URL
-	}
-	job.Program, err = exec.LookPath("etcdkit") // unlike the target of a link, this path outlasts an upgrade
-	if err != nil {
-		job.Program, err = os.Executable()
-	}
-	if err == nil {
-		s.installation, err = s.machine.Plan(ctx, job)
-	}
-	if errors.Is(err, backupjob.ErrOtherJob) {
-		return cli.Guard(err)
-	}
-	return err
-}
-
 // edit adds the repository and the context to a configuration file.
 func (s *setup) edit(e *config.Edit) error {
 	if err := e.SetRepository(backupjob.Repository, s.repository); err != nil || s.context == "" {
@@ -237,19 +219,33 @@ func (s *setup) edit(e *config.Edit) error {
 	return e.Use(s.context)
 }
 
-// reach asks the cluster and lists the store, with a draft of the configuration file.
-func (s *setup) reach(ctx context.Context) (err error) {
+// draft returns the configuration file with the given settings, but without the defaults.
+func (s *setup) draft() ([]byte, error) {
 	edit, err := config.NewEdit(s.file.Path, s.content)
 	if err == nil {
 		err = s.edit(edit)
 	}
 	if err != nil {
-		return cli.Usage(err)
+		return nil, cli.Usage(err)
 	}
-	content, err := edit.Content()
-	if err != nil {
-		return err
+	return edit.Content()
+}
+
+// lookForLastBackup asks the store for the last run of a cron job. The job is shown even if the store does not answer.
+func (s *setup) lookForLastBackup(ctx context.Context) {
+	const patience = 30 * time.Second
+	if !s.job.needsLastBackup() || s.job.wanted == backupjob.Off {
+		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if err := s.asJob(ctx, s.file.Path, s.newReachCmd, "--quiet"); err != nil {
+		s.a.Warn("cannot list the backups: %v", err)
+	}
+}
+
+// reach asks the cluster and lists the store, with a draft of the configuration file.
+func (s *setup) reach(ctx context.Context, content []byte) (err error) {
 	folder, err := sources.TemporaryFolder(os.TempDir())
 	if err != nil {
 		return err
@@ -265,8 +261,10 @@ func (s *setup) reach(ctx context.Context) (err error) {
 func (s *setup) newReachCmd(a *app.App) *cobra.Command {
 	var f sources.RepoFlags
 	cmd := &cobra.Command{Annotations: app.ChangesNothing(), RunE: a.Run(func(ctx context.Context, _ []string) error {
-		if _, err := a.AskClusterID(ctx); err != nil {
-			return err
+		if !s.keepsSettings {
+			if _, err := a.AskClusterID(ctx); err != nil {
+				return err
+			}
 		}
 		location, err := f.Locate(a, mainRepository)
 		if err != nil {
@@ -277,6 +275,9 @@ func (s *setup) newReachCmd(a *app.App) *cobra.Command {
 			return err
 		}
 		s.listing, err = repository.ReadListing(ctx, s.store, "")
+		if err == nil && s.job.needsLastBackup() {
+			s.job.findLastBackup(ctx, s.listing)
+		}
 		return sources.StoreKind(err)
 	})}
 	f.BindS3(cmd, "")

@@ -8,12 +8,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // setupReport is the result of snapshot init.
@@ -28,19 +30,31 @@ type setupReport struct {
 	NewKey     bool              `json:"newKey"`             // this run creates the key
 	Backup     string            `json:"backup,omitempty"`   // the ID of the backup that was taken
 	Drilled    bool              `json:"drilled"`            // an etcd has started from that backup
-	Schedule   string            `json:"schedule,omitempty"` // hourly or daily
+	Schedule   string            `json:"schedule,omitempty"` // hourly, daily, or an interval such as 6h; missing without a job, or if its times are uneven
+	Job        *jobReport        `json:"job,omitempty"`      // missing without a job
 	CheckLines []string          `json:"checkLines"`         // for cron on the machine that checks the backups
+}
+
+// jobReport is the job of this machine.
+type jobReport struct {
+	Scheduler  string    `json:"scheduler"`            // the timer, or the place with the cron line
+	Tested     bool      `json:"tested"`               // this run has started the job as the scheduler will, and it has stored a backup
+	LastRun    time.Time `json:"lastRun,omitzero"`     // before this run; for cron, the time of the newest backup from this machine
+	LastResult string    `json:"lastResult,omitempty"` // in words; only systemd knows it, until a reboot
+	NextRun    time.Time `json:"nextRun,omitzero"`
+	Problem    string    `json:"problem,omitempty"` // why the job will not run
 }
 
 func (s *setup) result() output.Result {
 	r := setupReport{
 		DryRun: s.flags.dryRun, URL: s.repository.URL, Settings: config.Context(s.repository.Settings).Shown(), Context: s.context,
-		Files: []string{s.file.Path, s.variables.Path}, Variables: slices.Sorted(maps.Keys(s.variables.Values)),
-		Key: s.key, NewKey: s.createsKey, Backup: s.backup, Drilled: s.backup != "" && s.key != "", Schedule: string(s.flags.schedule),
-		CheckLines: backupjob.CheckLines(s.variables.Path, cmp.Or(s.variables.Values[backupjob.MaxAgeVariable], backupjob.Hourly.MaxAge())),
+		Files: append([]string{s.file.Path, s.variables.Path}, s.job.files...), Variables: slices.Sorted(maps.Keys(s.variables.Values)),
+		Key: s.key, NewKey: s.createsKey, Backup: s.backup, Drilled: s.drill != nil && s.drill.Level == repository.LevelRestored,
+		CheckLines: backupjob.CheckLines(s.file.Path, s.limit()),
 	}
-	if s.installation != nil {
-		r.Files = append(r.Files, slices.Sorted(maps.Keys(s.installation.Files))...)
+	if schedule := cmp.Or(s.job.wanted, s.job.after.Schedule); schedule != backupjob.Off {
+		r.Schedule = schedule.String()
+		r.Job = s.job.report(s.flags.dryRun)
 	}
 	return output.Result{
 		JSON:   r,
@@ -49,78 +63,184 @@ func (s *setup) result() output.Result {
 	}
 }
 
-func (s *setup) rows(r setupReport) [][]string {
+// limit returns the age that the checks should allow.
+func (s *setup) limit() string {
+	if s.flags.dryRun && s.job.installs() {
+		return s.job.wanted.MaxAge()
+	}
+	return cmp.Or(s.variables.Values[backupjob.MaxAgeVariable], backupjob.Hourly.MaxAge())
+}
+
+func (j *setupJob) report(isDryRun bool) *jobReport {
+	r := &jobReport{Scheduler: j.scheduler.Name(), Tested: j.isTested, LastRun: j.before.Last, LastResult: j.before.LastResult, Problem: j.after.Problem}
+	if j.needsLastBackup() {
+		r.LastRun = j.lastBackup
+	}
+	if wouldChange := isDryRun && j.installs() && j.wanted != j.before.Schedule; !wouldChange {
+		r.NextRun = j.after.Next.UTC()
+	}
+	return r
+}
+
+// showsOnly reports whether this run only shows a machine that is set up.
+func (s *setup) showsOnly() bool { return s.keepsSettings && s.flags.dryRun && s.job.wanted == 0 }
+
+func (s *setup) rows(r setupReport) (rows [][]string) {
+	add := func(name, value string) {
+		if value != "" {
+			rows = append(rows, []string{name, value})
+		}
+	}
 	var settings []string
 	for _, name := range slices.Sorted(maps.Keys(r.Settings)) {
 		settings = append(settings, name+"="+r.Settings[name])
 	}
-	key, schedule := cmp.Or(r.Key, "not on this machine, so the drill is skipped"), "not set by this run; add --schedule hourly or daily"
-	if r.NewKey {
-		key += " (new)"
-	}
-	if s.installation != nil {
-		schedule = r.Schedule + ", by " + s.installation.Name
-	}
-	rows := [][]string{
-		{"settings", strings.Join(settings, " ")},
-		{"variables", strings.Join(r.Variables, " ")},
-		{"files", strings.Join(r.Files, " ")},
-		{"key", key},
-		{"schedule", schedule},
-	}
-	if r.Context != "" {
-		rows = append(rows, []string{"context", r.Context})
-	}
+	add("settings", strings.Join(settings, " "))
 	if !s.hasRules() {
-		rows = append(rows, []string{"retention", "none, because the repository had backups; to prune, add --keep-* rules"})
+		add("retention", "none; to prune, add --keep-* rules")
+	}
+	add("context", r.Context)
+	if r.DryRun && !s.keepsSettings {
+		add("variables", strings.Join(r.Variables, " "))
+		add("files", strings.Join(r.Files, " "))
+	} else {
+		add("files", s.file.Path+" "+s.variables.Path)
+	}
+	add("key", s.describeKey())
+	add("backup", s.describeBackup())
+	add("schedule", s.describeSchedule(r.Job))
+	if r.Job == nil {
+		return rows
+	}
+	if s.job.existed() {
+		add("last run", s.describeLastRun(r.Job))
+	}
+	if r.Job.Problem != "" {
+		add("next run", "NEVER, because "+r.Job.Problem)
+	} else if !r.Job.NextRun.IsZero() {
+		add("next run", output.Time(r.Job.NextRun))
 	}
 	return rows
 }
 
+func (s *setup) describeKey() string {
+	switch {
+	case s.key == "":
+		return "not on this machine"
+	case s.createsKey:
+		return s.key + " (new)"
+	}
+	return s.key + " is still on this machine"
+}
+
+func (s *setup) describeBackup() string {
+	switch {
+	case s.backup == "":
+		return ""
+	case s.drill == nil:
+		return s.backup + "; without the key, the drill is skipped"
+	}
+	verdict, _ := verdictOf(s.drill)
+	return fmt.Sprintf("%s, drill %s (level: %s)", s.backup, verdict, s.drill.Level)
+}
+
+func (s *setup) describeSchedule(job *jobReport) string {
+	if job == nil {
+		return "off"
+	}
+	when := s.job.after.Times
+	if schedule := cmp.Or(s.job.wanted, s.job.after.Schedule); schedule != 0 {
+		when = schedule.Phrase()
+	}
+	if job.Tested {
+		return when + ", by " + job.Scheduler + "; a test run has succeeded"
+	}
+	return when + ", by " + job.Scheduler
+}
+
+func (s *setup) describeLastRun(job *jobReport) string {
+	switch {
+	case job.LastRun.IsZero() && s.job.needsLastBackup():
+		return "unknown; found no recent backup from this machine"
+	case job.LastRun.IsZero():
+		return "none yet"
+	case s.job.needsLastBackup():
+		return output.Time(job.LastRun) + ", by the newest backup from this machine"
+	}
+	return strings.TrimSuffix(output.Time(job.LastRun)+", "+job.LastResult, ", ")
+}
+
 func (s *setup) writeReport(w io.Writer, r setupReport) {
-	if r.DryRun {
-		output.Text(w, 2, "Would set up "+mainRepository+" at "+r.URL+", and take a backup")
-	} else {
-		fmt.Fprintln(w)
-		output.Lead(w, 2, output.Good, "Set up ", mainRepository+" at "+r.URL)
+	place := mainRepository + " at " + r.URL
+	switch endsJob := s.keepsSettings && s.job.wanted == backupjob.Off; {
+	case s.showsOnly():
+		output.Text(w, 2, place+" is set up")
+	case endsJob && !s.job.existed():
+		output.Text(w, 2, place+" has no job on this machine")
+	case endsJob && r.DryRun:
+		output.Text(w, 2, "Would end the job of "+place)
+	case endsJob:
+		output.Lead(w, 2, output.Good, "Ended ", "the job of "+place)
+	case r.DryRun:
+		output.Text(w, 2, "Would set up "+place+", and take a backup")
+	default:
+		output.Lead(w, 2, output.Good, "Set up ", place)
 	}
 	const width = len("variables: ")
 	for _, row := range s.rows(r) {
 		output.Lead(w, width, output.Neutral, fmt.Sprintf("%-*s", width, row[0]+":"), row[1])
 	}
-	if r.DryRun {
-		return
+	if !store.IsRemote(r.URL) {
+		output.Text(w, 0, "Backups in a local folder are lost with this node. Mount the folder from another machine, or use a bucket.")
 	}
-	fmt.Fprintln(w)
-	output.Advice(w, "", "To use "+mainRepository+" in a shell, load the variables of the job:"+s.variables.LoadCommand())
-	if r.Key != "" {
+	if !r.DryRun {
 		fmt.Fprintln(w)
-		output.Advice(w, "next: ", s.moveKey())
+		output.Advice(w, "next: ", s.nextStep(r))
 	}
-	fmt.Fprintln(w)
-	s.writeChecks(w, r.CheckLines)
 }
+
+// nextStep returns the most urgent step. The guide has all of them.
+func (s *setup) nextStep(r setupReport) string {
+	switch {
+	case r.NewKey:
+		return s.moveKey()
+	case r.Job == nil:
+		again := []string{"etcdkit", "snapshot", "init", "--schedule", "hourly"}
+		if s.flags.all.Flags().Changed("config") {
+			again = append(again, "--config", s.file.Path)
+		}
+		return "no job on this machine takes these backups. To schedule one:" + hint.Command(again...)
+	case r.Job.Problem != "":
+		return "start " + s.job.starterName() + ", or no backup is taken"
+	case s.job.limitChanged:
+		return fmt.Sprintf("on the machine that checks the backups, set %s=%s in %s, or --max %[2]s in its cron line",
+			backupjob.MaxAgeVariable, s.limit(), backupjob.VariablesFile)
+	case r.Key != "":
+		return s.moveKey()
+	case s.isSystemFolder() && store.IsRemote(r.URL): // the services cannot write to every folder
+		return "check the backups on the machine that has the key, unless it already does:" +
+			hint.Command("systemctl", "enable", "--now", "etcdkit-verify.timer", "etcdkit-age.timer")
+	}
+	return "check the backups regularly on the machine that has the key:" +
+		hint.Command("etcdkit", "snapshot", "age", mainRepository, "--max", s.limit(), "--config", s.file.Path)
+}
+
+// starterName returns what has to run for the job to start.
+func (j *setupJob) starterName() string {
+	if j.after.RecordsRuns {
+		return j.scheduler.Name()
+	}
+	return "cron"
+}
+
+func (s *setup) isSystemFolder() bool { return s.folder == s.machine.Root+backupjob.SystemFolder }
 
 // moveKey returns the step that only the operator can take. Its mkdir fails if the copy could replace another key.
 func (s *setup) moveKey() string {
-	const why = "without the key, the backups are lost. Put a copy into your password manager, and move it to a machine outside the cluster"
-	if s.folder != s.machine.Root+backupjob.SystemFolder || filepath.Dir(s.key) != s.folder {
+	const why = "without the key, the backups are lost. Check that your password manager has a copy, and move it to a machine outside the cluster"
+	if !s.isSystemFolder() || filepath.Dir(s.key) != s.folder {
 		return why + ". That machine needs " + s.key + " and the files above, under the same paths."
 	}
 	return why + ", here called vault:" + hint.Command("ssh", "root@vault", "mkdir", s.folder) + " &&" +
 		hint.Command("scp", "-rp", s.folder, "root@vault:/etc/") + " && " + hint.ShellLine("rm", s.key)
-}
-
-func (s *setup) writeChecks(w io.Writer, lines []string) {
-	text := "Check the backups on the machine that has the key"
-	if !store.IsRemote(s.repository.URL) {
-		text = "Mount the folder on the machine that has the key, and check the backups there"
-	}
-	if s.folder == s.machine.Root+backupjob.SystemFolder && store.IsRemote(s.repository.URL) { // the services cannot write to every folder
-		text += ":" + hint.Command("systemctl", "enable", "--now", "etcdkit-verify.timer", "etcdkit-age.timer") + "\nor"
-	}
-	output.Advice(w, "", text+" with these lines in /etc/cron.d/etcdkit:")
-	for _, line := range lines { // cron cannot continue a line
-		output.Commands(w, hint.Indent+output.Printable(line))
-	}
 }

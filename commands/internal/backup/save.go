@@ -45,12 +45,13 @@ type saveFlags struct {
 	metrics   []string
 	quorum    bool // required
 	noCreate  bool
+	noPrune   bool
 	continues []string
 
 	destination destination     // set if the target is a repository
 	ownFlags    func() []string // the typed ones, for a hint
 
-	isFirst   bool // snapshot init saves: a new repository is expected, and nothing is pruned
+	isFirst   bool // snapshot init saves: a new repository is expected
 	savedName string
 }
 
@@ -73,7 +74,7 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 		Annotations: app.ChangesNothing().Takes(app.ArgTarget).
 			CommonFlags("compress encrypt-to node-files keep-last keep-daily require-quorum keep-hourly metrics-file").
 			FlagGroup("What to save", "cluster node-files include require-quorum no-create skip-unchanged compress label overwrite continues").
-			FlagGroup("Which backups to keep", "keep "+sources.KeepFlagNames).
+			FlagGroup("Which backups to keep", "keep no-prune "+sources.KeepFlagNames).
 			FlagGroup("Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until legal-hold").
 			FlagGroup("Monitoring", "metrics-file ping-url").
 			FlagGroup("Speed and time limits", "stage limit-upload hold-stream parallel part-size max-duration stall-timeout"),
@@ -99,6 +100,7 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 	fs.BoolVar(&f.cluster, "cluster", false, "consider all members of the cluster, not only --endpoints")
 	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum, but save anyway; implied by --ping-url and --metrics-file")
 	fs.BoolVar(&f.noCreate, "no-create", false, "fail if the repository has no backups yet, as with a mistyped path or an unmounted disk")
+	fs.BoolVar(&f.noPrune, "no-prune", false, "ignore the --keep-* rules, also those of the repository, and delete no backup")
 	fs.StringSliceVar(&f.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	config.Env(fs, "metrics-urls")
 	fs.StringVar(&f.Compression, "compress", "", "compression: none, zstd, or zstd:1 to zstd:22 (default none)")
@@ -119,6 +121,7 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 	fs.DurationVar(&f.MaxDuration, "max-duration", snapshot.DefaultMaxDuration, "time limit for the snapshot, which keeps a read transaction open in etcd")
 	fs.Var(&f.stale, "stale-after", "age at which leftovers of runs on other machines are removed (default 24h)")
 	config.Filled(fs, "lock-until")
+	config.SavesCluster(fs.Lookup("cluster"))
 	return cmd
 }
 
@@ -169,7 +172,7 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err := f.judge(done.saved); err != nil { // such a backup must not replace better ones
 		return errors.Join(err, f.printSaved(a, done))
 	}
-	if policy := f.Retention.Rules(); target.Kind == sources.Repository && !f.isFirst && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
+	if policy := f.Retention.Rules(); target.Kind == sources.Repository && !f.noPrune && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
 		done.pruned, err = f.prune(ctx, a, target.Path, policy, done.saved)
 		if done.pruned != nil {
 			for _, note := range done.pruned.Notes {

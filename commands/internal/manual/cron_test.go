@@ -85,7 +85,7 @@ func (m cronMachine) run(t *testing.T, job cronJob, repo string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", strings.ReplaceAll(m.here(job.command), "s3://backups/etcd/", repo))
 	cmd.Dir = filepath.Join(m.root, "root")
-	cmd.Env = []string{"HOME=" + cmd.Dir, "LOGNAME=root", "SHELL=/bin/sh", "PATH=" + m.here("/usr/bin:/bin")}
+	cmd.Env = []string{"HOME=" + cmd.Dir, "LOGNAME=root", "SHELL=/bin/sh", "AWS_EC2_METADATA_DISABLED=true", "PATH=" + m.here("/usr/bin:/bin")}
 	for _, variable := range job.env {
 		cmd.Env = append(cmd.Env, m.here(variable))
 	}
@@ -100,7 +100,7 @@ func (m cronMachine) run(t *testing.T, job cronJob, repo string) string {
 func TestDocumentedCronJobsWork(t *testing.T) {
 	t.Parallel()
 	jobs := cronJobs(t)
-	if len(jobs) < 4 {
+	if len(jobs) < 3 {
 		t.Fatalf("found only %d jobs", len(jobs))
 	}
 	endpoint := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]
@@ -113,9 +113,7 @@ func TestDocumentedCronJobsWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := newCronMachine(t, c.bin, endpoint, c.repo, c.keys)
-			first := jobs[slices.IndexFunc(jobs, func(job cronJob) bool { return strings.Contains(job.command, "snapshot save") })] // the guides take the first backup by hand
-			first.command = strings.ReplaceAll(first.command, " --no-create", "")
-			m.run(t, first, c.repo)
+			m.run(t, cronJob{"the first backup", "etcdkit snapshot save @main --config /etc/etcdkit/config.yaml", jobs[0].env}, c.repo)
 			for _, job := range jobs {
 				if mail := m.run(t, job, c.repo); mail != "" {
 					t.Errorf("%s: cron sends a mail:\n%s", job.where, mail)

@@ -72,6 +72,7 @@ func followTheGuides(t *testing.T, store journeyStore) {
 	replacement := j.restoreOnANewMachine()
 	j.wantMark(replacement, "second", 2e9)
 	j.afterTheRestore([]*machine{replacement})
+	replacement.run("etcdkit snapshot init --schedule hourly")
 	j.runJobs(replacement)
 	j.wantOnlyEncryptedBackups()
 }
@@ -120,17 +121,22 @@ func (j *journey) setUpBackups(store journeyStore) {
 	if !strings.Contains(out, "configuration in the backup opens the Secrets") || strings.Contains(out, "warning") {
 		j.t.Errorf("want a drill that opens the Secrets, and no warning:\n%s", out)
 	}
-	printed := strings.Join(strings.Fields(strings.ReplaceAll(out, first.root, "")), " ")
-	for _, step := range []string{"ssh ", "systemctl enable", "snapshot age"} { // make test-nodes runs systemctl
+	wantPrinted := func(step, out string) {
+		printed := strings.Join(strings.Fields(strings.ReplaceAll(out, first.root, "")), " ")
 		if want := strings.Join(strings.Fields(j.backups.Block(step)), " "); !strings.Contains(printed, want) {
 			j.t.Errorf("the guide has %q, but the command prints:\n%s", want, out)
 		}
 	}
+	wantPrinted("ssh ", out)
+	wantPrinted("snapshot age", first.run("etcdkit snapshot init --dry-run -o jsonpath='{.checkLines[*]}'"))
 	if mode := first.run("stat -c %a /etc/etcdkit/backup.env /etc/etcdkit/backup.key"); mode != "600\n600\n" {
 		j.t.Errorf("the secrets have the modes %q", mode)
 	}
 	first.run(j.backups.Block("ssh "))
-	second.run(j.backups.Block("root@cp1") + "test ! -e /etc/etcdkit/backup.key")
+	wantPrinted("systemctl enable", second.run(j.backups.Block("root@cp1")+"test ! -e /etc/etcdkit/backup.key")) // make test-nodes runs it
+	if out := second.run(j.backups.Block("--schedule 6h") + j.backups.Block("init --dry-run")); strings.Count(out, "every 6h") != 2 {
+		j.t.Errorf("want a changed schedule:\n%s", out)
+	}
 	for _, n := range []*machine{first, second} {
 		if mails := n.cron(n.read("/etc/cron.d/etcdkit")); mails != "" {
 			j.t.Errorf("the job on %s sends mails:\n%s", n.name, mails)
@@ -161,7 +167,7 @@ func (j *journey) wantAWarningWithoutTheKeys() {
 // runJobs runs the backup job on a node, and then the checks. None may fail or print anything.
 func (j *journey) runJobs(node *machine) {
 	j.t.Helper()
-	if mails := node.cron(j.backups.Block("root set -a; . /etc/etcdkit/backup.env; etcdkit snapshot save")) + j.vault.cron(j.backups.Block("snapshot age")); mails != "" {
+	if mails := node.cron(node.read("/etc/cron.d/etcdkit")) + j.vault.cron(j.backups.Block("snapshot age")); mails != "" {
 		j.t.Fatalf("cron sends mails:\n%s", mails)
 	}
 }
@@ -267,7 +273,7 @@ func (j *journey) wantMark(node *machine, want string, leastRevision int64) {
 }
 
 func (j *journey) wantOnlyEncryptedBackups() {
-	out := j.vault.run("set -a; . /etc/etcdkit/backup.env; set +a\netcdkit snapshot list @main -o json")
+	out := j.vault.run("etcdkit snapshot list @main -o json")
 	data := regexp.MustCompile(`"data": ?"([^"]*\.db[^"]*)"`).FindAllStringSubmatch(out, -1)
 	if len(data) < 3 || slices.ContainsFunc(data, func(name []string) bool { return !strings.HasSuffix(name[1], ".age") }) {
 		j.t.Errorf("want encrypted backups of three clusters: %q", data)

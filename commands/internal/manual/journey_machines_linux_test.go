@@ -32,7 +32,6 @@ type machine struct {
 	name, root   string
 	client, peer string           // URLs of its member
 	etcd         *process.Process // nil while its manifest is missing
-	session      string           // the commands that have loaded variables into the reader's shell
 }
 
 // etcdkitScript stands for etcdkit. The paths that discovery finds are not those of the test, so it sets variables instead.
@@ -100,9 +99,7 @@ func (m *machine) try(commands string) (code int, out string) {
 	sh := &clitest.GuideShell{Dir: m.root + "/root", Env: []string{"HOME=" + m.root + "/root", "PATH=" + m.root + "/usr/local/bin:" + os.Getenv("PATH")}}
 	commands = m.here(commands)
 	// A list with && that fails does not end a shell with -e.
-	code, out = sh.Sh(m.t, "set -e\n"+m.session+strings.ReplaceAll(commands, " && ", "\n"))
-	m.session += regexp.MustCompile(`(?m)^set -a.*\n`).FindString(commands)
-	return code, out
+	return sh.Sh(m.t, "set -e\n"+strings.ReplaceAll(commands, " && ", "\n"))
 }
 
 // run runs commands that must succeed, and lets the kubelet notice what they have changed.

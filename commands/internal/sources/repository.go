@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -145,8 +144,9 @@ func (f *RepoFlags) Locate(a *app.App, location string) (string, error) {
 	}
 	f.named = true
 	name, below, _ := strings.Cut(rest, "/")
-	name = a.Global.File.RepositoryName(name)
-	repository, ok := a.Global.File.Repositories[name]
+	file := a.Global.File.FileOfRepository(name, a.Env)
+	name = file.RepositoryName(name)
+	repository, ok := file.Repositories[name]
 	if !ok {
 		names := slices.Sorted(maps.Keys(a.Global.File.Repositories))
 		return "", cli.Usage(hint.With(fmt.Errorf("repository @%s is not in the configuration file", name), "%s",
@@ -157,7 +157,7 @@ func (f *RepoFlags) Locate(a *app.App, location string) (string, error) {
 			continue // the setting is a retention rule, but --max-size of snapshot archive is the size of a segment
 		}
 		if err := config.FillFrom(f.FlagSet, f.prefix+flag, repository.Settings[flag]); err != nil {
-			return "", badRepositorySetting(a.Global.File, name, flag, err)
+			return "", badRepositorySetting(file, name, flag, err)
 		}
 	}
 	return store.WithSlash(repository.URL) + below, nil
@@ -191,8 +191,9 @@ func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) 
 	if opts.Endpoint == "" {
 		opts.Endpoint = cmp.Or(a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
 	}
-	var err error
-	opts.Proxy, err = config.Reference(opts.Proxy, a.Env)
+	var err, jobErr error
+	opts.Fallback, jobErr = f.jobAccess(a, location)
+	opts.Proxy, err = proxyURL(opts.Proxy, a.Env, opts.Fallback)
 	if err != nil {
 		return nil, cli.Usage(fmt.Errorf("--s3-proxy: %w", err))
 	}
@@ -210,25 +211,13 @@ func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) 
 		return nil, err
 	}
 	s, err := store.Open(ctx, location, opts)
-	if errors.Is(err, store.ErrNoS3Credentials) {
-		err = withJobVariables(a, err)
+	if errors.Is(err, store.ErrConfig) {
+		err = config.ExplainIgnoredJob(err, jobErr)
 	}
 	if err != nil {
 		return nil, StoreKind(err)
 	}
 	return signing.Repository(s), nil
-}
-
-// withJobVariables names the variables that snapshot init has stored beside the configuration file, if they have a key.
-func withJobVariables(a *app.App, err error) error {
-	if a.Global.File == nil || a.Global.File.Path == "" {
-		return err
-	}
-	job, readErr := backupjob.ReadVariables(filepath.Join(filepath.Dir(a.Global.File.Path), backupjob.VariablesFile))
-	if readErr != nil || job.Values["AWS_ACCESS_KEY_ID"] == "" {
-		return err
-	}
-	return hint.Replace(err, "load the credentials of the backup job:%s", job.LoadCommand())
 }
 
 // StoreKind marks configuration errors of backups and stores as usage errors.

@@ -1,0 +1,75 @@
+package sources
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/store"
+)
+
+// jobAt returns the repository of the backup job and the job's variables, if location is in that repository.
+func jobAt(a *app.App, location string) (config.Repository, map[string]string, error) {
+	if a.Global.File == nil {
+		return config.Repository{}, nil, nil
+	}
+	file := a.Global.File.FileOfRepository(backupjob.Repository, a.Env)
+	r := file.Repositories[backupjob.Repository]
+	if r.URL == "" || !strings.HasPrefix(store.WithSlash(location), store.WithSlash(r.URL)) {
+		return r, nil, nil
+	}
+	variables, err := backupjob.VariablesOf(file.Path)
+	return r, variables, err
+}
+
+// JobLimit returns the age that the checks of the backup job allow, if location is its repository. Otherwise it returns "".
+func JobLimit(a *app.App, location string) string {
+	_, variables, _ := jobAt(a, location) // opening the repository has reported it, if it matters
+	return variables[backupjob.MaxAgeVariable]
+}
+
+// jobAccess returns the variables with which the backup job reaches the store at a location. There are none unless the
+// location is the job's repository, at the job's server. A command that deletes gets them only for @NAME, see inherit.
+func (f *RepoFlags) jobAccess(a *app.App, location string) (map[string]string, error) {
+	deletes := f.Deletes || !f.Retention.Rules().IsZero()
+	if !store.IsRemote(location) || (deletes && !f.named) {
+		return nil, nil
+	}
+	r, variables, err := jobAt(a, location)
+	if variables == nil {
+		return nil, err
+	}
+	job := &cli.Env{Environ: backupjob.Environ(variables)}
+	if !f.usesServerOf(job, r, a.Env) {
+		return nil, nil
+	}
+	access := backupjob.StoreVariables(job.Environ, r.URL)
+	if name, ok := strings.CutPrefix(f.Proxy, "env:"); ok && variables[name] != "" {
+		access[name] = variables[name]
+	}
+	return access, nil
+}
+
+// usesServerOf reports whether this command would send its requests for a repository to the same server as the job.
+func (f *RepoFlags) usesServerOf(job *cli.Env, r config.Repository, shell *cli.Env) bool {
+	flag := config.EndpointFlag(r.URL)
+	ofFlag := f.Endpoint
+	if flag == "azure-endpoint" {
+		ofFlag = f.AzureEndpoint
+	}
+	byDefault := config.StoreVariable(job, r.URL, flag)
+	ofJob := cmp.Or(job.Getenv("ETCDKIT_"+strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))), strings.Join(r.Settings[flag].Values, ""), byDefault)
+	own := cmp.Or(ofFlag, config.StoreVariable(shell, r.URL, flag), byDefault)
+	return store.WithSlash(own) == store.WithSlash(ofJob)
+}
+
+// proxyURL resolves the reference in --s3-proxy, also with a variable of the job.
+func proxyURL(value string, env *cli.Env, ofJob map[string]string) (string, error) {
+	if name, ok := strings.CutPrefix(value, "env:"); ok && ofJob[name] != "" {
+		return cmp.Or(env.Getenv(name), ofJob[name]), nil
+	}
+	return config.Reference(value, env)
+}

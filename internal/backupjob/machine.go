@@ -1,0 +1,71 @@
+package backupjob
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// Machine is where a job is installed, and for whom.
+type Machine struct {
+	Root       string // stands for the root folder; "" means that of this machine
+	IsRoot     bool
+	User       string
+	Home       string // as in the account, which is what cron uses
+	ConfigHome string // of a user who is not root
+}
+
+// ErrNoScheduler means that the machine cannot run a job for this user.
+var ErrNoScheduler = errors.New("cannot schedule backups")
+
+// Scheduler returns the scheduler that has the job, or else the one that should get it. It changes nothing.
+func (m Machine) Scheduler(ctx context.Context, j Job) (Scheduler, error) {
+	hasSystemd := m.has("/run/systemd/system")
+	hasCron := m.has("/usr/sbin/cron") || m.has("/usr/sbin/crond")
+	if m.IsRoot {
+		table, err := m.systemTable(ctx, j)
+		switch {
+		case hasSystemd && (err != nil || !table.saves()):
+			return m.systemTimer(j), nil
+		case hasCron && m.has("/etc/cron.d"):
+			return table, err
+		}
+	}
+	mayUseTimer := hasSystemd && !m.IsRoot
+	lingers := mayUseTimer && m.User != "" && m.has("/var/lib/systemd/linger/"+m.User)
+	if _, err := exec.LookPath("crontab"); err == nil {
+		table, err := m.userTable(ctx, j)
+		usesCron := err == nil && table.saves()
+		if usesCron || !lingers {
+			return table, err
+		}
+	}
+	switch {
+	case lingers:
+		return m.userTimer(j), nil
+	case mayUseTimer:
+		return nil, hint.With(fmt.Errorf("%w: there is no cron, and your timers stop when you log out", ErrNoScheduler),
+			"keep them running:%s", hint.Command("loginctl", "enable-linger"))
+	}
+	return nil, hint.With(fmt.Errorf("%w: found neither systemd nor cron", ErrNoScheduler), "install cron, or omit --schedule")
+}
+
+func (m Machine) has(path string) bool { return exists(m.Root + path) }
+
+// run runs a program of a scheduler, and returns its output. Its messages are in English, and its times in UTC.
+func run(ctx context.Context, input string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	var complaint strings.Builder
+	cmd.Env = append(cmd.Environ(), "LC_ALL=C", "TZ=UTC")
+	cmd.Stdin = strings.NewReader(input)
+	cmd.Stderr = &complaint
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", hint.ShellLine(args...), err, strings.TrimSpace(complaint.String()))
+	}
+	return string(out), nil
+}
