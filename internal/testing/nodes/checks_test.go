@@ -85,5 +85,5 @@ func (s *site) awaitArchive() {
 
 // hasRevision returns a command that succeeds if a source has the write of machine.revision.
 func hasRevision(source string, revision int64) string {
-	return loadSettings + fmt.Sprintf("etcdkit kube get configmap settings -n shop --from %s -o jsonpath='{.metadata.resourceVersion}' | grep -x %d", source, revision)
+	return fmt.Sprintf("etcdkit kube get configmap settings -n shop --from %s -o jsonpath='{.metadata.resourceVersion}' | grep -x %d", source, revision)
 }

@@ -10,33 +10,81 @@ import (
 	"testing"
 )
 
-// loadSettings gives a shell the variables of the jobs.
-const loadSettings = "set -a; . /etc/etcdkit/backup.env; set +a\n"
-
 func TestBackupJobs(t *testing.T) {
 	s := useSite(t)
 	s.cp1.run("kubectl -n shop annotate --overwrite configmap settings job=systemd")
 	s.cp1.job("backup")
 	s.vault.job("verify")
 	s.vault.job("age")
-	s.vault.run(loadSettings+"etcdkit kube get configmap settings -n shop --from @main -o yaml", "job: systemd")
+	s.vault.run("etcdkit kube get configmap settings -n shop --from @main -o yaml", "job: systemd")
 	// The sandbox of the service must not hide these files.
 	s.vault.run("dir=$(mktemp -d); etcdkit snapshot restore @main/latest --files-to $dir/files; cd $dir/files/etc/kubernetes; ls enc/enc.yaml pki/sa.key manifests/etcd.yaml")
 
 	s.cp2.run(block(t, "backups.md", "root@cp1"), "hourly, by etcdkit-backup.timer")
-	s.cp2.endTimer("backup")
 	s.cp2.job("backup")
 
-	// Drop-ins fit the shipped units to another schedule, and to other folders.
-	s.cp2.run("etcdkit snapshot init /srv/etcd/ --config /etc/other/config.yaml --schedule daily; systemctl show -P TimersCalendar etcdkit-backup.timer", "*-*-* 00:00:00")
-	s.cp2.endTimer("backup")
-	const newest = "etcdkit snapshot list /srv/etcd/ -o name | tail -1"
+	// A second cluster gets a job of its own, which may write behind a link.
+	const second = "etcdkit snapshot init --config /etc/etcdkit-two/config.yaml "
+	s.cp2.run("mkdir /srv/disk; ln -s /srv/disk /var/backups/etcd")
+	s.cp2.run(second+"/var/backups/etcd/ --schedule daily", "daily, by etcdkit-backup-two.timer")
+	const newest = "etcdkit snapshot list /srv/disk/ -o name | tail -1"
 	first := s.cp2.run(newest)
-	s.cp2.job("backup")
+	s.cp2.job("backup-two")
 	if s.cp2.run(newest) == first {
 		t.Error("the job has not saved to the folder")
 	}
-	s.cp2.run("rm -r /etc/etcdkit /etc/other /srv/etcd /etc/systemd/system/etcdkit-backup.*.d; systemctl daemon-reload")
+	s.cp2.run(second + "--schedule off")
+	s.cp2.run("etcdkit snapshot init --dry-run", "hourly, by etcdkit-backup.timer", ", succeeded", "not on this machine")
+	s.cp2.run("etcdkit snapshot init --schedule off; rm -r /etc/etcdkit /etc/etcdkit-two /srv/disk /var/backups/etcd")
+	s.cp2.wantNoBackupUnits()
+}
+
+func TestBackupJobWithAPassword(t *testing.T) {
+	s := useSite(t)
+	node := s.cp3
+	// The API servers log in with the name in their certificate.
+	node.run(`etcdkit role add root; etcdkit user add root:sesame; etcdkit user add kube-apiserver-etcd-client --no-password
+		for user in root kube-apiserver-etcd-client; do etcdkit user grant-role $user root --yes; done; etcdkit auth enable --yes`)
+	command := strings.NewReplacer("backups/etcd/", "backups/password/", "--schedule", "--user root --schedule").Replace(initCommand(t))
+
+	// The service has a /tmp of its own.
+	node.wantExit(1, "echo sesame >/tmp/password\n"+strings.Replace(command, "--user", "--password-file /tmp/password --user", 1),
+		"the job fails as etcdkit-backup.timer runs it", "/tmp/password: no such file")
+	node.wantNoBackupUnits()
+	node.run("rm -r /etc/etcdkit /tmp/password")
+	s.vault.run("rm -r /srv/buckets/backups/password")
+
+	out := node.run("ETCDCTL_PASSWORD=sesame "+command, "a test run has succeeded", "next run:")
+	if strings.Contains(out, "sesame") {
+		t.Error("the output has the password")
+	}
+
+	// The timer starts the job at once if it has missed a run.
+	const newShell = "env -i AWS_EC2_METADATA_DISABLED=true /usr/local/bin/"
+	list := newShell + strings.TrimSpace(block(t, "backups.md", "snapshot list")) + " -o name"
+	before := node.run(list)
+	node.run(`systemctl stop etcdkit-backup.timer; touch -d yesterday /var/lib/systemd/timers/stamp-etcdkit-backup.timer
+		mkdir /run/systemd/system/etcdkit-backup.timer.d; printf '[Timer]\nRandomizedDelaySec=0\nAccuracySec=1s\n' >/run/systemd/system/etcdkit-backup.timer.d/now.conf
+		systemctl daemon-reload; systemctl start etcdkit-backup.timer`)
+	node.await(strings.TrimSpace(block(t, "backups.md", "init --dry-run")) + " | grep 'last run:.*succeeded'")
+	if node.run(list) == before {
+		t.Error("the scheduled run has stored no backup")
+	}
+	node.run(newShell + "etcdkit snapshot save @main")
+
+	node.run(block(t, "backups.md", "--schedule 6h"), "every 6h, by etcdkit-backup.timer", "BACKUP_MAX_AGE=8h")
+	node.run("systemctl show -P NextElapseUSecRealtime etcdkit-backup.timer | grep -E ' (00|06|12|18):00:00'")
+
+	node.run("etcdkit snapshot init --schedule off; etcdkit auth disable --context main --yes; rm -r /etc/etcdkit /run/systemd/system/etcdkit-backup.timer.d")
+	node.wantNoBackupUnits()
+}
+
+// wantNoBackupUnits checks that no timer for backups runs, and that no unit of a test run is left.
+func (m *machine) wantNoBackupUnits() {
+	m.t.Helper()
+	if units := m.run("systemctl list-units --no-legend '*etcdkit-backup*'; find /etc/systemd /run/systemd/system -type f -path '*etcdkit-backup*'"); units != "" {
+		m.t.Errorf("%s still has:\n%s", m.name, units)
+	}
 }
 
 func TestCronJobs(t *testing.T) {

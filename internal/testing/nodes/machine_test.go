@@ -7,7 +7,6 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -18,9 +17,8 @@ const patience = 6 * time.Minute
 
 // machine is a shell of root on a machine of the rig.
 type machine struct {
-	t       *testing.T
-	name    string
-	session string // the commands that have loaded variables into the shell
+	t    *testing.T
+	name string
 }
 
 // path returns where a file of the machine is on this system.
@@ -37,14 +35,13 @@ func (m *machine) try(commands string) (code int, out string) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	// A list with && that fails does not end a shell with -e.
-	cmd := exec.CommandContext(ctx, "./rig", "on", m.name, "bash", "-ec", m.session+strings.ReplaceAll(commands, " && ", "\n"))
+	cmd := exec.CommandContext(ctx, "./rig", "on", m.name, "bash", "-ec", strings.ReplaceAll(commands, " && ", "\n"))
 	cmd.WaitDelay = 30 * time.Second
 	raw, err := cmd.CombinedOutput()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return exit.ExitCode(), string(raw)
 	}
 	must(m.t, err)
-	m.session += regexp.MustCompile(`(?m)^set -a.*\n`).FindString(commands + "\n")
 	return 0, string(raw)
 }
 

@@ -58,10 +58,15 @@ func useSite(t *testing.T) *site {
 	return s
 }
 
+// initCommand returns the first command of the guide to backups.
+func initCommand(t *testing.T) string {
+	t.Helper()
+	return regexp.MustCompile(`(.*\\\n)*.*\n`).FindString(strings.TrimPrefix(block(t, "backups.md", "snapshot init s3:"), "$ "))
+}
+
 func (s *site) setUpBackups() {
 	step := func(text string) string { return block(s.t, "backups.md", text) }
-	command := regexp.MustCompile(`(.*\\\n)*.*\n`).FindString(strings.TrimPrefix(step("snapshot init s3:"), "$ "))
-	s.cp1.run(command, "configuration in the backup opens the Secrets")
+	s.cp1.run(initCommand(s.t), "configuration in the backup opens the Secrets")
 	s.cp1.endTimer("backup")
 	s.cp1.run(step("ssh "))
 	s.vault.run(step("systemctl enable"))
