@@ -17,8 +17,9 @@ const patience = 6 * time.Minute
 
 // machine is a shell of root on a machine of the rig.
 type machine struct {
-	t    *testing.T
-	name string
+	t       *testing.T
+	name    string
+	session string // commands that run before all others, to set variables
 }
 
 // path returns where a file of the machine is on this system.
@@ -35,7 +36,7 @@ func (m *machine) try(commands string) (code int, out string) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	// A list with && that fails does not end a shell with -e.
-	cmd := exec.CommandContext(ctx, "./rig", "on", m.name, "bash", "-ec", strings.ReplaceAll(commands, " && ", "\n"))
+	cmd := exec.CommandContext(ctx, "./rig", "on", m.name, "bash", "-ec", m.session+strings.ReplaceAll(commands, " && ", "\n"))
 	cmd.WaitDelay = 30 * time.Second
 	raw, err := cmd.CombinedOutput()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
