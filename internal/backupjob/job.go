@@ -93,11 +93,14 @@ func withoutPruning(text string) (string, error) {
 
 // CheckLines returns the lines of /etc/cron.d for the machine that checks the backups.
 func CheckLines(configFile, maxAge string) []string {
-	flags := escapeForCron(hint.ShellLine("--config", configFile, "--quiet"))
+	line := func(times string, args ...string) string {
+		command := hint.ShellLine(slices.Concat([]string{"etcdkit"}, args, []string{"--config", configFile, "--quiet"})...)
+		return cronEntry{times: times, user: "root", command: escapeForCron(command)}.String()
+	}
 	return []string{
 		"PATH=/usr/local/bin:/usr/bin:/bin",
-		"23 3 * * 0 root etcdkit snapshot verify @" + Repository + " --drill " + flags,
-		"47 * * * * root etcdkit snapshot age @" + Repository + " --max " + maxAge + " --verified-max 8d " + flags,
+		line("23 3 * * 0", "snapshot", "verify", "@"+Repository, "--drill"),
+		line("47 * * * *", "snapshot", "age", "@"+Repository, "--max", maxAge, "--verified-max", "8d"),
 	}
 }
 

@@ -222,7 +222,7 @@ func (s *setup) nextStep(r setupReport) string {
 			hint.Command("systemctl", "enable", "--now", "etcdkit-verify.timer", "etcdkit-age.timer")
 	}
 	return "check the backups regularly on the machine that has the key:" +
-		hint.Command("etcdkit", "snapshot", "age", mainRepository, "--max", s.limit(), "--config", s.file.Path)
+		hint.Command("etcdkit", "snapshot", "verify", mainRepository, "--drill", "--config", s.file.Path)
 }
 
 // starterName returns what has to run for the job to start.
