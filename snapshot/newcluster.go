@@ -57,10 +57,8 @@ func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []s
 	for _, old := range slices.Backward(last) {
 		if m.MaySucceed(&old.Manifest, endpoints) {
 			k.warnings = append(k.warnings, fmt.Sprintf("%s has the new cluster ID %s, so the cluster was restored or rebuilt. Earlier backups stay in %s.\n"+
-				"The repository now has several clusters. Unless this is a rehearsal, let all jobs follow the new one: run snapshot save once with this flag:\n  --continues %s\n"+
-				"After a rehearsal, delete its backups:%s",
-				m.Origin(), m.ClusterID, repository.InCluster(k.opts.Target, old.ClusterID), old.ClusterID,
-				hint.Command("etcdkit", "snapshot", "delete", repository.InCluster(k.opts.Target, m.ClusterID), "--all", "--force")))
+				"The repository now has several clusters. Unless this is a rehearsal, let all jobs follow the new one: run snapshot save once with this flag:\n  --continues %s",
+				m.Origin(), m.ClusterID, repository.InCluster(k.opts.Target, old.ClusterID), old.ClusterID))
 			return
 		}
 	}

@@ -57,7 +57,7 @@ func TestLongEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 		t.Errorf("%s: %s", next[1], out)
 	}
 
-	command := regexp.MustCompile(`(?m)^  etcdkit (.*` + next[3] + `.*)$`)
+	command := regexp.MustCompile(`(?m)^  etcdkit (.*` + next[3] + `/.*)$`)
 	replace := regexp.MustCompile(`replace (\S+) by one of these(?s:.*?)\n  (\S+` + next[3] + `\S*)`)
 	for _, line := range []string{
 		"snapshot age REPO", "snapshot age REPO --max 1h", "snapshot verify REPO", "snapshot verify REPO --latest", "snapshot verify REPO/latest", "snapshot show REPO", "snapshot show REPO/latest",
