@@ -38,7 +38,8 @@ func (a *App) localLockFree() error {
 	return lock.close()
 }
 
-func (a *App) localLock() (maintain.Lock, error) {
+// LocalLock acquires the maintenance lock that covers only this host.
+func (a *App) LocalLock() (maintain.Lock, error) {
 	dir := a.StateDir()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("acquire local lock: %w", err)
@@ -47,8 +48,16 @@ func (a *App) localLock() (maintain.Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.Note("until etcd has free space, etcdkit cannot detect maintenance on other hosts: do not start any there")
 	return lock, nil
+}
+
+// localLock is LocalLock, and says what it does not cover.
+func (a *App) localLock() (maintain.Lock, error) {
+	lock, err := a.LocalLock()
+	if err == nil {
+		a.Note("until etcd has free space, etcdkit cannot detect maintenance on other hosts: do not start any there")
+	}
+	return lock, err
 }
 
 // LockConfig waits until no other command of this user edits a configuration file. A user

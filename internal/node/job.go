@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kubeadm"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 )
 
@@ -24,11 +25,15 @@ const (
 	stateDir = "/var/lib/etcdkit-node"
 	jobFile  = stateDir + "/job.json"
 
+	// jobVersion changes when an older etcdkit could no longer finish a job. A file without a version has the format of version 1.
+	jobVersion = 1
+
 	maxFileBytes = 1 << 20
 	stampLayout  = "20060102T150405Z"
 
 	// AbandonCommand gives up the unfinished job.
 	AbandonCommand = "etcdkit node stop --abandon"
+	startCommand   = "etcdkit node start"
 )
 
 // Procedure is the name of a node command.
@@ -45,6 +50,7 @@ const (
 
 // Job is one procedure, across all runs that it takes.
 type Job struct {
+	Version   int       `json:"version"`
 	Procedure Procedure `json:"procedure"`
 	// Stamp is the time in the names of what the job keeps. A job without one decides nothing, and is not stored.
 	Stamp string          `json:"stamp"`
@@ -67,6 +73,8 @@ type Job struct {
 
 	OldData     []Kept `json:"oldData,omitempty"`
 	OldSettings []Kept `json:"oldSettings,omitempty"`
+
+	closes *Job // an outdated job that ends before the first step, or nil
 }
 
 // Kept says where the old content of a path is.
@@ -105,65 +113,30 @@ func readJob(path string) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseJob(path, raw)
+}
+
+func parseJob(path string, raw []byte) (*Job, error) {
 	var job Job
-	if err := json.Unmarshal(raw, &job); err != nil {
+	err := json.Unmarshal(raw, &job)
+	if job.Version > jobVersion { // its other fields may have changed
+		return nil, hint.With(refuse("%s has version %d, but this etcdkit knows only version %d", path, job.Version, jobVersion),
+			"finish or give up that job with the newer etcdkit that began it")
+	}
+	if err != nil {
 		return nil, hint.With(fmt.Errorf("read %s: %w", path, err), "delete this file to begin anew")
 	}
+	job.Version = jobVersion
 	return &job, nil
 }
 
-// Begin returns the unfinished job of the same command, or a new one. It changes nothing.
-func (m *Machine) Begin(procedure Procedure, source string) (*Job, error) {
-	job, err := unfinished()
+// String names the job in a sentence.
+func (j *Job) String() string {
+	began, err := time.Parse(stampLayout, j.Stamp)
 	if err != nil {
-		return nil, err
+		return string(j.Procedure)
 	}
-	if job != nil && job.Procedure == procedure && job.Source == source {
-		job.rewind()
-		return job, nil
-	}
-	if err := job.refuseOtherCommand(); err != nil {
-		return nil, err
-	}
-	for now := m.Now(); ; now = now.Add(time.Second) {
-		job = &Job{Procedure: procedure, Source: source, Stamp: now.UTC().Format(stampLayout)}
-		if !exists(job.folder()) && !exists(job.aside(m.dataFolders()[0])) {
-			return job, nil
-		}
-	}
-}
-
-// rewind forgets the steps whose effect may have ended since the last run.
-func (j *Job) rewind() {
-	again := []distro.Action{distro.StartEtcd, distro.Promote, distro.StartAPIServer}
-	if !j.IsDone(distro.SetAside) {
-		again = append(again, distro.StopAPIServer, distro.StopEtcd)
-	}
-	if j.Procedure == Rejoin && !j.IsDone(distro.StartEtcd) {
-		again = append(again, distro.Configure) // etcd joins only with the current list of members
-	}
-	j.Done = slices.DeleteFunc(j.Done, func(a distro.Action) bool { return slices.Contains(again, a) })
-}
-
-// refuseOtherCommand returns an error if the job, which can be nil, has done more than to stop the node.
-func (j *Job) refuseOtherCommand() error {
-	harmless := []distro.Action{distro.CheckMachine, distro.AwaitLearner, distro.StopAPIServer, distro.StopEtcd}
-	if j == nil || !slices.ContainsFunc(j.Done, func(a distro.Action) bool { return !slices.Contains(harmless, a) }) {
-		return nil
-	}
-	return hint.With(refuse("a %s of this node is unfinished", j.Procedure), "%s", j.ways())
-}
-
-// ways returns the two ways out of an unfinished job.
-func (j *Job) ways() distro.Steps {
-	line := []string{"etcdkit", "node", string(j.Procedure)}
-	if j.Source != "" {
-		line = append(line, j.Source)
-	}
-	return distro.Steps{
-		{Why: "on this node, finish the " + string(j.Procedure) + ", with the same flags as before", Command: hint.ShellLine(line...)},
-		{Why: "or give it up", Command: AbandonCommand},
-	}
+	return fmt.Sprintf("%s that began at %s", j.Procedure, output.Time(began))
 }
 
 // IsDone reports whether a step is finished.
@@ -185,6 +158,12 @@ func (j *Job) save() error {
 		return err
 	}
 	return writeFile(jobFile, raw, 0o600)
+}
+
+// forget deletes a job that has changed nothing, so that no later command takes it for unfinished.
+func (j *Job) forget() error {
+	j.Stamp = ""
+	return errors.Join(os.Remove(jobFile), wholefile.SyncDir(stateDir))
 }
 
 func (j *Job) finish() error {

@@ -4,6 +4,13 @@
 // Each procedure has a function that checks its guards and returns a Plan, which Machine.Run runs. A Job
 // records what was decided and which steps are done. A process can die between a step and its record, so
 // every step can be repeated.
+//
+// A plan is old by the time its steps run, so the guards run again at the step that they protect:
+//
+//   - Whom must this node ask? knownPeers.
+//   - Would there be two clusters? guardNewCluster and guardStart before the start of etcd, lookAfterStart after it.
+//   - Can the cluster spare this member? guardReplacement, with the guards and under the lock of package maintain.
+//   - May an unfinished job go on? Job.whyOutdated.
 package node
 
 import (
@@ -13,6 +20,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -21,7 +29,7 @@ import (
 )
 
 // ErrRefused is the error of every guard.
-var ErrRefused = errors.New("refused")
+var ErrRefused = maintain.ErrRefused
 
 func refuse(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrRefused, fmt.Sprintf(format, args...))
@@ -36,6 +44,8 @@ type Machine struct {
 	Deadline time.Duration // of one wait
 	Force    bool
 	Now      func() time.Time
+	// LocalLock takes the maintenance lock that covers only this machine. A rejoin needs it during an alarm.
+	LocalLock func() (maintain.Lock, error)
 
 	// Starting is called before each step, with its index.
 	Starting func(index int, step Step)

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -173,18 +174,16 @@ func (m *Machine) askAll(ctx context.Context, peers []Peer) (answered, failed []
 	return answered, failed
 }
 
-// votes counts the voters among members, and those that have answered.
-func votes(members []Peer, answered []answer) (voters, running int) {
+// votingAtPeerPorts counts the voters among members, and as alive those that have answered at their peer port.
+// Unlike Member.Life, this evidence needs no quorum and no user, but it also counts a member that is cut off. So it
+// only selects a warning or a wait, and never allows a change.
+func votingAtPeerPorts(members []Peer, answered []answer) (v health.Voting) {
 	for _, member := range members {
-		if member.Learner {
-			continue
-		}
-		voters++
-		if slices.ContainsFunc(answered, func(a answer) bool { return sharesAddress(a.PeerURLs, member.PeerURLs) }) {
-			running++
+		if !member.Learner {
+			v = v.With(hasAddress(peersIn(answered), member))
 		}
 	}
-	return voters, running
+	return v
 }
 
 func peersIn(answers []answer) (peers []Peer) {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -24,6 +25,8 @@ type Plan struct {
 
 	// lacksQuorum means that etcd has started, but needs further nodes. The API server cannot become ready until they run.
 	lacksQuorum bool
+	// release, if set, gives back what the steps have taken. It is called after the last one, also after an error.
+	release func(context.Context)
 
 	// MayContinue means that only the operator knows whether the new cluster continues the backups of its source.
 	MayContinue bool
@@ -67,14 +70,21 @@ func stepFor(s distro.Service, step Step) []Step {
 // stopSteps stop the node. The API server comes first: without etcd it stops slowly, and while it runs
 // without etcd, the kubelet starts pods late.
 func (m *Machine) stopSteps() []Step {
-	return slices.Concat(
-		stepFor(m.APIServer, Step{distro.StopAPIServer, "stop the API server", m.stopAPIServer}),
-		stepFor(m.Etcd, Step{distro.StopEtcd, "stop etcd", m.stopEtcd}),
-	)
+	return slices.Concat(m.stopAPIServerSteps(), stepFor(m.Etcd, Step{distro.StopEtcd, "stop etcd", m.stopEtcd}))
+}
+
+func (m *Machine) stopAPIServerSteps() []Step {
+	return stepFor(m.APIServer, Step{distro.StopAPIServer, "stop the API server", m.stopAPIServer})
 }
 
 // Run carries out the steps that are not done. The caller holds the Lock since before it made the plan.
 func (m *Machine) Run(ctx context.Context, p *Plan) error {
+	if p.release != nil {
+		defer p.release(ctx)
+	}
+	if err := m.close(p.Job.closes); err != nil {
+		return err
+	}
 	if err := p.Job.save(); err != nil {
 		return err
 	}
@@ -90,6 +100,9 @@ func (m *Machine) Run(ctx context.Context, p *Plan) error {
 		}
 		for _, warning := range p.Warnings[told:] {
 			m.tell(warning)
+		}
+		if err != nil && step.Action == distro.AwaitLearner && len(p.Job.Done) == 0 {
+			err = errors.Join(err, p.Job.forget())
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", step.Why, err)

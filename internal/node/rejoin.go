@@ -23,6 +23,8 @@ const existing = "existing"
 type joining struct {
 	*Machine
 	job    *Job
+	plan   *Plan
+	lock   heldLock
 	voters etcd.Config // the other voters that serve
 	// isPromoted means that an earlier run has made all changes in the cluster.
 	isPromoted bool
@@ -30,8 +32,9 @@ type joining struct {
 
 // PlanRejoin plans to replace this node's member by a new one in the cluster that its peers run.
 func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
-	j := &joining{Machine: m, job: job}
 	p := &Plan{Job: job}
+	j := &joining{Machine: m, job: job, plan: p}
+	p.release = j.releaseLock
 	err := p.require(ctx,
 		m.refuseForcedCluster,
 		m.canStop,
@@ -45,8 +48,9 @@ func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
 	}
 	// The data directory becomes empty only when the settings can no longer start a new cluster from it.
 	p.Steps = slices.Concat([]Step{
-		{distro.AwaitLearner, "wait until no other node is joining", j.until(j.noOtherLearner)},
-	}, m.stopSteps(), []Step{
+		{distro.AwaitLearner, "wait until no other node is joining, and take the maintenance lock", j.awaitTurn},
+	}, m.stopAPIServerSteps(), []Step{
+		{distro.StopEtcd, "stop etcd", j.stopMember},
 		{distro.RemoveMember, "remove the old member, if the cluster has it", j.until(j.remove)},
 		{distro.AddLearner, "add this node as a learner", j.until(j.add)},
 		{distro.Configure, "set --" + distro.FlagCluster + " and --" + distro.FlagClusterState + "=existing", j.setFlags},
@@ -57,17 +61,23 @@ func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
 	return p, nil
 }
 
-func (j *joining) becomeVoter(ctx context.Context) error {
-	if !j.isPromoted {
-		if err := j.until(j.promote)(ctx); err != nil {
-			return err
-		}
+// becomeVoter keeps the lock until the new member serves, because the next rejoin counts on its vote.
+func (j *joining) becomeVoter(ctx context.Context) (err error) {
+	if j.isPromoted {
+		err = j.awaitPossibleQuorum(ctx, j.plan)
+	} else if err = j.until(j.promote)(ctx); err == nil {
+		err = j.awaitQuorum(ctx)
 	}
-	return j.awaitQuorum(ctx)
+	if err != nil {
+		return err
+	}
+	j.releaseLock(ctx)
+	never := func([]Peer) bool { return false } // the cluster counts on this member
+	return j.lookAfterStart(ctx, j.plan, j.knownPeers(ctx, j.job.Peers), never)
 }
 
-// until returns a step that calls change with the current members until it succeeds. etcd refuses changes
-// for some seconds after a member has connected.
+// until returns a step that calls change with the current members, under the lock, until it succeeds. etcd refuses
+// changes for some seconds after a member has connected.
 func (j *joining) until(change func(context.Context, []Peer) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		return j.await(ctx, func(ctx context.Context) error {
@@ -76,6 +86,9 @@ func (j *joining) until(change func(context.Context, []Peer) error) func(context
 				return err
 			}
 			if err := j.refuseChangedCluster(now.clusterID); err != nil {
+				return err
+			}
+			if err := j.holdLock(ctx); err != nil {
 				return err
 			}
 			return change(ctx, now.members)
@@ -87,18 +100,24 @@ func (j *joining) refuseChangedCluster(id uint64) error {
 	if id == j.job.ClusterID {
 		return nil
 	}
-	return beginAnew(refuse("this node began to join cluster %s, but its peers now answer for %s", output.ID(j.job.ClusterID), output.ID(id)))
+	err := refuse("this node began to join cluster %s, but its peers now answer for %s", output.ID(j.job.ClusterID), output.ID(id))
+	if !j.job.hasChanged() {
+		return err
+	}
+	return beginAnew(err)
 }
 
 func beginAnew(err error) error {
 	return hint.With(err, "begin anew:\n%s\n%s", hint.Indent+AbandonCommand, hint.Indent+distro.RejoinCommand)
 }
 
+var errOtherLearner = errors.New("is still a learner")
+
 // noOtherLearner returns an error while another node joins, because etcd accepts one learner at a time.
-func (j *joining) noOtherLearner(_ context.Context, members []Peer) error {
+func (j *joining) noOtherLearner(members []Peer) error {
 	for _, p := range j.others(members) {
 		if p.Learner && p.ID != j.job.OldMemberID {
-			return hint.With(fmt.Errorf("%s is still a learner", p.Name),
+			return hint.With(fmt.Errorf("%s %w", p.Name, errOtherLearner),
 				"finish the rejoin on that node, or remove its member on a node that runs:%s", hint.Command("etcdkit", "member", "remove", output.ID(p.ID)))
 		}
 	}
@@ -127,7 +146,7 @@ func (j *joining) add(ctx context.Context, members []Peer) error {
 	if j.own(members).ID != 0 {
 		return nil
 	}
-	if err := j.noOtherLearner(ctx, members); err != nil {
+	if err := j.noOtherLearner(members); err != nil {
 		return err
 	}
 	return withClient(ctx, j.voters, func(client *clientv3.Client) error {

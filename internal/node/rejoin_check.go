@@ -20,11 +20,8 @@ import (
 
 // check finds the cluster to join, and applies all guards of a rejoin.
 func (j *joining) check(ctx context.Context, p *Plan) error {
-	answered, err := j.findPeers(ctx)
+	answered, err := j.findCluster(ctx)
 	if err != nil {
-		return err
-	}
-	if err := j.refuseTwoClusters(answered); err != nil {
 		return err
 	}
 	if first := answered[0]; j.job.IsDone(distro.SetAside) && j.own(first.members).isVoter() { // the quorum may need this node
@@ -40,14 +37,14 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 		return j.refuseChangedCluster(cluster.clusterID)
 	}
 	j.job.ClusterID, j.job.OldMemberID = cluster.clusterID, j.oldMember(cluster, j.identity(ctx))
-	if err := j.refuseMissingVoters(cluster.members, answered); err != nil {
-		return err
-	}
 	if _, err := j.WithFlags(root(), j.flagsToJoin(cluster.members)); err != nil {
 		return err
 	}
 	return withClient(ctx, j.voters, func(client *clientv3.Client) error {
 		if err := j.checkPermission(ctx, client); err != nil {
+			return err
+		}
+		if err := j.previewGuard(ctx, cluster.members); err != nil {
 			return err
 		}
 		return j.refuseOtherHistory(ctx, client, p)
@@ -69,6 +66,27 @@ func (j *joining) oldMember(cluster answer, stored identity) uint64 {
 	return 0
 }
 
+// findCluster returns the answers of the members of the one cluster that this node can join.
+func (j *joining) findCluster(ctx context.Context) ([]answer, error) {
+	answered, err := j.findPeers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return answered, j.refuseTwoClusters(answered)
+}
+
+// thatCount returns the answers without those of unrelated clusters, and without those that --force overrides.
+func (j *joining) thatCount(k knownPeers, answered []answer) []answer {
+	var wanted uint64
+	if i := slices.IndexFunc(answered, func(a answer) bool { return !k.isFormer(a.Peer) && j.recognizes(k, a) }); i >= 0 {
+		wanted = answered[i].clusterID
+	} else {
+		k.former = nil // the cluster to join is that of former peers, so none of them can be ignored
+	}
+	others := peersIn(j.otherClusters(j.plan, k, answered, wanted))
+	return slices.DeleteFunc(answered, func(a answer) bool { return a.clusterID != wanted && !hasAddress(others, a.Peer) })
+}
+
 // findPeers asks all nodes that this one knows, and those that they know.
 func (j *joining) findPeers(ctx context.Context) ([]answer, error) {
 	var named []Peer
@@ -78,22 +96,23 @@ func (j *joining) findPeers(ctx context.Context) ([]answer, error) {
 		}
 		named = append(named, a.members...)
 	}
-	known := j.others(named, j.job.Peers, j.peers(ctx))
-	answered, failed := j.askAll(ctx, known)
-	all := known
+	known := j.knownPeers(ctx, j.others(named, j.job.Peers, j.peers(ctx)))
+	answered, failed := j.askAll(ctx, known.all())
+	answered = j.thatCount(known, answered)
+	all := known.current
 	for _, a := range answered {
 		all = j.others(all, a.members)
 	}
-	if len(answered) == 0 {
-		all = j.others(all, j.configuredPeers())
+	j.job.Peers = all
+	unasked := slices.DeleteFunc(slices.Clone(all), func(p Peer) bool { return hasAddress(known.all(), p) })
+	if more, _ := j.askAll(ctx, unasked); len(more) > 0 {
+		answered = j.thatCount(j.knownPeers(ctx, all), append(answered, more...))
 	}
-	more, _ := j.askAll(ctx, all[len(known):])
-	answered, j.job.Peers = append(answered, more...), all
 	if len(answered) > 0 || ctx.Err() != nil {
 		return answered, context.Cause(ctx)
 	}
 	err := refuse("no other member answers")
-	if len(all) == 0 && len(j.Client.Endpoints) == 0 {
+	if len(known.all()) == 0 && len(j.Client.Endpoints) == 0 {
 		err = refuse("neither the data nor the settings of this node name another member")
 	}
 	for _, a := range failed {
@@ -156,25 +175,6 @@ func (j *joining) findVoters(ctx context.Context, answered []answer) (cluster an
 		return cluster, context.Cause(ctx)
 	}
 	return cluster, hint.With(errors.Join(refuse("the other members have no quorum, or do not serve this node"), err), "%s", startOrRestore)
-}
-
-// refuseMissingVoters returns an error unless the others can remove the old member, and add a new one.
-func (j *joining) refuseMissingVoters(members []Peer, answered []answer) error {
-	voters, running := votes(members, answered)
-	if running <= voters/2 {
-		err := refuse("the other members have no quorum without this node: %d of %s", running, output.Count(voters, "voter"))
-		if voters == 2 && running == 1 {
-			return hint.With(err, "the cluster has only two, so remove this member while both run:%s", hint.Command("etcdkit", "member", "remove", output.ID(j.job.OldMemberID)))
-		}
-		return hint.With(err, "this node is %s; first start or repair the nodes that are down:%s", j.MemberName, hint.Command("etcdkit", "health"))
-	}
-	for _, p := range j.others(members) {
-		if isVoter, runs := votes([]Peer{p}, answered); isVoter > runs && p.ID != j.job.OldMemberID && !j.Force {
-			return hint.With(refuse("%s is down, and most versions of etcd accept no new member meanwhile", p.Name),
-				"start it, or remove it on a node that runs:%s\n--force tries anyway", hint.Command("etcdkit", "member", "remove", output.ID(p.ID)))
-		}
-	}
-	return nil
 }
 
 // checkPermission sends a request that changes nothing, and needs the same role as a change of members.

@@ -86,7 +86,11 @@ func (m *Machine) startRestored(ctx context.Context, p *Plan) error {
 	if err := m.lookAfterStart(ctx, p, m.knownPeers(ctx, p.Job.Peers), m.isAlone); err != nil {
 		return err
 	}
-	return m.awaitQuorum(ctx)
+	if err := m.awaitQuorum(ctx); err != nil {
+		return err
+	}
+	m.dropRestoredLock(ctx, p.Job)
+	return nil
 }
 
 // restoreData writes the new member beside the old one.

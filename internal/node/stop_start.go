@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -11,27 +10,31 @@ import (
 
 // PlanStop plans to stop the node. With abandon, it also gives up an unfinished job.
 func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
-	job, err := unfinished()
+	job, outdated, err := m.openJob(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Job: &Job{Procedure: Stop}, Steps: m.stopSteps()}
+	if abandon && outdated != nil { // the operator wants to see the way back
+		job = outdated
+		outdated = nil
+	}
+	p := &Plan{Job: &Job{Procedure: Stop, closes: outdated}, Steps: m.stopSteps()}
 	if err := p.require(ctx, m.canStop); err != nil {
 		return nil, err
 	}
-	p.Next = distro.Steps{{Why: "on this node, to start it again", Command: "etcdkit node start"}}
+	p.Next = distro.Steps{{Why: "on this node, to start it again", Command: startCommand}}
 	if m.Operable() {
 		m.warnOfLostQuorum(ctx, p)
 		p.Next = distro.Steps{
 			{Why: "for a restore, stop all nodes but one, and run there", Command: "etcdkit node restore SOURCE"},
 			{Why: "then on this node", Command: distro.RejoinCommand},
-			{Why: "without a restore, start this node again", Command: "etcdkit node start"},
+			{Why: "without a restore, start this node again", Command: startCommand},
 		}
 	}
 	switch {
 	case job == nil:
 	case abandon:
-		giveUp := func(context.Context) error { return errors.Join(job.finish(), m.removeStaged(job)) }
+		giveUp := func(context.Context) error { return m.close(job) }
 		p.Steps = append(p.Steps, Step{distro.Abandon, "give up the unfinished " + string(job.Procedure), giveUp})
 		p.Job.OldData, p.Job.OldSettings = job.OldData, job.OldSettings
 		if job.Procedure == Rebuild && !job.IsDone(distro.PlaceData) {
@@ -53,21 +56,21 @@ func (m *Machine) warnOfLostQuorum(ctx context.Context, p *Plan) {
 	}
 	answered, _ := m.askAll(ctx, m.others(own.members))
 	answered = slices.DeleteFunc(answered, func(a answer) bool { return a.clusterID != own.clusterID })
-	if voters, running := votes(own.members, answered); running <= voters/2 {
-		p.warn("without this node, the cluster has no quorum and serves no requests: %d of %s would run", running, output.Count(voters, "voter"))
+	if v := votingAtPeerPorts(own.members, answered); !v.Serves() {
+		p.warn("without this node, the cluster has no quorum and serves no requests: %d of %s would run", v.Alive, output.Count(v.Voters, "voter"))
 	}
 }
 
 // PlanStart plans to start the node with the data that it has.
 func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
-	job, err := unfinished()
+	job, outdated, err := m.openJob(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if err := job.refuseOtherCommand(); err != nil {
 		return nil, err
 	}
-	p := &Plan{Job: &Job{Procedure: Start}, Next: distro.Steps{checkHealth()}}
+	p := &Plan{Job: &Job{Procedure: Start, closes: outdated}, Next: distro.Steps{checkHealth()}}
 	if !m.Operable() { // it has only an API server
 		if err := p.require(ctx, m.kubeletRuns); err != nil {
 			return nil, err
@@ -89,10 +92,8 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	startEtcd := func(ctx context.Context) error {
-		if job != nil { // what it has resolved is outdated when the cluster runs again
-			if err := errors.Join(job.finish(), m.removeStaged(job)); err != nil {
-				return err
-			}
+		if err := m.close(job); err != nil { // what it has resolved is outdated when the cluster runs again
+			return err
 		}
 		if err := m.startEtcd(ctx, own.clusterID); err != nil {
 			return err
@@ -130,7 +131,9 @@ func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
 		members = peersOf(m.storedMembers(ctx))
 	}
 	answered, failed := m.askAll(ctx, m.others(members))
-	if voters, running := votes(members, answered); running+1 > voters/2 {
+	self := answer{Peer: Peer{PeerURLs: m.PeerURLs}}
+	voting := votingAtPeerPorts(members, append(answered, self))
+	if voting.Serves() || len(failed) == 0 {
 		return m.awaitQuorum(ctx)
 	}
 	p.Next = distro.Steps{{Why: "the cluster has no quorum yet; on " + namesOf(peersIn(failed)) + ", start etcd", Command: m.Advice.Start}, checkHealth()}

@@ -12,6 +12,8 @@ import (
 	"github.com/etcdkit/etcdkit/health/upgrade"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/node"
 )
 
 // askNode adds to a report what the files of this node say, and returns the new verdict.
@@ -21,6 +23,9 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 		known.Data = damage.Examine(ctx, a, known.Node)
 	}
 	result := diagnosis.Judge(diagnosis.Gather(ctx, a.Global.NodeRoot(), known))
+	if a.Root == nil { // otherwise its files are not those that the node commands change
+		result.Findings = append(result.Findings, machineOf(a, known.Node).Findings(ctx)...)
+	}
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		result.Findings = append(result.Findings, diagnosis.JudgeUpgrade(known.Node, opts.upgrade.to)...)
 		noteUnseenFlags(report, known.Node, own)
@@ -43,6 +48,13 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 		return verdict
 	}
 	return cmp.Or(report.Err(opts.Strict), verdict)
+}
+
+// machineOf returns this machine as the node commands see it.
+func machineOf(a *app.App, found distro.Node) *node.Machine {
+	client := etcd.Config{DialTimeout: a.Global.Conn.DialTimeout, TLS: found.TLS, Log: a.Logger()}
+	client.TLS.InsecureTransport = true // unless the endpoint or a certificate asks for TLS
+	return &node.Machine{Node: found, Client: client, Timeout: a.Global.CommandTimeout}
 }
 
 // knownOf returns what a report says about this node, and the label of its member.

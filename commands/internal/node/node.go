@@ -120,6 +120,8 @@ func (o *options) onMachine(ctx context.Context, a *app.App, found distro.Node, 
 		for _, warning := range m.Inspect(ctx) {
 			a.Warn("%s", warning)
 		}
+		m.LocalLock = a.LocalLock
+		m.Warn = func(text string) { a.Warn("%s", text) }
 		err = errors.Join(work(m), unlock())
 	}
 	switch {
@@ -183,5 +185,5 @@ func adviseResuming(err error, job *node.Job) error {
 	case job.Stamp == "":
 		return hint.Append(err, again)
 	}
-	return hint.Append(err, again+"; to give up:\n"+hint.Indent+node.AbandonCommand)
+	return hint.Append(err, again+"; to give up:\n"+hint.Indent+job.GiveUp())
 }

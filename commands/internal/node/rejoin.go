@@ -21,10 +21,12 @@ adds a learner, sets --initial-cluster and its state in the settings of etcd, an
 promotes the learner. The API server starts last.
 
 The peers come from the data directory, the settings of etcd, or --endpoints.
-The command refuses if they have no quorum without this node, answer for two
-clusters, or do not let this user change members. Without --force, it also
-refuses while another voter is down, and if the cluster lacks the oldest keys of
-this node, like a cluster that has started empty.`
+The command holds the maintenance lock, and waits for it until --deadline, so
+several nodes take turns. It refuses if the peers have no quorum without this
+node, answer for two clusters, or do not let this user change members. Without
+--force, it also refuses if etcd would accept no new member while another voter
+is down, and if the cluster lacks the oldest keys of this node, like a cluster
+that has started empty.`
 
 func newRejoinCmd(a *app.App) *cobra.Command {
 	var o options
@@ -58,9 +60,12 @@ func (o *options) rejoin(ctx context.Context, a *app.App, m *node.Machine) error
 			return cli.Usagef("invalid --expect-cluster-id %q: %v", id, err)
 		}
 	}
-	job, err := m.Begin(node.Rejoin, "")
+	job, err := m.Begin(ctx, node.Rejoin, "")
 	if err != nil {
 		return err
+	}
+	if job.IsDone(distro.SetAside) {
+		a.Note("finishing the %s, which has set the old data aside already", job)
 	}
 	p, err := m.PlanRejoin(ctx, job)
 	if err != nil {

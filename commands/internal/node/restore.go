@@ -111,7 +111,7 @@ func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machin
 
 // begin returns the job of this command. Only its first run resolves the source.
 func (o *restoreOptions) begin(ctx context.Context, a *app.App, m *node.Machine, procedure node.Procedure, text string) (*node.Job, error) {
-	job, err := m.Begin(procedure, text)
+	job, err := m.Begin(ctx, procedure, text)
 	if err != nil {
 		return nil, err
 	}

@@ -21,8 +21,9 @@ const startHelp = `Starts etcd and then the API server on this machine. It waits
 unless the cluster needs further nodes for its quorum.
 
 It refuses if a peer answers for another cluster, as after a restore: then use
-"node rejoin". Without --force, it also refuses an empty data directory, and a
-member that its peers do not know.`
+"node rejoin". If that cluster appears during the start, etcd is stopped again.
+Without --force, it also refuses an empty data directory, a member that its
+peers do not know, and another cluster on a former peer.`
 
 func newStopCmd(a *app.App) *cobra.Command {
 	var o options
