@@ -153,7 +153,11 @@ func (f Facts) freeSpace(next string) distro.Steps {
 	if len(f.disks) == 0 {
 		return f.thenStart(next)
 	}
-	return f.repair(next+"; list what is largest", `du -xah "$(`+hint.ShellLine("stat", "-c", "%m", f.fullest().path)+`)" | sort -h | tail -n 20`)
+	steps := f.deleteOldData()
+	if steps != nil {
+		next = "free further space on that disk, but delete nothing else in the data directory"
+	}
+	return append(steps, f.repair(next+"; list what is largest", `du -xah "$(`+hint.ShellLine("stat", "-c", "%m", f.fullest().path)+`)" | sort -h | tail -n 20`)...)
 }
 
 func (f Facts) changeOwner(next string) distro.Steps {

@@ -45,6 +45,7 @@ func TestJudge(t *testing.T) {
 	t.Parallel()
 	earlier := lastFailure(parseJournal([]byte(`{"MESSAGE":"panic: old","_SYSTEMD_INVOCATION_ID":"a","__REALTIME_TIMESTAMP":"1000000"}
 {"MESSAGE":"Starting","INVOCATION_ID":"b"}`)))
+	old := oldData{[]string{"/d/member.old-1"}, 2048}
 	const image = "    image: registry.test/etcd:3.6.4-0\n"
 	for name, tc := range map[string]struct {
 		facts Facts
@@ -59,6 +60,8 @@ func TestJudge(t *testing.T) {
 		"same version":     {Facts{Known: Known{Data: Data{Version: "3.6"}}, isStopped: true, manifest: image}, "{etcd is stopped"},
 		"enough space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes + 9}}}, "{  [] }"},
 		"little space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes}}}, "a defragmentation needs"},
+		"old data":         {Facts{disks: []disk{{}}, oldData: old}, "set 2.0 KiB of old data aside"},
+		"old and damaged":  {Facts{Known: Known{Data: Data{Damage: "x"}}, disks: []disk{{}}, oldData: old}, "free space on that disk, but delete nothing in"},
 		"full WAL disk":    {Facts{disks: []disk{{free: 1 << 40}, {"/wal", segmentBytes - 1}}}, "critical node the disk of /wal is full"},
 	} {
 		if got := fmt.Sprint(Judge(tc.facts)); !strings.Contains(got, tc.want) {

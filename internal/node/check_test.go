@@ -92,6 +92,7 @@ func TestWhatTheOldestKeysShow(t *testing.T) {
 		"another installation":   {keys(ranges, namespace+" a"), keys(ranges, namespace+" b"), false},
 		"plain keys":             {keys("a 2", "b 3"), keys("b 3"), true},
 		"created at other times": {keys("a 2"), keys("a 3"), false},
+		"alike by chance":        {keys("a 2", "b 3", "c 4"), keys("a 2", "c 3", "b 4"), false},
 		"no keys":                {nil, keys("a 2"), false},
 	} {
 		if got := shareHistory(tc.ours, tc.theirs); got != tc.want {

@@ -62,12 +62,10 @@ func shareHistory(ours, theirs []mvccdb.Origin) bool {
 		i := slices.IndexFunc(theirs, func(their mvccdb.Origin) bool { return bytes.Equal(their.Key, our.Key) })
 		switch {
 		case i < 0: // it may have been deleted, or created later
-		case our.UID == nil:
-			if theirs[i].CreateRevision == our.CreateRevision {
-				alike++
-			}
-		case bytes.Equal(theirs[i].UID, our.UID):
+		case our.UID != nil && bytes.Equal(theirs[i].UID, our.UID):
 			return true
+		case our.UID == nil && theirs[i].CreateRevision == our.CreateRevision:
+			alike++
 		default:
 			different++
 		}

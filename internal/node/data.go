@@ -173,10 +173,9 @@ func applyChanges(byID map[uint64]Peer, wal *raftlog.Log) {
 // oldestKeys returns the keys that this node's cluster has created first, except the passing ones of etcdkit.
 func (m *Machine) oldestKeys(ctx context.Context) (oldest []mvccdb.Origin) {
 	m.readNewest(ctx, func(db *mvccdb.DB) bool {
-		var scan mvccdb.OriginScan
-		report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: scan.Watch})
-		oldest = slices.DeleteFunc(scan.Oldest(0).Oldest, func(o mvccdb.Origin) bool { return strings.HasPrefix(string(o.Key), "etcdkit/") })
-		return len(oldest) > 0 || (err == nil && report.Good())
+		var isIntact bool
+		oldest, isIntact, _ = oldestIn(ctx, db) // what is readable counts
+		return len(oldest) > 0 || isIntact
 	})
 	return oldest
 }

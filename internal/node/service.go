@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -113,7 +111,7 @@ func (m *Machine) startEtcd(ctx context.Context, clusterID uint64) error {
 	if err := start(ctx, m.Etcd); err != nil {
 		return err
 	}
-	return m.await(ctx, func(ctx context.Context) error {
+	return m.awaitEtcd(ctx, func(ctx context.Context) error {
 		own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs})
 		if own.err == nil && clusterID != 0 && own.clusterID != clusterID {
 			return hint.With(refuse("etcd has started in cluster %s instead of %s", output.ID(own.clusterID), output.ID(clusterID)),
@@ -131,7 +129,7 @@ func (m *Machine) startEtcd(ctx context.Context, clusterID uint64) error {
 func (m *Machine) awaitQuorum(ctx context.Context) error {
 	local := m.Client.At(m.LocalURL)
 	local.Auth = etcd.Auth{}
-	return m.await(ctx, func(ctx context.Context) error {
+	return m.awaitEtcd(ctx, func(ctx context.Context) error {
 		_, err := listMembers(ctx, local)
 		if err == nil || isDenied(err) || etcd.RefusedByLearner(err) {
 			return nil
@@ -160,25 +158,4 @@ func (m *Machine) alarm(ctx context.Context) (name string) {
 func isDenied(err error) bool {
 	denials := []error{rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrUserNotFound, rpctypes.ErrAuthFailed}
 	return slices.ContainsFunc(denials, func(denial error) bool { return etcd.Is(err, denial) })
-}
-
-func (m *Machine) startAPIServer(ctx context.Context) error {
-	if err := start(ctx, m.APIServer); err != nil {
-		return err
-	}
-	return m.await(ctx, func(ctx context.Context) error { return withLogs(m.APIServer, m.checkAPIServer(ctx)) })
-}
-
-// checkAPIServer returns nil if the API server is ready, or runs and tells that only to its users.
-func (m *Machine) checkAPIServer(ctx context.Context) error {
-	// Its certificate is not for loopback, and the request carries nothing.
-	resp, err := get(ctx, "https://"+m.APIAddress+"/readyz", &tls.Config{InsecureSkipVerify: true})
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if !slices.Contains([]int{http.StatusOK, http.StatusUnauthorized, http.StatusForbidden}, resp.StatusCode) {
-		return fmt.Errorf("the API server is not ready: %s", resp.Status)
-	}
-	return nil
 }

@@ -2,6 +2,8 @@ package node_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -19,6 +21,7 @@ version*) echo v1.34.3 ;;
 "init phase preflight"*) if [ -e /run/small ]; then echo "[ERROR NumCPU]" >&2; exit 1; fi ;;
 "init phase certs"*) for to in server healthcheck-client; do for end in crt key; do cp /run/former/pki/etcd/server.$end ` + pki + `$to.$end; done; done ;;
 "init phase kubeconfig"*) : >/etc/kubernetes/kubelet.conf ;;
+"init --skip-phases"*) if [ -e /run/race ]; then mv /run/race /run/taken; exit 1; fi ;;
 esac
 `
 
@@ -28,6 +31,14 @@ func TestARebuildFinishesAfterARebootAtEachStep(t *testing.T) {
 	}
 	all := newCluster(t, 2, false)
 	old, fresh := all[0], all[1]
+	// The load balancer has no backend, until a file says that another machine has been rebuilt.
+	balancer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !fresh.has("/run/taken") {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer balancer.Close()
+	endpoint := balancer.Listener.Addr().String()
 	for _, m := range all {
 		m.write(manifests+"kube-apiserver.yaml", m.read(manifests+"kube-apiserver.yaml")+"    - --advertise-address="+m.address+"\n")
 		for _, program := range []string{"kube-controller-manager", "kube-scheduler"} {
@@ -39,7 +50,7 @@ func TestARebuildFinishesAfterARebootAtEachStep(t *testing.T) {
 		old.write("/etc/kubernetes/pki/"+name, name)
 	}
 	for name, field := range map[string]string{"kubeadm-config": "ClusterConfiguration", "kubelet-config": "kubelet"} {
-		old.want(0, fmt.Sprintf(`put --yes /registry/configmaps/kube-system/%s {"apiVersion":"v1","kind":"ConfigMap","data":{%q:%q}}`, name, field, `{"kubernetesVersion":"v1.34.3"}`))
+		old.want(0, fmt.Sprintf(`put --yes /registry/configmaps/kube-system/%s {"apiVersion":"v1","kind":"ConfigMap","data":{%q:%q}}`, name, field, `{"kubernetesVersion":"v1.34.3","controlPlaneEndpoint":"`+endpoint+`"}`))
 	}
 	old.write("/etc/passwd", "root:x:0:0::/:\napi:x:123:0::/:\n")
 	fresh.write("/etc/passwd", "root:x:0:0::/:\napi:x:321:0::/:\n")
@@ -67,6 +78,10 @@ func TestARebuildFinishesAfterARebootAtEachStep(t *testing.T) {
 	fresh.refuses(rebuild+" --dry-run", "--lost cp1", "kube-scheduler: --profiling", "kubeadm upgrade")
 	rebuild += " --lost cp1,cp2"
 
+	fresh.write("/run/taken", "")
+	fresh.refuses(rebuild+" --force", "another machine answers at the control-plane endpoint "+endpoint)
+	must(t, os.Remove(fresh.root+"/run/taken"))
+
 	fresh.write("/run/small", "")
 	fresh.want(1, rebuild, "[ERROR NumCPU]")
 	fresh.want(0, stop+" --abandon")
@@ -82,6 +97,12 @@ func TestARebuildFinishesAfterARebootAtEachStep(t *testing.T) {
 		fresh.interrupt(rebuild, i+1)
 	}
 	fresh.refuses(rebuild+" --advertise-address 10.0.0.3", "the unfinished rebuild has another")
+	fresh.write("/run/race", "")
+	fresh.want(5, rebuild, "answers at the control-plane endpoint", "are stopped again")
+	if !fresh.isHeldStopped() || fresh.has(manifests+"kube-apiserver.yaml") {
+		t.Fatal("the control plane goes on serving beside another one")
+	}
+	must(t, os.Remove(fresh.root+"/run/taken"))
 	fresh.want(0, rebuild, "delete node cp1", "node rejoin --endpoints https://10.0.0.2:2379")
 	wantVoters(t, "first", fresh)
 	fresh.want(0, "get --prefix etcdkit/continues/", "!clusterID")
