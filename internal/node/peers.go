@@ -204,15 +204,6 @@ func atOnce[T, R any](items []T, fn func(T) R) []R {
 	return results
 }
 
-// get sends one request, without a proxy and without following a redirection.
-func get(ctx context.Context, target string, cfg *tls.Config) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
-	if err != nil {
-		return nil, err
-	}
-	return direct(cfg).RoundTrip(req)
-}
-
 func direct(cfg *tls.Config) *http.Transport {
 	cfg.NextProtos = nil
 	return &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kubeadm"
 	"github.com/etcdkit/etcdkit/internal/node"
 	"github.com/etcdkit/etcdkit/objects"
@@ -29,9 +30,10 @@ The cluster keeps its keys, its stored configuration, its add-ons, and what was
 added to the manifests by hand. If the backup has encrypted Secrets, the command
 succeeds only when the API server reads one, and encrypts a new one.
 
-It refuses while an etcd or an API server answers on an old node. A node that
-does not answer at all must be named with --lost. Without --force, it also
-refuses if the manifests need a file or a KMS socket that is missing.
+It refuses while an etcd or an API server answers on an old node, or an API
+server at the endpoint. A node that does not answer at all must be named with
+--lost. Without --force, it also refuses if the manifests need a file or a KMS
+socket that is missing.
 
 It asks whether the new cluster continues the backups of the old one. With --yes,
 it does so only with --continues.`
@@ -103,14 +105,11 @@ func (o *rebuildOptions) rebuild(ctx context.Context, a *app.App, m *node.Machin
 	if err != nil {
 		return err
 	}
-	plane, err := o.prepare(ctx, a)
+	plane, err := o.prepare(ctx, a, m)
 	if err != nil {
 		return err
 	}
-	if err := o.check(ctx, a); err != nil {
-		return err
-	}
-	source := o.source(a, job)
+	source := o.source(a, m, job)
 	source.Write = func(ctx context.Context, to node.Target) (node.Written, error) {
 		to.OldClusterID = 0 // data on a new machine can be a copy for a rehearsal
 		return o.write(ctx, a, job, to)
@@ -119,25 +118,24 @@ func (o *rebuildOptions) rebuild(ctx context.Context, a *app.App, m *node.Machin
 	if p == nil || (refusal != nil && !o.dryRun) {
 		return refusal
 	}
-	if err := o.askToContinue(a, job); err != nil {
+	if err := o.askToContinue(a, p); err != nil {
 		return err
 	}
 	return errors.Join(o.run(ctx, a, m, p, o.view()), refusal)
 }
 
-// prepare reads the control plane of the source.
-func (o *rebuildOptions) prepare(ctx context.Context, a *app.App) (_ *kubeadm.ControlPlane, err error) {
+// prepare reads the whole source, and its control plane.
+func (o *rebuildOptions) prepare(ctx context.Context, a *app.App, m *node.Machine) (plane *kubeadm.ControlPlane, err error) {
 	files, err := o.from.NodeFiles(ctx, a, o.pinned)
 	if err != nil {
 		return nil, err
 	}
-	keys, err := o.from.Keys(ctx, a, o.pinned)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, keys.Close()) }()
 	o.machine.Root, o.machine.Scratch, o.machine.Program = "/", o.from.Scratch, kubeadm.Installed
-	return kubeadm.Prepare(ctx, kubeadm.Backup{Files: files, Keys: keys.Source, ToJSON: objectToJSON}, o.machine)
+	err = o.inspect(ctx, a, m, func(keys keyspace.Source) (err error) {
+		plane, err = kubeadm.Prepare(ctx, kubeadm.Backup{Files: files, Keys: keys, ToJSON: objectToJSON}, o.machine)
+		return err
+	})
+	return plane, err
 }
 
 func objectToJSON(key string, value []byte) ([]byte, error) {
@@ -146,19 +144,4 @@ func objectToJSON(key string, value []byte) ([]byte, error) {
 		return nil, err
 	}
 	return object.MarshalJSON()
-}
-
-// askToContinue asks whether the backups follow the new cluster. --yes is no answer to that.
-func (o *rebuildOptions) askToContinue(a *app.App, job *node.Job) error {
-	if o.dryRun || a.Global.Yes || len(job.Continues) > 0 || job.IsDone(distro.RestoreData) || o.pinned.ClusterID == "" {
-		return nil
-	}
-	yes, err := a.Ask("will the new cluster replace " + o.pinned.ClusterID + ", and continue its backups?\nanswer no in a rehearsal")
-	if yes {
-		job.Continues = []string{o.pinned.ClusterID}
-	}
-	if errors.Is(err, cli.ErrNoTerminal) { // the question about the steps refuses
-		return nil
-	}
-	return cli.Guard(err)
 }

@@ -33,6 +33,11 @@ members. The command refuses while an etcd or an API server answers on another
 node: run "node stop" there. A node that does not answer at all must be named
 with --lost.
 
+It also refuses if etcd could not start with the source, or the API server could
+not read its Secrets. A source that shares no member name, peer URL or history
+with the data of this node needs --continues or --force. The command restarts the
+controller manager and the scheduler, and waits until the API server is ready.
+
 The cluster gets a new ID, and continues the backups of the one that it replaces.
 For Kubernetes, the revision is bumped above all that the old data and the
 repository show.`
@@ -44,14 +49,18 @@ type restoreOptions struct {
 	lost, continues   []string
 	apiServersStopped bool
 
-	pinned  *restoring.Pinned
-	checked *restore.Restored // nil until the source was read
+	access []string // the given flags that open the source
+
+	pinned *restoring.Pinned
+	// checked and contents are nil until the source was read.
+	checked  *restore.Restored
+	contents *node.Contents
 }
 
 func newRestoreCmd(a *app.App) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).Takes(app.ArgSource).FlagTakes("lost", app.ArgText).CommonFlags("dry-run lost identity"),
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).Takes(app.ArgSource).FlagTakes("lost", app.ArgText).CommonFlags("dry-run lost continues identity"),
 		Use:         "restore SOURCE", Short: "Make this node a new cluster from a backup or its own data", Long: restoreHelp + sharedHelp,
 		Example: "  etcdkit node restore @main/latest --dry-run\n  etcdkit node restore @main/@end --identity backup.key\n  etcdkit node restore /var/lib/etcd --lost cp2,cp3",
 		Args:    app.Named(cobra.ExactArgs(1)),
@@ -60,12 +69,13 @@ func newRestoreCmd(a *app.App) *cobra.Command {
 		if err := refuseRemote(a); err != nil {
 			return err
 		}
+		o.access = sources.AccessFlags(cmd.Flags())
 		found, err := discover(a)
 		if err != nil {
 			return err
 		}
 		if !found.Operable() {
-			return byHand(found, found.ToRestore(append([]string{"SOURCE"}, sources.AccessFlags(cmd.Flags())...)...))
+			return byHand(found, found.ToRestore(append([]string{"SOURCE"}, o.access...)...))
 		}
 		return o.onMachine(ctx, a, found, func(m *node.Machine) error { return o.restore(ctx, a, m, args[0]) })
 	})
@@ -92,11 +102,11 @@ func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machin
 	}
 	isChanging := isOwn && damage.InUse(m.DataDir)
 	if !job.IsDone(distro.RestoreData) && !isChanging {
-		if err := o.check(ctx, a); err != nil {
+		if err := o.inspect(ctx, a, m); err != nil {
 			return err
 		}
 	}
-	p, refusal := m.PlanRestore(ctx, job, o.source(a, job))
+	p, refusal := m.PlanRestore(ctx, job, o.source(a, m, job))
 	if p == nil || (refusal != nil && !o.dryRun) {
 		return refusal
 	}
@@ -104,6 +114,9 @@ func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machin
 		p.Warnings = append(p.Warnings, o.warnings(job, isChanging)...)
 	}
 	if err := o.confirmAPIServers(a, m, p); err != nil {
+		return err
+	}
+	if err := o.askToContinue(a, p); err != nil {
 		return err
 	}
 	return errors.Join(o.run(ctx, a, m, p, o.view()), refusal)
@@ -144,14 +157,6 @@ func (o *restoreOptions) isDataOf(m *node.Machine) bool {
 	return errors.Join(findErr, sourceErr, ownErr) == nil && os.SameFile(source, own)
 }
 
-// check reads the whole source, once.
-func (o *restoreOptions) check(ctx context.Context, a *app.App) (err error) {
-	if o.checked == nil {
-		o.checked, err = o.from.Check(ctx, a, o.pinned)
-	}
-	return err
-}
-
 func (o *restoreOptions) warnings(job *node.Job, isChanging bool) (all []string) {
 	if isChanging {
 		all = append(all, "etcd is using "+o.pinned.Source+", so it is read and checked only after the stop")
@@ -185,8 +190,13 @@ func (o *restoreOptions) confirmAPIServers(a *app.App, m *node.Machine, p *node.
 }
 
 // source returns the pinned source for package node.
-func (o *restoreOptions) source(a *app.App, job *node.Job) node.Source {
-	s := node.Source{Write: func(ctx context.Context, target node.Target) (node.Written, error) {
+func (o *restoreOptions) source(a *app.App, m *node.Machine, job *node.Job) node.Source {
+	s := node.Source{Contents: o.contents, Write: func(ctx context.Context, target node.Target) (node.Written, error) {
+		if o.checked == nil { // etcd was using it until now
+			if err := o.inspect(ctx, a, m); err != nil {
+				return node.Written{}, err
+			}
+		}
 		return o.write(ctx, a, job, target)
 	}}
 	if o.checked != nil {
@@ -196,9 +206,6 @@ func (o *restoreOptions) source(a *app.App, job *node.Job) node.Source {
 }
 
 func (o *restoreOptions) write(ctx context.Context, a *app.App, job *node.Job, to node.Target) (node.Written, error) {
-	if err := o.check(ctx, a); err != nil {
-		return node.Written{}, err
-	}
 	r, err := o.from.Restore(ctx, a, o.pinned, restore.Options{
 		DataDir: to.DataDir, WALDir: to.WALDir, Name: to.Name, PeerURLs: to.PeerURLs, Owner: to.Owner,
 		InitialCluster: to.InitialCluster, Token: to.Token, Bump: o.bump(to),

@@ -13,9 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -101,28 +99,6 @@ func (f *Flags) run(ctx context.Context, a *app.App, p *Pinned, opts restore.Opt
 		return err
 	})
 	return r, err
-}
-
-// Check restores a pinned source to a temporary folder, without a bump, and removes the result.
-func (f *Flags) Check(ctx context.Context, a *app.App, p *Pinned) (*restore.Restored, error) {
-	r, remove, err := f.try(ctx, a, p)
-	if err != nil {
-		return nil, err
-	}
-	return r, remove()
-}
-
-// Keys opens the keys that a restore of a pinned source would give. The caller closes them.
-func (f *Flags) Keys(ctx context.Context, a *app.App, p *Pinned) (*sources.Keyspace, error) {
-	r, remove, err := f.try(ctx, a, p)
-	if err != nil {
-		return nil, err
-	}
-	db, err := dbfile.OpenTemporary(ctx, r.DataDir, p.Source, remove)
-	if err != nil {
-		return nil, err
-	}
-	return &sources.Keyspace{Source: db.Keyspace(progress.Discard), File: db, Name: p.Source, Taken: p.Taken, Close: db.Close}, nil
 }
 
 func (f *Flags) try(ctx context.Context, a *app.App, p *Pinned) (r *restore.Restored, remove func() error, err error) {

@@ -13,8 +13,10 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/restore"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	restoring "github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
 func TestAPinnedSourceKeepsItsData(t *testing.T) {
@@ -48,7 +50,11 @@ func TestAPinnedSourceKeepsItsData(t *testing.T) {
 	store("third")
 	s.Run("snapshot", "save", dir+"/repo/")
 	for want, p := range map[string]*restore.Pinned{"first": latest, "second": end} {
-		checked, err := f.Check(t.Context(), a, p)
+		var checked int64
+		err := f.Inspect(t.Context(), a, p, func(r *restoring.Restored, _ *keyspace.File) error {
+			checked = r.Revision
+			return nil
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,11 +62,11 @@ func TestAPinnedSourceKeepsItsData(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := s.Run("db", "get", r.DataDir, "key"); strings.TrimSpace(got.Out) != want || r.Revision != checked.Revision {
-			t.Errorf("%s: got %+v at revision %d, want %s at %d", p.Source, got, r.Revision, want, checked.Revision)
+		if got := s.Run("db", "get", r.DataDir, "key"); strings.TrimSpace(got.Out) != want || r.Revision != checked {
+			t.Errorf("%s: got %+v at revision %d, want %s at %d", p.Source, got, r.Revision, want, checked)
 		}
 	}
-	if _, err := f.Check(t.Context(), a, file); !errors.Is(err, cli.ErrGuard) {
+	if err := f.Inspect(t.Context(), a, file, nil); !errors.Is(err, cli.ErrGuard) {
 		t.Errorf("an overwritten file: got %v, want a refusal", err)
 	}
 }
