@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -123,20 +124,32 @@ func (m *Machine) mayTakeBackStart(ctx context.Context) func(members []Peer) boo
 	}
 }
 
-// awaitPossibleQuorum does not wait on the first nodes of a cluster that starts, because the operator starts the others next.
+// awaitPossibleQuorum does not wait on the first nodes of a cluster that starts, because the operator starts the others
+// next. It counts them anew while it waits, because one may stop meanwhile.
 func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
+	return m.await(ctx, func(context.Context) error { // a silent peer would use up the time of the attempt
+		if missing := m.missingForQuorum(ctx); len(missing) > 0 {
+			p.Next = distro.Steps{{Why: "the cluster has no quorum yet; on " + namesOf(missing) + ", start etcd", Command: m.Advice.Start}, checkHealth()}
+			p.lacksQuorum = true
+			return nil
+		}
+		attempt, cancel := context.WithTimeoutCause(ctx, m.Timeout, withLogs(m.Etcd, errors.New("etcd serves no requests")))
+		defer cancel()
+		return m.awaitQuorum(attempt)
+	})
+}
+
+// missingForQuorum returns the members that do not run in the cluster of this node, or nil if enough others do.
+func (m *Machine) missingForQuorum(ctx context.Context) []Peer {
 	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs}) // the database may take voters for learners: see completeMembers
-	members := own.members
 	if own.err != nil {
-		members = peersOf(m.storedMembers(ctx))
+		return nil // the wait for its answer says why
 	}
-	answered, failed := m.askAll(ctx, m.others(members))
-	self := answer{Peer: Peer{PeerURLs: m.PeerURLs}}
-	voting := votingAtPeerPorts(members, append(answered, self))
-	if voting.Serves() || len(failed) == 0 {
-		return m.awaitQuorum(ctx)
+	others := m.others(own.members)
+	answered, _ := m.askAll(ctx, others)
+	answered = slices.DeleteFunc(answered, func(a answer) bool { return a.clusterID != own.clusterID })
+	if votingAtPeerPorts(own.members, append(answered, own)).Serves() {
+		return nil
 	}
-	p.Next = distro.Steps{{Why: "the cluster has no quorum yet; on " + namesOf(peersIn(failed)) + ", start etcd", Command: m.Advice.Start}, checkHealth()}
-	p.lacksQuorum = true
-	return nil
+	return slices.DeleteFunc(others, func(p Peer) bool { return hasAddress(peersIn(answered), p) })
 }

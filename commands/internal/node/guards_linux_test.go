@@ -88,7 +88,7 @@ func (m *machine) leaveLock(ttl time.Duration) {
 
 func TestLongOfTwoCommandsAtOnceOneStopsItsEtcdAgain(t *testing.T) {
 	need.SecondTier(t)
-	for name, second := range map[string]string{"restore": "node restore /var/lib/etcd --yes", "start": start} {
+	for name, second := range map[string]string{"restore": "node restore /var/lib/etcd --yes", "start": start + " --deadline 2m"} {
 		t.Run(name, func(t *testing.T) {
 			if !isolated(t) {
 				return
