@@ -50,6 +50,14 @@ func (o *operator) readAdvice(r outcome, member, text string) (all []advice) {
 			continue
 		case strings.Contains(line, "the same command again"), strings.Contains(line, "the command again"):
 			all = append(all, advice{[]*machine{r.on}, []string{r.line}})
+		case strings.Contains(line, "start the other nodes"), regexp.MustCompile(`^start etcd on .*[^:]$`).MatchString(line):
+			on := o.seen.machines(func(s sight) bool {
+				isMeant := strings.Contains(line, s.machine.name) || (s.machine != r.on && strings.Contains(line, "other nodes"))
+				return isMeant && !s.answers()
+			})
+			if on != nil {
+				all = append(all, advice{on, []string{"node start"}})
+			}
 		case strings.Contains(line, "add --lost "):
 			all = append(all, advice{[]*machine{r.on}, []string{r.line + " " + regexp.MustCompile(`--lost \S+`).FindString(line)}})
 		}
