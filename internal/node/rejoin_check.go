@@ -40,7 +40,7 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 	if _, err := j.WithFlags(root(), j.flagsToJoin(cluster.members)); err != nil {
 		return err
 	}
-	return withClient(ctx, j.voters, func(client *clientv3.Client) error {
+	err = withClient(ctx, j.voters, func(client *clientv3.Client) error {
 		if err := j.checkPermission(ctx, client); err != nil {
 			return err
 		}
@@ -49,6 +49,12 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 		}
 		return j.refuseOtherHistory(ctx, client, p)
 	})
+	isExplained := errors.Is(err, ErrRefused) || hint.Of(err) != "" || ctx.Err() != nil
+	if err == nil || isExplained {
+		return err
+	}
+	return hint.With(fmt.Errorf("check cluster %s before joining it: %w", output.ID(cluster.clusterID), err),
+		"nothing was changed; a member may have stopped just now, so check the cluster:%s", hint.Command("etcdkit", "health"))
 }
 
 // oldMember returns the ID of the member to remove, or 0.
