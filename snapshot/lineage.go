@@ -302,7 +302,8 @@ func (s *Saved) arrivedMeanwhile(b *repository.Backup) bool {
 // next save joins the two.
 func newLineage() string { return repository.NewRun() + repository.NewRun() }
 
-// setOrder makes the new backup sort after all existing ones, and warns of a wrong clock.
+// setOrder makes the new backup sort after all existing ones. It warns of a wrong clock only if the previous backup shows it, so
+// the warnings end when the clocks agree again.
 func (s *Saved) setOrder(all []*repository.Backup, now time.Time) {
 	if len(all) == 0 {
 		return
@@ -311,11 +312,8 @@ func (s *Saved) setOrder(all []*repository.Backup, now time.Time) {
 	if last.Order().After(now) {
 		s.Manifest.Ordered = last.Order().Add(time.Millisecond)
 	}
-	for _, b := range slices.Backward(all) {
-		if repository.InFuture(b.CreatedAt, now) {
-			s.Warnings = append(s.Warnings, fmt.Sprintf("backup %s has a time in the future, %s: the clock of this machine is wrong, or that of the machine that saved the backup",
-				b.Name, b.CreatedAt.UTC().Format(time.RFC3339)))
-			return
-		}
+	if repository.InFuture(last.CreatedAt, now) {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("backup %s has a time in the future, %s: the clock of this machine is wrong, or that of the machine that saved the backup",
+			last.Name, last.CreatedAt.UTC().Format(time.RFC3339)))
 	}
 }

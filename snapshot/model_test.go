@@ -51,6 +51,7 @@ func TestModel(t *testing.T) {
 				s.prune()
 				s.followPruneAdvice()
 			})
+			synctest.Test(t, func(t *testing.T) { simulateClocks(t, uint64(seed)) })
 		})
 	}
 }

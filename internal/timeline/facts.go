@@ -64,6 +64,7 @@ type Backup struct {
 	Created, Completed time.Time // by that clock
 	Order              time.Time // Created, or a later time that the writer has chosen because a clock was wrong
 	Arrived            time.Time // by the clock of the store, zero if it is unknown
+	DataArrived        time.Time // the same for its data
 
 	lineage *lineage
 }
@@ -92,6 +93,21 @@ func (b *Backup) clipped(t time.Time) time.Time {
 		return arrived
 	}
 	return t
+}
+
+// savedAt returns when a backup was saved, as well as that is known. A clock that is behind makes Created too early. One backup
+// from next year puts the Order of all later ones into that year, and only their arrival corrects this.
+func (b *Backup) savedAt() time.Time {
+	if at := b.clipped(b.Order); at.After(b.Created) {
+		return at
+	}
+	return b.Created
+}
+
+// IsTimeConfirmed reports whether the store has received the data while the writer says that it was saving. Some stores give an
+// object the time at which its upload began, and others that at which it ended.
+func (b *Backup) IsTimeConfirmed() bool {
+	return b.DataArrived.After(b.Created.Add(-LogSkew)) && b.DataArrived.Before(b.Completed.Add(LogSkew))
 }
 
 // Differences between clocks that prove nothing.

@@ -322,7 +322,9 @@ func (w *windowBases) keepLaterBeginnings() {
 		if i != w.lastOwn && (!period.After(last) || !w.canBeginLog(i)) {
 			continue
 		}
-		last = period
+		if !b.Created.After(w.Now.Add(HostSkew)) { // else no later backup would begin a day
+			last = period
+		}
 		if b.Completed.After(w.since) {
 			w.keep(NeededByLog, b)
 		}

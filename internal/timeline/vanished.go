@@ -15,10 +15,10 @@ const (
 
 // graceAfter returns when the Grace of a backup ends that a later one has begun. witness is the later one if it must stay, else nil.
 func graceAfter(b, later *Backup) (until time.Time, witness *Backup) {
-	if later.Order.Sub(b.Order) > graceSlack {
-		return later.Order.Add(Grace), later
+	if later.savedAt().Sub(b.savedAt()) > graceSlack {
+		return later.savedAt().Add(Grace), later
 	}
-	return b.Order.Add(graceSlack + Grace), nil
+	return b.savedAt().Add(graceSlack + Grace), nil
 }
 
 // Vanishing says that the next backup has none of the oldest keys of one. They were deleted, or the cluster was reinstalled
@@ -100,7 +100,7 @@ func (h *History) NeedForVanishings(now time.Time) Need {
 	last := &Backup{Keys: &Keys{}} // stands for the time before the first one that was read
 	for _, next := range h.withKeys() {
 		mayHaveLost := next.Latest > last.Earliest && !last.Keys.lastsIn(next.Keys)
-		if mayHaveLost && now.Sub(next.Order) < Grace+graceSlack && len(h.t.Backups) < mostSearched {
+		if mayHaveLost && now.Sub(next.savedAt()) < Grace+graceSlack && len(h.t.Backups) < mostSearched {
 			if between := h.t.unreadBetween(last.Name, next.Name); len(between) > 0 {
 				middles = append(middles[:min(1, len(middles))], between[len(between)/2])
 			}

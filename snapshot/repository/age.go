@@ -95,8 +95,9 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	f.Notes = append(f.Notes, clockNotes...)
 	f.noteUnusable(newer)
 	f.noteLostQuorum(all)
-	err = f.judge(f.blameArchive(judgeAge("good backup", good, limit, now), now).withUnread(unread),
-		judgeAge("verified backup", proven, verifiedLimit, now).withUnread(unread))
+	ofGood := judgeAge("good backup", good, limit, now).withWayOut(repo)
+	ofProven := judgeAge("verified backup", proven, verifiedLimit, now).withWayOut(repo)
+	err = f.judge(f.blameArchive(ofGood, now).withUnread(unread), ofProven.withUnread(unread))
 	if lost != nil { // a recent backup of an emptied cluster protects nothing
 		f.OK, f.Problems, err = false, append(f.Problems, lost.Error()), lost
 	}
@@ -276,6 +277,16 @@ func (j judged) withUnread(unread []*Backup) judged {
 	return j
 }
 
+// withWayOut says how to end the note about a backup from the future. As long as no other backup is recent enough, that one may
+// be the only copy of the newest data.
+func (j judged) withWayOut(repo store.Store) judged {
+	isReplaced := j.err == nil && j.age != nil
+	if j.ahead != "" && isReplaced {
+		j.note += "; if the clock of this machine is right, delete that backup:" + hint.Command("etcdkit", "snapshot", "delete", PlaceOf(repo), ShortID(j.ahead))
+	}
+	return j
+}
+
 // dated is a backup and a time at which it was the current state of the cluster.
 type dated struct {
 	name string
@@ -304,6 +315,7 @@ func datedBackups(all []*Backup, seen *Seen) (good, proven []dated) {
 type judged struct {
 	dated
 	age     *float64 // in seconds, nil if unknown
+	ahead   string   // the name of a backup from the future
 	note    string   // about a wrong clock
 	err     error    // ErrTooOld, ErrClock or ErrUnread
 	problem string
@@ -324,6 +336,7 @@ func judgeAge(what string, all []dated, limit time.Duration, now time.Time) (j j
 	}
 	if ahead != nil {
 		j.dated = *ahead
+		j.ahead = ahead.name
 		j.note = fmt.Sprintf("backup %s has the time %s, which is %s in the future: the clock of this machine is wrong, or that of the machine that saved the backup",
 			ahead.name, ahead.at.UTC().Format(time.RFC3339), output.Duration(ahead.at.Sub(now).Round(time.Second)))
 	}

@@ -37,6 +37,7 @@ type Backup struct {
 	Assumed bool `json:"-"`
 
 	arrived     time.Time // of its manifest, by the clock of the store; zero if it is unknown
+	dataArrived time.Time // the same for its data
 	records     []string  // keys of its verification records
 	signatures  []string  // keys of the signatures of its manifest and its records
 	listedFiles bool      // the listing has its included files; only set if it is Assumed

@@ -390,6 +390,7 @@ func (l *Listing) checkData(ctx context.Context, b *Backup) error {
 	case data.MayBeArchived():
 		err = l.tryReading(ctx, data.Key)
 	}
+	b.dataArrived = data.Modified
 	switch {
 	case errors.Is(err, store.ErrArchived):
 		b.Problem, b.Unreadable, b.cause = "its data is archived in storage class "+data.Class, true, err
@@ -431,6 +432,7 @@ func (l *Listing) Assume(o Object, lineage string) *Backup {
 	for _, ending := range dataEndings() {
 		if data, ok := l.Data[b.Key(o.Base+ending)]; ok {
 			b.Data, b.StoredBytes = o.Base+ending, data.Size
+			b.dataArrived = data.Modified
 		}
 	}
 	return b

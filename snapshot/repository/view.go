@@ -183,7 +183,7 @@ func (b *Backup) Facts() *timeline.Backup {
 		Lineage: b.Lineage, Joined: b.Joined, Apart: b.Apart, Supersedes: b.Supersedes, FromArchiver: b.IsFromArchiver(), Required: b.Writer.Required,
 		FirstBase: b.Writer.Base == archive.FirstBase, Unproven: b.Unproven != "", Bytes: b.StoredBytes,
 		Oldest: b.oldestRevision(), Earliest: b.EarliestRevision(), Latest: b.LatestRevision(), Keys: b.keys, UndisputedSince: b.UndisputedSince,
-		Host: b.Writer.Host, Created: b.CreatedAt, Completed: b.CompletedAt(), Order: b.Order(), Arrived: b.arrived,
+		Host: b.Writer.Host, Created: b.CreatedAt, Completed: b.CompletedAt(), Order: b.Order(), Arrived: b.arrived, DataArrived: b.dataArrived,
 	}
 	f.Offline = !f.Known && b.Archived()
 	if !b.OpenEnded() {

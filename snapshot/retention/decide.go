@@ -151,6 +151,8 @@ func (d *decider) need() timeline.Need {
 		return timeline.Need{}
 	case !t.IsProven() && d.Lineage != "", d.history() != t.Current(), hasLog && d.Log > 0, slices.ContainsFunc(d.decisions, isDoomedBase):
 		return t.NeedAll()
+	case dooms(d.decisions) && slices.ContainsFunc(d.decisions, (*Decision).showsWrongClock):
+		return t.NeedAll()
 	}
 	var need timeline.Need
 	if !t.IsProven() {
@@ -235,6 +237,7 @@ func (d *decider) plan(ctx context.Context) error {
 			decision.spare(d.describe(why, decision.Backup))
 		}
 	}
+	d.keepWitnesses()
 	d.cuts = plan.Cuts
 	return context.Cause(ctx) // a cancelled probe looks like damage
 }

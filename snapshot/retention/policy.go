@@ -49,7 +49,7 @@ type Decision struct {
 	Reasons []string           `json:"reasons"`
 	Deleted bool               `json:"deleted"`
 
-	future  bool            // its time is in the future
+	clock
 	newest  bool            // protected, also from MaxSize
 	keptBy  map[string]bool // names of the rules that keep it
 	counted bool            // a rule counts it
@@ -80,10 +80,7 @@ func (d *Decision) drop(reason string) {
 // The newest good backup is always kept. So are backups with a time in the future, because
 // their age is unknown; no rule counts them.
 func (p Policy) Split(all []*repository.Backup, now time.Time) []*Decision {
-	decisions := make([]*Decision, len(all))
-	for i, b := range all {
-		decisions[i] = &Decision{Backup: b, future: repository.InFuture(b.CreatedAt, now)}
-	}
+	decisions := newDecisions(all, now)
 	groups := map[string][]*Decision{}
 	for _, d := range slices.Backward(decisions) { // newest first
 		member := ""
@@ -109,20 +106,42 @@ func (p Policy) Split(all []*repository.Backup, now time.Time) []*Decision {
 	return decisions
 }
 
-// apply applies the rules to one group, which is sorted newest first. Only good backups
-// count, so an unreliable one never displaces another. Each rule is then applied again to
-// the examined backups only, so that an unexamined backup never displaces an examined one.
+// selection is a part of the backups to which each rule is applied. A backup outside it displaces none inside it.
+type selection struct {
+	has    func(*Decision) bool
+	remark string // for the reason
+}
+
+// selections returns the good backups, the examined ones, and both without each kind of suspect clock. See [clock].
+func selections() []selection {
+	const withoutSuspects = " (without suspect clocks)"
+	all := []selection{
+		{func(d *Decision) bool { return d.Backup.Good() }, ""},
+		{func(d *Decision) bool { return d.Backup.Proven() }, " (checked content)"},
+	}
+	for _, s := range slices.Clone(all) {
+		all = append(all,
+			selection{func(d *Decision) bool { return s.has(d) && d.confirmed }, withoutSuspects},
+			selection{func(d *Decision) bool { return s.has(d) && !d.behind }, withoutSuspects})
+	}
+	return all
+}
+
+// apply applies the rules to one group, which is sorted newest first.
 func (p Policy) apply(group []*Decision, now time.Time) {
+	byTime := slices.DeleteFunc(slices.Clone(group), func(d *Decision) bool { return d.future })
+	slices.SortStableFunc(byTime, func(a, b *Decision) int { return b.Backup.CreatedAt.Compare(a.Backup.CreatedAt) })
 	for _, r := range p.rules() {
-		r.apply(group, (*repository.Backup).Good, "")
-		r.apply(group, (*repository.Backup).Proven, " (checked content)")
+		for _, s := range selections() {
+			r.apply(byTime, s)
+		}
 	}
 	for _, d := range group {
 		if d.future {
 			d.keep("its time is in the future, so a clock is wrong")
 			continue
 		}
-		if p.Within > 0 && now.Sub(d.Backup.CreatedAt) < p.Within {
+		if p.Within > 0 && now.Sub(d.notBefore) < p.Within {
 			d.keep("within " + output.Duration(p.Within))
 		}
 		if p.onlyLog() {
@@ -138,19 +157,23 @@ type rule struct {
 	period func(time.Time) string
 }
 
-// apply marks the backups that the rule keeps. Only those for which counts returns true are
-// considered.
-func (r rule) apply(group []*Decision, counts func(*repository.Backup) bool, of string) {
+// apply marks the backups of a selection that the rule keeps. They are sorted by the time that gives their period, the latest
+// first, so each period is counted once.
+func (r rule) apply(byTime []*Decision, s selection) {
 	kept, last := 0, ""
-	for _, d := range group {
+	for _, d := range byTime {
+		if kept >= r.count {
+			return
+		}
 		period := r.period(d.Backup.CreatedAt.UTC())
-		if !counts(d.Backup) || d.future || kept >= r.count || period == last {
+		if !s.has(d) || period == last {
 			continue
 		}
-		kept, last = kept+1, period
+		kept++
+		last = period
 		d.counted = true
 		if !d.keptBy[r.name] {
-			d.keep(fmt.Sprintf("%s %d of %d%s", r.name, kept, r.count, of))
+			d.keep(fmt.Sprintf("%s %d of %d%s", r.name, kept, r.count, s.remark))
 			if d.keptBy == nil {
 				d.keptBy = make(map[string]bool)
 			}

@@ -108,9 +108,7 @@ func (d *decider) applyRules(inside []*repository.Backup) []*Decision {
 
 // splitWithLater is Split for the backups of several clusters in a row. It ignores ByMember, because no old member saves again.
 func (d *decider) splitWithLater() (own []*Decision) {
-	for _, b := range slices.Concat(d.inside, d.later) {
-		d.joint = append(d.joint, &Decision{Backup: b, future: repository.InFuture(b.CreatedAt, d.now)})
-	}
+	d.joint = newDecisions(slices.Concat(d.inside, d.later), d.now)
 	slices.Reverse(d.joint)
 	d.apply(d.joint, d.now)
 	slices.Reverse(d.joint)
@@ -119,7 +117,7 @@ func (d *decider) splitWithLater() (own []*Decision) {
 	}
 	d.limitSize(d.joint)
 	for _, joint := range d.joint[:len(d.inside)] {
-		decision := &Decision{Backup: joint.Backup, future: joint.future, counted: joint.counted}
+		decision := &Decision{Backup: joint.Backup, clock: joint.clock, counted: joint.counted}
 		if joint.Keep {
 			decision.Keep, decision.Reasons = true, joint.Reasons
 		}
