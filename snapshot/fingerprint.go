@@ -20,6 +20,9 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 	if state.ScheduledCompact != state.FinishedCompact {
 		f.Below = 0
 	}
+	if found.Lasting.Step > 0 {
+		f.Census = &timeline.Census{Keys: found.Lasting.Keys, Step: found.Lasting.Step}
+	}
 	for _, o := range found.Oldest {
 		p := repository.KeyPrint{Created: o.CreateRevision, Modified: o.ModRevision, Version: o.Version, Name: timeline.NoMark, UID: timeline.NoMark}
 		if !o.Shared {

@@ -51,9 +51,11 @@ func (s *Saved) compareKeys(all []*repository.Backup) {
 // setLineage sets the lineage of the new backup: that of the newest good backup with the
 // same history, or a new one.
 func (s *Saved) setLineage(e earlier) error {
+	accepted := s.takeAccepted()
 	if errors.Is(e.err, store.ErrDenied) {
 		s.Notes = append(s.Notes, "this backup was not compared with earlier ones, which cannot be read: "+e.err.Error())
 		s.Manifest.Lineage, s.Manifest.Apart, s.Manifest.Supersedes = newLineage(), s.supersede, s.supersede
+		s.judgeKeys(e, accepted)
 		return nil
 	}
 	if e.err != nil {
@@ -69,7 +71,8 @@ func (s *Saved) setLineage(e earlier) error {
 	}
 	s.addOtherHistories(heads(all), e.answers)
 	s.setSupersedes(s.candidates(all), e.history)
-	s.noteVanishedKeys(all)
+	warned := s.judgeKeys(e, accepted)
+	s.noteVanishedKeys(all, warned)
 	if s.Manifest.Unproven != "" && s.Manifest.Quorum {
 		s.setUndisputed(all)
 	}
@@ -91,15 +94,15 @@ func (s *Saved) setUndisputed(all []*repository.Backup) {
 	s.Manifest.UndisputedSince = cmp.Or(t.UndisputedSince(), s.Manifest.Name)
 }
 
-// noteVanishedKeys records and says that the oldest keys of the previous backup are all gone.
-func (s *Saved) noteVanishedKeys(all []*repository.Backup) {
+// noteVanishedKeys records that the oldest keys of the previous backup are all gone, and says so unless the save has warned already.
+func (s *Saved) noteVanishedKeys(all []*repository.Backup, warned bool) {
 	_, own := s.timelineAfter(all)
 	last, isUsual := own.KeysBefore()
 	if last == nil {
 		return
 	}
 	s.Manifest.Fingerprint.VanishedAfter = last.Name
-	if id := repository.ShortID(last.Name); !isUsual {
+	if id := repository.ShortID(last.Name); !isUsual && !warned {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s, which stays for %s; if that was a mistake, restore it:%s",
 			id, output.Duration(timeline.Grace), hint.Command("etcdkit", "snapshot", "restore", store.WithSlash(s.target)+id, "--plan")))
 	}

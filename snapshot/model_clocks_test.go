@@ -3,21 +3,44 @@ package snapshot
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
-// This file has the part of TestModel in which several hosts save one cluster on a schedule, each by its own clock.
+// This file has the part of the model in which several hosts save one cluster on a schedule, each by its own clock.
 
 const (
 	nextYear = 400 * day
 	oneRound = 10 * time.Minute // all hosts save within this time
 )
+
+func TestModelOfClocks(t *testing.T) {
+	t.Parallel()
+	runClockSeeds(t, 20)
+}
+
+// TestLongModelOfClocks accepts the flags of TestModel.
+func TestLongModelOfClocks(t *testing.T) {
+	need.SecondTier(t)
+	t.Parallel()
+	runClockSeeds(t, *seeds)
+}
+
+func runClockSeeds(t *testing.T, count int) {
+	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
+		t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { simulateClocks(t, uint64(seed)) })
+		})
+	}
+}
 
 // clockHost is a machine with a backup job.
 type clockHost struct {

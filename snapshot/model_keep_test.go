@@ -77,6 +77,9 @@ func (s *simulation) checkNeededStay(before, after report) {
 		lasts, _ := s.beforeDeletions(before.current())
 		needed = append(needed, lasts...)
 	}
+	if s.ordinary && s.emptied.after != "" {
+		needed = append(needed, s.emptied.after)
+	}
 	for _, name := range needed {
 		if !after.has(name) {
 			s.fail("%s is gone, with its files or its deleted keys", name)
@@ -112,6 +115,9 @@ func (s *simulation) checkSaveOfDeletion(saved *Saved, earlier []*repository.Bac
 // checkDeletionsAreNamed checks that list and a restore name the backups before the deletions, and say nothing else.
 func (s *simulation) checkDeletionsAreNamed(r report, latest restored) {
 	lasts, _ := s.beforeDeletions(r.Backups)
+	if after := s.emptied.after; after != "" { // it comes first, and has no time limit
+		lasts = append([]string{after}, slices.DeleteFunc(lasts, func(name string) bool { return name == after })...)
+	}
 	said := r.VanishedWarnings(s.repo.url, time.Now())
 	names := func(text, name string) bool { return strings.Contains(text, "after backup "+repository.ShortID(name)) }
 	if !slices.EqualFunc(said, lasts, names) || latest.said != strings.Join(said, "\n") {

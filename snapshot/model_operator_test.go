@@ -106,7 +106,7 @@ func (s *simulation) saveUnlessUnchanged() {
 			s.save(s.repo, SaveOptions{}, true)
 		}
 	}
-	if _, err := repository.Age(s.Context(), s.repo, s.cluster, time.Minute, 0, time.Now()); err != nil && s.ordinary {
+	if _, err := repository.Age(s.Context(), s.repo, s.cluster, time.Minute, 0, time.Now()); s.ordinary && !s.emptied.explains(err) {
 		s.fail("right after a save, age says: %v", err)
 	}
 }
@@ -117,7 +117,7 @@ func (s *simulation) skip() bool {
 	s.must(err)
 	k := &keeper{repo: s.repo, opts: SaveOptions{Codec: Codec{Recipients: modelRecipients()}, Host: s.host, Now: time.Now}, run: &repository.Run{ID: s.newRun()}}
 	status := &clientv3.StatusResponse{Header: &pb.ResponseHeader{ClusterId: id, MemberId: 1}, RaftAppliedIndex: s.now.raftIndex()}
-	m := k.unchanged(s.Context(), &candidate{status: status, quorum: true, revision: s.now.revision})
+	m := k.unchanged(s.Context(), &candidate{client: member{s: s}, status: status, quorum: true, revision: s.now.revision})
 	if m == nil {
 		return false
 	}

@@ -51,7 +51,6 @@ func TestModel(t *testing.T) {
 				s.prune()
 				s.followPruneAdvice()
 			})
-			synctest.Test(t, func(t *testing.T) { simulateClocks(t, uint64(seed)) })
 		})
 	}
 }
@@ -348,7 +347,7 @@ func (s *simulation) checkQuiet(r report, latest restored) {
 		return
 	}
 	said := slices.Concat(s.warnings, r.LostBases(), r.SetbackWarnings(""), s.checkFilesAreNamed(r))
-	if len(said) > 0 || r.ageErr != nil || latest.err != nil {
+	if len(said) > 0 || !s.emptied.explains(r.ageErr) || latest.err != nil {
 		s.fail("an ordinary cluster causes %q, %v and %v", said, r.ageErr, latest)
 	}
 	s.checkDeletionsAreNamed(r, latest)
@@ -458,6 +457,7 @@ func (s *simulation) checkKept(before, after report) {
 // checkBounded checks that nothing old remains of an ordinary cluster, except what the rules keep, what a restore needs, and a few bases.
 func (s *simulation) checkBounded(before, r report) {
 	needed := slices.Concat(slices.Concat(neededForFiles(before.Backups, month+day)), slices.Concat(s.beforeDeletions(before.Backups)))
+	needed = append(needed, s.emptied.after)
 	var old []string
 	oldest := s.now.revision
 	for _, b := range r.Backups {

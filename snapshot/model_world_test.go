@@ -163,6 +163,14 @@ func (s *state) next() *state {
 	return &state{install: s.install, revision: s.revision + 1, extra: s.extra, born: cmp.Or(s.born, s.revision+1), parent: s}
 }
 
+// keys returns the number of keys. The first writes after an installation or a deletion create one each.
+func (s *state) keys() int64 {
+	if s.born == 0 {
+		return 0
+	}
+	return min(s.revision-s.born+1, 12)
+}
+
 func (s *state) raftIndex() uint64 { return uint64(s.revision + s.extra) }
 
 // logEnd is where the archiver has stopped.
@@ -190,6 +198,8 @@ type simulation struct {
 	retries    []promise         // the sources of the restores that gave a new ID
 	files      map[string]string // the content of the included file, by backup
 	savedAfter map[string]string // the backup before each one, if its writer has seen it
+
+	emptied emptiedTruth
 
 	now      *state
 	states   []*state
@@ -271,7 +281,7 @@ func (s *simulation) rollBack() {
 
 // fingerprint describes the keys. The first one is an object of Kubernetes, or else it is written by every revision.
 func (s *simulation) fingerprint() *repository.Fingerprint {
-	f := &repository.Fingerprint{Below: s.now.revision + 1, Kubernetes: s.kubernetes}
+	f := &repository.Fingerprint{Below: s.now.revision + 1, Kubernetes: s.kubernetes, Census: &timeline.Census{Keys: s.now.keys(), Step: 1}}
 	switch born := s.now.born; {
 	case born == 0:
 		if before := s.now.parent; before != nil && before.born > 0 && s.months { // deleted, but not yet compacted
@@ -301,6 +311,10 @@ func (m member) Get(_ context.Context, lineage string, _ ...clientv3.OpOption) (
 		return &clientv3.GetResponse{Count: 1}, nil
 	}
 	return &clientv3.GetResponse{}, nil
+}
+
+func (m member) Status(context.Context, string) (*clientv3.StatusResponse, error) {
+	return &clientv3.StatusResponse{RaftAppliedIndex: m.s.now.raftIndex()}, nil
 }
 
 func (s *simulation) newRun() string {
@@ -344,6 +358,7 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 		s.files[m.Name] = run
 	}
 	s.backups[m.Name], s.skew = s.now, 0
+	s.emptied.add(m.Name, s.now, opts.Supersede)
 	s.warnings = slices.Concat(s.warnings, k.warnings, s.checkSaveOfDeletion(saved, k.earlier.backups))
 	s.note("backup %s: revision %d, state %d, lineage %.4s, joined %.4s, apart %.4s, role %q, quorum %t, clock %s, files %s%s",
 		run, revision, s.now.id, m.Lineage, m.Joined, m.Apart, opts.Base, quorum, skew, opts.Host, opts.Include.Paths)
@@ -483,6 +498,9 @@ func (s *simulation) step() {
 	}
 	if s.oneIn(20) || (s.months && s.oneIn(4)) {
 		s.deleteKeys()
+	}
+	if s.ordinary && s.checkAlert() && s.oneIn(4) {
+		s.acceptEmptying()
 	}
 	if s.oneIn(40) {
 		s.copy()

@@ -70,7 +70,8 @@ type SaveOptions struct {
 	// returns receives the snapshot as etcd sends it.
 	Copy func(size int64) io.Writer
 
-	// Supersede are earlier lineages that the cluster replaces on purpose, see repository.Manifest.
+	// Supersede are earlier lineages that the cluster replaces on purpose, see repository.Manifest, and the short IDs of backups
+	// whose keys were deleted on purpose.
 	Supersede []string
 	// Apart, if set, is called after Continues. It returns a lineage whose log the cluster is known not to continue, or "".
 	Apart func() string

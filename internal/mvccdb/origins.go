@@ -42,6 +42,8 @@ type Origins struct {
 	Below int64
 	// Transient are the create revisions in Oldest whose keys all have a lease, or are deleted but not yet compacted.
 	Transient []int64
+	// Lasting counts all keys, not only the oldest ones.
+	Lasting KeyCount
 }
 
 // originTable finds the oldest keys among records in any order, with limited
@@ -52,6 +54,7 @@ type originTable struct {
 	records []originRecord
 	kept    int              // number of records after the last shrink
 	deleted map[uint64]int64 // the revision of the last deletion, by hash of the key; each stored record has an entry
+	sample  keySample
 }
 
 type originRecord struct {
@@ -90,6 +93,7 @@ func (t *originTable) wants(rec *Record) bool {
 
 // add adds a record. Several goroutines may call it at the same time.
 func (t *originTable) add(rec *Record, page uint64) {
+	t.sample.add(rec, page)
 	if !t.wants(rec) {
 		return
 	}
@@ -157,7 +161,7 @@ func (t *originTable) shrink() {
 // used is nil, the pages in use are unknown, and Below of the result is 0.
 func (t *originTable) oldest(revision int64, used func(page uint64) bool) Origins {
 	t.sort()
-	found := Origins{Below: revision + 1}
+	found := Origins{Below: revision + 1, Lasting: t.sample.count(used)}
 	if cut := t.cut.Load(); cut > 0 {
 		found.Below = min(found.Below, cut)
 	}

@@ -58,6 +58,9 @@ func TestTheOldestKeysAreFoundInAStreamAndInAFile(t *testing.T) {
 			below, want = want[64].CreateRevision, want[:64]
 		}
 		for how, got := range map[string]mvccdb.Origins{"file": scan.Oldest(report.Revision), "stream": stream(t, b, 32<<10).Origins} {
+			if want := (mvccdb.KeyCount{Keys: int64(len(live)), Step: 1}); got.Lasting != want {
+				t.Errorf("%s as a %s: counted %+v, want %+v", name, how, got.Lasting, want)
+			}
 			if got.Below != below || len(got.Oldest) != len(want) {
 				t.Errorf("%s, %s: %d keys below %d; want %d below %d", name, how, len(got.Oldest), got.Below, len(want), below)
 				continue

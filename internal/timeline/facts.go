@@ -7,8 +7,9 @@
 //	what can be restored, and the gaps   [Timeline.Windows]
 //	the route to a moment                [Timeline.Resolve], then [Timeline.Route]
 //	which keys have vanished             [History.Vanishings]
+//	whether the cluster was emptied      [History.Emptying]
 //	which backup has the files           [Backup.BetterFiles]
-//	what pruning must keep               [Pruning.Plan]
+//	what pruning must keep               [Pruning.Plan], and [History.Stays] without rules
 //	what a deletion would lose           [Timeline.Losses]
 //
 // It has no store, no clock and no wording. It works on the facts that have been read so far, and its Need methods name

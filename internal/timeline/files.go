@@ -64,8 +64,8 @@ func (n *planner) keepFiles() {
 			n.spare(NewestFiles, f.Backup)
 		}
 		if isCurrent {
-			n.spare(FilesOfHost, f.Backup)
-			n.spare(LastOfHost, f.witness)
+			n.spareUntil(f.until, FilesOfHost, f.Backup)
+			n.spareUntil(f.until, LastOfHost, f.witness)
 		}
 	}
 }

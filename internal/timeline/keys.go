@@ -20,6 +20,7 @@ type Keys struct {
 	Kubernetes    bool    // the keys are its objects
 	Transient     []int64 // create revisions of keys that are deleted already, or that nobody would miss
 	VanishedAfter string  // the name of the previous backup, if the writer has found none of its keys
+	Census        *Census // nil if the keys were not counted
 
 	below  int64 // the revision up to which oldest is complete, 0 if that is unknown
 	oldest []unique.Handle[Key]

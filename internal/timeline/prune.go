@@ -48,6 +48,8 @@ const (
 	FilesOfHost                  // no later backup of its host does
 	LastOfHost                   // the Grace of FilesOfHost begins with it
 	InDoubt                      // something that cannot be read may show that it has another history
+	Emptied                      // see Emptying
+	ShowsKeys                    // without it, the other backups would show another Emptying
 )
 
 // Plan says what a prune does.
@@ -69,12 +71,25 @@ const abandonedAfter = 48 * time.Hour
 type planner struct {
 	Pruning
 	plan  *Plan
-	since time.Time // when KeepLog begins
+	since time.Time             // when KeepLog begins
+	until map[*Backup]time.Time // when the reason of a spared backup ends, if that is known
+}
+
+func (p Pruning) newPlanner() *planner {
+	plan := &Plan{Doomed: maps.Clone(p.Doomed), Kept: map[*Backup][]Reason{}}
+	return &planner{Pruning: p, plan: plan, since: p.Now.Add(-p.KeepLog), until: map[*Backup]time.Time{}}
+}
+
+// stepsWithoutLog returns the steps of a plan whose backups keep no log. They come last, after the log was cut.
+func stepsWithoutLog() []func(*planner) {
+	return []func(*planner){
+		(*planner).keepBeforeEmptying, (*planner).keepBeforeVanishedKeys, (*planner).keepFiles, (*planner).keepBeforeRollback, (*planner).keepEvidence,
+	}
 }
 
 // Plan returns what is deleted: the doomed backups that nothing else needs, and the log that no kept backup needs.
 func (p Pruning) Plan() *Plan {
-	n := &planner{p, &Plan{Doomed: maps.Clone(p.Doomed), Kept: map[*Backup][]Reason{}}, p.Now.Add(-p.KeepLog)}
+	n := p.newPlanner()
 	n.keepDoubtful()
 	if p.KeepLog > 0 {
 		n.keepNewBases()
@@ -92,11 +107,10 @@ func (p Pruning) Plan() *Plan {
 			n.plan.Cuts = append(n.plan.Cuts, Cut{name, n.cutLog(name, oldest)})
 		}
 	}
-	// These backups come last, so that they keep no log.
-	n.keepBeforeVanishedKeys()
-	n.keepFiles()
-	n.keepBeforeRollback()
-	n.keepEvidence()
+	for _, step := range stepsWithoutLog() {
+		step(n)
+	}
+	n.keepAnswerAboutKeys()
 	return n.plan
 }
 
@@ -119,6 +133,14 @@ func (n *planner) spare(why Reason, backups ...*Backup) {
 		if n.plan.Doomed[b] {
 			n.keep(why, b)
 		}
+	}
+}
+
+// spareUntil is spare for a reason that ends at a time.
+func (n *planner) spareUntil(until time.Time, why Reason, b *Backup) {
+	if n.plan.Doomed[b] {
+		n.keep(why, b)
+		n.until[b] = until
 	}
 }
 

@@ -119,13 +119,16 @@ func (h *History) NeedToKeep(doomed map[*Backup]bool, now time.Time) (n Need) {
 			n.Backups = append(n.Backups, between[:min(1, len(between))]...)
 		}
 	}
+	if len(doomed) > 0 {
+		n = n.or(h.NeedForEmptying)
+	}
 	return n.or(func() Need { return h.needToKeepFiles(doomed, now) })
 }
 
 // keepBeforeVanishedKeys keeps the last backups with keys that have vanished.
 func (n *planner) keepBeforeVanishedKeys() {
 	for _, v := range n.History.Vanishings(n.Now) {
-		n.spare(KeysVanished, v.Last)
-		n.spare(DatesVanishing, v.witness)
+		n.spareUntil(v.Until, KeysVanished, v.Last)
+		n.spareUntil(v.Until, DatesVanishing, v.witness)
 	}
 }

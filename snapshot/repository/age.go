@@ -56,6 +56,7 @@ type Freshness struct {
 // several clusters, cluster is required. The error is ErrTooOld if a limit is exceeded,
 // ErrClock if only a backup with a time in the future may be new enough, and ErrUnread if
 // only an unreadable backup may be new enough. It is a *SetbackError if the newest backup may lack lost data.
+// It also fails if the cluster was emptied; that error has the method Advice, too.
 func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedLimit time.Duration, now time.Time) (*Freshness, error) {
 	l, err := readIndexed(ctx, repo, cluster)
 	if err != nil {
@@ -85,6 +86,9 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	if newest != nil {
 		logEnd := f.readLogEnd(ctx, v, newest)
 		lost = v.checkSetback(ctx, newest)
+		if lost == nil {
+			lost = v.checkEmptied(ctx, newest)
+		}
 		good, proven, err = v.stampsOf(ctx, newest, verifiedLimit, now)
 		if err != nil {
 			return nil, err

@@ -15,7 +15,7 @@ import (
 // This file words what a good backup lacks, although another one has it: its oldest keys, or the files of the node. These are
 // only warnings, so a search that fails ends with what it has found.
 
-// VanishedWarnings returns a warning for each backup that stays because its oldest keys have vanished.
+// VanishedWarnings returns a warning for each backup that stays because its oldest keys have vanished, and for an emptied cluster.
 func (c *Contents) VanishedWarnings(location string, now time.Time) (warnings []string) {
 	for _, cluster := range Clusters(c.Backups) {
 		warnings = append(warnings, describeVanishings(c.Timeline(cluster).Current(), store.WithSlash(location), now)...)
@@ -27,12 +27,21 @@ func (c *Contents) VanishedWarnings(location string, now time.Time) (warnings []
 func (o *Opened) warnOfVanishedKeys(ctx context.Context, location string) {
 	v, now := o.view, time.Now()
 	_ = v.Load(ctx, func() timeline.Need { return v.historyOf(o.backup).NeedForVanishings(now) })
+	_ = v.Load(ctx, func() timeline.Need { return v.historyOf(o.backup).NeedForEmptying() })
 	warnings := append([]string{o.Warning}, describeVanishings(v.historyOf(o.backup), location, now)...)
 	o.Warning = strings.TrimSpace(strings.Join(warnings, "\n"))
 }
 
 func describeVanishings(h *timeline.History, location string, now time.Time) (warnings []string) {
+	emptying := h.Emptying()
+	if emptying != nil {
+		e := emptiedError{emptying}
+		warnings = append(warnings, e.Error()+"; "+e.Advice(location))
+	}
 	for _, v := range h.Vanishings(now) {
+		if emptying != nil && emptying.Last == v.Last {
+			continue
+		}
 		id := ShortID(v.Last.Name)
 		warnings = append(warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s (%s), which stays until %s; if that was a mistake, restore it:%s",
 			id, output.Time(v.Last.Created), v.Until.UTC().Format(time.DateOnly), hint.Command("etcdkit", "snapshot", "restore", location+id, "--plan")))

@@ -110,7 +110,7 @@ func (d *decider) split() {
 		case b == nil: // it was deleted after the listing
 		case b.Archived():
 			keep(b, "archived, so its protection cannot be read; if you do not need it, use snapshot delete --force")
-		case b.Schema == 0 || b.Unread() != "":
+		case isUnreadable(b):
 			keep(b, "unreadable: "+cmp.Or(b.Unread(), b.Problem))
 		case !b.Assumed && d.view.Facts(b).History() != h:
 			keep(b, d.otherHistory(d.view.Facts(b).History()))
@@ -244,19 +244,10 @@ func (d *decider) plan(ctx context.Context) error {
 
 // describe words the reason for keeping a backup.
 func (d *decider) describe(why timeline.Reason, b *repository.Backup) string {
-	host := output.Printable(cmp.Or(b.Writer.Host, "its host"))
-	return map[timeline.Reason]string{
-		timeline.NeededByLog:    "needed by the change log of the last " + output.Duration(d.Log),
-		timeline.LastBase:       "the last base of the change log",
-		timeline.HasKeysOfLog:   "the last base with the keys of the change log",
-		timeline.Evidence:       "needed to distinguish the histories of the cluster",
-		timeline.KeysVanished:   "last before the oldest keys vanished",
-		timeline.DatesVanishing: "shows when the oldest keys vanished",
-		timeline.NewestFiles:    "newest backup with these files",
-		timeline.FilesOfHost:    "newest files of " + host,
-		timeline.LastOfHost:     "shows when " + host + " last saved",
-		timeline.InDoubt:        "cannot check whether it has another history, because a backup or the change log is unreadable",
-	}[why]
+	if why == timeline.NeededByLog {
+		return "needed by the change log of the last " + output.Duration(d.Log)
+	}
+	return describeStay(timeline.Stay{Reason: why}, b).Reason
 }
 
 func refuseLoss(loss *timeline.Loss) error {

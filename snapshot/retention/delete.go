@@ -169,6 +169,9 @@ func protections(v *repository.View, doomed []*repository.Backup) (lines []strin
 			}
 		}
 	}
+	if e := v.Timeline.Current().Emptying(); e != nil && e.Last != nil {
+		reasons[v.Backup(e.Last)] = "the last backup before the cluster was emptied"
+	}
 	for _, b := range doomed {
 		switch name := repository.ShortID(b.Name); {
 		case reasons[b] == "":

@@ -92,7 +92,7 @@ func TestWhatPruningDeletes(t *testing.T) {
 		"nothing in a dry run":                  {Policy{Last: 2}, func(_ *repositorytest.Memory, _ []*repository.Manifest, o *PruneOptions) { o.DryRun = true }, "", nil, "not kept by any rule"},
 		"a backup is the newest although its clock was behind": {Policy{Last: 2}, func(_ *repositorytest.Memory, b []*repository.Manifest, _ *PruneOptions) {
 			b[0].Ordered = time.Now()
-		}, "5h 4h 3h 2h", nil, ""},
+		}, "5h 4h 3h", nil, "newest good backup"},
 		"no locked manifest": {Policy{Last: 2}, func(s *repositorytest.Memory, b []*repository.Manifest, _ *PruneOptions) {
 			s.Locks[repositorytest.ManifestKey(b[0])] = store.Lock{Until: time.Now().Add(time.Hour)}
 		}, "5h 4h 3h", nil, "locked until"},

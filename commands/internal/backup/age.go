@@ -135,7 +135,11 @@ func judgeAge(err error) error {
 
 // judgeSetback turns a cluster that may have lost data into a verdict with the next steps. It returns other errors as they are.
 func judgeSetback(err error, source *sources.Source) error {
-	if s, found := errors.AsType[*repository.SetbackError](err); found {
+	type lostData interface { // a repository.SetbackError, or the error for an emptied cluster
+		error
+		Advice(location string) string
+	}
+	if s, found := errors.AsType[lostData](err); found {
 		return cli.Verdict(hint.With(err, "%s", s.Advice(store.WithSlash(source.Location))))
 	}
 	return err

@@ -34,8 +34,9 @@ cluster, such as one of a rehearsal.
 
 Locked and unreadable backups are never deleted. These backups require --force:
 the newest good one and all after it, the newest verified one, those saved with
---keep, those from which a change log starts, and those whose manifest is in an
-archive tier. If any deletion is refused, nothing is deleted.
+--keep, the last one before the cluster was emptied, those from which a change
+log starts, and those whose manifest is in an archive tier. If any deletion is
+refused, nothing is deleted.
 
 ` + sources.DefaultRepositoryHelp + `
 

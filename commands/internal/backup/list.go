@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 func newSnapshotListCmd(a *app.App) *cobra.Command {
@@ -33,7 +34,8 @@ func newSnapshotListCmd(a *app.App) *cobra.Command {
 first, with the state of each (good, without quorum, damaged or incomplete) and
 its newest verification. If REPO has a change log, its windows follow: spans
 of time in which snapshot restore --to-time can restore every second. Snapshots that
-other tools have stored there are listed as foreign.
+other tools have stored there are listed as foreign. For each backup that stays
+even if no --keep-* rule keeps it, the list says why, and until when.
 
 The ID is the end of the name. Other commands accept REPO/ID or REPO/NAME. If REPO
 has several clusters, --context or --endpoints selects one of them.
@@ -68,7 +70,8 @@ usage or configuration.`,
 			for _, lost := range slices.Concat(found.LostBases(), found.SetbackWarnings(location), found.VanishedWarnings(location, a.Now())) {
 				a.Warn("%s", lost)
 			}
-			return errors.Join(a.Print(listResult(found, foreign, repo.Folder(), a.Now())), unreadBackups(found.Backups), sources.StoreKind(err))
+			stays := findExemptions(ctx, repo.Store, found, cluster, a.Now())
+			return errors.Join(a.Print(listResult(found, stays, foreign, repo.Folder(), a.Now())), unreadBackups(found.Backups), sources.StoreKind(err))
 		}),
 	}
 	f.BindS3(cmd, "")
@@ -99,6 +102,8 @@ type listedBackup struct {
 	Good bool   `json:"good"`
 	// EarlierHistory means that the cluster was rolled back or reinstalled after this backup. Only list sets it.
 	EarlierHistory bool `json:"earlierHistory,omitempty"`
+	// Stays says why pruning keeps it even if no rule does. Only list sets it.
+	Stays []retention.Exemption `json:"stays,omitempty"`
 	// Paths are the files that were saved with it. Only show sets them, with an identity.
 	Paths []string `json:"paths,omitempty"`
 }
@@ -107,12 +112,18 @@ func listed(b *repository.Backup) listedBackup {
 	return listedBackup{Backup: b, ID: repository.ShortID(b.Name), Good: b.Good()}
 }
 
-func listResult(found *repository.Contents, foreign []repository.Foreign, location string, now time.Time) output.Result {
+func listResult(found *repository.Contents, stays exemptions, foreign []repository.Foreign, location string, now time.Time) output.Result {
 	all := found.Backups
 	list := make([]listedBackup, len(all))
 	for i, b := range all {
 		list[i] = listed(b)
 		list[i].EarlierHistory = found.OtherHistory(b.ClusterID, b.Lineage) != ""
+		list[i].Stays = stays[b]
+	}
+	stays = stays.worthSaying(found)
+	table := func() ([]string, [][]string) {
+		header, rows := listTable(found, now)
+		return stays.withColumn(header, rows, all)
 	}
 	dated := datedBackups(found)
 	after := func(w io.Writer) {
@@ -136,9 +147,9 @@ func listResult(found *repository.Contents, foreign []repository.Foreign, locati
 				return
 			}
 			if output.IsScreen(w) {
-				writeBackupsByCluster(w, found, now)
+				writeBackupsByCluster(w, found, stays, now)
 			} else { // a pipe has room for the name
-				header, rows := listTable(found, now)
+				header, rows := table()
 				output.Columns(w, header, rows, optionalInList()...)
 			}
 			after(w)
@@ -151,13 +162,13 @@ func listResult(found *repository.Contents, foreign []repository.Foreign, locati
 			if len(all) == 0 && len(dated) > 0 {
 				return datedTable(dated)
 			}
-			return withShortIDs(listTable(found, now))
+			return withShortIDs(table())
 		},
 	}
 }
 
 // writeBackupsByCluster writes a table for each cluster. All tables have the same columns.
-func writeBackupsByCluster(w io.Writer, found *repository.Contents, now time.Time) {
+func writeBackupsByCluster(w io.Writer, found *repository.Contents, stays exemptions, now time.Time) {
 	all := found.Backups
 	header, rows := withShortIDs(listTable(found, now))
 	header, rows = withLabels(header, rows, all)
@@ -182,6 +193,7 @@ func writeBackupsByCluster(w io.Writer, found *repository.Contents, now time.Tim
 		output.Text(w, 2, "cluster "+repository.DescribeCluster(own, cluster))
 		output.Columns(w, header, ownRows)
 		output.Text(w, 2, listTotal(own))
+		stays.write(w, own)
 	}
 	output.OmittedFooter(w, omitted)
 }
@@ -197,7 +209,7 @@ func wideInList(all []*repository.Backup) []string {
 
 // optionalInList returns the columns that a narrow terminal omits.
 func optionalInList() []string {
-	return []string{"revision", "size", "encrypted", "labels", "created", "cluster"}
+	return []string{"stays", "revision", "size", "encrypted", "labels", "created", "cluster"}
 }
 
 // withShortIDs adds a first column to a table that begins with the names of backups.

@@ -49,7 +49,7 @@ func TestTheExampleOfRetentionIsRealOutput(t *testing.T) {
 		if err := cmp.Or(listErr, err); err != nil {
 			t.Fatal(err)
 		}
-		check("list "+location, listResult(found, nil, location, time.Now()), found.VanishedWarnings(location, time.Now())...)
+		check("list "+location, listResult(found, findExemptions(t.Context(), repo, found, "", time.Now()), nil, location, time.Now()), found.VanishedWarnings(location, time.Now())...)
 		check("prune "+location+" --keep-within 2d --keep-weekly 2 --dry-run", prunedResult(pruned))
 	})
 }

@@ -105,7 +105,7 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 	fs.StringVar(&f.Compression, "compress", "", "compression: none, zstd, or zstd:1 to zstd:22 (default none)")
 	fs.StringArrayVar(&f.labels, "label", nil, "label KEY=VALUE to add to the manifest; may be repeated")
 	fs.BoolVar(&f.Keep, "keep", false, "exempt this backup from pruning; --keep-* rules do not count it")
-	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier history that the cluster replaces on purpose, as age and verify print it when they report lost data")
+	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier history or backup whose data the cluster lacks on purpose, as age prints it when it reports lost data")
 	flagvalue.BindContinues(fs, &f.continues)
 	fs.BoolVar(&f.Overwrite, "overwrite", false, "replace the file TARGET even if it is not an older snapshot of the same cluster")
 	fs.BoolVar(&f.SkipUnchanged, "skip-unchanged", false, "store only a small record if the cluster has not changed since the last backup, and no files are included")

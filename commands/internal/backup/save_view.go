@@ -55,6 +55,7 @@ func savedResult(o outcome) output.Result {
 			if o.saved.Unchanged {
 				output.Lead(w, 2, output.Good, "Unchanged ", fmt.Sprintf("since backup %s, revision %d", m.Name, m.RevisionAfter))
 				writeLock(w, o.lockedUntil)
+				writePruned(w, o.pruned)
 				return
 			}
 			where := backupPath(o.target, m)
@@ -71,11 +72,22 @@ func savedResult(o outcome) output.Result {
 			output.Lead(w, 2, tone, lead, fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
 			output.Text(w, 2, savedDetails(o.target, o.saved))
 			writeLock(w, o.lockedUntil)
-			if o.pruned != nil {
-				output.Text(w, 2, prunedTotal(o.pruned))
-			}
+			writePruned(w, o.pruned)
 		},
 		Table: func() ([]string, [][]string) { return manifestTable(m) },
+	}
+}
+
+// writePruned names the backups that a save has deleted. p is nil if it has no rules.
+func writePruned(w io.Writer, p *retention.Pruned) {
+	if p == nil {
+		return
+	}
+	output.Text(w, 2, prunedTotal(p))
+	for _, d := range p.Decisions {
+		if d.Deleted {
+			fmt.Fprintf(w, "  deleted %s of %s\n", repository.ShortID(d.Backup.Name), output.Time(d.Backup.CreatedAt))
+		}
 	}
 }
 

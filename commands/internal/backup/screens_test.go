@@ -34,7 +34,7 @@ func TestScreens(t *testing.T) {
 		windows[i].ClusterID = sampleBackups()[0].ClusterID
 	}
 	for name, r := range map[string]output.Result{
-		"snapshot-list":        listResult(&repository.Contents{Backups: sampleBackups(), Windows: windows}, nil, "@main", time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)),
+		"snapshot-list":        listResult(&repository.Contents{Backups: sampleBackups(), Windows: windows}, nil, nil, "@main", time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)),
 		"snapshot-show":        {Table: func() ([]string, [][]string) { return manifestTable(&sampleBackups()[0].Manifest) }},
 		"snapshot-age":         ageResult(sampleAge()),
 		"snapshot-verify":      verifyResult(sampleVerifications()),

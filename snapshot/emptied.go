@@ -1,0 +1,78 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// findEmptying returns what the earlier backups and the new one say about an emptied cluster. isKnown is false if some cannot be read.
+func (k *keeper) findEmptying(ctx context.Context, m *repository.Manifest) (found *timeline.Emptying, isKnown bool) {
+	if k.listing == nil || k.earlier.err != nil {
+		return nil, false
+	}
+	own := &repository.Backup{Manifest: *m}
+	v := k.listing.View(m.ClusterID, append(slices.Clone(k.earlier.backups), own))
+	err := v.Load(ctx, func() timeline.Need { return v.Facts(own).History().NeedForEmptying() })
+	if err != nil || v.Timeline.IsInDoubt() {
+		return nil, false
+	}
+	return v.Facts(own).History().Emptying(), true
+}
+
+// takeAccepted removes the IDs of backups from the values of --supersede, and returns them. The others are lineages.
+func (s *Saved) takeAccepted() (ids []string) {
+	var lineages []string
+	for _, id := range s.supersede {
+		if repository.IsShortID(id) {
+			ids = append(ids, id)
+		} else {
+			lineages = append(lineages, id)
+		}
+	}
+	s.supersede = lineages
+	return ids
+}
+
+// judgeKeys records whether the cluster is emptied, and reports whether it has warned that this has just happened. accepted are
+// the backups whose keys the operator has given up. A writer that cannot read takes that on trust.
+func (s *Saved) judgeKeys(e earlier, accepted []string) (warned bool) {
+	m := s.Manifest
+	isCounted := m.Fingerprint != nil && m.Fingerprint.Census != nil
+	if !isCounted || !m.Quorum || e.emptying == nil {
+		s.warnOfUnused(accepted, "this backup has no quorum, or its keys were not counted")
+		return false
+	}
+	census := m.Fingerprint.Census
+	found, isKnown := e.emptying(m)
+	census.Judged = isKnown || len(accepted) > 0
+	if !isKnown || (found != nil && slices.Contains(accepted, repository.ShortID(found.After))) {
+		return false
+	}
+	s.warnOfUnused(accepted, "snapshot age reports no lost keys after this backup")
+	if found == nil {
+		return false
+	}
+	census.EmptiedAfter = found.After
+	census.KeysBefore = found.KeysBefore
+	if found.First == nil || found.First.Name != m.Name {
+		return false
+	}
+	id := repository.ShortID(found.After)
+	s.Warnings = append(s.Warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s, and the cluster has %s instead of %d; "+
+		"that backup stays, and snapshot age fails, until the keys are back. If that was a mistake, restore it:%s",
+		id, output.Count(int(found.KeysNow), "key"), found.KeysBefore, hint.Command("etcdkit", "snapshot", "restore", store.WithSlash(s.target)+id, "--plan")))
+	return true
+}
+
+func (s *Saved) warnOfUnused(accepted []string, why string) {
+	for _, id := range accepted {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("--supersede %s has no effect: %s", id, why))
+	}
+}

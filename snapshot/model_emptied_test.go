@@ -1,0 +1,81 @@
+package snapshot
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// This file has the checks of TestModel for the alert about an emptied cluster.
+
+// emptiedTruth follows all saves of an ordinary cluster, also those that are pruned later.
+type emptiedTruth struct {
+	after      string // the last backup before the cluster was emptied; "" if it is not
+	keysBefore int64
+
+	previous string
+	*state   // of previous
+}
+
+func (e *emptiedTruth) add(name string, now *state, supersede []string) {
+	switch {
+	case e.after != "":
+		isBack := 2*now.keys() >= e.keysBefore
+		if isBack || slices.Contains(supersede, repository.ShortID(e.after)) {
+			e.after = ""
+		}
+	case e.state != nil && e.born != now.born && 2*now.keys() < e.keys():
+		e.after = e.previous
+		e.keysBefore = e.keys()
+	}
+	e.previous = name
+	e.state = now
+}
+
+// explains reports whether the result of age is the alert for this truth, or no error if there is none.
+func (e *emptiedTruth) explains(err error) bool {
+	if err == nil || e.after == "" {
+		return err == nil && e.after == ""
+	}
+	return strings.Contains(err.Error(), "emptied: the oldest keys have all vanished after backup "+repository.ShortID(e.after))
+}
+
+func (s *simulation) ageError() error {
+	_, err := repository.Age(s.Context(), s.repo, s.cluster, 0, 0, time.Now())
+	return err
+}
+
+// checkAlert checks that age fails if, and only if, the cluster is emptied. It reports whether it is.
+func (s *simulation) checkAlert() bool {
+	if err := s.ageError(); !s.emptied.explains(err) {
+		s.fail("the cluster is emptied after %q, but age says: %v", s.emptied.after, err)
+	}
+	return s.emptied.after != ""
+}
+
+// acceptEmptying follows the advice of age, which must end the alert.
+func (s *simulation) acceptEmptying() {
+	type advising interface {
+		error
+		Advice(location string) string
+	}
+	alert, _ := errors.AsType[advising](s.ageError())
+	id := supersedeFlag.FindStringSubmatch(alert.Advice(s.repo.url))[1]
+	repo := store.Store(s.repo)
+	if s.oneIn(2) {
+		repo = putOnly{repo}
+	}
+	s.note("accepting the loss after %s through %T", id, repo)
+	isBack := 2*s.now.keys() >= s.emptied.keysBefore
+	s.save(repo, SaveOptions{Supersede: []string{id}}, true)
+	if isBack { // the save rightly says that the flag was not needed
+		s.warnings = slices.DeleteFunc(s.warnings, func(text string) bool { return strings.HasPrefix(text, "--supersede "+id+" has no effect") })
+	}
+	if s.checkAlert() {
+		s.fail("the advice of age has not ended the alert")
+	}
+}
