@@ -69,7 +69,7 @@ func (j *joining) canHoldCluster(ctx context.Context, p *Plan) error {
 		return failure
 	})
 	if status == nil {
-		p.warn("the size and the version of the cluster's data were not checked: %v", err)
+		p.warn("cannot check the size and the version of the cluster's data: %v", err)
 		return context.Cause(ctx)
 	}
 	if err := judgeRoom(p, j.roomFor(j.job, status.DbSize)); err != nil {
