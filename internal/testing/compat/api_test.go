@@ -1,4 +1,4 @@
-//go:build compat && unix
+//go:build compat && linux
 
 package compat_test
 
@@ -18,7 +18,7 @@ func TestTheGoAPIStaysCompatible(t *testing.T) {
 }
 
 // newestRelease is the release to which testdata/additions.txt refers.
-const newestRelease = "5b22b0c4"
+const newestRelease = "b58bb226"
 
 func TestTheGoAPIGrowsOnlyWithAReason(t *testing.T) {
 	t.Parallel()

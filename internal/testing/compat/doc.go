@@ -8,6 +8,8 @@
 //   - names.txt lists commands, flags, variables, JSON fields and metrics.
 //   - calls.txt has command lines with their exit codes, JSON fields and metrics.
 //   - stored.tar.gz has repositories that the release wrote, their keys, and the data directory of their cluster.
+//   - machine.tar.gz has the files of a machine after "snapshot init" and an unfinished "node restore". To record or
+//     to check them needs root. Releases before b58bb226 had neither command.
 //   - api.zip is the exported Go API, as apidiff writes it. Releases before 0c34fda5 promised none.
 //
 // To add a release, create its folder with a config.yaml, and run "make compat-record RELEASE=TAG". Never

@@ -1,4 +1,4 @@
-//go:build compat && unix
+//go:build compat && linux
 
 package compat_test
 
@@ -41,8 +41,12 @@ func TestRecord(t *testing.T) {
 	names := b.names(t)
 	writeLines(t, filepath.Join(release, "names.txt"), names)
 	recordAPI(t, b, release)
-	recordStored(t, b, release, func(command string) bool { return slices.Contains(names, "command etcdkit "+command) })
+	has := func(command string) bool { return slices.Contains(names, "command etcdkit "+command) }
+	recordStored(t, b, release, has)
 	recordCalls(t, b, release)
+	if has("snapshot init") {
+		recordMachine(t, b, release)
+	}
 }
 
 // recordAPI leaves out the internal packages, which apidiff writes but does not compare.
