@@ -131,7 +131,8 @@ func (o *operator) recoverCluster() {
 	const stepsForEachMachine = 8
 	r := recovery{operator: o, tried: map[string]bool{}, lastStep: o.step + stepsForEachMachine*len(o.all)}
 	for !r.isWhole() {
-		if r.step >= r.lastStep || !slices.ContainsFunc(r.mostUrgentFirst(), r.followHealth) {
+		hasTyped := r.step < r.lastStep && slices.ContainsFunc(r.mostUrgentFirst(), r.followHealth)
+		if !hasTyped && !r.closeOutdatedJobs() {
 			o.violated("the printed next steps do not lead to a healthy cluster")
 			return
 		}
@@ -145,12 +146,22 @@ func (o *operator) recoverCluster() {
 	}
 }
 
-// isWhole reports whether the machines are the voters of one cluster, and nothing is left to do.
-func (r recovery) isWhole() bool {
-	isLacking := func(s sight) bool {
-		return !r.seen.isInService(s.machine) || s.hasJob || len(s.members) != len(r.all)
-	}
+// isHealthy reports whether the machines are the voters of one cluster, and all are in service.
+func (r recovery) isHealthy() bool {
+	isLacking := func(s sight) bool { return !r.seen.isInService(s.machine) || len(s.members) != len(r.all) }
 	return len(r.seen.clusters) == 1 && r.seen.machines(isLacking) == nil
+}
+
+func (r recovery) withJob() []*machine {
+	return r.seen.machines(func(s sight) bool { return s.hasJob })
+}
+
+func (r recovery) isWhole() bool { return r.isHealthy() && r.withJob() == nil }
+
+// closeOutdatedJobs applies to a healthy cluster. A command that was killed in its last step has done its work, so
+// health rightly advises nothing. The record of its job must not hinder the next command, which must close it.
+func (r recovery) closeOutdatedJobs() (hasTyped bool) {
+	return r.isHealthy() && r.follow(advice{r.withJob(), []string{"node start"}})
 }
 
 // mostUrgentFirst begins with the machines on which a command is unfinished, and ends with those that work.
