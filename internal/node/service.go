@@ -124,18 +124,18 @@ func (m *Machine) startEtcd(ctx context.Context, clusterID uint64) error {
 	})
 }
 
-// awaitQuorum waits until this member serves a linearizable request. It needs no user, because etcd
+func (m *Machine) awaitQuorum(ctx context.Context) error { return m.awaitEtcd(ctx, m.checkQuorum) }
+
+// checkQuorum returns nil if this member serves a linearizable request. It needs no user, because etcd
 // checks that only afterwards.
-func (m *Machine) awaitQuorum(ctx context.Context) error {
+func (m *Machine) checkQuorum(ctx context.Context) error {
 	local := m.Client.At(m.LocalURL)
 	local.Auth = etcd.Auth{}
-	return m.awaitEtcd(ctx, func(ctx context.Context) error {
-		_, err := listMembers(ctx, local)
-		if err == nil || isDenied(err) || etcd.RefusedByLearner(err) {
-			return nil
-		}
-		return withLogs(m.Etcd, fmt.Errorf("etcd serves no requests: %w", err))
-	})
+	_, err := listMembers(ctx, local)
+	if err == nil || isDenied(err) || etcd.RefusedByLearner(err) {
+		return nil
+	}
+	return withLogs(m.Etcd, fmt.Errorf("etcd serves no requests: %w", err))
 }
 
 // alarm returns an alarm of the cluster, or "".

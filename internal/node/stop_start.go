@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -127,15 +126,15 @@ func (m *Machine) mayTakeBackStart(ctx context.Context) func(members []Peer) boo
 // awaitPossibleQuorum does not wait on the first nodes of a cluster that starts, because the operator starts the others
 // next. It counts them anew while it waits, because one may stop meanwhile.
 func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
-	return m.await(ctx, func(context.Context) error { // a silent peer would use up the time of the attempt
+	return m.awaitEtcd(ctx, func(context.Context) error { // a silent peer would use up the time of the attempt
 		if missing := m.missingForQuorum(ctx); len(missing) > 0 {
 			p.Next = distro.Steps{{Why: "the cluster has no quorum yet; on " + namesOf(missing) + ", start etcd", Command: m.Advice.Start}, checkHealth()}
 			p.lacksQuorum = true
 			return nil
 		}
-		attempt, cancel := context.WithTimeoutCause(ctx, m.Timeout, withLogs(m.Etcd, errors.New("etcd serves no requests")))
+		attempt, cancel := context.WithTimeout(ctx, m.Timeout)
 		defer cancel()
-		return m.awaitQuorum(attempt)
+		return m.checkQuorum(attempt)
 	})
 }
 
