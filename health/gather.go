@@ -158,7 +158,7 @@ func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options
 		return facts, slices.Concat(given, probes)[i].final
 	}
 	awaitSameLeader(ctx, doors, probes, opts)
-	answered()                         // the sample takes its time in a healthy cluster, too
+	answered()                           // the sample takes its time in a healthy cluster, too
 	former := make(chan []formerPeer, 1) // they may be off, so they are asked during the sample
 	go func() { former <- findFormerPeers(ctx, doors, list, opts) }()
 	examineAll(ctx, doors, given, probes, list, opts)
