@@ -81,7 +81,7 @@ func (r relation) judge(p *Plan, force bool) error {
 	if !r.isForeign() {
 		if p.MayContinue && r.nodeHasData {
 			p.warn("the data of this node has another history than the source, as after a new installation; "+
-				"the backups of the source follow the new cluster only with --continues %s", r.clusterID)
+				"the backups of the source follow the new cluster only if you confirm that, at the question or with --continues %s", r.clusterID)
 		}
 		return nil
 	}
