@@ -216,7 +216,8 @@ func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options,
 		return opts, nil, err
 	}
 	opts.Known = found.KeyPrefixes
-	if found.Advice.Encrypt != nil || found.Name == distro.Kubeadm {
+	hasOwnSteps := found.Name == distro.Kubeadm || found.Name == distro.Minikube
+	if found.Advice.Encrypt != nil || hasOwnSteps {
 		opts.Distribution = found.Name
 	}
 	opts.Config, err = f.encryptionConfig(a, node, found)

@@ -63,3 +63,16 @@ func TestTheConfigurationOfThisNodeIsTaken(t *testing.T) {
 		})
 	}
 }
+
+func TestTheScanKnowsThatItRunsOnMinikube(t *testing.T) {
+	t.Parallel()
+	const certs = "var/lib/minikube/certs/etcd/"
+	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard})
+	a.Global.Bind(pflag.NewFlagSet("scan", pflag.ContinueOnError), cli.Native)
+	a.Global.Discover = "auto"
+	a.Global.Root = fstest.MapFS{certs + "ca.crt": {}, certs + "server.crt": {}, certs + "server.key": {}}
+	opts, _, err := (&secretsFlags{failOn: []string{"plain"}}).options(a, "")
+	if err != nil || opts.Distribution != "minikube" {
+		t.Errorf("the steps are those of %q: %v", opts.Distribution, err)
+	}
+}
