@@ -24,13 +24,18 @@ type Contents struct {
 	NodeFiles  func(context.Context) ([]bundle.File, error)
 	WriteFiles []string
 
-	oldest  []mvccdb.Origin
-	secrets []apiserver.Sample
+	oldest     []mvccdb.Origin
+	secrets    []apiserver.Sample
+	apiServers []string
 }
 
 // ReadKeys completes the contents from the keys of the source. prefix is that of its objects of Kubernetes, or "".
 func (m *Machine) ReadKeys(ctx context.Context, c *Contents, keys *keyspace.File, prefix string) (err error) {
 	c.oldest, _, err = oldestIn(ctx, keys.DB)
+	if err != nil {
+		return err
+	}
+	c.apiServers, err = apiServersIn(ctx, keys, m.keyPrefix(prefix))
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,8 @@ type Plan struct {
 	Warnings []string     // what to know before the first step
 	Next     distro.Steps // what to do after the last one
 
+	// apiServers are the hosts that have an API server of the cluster to restore, but no member.
+	apiServers []string
 	// lacksQuorum means that etcd has started, but needs further nodes. The API server cannot become ready until they run.
 	lacksQuorum bool
 	// release, if set, gives back what the steps have taken. It is called after the last one, also after an error.

@@ -61,6 +61,7 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		return nil, err
 	}
 	m.addPeers(ctx, job, p.membersToAsk(source))
+	p.apiServers = m.apiServersWithoutEtcd(ctx, p, source)
 	// The old data stays in place until the new data is complete.
 	p.Steps = slices.Concat(m.stopSteps(), []Step{
 		{distro.RestoreData, "restore the source as the only member of a new cluster", func(ctx context.Context) error { return m.restoreData(ctx, job, source) }},
@@ -70,14 +71,23 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startRestored(ctx, p) }},
 	}, m.controllerSteps(p), m.apiServerSteps(p))
 	p.Next = afterRestore(job)
+	p.Next = slices.Insert(p.Next, len(p.Next)-1, startAPIServers(p.apiServers)...)
 	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.storedMembers(ctx)) == 0 {
 		p.warn("no other node was checked, because neither this node nor the source lists the members")
 	}
-	return p, m.refuseOthersAndSource(ctx, p)
+	return p, m.refuseAllOthers(ctx, p)
+}
+
+// refuseAllOthers returns an error while an etcd or an API server of the old cluster answers on another machine.
+func (m *Machine) refuseAllOthers(ctx context.Context, p *Plan) error {
+	if err := m.refuseOthersAndSource(ctx, p); err != nil {
+		return err
+	}
+	return m.refuseAPIServers(ctx, p, p.apiServers)
 }
 
 func (m *Machine) startRestored(ctx context.Context, p *Plan) error {
-	if err := m.refuseOthersAndSource(ctx, p); err != nil { // the question and the restore can take long
+	if err := m.refuseAllOthers(ctx, p); err != nil { // the question and the restore can take long
 		return err
 	}
 	if err := m.startEtcd(ctx, p.Job.ClusterID); err != nil {

@@ -1,12 +1,18 @@
 package node_test
 
 import (
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 
+	"go.etcd.io/bbolt"
+
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 func TestManifestsThatWereMovedByHand(t *testing.T) {
@@ -98,4 +104,96 @@ func TestTwoFilesWithOneBaseNameBothHaveACopy(t *testing.T) {
 	if m.read(second) != state || m.read(variables) != before {
 		t.Errorf("a file has not come back with %q", wayBack)
 	}
+}
+
+// forgetNames stores the members that have joined as etcd 3.5.1 to 3.5.19 did. The node must be stopped.
+func (m *machine) forgetNames() {
+	db, err := bbolt.Open(m.root+"/var/lib/etcd/member/snap/db", 0o600, nil)
+	must(m.t, err)
+	defer db.Close()
+	must(m.t, db.Update(func(tx *bbolt.Tx) error {
+		members, changed := tx.Bucket([]byte("members")), map[string]string{}
+		must(m.t, members.ForEach(func(id, member []byte) error {
+			changed[string(id)] = regexp.MustCompile(`"name":"cp[23]".*`).ReplaceAllString(string(member), `"isLearner":true}`)
+			return nil
+		}))
+		for id, member := range changed {
+			must(m.t, members.Put([]byte(id), []byte(member)))
+		}
+		return nil
+	}))
+}
+
+func TestLongMembersThatAnOldEtcdHasStoredWithoutNames(t *testing.T) {
+	need.SecondTier(t)
+	if !isolatedWith(t, reference.Etcd35) {
+		return
+	}
+	all := newCluster(t, 3, false, "snapshot-count=3")
+	cp1 := all[0]
+	for range 4 { // until a raft snapshot has the names
+		cp1.want(0, "put state first")
+	}
+	cp1.want(0, stop)
+	for _, m := range all[1:] {
+		m.powerOff()
+		m.link("del")
+	}
+	cp1.forgetNames()
+	cp1.refuses("node restore /var/lib/etcd --yes", "--lost cp2,cp3")
+	cp1.want(0, "node restore /var/lib/etcd --dry-run --lost cp2,cp3")
+	cp1.want(0, start+" --deadline 2m", "no quorum yet; on cp2, cp3")
+}
+
+func TestLongALoadBalancerOnThePortOfAPeer(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 2, true)
+	cp1, cp2 := all[0], all[1]
+	cp1.want(0, save)
+	cp2.want(0, stop)
+	const dryRun = restore + " --api-servers-stopped --dry-run"
+	listener, err := net.Listen("tcp", cp2.address+":6443")
+	must(t, err)
+	defer listener.Close()
+	cp1.refuses(dryRun+" --command-timeout 3s", "an API server answers on cp2") // one that starts says nothing yet
+
+	go func() { // as haproxy does without a backend
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			conn.Close()
+		}
+	}()
+	cp1.want(0, dryRun)
+}
+
+func TestAnAPIServerOnAMachineWithoutEtcd(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	cp1 := newCluster(t, 1, false)[0]
+	other := &machine{t: t, name: "other", address: "10.0.0.2"}
+	other.link("add")
+	listener, err := net.Listen("tcp", other.address+":6443")
+	must(t, err)
+	api := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+	api.Listener = listener
+	api.StartTLS()
+	defer api.Close()
+
+	cp1.want(0, save) // before the other API server has come
+	for _, host := range []string{cp1.address, other.address} {
+		cp1.want(0, "put --yes --force /registry/masterleases/"+host+" lease")
+	}
+	cp1.want(0, "snapshot save /var/lib/later/")
+	cp1.refuses(restore, "an API server answers on 10.0.0.2,", "etcdkit node stop")
+	cp1.want(0, restore+" --dry-run --force", "restart it after the restore")
+
+	cp1.want(0, stop)
+	must(t, os.RemoveAll(cp1.root+"/var/lib/etcd"))
+	const later = "node restore /var/lib/later/latest --yes"
+	cp1.refuses(later, "an API server answers on 10.0.0.2,")
+	api.Close()
+	cp1.want(0, later, "on 10.0.0.2, start the API server")
 }
