@@ -1,8 +1,9 @@
 // Package nodes tests the guides on real nodes. Run it with make test-nodes.
 //
 // Each machine is systemd as process 1, in namespaces of its own. kubeadm, the kubelet, containerd, the control plane, etcd,
-// SSH and the S3 server are real. kube-proxy and CoreDNS only sleep, so Services and DNS do not work. The machines have no
-// route out, and change no setting of the kernel. There is no crictl: use pidof, or ctr -n k8s.io.
+// minikube, SSH and the S3 server are real. kube-proxy and CoreDNS only sleep, so Services and DNS do not work. The machines have
+// no route out, and change no setting of the kernel. There is no crictl: use pidof, or ctr -n k8s.io. minikube gets the stand-ins
+// in testdata/minikube for crictl and sudo.
 //
 // The script prepare downloads the programs, and rig runs the machines. The scenarios share one cluster; after one that
 // fails or destroys it, it returns to its first state. To keep it between runs, name a folder for it:

@@ -38,6 +38,9 @@ func TestRebuildWithHandMadeEncryption(t *testing.T) {
 	if after := cp4.run(settings); after != before {
 		t.Errorf("the settings have changed from\n%s\nto\n%s", before, after)
 	}
+	if stored := cp4.run("kubectl -n kube-system get configmap kubeadm-config -o yaml", "ClusterConfiguration"); strings.Contains(stored, "disabled: true") {
+		t.Errorf("an upgrade would skip an add-on:\n%s", stored)
+	}
 	cp4.run("grep -x 'maxPods: 200' /var/lib/kubelet/config.yaml")
 	cp4.run("kubectl delete node cp1 cp2 cp3")
 	cp4.startPod("later")
