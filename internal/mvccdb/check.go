@@ -237,10 +237,8 @@ func (c *checker) finish() error {
 	r, h := &c.report, c.history
 	r.Revision, r.First, r.Last = h.current(), h.first, h.last
 	r.Revisions, r.Tombstones = h.revisions, h.tombstones
-	r.LiveKeys, r.LiveRecords = h.live, h.live
-	if h.liveEmpty {
-		r.LiveKeys--
-	}
+	r.LiveKeys = h.liveKeys()
+	r.LiveRecords = h.live
 	r.HashKV, r.Hash = h.hashKV(), c.hash.crc
 	if h.gap != nil {
 		c.warn(h.gap)

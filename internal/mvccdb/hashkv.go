@@ -117,8 +117,7 @@ type revisionDigest struct {
 // digest returns the digest of a batch. Several goroutines may call it at the
 // same time.
 func (h *history) digest(b *Batch) (*digest, error) {
-	d := h.digests.Get().(*digest)
-	*d = digest{revisions: d.revisions[:0]}
+	d := h.newDigest()
 	undecoded := b.undecoded
 	for i := range b.Records {
 		r := &b.Records[i]
@@ -130,10 +129,8 @@ func (h *history) digest(b *Batch) (*digest, error) {
 		if h.rev != 0 && r.Rev.Main > h.rev {
 			continue
 		}
-		rd := revisionDigest{
-			tombstone: r.Tombstone, noName: len(r.Key) == 0,
-			old: r.Rev.Main <= h.compact && !h.distinct, never: r.Rev.Main == h.compact && r.Tombstone,
-		}
+		rd := h.classify(r.Rev, r.Tombstone)
+		rd.noName = len(r.Key) == 0
 		switch {
 		case rd.old:
 			rd.crc = crc32.Update(crc32.Update(0, crcTable(), r.RawKey), crcTable(), r.RawValue)
@@ -151,6 +148,18 @@ func (h *history) digest(b *Batch) (*digest, error) {
 		d.follow(at, false, h.compact)
 	}
 	return d, nil
+}
+
+// newDigest returns an empty digest.
+func (h *history) newDigest() *digest {
+	d := h.digests.Get().(*digest)
+	*d = digest{revisions: d.revisions[:0]}
+	return d
+}
+
+// classify begins the digest of a revision with its part in the hash.
+func (h *history) classify(rev Revision, tombstone bool) revisionDigest {
+	return revisionDigest{tombstone: tombstone, old: rev.Main <= h.compact && !h.distinct, never: rev.Main == h.compact && tombstone}
 }
 
 // follow counts a record, and records a gap between it and the previous one.
@@ -258,6 +267,14 @@ func (h *history) add(r *revisionDigest) error {
 		h.broken = h.checkVersion(r, link)
 	}
 	return nil
+}
+
+// liveKeys returns the number of keys that clients can see.
+func (h *history) liveKeys() int {
+	if h.liveEmpty {
+		return h.live - 1
+	}
+	return h.live
 }
 
 // current returns the current revision of the database.

@@ -41,7 +41,7 @@ type Streamed struct {
 // summary of each page, because the pages in use are known only at the end.
 //
 // It reports no warnings, and does not check what requires the revisions in order: the hashes, the number
-// of live keys, and the sequence of the versions of a key.
+// of live keys, and the sequence of the versions of a key. A StreamChecker adds these.
 type Examiner struct {
 	full, free chan []byte
 	done       chan struct{}
@@ -117,6 +117,7 @@ type pageStream struct {
 	unexamined string
 	tooLarge   bool // the database is too large; only the search for the oldest keys continues
 	origins    originTable
+	replay     *replay // only set by a StreamChecker
 }
 
 // write adds the next bytes of the stream.
@@ -234,6 +235,8 @@ func (s *pageStream) shorten(p *page) (short summary, ok bool) {
 		return appendBranch(s.buf, p)
 	case p.flags == flagBranch || p.count == 0:
 		return nil, false
+	case f != nil && s.replay != nil: // the walk must see the warning
+		return nil, false
 	case s.isOldRoot(p):
 		return append(s.buf, byte(kindOldRoot)), true
 	}
@@ -275,6 +278,9 @@ func (s *pageStream) addOldest(id uint64, b []byte) {
 // leaf is damaged, or belongs to another bucket.
 func (s *pageStream) spanOf(p *page) (short summary, ok bool) {
 	sum := span{overflow: uint64(p.overflow)}
+	if s.replay != nil {
+		s.replay.stubs.begin()
+	}
 	for i := range int(p.count) {
 		e := p.element(i)
 		if e.bucket {
@@ -285,7 +291,14 @@ func (s *pageStream) spanOf(p *page) (short summary, ok bool) {
 			return nil, false
 		}
 		sum.add(&rec)
-		s.origins.add(&rec, p.id)
+		if s.replay != nil {
+			s.replay.stubs.add(&rec)
+		} else {
+			s.origins.add(&rec, p.id)
+		}
+	}
+	if s.replay != nil {
+		sum.stubs = s.replay.stubs.finish()
 	}
 	return appendSpan(s.buf, &sum), true
 }

@@ -83,6 +83,9 @@ func (w *streamWalk) walkDatabase(ctx context.Context, db *DB) error {
 		_ = w.damage(d)
 	}
 	w.last = Revision{Main: max(1, w.compact)}
+	if w.replay != nil {
+		w.replay.history.compact = w.compact
+	}
 	var reached PageSet
 	reached.reset(db.present() + 1)
 	w.reader = reader{db: db, reached: &reached}
@@ -100,6 +103,9 @@ func (w *streamWalk) walkDatabase(ctx context.Context, db *DB) error {
 	}
 	for _, d := range bucketDamage(names, w.report.DamageCount > 0) {
 		_ = w.damage(d)
+	}
+	if w.replay != nil && len(w.reader.warnings) > 0 {
+		w.replay.hasWarning = true
 	}
 	w.report.Revision = max(1, w.last.Main, w.compact)
 	w.report.Origins = w.origins.oldest(w.report.Revision, reached.Has)
@@ -165,6 +171,12 @@ func (w *streamWalk) leaf(p *page) error {
 			var one span
 			one.add(&rec)
 			w.add(&one)
+			if w.replay == nil || err != nil {
+				continue
+			}
+			if err := w.replay.addRecord(&rec); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -194,7 +206,13 @@ func (w *streamWalk) span(c child, s span) error {
 		return wrong("the last key %s is not less than the first key of the next page, %s", show(last), show(c.upper))
 	}
 	w.add(&s)
-	return nil
+	if w.replay == nil {
+		return nil
+	}
+	if c.lower != nil && string(first) != string(c.lower) { // see firstKeyFault
+		w.replay.hasWarning = true
+	}
+	return w.replay.addLeaf(s.stubs)
 }
 
 // add counts revisions.

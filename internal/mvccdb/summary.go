@@ -83,6 +83,7 @@ func (f *fields) mark(before mark) mark {
 type span struct {
 	first, last                 mark
 	count, tombstones, overflow uint64
+	stubs                       stubRange // zero without a StreamChecker
 }
 
 func (s *span) add(rec *Record) {
@@ -101,13 +102,22 @@ func appendSpan(b []byte, s *span) summary {
 	b = appendMark(b, s.last, s.first)
 	b = binary.AppendUvarint(b, s.count)
 	b = binary.AppendUvarint(b, s.tombstones)
-	return binary.AppendUvarint(b, s.overflow)
+	b = binary.AppendUvarint(b, s.overflow)
+	if s.stubs.size == 0 {
+		return b
+	}
+	b = binary.AppendUvarint(b, uint64(s.stubs.at))
+	return binary.AppendUvarint(b, uint64(s.stubs.size))
 }
 
 func (s summary) span() span {
 	f := fields(s[1:])
 	first := f.mark(mark{})
-	return span{first: first, last: f.mark(first), count: f.number(), tombstones: f.number(), overflow: f.number()}
+	sum := span{first: first, last: f.mark(first), count: f.number(), tombstones: f.number(), overflow: f.number()}
+	if len(f) > 0 {
+		sum.stubs = stubRange{at: int64(f.number()), size: int64(f.number())}
+	}
+	return sum
 }
 
 func appendFault(b []byte, f *fault) summary {

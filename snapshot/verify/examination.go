@@ -2,6 +2,7 @@ package verify
 
 import (
 	"context"
+	"io"
 	"sync"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -13,14 +14,20 @@ import (
 // while the file is still being hashed, which takes only one processor.
 type examination struct {
 	result  func() (examined, error) // examines the snapshot, or waits until that is done
-	cancel  context.CancelFunc
+	stream  io.Writer                // gets the snapshot instead of a copy; nil if a file is examined
+	cancel  func()
 	running sync.WaitGroup
 }
 
 type examined struct {
-	db     *mvccdb.DB // nil if the snapshot cannot be opened
+	db     recordReader // nil if the snapshot cannot be opened
 	report *mvccdb.Report
 	sealed *sealedSecrets
+}
+
+// recordReader reads a record of an examined database again.
+type recordReader interface {
+	RecordAt(offset int64, rev mvccdb.Revision) (mvccdb.Record, error)
 }
 
 func newExamination(ctx context.Context, of *stream.Copy, report progress.Func) *examination {

@@ -46,24 +46,35 @@ func (s *sealedSecrets) collect(b *mvccdb.Batch) func() error {
 	var changes []change
 	for i := range b.Records {
 		if r := &b.Records[i]; isSecret(r.Key) {
-			changes = append(changes, change{string(r.Key), sealedSecret{kube.Classify(r.Value), r.Offset, r.Rev}})
+			changes = append(changes, change{string(r.Key), secretOf(r)})
 		}
 	}
 	return func() error {
 		for _, c := range changes {
-			if c.storage.Format == kube.Encrypted {
-				s.byKey[c.key] = c.sealedSecret
-			} else {
-				delete(s.byKey, c.key)
-			}
+			s.set(c.key, c.sealedSecret)
 		}
 		return nil
 	}
 }
 
+// add adds the next record of a Secret.
+func (s *sealedSecrets) add(r *mvccdb.Record) { s.set(string(r.Key), secretOf(r)) }
+
+func secretOf(r *mvccdb.Record) sealedSecret {
+	return sealedSecret{kube.Classify(r.Value), r.Offset, r.Rev}
+}
+
+func (s *sealedSecrets) set(key string, secret sealedSecret) {
+	if secret.storage.Format == kube.Encrypted {
+		s.byKey[key] = secret
+	} else {
+		delete(s.byKey, key)
+	}
+}
+
 // judge returns the keys that the Secrets need, or nil if none is encrypted. It tries one Secret of each key with the
 // configuration of the options, or else with those among the included files.
-func (s *sealedSecrets) judge(ctx context.Context, db *mvccdb.DB, files []bundle.File, opts Options) (*repository.Secrets, error) {
+func (s *sealedSecrets) judge(ctx context.Context, db recordReader, files []bundle.File, opts Options) (*repository.Secrets, error) {
 	if len(s.byKey) == 0 {
 		return nil, nil
 	}

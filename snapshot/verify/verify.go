@@ -195,11 +195,31 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 	if err := freespace.Require(opts.Scratch, s.scratchBytes(opts), "--scratch"); err != nil {
 		return nil, fmt.Errorf("verify %s: %w", s.name, err)
 	}
+	v, err := verifyOnce(ctx, s, opts, s.canStream(opts))
+	if errors.Is(err, errNeedsCopy) {
+		v, err = verifyOnce(ctx, s, opts, false)
+	}
+	if v != nil {
+		v.LeftAlone = left
+	}
+	return v, err
+}
+
+// verifyOnce reads the data once. With asStream, it makes no copy, and may return errNeedsCopy.
+func verifyOnce(ctx context.Context, s subject, opts Options, asStream bool) (_ *repository.Verification, err error) {
 	v := newVerifier(s.name, opts)
-	v.LeftAlone, v.WithoutQuorum = left, s.manifest != nil && !s.manifest.Quorum
+	v.WithoutQuorum = s.manifest != nil && !s.manifest.Quorum
 	from := &stream.Copy{Dir: opts.Scratch, Flag: "--scratch"}
 	defer from.Remove()
-	exam := newExamination(ctx, from, opts.Progress)
+	var exam *examination
+	if asStream {
+		exam, err = newStreamedExamination(ctx, s.manifest.SnapshotBytes, opts)
+	} else {
+		exam = newExamination(ctx, from, opts.Progress)
+	}
+	if err != nil {
+		return nil, err
+	}
 	defer exam.stop()
 	readable, err := v.checkBytes(ctx, s, opts, from, exam)
 	if err != nil || v.close().Result == repository.ResultBad {
@@ -282,8 +302,8 @@ func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *s
 	return v.checkSnapshot(s.manifest, plain, decodeErr, opts.Now().Sub(start)), nil
 }
 
-// decode reads the snapshot to its end. It copies it into to, unless the local file can be
-// examined itself or only the stored bytes are checked.
+// decode reads the snapshot to its end. It copies it into to, unless the stream or the local file can be
+// examined itself, or only the stored bytes are checked.
 func (s subject) decode(stored *storedData, opts Options, to *stream.Copy, exam *examination) (*stream.Checked, error) {
 	decoded, encoded, err := s.manifest.Decoder()(stored, opts.Identities)
 	if err != nil {
@@ -305,6 +325,8 @@ func (s subject) decode(stored *storedData, opts Options, to *stream.Copy, exam 
 	switch {
 	case opts.Level == repository.LevelStored:
 		return plain, codec.Copy(io.Discard, plain)
+	case exam.stream != nil:
+		return plain, codec.Copy(exam.stream, plain)
 	case s.file != "" && !encoded:
 		if err := to.Use(s.file); err != nil {
 			return plain, err
