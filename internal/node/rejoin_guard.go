@@ -140,7 +140,7 @@ func (j *joining) guardReplacement(facts health.Facts) error {
 		case j.Force:
 			j.plan.warn("the quorum without this node was not checked, because this node cannot see enough voters")
 		default:
-			return hint.With(refuse("this node cannot see enough voters to tell whether they have quorum without it: %s", change.After),
+			return hint.With(refuse("this node cannot see enough voters to check whether they have quorum without it: %s", change.After),
 				"name the client URLs of the other members with --endpoints; if they certainly run, add --force")
 		}
 	}

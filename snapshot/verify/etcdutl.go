@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -38,8 +39,8 @@ func (v verifier) askEtcdutl(ctx context.Context, snapshot *os.File, ours *mvccd
 	case err != nil:
 		v.add(check, repository.ResultUnknown, "etcdkit finds no damage, but upstream's check fails: "+withoutData(err), took)
 	case theirs.Hash != ours.Hash || theirs.TotalKey != ours.LiveRecords:
-		v.add(check, repository.ResultUnknown, fmt.Sprintf("upstream's check finds %d keys and the hash %x, but etcdkit finds %d and %x",
-			theirs.TotalKey, theirs.Hash, ours.LiveRecords, ours.Hash), took)
+		v.add(check, repository.ResultUnknown, fmt.Sprintf("upstream's check finds %s and the hash %x, but our own finds %d and %x",
+			output.Count(theirs.TotalKey, "key"), theirs.Hash, ours.LiveRecords, ours.Hash), took)
 	default:
 		v.add(check, repository.ResultOK, "upstream's check agrees", took)
 	}

@@ -61,7 +61,7 @@ func (s *setup) planJob(ctx context.Context) error {
 	case errors.Is(err, backupjob.ErrNoScheduler) && !j.installs():
 		return nil
 	case err != nil && j.wanted == 0: // the rest works without a scheduler
-		s.a.Warn("cannot tell whether a job is scheduled: %v", err)
+		s.a.Warn("cannot check whether a job is scheduled: %v", err)
 		return nil
 	case err != nil || !j.installs():
 		return err
