@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
@@ -49,8 +50,9 @@ func (s *simulation) pruneHours(repo store.Store, hours int) (deleted []string) 
 	return deleted
 }
 
-func TestTenTimesTheUnprovenBackupsNeedNoMoreRequests(t *testing.T) {
+func TestLongTenTimesTheUnprovenBackupsNeedNoMoreRequests(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	reads := func(n int) map[string]int64 {
 		reads := map[string]int64{}
 		synctest.Test(t, func(t *testing.T) {
@@ -102,8 +104,9 @@ func TestAPruneOfUnprovenBackupsKeepsAnEarlierHistory(t *testing.T) {
 }
 
 // One host is gone, two save with their files, and all keys were deleted once.
-func TestKeptFilesAndKeysNeedNoMoreRequests(t *testing.T) {
+func TestLongKeptFilesAndKeysNeedNoMoreRequests(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	reads := func(n int) (count int64) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSimulation(t, 0)

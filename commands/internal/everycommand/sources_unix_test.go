@@ -38,8 +38,14 @@ type sourceCommand struct {
 	readsLog bool
 }
 
-func TestEveryCommandAgreesOnEveryFormOfSource(t *testing.T) {
+func TestEveryFormOfSourceOpens(t *testing.T) {
 	t.Parallel()
+	checkSources(t, []sourceCommand{{"db keys SOURCE", sources.Databases, `shop/STATE`, true}})
+}
+
+func TestLongEveryCommandAgreesOnEveryFormOfSource(t *testing.T) {
+	t.Parallel()
+	need.SecondTier(t)
 	const backups = sources.Repositories | sources.Backup
 	checkSources(t, []sourceCommand{
 		{"snapshot restore SOURCE --data-dir NEW -o json", sources.Databases | sources.Pipe, `"sourceRevision": ?REVISION,`, false},

@@ -292,7 +292,8 @@ func TestAnAPIServerThatIsNotReady(t *testing.T) {
 }
 
 // Each command is killed before each step, and once more between each step and its record.
-func TestTheSameCommandFinishesAfterARebootAtEachStep(t *testing.T) {
+func TestLongTheSameCommandFinishesAfterARebootAtEachStep(t *testing.T) {
+	need.SecondTier(t)
 	for name, systemd := range map[string]bool{"pods": false, "systemd": true} {
 		t.Run(name, func(t *testing.T) {
 			if !isolated(t) {
