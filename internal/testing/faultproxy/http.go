@@ -189,6 +189,11 @@ func (p *HTTP) serve(w http.ResponseWriter, r *http.Request, forward http.Handle
 	if rule.NoHeader != "" {
 		r.Header.Del(rule.NoHeader)
 	}
+	if r.ContentLength > 0 {
+		// The server closes the body when the response begins. The transport may only then read once more to find the end,
+		// and after that error it would cut the response.
+		r.Body = io.NopCloser(io.LimitReader(r.Body, r.ContentLength))
+	}
 	if rule.CutSend != 0 {
 		r.Body = &cutReader{ReadCloser: r.Body, left: max(rule.CutSend, 0)}
 	}
