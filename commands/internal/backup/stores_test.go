@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -127,6 +128,8 @@ func TestABackupWhoseManifestIsArchived(t *testing.T) {
 	do(0, "snapshot save DIR/ --compress zstd", "")
 	name := strings.TrimSpace(do(0, "snapshot list DIR/ -o name", ""))
 	proxy.Add(faultproxy.Rule{Method: http.MethodGet, Path: name, Status: 403, Code: "InvalidObjectState"})
+	// Only the name shows that the archived backup is older than the others, and it has whole seconds.
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 	for range 3 {
 		do(0, "put a 1", "")
 		do(0, "snapshot save DIR/", "")
