@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -96,7 +97,11 @@ func (m *Machine) walOf(dir datadir.Dir) string {
 
 // records returns the jobs of this node that can be read, the newest first.
 func records() (jobs []*Job) {
-	finished, _ := filepath.Glob(filepath.Join(stateDir, "*", filepath.Base(jobFile))) // the pattern is valid
+	entries, _ := os.ReadDir(stateDir) // a node that has had no job lacks the folder
+	var finished []string
+	for _, entry := range entries {
+		finished = append(finished, filepath.Join(stateDir, entry.Name(), filepath.Base(jobFile)))
+	}
 	for _, path := range slices.Backward(append(finished, jobFile)) {
 		if job, err := readJob(path); err == nil {
 			jobs = append(jobs, job)

@@ -1,11 +1,9 @@
-package timeline_test
+package timeline
 
 import (
 	"fmt"
 	"testing"
 	"time"
-
-	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // counted describes a backup by the create revision of its oldest key, and its number of keys.
@@ -15,19 +13,19 @@ type counted struct {
 }
 
 // historyOf returns the history of hourly backups whose writers cannot read. Their names are "0", "1" and so on.
-func historyOf(all []counted) *timeline.History {
-	var facts timeline.Facts
+func historyOf(all []counted) *History {
+	var facts Facts
 	for i, c := range all {
-		keys := timeline.NewKeys(0, []timeline.Key{{Created: c.oldest, Name: "a", UID: timeline.NoMark}})
-		keys.Census = &timeline.Census{Keys: c.keys, Step: max(1, c.step), Judged: c.isAccepted}
+		keys := NewKeys(0, []Key{{Created: c.oldest, Name: "a", UID: NoMark}})
+		keys.Census = &Census{Keys: c.keys, Step: max(1, c.step), Judged: c.isAccepted}
 		at, revision := time.Date(2026, 3, 1, i, 0, 0, 0, time.UTC), int64(1000*(i+1))
 		facts.Listed = append(facts.Listed, fmt.Sprint(i))
-		facts.Backups = append(facts.Backups, &timeline.Backup{
+		facts.Backups = append(facts.Backups, &Backup{
 			Name: fmt.Sprint(i), Known: true, Intact: true, Quorum: true, Lineage: "a", Keys: keys,
 			Earliest: revision, Latest: revision, Created: at, Completed: at, Order: at,
 		})
 	}
-	return timeline.New(facts).Current()
+	return New(facts).Current()
 }
 
 func TestWhenAClusterIsEmptied(t *testing.T) {
@@ -50,19 +48,19 @@ func TestWhenAClusterIsEmptied(t *testing.T) {
 	} {
 		// A prune a year later must keep the backup with the keys, and must not change the answer.
 		h := historyOf(tc.all)
-		p := timeline.Pruning{History: h, Doomed: map[*timeline.Backup]bool{}, Now: time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)}
+		p := Pruning{History: h, Doomed: map[*Backup]bool{}, Now: time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)}
 		for _, b := range h.Backups[1 : len(h.Backups)-1] {
 			p.Doomed[b] = true
 		}
 		p.Doomed[h.Backups[0]] = tc.after != ""
 		plan := p.Plan()
-		var left timeline.Facts
+		var left Facts
 		for _, b := range h.Backups {
 			if !plan.Doomed[b] {
 				left.Backups = append(left.Backups, new(*b))
 			}
 		}
-		for when, e := range map[string]*timeline.Emptying{"before": h.Emptying(), "after": timeline.New(left).Current().Emptying()} {
+		for when, e := range map[string]*Emptying{"before": h.Emptying(), "after": New(left).Current().Emptying()} {
 			got := ""
 			if e != nil {
 				got = e.Last.Name
