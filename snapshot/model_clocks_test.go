@@ -3,10 +3,8 @@ package snapshot
 import (
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -23,23 +21,16 @@ const (
 )
 
 func TestModelOfClocks(t *testing.T) {
+	need.FirstTier(t)
 	t.Parallel()
-	runClockSeeds(t, 20)
+	runSeeds(t, simulateClocks, firstTierSeeds)
 }
 
 // TestLongModelOfClocks accepts the flags of TestModel.
 func TestLongModelOfClocks(t *testing.T) {
 	need.SecondTier(t)
 	t.Parallel()
-	runClockSeeds(t, *seeds)
-}
-
-func runClockSeeds(t *testing.T, count int) {
-	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
-		t.Run(strconv.Itoa(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { simulateClocks(t, uint64(seed)) })
-		})
-	}
+	runSeeds(t, simulateClocks, secondTierSeeds)
 }
 
 // clockHost is a machine with a backup job.

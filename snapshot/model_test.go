@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -17,42 +18,63 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 var (
-	seeds     = flag.Int("seeds", 200, "number of repositories that TestModel generates")
+	seeds     = flag.Int("seeds", 0, "number of repositories that each model generates (default: as many as its tier allows)")
 	firstSeed = flag.Int("first-seed", 0, "seed of the first one")
 )
 
-// rareSeeds are always run, because they have found faults that the first seeds miss. A new step in the simulation
-// changes what they generate.
+// The number of repositories that a model generates without -seeds.
+const (
+	firstTierSeeds  = 20
+	secondTierSeeds = 200
+)
+
+// rareSeeds have found faults that the first seeds miss. A new step in the simulation changes what they generate.
 var rareSeeds = []int{459, 1218, 1337, 6213, 21592, 23832}
 
 // TestModel generates repositories, and compares the answers of all commands with each other and with the true history. To see
-// one repository again, run TestModel/SEED with -first-seed SEED.
+// one repository again, run it with -first-seed SEED -seeds 1.
 func TestModel(t *testing.T) {
+	need.FirstTier(t)
 	t.Parallel()
-	sample := slices.DeleteFunc(slices.Clone(rareSeeds), func(seed int) bool { return *firstSeed <= seed && seed < *firstSeed+*seeds })
-	for seed := range *seeds {
-		sample = append(sample, *firstSeed+seed)
+	runSeeds(t, simulateSteps, firstTierSeeds)
+}
+
+func TestLongModel(t *testing.T) {
+	need.SecondTier(t)
+	t.Parallel()
+	runSeeds(t, simulateSteps, secondTierSeeds, rareSeeds...)
+}
+
+// runSeeds runs a model with count seeds, or as many as -seeds says, and with the rare ones.
+func runSeeds(t *testing.T, model func(*testing.T, uint64), count int, rare ...int) {
+	sample := slices.Clone(rare)
+	for i := range cmp.Or(*seeds, count) {
+		sample = append(sample, *firstSeed+i)
 	}
-	for _, seed := range sample {
+	slices.Sort(sample)
+	for _, seed := range slices.Compact(sample) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := newSimulation(t, uint64(seed))
-				s.months = s.ordinary && seed%2 == 1
-				for range 4 + s.IntN(20) {
-					s.step()
-				}
-				s.checkReaders()
-				s.prune()
-				s.followPruneAdvice()
-			})
+			synctest.Test(t, func(t *testing.T) { model(t, uint64(seed)) })
 		})
 	}
+}
+
+func simulateSteps(t *testing.T, seed uint64) {
+	s := newSimulation(t, seed)
+	s.months = s.ordinary && seed%2 == 1
+	for range 4 + s.IntN(20) {
+		s.step()
+	}
+	s.checkReaders()
+	s.prune()
+	s.followPruneAdvice()
 }
 
 var atEnd = repository.Moment{Revision: archive.End}
