@@ -17,6 +17,8 @@ type Pruning struct {
 	KeepLog time.Duration
 	Windows Windows // only needed with KeepLog
 	Prober
+	// Witnesses returns those of some backups that the rules need to judge the clocks of the kept ones. It can be nil.
+	Witnesses func(present, kept []*Backup) []*Backup
 }
 
 // Prober finds the facts that cost a download. Each answer is false in doubt.
@@ -50,6 +52,7 @@ const (
 	InDoubt                      // something that cannot be read may show that it has another history
 	Emptied                      // see Emptying
 	ShowsKeys                    // without it, the other backups would show another Emptying
+	ShowsClock                   // see Pruning.Witnesses
 )
 
 // Plan says what a prune does.
@@ -83,7 +86,7 @@ func (p Pruning) newPlanner() *planner {
 // stepsWithoutLog returns the steps of a plan whose backups keep no log. They come last, after the log was cut.
 func stepsWithoutLog() []func(*planner) {
 	return []func(*planner){
-		(*planner).keepBeforeEmptying, (*planner).keepBeforeVanishedKeys, (*planner).keepFiles, (*planner).keepBeforeRollback, (*planner).keepEvidence,
+		(*planner).keepBeforeEmptying, (*planner).keepBeforeVanishedKeys, (*planner).keepFiles, (*planner).keepBeforeRollback,
 	}
 }
 
@@ -110,7 +113,7 @@ func (p Pruning) Plan() *Plan {
 	for _, step := range stepsWithoutLog() {
 		step(n)
 	}
-	n.keepAnswerAboutKeys()
+	n.keepEvidence((*planner).keepWitnesses, (*planner).keepAnswerAboutKeys)
 	return n.plan
 }
 
@@ -415,42 +418,4 @@ func (n *planner) mayHideRollback(last, next *Backup) bool {
 	return slices.ContainsFunc(all[slices.Index(all, last)+1:slices.Index(all, next)], (*Backup).causesDoubt)
 }
 
-// keepEvidence keeps the backups that tell histories apart, and those that say that one was replaced on purpose.
-func (n *planner) keepEvidence() {
-	t := n.History.t
-	for _, l := range t.lineages {
-		if c := l.separation(); c != nil && !n.isRecorded(l, l.next.History()) {
-			n.spare(Evidence, c.older, c.newer)
-		}
-	}
-	for _, h := range t.Histories {
-		if marked := h.supersededBy(t.Current()); len(marked) > 0 && !slices.ContainsFunc(marked, n.stays) {
-			n.spare(Evidence, marked[len(marked)-1])
-		}
-	}
-	// If histories alternate, a lineage can get another successor. It then needs its present one.
-	for before := -1; before != len(n.plan.Doomed); {
-		before = len(n.plan.Doomed)
-		for _, b := range t.without(n.plan.Doomed, nil).misplaced() {
-			n.spare(Evidence, b.lineage.last, b.lineage.next)
-			if c := b.lineage.separation(); c != nil {
-				n.spare(Evidence, c.older, c.newer, c.older.lineage.last, c.newer.lineage.last)
-			}
-		}
-	}
-}
-
 func (n *planner) stays(b *Backup) bool { return !n.plan.Doomed[b] }
-
-// separation returns the contradiction because of which a lineage does not belong to the history of its successor, or nil.
-func (l *lineage) separation() *conflict {
-	if l.next == nil || l.next.History() == l.history {
-		return nil
-	}
-	return l.conflictWith(l.next.History())
-}
-
-// isRecorded reports whether a kept manifest of a history calls a lineage apart.
-func (n *planner) isRecorded(l *lineage, h *History) bool {
-	return slices.ContainsFunc(h.Backups, func(b *Backup) bool { return n.stays(b) && slices.Contains(b.Apart, l.last.Lineage) })
-}

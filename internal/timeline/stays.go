@@ -21,7 +21,8 @@ func (h *History) Stays(now time.Time) map[*Backup][]Stay {
 		return nil
 	}
 	stays := make(map[*Backup][]Stay)
-	for _, step := range append([]func(*planner){(*planner).keepDoubtful, (*planner).keepBaseOfRunningLog}, stepsWithoutLog()...) {
+	steps := append([]func(*planner){(*planner).keepDoubtful, (*planner).keepBaseOfRunningLog}, stepsWithoutLog()...)
+	for _, step := range append(steps, func(n *planner) { n.keepEvidence() }) {
 		doomed := make(map[*Backup]bool)
 		for _, b := range h.Backups {
 			doomed[b] = true

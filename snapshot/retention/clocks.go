@@ -6,6 +6,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -90,20 +91,31 @@ func findWitnesses(all []*repository.Backup, now time.Time) map[*repository.Back
 // show their order.
 func (d *Decision) showsWrongClock() bool { return d.behind || !d.Backup.Ordered.IsZero() }
 
-// keepWitnesses keeps a witness for each kept backup that only a witness shows to be behind. Without it, the next prune would
+// neededWitnesses returns a witness for each kept backup that only a witness shows to be behind. Without it, the next prune would
 // believe that backup, and let it displace another one.
-func (d *decider) keepWitnesses() {
-	decisions := make(map[*repository.Backup]*Decision, len(d.decisions))
-	for _, decision := range d.decisions {
-		decisions[decision.Backup] = decision
+func (d *decider) neededWitnesses(present, kept []*timeline.Backup) (needed []*timeline.Backup) {
+	isInside := make(map[*repository.Backup]bool, len(d.inside))
+	for _, b := range d.inside {
+		isInside[b] = true
 	}
-	kept := slices.DeleteFunc(slices.Clone(d.inside), func(b *repository.Backup) bool { return !decisions[b].Keep })
-	before, after := findWitnesses(d.inside, d.now), findWitnesses(kept, d.now)
-	for _, b := range kept {
+	facts := make(map[*repository.Backup]*timeline.Backup, len(present))
+	inside := func(some []*timeline.Backup) (backups []*repository.Backup) {
+		for _, f := range some {
+			if b := d.view.Backup(f); isInside[b] {
+				facts[b] = f
+				backups = append(backups, b)
+			}
+		}
+		return backups
+	}
+	staying := inside(kept)
+	before, after := findWitnesses(inside(present), d.now), findWitnesses(staying, d.now)
+	for _, b := range staying {
 		isRecorded := recordedNotBefore(b, d.now).After(b.CreatedAt)
 		losesWitness := before[b] != nil && after[b] == nil
 		if losesWitness && !isRecorded {
-			decisions[before[b]].spare("shows that the clock of backup " + repository.ShortID(b.Name) + " was behind")
+			needed = append(needed, facts[before[b]])
 		}
 	}
+	return needed
 }

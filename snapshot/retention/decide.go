@@ -226,7 +226,8 @@ func (d *decider) readWindows(ctx context.Context) error {
 // plan keeps the doomed backups that something needs, finds the cuts of the log, and checks the result.
 func (d *decider) plan(ctx context.Context) error {
 	p := timeline.Pruning{
-		History: d.history(), Only: d.only(), Doomed: d.doomed(), Now: d.now, KeepLog: d.Log, Windows: d.windows, Prober: newProber(ctx, d),
+		History: d.history(), Only: d.only(), Doomed: d.doomed(), Now: d.now, KeepLog: d.Log, Windows: d.windows,
+		Prober: newProber(ctx, d), Witnesses: d.neededWitnesses,
 	}
 	plan := p.Plan()
 	if loss := p.Check(plan); loss != nil {
@@ -237,7 +238,6 @@ func (d *decider) plan(ctx context.Context) error {
 			decision.spare(d.describe(why, decision.Backup))
 		}
 	}
-	d.keepWitnesses()
 	d.cuts = plan.Cuts
 	return context.Cause(ctx) // a cancelled probe looks like damage
 }
