@@ -27,6 +27,7 @@ type Vanishing struct {
 	Last  *Backup
 	Until time.Time // when its Grace ends
 
+	next    *Backup // which lacks the keys
 	witness *Backup // see graceAfter
 }
 
@@ -65,7 +66,7 @@ func (h *History) Vanishings(now time.Time) (found []Vanishing) {
 			continue
 		}
 		if until, witness := graceAfter(last, h.t.dateOfLoss(last, next)); now.Before(until) {
-			found = append(found[:min(1, len(found))], Vanishing{last, until, witness})
+			found = append(found[:min(1, len(found))], Vanishing{last, until, next, witness})
 		}
 	}
 	return found
@@ -125,10 +126,16 @@ func (h *History) NeedToKeep(doomed map[*Backup]bool, now time.Time) (n Need) {
 	return n.or(func() Need { return h.needToKeepFiles(doomed, now) })
 }
 
-// keepBeforeVanishedKeys keeps the last backups with keys that have vanished.
+// keepBeforeVanishedKeys keeps the last backups with keys that have vanished. A rollback can bring the keys back, but not what was
+// written in the meantime. The next backup then stays, too, because the later ones do not show the loss.
 func (n *planner) keepBeforeVanishedKeys() {
+	all := n.History.withKeys()
 	for _, v := range n.History.Vanishings(n.Now) {
 		n.spareUntil(v.Until, KeysVanished, v.Last)
 		n.spareUntil(v.Until, DatesVanishing, v.witness)
+		hasKeysAgain := func(later *Backup) bool { return v.Last.Keys.lastsIn(later.Keys) }
+		if slices.ContainsFunc(all[slices.Index(all, v.next):], hasKeysAgain) {
+			n.spareUntil(v.Until, DatesVanishing, v.next)
+		}
 	}
 }
