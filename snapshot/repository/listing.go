@@ -208,6 +208,7 @@ func (l *Listing) Newest(ctx context.Context, first int, enough func([]*Backup) 
 			break
 		}
 	}
+	SortByAge(all)
 	late, err := l.readLate(ctx, end, all)
 	if err != nil {
 		return nil, err
@@ -217,21 +218,35 @@ func (l *Listing) Newest(ctx context.Context, first int, enough func([]*Backup) 
 	return all, allDenied(all)
 }
 
-// readLate returns the backup that has arrived last, if it is among the first unread ones, and newer than all that were read. A
-// clock that is behind gives the newest backup an old name.
+// readLate returns those of the first unread backups that may be newer than the ones that were read. A clock that is behind gives
+// the newest backup an old name, so it looks at the one that has arrived last.
+//
+// If that one is sorted after all others, its writer has seen them, and it is enough. If it has a higher revision all the same, the
+// times do not show the order, and only all backups together show the histories. Otherwise it is just a late copy.
 func (l *Listing) readLate(ctx context.Context, unread int, read []*Backup) ([]*Backup, error) {
 	if unread == 0 {
 		return nil, nil
 	}
 	byArrival := func(a, b Object) int { return a.Arrived.Compare(b.Arrived) }
-	last := slices.MaxFunc(l.Manifests[:unread], byArrival)
-	if !last.Arrived.After(slices.MaxFunc(l.Manifests[unread:], byArrival).Arrived) {
+	last, since := slices.MaxFunc(l.Manifests[:unread], byArrival), slices.MaxFunc(l.Manifests[unread:], byArrival).Arrived
+	latest, _ := NewestGood(read, false) // it can be nil
+	if latest != nil {
+		since = latest.arrived
+	}
+	if !last.Arrived.After(since) {
 		return nil, nil
 	}
 	late, err := l.ReadEach(ctx, []Object{last})
-	return slices.DeleteFunc(late, func(b *Backup) bool { // it may just be a late copy
-		return slices.ContainsFunc(read, func(other *Backup) bool { return other.Order().After(b.Order()) })
-	}), err
+	if len(late) == 0 {
+		return nil, err
+	}
+	switch b := late[0]; {
+	case !slices.ContainsFunc(read, func(other *Backup) bool { return other.Order().After(b.Order()) }):
+		return late, nil
+	case latest != nil && b.EarliestRevision() > latest.EarliestRevision():
+		return l.ReadEach(ctx, l.Manifests[:unread])
+	}
+	return nil, nil
 }
 
 // batchStart returns the first index of a batch that ends before end. Backups whose
