@@ -93,8 +93,10 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 		if err != nil {
 			return nil, err
 		}
-		good, unread = append(good, logEnd...), append(unread, unreadRecords(v.all)...)
+		unread = append(unread, unreadRecords(v.all)...)
 		f.Notes = append(f.Notes, v.FilesWarnings(ctx)...)
+		good = v.withoutNeededAhead(ctx, append(good, logEnd...), limit, now)
+		proven = v.withoutNeededAhead(ctx, proven, verifiedLimit, now)
 	}
 	f.Notes = append(f.Notes, clockNotes...)
 	f.noteUnusable(newer)
@@ -284,11 +286,28 @@ func (j judged) withUnread(unread []*Backup) judged {
 // withWayOut says how to end the note about a backup from the future. As long as no other backup is recent enough, that one may
 // be the only copy of the newest data.
 func (j judged) withWayOut(repo store.Store) judged {
-	isReplaced := j.err == nil && j.age != nil
-	if j.ahead != "" && isReplaced {
+	if j.hasReplacedAhead() {
 		j.note += "; if the clock of this machine is right, delete that backup:" + hint.Command("etcdkit", "snapshot", "delete", PlaceOf(repo), ShortID(j.ahead))
 	}
 	return j
+}
+
+// hasReplacedAhead reports whether there is a backup from the future, and another one that is recent enough.
+func (j judged) hasReplacedAhead() bool {
+	isReplaced := j.err == nil && j.age != nil
+	return j.ahead != "" && isReplaced
+}
+
+// withoutNeededAhead leaves out the replaced backups from the future that tell two histories apart. To delete one would let pruning
+// delete the earlier history, so a note about it could only be repeated until its time has come. The verdict stays the same.
+func (v *View) withoutNeededAhead(ctx context.Context, all []dated, limit time.Duration, now time.Time) []dated {
+	for {
+		j := judgeAge("backup", all, limit, now)
+		if !j.hasReplacedAhead() || v.LoadAll(ctx) != nil || !v.Timeline.SeparatesHistories(j.ahead) {
+			return all
+		}
+		all = slices.DeleteFunc(all, func(d dated) bool { return d.name == j.ahead && InFuture(d.at, now) })
+	}
 }
 
 // dated is a backup and a time at which it was the current state of the cluster.

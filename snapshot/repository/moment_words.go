@@ -139,7 +139,7 @@ func (r *route) refuse(ctx context.Context, g *timeline.Target, refusal *timelin
 		return hint.With(fmt.Errorf("find the end of the change log: %w", cause),
 			"the newest usable state is older; restore it with --older-ok, or select %s and revision %d", r.location+g.Anchor.Name, g.Revision)
 	case refusal.Kind == timeline.Orphaned:
-		return hint.With(cause, "use another copy of the repository, or restore the earlier history:%s", r.planCommand(refusal.Backup, g.Revision))
+		return hint.With(cause, "use another copy of the repository, or restore the earlier history:%s", r.planCommand(refusal.Backup, min(g.Revision, r.view.restorableFrom(ctx, refusal.Backup))))
 	case archive.IsDamage(cause): // the windows trust the names of segments
 		return hint.With(cause, "select a revision from before the damage with %s@REVISION; to check the whole change log, run:%s",
 			r.location, hint.Command("etcdkit", "snapshot", "verify", r.location, "--chain"))

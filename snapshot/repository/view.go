@@ -148,6 +148,16 @@ func (v *View) loadWindows(ctx context.Context, depth timeline.Depth, lineages .
 	return v.Timeline.Windows(lineages...), nil
 }
 
+// restorableFrom returns the last revision that can be restored from a backup. Advice needs it, because the names and the manifests
+// of a log go on after a lost segment.
+func (v *View) restorableFrom(ctx context.Context, base *timeline.Backup) int64 {
+	windows, _ := v.loadWindows(ctx, timeline.Restorable, base.Lineage) // without the log, the backup can still be restored
+	if w := windows.Of(base); w != nil {
+		return w.Last
+	}
+	return base.Latest
+}
+
 // factsOfWindows returns those of a caller's windows that belong to the cluster, without their gaps.
 func (v *View) factsOfWindows(windows []archive.Window) (all timeline.Windows) {
 	byName := make(map[string]*timeline.Backup, len(v.all))
