@@ -20,6 +20,17 @@ const (
 	oneRound = 10 * time.Minute // all hosts save within this time
 )
 
+// rareClockSeeds are the rareSeeds of this model.
+var rareClockSeeds = []int{
+	100601, 104624, // a prune changes the histories
+	101168,         // a second prune deletes more
+	102031,         // a prune refuses its own plan
+	103866,         // age advises a deletion that is refused
+	104020,         // latest changes with a prune
+	101454, 104665, // one wrong clock exposes another one
+	100466, 101006, 103529, // a copy looks like a rollback
+}
+
 func TestModelOfClocks(t *testing.T) {
 	need.FirstTier(t)
 	t.Parallel()
@@ -30,7 +41,7 @@ func TestModelOfClocks(t *testing.T) {
 func TestLongModelOfClocks(t *testing.T) {
 	need.SecondTier(t)
 	t.Parallel()
-	runSeeds(t, simulateClocks, secondTierSeeds)
+	runSeeds(t, simulateClocks, secondTierSeeds, rareClockSeeds...)
 }
 
 // clockHost is a machine with a backup job.
@@ -44,12 +55,20 @@ type clockHost struct {
 type stamp struct {
 	name     string
 	at, said time.Time // when it was saved, and what its manifest says
-	// isExposed means that the repository had a backup with a right clock and a later time when this one was saved.
+	order    time.Time // by which readers sort it
+	// isExposed means that the repository had a backup with a later time when this one was saved, from a clock that was not ahead.
 	isExposed bool
 	isCopied  bool // the store no longer knows when it has arrived
 }
 
-func (s stamp) isRight() bool { return s.at.Equal(s.said) }
+func (s stamp) isRight() bool  { return s.at.Equal(s.said) }
+func (s stamp) isAhead() bool  { return s.said.After(s.at) }
+func (s stamp) isBehind() bool { return s.said.Before(s.at) }
+
+// sortsBefore reports whether readers take a backup for older than one of some earlier ones. Only a writer that cannot read allows that.
+func (s stamp) sortsBefore(earlier []stamp) bool {
+	return slices.ContainsFunc(earlier, func(e stamp) bool { return e.order.After(s.order) })
+}
 
 // clockSimulation is a simulation in which nothing but clocks goes wrong.
 type clockSimulation struct {
@@ -58,6 +77,9 @@ type clockSimulation struct {
 	stamps []stamp // of the backups that exist, oldest first
 	// wasAhead means that the clock of a host was ahead for a long time.
 	wasAhead bool
+	// looksRolledBack means that a backup was sorted before one with a lower revision, and that their arrival did not correct this.
+	// A real rollback leaves the same repository, so its evidence must stay.
+	looksRolledBack bool
 }
 
 func simulateClocks(t *testing.T, seed uint64) {
@@ -109,8 +131,12 @@ func (c *clockSimulation) saveOn(host clockHost) {
 		repo = putOnly{repo}
 	}
 	m := c.save(repo, SaveOptions{}, true)
-	exposes := func(earlier stamp) bool { return earlier.isRight() && earlier.said.After(m.CreatedAt) }
-	c.stamps = append(c.stamps, stamp{name: m.Name, at: m.CreatedAt.Add(-host.skew), said: m.CreatedAt, isExposed: slices.ContainsFunc(c.stamps, exposes)})
+	exposes := func(earlier stamp) bool { return !earlier.isAhead() && earlier.said.After(m.CreatedAt) }
+	s := stamp{name: m.Name, at: m.CreatedAt.Add(-host.skew), said: m.CreatedAt, order: m.Order(), isExposed: slices.ContainsFunc(c.stamps, exposes)}
+	if s.isBehind() && s.sortsBefore(c.stamps) { // a late arrival proves nothing, because an upload can wait in a spool
+		c.looksRolledBack = true
+	}
+	c.stamps = append(c.stamps, s)
 }
 
 // copyRepository continues with a copy. The right clock saves last: a reader finds a newest backup with an old name by its arrival,
@@ -119,8 +145,11 @@ func (c *clockSimulation) copyRepository() {
 	c.saveOn(c.hosts[0])
 	time.Sleep(10 * time.Minute)
 	c.copy()
-	for i := range c.stamps {
+	for i, s := range c.stamps {
 		c.stamps[i].isCopied = true
+		if s.sortsBefore(c.stamps[:i]) { // only the arrival has shown that the earlier one was ahead
+			c.looksRolledBack = true
+		}
 	}
 }
 
@@ -185,8 +214,6 @@ var deleteCommand = regexp.MustCompile(`snapshot delete \S+ (\S+)`)
 // checkRecovery lets only the host with the right clock save. The warnings must then end, and the extra backups must go.
 func (c *clockSimulation) checkRecovery() {
 	corrected := time.Now()
-	// A host that cannot read does not record its order. With a wrong clock, its backups look like a rollback, whose evidence stays.
-	mayLookRolledBack := slices.ContainsFunc(c.hosts, func(host clockHost) bool { return host.writeOnly && host.skew != 0 })
 	for range 5 {
 		time.Sleep(10 * day)
 		c.warnings = nil
@@ -209,7 +236,7 @@ func (c *clockSimulation) checkRecovery() {
 			needless = append(needless, s.name)
 		}
 	}
-	if len(needless) > witnesses && !mayLookRolledBack {
+	if len(needless) > witnesses && !c.looksRolledBack {
 		c.fail("%q outlive the wrong clocks", needless)
 	}
 	if advice := deleteCommand.FindStringSubmatch(strings.Join(r.age.Notes, "\n")); advice != nil {
