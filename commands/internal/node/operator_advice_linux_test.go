@@ -207,14 +207,16 @@ func (r recovery) follow(next advice) (hasTyped bool) {
 	return hasTyped
 }
 
-// overcome follows the advice of a command that has failed. If that is for other machines, it then repeats the command.
+// overcome follows the advice of a command that has failed. If that is for other machines, it then repeats the command,
+// unless its own machine has come into service meanwhile: no output asks to rejoin a member that works.
 func (r recovery) overcome(failed outcome) {
 	for _, next := range r.adviceIn(failed) {
 		before := r.seen.String()
 		if !r.follow(next) || r.seen.String() == before {
 			continue
 		}
-		if !slices.Contains(next.on, failed.on) && !r.isWhole() {
+		isSettled := r.isWhole() || r.seen.isInService(failed.on)
+		if !slices.Contains(next.on, failed.on) && !isSettled {
 			r.follow(advice{[]*machine{failed.on}, []string{failed.line}})
 		}
 		return

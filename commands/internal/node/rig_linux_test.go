@@ -196,10 +196,11 @@ func newCluster(t *testing.T, size int, systemd bool, flags ...string) (all []*m
 	return all
 }
 
-// systemctl records what is wanted, and refuses to start a unit with a drop-in.
+// systemctl records what is wanted, and refuses to start a unit with a drop-in. Like the real one, it returns from a
+// stop only when the process has ended, which supervise reports.
 const systemctl = `#!/bin/sh
 case $1 in
-stop) : >/run/stopped ;;
+stop) : >/run/stopped; : >/run/stopping; while [ -e /run/stopping ]; do sleep 0.1; done ;;
 start) ! grep -qs Assert /etc/systemd/system/etcd.service.d/* && rm -f /run/stopped ;;
 esac
 `
@@ -277,7 +278,11 @@ func (m *machine) supervise() {
 	for ; m.t.Context().Err() == nil; time.Sleep(100 * time.Millisecond) {
 		m.mu.Lock()
 		hadAPIServer := m.api != nil
+		isStopping := m.has("/run/stopping")
 		m.reconcile()
+		if isStopping {
+			_ = os.Remove(m.root + "/run/stopping")
+		}
 		if started := !hadAPIServer && m.api != nil; started && m.habits.onAPIStart != nil {
 			m.habits.onAPIStart()
 		}
