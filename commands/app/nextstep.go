@@ -84,9 +84,10 @@ func (a *App) connectionVia(endpoints []string) []string {
 			return strings.HasPrefix(arg, "--endpoints=") || strings.HasPrefix(arg, "--discovery-srv")
 		})
 		args = append(args, "--endpoints="+strings.Join(endpoints, ","))
-		if found := a.Global.Found.TLS; found.Cert != "" { // --endpoints turns the discovery off
-			args = append(args, "--cacert="+found.CACert, "--cert="+found.Cert, "--key="+found.Key)
-		}
+	}
+	turnsDiscoveryOff := len(endpoints) > 0 || (a.Global.Typed("endpoints") && !a.Global.Typed("discover"))
+	if found := a.Global.Found.TLS; turnsDiscoveryOff && found.Cert != "" {
+		args = append(args, "--cacert="+found.CACert, "--cert="+found.Cert, "--key="+found.Key)
 	}
 	return args
 }

@@ -125,6 +125,7 @@ func TestTheGuardOfANewCluster(t *testing.T) {
 		"an API server":              {current: member, seen: without(listening), want: verdict{refusal: "an API server answers on cp2"}},
 		"a lost member that runs":    {current: member, force: true, lost: []string{"cp2"}, seen: sighting{answer: says(2, oldCluster, cp(2))}, want: verdict{refusal: "on cp2, stop"}},
 		"another restore":            {current: member, seen: sighting{answer: says(2, anyCluster, cp(2))}, want: verdict{refusal: "etcd answers on cp2"}},
+		"a colleague has restored":   {current: member, seen: sighting{answer: says(2, anyCluster, cp(2))}, want: verdict{refusal: "node rejoin\notherwise, on cp2"}},
 		"a node that has joined":     {current: member, seen: sighting{answer: says(2, newCluster, cp(1), cp(2))}},
 		"a reused address":           {current: member, seen: sighting{answer: says(2, anyCluster, renamed(2))}, want: verdict{warning: "may have been reused"}},
 		"a former peer runs":         {seen: sighting{answer: says(2, oldCluster, cp(2), cp(3))}, want: verdict{refusal: "etcd answers on cp2"}},
@@ -164,6 +165,29 @@ func TestTheClusterThatARejoinSelects(t *testing.T) {
 				t.Fatal("no cluster is left")
 			}
 			tc.want.check(t, j.plan, j.refuseTwoClusters(counted))
+		})
+	}
+}
+
+func TestARejoinDoesNotUndoARestoreUnasked(t *testing.T) {
+	t.Parallel()
+	serving, stopped := says(1, newCluster, cp(1)), answer{err: syscall.ECONNREFUSED}
+	for name, tc := range map[string]struct {
+		own    answer
+		wanted uint64
+		force  bool
+		want   verdict
+	}{
+		"the old cluster is back":          {own: serving, wanted: oldCluster, want: verdict{refusal: "on cp2, stop the node"}},
+		"the same, forced":                 {own: serving, wanted: oldCluster, force: true, want: verdict{warning: "undoes that restore"}},
+		"the restored etcd was stopped":    {own: stopped, wanted: oldCluster},
+		"a restore on another node":        {own: serving, wanted: anyCluster},
+		"a second rejoin of a live member": {own: says(1, oldCluster, cp(1), cp(2)), wanted: oldCluster},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := &joining{Machine: firstNode(tc.force), plan: &Plan{}}
+			tc.want.check(t, j.plan, j.guardRestore(tc.own, []uint64{oldCluster}, []answer{says(2, tc.wanted, cp(2))}))
 		})
 	}
 }

@@ -52,11 +52,15 @@ func (m *Machine) guardNewCluster(p *Plan, k knownPeers, seen []sighting) error 
 	}
 	var running, unreachable, quiet []Peer
 	var evidence []string
+	var unknown []answer // for a cluster whose data this node has never had
 	for _, s := range seen {
 		switch {
 		case s.err == nil:
 			if m.otherClusters(p, k, []answer{s.answer}, job.ClusterID) != nil {
 				running = append(running, s.Peer)
+				if !slices.Contains(k.past.ClusterIDs, s.clusterID) {
+					unknown = append(unknown, s.answer)
+				}
 				evidence = append(evidence, fmt.Sprintf("etcd answers on %s (%s) for cluster %s", s.Name, etcd.HostPort(s.PeerURLs[0]), output.ID(s.clusterID)))
 			}
 		case s.port.state == listening:
@@ -72,7 +76,7 @@ func (m *Machine) guardNewCluster(p *Plan, k knownPeers, seen []sighting) error 
 	m.warnOfSilence(p, quiet)
 	var next []string
 	if len(running) > 0 {
-		next = append(next, "on "+namesOf(running)+", stop the node:"+hint.Command("etcdkit", "node", "stop"))
+		next = append(next, adviseOnRunning(job, running, unknown))
 	}
 	if names := namesOf(unreachable); names != "" {
 		evidence = append(evidence, "no answer from "+names+", where etcd may still run")
@@ -82,6 +86,17 @@ func (m *Machine) guardNewCluster(p *Plan, k knownPeers, seen []sighting) error 
 		return nil
 	}
 	return hint.With(refuse("there could be two clusters: %s", strings.Join(evidence, "; ")), "%s", strings.Join(next, "\n"))
+}
+
+// adviseOnRunning returns the way past the peers that run. A cluster that this node has never been in may be the result
+// of a colleague's restore, and to replace it would lose what it has taken since.
+func adviseOnRunning(job *Job, running []Peer, unknown []answer) string {
+	stop := "on " + namesOf(running) + ", stop the node:" + hint.Command("etcdkit", "node", "stop")
+	canJoin := job.Procedure == Restore && !job.hasChanged()
+	if unknown == nil || !canJoin {
+		return stop
+	}
+	return distro.Steps{joinInstead(unknown)}.String() + "\notherwise, " + stop
 }
 
 // peerPort returns the state of the first peer URL of a member.

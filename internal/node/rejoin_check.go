@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // check finds the cluster to join, and applies all guards of a rejoin.
@@ -37,6 +38,9 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 		return j.refuseChangedCluster(cluster.clusterID)
 	}
 	j.job.ClusterID, j.job.OldMemberID = cluster.clusterID, j.oldMember(cluster, j.identity(ctx))
+	if err := j.guardRestore(j.ask(ctx, Peer{PeerURLs: j.PeerURLs}), j.replacedClusters(), answered); err != nil {
+		return err
+	}
 	if _, err := j.WithFlags(root(), j.flagsToJoin(cluster.members)); err != nil {
 		return err
 	}
@@ -55,6 +59,45 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 	}
 	return hint.With(fmt.Errorf("check cluster %s before joining it: %w", output.ID(cluster.clusterID), err),
 		"nothing was changed; a member may have stopped just now, so check the cluster:%s", hint.Command("etcdkit", "health"))
+}
+
+// guardRestore refuses to end the cluster that this node serves for the sake of one that it has replaced. That happens when
+// nodes come back that a restore took for lost, and the operator types rejoin on the wrong side. own is the answer of this node.
+func (j *joining) guardRestore(own answer, replaced []uint64, answered []answer) error {
+	wanted := answered[0].clusterID
+	servesOther := own.err == nil && own.clusterID != wanted
+	if !servesOther || !slices.Contains(replaced, wanted) {
+		return nil
+	}
+	undoes := fmt.Sprintf("this node serves cluster %s, which has replaced cluster %s here, so a rejoin undoes that restore",
+		output.ID(own.clusterID), output.ID(wanted))
+	if j.Force {
+		j.plan.warn("%s", undoes)
+		return nil
+	}
+	names := namesOf(peersIn(answered))
+	return hint.With(refuse("%s", undoes), "%s\nonly if the old cluster has the right data, add --force", distro.Steps{
+		{Why: "to keep the restored data, on " + names + ", stop the node", Command: j.Advice.Stop},
+		{Why: "when all have stopped, on " + names + ", join the cluster of this node", Command: distro.RejoinCommand},
+	})
+}
+
+// replacedClusters returns the IDs of the clusters whose data this node has set aside.
+func (m *Machine) replacedClusters() (ids []uint64) {
+	for _, dir := range m.generations() {
+		if id, err := raftlog.ClusterID(m.walOf(dir)); err == nil && dir != m.data() {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// doubtEndpoints returns the first advice if the cluster is not the expected one: a typed address is the likeliest cause.
+func (j *joining) doubtEndpoints() string {
+	if len(j.Client.Endpoints) == 0 {
+		return ""
+	}
+	return "first check --endpoints, which may name a member of an unrelated cluster\n"
 }
 
 // oldMember returns the ID of the member to remove, or 0.
@@ -148,7 +191,7 @@ func (j *joining) refuseTwoClusters(answered []answer) error {
 			if a.clusterID != b.clusterID || isAlone {
 				return hint.With(refuse("%s and %s answer for two clusters: %s with %s, and %s with %s", a.Name, b.Name,
 					output.ID(a.clusterID), output.Count(len(a.members), "member"), output.ID(b.clusterID), output.Count(len(b.members), "member")),
-					"on each node of the wrong cluster, stop etcd:\n%s", hint.Indent+j.Advice.Stop)
+					"%son each node of the wrong cluster, stop etcd:\n%s", j.doubtEndpoints(), hint.Indent+j.Advice.Stop)
 			}
 		}
 	}
@@ -216,8 +259,8 @@ func (j *joining) refuseOtherHistory(ctx context.Context, client *clientv3.Clien
 		p.warn("%s", lack)
 	default:
 		return hint.With(refuse("%s, so one of them may have started empty", lack),
-			"if this node has the right data, stop the other nodes, and restore from it:%s\nif the cluster at %s has it, add --force",
-			hint.Command("etcdkit", "node", "restore", j.rightData()), strings.Join(j.voters.Endpoints, ", "))
+			"%sif this node has the right data, stop the other nodes, and restore from it:%s\nif the cluster at %s has it, add --force",
+			j.doubtEndpoints(), hint.Command("etcdkit", "node", "restore", j.rightData()), strings.Join(j.voters.Endpoints, ", "))
 	}
 	return nil
 }

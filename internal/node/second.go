@@ -90,10 +90,15 @@ func describeClusters(answers []answer) string {
 	return strings.Join(all, ", ")
 }
 
+func joinInstead(others []answer) distro.Step {
+	why := "if the cluster of " + namesOf(peersIn(others)) + " has the right data, as after a restore there, join it on this node"
+	return distro.Step{Why: why, Command: distro.RejoinCommand}
+}
+
 // chooseCluster returns the ways from two clusters to one.
 func (m *Machine) chooseCluster(job *Job, others []answer) distro.Steps {
 	names := namesOf(peersIn(others))
-	join := distro.Steps{{Why: "if the cluster of " + names + " has the right data, as after a restore there, join it on this node", Command: distro.RejoinCommand}}
+	join := distro.Steps{joinInstead(others)}
 	if job.Procedure != Start {
 		join = distro.Steps{
 			{Why: "if the cluster of " + names + " runs and has the right data, give up the " + string(job.Procedure) + " on this node", Command: AbandonCommand},

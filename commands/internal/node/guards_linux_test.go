@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -152,7 +153,8 @@ func TestLongANodeRemembersItsFormerPeers(t *testing.T) {
 	cp1.want(3, lenientHealth, "ANOTHER CLUSTER answers at https://10.0.0.2:2380, a former peer")
 	cp2.want(3, lenientHealth, "ANOTHER CLUSTER answers at https://10.0.0.1:2380, a former peer")
 
-	cp1.want(0, rejoin)
+	cp1.refuses(rejoin, "undoes that restore", "on cp2, cp3, stop the node")
+	cp1.want(0, rejoin+" --force", "undoes that restore")
 	wantVoters(t, "first", all...)
 	cp1.want(0, lenientHealth, "!ANOTHER")
 }
@@ -283,4 +285,38 @@ func TestLongARestoreIsRepeatedIfTheNodeHasRunSince(t *testing.T) {
 	m.await("put state second")
 	m.want(0, own, "the node was started again")
 	wantVoters(t, "second", m)
+}
+
+func TestLongAJobDoesNotGoOnWithAFileThatWasSavedAnew(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	m := newCluster(t, 1, true)[0]
+	const fromFile = "node restore /var/lib/before.db --yes --api-servers-stopped"
+	m.want(0, "snapshot save /var/lib/before.db")
+	m.want(0, "put state second")
+	m.want(0, "snapshot save /var/lib/later.db")
+	m.interrupt(fromFile, 3) // the restored data waits beside the old one
+	for _, path := range m.glob("/var/lib/later.db*") {
+		must(t, os.Rename(path, strings.Replace(path, "later.db", "before.db", 1)))
+	}
+	m.refuses(fromFile, "has changed since it was selected", "etcdkit node stop --abandon")
+	m.want(0, stop+" --abandon")
+	m.want(0, fromFile)
+	wantVoters(t, "second", m)
+}
+
+func TestLongAdviceAfterEndpointsHasTheCertificatesOfTheNode(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	cp2 := newCluster(t, 2, false)[1]
+	code, _, text := cp2.run(rejoin + " --endpoints https://10.0.0.1:2379")
+	advised := regexp.MustCompile(`etcdkit (.*member remove \w+)`).FindStringSubmatch(text)
+	if code != 5 || advised == nil {
+		t.Fatalf("exit %d without the advice to remove the member", code)
+	}
+	cp2.want(0, advised[1]+" --yes")
 }

@@ -25,8 +25,8 @@ The command holds the maintenance lock, and waits for it until --deadline, so
 several nodes take turns. It refuses if the peers have no quorum without this
 node, answer for two clusters, or do not let this user change members. Without
 --force, it also refuses if etcd would accept no new member while another voter
-is down, and if the cluster lacks the oldest keys of this node, like a cluster
-that has started empty.`
+is down, if the cluster lacks the oldest keys of this node, like a cluster that
+has started empty, and if the rejoin would undo a restore on this node.`
 
 func newRejoinCmd(a *app.App) *cobra.Command {
 	var o options
@@ -92,5 +92,8 @@ func addConnection(a *app.App, m *node.Machine) error {
 		return nil
 	}
 	m.Client.Endpoints = given.Endpoints
+	if m.Client.TLS.Cert == m.TLS.Cert { // printed commands repeat --endpoints, and would then lack the certificates of the node
+		a.Global.Found.TLS = m.TLS
+	}
 	return cli.Usage(m.Client.CheckEndpoints())
 }

@@ -134,7 +134,11 @@ func (o *restoreOptions) begin(ctx context.Context, a *app.App, m *node.Machine,
 		if err := json.Unmarshal(job.Pinned, o.pinned); err != nil {
 			return nil, adviseResuming(err, job)
 		}
-		a.Note("finishing the %s of %s that began at %s; to select the source anew, first run:\n%s", procedure, o.pinned.Source, job.Stamp, hint.Indent+node.AbandonCommand)
+		// The job may have read the file already, and would then report a restore of content that it has never seen.
+		if err := o.from.RefuseChanged(ctx, a, o.pinned); err != nil {
+			return nil, hint.With(err, "to restore what the file holds now, give up the %s:\n%s\nthen run the same command again", job, hint.Indent+node.AbandonCommand)
+		}
+		a.Note("finishing the %s, from %s; to select the source anew, first run:\n%s", job, o.pinned.Source, hint.Indent+node.AbandonCommand)
 		return job, nil
 	}
 	o.pinned, err = o.from.Pin(ctx, a, text)

@@ -65,14 +65,32 @@ func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, er
 	return p, context.Cause(ctx)
 }
 
+// RefuseChanged returns an error if the pinned file has other content now. A source that cannot be found has not changed.
+func (f *Flags) RefuseChanged(ctx context.Context, a *app.App, p *Pinned) error {
+	if p.Modified.IsZero() {
+		return nil
+	}
+	if from, err := f.resolve(ctx, a, p.Source, sources.Stored); err == nil {
+		return p.refuseChanged(from)
+	}
+	return context.Cause(ctx)
+}
+
+func (p *Pinned) refuseChanged(from *sources.Source) error {
+	if from.Single == nil || from.Single.Modified.Equal(p.Modified) {
+		return nil
+	}
+	return cli.Guard(fmt.Errorf("%s has changed since it was selected; it was from %s", p.Source, output.Time(p.Modified)))
+}
+
 // with opens a pinned source, calls fn, and closes it.
 func (f *Flags) with(ctx context.Context, a *app.App, p *Pinned, fn func(*source) error) error {
 	from, err := f.resolve(ctx, a, p.Source, sources.Stored)
 	if err != nil {
 		return err
 	}
-	if from.Single != nil && !from.Single.Modified.Equal(p.Modified) {
-		return cli.Guard(fmt.Errorf("%s has changed since it was selected; it was from %s", p.Source, output.Time(p.Modified)))
+	if err := p.refuseChanged(from); err != nil {
+		return err
 	}
 	src, err := f.open(ctx, a, from, repository.OpenOptions{Moment: repository.Moment{Revision: p.Revision}})
 	if err == nil {
