@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // screen is how many lines a help page may have.
@@ -33,6 +34,7 @@ func leaves(cmd *cobra.Command) []*cobra.Command {
 
 func TestEveryHelpPageHasASentenceAnExampleAndExitCodes(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for _, cmd := range leaves(commands.Tree("etcdkit", &cli.Env{})) {
 		t.Run(strings.ReplaceAll(cmd.CommandPath(), " ", "-"), func(t *testing.T) {
 			if !regexp.MustCompile(`(?s)^[A-Z].*\.`).MatchString(cmd.Long) {
@@ -167,6 +169,7 @@ func TestLargeHelpPagesGroupTheirFlags(t *testing.T) {
 
 func TestParagraphsOfHelpPagesAreNotTorn(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for _, leaf := range leaves(commands.Tree("etcdkit", &cli.Env{})) {
 		for _, width := range []int{60, 80} {
 			var out bytes.Buffer
@@ -212,6 +215,7 @@ func TestHelpBeginsWithWhatPeopleComeFor(t *testing.T) {
 
 func TestShortHelpFitsOneScreen(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for queue := []*cobra.Command{commands.Tree("etcdkit", &cli.Env{})}; len(queue) > 0; queue = queue[1:] {
 		cmd := queue[0]
 		queue = append(queue, cmd.Commands()...)

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
@@ -148,6 +149,7 @@ func TestEveryFlagSaysWhatItAccepts(t *testing.T) {
 // kubectl's users type -o. No command of upstream has a flag of that letter.
 func TestOutputIsAnotherNameOfWriteOut(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for _, leaf := range leaves(commands.Tree("etcdkit", &cli.Env{})) {
 		for _, flag := range []string{"-o", "-oyaml", "--output"} {
 			root := commands.Tree("etcdkit", &cli.Env{})

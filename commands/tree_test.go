@@ -27,6 +27,7 @@ import (
 // nobody may see that.
 func TestACommandBuiltAloneIsTheOneOfTheWholeTree(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for _, name := range []string{"etcdkit", "etcdctl"} {
 		for _, cmd := range Tree(name, &cli.Env{}).Commands() {
 			alone := programFor(name, &cli.Env{}, []string{cmd.Name()}).root

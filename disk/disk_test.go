@@ -24,6 +24,7 @@ func quick(dir string) disk.Options {
 }
 
 func TestCheckMeasuresEveryRound(t *testing.T) {
+	need.FirstTier(t)
 	opts := quick(tempdir.New(t))
 	var told, total int64
 	opts.Progress = func(done, of int64) { told, total = max(told, done), of }
@@ -57,6 +58,7 @@ func TestCheckMeasuresEveryRound(t *testing.T) {
 }
 
 func TestAFolderThatDoesNotExistYetIsMeasuredInItsParent(t *testing.T) {
+	need.FirstTier(t)
 	base, target := tempdir.New(t), tempdir.New(t)
 	link := filepath.Join(t.TempDir(), "link")
 	if err := os.Symlink(filepath.Join(target, "etcd"), link); err != nil {
@@ -108,6 +110,7 @@ func TestLongNothingStaysBehind(t *testing.T) {
 }
 
 func TestAnInterruptedRunEndsWithItsCauseAndLeavesNothing(t *testing.T) {
+	need.FirstTier(t)
 	for _, pattern := range []disk.Pattern{disk.Fio, disk.WAL, disk.Etcd} {
 		t.Run(string(pattern), func(t *testing.T) {
 			opts := quick(tempdir.New(t))
@@ -124,6 +127,7 @@ func TestAnInterruptedRunEndsWithItsCauseAndLeavesNothing(t *testing.T) {
 }
 
 func TestWhatKilledRunsLeftIsSwept(t *testing.T) {
+	need.FirstTier(t)
 	dir := tempdir.New(t)
 	left := filepath.Join(dir, ".etcdkit-disk-killed")
 	foreign := filepath.Join(dir, ".etcdkit-disk-of-somebody-else")
@@ -147,6 +151,7 @@ func TestWhatKilledRunsLeftIsSwept(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	need.FirstTier(t)
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -176,6 +181,7 @@ func TestRefusals(t *testing.T) {
 
 // TestAShortRoundIsCut also shows that a slow disk cannot make a run endless.
 func TestAShortRoundIsCut(t *testing.T) {
+	need.FirstTier(t)
 	opts := quick(tempdir.New(t))
 	opts.Size, opts.Rounds, opts.Duration = endless, 1, 300*time.Millisecond
 	report, err := disk.Check(t.Context(), opts)
@@ -189,6 +195,7 @@ func TestAShortRoundIsCut(t *testing.T) {
 
 // TestJSONContract pins the names that scripts rely on.
 func TestJSONContract(t *testing.T) {
+	need.FirstTier(t)
 	report, err := disk.Check(t.Context(), quick(tempdir.New(t)))
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
@@ -115,6 +116,7 @@ func TestFlag(t *testing.T) {
 // TestNoFioNeeded replays replicatedhq/kURL#4878: nothing but the
 // package itself is needed, and nothing stays.
 func TestNoFioNeeded(t *testing.T) {
+	need.FirstTier(t)
 	t.Setenv("PATH", filepath.Join(t.TempDir(), "empty"))
 	opts := quick(tempdir.New(t))
 	if _, err := disk.Check(t.Context(), opts); err != nil {

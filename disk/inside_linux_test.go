@@ -184,6 +184,7 @@ func TestLongWhatReducesTheLoadForAnotherUser(t *testing.T) {
 
 // Only root may write to /var/lib, where the folder will be.
 func TestAnotherUserMeasuresTheFilesystemOfAMissingFolder(t *testing.T) {
+	need.FirstTier(t)
 	temp, closed := openDir(t), filepath.Join(openDir(t), "lib")
 	dir := filepath.Join(closed, "etcd")
 	t.Setenv(envUser, "12346")
@@ -195,6 +196,7 @@ func TestAnotherUserMeasuresTheFilesystemOfAMissingFolder(t *testing.T) {
 
 // Overlays and loop devices are looked through, on real mounts.
 func TestMemoryUnderneathIsFound(t *testing.T) {
+	need.FirstTier(t)
 	base := openDir(t)
 	path := func(name string) string { return filepath.Join(base, name) }
 	prepare := strings.ReplaceAll(`cd BASE; mkdir mem mem2 lower up work f-ov f-hidden f-disk f-loop f-file

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // runScript runs shell commands in dir, with programs replaced by functions. $SOURCE is the root
@@ -84,6 +85,7 @@ func TestRemovalDisablesEveryUnit(t *testing.T) {
 
 func TestInstallWorksWithAnyPrefix(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	out, err := runScript(t, t.TempDir(), nil, `set -ex
 mkdir -p bin internal/tools docs/man "a b/opt/bin"; chmod 750 "a b/opt/bin"; touch bin/etcdkit
 cp "$SOURCE"/internal/tools/{install,man-pages} internal/tools; cp "$SOURCE/docs/man/etcdkit.1" docs/man

@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // Whoever lists a repository keeps little of each backup, however much its manifest
 // says of the keys.
 func TestAListOfManyBackupsTakesLittleMemory(t *testing.T) {
+	need.FirstTier(t)
 	const backups, most = 1000, 3 << 10 // bytes of each
 	dir, cluster := t.TempDir(), "0123456789abcdef"
 	if err := os.Mkdir(filepath.Join(dir, cluster), 0o700); err != nil {

@@ -55,6 +55,7 @@ func TestLongVerifyCatchesEveryBitFlip(t *testing.T) {
 // starts etcd from a restore.
 func TestVerifyHashesDecodesAndRestores(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	good := snapshottest.Kubernetes()
 	seal := func(b []byte) []byte {
 		sum := sha256.Sum256(b[:len(b)-sha256.Size])

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // unclear lists wordings that made readers stop. Each expression has an example that it
@@ -63,6 +65,7 @@ func wordingCheck(t *testing.T) func(position, text string) {
 // Operators read messages at night, often in their second language.
 func TestMessagesUsePlainWords(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	eachLiteral(t, wordingCheck(t))
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func TestParseKey(t *testing.T) {
@@ -169,6 +171,7 @@ func TestFinderKeepsNestedPrefixesApart(t *testing.T) {
 // finders, because the members of a cluster are restored separately and must get
 // the same result.
 func TestTheOrderOfTheKeysDoesNotMatter(t *testing.T) {
+	need.FirstTier(t)
 	type pair struct{ key, value string }
 	var pairs []pair
 	for i := range 3 * maxCandidates { // more than a finder remembers

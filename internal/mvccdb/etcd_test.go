@@ -116,6 +116,7 @@ func check(t *testing.T, path string) *mvccdb.Report {
 
 func TestHashesAndCountsAreThoseOfEtcd(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for name, tc := range map[string]struct {
 		transactions, maxValue int
 		compact                []int64

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // stream examines b, which it writes in pieces of the given size.
@@ -31,6 +32,7 @@ func stream(t testing.TB, b []byte, piece int) *mvccdb.Streamed {
 // The examination of a stream has the same result as the check of the file.
 // A member with a changed bit keeps serving, so every snapshot is examined before it becomes a backup.
 func TestAStreamIsExaminedLikeAFile(t *testing.T) {
+	need.FirstTier(t)
 	path := filepath.Join(t.TempDir(), "db")
 	s := openStore(t, path)
 	s.churn(t, rand.New(rand.NewPCG(9, 9)), 400, 6000, 120, 300) // values with several pages, and free pages

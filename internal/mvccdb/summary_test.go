@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // written returns a database that etcd's code has filled.
@@ -97,6 +98,7 @@ func TestTheExaminationStoresAFewBytesForEachPage(t *testing.T) {
 // Random changes rarely hit what a summary replaces: the headers of pages, and the content of branch pages.
 func TestASummaryHidesNoDamage(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	b := kubernetes(t)
 	for page := 2 * pageSize; page+pageSize <= len(b); page += pageSize {
 		places := []int{12} // the number of overflow pages

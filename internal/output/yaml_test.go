@@ -11,11 +11,13 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // Every text is the same after it was written as YAML and read again.
 func TestMarshalYAMLKeepsEveryText(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for r := rune(0); r <= 0xffff; r++ {
 		if r > 0x2100 && r < 0xfe00 { // letters
 			continue

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // A page of a proxy or load balancer is not the store's word.
@@ -132,6 +133,7 @@ func TestAWalkThroughLinksEnds(t *testing.T) {
 
 // Some stores list the whole bucket, whatever the prefix, and some listings have no end.
 func TestAListingOfOtherThings(t *testing.T) {
+	need.FirstTier(t)
 	const entry = "<Contents><Key>%s</Key><Size>1</Size><LastModified>2026-01-02T03:04:05Z</LastModified></Contents>"
 	for name, tc := range map[string]struct {
 		body string

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func TestGoogleJoinsPartsWithoutChecksums(t *testing.T) {
@@ -72,6 +73,7 @@ func testWriteOnce(t *testing.T, s store.Store, protect func()) {
 }
 
 func TestABusyTokenServiceIsRetried(t *testing.T) {
+	need.FirstTier(t)
 	var refusals atomic.Int32
 	busy := func(status int, next http.HandlerFunc) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {

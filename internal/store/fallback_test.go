@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func variableMap(text string) map[string]string {
@@ -68,6 +69,7 @@ func TestTheFallbackNamesTheEndpointAndItsAuthority(t *testing.T) {
 
 func TestAzureUsesTheFallbackWithoutAnAccount(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for own, want := range map[string]string{"": "SharedKey job:", "AZURE_STORAGE_ACCOUNT=own AZURE_STORAGE_KEY=a2V5": "SharedKey own:"} {
 		var signature atomic.Value
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

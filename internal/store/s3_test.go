@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
@@ -317,6 +318,7 @@ func TestNothingIsCompressedOnTheWayAndAShortBodyIsAnError(t *testing.T) {
 }
 
 func TestAStalledStoreIsGivenUp(t *testing.T) {
+	need.FirstTier(t)
 	setCredentials(t)
 	release := make(chan struct{})
 	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

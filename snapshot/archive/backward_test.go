@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -52,6 +53,7 @@ func backward(t *testing.T, log *archive.Log, after, upTo int64, between func() 
 
 func TestBackwardReadsEachChangeOnceWhileSegmentsAreMerged(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	log, _ := largeLog(t)
 	merged := 0
 	for _, state := range []string{"while it is merged", "from a pack"} {

@@ -16,12 +16,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // Each word of a log is a record: 5.2 is entry 5 of term 2, s7.2 is a raft
 // snapshot up to entry 7 of term 2, and c6 is a state that records entry 6 as
 // committed.
 func TestTheValidEntriesOfALogAreThoseOfRaft(t *testing.T) {
+	need.FirstTier(t)
 	for name, tc := range map[string]struct {
 		log     string
 		applied uint64 // index of the last entry in the database

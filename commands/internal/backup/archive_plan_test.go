@@ -227,6 +227,7 @@ func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 // Members with different bumps would form a cluster that looks healthy.
 func TestAnotherBumpGetsAnotherToken(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	dir := t.TempDir()
 	if err := os.WriteFile(dir+"/db", snapshottest.Kubernetes(), 0o600); err != nil {
 		t.Fatal(err)

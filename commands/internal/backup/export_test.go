@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -106,6 +107,7 @@ func TestEveryOtherTargetOfACopyIsARepository(t *testing.T) {
 
 func TestADrillAsksEtcdutl(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	repo, key := encryptedRepository(t, snapshottest.Kubernetes())
 	for _, source := range []string{repo + "latest", filepath.Dir(key) + "/first.db"} { // a temporary copy, and a file in place
 		if out, _ := expectRun(t, 0, "snapshot", "verify", source, "--drill", "--identity", key); !strings.Contains(out, "ok       etcdutl") {

@@ -24,6 +24,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -122,6 +123,7 @@ func listedNames(t *testing.T, args ...string) (backups []repository.Manifest, f
 
 func TestBackupsOfOtherToolsOpenAsTheyAre(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	files, identity := foreignFiles(t, snapshottest.Kubernetes())
 	dir := writeFiles(t, files)
 	want, _ := expectRun(t, 0, "db", "keys", dir+"etcd-snapshot-node-1767225600")
@@ -143,6 +145,7 @@ func TestBackupsOfOtherToolsOpenAsTheyAre(t *testing.T) {
 
 func TestOnlyDamageIsCalledDamage(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	snap, unknown := snapshottest.Kubernetes(), make([]byte, 10_001)
 	must(rand.Read(unknown))
 	packed, archive, stored := through(snap, gzip.NewWriter), zipped(snap, false), zipped(snap, true)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
@@ -25,6 +26,7 @@ func diskCheck(t *testing.T, args ...string) (code int, out, errs string) {
 }
 
 func TestDiskCheckJudges(t *testing.T) {
+	need.FirstTier(t)
 	for name, tc := range map[string]struct {
 		args []string
 		code int
@@ -90,6 +92,7 @@ func memoryDir(t *testing.T) string {
 }
 
 func TestDiskCheckInJSON(t *testing.T) {
+	need.FirstTier(t)
 	dir := tempdir.New(t)
 	code, out, errs := diskCheck(t, dir, "--require", "p99=1h", "-w", "json")
 	var got struct {
@@ -109,6 +112,7 @@ func TestDiskCheckInJSON(t *testing.T) {
 }
 
 func TestDiskCheckKeepsAPageAndComparesRuns(t *testing.T) {
+	need.FirstTier(t)
 	dir, files := tempdir.New(t), t.TempDir()
 	old, page := filepath.Join(files, "old.json"), filepath.Join(files, "page.html")
 	_, out, _ := diskCheck(t, dir, "--require", "p99=1h", "-w", "json")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
@@ -52,6 +53,7 @@ func holdsScratch(pid int, dir string) bool {
 }
 
 func TestDiskCheckEndsCleanlyOnSignals(t *testing.T) {
+	need.FirstTier(t)
 	for name, tc := range map[string]struct {
 		signal  syscall.Signal
 		pattern string
@@ -80,6 +82,7 @@ func TestDiskCheckEndsCleanlyOnSignals(t *testing.T) {
 }
 
 func TestDiskCheckLeavesNothingEvenWhenKilled(t *testing.T) {
+	need.FirstTier(t)
 	dir := tempdir.New(t)
 	cmd := startDiskCheck(t, dir)
 	deadline := time.Now().Add(time.Minute)
@@ -93,6 +96,7 @@ func TestDiskCheckLeavesNothingEvenWhenKilled(t *testing.T) {
 }
 
 func TestDiskCheckSweepsWhatAKilledRunLeft(t *testing.T) {
+	need.FirstTier(t)
 	dir := tempdir.New(t)
 	kill(t, startDiskCheck(t, dir, "--pattern", "wal"))
 	if left := clitest.Entries(t, dir); len(left) != 1 || !strings.HasPrefix(left[0], ".etcdkit-disk-") {

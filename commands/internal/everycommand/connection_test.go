@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // etcd-io/etcd#9619, #10087, #14324: upstream ends each of these in
@@ -94,6 +95,7 @@ func TestAnEndpointThatIsNoneIsWrongUsageAndShowsNoPassword(t *testing.T) {
 // connection, instead of failing and being tried again until its timeout.
 func TestARangeWaitsForAConnection(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for _, flag := range []string{"--prefix", "--stream"} {
 		_, _, stderr := clitest.Run(t, "etcdctl", "--endpoints=127.0.0.1:1", "--command-timeout=2s", "get", "a", flag)
 		if tries := strings.Count(stderr, "retrying of unary invoker"); tries > 1 || !strings.HasSuffix(stderr, "Error: context deadline exceeded\n") {
@@ -106,6 +108,7 @@ func TestARangeWaitsForAConnection(t *testing.T) {
 // error, in JSON.
 func TestRetriesAreNotLogged(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for name, tc := range map[string]struct {
 		program string
 		flags   []string

@@ -7,12 +7,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
 
 // The commands that people type most fit a narrow and a wide terminal. go test -v prints the screens.
 func TestEverydayCommandsFitTerminals(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	dir := t.TempDir()
 	playground := clitest.Program(t, "etcdkit", "", "playground --members 3 --kubernetes")
 	playground.Env = append(playground.Env, "TMPDIR="+t.TempDir())

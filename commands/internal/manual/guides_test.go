@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/guide"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
@@ -33,6 +34,7 @@ func guides() []string {
 
 func TestCommandsInGuidesAreCommandLines(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	pages, err := filepath.Glob(docs + "*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("%d pages, %v", len(pages), err)

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // headings returns the anchors of a page.
@@ -65,6 +66,7 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 
 func TestNextStepsLeadToHelpTopicsThatExist(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	mention := regexp.MustCompile(`(?:see \\"([^"]+)\\" in:[^()]*)?hint\.Topic\("([^"]+)"\)`)
 	found := 0
 	err := filepath.WalkDir("../../..", func(path string, _ fs.DirEntry, err error) error {

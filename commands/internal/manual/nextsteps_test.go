@@ -17,12 +17,14 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // A command in a message has a line of its own, so that it can be copied, and the program has
 // this command with these flags. The test reads all messages in the source code.
 func TestEachCommandInAMessageCanBeCopied(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	var names []string
 	for _, cmd := range commands.Tree("etcdkit", &cli.Env{}).Commands() {
 		names = append(names, cmd.Name())

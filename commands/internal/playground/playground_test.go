@@ -8,10 +8,12 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func TestAPlaygroundListensOnTheGivenPort(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	_, port, err := net.SplitHostPort(etcdtest.ReservePort(t))
 	if err != nil {
 		t.Fatal(err)

@@ -9,11 +9,13 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
 
 func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	cmd := clitest.Program(t, "etcdkit", "", "playground --members 2")
 	cmd.Env = append(cmd.Env, "TMPDIR="+t.TempDir(), "ETCDKIT_REPOSITORY=s3://prod/")
 	term := pty.Start(t, 80, cmd)

@@ -7,6 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func client(t *testing.T, endpoints ...string) *clientv3.Client {
@@ -20,6 +21,7 @@ func client(t *testing.T, endpoints ...string) *clientv3.Client {
 }
 
 func TestThreeMembersServeOneKeyspaceAndLeaveNothingBehind(t *testing.T) {
+	need.FirstTier(t)
 	cluster, err := embedded.Start(t.Context(), embedded.Options{Members: 3})
 	if err != nil {
 		t.Fatal(err)
@@ -41,6 +43,7 @@ func TestThreeMembersServeOneKeyspaceAndLeaveNothingBehind(t *testing.T) {
 }
 
 func TestAStoppedMemberComesBackWithItsData(t *testing.T) {
+	need.FirstTier(t)
 	cluster, err := embedded.Start(t.Context(), embedded.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -9,9 +9,11 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func TestAMemberThatCannotGoOnIsAnErrorAndNotTheEndOfTheProcess(t *testing.T) {
+	need.FirstTier(t)
 	dir := t.TempDir()
 	// etcd ends its process over a database that it cannot open.
 	_, err := embedded.Start(t.Context(), embedded.Options{Dir: dir, Configure: func(_ int, cfg *embed.Config) {

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func TestObserveTellsOfEverySyncAndCommit(t *testing.T) {
+	need.FirstTier(t)
 	cluster, err := embedded.Start(t.Context(), embedded.Options{Dir: t.TempDir(), Fsync: true})
 	if err != nil {
 		t.Fatal(err)

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // A drill with --scratch must work in a container that has no folder for temporary files.
 func TestAPortNeedsNoTemporaryFolder(t *testing.T) {
+	need.FirstTier(t)
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
 	port, err := embedded.ReservePort()
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 func fail(t *testing.T, err error) {
@@ -190,6 +191,7 @@ func TestBboltReadsWhatWasKeptAndAdded(t *testing.T) {
 // A restored database must fit into the quota that was enough for the cluster.
 func TestTheNewFileIsNoLarger(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for _, largest := range []int{1000, 20_000} {
 		s := newSample(t, 3000, 4096, largest)
 		for _, keep := range []int{100, 50} {
@@ -203,6 +205,7 @@ func TestTheNewFileIsNoLarger(t *testing.T) {
 // bbolt panics when it deletes from the only child of a branch.
 func TestBboltCanDeleteTheLastRecordOfEveryTree(t *testing.T) {
 	t.Parallel()
+	need.FirstTier(t)
 	for records := 1; records < 350; records += 4 { // up to 35 leaves, of which a branch holds 15
 		s := newSample(t, 0, 512, 1)
 		s.repack(0, records)
