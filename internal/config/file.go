@@ -56,6 +56,7 @@ type File struct {
 	Warnings     []string // valid but unsafe settings
 
 	defaults []string // the default files, nil if the user has named a file
+	hides    []string // the default files if the user has named a file
 	denied   string   // a default file that this user may not read
 	disabled bool     // by NoFile
 }
@@ -70,7 +71,11 @@ func Load(path string, env *cli.Env) (*File, error) {
 	case NoFile:
 		return &File{disabled: true}, nil
 	default:
-		return read(path, env)
+		file, err := read(path, env)
+		if err == nil {
+			file.hides = defaultPaths(env)
+		}
+		return file, err
 	}
 	var warnings []string
 	var denied string

@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -29,6 +31,25 @@ func (f *File) FileOfRepository(name string, env *cli.Env) *File {
 		return f
 	}
 	return system
+}
+
+// OtherJobFile returns the absolute path of the configuration file if it belongs to a backup job, and is not one of the default
+// files. Otherwise it returns "". Without this file, @main and its credentials are those of another job. Call Fill first.
+func (f *Flags) OtherJobFile() string {
+	if f.File == nil || f.File.hides == nil {
+		return ""
+	}
+	if job, _ := backupjob.VariablesOf(f.File.Path); job[backupjob.ConfigVariable] == "" { // opening the repository reports an error
+		return ""
+	}
+	own, _ := os.Stat(f.File.Path) // nil equals no file
+	for _, path := range f.File.hides {
+		if usual, err := os.Stat(path); err == nil && os.SameFile(own, usual) {
+			return ""
+		}
+	}
+	path, _ := filepath.Abs(f.File.Path) // "" without a current folder
+	return path
 }
 
 // setFromContext sets a flag to a setting of a context. If the setting refers to a variable that is not set, and the backup

@@ -22,13 +22,16 @@ func repeated() []string {
 
 // ConnectionArgs returns the arguments with which another command of the same shell
 // connects to the same cluster: the connection flags that the user typed. Variables, the
-// configuration file and discovery apply to that command anyway. A password is never
-// included. Call Fill first.
+// configuration file and discovery apply to that command anyway, except the OtherJobFile, because
+// a job prints its advice for another shell. A password is never included. Call Fill first.
 func (f *Flags) ConnectionArgs() []string {
 	if f.filled == nil {
 		return nil
 	}
 	var args []string
+	if file := f.OtherJobFile(); file != "" && f.sources["config"] != sourceFlag {
+		args = append(args, "--config="+file)
+	}
 	for _, name := range repeated() {
 		flag := f.filled.Lookup(name)
 		if flag == nil || f.sources[name] != sourceFlag {

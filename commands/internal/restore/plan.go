@@ -83,11 +83,14 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 			}
 			if remote && len(plan) > 1 {
 				script.WriteString("# each node needs the credentials of the store\n")
+				if a.Global.OtherJobFile() != "" {
+					script.WriteString("# on a node without this backup job, omit --config\n")
+				}
 			}
 			if !facts.Bump.Auto && facts.Bump.By == 0 {
 				fmt.Fprintf(&script, "# no bump, so %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags(restore.KubernetesBump))
 			}
-			printPlan(&script, plan, files, opts.DataDir, a.Global.NodeAt(opts.DataDir).Advice, output.IsScreen(w) && len(plan) > 1)
+			printPlan(&script, plan, files, opts.DataDir, a.Global.NodeAt(opts.DataDir).Advice, sources.JobFlags(a), output.IsScreen(w) && len(plan) > 1)
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
 		},
 	})
@@ -131,7 +134,7 @@ func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (
 			return
 		}
 		var text strings.Builder
-		printPlan(&text, plan, []string{absolute(path)}, opts.DataDir, own, output.IsScreen(w) && len(plan) > 1)
+		printPlan(&text, plan, []string{absolute(path)}, opts.DataDir, own, sources.JobFlags(a), output.IsScreen(w) && len(plan) > 1)
 		output.Script(w, strings.TrimSuffix(text.String(), "\n"))
 	}, nil
 }
@@ -145,8 +148,9 @@ func (s *source) shown(screen bool, text string) string {
 }
 
 // printPlan prints a plan as commands for a shell, with comments. A brief plan omits the commands that start etcd,
-// and the peer URLs, which a restore takes from --initial-cluster.
-func printPlan(w io.Writer, plan []PlanStep, files []string, dataDir string, own distro.Advice, brief bool) {
+// and the peer URLs, which a restore takes from --initial-cluster. ofJob are the sources.JobFlags.
+func printPlan(w io.Writer, plan []PlanStep, files []string, dataDir string, own distro.Advice, ofJob []string, brief bool) {
+	check := hint.ShellLine(append([]string{"etcdkit", "health"}, ofJob...)...)
 	stop := ""
 	if own.Stop != "" {
 		stop = "#   " + own.Stop + "\n"
@@ -178,13 +182,13 @@ func printPlan(w io.Writer, plan []PlanStep, files []string, dataDir string, own
 		fmt.Fprintln(w)
 	}
 	if own.Start != "" {
-		fmt.Fprintf(w, "# then start etcd on all nodes\n%s\n\n# finally, check the cluster\netcdkit health\n", own.Start)
+		fmt.Fprintf(w, "# then start etcd on all nodes\n%s\n\n# finally, check the cluster\n%s\n", own.Start, check)
 		return
 	}
 	if brief {
 		fmt.Fprint(w, "# then start etcd on all nodes; each restore prints the command for its member\n\n")
 	}
-	fmt.Fprintf(w, "# finally, check the cluster%s\n%s\n", etcd.AddTLS(endpoints), hint.ShellLine("etcdkit", "health", "--endpoints", strings.Join(endpoints, ",")))
+	fmt.Fprintf(w, "# finally, check the cluster%s\n%s %s\n", etcd.AddTLS(endpoints), check, hint.ShellLine("--endpoints", strings.Join(endpoints, ",")))
 }
 
 // filesOnNodes returns the local files and folders of the source, with absolute paths.

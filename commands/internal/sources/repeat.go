@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // IsAccess reports whether a flag is needed to open SOURCE, so that the commands of a plan repeat it.
@@ -37,7 +38,8 @@ func GivenFlags(fs *pflag.FlagSet, wanted func(flag string) bool) (args []string
 }
 
 // EffectiveFlags is GivenFlags for a command that runs in another shell or on another machine. It also has the values
-// that variables and the configuration file give for the store at a location.
+// that variables and the configuration file give for the store at a location. Credentials are never repeated, so it names
+// the configuration file of a backup job that may have them.
 func EffectiveFlags(a *app.App, fs *pflag.FlagSet, location string, wanted func(flag string) bool) (args []string) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		variable := config.StoreVariable(a.Env, location, f.Name)
@@ -50,14 +52,25 @@ func EffectiveFlags(a *app.App, fs *pflag.FlagSet, location string, wanted func(
 			args = append(args, config.Arguments(f.Name, variable)...)
 		}
 	})
+	if store.IsRemote(location) {
+		args = append(args, JobFlags(a)...)
+	}
 	return args
 }
 
-// FilesIn returns the files that flags for access name.
+// JobFlags returns the flags without which a command in another shell would use another backup job of this machine.
+func JobFlags(a *app.App) []string {
+	if file := a.Global.OtherJobFile(); file != "" {
+		return config.Arguments("config", file)
+	}
+	return nil
+}
+
+// FilesIn returns the files that flags for access name. Each node has a configuration file of its own, so that is not among them.
 func FilesIn(access []string) (files []string) {
 	for _, flag := range access {
-		_, value, _ := strings.Cut(flag, "=")
-		if path, exists := config.FileIn(value); exists {
+		name, value, _ := strings.Cut(flag, "=")
+		if path, exists := config.FileIn(value); exists && name != "--config" {
 			files = append(files, path)
 		}
 	}
