@@ -23,14 +23,14 @@ const maxHeads = 8
 // the newest good backup. It is read before the member is asked for its revision after the
 // snapshot. So no backup in it, even of a concurrent run, can be newer than that revision.
 type earlier struct {
-	backups  []*repository.Backup
-	err      error                                                 // why the backups could not be read
-	answers  map[string]answer                                     // answers of the member, by name of the backup
-	logged   string                                                // see loggedLineage
-	forked   []string                                              // see forkedLineages
-	more     func() []*repository.Backup                           // reads more backups, of other lineages
-	history  func(*repository.Manifest, string) []string           // see otherHistory
-	emptying func(*repository.Manifest) (*timeline.Emptying, bool) // see findEmptying
+	backups    []*repository.Backup
+	err        error                                        // why the backups could not be read
+	answers    map[string]answer                            // answers of the member, by name of the backup
+	logged     string                                       // see loggedLineage
+	forked     []string                                     // see forkedLineages
+	more       func() []*repository.Backup                  // reads more backups, of other lineages
+	history    func(*repository.Manifest, string) []string  // see otherHistory
+	keyHistory func(*repository.Manifest) *timeline.History // see readKeyHistory
 }
 
 // answer is the result of comparing a backup with a member, with the reason.
@@ -45,7 +45,7 @@ func (k *keeper) readEarlier(ctx context.Context, c *candidate, m *repository.Ma
 	e.backups, e.err = k.newest(ctx, m.ClusterID)
 	e.more = func() []*repository.Backup { return k.recentLineages(ctx, m.ClusterID) }
 	e.history = func(m *repository.Manifest, lineage string) []string { return k.otherHistory(ctx, m, lineage) }
-	e.emptying = func(m *repository.Manifest) (*timeline.Emptying, bool) { return k.findEmptying(ctx, m) }
+	e.keyHistory = func(m *repository.Manifest) *timeline.History { return k.readKeyHistory(ctx, m) }
 	first := heads(e.backups)
 	if len(first) == 0 {
 		return e

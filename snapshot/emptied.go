@@ -12,18 +12,18 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// findEmptying returns what the earlier backups and the new one say about an emptied cluster. isKnown is false if some cannot be read.
-func (k *keeper) findEmptying(ctx context.Context, m *repository.Manifest) (found *timeline.Emptying, isKnown bool) {
+// readKeyHistory returns the history of the new backup, with all that decides whether it is emptied. It returns nil if some of that
+// cannot be read.
+func (k *keeper) readKeyHistory(ctx context.Context, m *repository.Manifest) *timeline.History {
 	if k.listing == nil || k.earlier.err != nil {
-		return nil, false
+		return nil
 	}
 	own := &repository.Backup{Manifest: *m}
 	v := k.listing.View(m.ClusterID, append(slices.Clone(k.earlier.backups), own))
-	err := v.Load(ctx, func() timeline.Need { return v.Facts(own).History().NeedForEmptying() })
-	if err != nil || v.Timeline.IsInDoubt() {
-		return nil, false
+	if err := v.LoadEmptying(ctx, own, k.endpoints...); err != nil || v.Timeline.IsInDoubt() {
+		return nil
 	}
-	return v.Facts(own).History().Emptying(), true
+	return v.Facts(own).History()
 }
 
 // takeAccepted removes the IDs of backups from the values of --supersede, and returns them. The others are lineages.
@@ -45,14 +45,21 @@ func (s *Saved) takeAccepted() (ids []string) {
 func (s *Saved) judgeKeys(e earlier, accepted []string) (warned bool) {
 	m := s.Manifest
 	isCounted := m.Fingerprint != nil && m.Fingerprint.Census != nil
-	if !isCounted || !m.Quorum || e.emptying == nil {
+	if !isCounted || !m.Quorum || e.keyHistory == nil {
 		s.warnOfUnused(accepted, "this backup has no quorum, or its keys were not counted")
 		return false
 	}
 	census := m.Fingerprint.Census
-	found, isKnown := e.emptying(m)
-	census.Judged = isKnown || len(accepted) > 0
-	if !isKnown || (found != nil && slices.Contains(accepted, repository.ShortID(found.After))) {
+	h := e.keyHistory(m)
+	if h == nil {
+		census.Accepted = len(accepted) > 0
+		census.Judged = census.Accepted
+		return false
+	}
+	found, previous := h.Emptying(), h.LastJudgement()
+	census.Compared = h.Compared()
+	census.Judged = true
+	if found != nil && slices.Contains(accepted, repository.ShortID(found.After)) {
 		return false
 	}
 	s.warnOfUnused(accepted, "snapshot age reports no lost keys after this backup")
@@ -61,13 +68,20 @@ func (s *Saved) judgeKeys(e earlier, accepted []string) (warned bool) {
 	}
 	census.EmptiedAfter = found.After
 	census.KeysBefore = found.KeysBefore
-	if found.First == nil || found.First.Name != m.Name {
+	isNew := found.First != nil && found.First.Name == m.Name
+	source := store.WithSlash(s.target)
+	if found.IsInherited() {
+		census.EmptiedIn = found.Cluster
+		isNew = previous == nil || previous.EmptiedAfter != found.After
+		source += found.Cluster + "/"
+	}
+	if !isNew {
 		return false
 	}
-	id := repository.ShortID(found.After)
 	s.Warnings = append(s.Warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s, and the cluster has %s instead of %d; "+
 		"that backup stays, and snapshot age fails, until the keys are back. If that was a mistake, restore it:%s",
-		id, output.Count(int(found.KeysNow), "key"), found.KeysBefore, hint.Command("etcdkit", "snapshot", "restore", store.WithSlash(s.target)+id, "--plan")))
+		repository.NameBeforeEmptying(found), output.Count(int(found.KeysNow), "key"), found.KeysBefore,
+		hint.Command("etcdkit", "snapshot", "restore", source+repository.ShortID(found.After), "--plan")))
 	return true
 }
 

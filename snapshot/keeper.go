@@ -18,6 +18,7 @@ import (
 type keeper struct {
 	repo      store.Store
 	opts      SaveOptions
+	endpoints []string // of the cluster
 	run       *repository.Run
 	warnings  []string
 	notes     []string

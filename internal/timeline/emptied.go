@@ -13,7 +13,12 @@ type Census struct {
 	Judged bool `json:"judged,omitempty"`
 	// EmptiedAfter is the name of the last backup before the cluster was emptied, as long as the keys are not back.
 	EmptiedAfter string `json:"emptiedAfter,omitempty"`
+	EmptiedIn    string `json:"emptiedIn,omitempty"`  // the cluster of that backup, if it is an earlier one
 	KeysBefore   int64  `json:"keysBefore,omitempty"` // of that backup
+	// Compared are the earlier clusters that the writer has taken into account.
+	Compared []string `json:"compared,omitempty"`
+	// Accepted means that the writer could not read, and that the operator has given up the lost keys of any cluster.
+	Accepted bool `json:"accepted,omitempty"`
 }
 
 // hasMostOf reports whether the backup has at least half of a number of keys.
@@ -22,10 +27,12 @@ func (c *Census) hasMostOf(keys int64) bool { return 2*c.Keys >= keys }
 // Emptying says that a cluster has lost its oldest keys and most of the others between two backups, and that no later backup has
 // half as many keys again. It compares numbers, not names: a deployment may replace all keys, and keys that were put back have
 // new revisions. It ends only in this way, or when an operator accepts it, and never with time.
+// A new cluster ID does not end it either: the backups of all clusters of a Row count as one series.
 //
 // A writer that can read passes it on in the Census, so that readers need only the newest backup, and pruning cannot change it.
 type Emptying struct {
 	After               string // the name of the backup before it
+	Cluster, ClusterNow string // of that backup, and of the newest one
 	KeysBefore, KeysNow int64
 	// Last is the newest good backup with most of the keys. That is After, unless it is damaged or deleted. It can be nil.
 	Last *Backup
@@ -33,15 +40,45 @@ type Emptying struct {
 	First *Backup
 }
 
+// IsInherited reports whether the keys were last seen in an earlier cluster.
+func (e *Emptying) IsInherited() bool { return e.Cluster != e.ClusterNow }
+
+// Needs reports whether a backup is the last one with the keys. Both can be nil.
+func (e *Emptying) Needs(b *Backup) bool {
+	isKnown := e != nil && b != nil
+	return isKnown && e.Last == b
+}
+
 // leastSamples is the number of counted keys that must be gone before an estimate proves anything.
 const leastSamples = 16
 
-// isEmptiedIn reports whether the next backup has none of the oldest keys of b, and less than half as many keys. If all of the
-// oldest keys are transient, the numbers decide alone.
-func (b *Backup) isEmptiedIn(next *Backup) bool {
+// losesMostIn reports whether the next backup has less than half as many keys as b.
+func (b *Backup) losesMostIn(next *Backup) bool {
 	before, after := b.Keys.Census, next.Keys.Census
 	isBeyondChance := before.Keys-after.Keys > leastSamples*(max(before.Step, after.Step)-1)
-	return isBeyondChance && !after.hasMostOf(before.Keys) && !b.Keys.lastsIn(next.Keys)
+	return isBeyondChance && !after.hasMostOf(before.Keys)
+}
+
+// isEmptiedSince reports whether a backup has lost most keys of the last of the earlier ones, and the oldest keys, too. If all of
+// the oldest keys are transient, the numbers decide alone. A new cluster may also have few keys because an older backup was restored.
+func (b *Backup) isEmptiedSince(earlier []*Backup) bool {
+	if len(earlier) == 0 {
+		return false
+	}
+	last := earlier[len(earlier)-1]
+	if last.Cluster != b.Cluster {
+		return last.losesMostIn(b) && !slices.ContainsFunc(earlier, b.looksRestoredFrom)
+	}
+	return last.losesMostIn(b) && !last.Keys.lastsIn(b.Keys)
+}
+
+// looksRestoredFrom reports whether a backup has the revision and the keys of one of an earlier cluster. The marks of two clusters
+// cannot be compared, so only the create revisions count. Each installation of Kubernetes has nearly the same ones, but unlike a
+// restored cluster, it has written all its revisions to its own raft log.
+func (b *Backup) looksRestoredFrom(old *Backup) bool {
+	isNewKubernetes := b.Keys.Kubernetes && int64(b.RaftIndex) >= b.Earliest
+	hasItsSize := b.Latest >= old.Earliest && b.Keys.Census.hasMostOf(old.Keys.Census.Keys)
+	return hasItsSize && !isNewKubernetes && old.Keys.withoutNames().lastsIn(b.Keys)
 }
 
 // counted returns the good backups that have a Census, in the order of their revisions, which no clock affects. h can be nil.
@@ -51,19 +88,79 @@ func (h *History) counted() []*Backup {
 	return all
 }
 
-// Emptying returns nil unless the cluster is emptied now. h can be nil.
-func (h *History) Emptying() *Emptying { return findEmptying(h.counted()) }
+// countedInRow is counted for all clusters of the Row, one after the other. h can be nil.
+func (h *History) countedInRow() (all []*Backup) {
+	for _, each := range slices.Concat(h.row().Earlier, []*History{h}, h.row().Later) {
+		all = append(all, each.counted()...)
+	}
+	return all
+}
 
-func findEmptying(counted []*Backup) (found *Emptying) {
+// LastJudgement returns the newest Census whose writer has judged it, or nil. h can be nil.
+func (h *History) LastJudgement() *Census {
+	for _, b := range slices.Backward(h.counted()) {
+		if b.Keys.Census.Judged {
+			return b.Keys.Census
+		}
+	}
+	return nil
+}
+
+// Compared returns the earlier clusters that the answer of Emptying takes into account, sorted. h can be nil.
+func (h *History) Compared() (clusters []string) {
+	if last := h.LastJudgement(); last != nil {
+		clusters = slices.Clone(last.Compared)
+	}
+	for _, earlier := range h.row().Earlier {
+		clusters = append(clusters, earlier.last.Cluster)
+	}
+	slices.Sort(clusters)
+	return slices.Compact(clusters)
+}
+
+// NeedsRow reports whether other clusters can change the answer of Emptying while this one is in use. They cannot if a writer has
+// compared it with those that it claims to continue, and has found its keys. h can be nil.
+func (h *History) NeedsRow(claims []Claim) bool {
+	if len(h.counted()) == 0 {
+		return false
+	}
+	last := h.LastJudgement()
+	if last == nil || h.Emptying() != nil {
+		return true
+	}
+	return slices.ContainsFunc(claims, func(c Claim) bool { return !slices.Contains(last.Compared, c.ClusterID) })
+}
+
+// Emptying returns nil unless the cluster, or the last one of its Row, is emptied now. h can be nil.
+func (h *History) Emptying() *Emptying { return h.row().findEmptying(h.countedInRow()) }
+
+// passedOn returns the Emptying that the writer of a backup has recorded, or nil. It is void if the earlier cluster has turned out
+// to have a place of its own.
+func (r Row) passedOn(b *Backup) *Emptying {
+	c := b.Keys.Census
+	if c.EmptiedAfter == "" || slices.Contains(r.Others, c.EmptiedIn) {
+		return nil
+	}
+	return &Emptying{After: c.EmptiedAfter, Cluster: cmp.Or(c.EmptiedIn, b.Cluster), KeysBefore: c.KeysBefore}
+}
+
+// ends reports whether a backup has most of the keys again, or has the word of a writer who knew of their loss.
+func (b *Backup) ends(e *Emptying) bool {
+	c := b.Keys.Census
+	wasKnown := e.Cluster == b.Cluster || c.Accepted || slices.Contains(c.Compared, e.Cluster)
+	return c.hasMostOf(e.KeysBefore) || (c.Judged && wasKnown)
+}
+
+func (r Row) findEmptying(counted []*Backup) (found *Emptying) {
 	for i, b := range counted {
-		switch c := b.Keys.Census; {
-		case c.Judged && c.EmptiedAfter != "":
-			found = &Emptying{After: c.EmptiedAfter, KeysBefore: c.KeysBefore}
-		case c.Judged, found != nil && c.hasMostOf(found.KeysBefore):
+		if found == nil && b.isEmptiedSince(counted[:i]) {
+			last := counted[i-1]
+			found = &Emptying{After: last.Name, Cluster: last.Cluster, KeysBefore: last.Keys.Census.Keys, First: b}
+		}
+		if recorded := r.passedOn(b); recorded != nil {
+			found = recorded
+		} else if found != nil && b.ends(found) {
 			found = nil
-		case found != nil, i == 0:
-		case counted[i-1].isEmptiedIn(b):
-			found = &Emptying{After: counted[i-1].Name, KeysBefore: counted[i-1].Keys.Census.Keys, First: b}
 		}
 	}
 	if found == nil {
@@ -71,6 +168,7 @@ func findEmptying(counted []*Backup) (found *Emptying) {
 	}
 	for _, b := range counted {
 		found.KeysNow = b.Keys.Census.Keys
+		found.ClusterNow = b.Cluster
 		if b.Keys.Census.hasMostOf(found.KeysBefore) {
 			found.Last = b
 		}
@@ -79,7 +177,9 @@ func findEmptying(counted []*Backup) (found *Emptying) {
 }
 
 // IsInDoubt reports whether a backup that was needed could not be read.
-func (t *Timeline) IsInDoubt() bool { return slices.ContainsFunc(t.Backups, (*Backup).causesDoubt) }
+func (t *Timeline) IsInDoubt() bool {
+	return t.facts.Row.InDoubt || slices.ContainsFunc(t.Backups, (*Backup).causesDoubt)
+}
 
 // NeedForEmptying asks for the backups since the last judged one, and for the last one before an Emptying. Without a judged one,
 // it begins with the oldest backup. As long as the oldest keys last, it asks for none in between. h can be nil.
@@ -144,10 +244,10 @@ func (n *planner) keepAnswerAboutKeys() {
 	if n.History != n.History.t.Current() {
 		return
 	}
-	counted := n.History.counted()
-	present := findEmptying(counted)
+	row, counted := n.History.row(), n.History.countedInRow()
+	present := row.findEmptying(counted)
 	emptyingWith := func(extra *Backup) *Emptying {
-		return findEmptying(slices.DeleteFunc(slices.Clone(counted), func(b *Backup) bool { return n.plan.Doomed[b] && b != extra }))
+		return row.findEmptying(slices.DeleteFunc(slices.Clone(counted), func(b *Backup) bool { return n.plan.Doomed[b] && b != extra }))
 	}
 	for !emptyingWith(nil).equals(present) {
 		doomed := slices.DeleteFunc(slices.Clone(counted), n.stays)

@@ -8,6 +8,7 @@
 //	the route to a moment                [Timeline.Resolve], then [Timeline.Route]
 //	which keys have vanished             [History.Vanishings]
 //	whether the cluster was emptied      [History.Emptying]
+//	which clusters have had its place    [Places.Row]
 //	which backup has the files           [Backup.BetterFiles]
 //	what pruning must keep               [Pruning.Plan], and [History.Stays] without rules
 //	what a deletion would lose           [Timeline.Losses]
@@ -28,12 +29,14 @@ type Facts struct {
 	// LastLogged is the highest revision in the name of any object of a log, even one without a manifest.
 	LastLogged int64
 	Relisted   bool // the logs were listed again after the Records were read
+	Row        Row
 }
 
 // Backup is a backup that was read. If its manifest is unusable, only its name and its times are set.
 type Backup struct {
-	ID   int // the caller's
-	Name string
+	ID      int // the caller's
+	Name    string
+	Cluster string
 
 	Known  bool // its manifest is valid
 	Unread bool // something of it could not be read, so it may be better or worse than it looks

@@ -59,6 +59,15 @@ func (k *Keys) lastsIn(later *Keys) bool {
 	})
 }
 
+// withoutNames returns the fingerprint for a comparison with one of another cluster, whose marks differ.
+func (k *Keys) withoutNames() *Keys {
+	plain := &Keys{Transient: k.Transient}
+	for _, h := range k.oldest {
+		plain.oldest = append(plain.oldest, unique.Make(Key{Created: h.Value().Created, Name: NoMark, UID: NoMark}))
+	}
+	return plain
+}
+
 // mayBeLocks reports whether each known key was written once, and in a transaction of its own. k can be nil.
 func (k *Keys) mayBeLocks() bool {
 	return k == nil || !slices.ContainsFunc(k.oldest, func(h unique.Handle[Key]) bool { return h.Value().Version > 1 || h.Value().Name == NoMark })

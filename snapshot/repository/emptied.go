@@ -3,6 +3,7 @@ package repository
 import (
 	"context"
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -10,32 +11,63 @@ import (
 	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
-// emptiedError says that a cluster has lost most of its keys within one history. Like a SetbackError, it has Advice.
+// emptiedError says that a cluster has lost most of its keys. Like a SetbackError, it has Advice.
 type emptiedError struct{ *timeline.Emptying }
 
 func (e emptiedError) Error() string {
 	return fmt.Sprintf("the cluster was emptied: the oldest keys have all vanished after backup %s, and it has %s instead of %d",
-		ShortID(e.After), output.Count(int(e.KeysNow), "key"), e.KeysBefore)
+		NameBeforeEmptying(e.Emptying), output.Count(int(e.KeysNow), "key"), e.KeysBefore)
+}
+
+// NameBeforeEmptying names the backup after which the keys have vanished, for people.
+func NameBeforeEmptying(e *timeline.Emptying) string {
+	if e.IsInherited() {
+		return ShortID(e.After) + " of its earlier ID " + e.Cluster
+	}
+	return ShortID(e.After)
 }
 
 // Advice says how to get the keys back, and how to accept their loss. location ends with a slash.
 func (e emptiedError) Advice(location string) string {
-	target := location
-	if strings.HasPrefix(location, "@") {
-		target = strings.TrimSuffix(location, "/")
+	repo := location
+	if parent, last := path.Split(strings.TrimSuffix(location, "/")); parent != "" && isHex(last, memberDigits) {
+		repo = parent
+	}
+	target := repo
+	if strings.HasPrefix(repo, "@") {
+		target = strings.TrimSuffix(repo, "/")
 	}
 	accept := "if you deleted the keys on purpose, run this on a machine that saves the cluster:" +
 		hint.Command("etcdkit", "snapshot", "save", target, "--supersede", ShortID(e.After))
 	if e.Last == nil {
 		return "the repository has no good backup that is known to have these keys; look for another copy\n" + accept
 	}
+	if repo != location || e.IsInherited() {
+		repo += e.Last.Cluster + "/"
+	}
 	return fmt.Sprintf("backup %s (%s) stays until the keys are back; if that was a mistake, restore it:%s\n%s", ShortID(e.Last.Name), output.Time(e.Last.Created),
-		hint.Command("etcdkit", "snapshot", "restore", location+ShortID(e.Last.Name), "--plan"), accept)
+		hint.Command("etcdkit", "snapshot", "restore", repo+ShortID(e.Last.Name), "--plan"), accept)
+}
+
+// NeedsRow reports whether LoadRow can change the answer to whether a cluster that is in use was emptied.
+func (v *View) NeedsRow() bool {
+	h := v.Timeline.Current()
+	latest := v.Backup(h.Latest(false))
+	return latest != nil && h.NeedsRow(latest.Continues)
+}
+
+// LoadEmptying reads what decides whether the history of a backup of the view is emptied. endpoints are as for LoadRow.
+func (v *View) LoadEmptying(ctx context.Context, b *Backup, endpoints ...string) error {
+	err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForEmptying() })
+	if err != nil || !v.NeedsRow() {
+		return err
+	}
+	return v.LoadRow(ctx, endpoints...)
 }
 
 // checkEmptied returns an emptiedError if the history of a backup of the view is emptied.
 func (v *View) checkEmptied(ctx context.Context, b *Backup) error {
-	if err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForEmptying() }); err != nil {
+	if err := v.LoadEmptying(ctx, b); err != nil {
 		return err
 	}
 	if found := v.historyOf(b).Emptying(); found != nil {

@@ -16,9 +16,12 @@ import (
 // only warnings, so a search that fails ends with what it has found.
 
 // VanishedWarnings returns a warning for each backup that stays because its oldest keys have vanished, and for an emptied cluster.
+// A cluster whose place another one has taken gets none, see LoadRows.
 func (c *Contents) VanishedWarnings(location string, now time.Time) (warnings []string) {
 	for _, cluster := range Clusters(c.Backups) {
-		warnings = append(warnings, describeVanishings(c.Timeline(cluster).Current(), store.WithSlash(location), now)...)
+		if h := c.Timeline(cluster).Current(); !h.IsReplaced() {
+			warnings = append(warnings, describeVanishings(h, store.WithSlash(location), now)...)
+		}
 	}
 	return warnings
 }
@@ -27,7 +30,7 @@ func (c *Contents) VanishedWarnings(location string, now time.Time) (warnings []
 func (o *Opened) warnOfVanishedKeys(ctx context.Context, location string) {
 	v, now := o.view, time.Now()
 	_ = v.Load(ctx, func() timeline.Need { return v.historyOf(o.backup).NeedForVanishings(now) })
-	_ = v.Load(ctx, func() timeline.Need { return v.historyOf(o.backup).NeedForEmptying() })
+	_ = v.LoadEmptying(ctx, o.backup)
 	warnings := append([]string{o.Warning}, describeVanishings(v.historyOf(o.backup), location, now)...)
 	o.Warning = strings.TrimSpace(strings.Join(warnings, "\n"))
 }
@@ -39,7 +42,7 @@ func describeVanishings(h *timeline.History, location string, now time.Time) (wa
 		warnings = append(warnings, e.Error()+"; "+e.Advice(location))
 	}
 	for _, v := range h.Vanishings(now) {
-		if emptying != nil && emptying.Last == v.Last {
+		if emptying.Needs(v.Last) {
 			continue
 		}
 		id := ShortID(v.Last.Name)

@@ -37,6 +37,7 @@ type Listing struct {
 	Probes          []store.Object            // objects of a CheckStore that is running or was killed
 	others          []store.Object            // not written by this program
 	overlaps        archive.Overlaps          // that an index remembers; it can be nil
+	whole           *Listing                  // of all clusters, nil if only one was listed
 	// Brief leaves out the fingerprints, which are the largest part of a manifest. A smaller form remains for comparing them.
 	Brief bool
 }
@@ -50,7 +51,11 @@ func ReadListing(ctx context.Context, repo store.Store, cluster string) (*Listin
 	if err != nil {
 		return nil, err
 	}
-	return NewListing(repo, objects), nil
+	l := NewListing(repo, objects)
+	if cluster == "" {
+		l.whole = l
+	}
+	return l, nil
 }
 
 // NewListing sorts objects of a repository by kind.

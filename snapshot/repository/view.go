@@ -19,6 +19,7 @@ type View struct {
 	facts   map[*Backup]*timeline.Backup
 	listed  []string
 	logs    *archive.Survey
+	row     timeline.Row // see LoadRow
 }
 
 // View returns the view of a cluster with some backups that were already read. It sends no request.
@@ -50,6 +51,7 @@ func (v *View) interpret() {
 	}
 	facts := v.logs.Facts()
 	facts.Listed = v.listed
+	facts.Row = v.row
 	for _, name := range v.listed {
 		if _, found := v.listing.Files[v.cluster+"/"+name+FilesSuffix]; found {
 			facts.WithFiles = append(facts.WithFiles, name)
@@ -189,7 +191,7 @@ func factsOf(all []*Backup) []*timeline.Backup {
 // Facts describes the backup for a timeline.
 func (b *Backup) Facts() *timeline.Backup {
 	f := &timeline.Backup{
-		Name: b.Name, Known: b.Schema != 0 || b.Problem == "", Unread: b.Unread() != "", Intact: b.isIntact(), Quorum: b.Quorum,
+		Name: b.Name, Cluster: b.ClusterID, Known: b.Schema != 0 || b.Problem == "", Unread: b.Unread() != "", Intact: b.isIntact(), Quorum: b.Quorum,
 		Lineage: b.Lineage, Joined: b.Joined, Apart: b.Apart, Supersedes: b.Supersedes, FromArchiver: b.IsFromArchiver(), Required: b.Writer.Required,
 		FirstBase: b.Writer.Base == archive.FirstBase, Unproven: b.Unproven != "", Bytes: b.StoredBytes,
 		Oldest: b.oldestRevision(), Earliest: b.EarliestRevision(), Latest: b.LatestRevision(), Keys: b.keys, UndisputedSince: b.UndisputedSince,

@@ -128,6 +128,9 @@ func losses(ctx context.Context, l *repository.Listing, all, doomed []*repositor
 		if err := v.LoadAll(ctx); err != nil {
 			return nil, err
 		}
+		if err := v.LoadRow(ctx); err != nil {
+			return nil, err
+		}
 		lost = append(lost, protections(v, doomed)...)
 		plan := &timeline.Plan{Doomed: map[*timeline.Backup]bool{}}
 		for _, b := range doomed {
@@ -169,10 +172,11 @@ func protections(v *repository.View, doomed []*repository.Backup) (lines []strin
 			}
 		}
 	}
-	if e := v.Timeline.Current().Emptying(); e != nil && e.Last != nil {
-		reasons[v.Backup(e.Last)] = "the last backup before the cluster was emptied"
-	}
+	emptying := v.Timeline.Current().Emptying()
 	for _, b := range doomed {
+		if emptying.Needs(v.Facts(b)) {
+			reasons[b] = "the last backup before the cluster was emptied"
+		}
 		switch name := repository.ShortID(b.Name); {
 		case reasons[b] == "":
 		case b.Good():

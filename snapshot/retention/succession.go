@@ -91,6 +91,14 @@ func (d *decider) decideWithLater(ctx context.Context, l *repository.Listing) er
 	}
 }
 
+// loadRow reads the clusters that decide whether the keys of this one are back, or whether a later one lacks them.
+func (d *decider) loadRow(ctx context.Context) error {
+	if d.heir == nil && !d.view.NeedsRow() {
+		return nil
+	}
+	return d.view.LoadRow(ctx)
+}
+
 // applyRules decides about the backups of the history to prune, which are sorted oldest first.
 func (d *decider) applyRules(inside []*repository.Backup) []*Decision {
 	d.inside, d.joint = inside, nil
@@ -139,6 +147,9 @@ func (d *decider) displaced() string {
 // isOutlived reports whether nothing of the cluster is needed, not even its newest backup.
 func (d *decider) isOutlived() bool {
 	if len(d.joint) == 0 || len(d.inside) != len(d.Manifests) || d.now.Sub(d.ended) < d.Log {
+		return false
+	}
+	if d.view.Timeline.Current().Emptying() != nil {
 		return false
 	}
 	isVerified := func(b *repository.Backup) bool { return b.Good() && b.VerifiedDeep() }

@@ -62,6 +62,9 @@ usage or configuration.`,
 			if err == nil {
 				err = found.FindUntimed(ctx)
 			}
+			if err == nil {
+				err = found.LoadRows(ctx)
+			}
 			foreign := findForeign(ctx, a, found)
 			if len(found.Backups) == 0 && len(foreign) == 0 && len(datedBackups(found)) == 0 {
 				a.Note("no backups in %s", location)

@@ -1,0 +1,140 @@
+package backup_test
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+// fill gives the cluster some more keys.
+func (g *generation) fill(keys int) {
+	g.t.Helper()
+	client := etcdtest.Client(g.t, g.Endpoints()...)
+	for i := range keys {
+		if _, err := client.Put(g.t.Context(), "app/"+strconv.Itoa(i), "v"); err != nil {
+			g.t.Fatal(err)
+		}
+	}
+}
+
+// reinstall starts the cluster without its data, at the same address and with a new ID.
+func (g *generation) reinstall() *generation {
+	g.t.Helper()
+	m := g.Members[0]
+	m.Kill()
+	if err := os.RemoveAll(m.DataDir); err != nil {
+		g.t.Fatal(err)
+	}
+	m.AddFlags("--initial-cluster-token", output.ID(g.id))
+	g.Start()
+	resp, err := etcdtest.Client(g.t, g.Endpoints()...).Put(g.t.Context(), "first", "x")
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	return &generation{Servers: g.Servers, t: g.t, repo: g.repo, id: resp.Header.ClusterId}
+}
+
+// wantAlert checks that age fails, and that the backup in its advice has a mark. It returns the advice.
+func (g *generation) wantAlert(mark string) (errs string) {
+	g.t.Helper()
+	_, errs = g.run(3, "snapshot", "age", g.repo)
+	source := regexp.MustCompile(`snapshot restore (\S+) --plan`).FindStringSubmatch(errs)
+	if source == nil {
+		g.t.Fatalf("age advises no restore: %s", errs)
+	}
+	wantMarkIn(g.t, source[1], mark)
+	return errs
+}
+
+// wantNoAlert checks that age succeeds, and that list speaks of no loss.
+func (g *generation) wantNoAlert() {
+	g.t.Helper()
+	g.run(0, "snapshot", "age", g.repo)
+	if out, errs := expectRun(g.t, 0, "snapshot", "list", g.repo); strings.Contains(out+errs, "emptied") || strings.Contains(errs, "--plan") {
+		g.t.Errorf("list reports a loss:\n%s%s", out, errs)
+	}
+}
+
+// pruneAfterTheHold keeps only the last backup by a rule, and reports whether another one is still there.
+func (g *generation) pruneAfterTheHold(other repository.Manifest) (stays bool) {
+	g.t.Helper()
+	folder := afterTheHold{Store: store.NewFolder(g.repo)}
+	opts := retention.PruneOptions{Policy: retention.Policy{Last: 1}, Force: true, Now: folder.now, Runs: repository.Runs{Dir: g.t.TempDir()}}
+	if _, err := retention.Prune(g.t.Context(), folder, opts); err != nil {
+		g.t.Fatal(err)
+	}
+	all, _ := listedNames(g.t, g.repo)
+	return slices.ContainsFunc(all, func(m repository.Manifest) bool { return m.Name == other.Name })
+}
+
+func TestTheAlertOutlastsARestoreOfTheEmptiedCluster(t *testing.T) {
+	t.Parallel()
+	old := startGeneration(t, t.TempDir()+"/")
+	old.fill(10)
+	full, _ := old.save("full")
+	old.run(0, "del", "", "--from-key", "--yes", "--force")
+	empty, _ := old.save("empty")
+
+	wrong := old.restore(empty, false)
+	if _, errs := wrong.save("still empty"); !strings.Contains(errs, "instead of 12") {
+		t.Errorf("the first save does not warn: %s", errs)
+	}
+	wrong.wantAlert("full")
+	if !wrong.pruneAfterTheHold(full) {
+		t.Fatal("the last backup with the keys was pruned")
+	}
+	wrong.wantAlert("full")
+
+	right := wrong.restore(full, false)
+	right.save("back")
+	right.wantNoAlert()
+	if right.pruneAfterTheHold(full) {
+		t.Error("the backup stays although the keys are back")
+	}
+}
+
+func TestAClusterThatComesBackEmptyRaisesTheAlert(t *testing.T) {
+	t.Parallel()
+	old := startGeneration(t, t.TempDir()+"/")
+	old.fill(10)
+	full, _ := old.save("full")
+
+	empty := old.reinstall()
+	empty.save("empty")
+	empty.wantAlert("full")
+	empty.save("empty", "--continues", full.ClusterID)
+	if !empty.pruneAfterTheHold(full) {
+		t.Fatal("the last backup with the keys was pruned")
+	}
+	accept := regexp.MustCompile(`--supersede \w+`).FindString(empty.wantAlert("full"))
+	empty.save("accepted", strings.Fields(accept)...)
+	empty.save("later")
+	empty.wantNoAlert()
+}
+
+func TestASmallClusterAtAnotherAddressRaisesNoAlertUntilItContinuesTheLargeOne(t *testing.T) {
+	t.Parallel()
+	large := startGeneration(t, t.TempDir()+"/")
+	large.fill(10)
+	full, _ := large.save("full")
+	small := startGeneration(t, large.repo)
+	small.save("small")
+	small.wantNoAlert()
+
+	small.save("small", "--continues", full.ClusterID)
+	small.wantAlert("full")
+
+	large.save("it still runs")
+	small.wantNoAlert()
+	small.save("small")
+	small.wantNoAlert()
+}
