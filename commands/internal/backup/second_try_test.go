@@ -100,6 +100,17 @@ func TestASecondRestorePassesTheRevisionsOfTheFirst(t *testing.T) {
 	}
 }
 
+func TestASecondRestorePassesAFirstOneWithoutABump(t *testing.T) {
+	t.Parallel()
+	original := startGeneration(t, t.TempDir()+"/")
+	source, _ := original.save("source")
+	firstTry := original.restore(source, false)
+	firstTry.save("first try")
+	if revision, _, errs := restoreOffline(t, original.repo+source.Name); revision <= firstTry.revision() || strings.Contains(errs, "warning") {
+		t.Errorf("revision %d after %d:\n%s", revision, firstTry.revision(), errs)
+	}
+}
+
 func TestARestoredClusterWithoutAClaimIsNoticedAndCanBeDeleted(t *testing.T) {
 	t.Parallel()
 	repo := t.TempDir() + "/"

@@ -53,7 +53,7 @@ func bumpFlags(by uint64) string {
 	return "--bump-revision " + strconv.FormatUint(by, 10) + " --mark-compacted"
 }
 
-// settleBump raises an automatic bump if the usual one would not pass what the repository shows, and refuses a bump that is
+// settleBump raises an automatic bump if it would not pass what the repository shows, and refuses a bump that is
 // too small for a moment.
 //
 // Members with different bumps must not form a cluster. The default token prevents that, because it contains the bump. A
@@ -70,10 +70,10 @@ func (s *source) settleBump(ctx context.Context, a *app.App, o restoreOptions, o
 	}
 	seen := s.reached.related()
 	by := bumpPast(s.restoredRevision(*opts), seen.revision)
-	if by == restore.KubernetesBump {
+	sharesToken := opts.Token != "" && len(restore.Members(*opts)) > 1
+	if by == restore.KubernetesBump && (sharesToken || !s.fallsBehindEarlierRestore(*opts)) { // see warnSmallBump
 		return nil
 	}
-	sharesToken := opts.Token != "" && len(restore.Members(*opts)) > 1
 	if sharesToken && !o.plan {
 		return cli.Guard(hint.With(fmt.Errorf("the usual bump is too small: %s", seen),
 			"restore every member with %s; if the other members are already restored and running, use their --bump-revision instead", bumpFlags(by)))
@@ -81,6 +81,13 @@ func (s *source) settleBump(ctx context.Context, a *app.App, o restoreOptions, o
 	a.Note("%s, so this restore uses %s", seen, bumpFlags(by))
 	opts.Bump = restore.Bump{By: by, Compacted: true}
 	return nil
+}
+
+// fallsBehindEarlierRestore reports whether the data gets no automatic bump, although an earlier restore has reached its revision.
+func (s *source) fallsBehindEarlierRestore(opts restore.Options) bool {
+	fingerprint := s.opened.Manifest.Fingerprint
+	isKubernetes := fingerprint != nil && fingerprint.Kubernetes
+	return !isKubernetes && s.reached.successors.revision > s.restoredRevision(opts)
 }
 
 // restoredRevision returns the revision of a backup or a moment, before the bump.
