@@ -52,7 +52,10 @@ configuration.`,
 			if err != nil {
 				return err
 			}
-			target := sources.ParseCopyTarget(args[1])
+			target, err := sources.ParseCopyTarget(args[1])
+			if err != nil {
+				return err
+			}
 			if target.Kind == sources.File {
 				return runExport(ctx, a, &from, src, target, args[2:], opts.Cluster)
 			}

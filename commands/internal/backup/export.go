@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // runExport is snapshot copy to a plain snapshot file. names are the arguments after TO.
@@ -41,6 +42,9 @@ func runExport(ctx context.Context, a *app.App, f *sources.RepoFlags, from *sour
 		a.Note("%s", note)
 	}
 	size, err := writePlainSnapshot(src, to.Path)
+	if repo := src.Repository(from.Text); repo != "" && verify.IsDamage(err) {
+		return hint.With(err, "this backup is damaged; to choose another one, run:%s", hint.Command("etcdkit", "snapshot", "list", repo))
+	}
 	if err != nil {
 		return err
 	}

@@ -68,6 +68,9 @@ func TestACopyToAFileThatFailsLeavesNothing(t *testing.T) {
 	expectRun(t, 2, "snapshot", "copy", repo+"latest", file, "latest", "--identity", key)
 	expectRun(t, 1, "snapshot", "copy", repo+"latest", file)
 	expectRun(t, 1, "snapshot", "copy", repo+"latest", dir+"/missing/etcd.db", "--identity", key)
+	for _, unwritten := range []string{file + ".gz", dir + "/etcd.snap", "-"} {
+		expectRun(t, 2, "snapshot", "copy", repo+"latest", unwritten)
+	}
 	before, _ := os.ReadFile(key)
 	if err := os.Link(key, key+".db"); err != nil {
 		t.Fatal(err)
@@ -83,13 +86,15 @@ func TestACopyToAFileThatFailsLeavesNothing(t *testing.T) {
 	if err := os.WriteFile(stored, snapshottest.Flip(data, len(data)-20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	expectRun(t, 1, "snapshot", "copy", repo+"latest", file, "--identity", key)
+	if _, errs := expectRun(t, 1, "snapshot", "copy", repo+"latest", file, "--identity", key); !strings.Contains(errs, "snapshot list "+repo+"\n") {
+		t.Errorf("the error of a damaged backup has no next step: %s", errs)
+	}
 	if names := clitest.Entries(t, dir); len(names) > 0 {
 		t.Errorf("the failed copies have left %q", names)
 	}
 }
 
-// Only a new NAME.db gets decrypted data. Released programs have made a repository of every other name.
+// Only a new NAME.db gets decrypted data. Released programs have made a repository of these names.
 func TestEveryOtherTargetOfACopyIsARepository(t *testing.T) {
 	t.Parallel()
 	repo, _ := encryptedRepository(t, snapshottest.Kubernetes())

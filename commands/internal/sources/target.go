@@ -1,10 +1,14 @@
 package sources
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -30,12 +34,19 @@ func ParseTarget(text string) Target {
 }
 
 // ParseCopyTarget parses the TO of a copy. There, a repository needs no slash, and a file has the clear text of a backup
-// that may be encrypted. So only NAME.db is a file, unless a folder has this name.
-func ParseCopyTarget(text string) Target {
+// that may be encrypted. So only NAME.db is a file, unless a folder has this name. It is an error if the user has
+// evidently meant another kind of file.
+func ParseCopyTarget(text string) (Target, error) {
 	t := ParseTarget(text)
 	existing, _ := KindAt(text) // 0 if nothing is there
-	if filepath.Ext(text) != ".db" || existing.Has(Repositories|DataDir) {
-		t.Kind = Repository
+	switch ending := filepath.Ext(text); {
+	case t.Kind == Repository, existing.Has(Repositories | DataDir):
+	case ending == ".db":
+		return t, nil
+	case t.Kind == Pipe, slices.Contains([]string{".db", ".snap", ".gz", ".zst", ".zip", ".age"}, strings.ToLower(ending)):
+		return t, cli.Usage(hint.With(fmt.Errorf("cannot copy to %s: a copy goes to a repository, or to a plain file NAME.db", text),
+			"name a file that ends with .db; for a repository with this name, add a slash at its end"))
 	}
-	return t
+	t.Kind = Repository
+	return t, nil
 }
