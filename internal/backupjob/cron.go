@@ -20,6 +20,9 @@ import (
 
 const cronFile = "/etc/cron.d/etcdkit"
 
+// offMark turns the line of an ended job into a comment, so that the flags of the operator return with the next schedule.
+const offMark = "#off# "
+
 // cronTable is a file in /etc/cron.d, or the crontab of a user. Only the times of the job's line are ever changed, so
 // the flags of the operator and all other lines stay.
 type cronTable struct {
@@ -120,12 +123,29 @@ func (t *cronTable) isOwn(line string) bool {
 	return isOfThisUser && strings.Contains(entry.command, " "+escapeForCron(hint.ShellLine(t.job.Variables)))
 }
 
-// entry returns the job's line, and its index. Without such a line, it returns a new one without times, for the end of the table.
+// isEnded reports whether a line is that of the job, with the offMark.
+func (t *cronTable) isEnded(line string) bool {
+	rest, isMarked := strings.CutPrefix(line, offMark)
+	return isMarked && t.isOwn(rest)
+}
+
+// usualCommand returns the command of a new job.
+func (t *cronTable) usualCommand() string {
+	return escapeForCron(fmt.Sprintf("set -a; . %s; %s %s --quiet", hint.ShellLine(t.job.Variables), hint.ShellLine(t.job.Program), saveLine))
+}
+
+// entry returns the job's line, and its index. Without such a line, it returns one without times: that of the ended job, or a new
+// one for the end of the table.
 func (t *cronTable) entry() (cronEntry, int) {
 	if i := slices.IndexFunc(t.lines, t.isOwn); i >= 0 {
 		return t.saveIn(t.lines[i]), i
 	}
-	entry := cronEntry{command: escapeForCron(fmt.Sprintf("set -a; . %s; %s %s --quiet", hint.ShellLine(t.job.Variables), hint.ShellLine(t.job.Program), saveLine))}
+	if i := slices.IndexFunc(t.lines, t.isEnded); i >= 0 {
+		entry := t.saveIn(strings.TrimPrefix(t.lines[i], offMark))
+		entry.times = ""
+		return entry, i
+	}
+	entry := cronEntry{command: t.usualCommand()}
 	if t.path != "" {
 		entry.user = "root"
 	}
@@ -156,10 +176,10 @@ func (t *cronTable) Status(_ context.Context, now time.Time) (Status, error) {
 	return Status{Schedule: runs.schedule(), Times: entry.times, Next: runs.next(now)}, nil
 }
 
-// lacksCronProcess reports whether it is certain that no cron runs. Only root is sure to see all processes.
+// lacksCronProcess reports whether it is certain that no cron runs. Whoever sees the first process sees those of root.
 func (m Machine) lacksCronProcess() bool {
 	processes, err := os.ReadDir(m.Root + "/proc")
-	if err != nil || !m.IsRoot || !m.has("/proc/1/comm") {
+	if err != nil || readText(m.Root+"/proc/1/comm") == "" {
 		return false
 	}
 	return !slices.ContainsFunc(processes, func(p fs.DirEntry) bool {
@@ -203,9 +223,19 @@ func (t *cronTable) Install(ctx context.Context, s Schedule, prove func(context.
 	return t.edit(ctx, func() []string { return t.scheduled(s) })
 }
 
-// Remove implements Scheduler.
+// Remove implements Scheduler. A line that the operator has changed stays as a comment.
 func (t *cronTable) Remove(ctx context.Context) error {
-	return t.edit(ctx, func() []string { return slices.DeleteFunc(slices.Clone(t.lines), t.isOwn) })
+	return t.edit(ctx, func() (lines []string) {
+		for _, line := range t.lines {
+			switch {
+			case !t.isOwn(line):
+				lines = append(lines, line)
+			case t.saveIn(line).command != t.usualCommand():
+				lines = append(lines, offMark+line)
+			}
+		}
+		return lines
+	})
 }
 
 // Try implements Scheduler. As under cron, the command has only a few variables, and those that the table sets above its line.

@@ -185,6 +185,14 @@ func TestAnEditedCronLineKeepsItsEdits(t *testing.T) {
 	wantIn(t, m.Root+cronFile, above+"5 3"+command)
 	install(t, m, job, Hourly)
 	wantIn(t, m.Root+cronFile, above+"0 *"+command)
+
+	must(t, schedulerOf(t, m, job).Remove(t.Context()))
+	wantIn(t, m.Root+cronFile, above+"#off# 0 *"+command)
+	if status, err := schedulerOf(t, m, job).Status(t.Context(), time.Now()); err != nil || status.Schedule != Off {
+		t.Errorf("the ended job has the status %+v: %v", status, err)
+	}
+	install(t, m, job, Daily)
+	wantIn(t, m.Root+cronFile, above+"0 0"+command)
 }
 
 func TestTheCronLineOfSomebodyElseIsNotDoubled(t *testing.T) {
@@ -201,6 +209,15 @@ func TestTheCronLineOfSomebodyElseIsNotDoubled(t *testing.T) {
 		if _, err := schedulerOf(t, m, Job{Variables: "/e/backup.env"}).Plan(Hourly); errors.Is(err, ErrOtherJob) != isRefused {
 			t.Errorf("%s: %v", line, err)
 		}
+	}
+}
+
+func TestCronMustAlsoRunForAUser(t *testing.T) {
+	m, job := newMachine(t, "/proc/1/comm"), Job{Variables: "/e/backup.env"}
+	m.IsRoot = false
+	install(t, m, job, Hourly)
+	if status, err := schedulerOf(t, m, job).Status(t.Context(), time.Now()); err != nil || status.Problem != "cron is not running" {
+		t.Errorf("got %+v and %v, want a problem", status, err)
 	}
 }
 

@@ -152,7 +152,8 @@ func (s *setup) adviseAfterJobFailure() string {
 	if !s.job.existed() {
 		return s.adviseRepeating()
 	}
-	return "the schedule is unchanged. Correct the settings in " + s.folder + ", or install the job anew: repeat this command with --schedule off, and then with a schedule"
+	return "the schedule is unchanged. Correct the settings in " + s.folder + ", or install the job anew: " +
+		"repeat this command with --schedule off, delete your own changes from " + s.job.scheduler.Name() + " if any are left, and repeat it with a schedule"
 }
 
 // writeLimit fits the limit of the age check to a new schedule. Otherwise a limit that the operator has set stays.
