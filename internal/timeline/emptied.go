@@ -232,7 +232,12 @@ func (b *Backup) staysFullUntil(later *Backup) bool {
 
 // keepBeforeEmptying keeps the last backup with the keys of an emptied cluster. An earlier history raises no alert, and needs none.
 func (n *planner) keepBeforeEmptying() {
-	if e := n.History.Emptying(); e != nil && n.History == n.History.t.Current() {
+	e := n.History.Emptying()
+	switch {
+	case e == nil, n.History != n.History.t.Current():
+	case e.Last != nil && e.Last == n.History.Latest(false): // a later cluster lacks the keys, and no rule says so
+		n.keep(Emptied, e.Last)
+	default:
 		n.spare(Emptied, e.Last)
 	}
 }

@@ -43,15 +43,18 @@ func (g *generation) reinstall() *generation {
 	return &generation{Servers: g.Servers, t: g.t, repo: g.repo, id: resp.Header.ClusterId}
 }
 
-// wantAlert checks that age fails, and that the backup in its advice has a mark. It returns the advice.
-func (g *generation) wantAlert(mark string) (errs string) {
+// wantAlert checks that age fails, and that the backup in its advice has the mark "full". It returns the advice.
+func (g *generation) wantAlert() (errs string) {
 	g.t.Helper()
 	_, errs = g.run(3, "snapshot", "age", g.repo)
 	source := regexp.MustCompile(`snapshot restore (\S+) --plan`).FindStringSubmatch(errs)
 	if source == nil {
 		g.t.Fatalf("age advises no restore: %s", errs)
 	}
-	wantMarkIn(g.t, source[1], mark)
+	wantMarkIn(g.t, source[1], "full")
+	if out, _ := expectRun(g.t, 0, "snapshot", "list", g.repo); !strings.Contains(out, "last before the cluster was emptied") {
+		g.t.Errorf("list does not say why that backup stays:\n%s", out)
+	}
 	return errs
 }
 
@@ -88,11 +91,11 @@ func TestTheAlertOutlastsARestoreOfTheEmptiedCluster(t *testing.T) {
 	if _, errs := wrong.save("still empty"); !strings.Contains(errs, "instead of 12") {
 		t.Errorf("the first save does not warn: %s", errs)
 	}
-	wrong.wantAlert("full")
+	wrong.wantAlert()
 	if !wrong.pruneAfterTheHold(full) {
 		t.Fatal("the last backup with the keys was pruned")
 	}
-	wrong.wantAlert("full")
+	wrong.wantAlert()
 
 	right := wrong.restore(full, false)
 	right.save("back")
@@ -110,12 +113,12 @@ func TestAClusterThatComesBackEmptyRaisesTheAlert(t *testing.T) {
 
 	empty := old.reinstall()
 	empty.save("empty")
-	empty.wantAlert("full")
+	empty.wantAlert()
 	empty.save("empty", "--continues", full.ClusterID)
 	if !empty.pruneAfterTheHold(full) {
 		t.Fatal("the last backup with the keys was pruned")
 	}
-	accept := regexp.MustCompile(`--supersede \w+`).FindString(empty.wantAlert("full"))
+	accept := regexp.MustCompile(`--supersede \w+`).FindString(empty.wantAlert())
 	empty.save("accepted", strings.Fields(accept)...)
 	empty.save("later")
 	empty.wantNoAlert()
@@ -131,7 +134,7 @@ func TestASmallClusterAtAnotherAddressRaisesNoAlertUntilItContinuesTheLargeOne(t
 	small.wantNoAlert()
 
 	small.save("small", "--continues", full.ClusterID)
-	small.wantAlert("full")
+	small.wantAlert()
 
 	large.save("it still runs")
 	small.wantNoAlert()
