@@ -179,7 +179,8 @@ func (s *setup) testJob(ctx context.Context) error {
 	if err == nil {
 		err = s.requireNewObject(ctx, before)
 	}
-	if printed = strings.TrimSpace(printed); err != nil && printed != "" {
+	printed = strings.TrimSpace(printed)
+	if err != nil && printed != "" {
 		err = hint.Replace(err, "the job has printed:\n> %s", strings.ReplaceAll(output.PrintableLines(printed), "\n", "\n> "))
 	}
 	if err != nil {

@@ -61,7 +61,8 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 	s := &setup{a: a, flags: f, machine: machineOf(a)}
 	if f.schedule != "" {
 		var err error
-		if s.job.wanted, err = backupjob.ParseSchedule(f.schedule); err != nil {
+		s.job.wanted, err = backupjob.ParseSchedule(f.schedule)
+		if err != nil {
 			return nil, cli.Usagef("invalid --schedule %v", err)
 		}
 	}

@@ -132,7 +132,8 @@ func (o *operator) typeCommand(r order) outcome {
 	result.code = cmd.ProcessState.ExitCode()
 	result.stdout = stdout.String()
 	for line := range strings.Lines(result.shown()) {
-		if line = strings.TrimRight(line, " \n"); line != "" {
+		line = strings.TrimRight(line, " \n")
+		if line != "" {
 			o.trace.event(r.on, "    %s", line)
 		}
 	}
