@@ -168,7 +168,7 @@ func Dial(ctx context.Context, c Config) (*clientv3.Client, error) {
 	cfg.Context = ctx
 	client, err := clientv3.New(cfg)
 	if err != nil {
-		return nil, &connectError{Diagnose(ctx, c, err)}
+		return nil, &connectError{withDialHint(Diagnose(ctx, c, err))}
 	}
 	return client, nil
 }

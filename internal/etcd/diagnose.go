@@ -61,6 +61,14 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 // silentNext is the next step after a reachable endpoint did not answer a request.
 const silentNext = "the server accepts connections but does not respond: raise --command-timeout, or check whether the cluster has a leader:\n  etcdkit health"
 
+// withDialHint corrects the next step for a silent server if the request was a login, which has the time limit of a connection.
+func withDialHint(err error) error {
+	if hint.Of(err) != silentNext {
+		return err
+	}
+	return hint.Replace(err, "%s", strings.Replace(silentNext, "--command-timeout", "--dial-timeout", 1))
+}
+
 // http1Answer is part of grpc's error if a server responded in HTTP/1.1.
 const http1Answer = "looked like an HTTP/1.1 header"
 

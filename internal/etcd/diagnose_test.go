@@ -208,3 +208,14 @@ func TestARefusalIsNotExplainedAsAHang(t *testing.T) {
 		t.Errorf("got %q with hint %q", err, hint.Of(err))
 	}
 }
+
+func TestASlowLoginNamesTheFlagThatLimitsIt(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.Start(t, embedded.Options{})
+	c := etcd.Config{Endpoints: cluster.Endpoints(), DialTimeout: time.Nanosecond, Auth: etcd.Auth{User: "root", Password: "secret"}}
+	c.TLS.InsecureTransport = true
+	_, err := etcd.Dial(t.Context(), c)
+	if next := hint.Of(err); !strings.Contains(next, "raise --dial-timeout") {
+		t.Errorf("got %v, with the next step %q", err, next)
+	}
+}

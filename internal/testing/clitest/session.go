@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -75,6 +76,9 @@ func (s *Session) RunIn(ctx context.Context, out *LockedBuffer, args ...string) 
 	env := &cli.Env{
 		In: stdin, Out: out, Err: &errs, Now: time.Now,
 		Environ: append([]string{"HOME=" + s.T.TempDir(), "PATH=" + os.Getenv("PATH"), "ETCDCTL_ENDPOINTS=" + s.Endpoint, "ETCDCTL_COMMAND_TIMEOUT=" + Patience}, s.Environ...),
+	}
+	if slices.Contains(args, "--user") { // a login has the limit of a connection
+		env.Environ = append(env.Environ, "ETCDCTL_DIAL_TIMEOUT="+Patience)
 	}
 	code := commands.Main(ctx, append([]string{"etcdkit"}, args...), env)
 	return Outcome{code, out.String(), errs.String()}
