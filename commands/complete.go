@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -60,7 +61,8 @@ func (c completer) forShell(a *app.App) cobra.CompletionFunc {
 		return cobra.NoFileCompletions
 	}
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
+		timeout := cmp.Or(a.CompletionTimeout, completionTimeout)
+		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 		defer cancel()
 		a.TTY, a.In, a.Err = nil, strings.NewReader(""), io.Discard // never ask for a password
 		p := &prompt{App: a, cmd: cmd, args: args, typed: typed, directive: cobra.ShellCompDirectiveNoFileComp}
@@ -72,7 +74,7 @@ func (c completer) forShell(a *app.App) cobra.CompletionFunc {
 		select {
 		case candidates := <-found:
 			return matching(candidates, typed, p.directive)
-		case <-time.After(completionTimeout + completionGrace):
+		case <-time.After(timeout + completionGrace):
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 	}

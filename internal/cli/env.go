@@ -48,6 +48,8 @@ type Env struct {
 	GCPercent func(percent int) int
 	// LowerPriority is the function of the same name. It is also nil in tests.
 	LowerPriority func()
+	// CompletionTimeout replaces the short time for which a shell's prompt waits. Only tests set it, for a busy machine.
+	CompletionTimeout time.Duration
 
 	ending    context.Context // of EndOn
 	isProcess bool            // it comes from System

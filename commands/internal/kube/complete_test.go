@@ -55,10 +55,11 @@ func TestCompletionOffersWhatExists(t *testing.T) {
 		args := append([]string{"etcdkit", "__completeNoDesc"}, strings.Fields(before)...)
 		// The endpoint comes from a variable: a flag would stand before the word to complete.
 		var out bytes.Buffer
-		offersAll := func(context.Context) bool { // a busy machine may need more time than a prompt has
+		offersAll := func(context.Context) bool {
 			out.Reset()
 			env := &cli.Env{
 				In: strings.NewReader(""), Out: &out, Err: io.Discard, Now: time.Now, Environ: append(clitest.Environ(t, args), "ETCDKIT_ENDPOINTS="+endpoint),
+				CompletionTimeout: time.Minute,
 			}
 			code := commands.Main(t.Context(), append(args, typed), env)
 			offered := strings.Fields(out.String())
@@ -88,6 +89,7 @@ func TestBashCompletesWithoutThePackage(t *testing.T) {
 			COMP_LINE=$1 COMP_POINT=${#1} COMP_WORDS=($2) COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
 			__start_etcdkit 2>errors; printf '<%s>' "${COMPREPLY[@]}"; grep 'not found' errors`, "bash", line, words)
 			cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "ETCDKIT_ENDPOINTS=" + endpoint, "ETCDKIT_CONFIG=none"}
+			cmd.Env = append(cmd.Env, clitest.CompletionVariable+"=1m")
 			out, _ := cmd.CombinedOutput() // grep finds nothing
 			if strings.Contains(string(out), "not found") {
 				t.Fatalf("%s: got %s", line, out)

@@ -34,6 +34,7 @@ func Main(m *testing.M) {
 		if root := os.Getenv(RootVariable); root != "" {
 			env.Root, env.RootDir = os.DirFS(root), root
 		}
+		env.CompletionTimeout, _ = time.ParseDuration(os.Getenv(CompletionVariable)) // without it, the default applies
 		os.Exit(commands.Main(context.Background(), config.TakeArgs(), env))
 	}
 	programs := map[string]func(){"etcdkit": run, "etcdctl": run, "etcdutl": run}
@@ -48,6 +49,9 @@ func Main(m *testing.M) {
 
 // RootVariable names a folder that stands for the root folder of the node on which the program runs.
 const RootVariable = "TEST_NODE_ROOT"
+
+// CompletionVariable gives the completion of a program under test another time limit.
+const CompletionVariable = "TEST_COMPLETION_TIMEOUT"
 
 // Patience is how long a command waits for an answer in a test that is not about
 // how long: the default is too short for a busy machine.
