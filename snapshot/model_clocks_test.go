@@ -23,7 +23,7 @@ const (
 // rareClockSeeds are the rareSeeds of this model.
 var rareClockSeeds = []int{
 	100601, 104624, // a prune changes the histories
-	101168,         // a second prune deletes more
+	101168, 514042, // a second prune deletes more
 	102031,         // a prune refuses its own plan
 	103866,         // age advises a deletion that is refused
 	104020,         // latest changes with a prune

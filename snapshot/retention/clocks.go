@@ -92,7 +92,7 @@ func findWitnesses(all []*repository.Backup, now time.Time) map[*repository.Back
 func (d *Decision) showsWrongClock() bool { return d.behind || !d.Backup.Ordered.IsZero() }
 
 // neededWitnesses returns a witness for each kept backup that only a witness shows to be behind. Without it, the next prune would
-// believe that backup, and let it displace another one.
+// believe that backup, and let it displace another one. The witness of an early backup often serves the later ones, too.
 func (d *decider) neededWitnesses(present, kept []*timeline.Backup) (needed []*timeline.Backup) {
 	isInside := make(map[*repository.Backup]bool, len(d.inside))
 	for _, b := range d.inside {
@@ -110,11 +110,14 @@ func (d *decider) neededWitnesses(present, kept []*timeline.Backup) (needed []*t
 	}
 	staying := inside(kept)
 	before, after := findWitnesses(inside(present), d.now), findWitnesses(staying, d.now)
-	for _, b := range staying {
+	byRevision := func(a, b *repository.Backup) int { return cmp.Compare(a.EarliestRevision(), b.EarliestRevision()) }
+	for _, b := range slices.SortedStableFunc(slices.Values(staying), byRevision) {
 		isRecorded := recordedNotBefore(b, d.now).After(b.CreatedAt)
 		losesWitness := before[b] != nil && after[b] == nil
 		if losesWitness && !isRecorded {
 			needed = append(needed, facts[before[b]])
+			staying = append(staying, before[b])
+			after = findWitnesses(staying, d.now)
 		}
 	}
 	return needed
