@@ -322,7 +322,8 @@ func (s *simulation) checkOmitted(latest, end restored) {
 }
 
 var (
-	restoreCommand = regexp.MustCompile(`snapshot restore \S*/(\S+)(?: --plan)?(?: --to-revision (\d+))?`)
+	restoreCommand = regexp.MustCompile(`snapshot restore (\S*)/(\S+)(?: --plan)?(?: --to-revision (\d+))?`)
+	clusterFolder  = regexp.MustCompile(`/([0-9a-f]{16})$`)
 	namedBackup    = regexp.MustCompile(`(?:usable backup is|name it:) (?:\S*/)?([^\s;]+)`)
 )
 
@@ -335,8 +336,13 @@ func (s *simulation) checkAdvice(text string) {
 		}
 	}
 	for _, match := range restoreCommand.FindAllStringSubmatch(text, -1) {
-		revision, _ := strconv.ParseInt(match[2], 10, 64) // 0 without the flag
-		check(match[1], repository.OpenOptions{Moment: repository.Moment{Revision: revision}})
+		revision, _ := strconv.ParseInt(match[3], 10, 64) // 0 without the flag
+		own := s.cluster
+		if named := clusterFolder.FindStringSubmatch(match[1]); named != nil { // the backup can be that of an earlier cluster ID
+			s.cluster = named[1]
+		}
+		check(match[2], repository.OpenOptions{Moment: repository.Moment{Revision: revision}})
+		s.cluster = own
 	}
 	for _, match := range namedBackup.FindAllStringSubmatch(text, -1) {
 		check(match[1], repository.OpenOptions{})
