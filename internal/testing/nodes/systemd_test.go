@@ -74,5 +74,7 @@ func (r *recovery) failedStarts(m *machine) {
 
 	accident(`cd /var/lib; mv etcd old; mkdir etcd; mount -t tmpfs -o size=400m none etcd; cp -a old/. etcd
 		cat /dev/zero >etcd/forgotten.tar || :`)
+	// etcd runs on as long as its database has free pages.
+	m.await("head -c 100000 /dev/zero | etcdkit put large || :; ! pidof etcd")
 	r.search(m, search{"is full", "du ", "forgotten.tar", "rm /var/lib/etcd/forgotten.tar"})
 }
