@@ -3,18 +3,13 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"maps"
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
@@ -102,12 +97,12 @@ func (m *Machine) completeMembers(members []mvccdb.Member) []mvccdb.Member {
 	if !slices.ContainsFunc(members, func(member mvccdb.Member) bool { return member.Name == "" }) {
 		return members
 	}
-	inSnapshot := m.snapshotMembers()
+	inSnapshot := m.newestRaftSnapshot()
 	for i, member := range members {
 		if member.Name != "" {
 			continue
 		}
-		if known := inSnapshot[member.ID]; known.Name != "" {
+		if known := inSnapshot.byID[member.ID]; known.Name != "" {
 			members[i].Name = known.Name
 			members[i].ClientURLs = known.ClientURLs
 			members[i].Learner = member.Learner && known.Learner
@@ -120,54 +115,6 @@ func (m *Machine) completeMembers(members []mvccdb.Member) []mvccdb.Member {
 		}
 	}
 	return members
-}
-
-// snapshotMembers returns the members in the newest raft snapshot by their IDs.
-func (m *Machine) snapshotMembers() map[uint64]Peer {
-	byID := map[uint64]Peer{}
-	if files, _ := m.data().RaftSnapshots(); len(files) > 0 { // they may be gone, too
-		raw, _ := regular.ReadFile(files[len(files)-1], maxFileBytes)
-		// The v2 store in the snapshot is JSON, with values that are JSON.
-		for _, found := range regexp.MustCompile(`"/0/members/(\w+)/\w+",[^{]*"Value":("\{.*?\}")`).FindAllSubmatch(raw, -1) {
-			id, err := strconv.ParseUint(string(found[1]), 16, 64)
-			p, value := byID[id], ""
-			if err == nil && json.Unmarshal(found[2], &value) == nil && json.Unmarshal([]byte(value), &p) == nil {
-				byID[id] = p
-			}
-		}
-	}
-	return byID
-}
-
-// loggedMembers returns the members in the newest raft snapshot and in the WAL, for a database that is destroyed.
-func (m *Machine) loggedMembers(ctx context.Context) (members []mvccdb.Member) {
-	byID := m.snapshotMembers()
-	if wal, err := raftlog.Read(ctx, m.data().WAL(m.WALDir)); err == nil {
-		defer wal.Close()
-		applyChanges(byID, wal)
-	}
-	for _, id := range slices.Sorted(maps.Keys(byID)) {
-		member := mvccdb.Member(byID[id])
-		member.ID = id
-		members = append(members, member)
-	}
-	return members
-}
-
-func applyChanges(byID map[uint64]Peer, wal *raftlog.Log) {
-	for _, entry := range wal.Entries {
-		if entry.Type != raftpb.EntryConfChange || entry.Replaced {
-			continue
-		}
-		request, _ := entry.Request() // an unreadable entry changes nothing
-		id, changed := request.Change.GetNodeId(), Peer{}
-		switch {
-		case request.Change.GetType() == raftpb.ConfChangeRemoveNode:
-			delete(byID, id)
-		case json.Unmarshal(request.Change.GetContext(), &changed) == nil && len(changed.PeerURLs) > 0:
-			byID[id] = Peer{Name: cmp.Or(changed.Name, byID[id].Name), PeerURLs: changed.PeerURLs}
-		}
-	}
 }
 
 // oldestKeys returns the keys that this node's cluster has created first, except the passing ones of etcdkit.

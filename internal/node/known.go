@@ -45,6 +45,7 @@ func (m *Machine) knownPeers(ctx context.Context, current []Peer) knownPeers {
 	if m.DataDir != "" {
 		for _, dir := range m.generations() {
 			members = append(members, membersIn(ctx, dir)...)
+			members = append(members, m.recentMembers(ctx, dir)...)
 			id, _ := raftlog.ClusterID(m.walOf(dir)) // damaged data tells less
 			clusterIDs = append(clusterIDs, id)
 		}

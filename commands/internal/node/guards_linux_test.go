@@ -159,6 +159,25 @@ func TestLongANodeRemembersItsFormerPeers(t *testing.T) {
 	cp1.want(0, lenientHealth, "!ANOTHER")
 }
 
+func TestLongANodeRemembersAMemberThatWasRemoved(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	cp1, cp2, cp3 := all[0], all[1], all[2] // the settings of cp1 name only itself
+	cp2.want(0, stop)
+	cp1.await("member remove cp2 --yes")
+	cp1.want(0, stop)
+	cp3.want(0, stop)
+	cp2.want(0, "node restore /var/lib/etcd --yes")
+
+	cp1.refuses(start, "cp2 answers for cluster", "etcdkit node rejoin")
+	cp1.want(0, rejoin)
+	cp3.want(0, rejoin)
+	wantVoters(t, "first", all...)
+}
+
 func TestLongTwoRejoinsAtOnceTakeTurns(t *testing.T) {
 	need.SecondTier(t)
 	if !isolated(t) {
