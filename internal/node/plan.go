@@ -81,6 +81,10 @@ func (m *Machine) stopAPIServerSteps() []Step {
 
 // Run carries out the steps that are not done. The caller holds the Lock since before it made the plan.
 func (m *Machine) Run(ctx context.Context, p *Plan) error {
+	return p.Job.adviseResuming(m.runSteps(ctx, p))
+}
+
+func (m *Machine) runSteps(ctx context.Context, p *Plan) error {
 	if p.release != nil {
 		defer p.release(ctx)
 	}

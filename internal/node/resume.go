@@ -182,13 +182,30 @@ func (j *Job) ways() distro.Steps {
 	}
 	return distro.Steps{
 		{Why: "on this node, finish the " + string(j.Procedure) + ", with the same flags as before", Command: hint.ShellLine(line...)},
-		{Why: "or give it up", Command: j.GiveUp()},
+		{Why: "or give it up", Command: j.giveUp()},
 	}
 }
 
-// GiveUp returns the command that ends the unfinished job. Until a rejoin has removed the old member, the quorum may
+// deadEnd is an error after which the same command alone cannot finish the job. Its next step says how to go on.
+type deadEnd struct{ error }
+
+func (e deadEnd) Unwrap() error { return e.error }
+
+// adviseResuming adds to the error of a run how to finish the job, and how to give it up.
+func (j *Job) adviseResuming(err error) error {
+	const again = "to finish, run the same command again"
+	if _, isDeadEnd := errors.AsType[deadEnd](err); err == nil || isDeadEnd {
+		return err
+	}
+	if j.Stamp == "" {
+		return hint.Append(err, again)
+	}
+	return hint.Append(err, again+"; to give up:\n"+hint.Indent+j.giveUp())
+}
+
+// giveUp returns the command that ends the unfinished job. Until a rejoin has removed the old member, the quorum may
 // need that member, so it must not be stopped.
-func (j *Job) GiveUp() string {
+func (j *Job) giveUp() string {
 	if j.Procedure == Rejoin && !j.hasChanged() {
 		return startCommand
 	}

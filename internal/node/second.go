@@ -157,7 +157,8 @@ func (m *Machine) lookAfterStart(ctx context.Context, p *Plan, k knownPeers, may
 	if err := m.stopAgain(ctx); err != nil {
 		return hint.Replace(fmt.Errorf("there are two clusters: %s; stop etcd again: %w", evidence, err), "on this node, stop etcd:\n%s", hint.Indent+m.Advice.Stop)
 	}
-	return hint.With(refuse("there would be two clusters: %s; so this etcd was stopped again", evidence), "%s", m.chooseCluster(p.Job, others))
+	err = refuse("there would be two clusters: %s; so this etcd was stopped again", evidence)
+	return hint.With(deadEnd{err}, "%s", m.chooseCluster(p.Job, others))
 }
 
 // isAlone reports whether no other node has joined this one, or is joining it.

@@ -114,8 +114,8 @@ func (m *Machine) startEtcd(ctx context.Context, clusterID uint64) error {
 	return m.awaitEtcd(ctx, func(ctx context.Context) error {
 		own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs})
 		if own.err == nil && clusterID != 0 && own.clusterID != clusterID {
-			return hint.With(refuse("etcd has started in cluster %s instead of %s", output.ID(own.clusterID), output.ID(clusterID)),
-				"stop it at once, and check its settings:\n%s", hint.Indent+AbandonCommand)
+			err := refuse("etcd has started in cluster %s instead of %s", output.ID(own.clusterID), output.ID(clusterID))
+			return hint.With(deadEnd{err}, "stop it at once, and check its settings:\n%s", hint.Indent+AbandonCommand)
 		}
 		if own.err == nil {
 			return nil

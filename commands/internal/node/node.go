@@ -170,20 +170,9 @@ func (o *options) run(ctx context.Context, a *app.App, m *node.Machine, p *node.
 	}
 	began := a.Now()
 	if err := m.Run(ctx, p); err != nil {
-		return adviseResuming(err, p.Job)
+		return err
 	}
 	v := viewOf(m, p, source, false)
 	v.Seconds = a.Now().Sub(began).Seconds()
 	return a.Print(v.result())
-}
-
-func adviseResuming(err error, job *node.Job) error {
-	const again = "to finish, run the same command again"
-	switch {
-	case strings.Contains(hint.Of(err), node.AbandonCommand):
-		return err
-	case job.Stamp == "":
-		return hint.Append(err, again)
-	}
-	return hint.Append(err, again+"; to give up:\n"+hint.Indent+job.GiveUp())
 }

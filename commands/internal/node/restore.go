@@ -132,7 +132,7 @@ func (o *restoreOptions) begin(ctx context.Context, a *app.App, m *node.Machine,
 	if job.Pinned != nil {
 		o.pinned = new(restoring.Pinned)
 		if err := json.Unmarshal(job.Pinned, o.pinned); err != nil {
-			return nil, adviseResuming(err, job)
+			return nil, hint.With(err, "give up the %s:\n%s", job, hint.Indent+node.AbandonCommand)
 		}
 		// The job may have read the file already, and would then report a restore of content that it has never seen.
 		if err := o.from.RefuseChanged(ctx, a, o.pinned); err != nil {
