@@ -49,7 +49,7 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 		}
 		if cause == nil {
 			// This endpoint is reachable, so it is the cluster that does not respond.
-			return hint.With(&silentError{c.Endpoints[i], withoutGRPCWrapping(err)}, silentNext)
+			return hint.With(&silentError{c.Endpoints[i], withoutGRPCWrapping(err)}, silentNext, "--command-timeout")
 		}
 	}
 	if len(causes) == 0 {
@@ -59,14 +59,14 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 }
 
 // silentNext is the next step after a reachable endpoint did not answer a request.
-const silentNext = "the server accepts connections but does not respond: raise --command-timeout, or check whether the cluster has a leader:\n  etcdkit health"
+const silentNext = "the server accepts connections but does not respond: raise %s, or check whether the cluster has a leader:\n  etcdkit health"
 
 // withDialHint corrects the next step for a silent server if the request was a login, which has the time limit of a connection.
 func withDialHint(err error) error {
-	if hint.Of(err) != silentNext {
+	if !IsSilent(err) {
 		return err
 	}
-	return hint.Replace(err, "%s", strings.Replace(silentNext, "--command-timeout", "--dial-timeout", 1))
+	return hint.Replace(err, silentNext, "--dial-timeout")
 }
 
 // http1Answer is part of grpc's error if a server responded in HTTP/1.1.

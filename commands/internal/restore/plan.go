@@ -16,7 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/codec"
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -90,7 +89,7 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 			if !facts.Bump.Auto && facts.Bump.By == 0 {
 				fmt.Fprintf(&script, "# no bump, so %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags(restore.KubernetesBump))
 			}
-			printPlan(&script, plan, files, opts.DataDir, a.Global.NodeAt(opts.DataDir).Advice, sources.JobFlags(a), output.IsScreen(w) && len(plan) > 1)
+			printPlan(&script, a, plan, files, opts.DataDir, output.IsScreen(w))
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
 		},
 	})
@@ -127,14 +126,13 @@ func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (
 	opts.InitialCluster = plannedCluster(a, o, facts.State, false)
 	plan = planSteps(o, opts, facts, absolute(path), nil)
 	node := o.nodeWithSteps(a)
-	own := a.Global.NodeAt(opts.DataDir).Advice
 	return plan, func(w io.Writer) {
 		if node.Name != "" {
 			printSteps(w, node.ToRestore(absolute(path)))
 			return
 		}
 		var text strings.Builder
-		printPlan(&text, plan, []string{absolute(path)}, opts.DataDir, own, sources.JobFlags(a), output.IsScreen(w) && len(plan) > 1)
+		printPlan(&text, a, plan, []string{absolute(path)}, opts.DataDir, output.IsScreen(w))
 		output.Script(w, strings.TrimSuffix(text.String(), "\n"))
 	}, nil
 }
@@ -147,10 +145,12 @@ func (s *source) shown(screen bool, text string) string {
 	return text
 }
 
-// printPlan prints a plan as commands for a shell, with comments. A brief plan omits the commands that start etcd,
-// and the peer URLs, which a restore takes from --initial-cluster. ofJob are the sources.JobFlags.
-func printPlan(w io.Writer, plan []PlanStep, files []string, dataDir string, own distro.Advice, ofJob []string, brief bool) {
-	check := hint.ShellLine(append([]string{"etcdkit", "health"}, ofJob...)...)
+// printPlan prints a plan as commands for a shell, with comments. On a screen, a plan for several members is brief: it
+// omits the commands that start etcd, and the peer URLs, which a restore takes from --initial-cluster.
+func printPlan(w io.Writer, a *app.App, plan []PlanStep, files []string, dataDir string, isScreen bool) {
+	brief := isScreen && len(plan) > 1
+	own := a.Global.NodeAt(dataDir).Advice
+	check := hint.ShellLine(append([]string{"etcdkit", "health"}, sources.JobFlags(a)...)...)
 	stop := ""
 	if own.Stop != "" {
 		stop = "#   " + own.Stop + "\n"
