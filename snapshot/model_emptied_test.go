@@ -79,3 +79,49 @@ func (s *simulation) acceptEmptying() {
 		s.fail("the advice of age has not ended the alert")
 	}
 }
+
+// checkAlertAfterRestores empties the cluster, and restores the emptied data under the same ID. The alert and the last backup with
+// the keys must outlast that, and the pruning of all histories. A restore of that backup, or the advice, must then end the alert.
+func (s *simulation) checkAlertAfterRestores() {
+	s.write()
+	s.saveByAnyWriter()
+	s.deleteKeys()
+	s.saveByAnyWriter()
+	s.ordinary = false
+	for range 1 + s.IntN(2) {
+		s.restoreWithBump(s.now)
+		s.saveByAnyWriter()
+		s.checkAlert()
+	}
+	time.Sleep(2 * month)
+	s.saveByAnyWriter()
+	s.prune()
+	s.followPruneAdvice()
+	if !s.checkAlert() || !s.report().has(s.emptied.after) {
+		s.fail("the last backup with the keys, %q, is gone", s.emptied.after)
+	}
+	if s.oneIn(2) {
+		s.acceptEmptying()
+		return
+	}
+	s.restoreWithBump(s.backups[s.emptied.after])
+	s.saveByAnyWriter()
+	if s.checkAlert() {
+		s.fail("a restore of the keys has not ended the alert")
+	}
+}
+
+func (s *simulation) saveByAnyWriter() {
+	s.save([]store.Store{s.repo, putOnly{s.repo}}[s.IntN(2)], SaveOptions{}, true)
+}
+
+// restoreWithBump gives the cluster the keys of a state, a higher revision and a new raft log. It keeps its ID.
+func (s *simulation) restoreWithBump(source *state) {
+	time.Sleep(time.Hour)
+	next := source.next()
+	next.born = source.born
+	next.revision = s.now.revision + 1000
+	next.extra = 3 - next.revision
+	s.add(next)
+	s.note("restored state %d as revision %d", source.id, next.revision)
+}

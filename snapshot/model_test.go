@@ -75,6 +75,9 @@ func simulateSteps(t *testing.T, seed uint64) {
 	s.checkReaders()
 	s.prune()
 	s.followPruneAdvice()
+	if s.ordinary {
+		s.checkAlertAfterRestores()
+	}
 }
 
 var atEnd = repository.Moment{Revision: archive.End}

@@ -27,7 +27,9 @@ func (c *Census) hasMostOf(keys int64) bool { return 2*c.Keys >= keys }
 // Emptying says that a cluster has lost its oldest keys and most of the others between two backups, and that no later backup has
 // half as many keys again. It compares numbers, not names: a deployment may replace all keys, and keys that were put back have
 // new revisions. It ends only in this way, or when an operator accepts it, and never with time.
-// A new cluster ID does not end it either: the backups of all clusters of a Row count as one series.
+//
+// A restore does not end it either. It begins another history, with the same cluster ID or a new one, and the backups of all these
+// histories count as one series.
 //
 // A writer that can read passes it on in the Census, so that readers need only the newest backup, and pruning cannot change it.
 type Emptying struct {
@@ -60,19 +62,25 @@ func (b *Backup) losesMostIn(next *Backup) bool {
 }
 
 // isEmptiedSince reports whether a backup has lost most keys of the last of the earlier ones, and the oldest keys, too. If all of
-// the oldest keys are transient, the numbers decide alone. A new cluster may also have few keys because an older backup was restored.
+// the oldest keys are transient, the numbers decide alone.
+//
+// Another history may also have few keys because an older backup was restored. If it begins with a Setback, that is its alert.
 func (b *Backup) isEmptiedSince(earlier []*Backup) bool {
 	if len(earlier) == 0 {
 		return false
 	}
 	last := earlier[len(earlier)-1]
-	if last.Cluster != b.Cluster {
-		return last.losesMostIn(b) && !slices.ContainsFunc(earlier, b.looksRestoredFrom)
+	switch {
+	case !last.losesMostIn(b):
+		return false
+	case last.History() == b.History():
+		return !last.Keys.lastsIn(b.Keys)
 	}
-	return last.losesMostIn(b) && !last.Keys.lastsIn(b.Keys)
+	isSetback := last.Cluster == b.Cluster && b.Latest < last.Earliest
+	return !isSetback && !slices.ContainsFunc(earlier, b.looksRestoredFrom)
 }
 
-// looksRestoredFrom reports whether a backup has the revision and the keys of one of an earlier cluster. The marks of two clusters
+// looksRestoredFrom reports whether a backup has the revision and the keys of one of an earlier history. The marks of two clusters
 // cannot be compared, so only the create revisions count. Each installation of Kubernetes has nearly the same ones, but unlike a
 // restored cluster, it has written all its revisions to its own raft log.
 func (b *Backup) looksRestoredFrom(old *Backup) bool {
@@ -81,10 +89,18 @@ func (b *Backup) looksRestoredFrom(old *Backup) bool {
 	return hasItsSize && !isNewKubernetes && old.Keys.withoutNames().lastsIn(b.Keys)
 }
 
-// counted returns the good backups that have a Census, in the order of their revisions, which no clock affects. h can be nil.
-func (h *History) counted() []*Backup {
-	all := slices.DeleteFunc(h.withKeys(), func(b *Backup) bool { return b.Keys.Census == nil })
-	slices.SortStableFunc(all, func(a, b *Backup) int { return cmp.Compare(a.Earliest, b.Earliest) })
+// counted returns the good backups that have a Census: those of each earlier history of the cluster, and then those of this one.
+// Within a history, they are in the order of their revisions, which no clock affects. h can be nil.
+func (h *History) counted() (all []*Backup) {
+	if h == nil {
+		return nil
+	}
+	newestFirst := h.t.Histories[slices.Index(h.t.Histories, h):]
+	for _, each := range slices.Backward(newestFirst) {
+		own := slices.DeleteFunc(each.withKeys(), func(b *Backup) bool { return b.Keys.Census == nil })
+		slices.SortStableFunc(own, func(a, b *Backup) int { return cmp.Compare(a.Earliest, b.Earliest) })
+		all = append(all, own...)
+	}
 	return all
 }
 
@@ -191,7 +207,11 @@ func (h *History) NeedForEmptying() Need {
 	return h.needSinceJudged(latest).or(func() Need {
 		e := h.Emptying()
 		switch {
-		case e == nil, e.Last != nil && e.Last.Name == e.After:
+		case e == nil:
+			return Need{}
+		case e.First != nil && e.First.History() != e.Last.History(): // it may have been restored from any older backup
+			return h.t.NeedAll()
+		case e.Last != nil && e.Last.Name == e.After:
 			return Need{}
 		case slices.Contains(h.t.Unread(h.t.facts.Listed...), e.After):
 			return Need{Backups: []string{e.After}}
@@ -230,12 +250,12 @@ func (b *Backup) staysFullUntil(later *Backup) bool {
 	return !isEmptied && b.Keys.lastsIn(later.Keys)
 }
 
-// keepBeforeEmptying keeps the last backup with the keys of an emptied cluster. An earlier history raises no alert, and needs none.
+// keepBeforeEmptying keeps the last backup with the keys of an emptied cluster, in whichever history it is.
 func (n *planner) keepBeforeEmptying() {
-	e := n.History.Emptying()
+	e := n.History.t.Current().Emptying()
 	switch {
-	case e == nil, n.History != n.History.t.Current():
-	case e.Last != nil && e.Last == n.History.Latest(false): // a later cluster lacks the keys, and no rule says so
+	case e == nil:
+	case e.Needs(n.History.Latest(false)): // a later history lacks the keys, and no rule says so
 		n.keep(Emptied, e.Last)
 	default:
 		n.spare(Emptied, e.Last)
@@ -246,10 +266,8 @@ func (n *planner) keepBeforeEmptying() {
 // readers compare neighbors, and a deletion makes new neighbors. A cluster that has shrunk slowly would then look emptied, and so
 // would one whose operator has accepted the loss.
 func (n *planner) keepAnswerAboutKeys() {
-	if n.History != n.History.t.Current() {
-		return
-	}
-	row, counted := n.History.row(), n.History.countedInRow()
+	current := n.History.t.Current()
+	row, counted := current.row(), current.countedInRow()
 	present := row.findEmptying(counted)
 	emptyingWith := func(extra *Backup) *Emptying {
 		return row.findEmptying(slices.DeleteFunc(slices.Clone(counted), func(b *Backup) bool { return n.plan.Doomed[b] && b != extra }))

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,6 +62,38 @@ func TestWhenANewClusterLacksTheKeysOfTheEarlierOne(t *testing.T) {
 		old.t.facts.Row.Later = []*History{h}
 		if got, ofOld := h.Emptying() != nil, old.Emptying() != nil; got != tc.want || ofOld != tc.want {
 			t.Errorf("%s: emptied is %t, and %t for the old cluster; want %t", name, got, ofOld, tc.want)
+		}
+	}
+}
+
+// The writers cannot read, and the restore has begun a new raft log, so the backups after it have another history.
+func TestWhenARestoreUnderTheSameIDLacksTheKeys(t *testing.T) {
+	t.Parallel()
+	full, flooded, empty := counted{oldest: 2, keys: 100}, counted{oldest: 2, keys: 9000}, counted{oldest: 900}
+	for name, tc := range map[string]struct {
+		before, after []counted
+		goesBack      bool // there is no bump
+		want          bool
+	}{
+		"the emptied cluster is restored": {before: []counted{full, empty}, after: []counted{empty}, want: true},
+		"also without a bump":             {before: []counted{full, empty}, after: []counted{empty}, goesBack: true, want: true},
+		"the full one is restored":        {before: []counted{full, empty}, after: []counted{full}},
+		"the loss is accepted":            {before: []counted{full, empty}, after: []counted{empty, {oldest: 900, isAccepted: true}}},
+		"other data is restored":          {before: []counted{full}, after: []counted{empty}, want: true},
+		"a setback has its own alert":     {before: []counted{full}, after: []counted{empty}, goesBack: true},
+		"a flood of keys is undone":       {before: []counted{full, flooded}, after: []counted{full}},
+	} {
+		facts := historyOf(slices.Concat(tc.before, tc.after)).t.facts
+		for i, b := range facts.Backups[len(tc.before):] {
+			b.Lineage = "b"
+			b.Apart = []string{"a"}
+			if tc.goesBack {
+				b.Earliest = int64(i + 1)
+				b.Latest = b.Earliest
+			}
+		}
+		if got := New(facts).Current().Emptying() != nil; got != tc.want {
+			t.Errorf("%s: emptied is %t, want %t", name, got, tc.want)
 		}
 	}
 }

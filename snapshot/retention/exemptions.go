@@ -39,15 +39,19 @@ func Exemptions(c *repository.Contents, s timeline.Succession, now time.Time) ma
 		for _, b := range t.Backups {
 			facts[b.Name] = b
 		}
+		emptying := t.Current().Emptying()
 		var inside []*repository.Backup
 		for _, b := range c.Backups {
 			if b.ClusterID != cluster {
 				continue
 			}
-			if e, isExempt := exemptFromRules(b, facts[b.Name].History(), t); isExempt {
-				all[b] = []Exemption{e}
-			} else {
+			switch e, isExempt := exemptFromRules(b, facts[b.Name].History(), t); {
+			case !isExempt:
 				inside = append(inside, b)
+			case emptying.Needs(facts[b.Name]):
+				all[b] = []Exemption{e, describeStay(timeline.Stay{Reason: timeline.Emptied}, b)}
+			default:
+				all[b] = []Exemption{e}
 			}
 		}
 		stays := t.Current().Stays(now)

@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -41,6 +42,19 @@ func (g *generation) reinstall() *generation {
 		g.t.Fatal(err)
 	}
 	return &generation{Servers: g.Servers, t: g.t, repo: g.repo, id: resp.Header.ClusterId}
+}
+
+// restoreInPlace restores a backup with a bump, at the same address and under the same ID.
+func (g *generation) restoreInPlace(from repository.Manifest) {
+	g.t.Helper()
+	m := g.Members[0]
+	m.Kill()
+	if err := os.RemoveAll(m.DataDir); err != nil {
+		g.t.Fatal(err)
+	}
+	expectRun(g.t, 0, "snapshot", "restore", g.repo+from.Name, "--name", m.Name, "--initial-cluster", g.InitialCluster(), "--data-dir", m.DataDir,
+		"--initial-cluster-token", filepath.Dir(m.DataDir), "--bump-revision", "1000", "--mark-compacted")
+	g.Start()
 }
 
 // wantAlert checks that age fails, and that the backup in its advice has the mark "full". It returns the advice.
@@ -103,6 +117,28 @@ func TestTheAlertOutlastsARestoreOfTheEmptiedCluster(t *testing.T) {
 	if right.pruneAfterTheHold(full) {
 		t.Error("the backup stays although the keys are back")
 	}
+}
+
+func TestTheAlertOutlastsARestoreUnderTheSameID(t *testing.T) {
+	t.Parallel()
+	g := startGeneration(t, t.TempDir()+"/")
+	g.fill(10)
+	full, _ := g.save("full")
+	g.run(0, "del", "", "--from-key", "--yes", "--force")
+	empty, _ := g.save("empty")
+
+	g.restoreInPlace(empty)
+	restored, _ := g.save("still empty", "--supersede", empty.Lineage)
+	if !slices.Contains(restored.Apart, empty.Lineage) {
+		t.Fatalf("the restore has begun no other history of the cluster: %+v", restored)
+	}
+	g.wantAlert()
+	g.run(0, "snapshot", "prune", g.repo, "--lineage", empty.Lineage, "--keep-last", "1", "--yes")
+	g.wantAlert()
+
+	g.restoreInPlace(full)
+	g.save("back", "--supersede", restored.Lineage)
+	g.wantNoAlert()
 }
 
 func TestAClusterThatComesBackEmptyRaisesTheAlert(t *testing.T) {
