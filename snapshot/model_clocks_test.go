@@ -28,7 +28,7 @@ var rareClockSeeds = []int{
 	103866,         // age advises a deletion that is refused
 	104020,         // latest changes with a prune
 	101454, 104665, // one wrong clock exposes another one
-	100466, 101006, 103529, // a copy looks like a rollback
+	100466, 101006, 103529, 600038, // a copy looks like a rollback
 }
 
 func TestModelOfClocks(t *testing.T) {
@@ -57,6 +57,7 @@ type stamp struct {
 	at, said time.Time // when it was saved, and what its manifest says
 	order    time.Time // by which readers sort it
 	// isExposed means that the repository had a backup with a later time when this one was saved, from a clock that was not ahead.
+	// So the clock of an exposed backup is always behind, and a right clock never loses a promise by this.
 	isExposed bool
 	isCopied  bool // the store no longer knows when it has arrived
 }
@@ -65,9 +66,12 @@ func (s stamp) isRight() bool  { return s.at.Equal(s.said) }
 func (s stamp) isAhead() bool  { return s.said.After(s.at) }
 func (s stamp) isBehind() bool { return s.said.Before(s.at) }
 
-// sortsBefore reports whether readers take a backup for older than one of some earlier ones. Only a writer that cannot read allows that.
-func (s stamp) sortsBefore(earlier []stamp) bool {
-	return slices.ContainsFunc(earlier, func(e stamp) bool { return e.order.After(s.order) })
+// looksRolledBack reports whether readers take a backup for older than one of some earlier ones, which have lower revisions. Only
+// a writer that cannot read allows that. The arrival corrects a clock that was ahead, except in a copy. It never corrects one that
+// was behind, because an upload can be late.
+func (s stamp) looksRolledBack(earlier []stamp) bool {
+	isMisplaced := slices.ContainsFunc(earlier, func(e stamp) bool { return e.order.After(s.order) })
+	return isMisplaced && (s.isBehind() || s.isCopied)
 }
 
 // clockSimulation is a simulation in which nothing but clocks goes wrong.
@@ -77,9 +81,6 @@ type clockSimulation struct {
 	stamps []stamp // of the backups that exist, oldest first
 	// wasAhead means that the clock of a host was ahead for a long time.
 	wasAhead bool
-	// looksRolledBack means that a backup was sorted before one with a lower revision, and that their arrival did not correct this.
-	// A real rollback leaves the same repository, so its evidence must stay.
-	looksRolledBack bool
 }
 
 func simulateClocks(t *testing.T, seed uint64) {
@@ -133,9 +134,6 @@ func (c *clockSimulation) saveOn(host clockHost) {
 	m := c.save(repo, SaveOptions{}, true)
 	exposes := func(earlier stamp) bool { return !earlier.isAhead() && earlier.said.After(m.CreatedAt) }
 	s := stamp{name: m.Name, at: m.CreatedAt.Add(-host.skew), said: m.CreatedAt, order: m.Order(), isExposed: slices.ContainsFunc(c.stamps, exposes)}
-	if s.isBehind() && s.sortsBefore(c.stamps) { // a late arrival proves nothing, because an upload can wait in a spool
-		c.looksRolledBack = true
-	}
 	c.stamps = append(c.stamps, s)
 }
 
@@ -145,11 +143,8 @@ func (c *clockSimulation) copyRepository() {
 	c.saveOn(c.hosts[0])
 	time.Sleep(10 * time.Minute)
 	c.copy()
-	for i, s := range c.stamps {
+	for i := range c.stamps {
 		c.stamps[i].isCopied = true
-		if s.sortsBefore(c.stamps[:i]) { // only the arrival has shown that the earlier one was ahead
-			c.looksRolledBack = true
-		}
 	}
 }
 
@@ -211,6 +206,18 @@ func (c *clockSimulation) promisedAfterCopy() (promised []stamp, reach time.Time
 
 var deleteCommand = regexp.MustCompile(`snapshot delete \S+ (\S+)`)
 
+// keptForRollbacks returns the backups that a real rollback would need: those up to the last one that looks rolled back, which seem
+// to be an earlier history, and the next one, which shows the lower revision.
+func (c *clockSimulation) keptForRollbacks() []stamp {
+	sorted := slices.SortedStableFunc(slices.Values(c.stamps), func(a, b stamp) int { return a.order.Compare(b.order) })
+	for i, s := range slices.Backward(sorted) {
+		if s.looksRolledBack(c.stamps[:slices.Index(c.stamps, s)]) {
+			return sorted[:i+2]
+		}
+	}
+	return nil
+}
+
 // checkRecovery lets only the host with the right clock save. The warnings must then end, and the extra backups must go.
 func (c *clockSimulation) checkRecovery() {
 	corrected := time.Now()
@@ -225,18 +232,23 @@ func (c *clockSimulation) checkRecovery() {
 	c.pruneAndCheckReach()
 	r := c.report()
 	forFiles := slices.Concat(neededForFiles(r.Backups, month+day))
+	forRollbacks := c.keptForRollbacks()
 	var needless []string
-	witnesses := 0 // each backup that stays for its files can need one
-	for _, s := range c.stamps {
+	witnesses := 0 // each backup that stays for its files can need one, and so can one for a rollback that seems to be behind
+	for i, s := range c.stamps {
 		switch {
 		case s.at.After(corrected), s.said.After(time.Now()):
 		case slices.Contains(forFiles, s.name):
 			witnesses++
+		case slices.Contains(forRollbacks, s):
+			if slices.ContainsFunc(c.stamps[:i], func(earlier stamp) bool { return earlier.said.After(s.said) }) {
+				witnesses++
+			}
 		default:
 			needless = append(needless, s.name)
 		}
 	}
-	if len(needless) > witnesses && !c.looksRolledBack {
+	if len(needless) > witnesses {
 		c.fail("%q outlive the wrong clocks", needless)
 	}
 	if advice := deleteCommand.FindStringSubmatch(strings.Join(r.age.Notes, "\n")); advice != nil {

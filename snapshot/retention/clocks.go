@@ -16,8 +16,8 @@ import (
 //
 //   - The store did not receive the backup at its time. This finds every wrong clock, but all backups of a copy are suspect,
 //     and a local folder has no clock of its own.
-//   - An earlier backup has a later time. This survives a copy. If the earlier one was ahead instead, the rules count that one,
-//     whose data is older than its period, and so they reach back further.
+//   - An earlier backup has a later time. This survives a copy. The earlier one may have been ahead instead, and the suspect
+//     one right. The rules still reach back to it, see keepFirstBehind.
 //
 // A backup from the future is kept, and is no evidence against others until its time has come.
 
@@ -46,6 +46,40 @@ func newDecisions(all []*repository.Backup, now time.Time) []*Decision {
 		}}
 	}
 	return decisions
+}
+
+// keepFirstBehind keeps the backup with the lowest revision among those that seem to be behind, until the others fill all periods
+// of each rule. Its clock may be right, and a later backup that is really behind may have taken its period.
+//
+// A full rule needs no such help. Either all its periods follow that backup, so that the rule would not keep it anyway, or the
+// rule keeps a backup with older data.
+func (p Policy) keepFirstBehind(byTime []*Decision) {
+	var first *Decision
+	var others []*Decision
+	for _, d := range byTime {
+		switch {
+		case !d.Backup.Good():
+		case !d.behind:
+			others = append(others, d)
+		case first == nil, d.Backup.EarliestRevision() <= first.Backup.EarliestRevision():
+			first = d
+		}
+	}
+	if first == nil || first.Keep {
+		return
+	}
+	if slices.ContainsFunc(p.rules(), func(r rule) bool { return r.periodsOf(others) < r.count }) {
+		first.keep("the oldest backup with a suspect clock, which may be right")
+	}
+}
+
+// periodsOf returns the number of periods that have one of some backups.
+func (r rule) periodsOf(some []*Decision) int {
+	periods := make(map[string]bool)
+	for _, d := range some {
+		periods[r.period(d.Backup.CreatedAt.UTC())] = true
+	}
+	return len(periods)
 }
 
 // recordedNotBefore returns the latest time that the writer of a backup has seen. After one backup from next year, all later ones

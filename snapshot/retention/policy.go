@@ -136,6 +136,7 @@ func (p Policy) apply(group []*Decision, now time.Time) {
 			r.apply(byTime, s)
 		}
 	}
+	p.keepFirstBehind(byTime)
 	for _, d := range group {
 		if d.future {
 			d.keep("its time is in the future, so a clock is wrong")
