@@ -90,7 +90,7 @@ type remains struct {
 }
 
 func (t *Timeline) without(deleted map[*Backup]bool, cuts []Cut) remains {
-	facts := Facts{Row: t.facts.Row}
+	facts := Facts{Succession: t.facts.Succession}
 	original := make(map[*Backup]*Backup)
 	for _, b := range t.Backups {
 		if !deleted[b] {

@@ -104,9 +104,9 @@ func (h *History) counted() (all []*Backup) {
 	return all
 }
 
-// countedInRow is counted for all clusters of the Row, one after the other. h can be nil.
-func (h *History) countedInRow() (all []*Backup) {
-	for _, each := range slices.Concat(h.row().Earlier, []*History{h}, h.row().Later) {
+// countedInSuccession is counted for all clusters of the succession, one after the other. h can be nil.
+func (h *History) countedInSuccession() (all []*Backup) {
+	for _, each := range slices.Concat(h.succession().Earlier, []*History{h}, h.succession().Later) {
 		all = append(all, each.counted()...)
 	}
 	return all
@@ -127,16 +127,16 @@ func (h *History) Compared() (clusters []string) {
 	if last := h.LastJudgement(); last != nil {
 		clusters = slices.Clone(last.Compared)
 	}
-	for _, earlier := range h.row().Earlier {
+	for _, earlier := range h.succession().Earlier {
 		clusters = append(clusters, earlier.last.Cluster)
 	}
 	slices.Sort(clusters)
 	return slices.Compact(clusters)
 }
 
-// NeedsRow reports whether other clusters can change the answer of Emptying while this one is in use. They cannot if a writer has
-// compared it with those that it claims to continue, and has found its keys. h can be nil.
-func (h *History) NeedsRow(claims []Claim) bool {
+// NeedsSuccession reports whether other clusters can change the answer of Emptying while this one is in use. They cannot if a
+// writer has compared it with those that it claims to continue, and has found its keys. h can be nil.
+func (h *History) NeedsSuccession(claims []Claim) bool {
 	if len(h.counted()) == 0 {
 		return false
 	}
@@ -147,14 +147,14 @@ func (h *History) NeedsRow(claims []Claim) bool {
 	return slices.ContainsFunc(claims, func(c Claim) bool { return !slices.Contains(last.Compared, c.ClusterID) })
 }
 
-// Emptying returns nil unless the cluster, or the last one of its Row, is emptied now. h can be nil.
-func (h *History) Emptying() *Emptying { return h.row().findEmptying(h.countedInRow()) }
+// Emptying returns nil unless the cluster, or the last one of its succession, is emptied now. h can be nil.
+func (h *History) Emptying() *Emptying { return h.succession().findEmptying(h.countedInSuccession()) }
 
 // passedOn returns the Emptying that the writer of a backup has recorded, or nil. It is void if the earlier cluster has turned out
 // to have a place of its own.
-func (r Row) passedOn(b *Backup) *Emptying {
+func (s SuccessionFacts) passedOn(b *Backup) *Emptying {
 	c := b.Keys.Census
-	if c.EmptiedAfter == "" || slices.Contains(r.Others, c.EmptiedIn) {
+	if c.EmptiedAfter == "" || slices.Contains(s.Others, c.EmptiedIn) {
 		return nil
 	}
 	return &Emptying{After: c.EmptiedAfter, Cluster: cmp.Or(c.EmptiedIn, b.Cluster), KeysBefore: c.KeysBefore}
@@ -167,13 +167,13 @@ func (b *Backup) ends(e *Emptying) bool {
 	return c.hasMostOf(e.KeysBefore) || (c.Judged && wasKnown)
 }
 
-func (r Row) findEmptying(counted []*Backup) (found *Emptying) {
+func (s SuccessionFacts) findEmptying(counted []*Backup) (found *Emptying) {
 	for i, b := range counted {
 		if found == nil && b.isEmptiedSince(counted[:i]) {
 			last := counted[i-1]
 			found = &Emptying{After: last.Name, Cluster: last.Cluster, KeysBefore: last.Keys.Census.Keys, First: b}
 		}
-		if recorded := r.passedOn(b); recorded != nil {
+		if recorded := s.passedOn(b); recorded != nil {
 			found = recorded
 		} else if found != nil && b.ends(found) {
 			found = nil
@@ -194,7 +194,7 @@ func (r Row) findEmptying(counted []*Backup) (found *Emptying) {
 
 // IsInDoubt reports whether a backup that was needed could not be read.
 func (t *Timeline) IsInDoubt() bool {
-	return t.facts.Row.InDoubt || slices.ContainsFunc(t.Backups, (*Backup).causesDoubt)
+	return t.facts.Succession.InDoubt || slices.ContainsFunc(t.Backups, (*Backup).causesDoubt)
 }
 
 // NeedForEmptying asks for the backups since the last judged one, and for the last one before an Emptying. Without a judged one,
@@ -267,10 +267,10 @@ func (n *planner) keepBeforeEmptying() {
 // would one whose operator has accepted the loss.
 func (n *planner) keepAnswerAboutKeys() {
 	current := n.History.t.Current()
-	row, counted := current.row(), current.countedInRow()
-	present := row.findEmptying(counted)
+	succession, counted := current.succession(), current.countedInSuccession()
+	present := succession.findEmptying(counted)
 	emptyingWith := func(extra *Backup) *Emptying {
-		return row.findEmptying(slices.DeleteFunc(slices.Clone(counted), func(b *Backup) bool { return n.plan.Doomed[b] && b != extra }))
+		return succession.findEmptying(slices.DeleteFunc(slices.Clone(counted), func(b *Backup) bool { return n.plan.Doomed[b] && b != extra }))
 	}
 	for !emptyingWith(nil).equals(present) {
 		doomed := slices.DeleteFunc(slices.Clone(counted), n.stays)

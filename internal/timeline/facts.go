@@ -8,7 +8,7 @@
 //	the route to a moment                [Timeline.Resolve], then [Timeline.Route]
 //	which keys have vanished             [History.Vanishings]
 //	whether the cluster was emptied      [History.Emptying]
-//	which clusters have had its place    [Places.Row]
+//	which clusters have had its place    [PresumedSuccession.Of]
 //	which backup has the files           [Backup.BetterFiles]
 //	what pruning must keep               [Pruning.Plan], and [History.Stays] without rules
 //	what a deletion would lose           [Timeline.Losses]
@@ -29,7 +29,7 @@ type Facts struct {
 	// LastLogged is the highest revision in the name of any object of a log, even one without a manifest.
 	LastLogged int64
 	Relisted   bool // the logs were listed again after the Records were read
-	Row        Row
+	Succession SuccessionFacts
 }
 
 // Backup is a backup that was read. If its manifest is unusable, only its name and its times are set.

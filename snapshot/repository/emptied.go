@@ -49,20 +49,20 @@ func (e emptiedError) Advice(location string) string {
 		hint.Command("etcdkit", "snapshot", "restore", repo+ShortID(e.Last.Name), "--plan"), accept)
 }
 
-// NeedsRow reports whether LoadRow can change the answer to whether a cluster that is in use was emptied.
-func (v *View) NeedsRow() bool {
+// NeedsSuccession reports whether LoadSuccession can change the answer to whether a cluster that is in use was emptied.
+func (v *View) NeedsSuccession() bool {
 	h := v.Timeline.Current()
 	latest := v.Backup(h.Latest(false))
-	return latest != nil && h.NeedsRow(latest.Continues)
+	return latest != nil && h.NeedsSuccession(latest.Continues)
 }
 
-// LoadEmptying reads what decides whether the history of a backup of the view is emptied. endpoints are as for LoadRow.
+// LoadEmptying reads what decides whether the history of a backup of the view is emptied. endpoints are as for LoadSuccession.
 func (v *View) LoadEmptying(ctx context.Context, b *Backup, endpoints ...string) error {
 	err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForEmptying() })
-	if err != nil || !v.NeedsRow() {
+	if err != nil || !v.NeedsSuccession() {
 		return err
 	}
-	return v.LoadRow(ctx, endpoints...)
+	return v.LoadSuccession(ctx, endpoints...)
 }
 
 // checkEmptied returns an emptiedError if the history of a backup of the view is emptied.

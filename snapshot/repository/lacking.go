@@ -16,7 +16,7 @@ import (
 // only warnings, so a search that fails ends with what it has found.
 
 // VanishedWarnings returns a warning for each backup that stays because its oldest keys have vanished, and for an emptied cluster.
-// A cluster whose place another one has taken gets none, see LoadRows.
+// A cluster whose place another one has taken gets none, see LoadSuccessions.
 func (c *Contents) VanishedWarnings(location string, now time.Time) (warnings []string) {
 	for _, cluster := range Clusters(c.Backups) {
 		if h := c.Timeline(cluster).Current(); !h.IsReplaced() {

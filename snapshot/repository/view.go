@@ -13,13 +13,13 @@ import (
 type View struct {
 	Timeline *timeline.Timeline
 
-	listing *Listing
-	cluster string
-	all     []*Backup // oldest first
-	facts   map[*Backup]*timeline.Backup
-	listed  []string
-	logs    *archive.Survey
-	row     timeline.Row // see LoadRow
+	listing    *Listing
+	cluster    string
+	all        []*Backup // oldest first
+	facts      map[*Backup]*timeline.Backup
+	listed     []string
+	logs       *archive.Survey
+	succession timeline.SuccessionFacts // see LoadSuccession
 }
 
 // View returns the view of a cluster with some backups that were already read. It sends no request.
@@ -51,7 +51,7 @@ func (v *View) interpret() {
 	}
 	facts := v.logs.Facts()
 	facts.Listed = v.listed
-	facts.Row = v.row
+	facts.Succession = v.succession
 	for _, name := range v.listed {
 		if _, found := v.listing.Files[v.cluster+"/"+name+FilesSuffix]; found {
 			facts.WithFiles = append(facts.WithFiles, name)

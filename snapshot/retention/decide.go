@@ -49,7 +49,7 @@ func (d *decider) decide(ctx context.Context) error {
 	if len(newer) > 0 && d.Saved == nil && d.Lineage == "" {
 		d.blocked = "the newer backup " + newer[0].Name + " cannot be read and may belong to a newer history"
 	}
-	if err := d.loadRow(ctx); err != nil {
+	if err := d.loadSuccession(ctx); err != nil {
 		return err
 	}
 	if err := d.view.Load(ctx, d.need); err != nil {

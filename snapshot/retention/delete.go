@@ -128,7 +128,7 @@ func losses(ctx context.Context, l *repository.Listing, all, doomed []*repositor
 		if err := v.LoadAll(ctx); err != nil {
 			return nil, err
 		}
-		if err := v.LoadRow(ctx); err != nil {
+		if err := v.LoadSuccession(ctx); err != nil {
 			return nil, err
 		}
 		lost = append(lost, protections(v, doomed)...)

@@ -91,12 +91,12 @@ func (d *decider) decideWithLater(ctx context.Context, l *repository.Listing) er
 	}
 }
 
-// loadRow reads the clusters that decide whether the keys of this one are back, or whether a later one lacks them.
-func (d *decider) loadRow(ctx context.Context) error {
-	if d.heir == nil && !d.view.NeedsRow() {
+// loadSuccession reads the clusters that decide whether the keys of this one are back, or whether a later one lacks them.
+func (d *decider) loadSuccession(ctx context.Context) error {
+	if d.heir == nil && !d.view.NeedsSuccession() {
 		return nil
 	}
-	return d.view.LoadRow(ctx)
+	return d.view.LoadSuccession(ctx)
 }
 
 // applyRules decides about the backups of the history to prune, which are sorted oldest first.

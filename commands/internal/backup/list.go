@@ -63,7 +63,7 @@ usage or configuration.`,
 				err = found.FindUntimed(ctx)
 			}
 			if err == nil {
-				err = found.LoadRows(ctx)
+				err = found.LoadSuccessions(ctx)
 			}
 			foreign := findForeign(ctx, a, found)
 			if len(found.Backups) == 0 && len(foreign) == 0 && len(datedBackups(found)) == 0 {

@@ -12,23 +12,25 @@ import (
 
 // This file finds the clusters that have had one place, because an alert about lost keys must outlast a new cluster ID.
 
-// places has the first and the newest backups of each cluster of a repository, and what they say about the places of the clusters.
-type places struct {
-	timeline.Places
+// presumedSuccession has the first and the newest backups of each cluster of a repository, and what they say about its succession.
+type presumedSuccession struct {
+	timeline.PresumedSuccession
 	views map[string]*View // by cluster
 }
 
-// LoadRow gives the timeline of the view its timeline.Row. endpoints are further addresses of its cluster.
-func (v *View) LoadRow(ctx context.Context, endpoints ...string) error {
-	return loadRows(ctx, map[string]*View{v.cluster: v}, map[string][]string{v.cluster: endpoints})
+// LoadSuccession gives the timeline of the view its timeline.SuccessionFacts. endpoints are further addresses of its cluster.
+func (v *View) LoadSuccession(ctx context.Context, endpoints ...string) error {
+	return loadSuccessions(ctx, map[string]*View{v.cluster: v}, map[string][]string{v.cluster: endpoints})
 }
 
-// LoadRows is View.LoadRow for all clusters.
-func (c *Contents) LoadRows(ctx context.Context) error { return loadRows(ctx, c.views, nil) }
+// LoadSuccessions is View.LoadSuccession for all clusters.
+func (c *Contents) LoadSuccessions(ctx context.Context) error {
+	return loadSuccessions(ctx, c.views, nil)
+}
 
-// loadRows is LoadRow for some views of one listing. Both maps have clusters as their keys.
-func loadRows(ctx context.Context, views map[string]*View, endpoints map[string][]string) error {
-	p := &places{views: map[string]*View{}}
+// loadSuccessions is LoadSuccession for some views of one listing. Both maps have clusters as their keys.
+func loadSuccessions(ctx context.Context, views map[string]*View, endpoints map[string][]string) error {
+	p := &presumedSuccession{views: map[string]*View{}}
 	var l *Listing
 	for cluster, v := range views {
 		p.views[cluster], l = v, v.listing
@@ -55,7 +57,7 @@ func loadRows(ctx context.Context, views map[string]*View, endpoints map[string]
 		return err
 	}
 	for _, v := range views {
-		if err := p.loadRowOf(ctx, v); err != nil {
+		if err := p.loadSuccessionOf(ctx, v); err != nil {
 			return err
 		}
 	}
@@ -70,8 +72,8 @@ func (l *Listing) wholeRepository(ctx context.Context) (*Listing, error) {
 	return ReadListing(ctx, l.Repo, "")
 }
 
-// read finds the places. A view may have a backup that is being saved, so its backups complete the Succession of the listing.
-func (p *places) read(ctx context.Context, whole *Listing, endpoints map[string][]string) error {
+// read finds the succession. A view may have a backup that is being saved, so its backups complete the Succession of the listing.
+func (p *presumedSuccession) read(ctx context.Context, whole *Listing, endpoints map[string][]string) error {
 	stored, err := whole.Succession(ctx)
 	if err != nil {
 		return err
@@ -112,7 +114,7 @@ func (v *View) needEnds() timeline.Need {
 func (v *View) newestRead() []*Backup { return v.all[max(0, len(v.all)-Readers):] }
 
 // followedBy returns the clusters that had the address of one. If a writer has decided this, its word counts: it knew all members.
-func (p *places) followedBy(v *View, endpoints []string) (clusters []string) {
+func (p *presumedSuccession) followedBy(v *View, endpoints []string) (clusters []string) {
 	if judged := v.Timeline.Current().LastJudgement(); judged != nil {
 		return judged.Compared
 	}
@@ -134,24 +136,25 @@ func (m *Manifest) hasAddressOf(old *Manifest, endpoints []string) bool {
 	return old.Endpoint != "" && m.MaySucceed(old, endpoints) && withoutContext.MaySucceed(old, endpoints)
 }
 
-// loadRowOf reads what decides whether the row of a view is emptied. That it is emptied is only said after all backups were read.
-func (p *places) loadRowOf(ctx context.Context, v *View) error {
-	row := p.Row(v.cluster)
-	for _, cluster := range row {
+// loadSuccessionOf reads what decides whether the succession of a view is emptied.
+// That it is emptied is only said after all backups were read.
+func (p *presumedSuccession) loadSuccessionOf(ctx context.Context, v *View) error {
+	succession := p.Of(v.cluster)
+	for _, cluster := range succession {
 		if err := p.views[cluster].loadOwnEmptying(ctx); err != nil {
 			return err
 		}
 	}
-	p.link(v, row)
-	if len(row) == 1 || v.Timeline.Current().Emptying() == nil {
+	p.link(v, succession)
+	if len(succession) == 1 || v.Timeline.Current().Emptying() == nil {
 		return nil
 	}
-	for _, cluster := range row {
+	for _, cluster := range succession {
 		if err := p.views[cluster].LoadAll(ctx); err != nil {
 			return err
 		}
 	}
-	p.link(v, row)
+	p.link(v, succession)
 	return nil
 }
 
@@ -159,22 +162,22 @@ func (v *View) loadOwnEmptying(ctx context.Context) error {
 	return v.Load(ctx, func() timeline.Need { return v.Timeline.Current().NeedForEmptying() })
 }
 
-// link gives a view the present timelines of its row.
-func (p *places) link(v *View, row []string) {
-	v.row = timeline.Row{}
-	side := &v.row.Earlier
-	for _, cluster := range row {
+// link gives a view the present timelines of its succession.
+func (p *presumedSuccession) link(v *View, succession []string) {
+	v.succession = timeline.SuccessionFacts{}
+	side := &v.succession.Earlier
+	for _, cluster := range succession {
 		if cluster == v.cluster {
-			side = &v.row.Later
+			side = &v.succession.Later
 		} else if h := p.views[cluster].Timeline.Current(); h != nil {
 			*side = append(*side, h)
 		}
 	}
 	for cluster, other := range p.views {
-		if !slices.Contains(row, cluster) {
-			v.row.Others = append(v.row.Others, cluster)
+		if !slices.Contains(succession, cluster) {
+			v.succession.Others = append(v.succession.Others, cluster)
 		}
-		v.row.InDoubt = v.row.InDoubt || slices.ContainsFunc(other.all, (*Backup).mayBecomeReadable)
+		v.succession.InDoubt = v.succession.InDoubt || slices.ContainsFunc(other.all, (*Backup).mayBecomeReadable)
 	}
 	v.interpret()
 }

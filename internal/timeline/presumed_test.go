@@ -18,18 +18,18 @@ func TestWhichClustersHaveHadOnePlace(t *testing.T) {
 		return c
 	}
 	for name, tc := range map[string]struct {
-		Places
-		want string // the row of a
+		PresumedSuccession
+		want string // the succession of a
 	}{
-		"two addresses":             {Places{Succession{ran("a", 1, 2), ran("b", 3, 4)}, nil}, "a"},
-		"one address":               {Places{Succession{ran("a", 1, 2), ran("b", 3, 4)}, map[string][]string{"a": {"b"}, "b": {"a"}}}, "a b"},
-		"one address, side by side": {Places{Succession{ran("a", 1, 5), ran("b", 3, 4)}, map[string][]string{"a": {"b"}, "b": {"a"}}}, "a"},
-		"an address, then a claim":  {Places{Succession{ran("c", 5, 6, "b"), ran("a", 1, 2), ran("b", 3, 4)}, map[string][]string{"b": {"a"}}}, "a b c"},
-		"a void claim":              {Places{Succession{ran("a", 1, 5), ran("b", 3, 4, "a")}, nil}, "a"},
-		"two successors":            {Places{Succession{ran("a", 1, 2), ran("b", 3, 4, "a"), ran("c", 3, 5, "a")}, nil}, "a"},
+		"two addresses":             {PresumedSuccession{Succession{ran("a", 1, 2), ran("b", 3, 4)}, nil}, "a"},
+		"one address":               {PresumedSuccession{Succession{ran("a", 1, 2), ran("b", 3, 4)}, map[string][]string{"a": {"b"}, "b": {"a"}}}, "a b"},
+		"one address, side by side": {PresumedSuccession{Succession{ran("a", 1, 5), ran("b", 3, 4)}, map[string][]string{"a": {"b"}, "b": {"a"}}}, "a"},
+		"an address, then a claim":  {PresumedSuccession{Succession{ran("c", 5, 6, "b"), ran("a", 1, 2), ran("b", 3, 4)}, map[string][]string{"b": {"a"}}}, "a b c"},
+		"a void claim":              {PresumedSuccession{Succession{ran("a", 1, 5), ran("b", 3, 4, "a")}, nil}, "a"},
+		"two successors":            {PresumedSuccession{Succession{ran("a", 1, 2), ran("b", 3, 4, "a"), ran("c", 3, 5, "a")}, nil}, "a"},
 	} {
-		if got := strings.Join(tc.Row("a"), " "); got != tc.want {
-			t.Errorf("%s: got the row %q, want %q", name, got, tc.want)
+		if got := strings.Join(tc.Of("a"), " "); got != tc.want {
+			t.Errorf("%s: got the succession %q, want %q", name, got, tc.want)
 		}
 	}
 }
@@ -58,8 +58,8 @@ func TestWhenANewClusterLacksTheKeysOfTheEarlierOne(t *testing.T) {
 			b.Keys.Kubernetes = tc.isKubernetes
 			b.RaftIndex = uint64(b.Earliest) + 5
 		}
-		h.t.facts.Row.Earlier = []*History{old}
-		old.t.facts.Row.Later = []*History{h}
+		h.t.facts.Succession.Earlier = []*History{old}
+		old.t.facts.Succession.Later = []*History{h}
 		if got, ofOld := h.Emptying() != nil, old.Emptying() != nil; got != tc.want || ofOld != tc.want {
 			t.Errorf("%s: emptied is %t, and %t for the old cluster; want %t", name, got, ofOld, tc.want)
 		}
