@@ -16,11 +16,11 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
-// fill gives the cluster some more keys.
-func (g *generation) fill(keys int) {
+// fill gives the cluster ten more keys.
+func (g *generation) fill() {
 	g.t.Helper()
 	client := etcdtest.Client(g.t, g.Endpoints()...)
-	for i := range keys {
+	for i := range 10 {
 		if _, err := client.Put(g.t.Context(), "app/"+strconv.Itoa(i), "v"); err != nil {
 			g.t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func (g *generation) pruneAfterTheHold(other repository.Manifest) (stays bool) {
 func TestTheAlertOutlastsARestoreOfTheEmptiedCluster(t *testing.T) {
 	t.Parallel()
 	old := startGeneration(t, t.TempDir()+"/")
-	old.fill(10)
+	old.fill()
 	full, _ := old.save("full")
 	old.run(0, "del", "", "--from-key", "--yes", "--force")
 	empty, _ := old.save("empty")
@@ -122,7 +122,7 @@ func TestTheAlertOutlastsARestoreOfTheEmptiedCluster(t *testing.T) {
 func TestTheAlertOutlastsARestoreUnderTheSameID(t *testing.T) {
 	t.Parallel()
 	g := startGeneration(t, t.TempDir()+"/")
-	g.fill(10)
+	g.fill()
 	full, _ := g.save("full")
 	g.run(0, "del", "", "--from-key", "--yes", "--force")
 	empty, _ := g.save("empty")
@@ -144,7 +144,7 @@ func TestTheAlertOutlastsARestoreUnderTheSameID(t *testing.T) {
 func TestAClusterThatComesBackEmptyRaisesTheAlert(t *testing.T) {
 	t.Parallel()
 	old := startGeneration(t, t.TempDir()+"/")
-	old.fill(10)
+	old.fill()
 	full, _ := old.save("full")
 
 	empty := old.reinstall()
@@ -163,7 +163,7 @@ func TestAClusterThatComesBackEmptyRaisesTheAlert(t *testing.T) {
 func TestASmallClusterAtAnotherAddressRaisesNoAlertUntilItContinuesTheLargeOne(t *testing.T) {
 	t.Parallel()
 	large := startGeneration(t, t.TempDir()+"/")
-	large.fill(10)
+	large.fill()
 	full, _ := large.save("full")
 	small := startGeneration(t, large.repo)
 	small.save("small")
