@@ -44,6 +44,8 @@ type Finding struct {
 type Result struct {
 	// Why says why the member does not answer, and Next what to do about it. Each can be "".
 	Why, Next string
+	// HasCause means that the files or the messages of etcd show why it has ended.
+	HasCause bool
 	// Findings are the other problems.
 	Findings []Finding
 	// RenewCA is the next step for every certificate, if a CA has expired.
@@ -55,6 +57,7 @@ func Judge(f Facts) (r Result) {
 	obstacles := slices.Concat(f.damage(), f.noSpace(), f.access(), f.version(), f.oldFlags())
 	if f.isDown() {
 		r.Why, r.Next = f.explain(obstacles)
+		r.HasCause = len(obstacles) > 0 || f.hasFailed()
 		obstacles = obstacles[min(1, len(obstacles)):]
 	}
 	r.Findings, r.RenewCA = f.expiry()

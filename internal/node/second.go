@@ -69,17 +69,25 @@ func (m *Machine) guardStart(p *Plan, k knownPeers, own identity, answered, fail
 		err := refuse("%s, but the data of this node belongs to %s", describeClusters(others), output.ID(own.clusterID))
 		return hint.With(err, "%s", m.chooseCluster(p.Job, others))
 	}
-	for _, a := range answered {
-		knowsThisMember := slices.ContainsFunc(a.members, func(member Peer) bool { return member.ID == own.memberID })
-		if a.clusterID != own.clusterID || knowsThisMember {
-			continue
-		}
-		if !m.Force {
-			return hint.With(refuse("%s does not know this member: it was removed, or %[1]s has started a cluster of its own", a.Name),
-				"if it was removed, then %s\n--force starts etcd anyway", m.ToReplace("this node"))
-		}
+	if peer, isUnknown := own.unknownTo(answered); isUnknown && !m.Force {
+		return hint.With(refuse("%s", describeUnknown(peer)), "if it was removed, then %s\n--force starts etcd anyway", m.ToReplace("this node"))
 	}
 	return nil
+}
+
+// unknownTo returns a peer that answers for the cluster of a member, but does not list the member.
+func (own identity) unknownTo(answered []answer) (Peer, bool) {
+	for _, a := range answered {
+		knowsThisMember := slices.ContainsFunc(a.members, func(member Peer) bool { return member.ID == own.memberID })
+		if a.clusterID == own.clusterID && !knowsThisMember {
+			return a.Peer, true
+		}
+	}
+	return Peer{}, false
+}
+
+func describeUnknown(to Peer) string {
+	return fmt.Sprintf("%s does not know this member: it was removed, or %[1]s has started a cluster of its own", to.Name)
 }
 
 func describeClusters(answers []answer) string {

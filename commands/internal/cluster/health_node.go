@@ -19,12 +19,17 @@ import (
 // askNode adds to a report what the files of this node say, and returns the new verdict.
 func askNode(ctx context.Context, a *app.App, report *health.Report, opts healthOptions, verdict error) error {
 	known, own := knownOf(a, *report, opts)
-	if known.State == diagnosis.Silent && opts.watch == 0 { // it reads all the data
+	examinesData := known.State == diagnosis.Silent && opts.watch == 0 // it takes too long to repeat
+	if examinesData {
 		known.Data = damage.Examine(ctx, a, known.Node)
 	}
 	result := diagnosis.Judge(diagnosis.Gather(ctx, a.Global.NodeRoot(), known))
 	if a.Root == nil { // otherwise its files are not those that the node commands change
-		result.Findings = append(result.Findings, machineOf(a, known.Node).Findings(ctx)...)
+		machine := machineOf(a, known.Node)
+		result.Findings = append(result.Findings, machine.Findings(ctx, known.State)...)
+		if examinesData && !result.HasCause {
+			machine.AddRemoval(ctx, &result)
+		}
 	}
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		result.Findings = append(result.Findings, diagnosis.JudgeUpgrade(known.Node, opts.upgrade.to)...)

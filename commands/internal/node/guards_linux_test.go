@@ -178,6 +178,35 @@ func TestLongANodeRemembersAMemberThatWasRemoved(t *testing.T) {
 	wantVoters(t, "first", all...)
 }
 
+func TestLongHealthLeadsOnFromARejoinThatWasGivenUp(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	cp1, cp3 := all[0], all[2]
+	promotion := len(cp3.result(rejoin+" --dry-run").Steps) - 1
+	cp3.interrupt(rejoin, promotion)
+	cp3.want(0, stop+" --abandon")
+	cp3.want(0, start)
+
+	_, out, errs := cp3.run(lenientHealth)
+	advised := regexp.MustCompile(`etcdkit (member promote \w+)`).FindStringSubmatch(out + errs)
+	if advised == nil {
+		t.Fatal("health on a learner does not advise to promote it")
+	}
+	cp1.await(advised[1])
+	wantVoters(t, "first", all...)
+
+	cp1.await("member remove cp3 --yes") // the imitated node has no log, in which etcd would say so
+	etcdtest.Until(t, "health names the removal", func(context.Context) bool {
+		_, out, errs := cp3.run(lenientHealth)
+		return hasAll(out+errs, []string{"does not know this member", "etcdkit node rejoin"})
+	})
+	cp3.want(0, rejoin)
+	wantVoters(t, "first", all...)
+}
+
 func TestLongTwoRejoinsAtOnceTakeTurns(t *testing.T) {
 	need.SecondTier(t)
 	if !isolated(t) {
