@@ -167,7 +167,8 @@ func (t *Timeline) findBrokenEnd(w *Window) {
 // since it was started, or since it was pruned. Without this proof, its first segments may have been lost.
 func (t *Timeline) findBeginning(w *Window, bases []*Backup) {
 	w.Begins = w.First
-	if stored := joinParts(w.log.Parts, nil); len(stored) > 0 && stored[0].Last >= w.First { // pruning can delete a base and keep its log
+	stored := joinParts(w.log.Parts, nil)
+	if len(stored) > 0 && stored[0].Last >= w.First { // pruning can delete a base and keep its log
 		w.Begins = min(w.First, stored[0].First-1)
 	}
 	older := bases[:slices.Index(bases, w.Bases[0])]
@@ -182,6 +183,14 @@ func (t *Timeline) findBeginning(w *Window, bases []*Backup) {
 		after = bases[i].Latest
 	case bases[i].Latest == w.First && bases[i].FirstBase:
 		return
+	}
+	// An older backup keeps the log whose bases were pruned. That part is not missing, so the gap begins after it.
+	if i := slices.IndexFunc(stored, func(s Span) bool { return s.Has(pruned + 1) }); i >= 0 && pruned >= after {
+		after = stored[i].Last
+		if after+1 >= w.First {
+			w.Begins = pruned
+			return
+		}
 	}
 	w.Before = w.Bases[0].GapFrom(max(after, pruned) + 1)
 	w.Before.Prunable = w.Before.Missing > 0
