@@ -51,6 +51,7 @@ func (n *planner) plannerFor(left remains) *planner {
 
 // findEvidence is one round of keepEvidence. What one step keeps, another one may need more evidence for.
 func (n *planner) findEvidence(more []func(*planner)) {
+	n.keepBeforeRollback() // new neighbors can look like one, and the next prune would keep them before it looks for evidence
 	n.keepContradictions()
 	for before := -1; before != len(n.plan.Doomed); {
 		before = len(n.plan.Doomed)
