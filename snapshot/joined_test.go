@@ -67,7 +67,7 @@ func TestWhichBackupsASaveComparesWith(t *testing.T) {
 				}
 				tc.change(all)
 				s.PutJSON(t, repositorytest.ClusterID+"/"+all[3].Name+repository.ManifestSuffix, all[3])
-				e := (&keeper{repo: s}).readEarlier(t.Context(), &candidate{}, &repository.Manifest{ClusterID: repositorytest.ClusterID, SnapshotSHA256: strings.Repeat("a", 64)})
+				e := (&keeper{repo: s, opts: SaveOptions{Now: time.Now}}).readEarlier(t.Context(), &candidate{}, &repository.Manifest{ClusterID: repositorytest.ClusterID, SnapshotSHA256: strings.Repeat("a", 64)})
 				var asked []string
 				for _, name := range slices.Sorted(maps.Keys(e.answers)) {
 					asked = append(asked, names[name])

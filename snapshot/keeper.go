@@ -102,7 +102,27 @@ func (k *keeper) newest(ctx context.Context, cluster string) ([]*repository.Back
 			all, err = l.Newest(ctx, repository.LeastBatch, enough)
 		}
 	}
+	if err == nil {
+		all = k.addHiddenByClock(ctx, cluster, all)
+	}
 	return all, err
+}
+
+// addHiddenByClock completes the backups with the newest names, if one of them is sorted into the future. Each later writer that
+// could read has then sorted its backup after that one, whatever its name is. A save that missed the last of them would be sorted
+// before it, and look like a rollback. Only the manifests show which one that is. A failure to read them must not prevent a backup.
+func (k *keeper) addHiddenByClock(ctx context.Context, cluster string, byName []*repository.Backup) []*repository.Backup {
+	if len(byName) == 0 || !repository.InFuture(byName[len(byName)-1].Order(), k.opts.Now()) {
+		return byName
+	}
+	all := k.readUntil(ctx, cluster, func([]*repository.Backup) bool { return false })
+	all = slices.DeleteFunc(all, func(b *repository.Backup) bool {
+		isRead := slices.ContainsFunc(byName, func(read *repository.Backup) bool { return read.Name == b.Name })
+		return isRead || b.Order().Before(byName[0].Order())
+	})
+	all = append(all, byName...)
+	repository.SortByAge(all)
+	return all
 }
 
 // unchanged returns the manifest of the newest good backup if the member has applied no log

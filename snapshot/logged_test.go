@@ -78,6 +78,7 @@ func TestWhatALogProvesAboutACluster(t *testing.T) {
 	} {
 		k, m := keeperWithLog(t), &repository.Manifest{ClusterID: repositorytest.ClusterID, Revision: tc.revision, Quorum: tc.quorum}
 		k.opts = tc.opts
+		k.opts.Now = time.Now
 		e := k.readEarlier(t.Context(), &candidate{client: lockedClient{key: tc.key}}, m)
 		if apart := fmt.Sprintf("%q", k.contradictingLogs(t.Context(), m)); e.logged != tc.logged || apart != tc.apart {
 			t.Errorf("%s: continues %q and contradicts %s, want %q and %s", name, e.logged, apart, tc.logged, tc.apart)

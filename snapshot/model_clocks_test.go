@@ -23,12 +23,13 @@ const (
 // rareClockSeeds are the rareSeeds of this model.
 var rareClockSeeds = []int{
 	100601, 104624, // a prune changes the histories
-	101168, 514042, // a second prune deletes more
+	101168, 514042, 600706, // a second prune deletes more
 	102031,         // a prune refuses its own plan
 	103866,         // age advises a deletion that is refused
 	104020,         // latest changes with a prune
 	101454, 104665, // one wrong clock exposes another one
 	100466, 101006, 103529, 600038, // a copy looks like a rollback
+	701393, 702787, 702815, // a save misses the last backup after one from the future
 }
 
 func TestModelOfClocks(t *testing.T) {
