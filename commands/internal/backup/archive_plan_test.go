@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -24,6 +25,7 @@ import (
 // DIR in the line stands for dir.
 func lineChecker(t *testing.T, dir, endpoint string) func(code int, line, pattern string) string {
 	t.Helper()
+	avoidTheFullHour(t)
 	return func(want int, line, pattern string) string {
 		t.Helper()
 		code, out, errs := clitest.Kit(t, strings.Fields(strings.ReplaceAll(line, "DIR", dir)+" --endpoints "+endpoint)...)
@@ -32,6 +34,13 @@ func lineChecker(t *testing.T, dir, endpoint string) func(code int, line, patter
 		}
 		return out
 	}
+}
+
+// avoidTheFullHour lets a test run within one hour of the clock. When an hour is over, the archiver merges its segments,
+// and a test that deletes or counts their files would not find them.
+func avoidTheFullHour(t *testing.T) {
+	t.Helper()
+	etcdtest.Until(t, "the next hour", func(context.Context) bool { return time.Now().UTC().Minute() != 59 })
 }
 
 func TestAPlanNeedsNoIdentity(t *testing.T) {

@@ -122,6 +122,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 // A deletion is found without knowing a key, and a lost segment is never hidden.
 func TestADeletionAndALostSegmentAreFound(t *testing.T) {
 	t.Parallel()
+	avoidTheFullHour(t)
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	repo := t.TempDir() + "/"
 	do := func(want int, line, pattern string) {
