@@ -23,9 +23,9 @@ import (
 const docs = "../../../docs/"
 
 // guides are the pages whose commands are run on one cluster, in this order. TestJourney runs those on backups and restores.
+// The pages that begin with a playground, such as the README, have their own tests.
 func guides() []string {
 	return []string{
-		"../README.md",
 		"repositories.md", "signatures.md", "monitoring.md",
 		"health.md", "top.md", "files.md", "maintenance.md", "members.md", "disaster-recovery.md",
 		"disk.md", "configuration.md", "scripting.md", "migrating.md",

@@ -35,7 +35,8 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	linked := map[string]bool{}
+	// Both the README and the index of the manual list every page.
+	linkedFrom := map[string]map[string]bool{"../../../README.md": {}, "../../../docs/README.md": {}}
 	link := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]+))?\)`) // no URLs
 	for _, page := range append(pages, "../../../README.md", "../../../CONTRIBUTING.md", "../../../SECURITY.md", "../../../CHANGELOG.md") {
 		raw, err := os.ReadFile(page)
@@ -47,7 +48,7 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 			if l[1] != "" {
 				target = filepath.Join(filepath.Dir(page), l[1])
 			}
-			if page == "../../../README.md" {
+			if linked, isList := linkedFrom[page]; isList {
 				linked[target] = true
 			}
 			if _, err := os.Stat(target); err != nil {
@@ -57,9 +58,11 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 			}
 		}
 	}
-	for _, page := range pages {
-		if !linked[page] {
-			t.Errorf("README.md does not list %s", page)
+	for list, linked := range linkedFrom {
+		for _, page := range pages {
+			if page != list && !linked[page] {
+				t.Errorf("%s does not list %s", list, page)
+			}
 		}
 	}
 }

@@ -1,0 +1,188 @@
+package manual_test
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/process"
+	"github.com/etcdkit/etcdkit/internal/testing/pty"
+)
+
+func TestLongTheTutorialWorksToItsEnd(t *testing.T) {
+	t.Parallel()
+	need.SecondTier(t)
+	printed := followWithPlayground(t, docs+"tutorial.md")
+	for command, want := range map[string]string{"etcdkit snapshot list @main": "never", "etcdkit check consistency": "m2: hash"} {
+		if !strings.Contains(printed[command], want) {
+			t.Errorf("%s: want %q:\n%s", command, want, printed[command])
+		}
+	}
+}
+
+func TestTheREADMEGetsADeletedKeyBack(t *testing.T) {
+	t.Parallel()
+	need.FirstTier(t)
+	printed := followWithPlayground(t, docs+"../README.md")
+	for command, want := range map[string]string{"etcdkit del shop/apples": "1\n", "etcdkit get shop/apples": "shop/apples\nred\n"} {
+		if printed[command] != want {
+			t.Errorf("%s: got %q, want %q", command, printed[command], want)
+		}
+	}
+}
+
+func TestTheCommandsOfTheKeysGuideWork(t *testing.T) {
+	t.Parallel()
+	need.FirstTier(t)
+	if printed := followWithPlayground(t, docs+"keys.md"); len(printed) < 20 {
+		t.Errorf("ran only %d commands", len(printed))
+	}
+}
+
+// twoTerminals is what the reader of a page has open: a playground, and a shell.
+type twoTerminals struct {
+	t          *testing.T
+	playground *pty.Terminal
+	shell      *clitest.GuideShell
+}
+
+// followWithPlayground types every fenced block of a page that begins by starting a playground, and compares the output
+// with the samples. It returns what each command has printed last.
+func followWithPlayground(t *testing.T, path string) map[string]string {
+	t.Helper()
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	clitest.Installed(t, dir)
+	terminals := &twoTerminals{t: t, shell: &clitest.GuideShell{Dir: dir, Env: []string{
+		"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, "XDG_STATE_HOME=" + dir + "/state",
+		"ETCDKIT_COMMAND_TIMEOUT=1m", "ETCDKIT_DIAL_TIMEOUT=1m", // for a loaded machine
+	}}}
+	printed := map[string]string{}
+	for _, block := range regexp.MustCompile("(?ms)^ *```(console)?\n(.*?)^ *```$").FindAllStringSubmatch(string(raw), -1) {
+		hasSample, content := block[1] != "", block[2]
+		commands, sample := splitBlock(content, hasSample)
+		output := ""
+		for _, command := range commands {
+			printed[command] = terminals.enter(command, sample)
+			output += printed[command]
+		}
+		isTerminalLayout := strings.Contains(sample, "MEMBER ") // see TestTheSampleOutputsOfTheGuidesAreCurrent
+		switch {
+		case !hasSample, isTerminalLayout:
+		case regexp.MustCompile(`\.\.\.|[0-9a-f]{16}`).MatchString(sample): // shortened, or with an ID
+			guide.Read(t, path).Shows(content, output)
+		case !slices.Equal(strings.Fields(sample), strings.Fields(output)):
+			t.Errorf("the page shows:\n%s\nbut the commands print:\n%s", content, output)
+		}
+	}
+	terminals.playground.Type("\x03")
+	terminals.playground.End()
+	return printed
+}
+
+// splitBlock returns the commands of a block without their comments, and the output that the block shows.
+func splitBlock(content string, hasSample bool) (commands []string, sample string) {
+	for line := range strings.Lines(content) {
+		command, hasPrompt := strings.CutPrefix(line, "$ ")
+		if hasSample && !hasPrompt {
+			sample += line
+			continue
+		}
+		command, _, _ = strings.Cut(command, " # ")
+		commands = append(commands, strings.TrimSpace(command))
+	}
+	return commands, sample
+}
+
+// enter types a command into the terminal that it is meant for, and returns its output.
+// Each command has a new shell, so the folder and the variables are carried over.
+func (terminals *twoTerminals) enter(command, sample string) string {
+	t, shell := terminals.t, terminals.shell
+	t.Helper()
+	begins := func(prefix string) bool { return strings.HasPrefix(command, prefix) }
+	assignment := regexp.MustCompile(`^(?:export )?([A-Z_]+)=`).FindStringSubmatch(command)
+	switch {
+	case begins("etcdkit playground"):
+		terminals.startPlayground(command)
+	case terminals.playground == nil:
+		t.Fatalf("%s: the page has not started a playground", command)
+	case begins("kill "), begins("start "):
+		terminals.playground.Type(command + "\n")
+	case begins("cd "):
+		shell.Dir = strings.TrimSpace(terminals.run(command+" && pwd", 0))
+	case assignment != nil:
+		name := assignment[1]
+		shell.Env = append(shell.Env, name+"="+terminals.run(command+` && printf %s "$`+name+`"`, 0))
+	case begins("etcdkit health"):
+		return terminals.awaitVerdict(command, sample)
+	case begins("etcdkit watch"):
+		return terminals.watch(command, sample)
+	case begins("etcdkit secrets scan"):
+		return terminals.run(command, 3) // the playground has Secrets in clear text
+	case strings.HasPrefix(sample, "etcdkit: error:"):
+		return terminals.run(command, 1)
+	default:
+		return terminals.run(command, 0)
+	}
+	return ""
+}
+
+// startPlayground starts the playground, and pastes its export lines into the shell.
+func (terminals *twoTerminals) startPlayground(command string) {
+	t, shell := terminals.t, terminals.shell
+	t.Helper()
+	cmd := clitest.Program(t, "etcdkit", "", strings.TrimPrefix(command, "etcdkit "))
+	cmd.Env = append(cmd.Env, "TMPDIR="+shell.Dir)
+	terminals.playground = pty.Start(t, 200, cmd)
+	terminals.playground.Wait("Press Ctrl-C")
+	for _, name := range []string{"ETCDKIT_ENDPOINTS", "ETCDKIT_CONFIG"} {
+		shell.Env = append(shell.Env, clitest.Found(t, terminals.playground, `export (`+name+`=\S+)`))
+	}
+}
+
+func (terminals *twoTerminals) run(command string, wantCode int) string {
+	terminals.t.Helper()
+	code, out := terminals.shell.Sh(terminals.t, command)
+	if code != wantCode {
+		terminals.t.Fatalf("%s: exit code %d, want %d\n%s", command, code, wantCode, out)
+	}
+	return out
+}
+
+// awaitVerdict repeats a health command until it has the verdict and the number of voters of the sample.
+func (terminals *twoTerminals) awaitVerdict(command, sample string) (out string) {
+	t := terminals.t
+	t.Helper()
+	verdict := regexp.MustCompile(`(?m)^([A-Z]+:) .*(\d of \d voters alive)`).FindStringSubmatch(sample)
+	if verdict == nil {
+		t.Fatalf("%s: the sample has no verdict:\n%s", command, sample)
+	}
+	want := regexp.MustCompile(`(?m)^` + verdict[1] + ` .*` + verdict[2])
+	etcdtest.Until(t, want.String(), func(context.Context) bool {
+		var code int
+		code, out = terminals.shell.Sh(t, command+" --max-latency 1m --max-fsync 1m --max-commit 1m") // for a loaded machine
+		t.Logf("%s: exit code %d\n%s", command, code, out)
+		return code == 0 && want.MatchString(out)
+	})
+	return out
+}
+
+// watch runs a watch until it has printed as many words as the sample has.
+func (terminals *twoTerminals) watch(command, sample string) string {
+	terminals.t.Helper()
+	shell := terminals.shell
+	watch := process.Start(terminals.t, process.Command{Path: "/bin/sh", Args: []string{"-c", "exec " + command}, Env: shell.Env, Log: shell.Dir + "/watch.log"})
+	watch.Await(func(context.Context) bool { return len(strings.Fields(watch.Log())) >= len(strings.Fields(sample)) })
+	defer watch.Stop()
+	return watch.Log()
+}
