@@ -20,7 +20,7 @@ import (
 
 func TestTheExampleOfRetentionIsRealOutput(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/repositories.md")
+	page, err := os.ReadFile("../../../docs/retention.md")
 	if err != nil {
 		t.Fatal(err)
 	}

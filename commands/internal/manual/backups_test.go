@@ -7,7 +7,52 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
+
+func TestTheCommandsOfTheRepositoryGuidesWork(t *testing.T) {
+	t.Parallel()
+	sh := newGuideShell(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}))
+	for _, page := range []string{"s3.md", "azure.md", "retention.md", "lost-data.md", "backups-after-restore.md"} {
+		sh.Run(t, docs+page)
+	}
+}
+
+// The backup from before an upgrade survives a prune, and the plain files are snapshots.
+func TestTheGuideToSavingByHandWorks(t *testing.T) {
+	t.Parallel()
+	sh := newGuideShell(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}))
+	run := func(line string) string {
+		t.Helper()
+		code, out := sh.Sh(t, line)
+		if code != 0 {
+			t.Fatalf("%s: exit code %d\n%s", line, code, out)
+		}
+		return out
+	}
+	config := sh.Dir + "/etc/config.yaml"
+	run("etcdkit snapshot init " + sh.Dir + "/main/ --config " + config)
+	sh.Env = append(sh.Env, "ETCDKIT_CONFIG="+config)
+	const exampleID = "0d55f443"
+	keptID := exampleID
+	for _, c := range clitest.GuideCommands(t, docs+"save-and-verify.md") {
+		line := strings.ReplaceAll(c.Line, exampleID, keptID)
+		if strings.Contains(line, "snapshot delete") {
+			line += " --yes" // the reader confirms on a terminal
+		}
+		out := run(line)
+		if strings.Contains(line, "--label") {
+			keptID = strings.TrimPrefix(regexp.MustCompile(`ID [0-9a-f]{8}`).FindString(out), "ID ")
+			run("etcdkit snapshot save @main && etcdkit snapshot prune " + sh.Dir + "/main/ --keep-last 1")
+		}
+	}
+	if keptID == exampleID || strings.Contains(run("etcdkit snapshot list @main"), keptID) {
+		t.Errorf("the guide did not save and then delete the backup %q", keptID)
+	}
+	run("etcdkit snapshot status now.db && etcdkit snapshot status etcd.db")
+}
 
 func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 	t.Parallel()
@@ -18,7 +63,7 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 		}
 		return string(raw)
 	}
-	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(read("../../../docs/repositories.md"))
+	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(read("../../../docs/s3.md"))
 	if block == nil {
 		t.Fatal("the guide has no policy")
 	}
@@ -37,7 +82,7 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 	}
 	var needed []string
 	permission := regexp.MustCompile("`(s3:[A-Za-z]+)`")
-	for row := range strings.Lines(read("../../../docs/repositories.md")) {
+	for row := range strings.Lines(read("../../../docs/s3.md")) {
 		if strings.HasPrefix(row, "| `s3:") && !strings.Contains(row, "`--lock-until`") && !strings.Contains(row, "optional") {
 			for _, name := range permission.FindAllStringSubmatch(row, -1) {
 				needed = append(needed, name[1])
