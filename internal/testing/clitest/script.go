@@ -62,8 +62,14 @@ const Patience = "2m"
 func Environ(t *testing.T, args []string) []string {
 	t.Helper()
 	env := []string{"HOME=" + t.TempDir(), "XDG_STATE_HOME=" + t.TempDir()}
-	if !slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--command-timeout") }) {
+	hasFlag := func(name string) bool {
+		return slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, name) })
+	}
+	if !hasFlag("--command-timeout") {
 		env = append(env, "ETCDCTL_COMMAND_TIMEOUT="+Patience)
+	}
+	if hasFlag("--user") && !hasFlag("--dial-timeout") { // a login has the time limit of a connection
+		env = append(env, "ETCDCTL_DIAL_TIMEOUT="+Patience)
 	}
 	return env
 }
