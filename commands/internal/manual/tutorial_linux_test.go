@@ -38,9 +38,9 @@ func TestTheREADMEGetsADeletedKeyBack(t *testing.T) {
 	}
 }
 
-func TestTheCommandsOfTheKeysGuideWork(t *testing.T) {
+func TestLongTheCommandsOfTheKeysGuideWork(t *testing.T) {
 	t.Parallel()
-	need.FirstTier(t)
+	need.SecondTier(t)
 	if printed := followWithPlayground(t, docs+"keys.md"); len(printed) < 20 {
 		t.Errorf("ran only %d commands", len(printed))
 	}
