@@ -75,7 +75,10 @@ func TestLongTheFirstStepWorksForAnOverloadedMember(t *testing.T) {
 		defer cancel()
 		_, _ = p.client.Txn(ctx).If(all...).Then(clientv3.OpPut("a", "")).Commit()
 	}
-	repeat(t, 1, 2*time.Second, impatient)
+	repeat(t, 1, 2*time.Second, func(ctx context.Context) {
+		impatient(ctx)
+		_, _ = p.client.Get(ctx, "a") // waits until it is applied, or a slow machine would be overloaded already
+	})
 	p.opensTop(p.firstStep("--sample 1s", "1 proposal failed within"))
 	repeat(t, 20, 10*time.Millisecond, impatient)
 	const check, inLog = "--command-timeout 1s --sample 1s", "apply request took too long"
