@@ -70,7 +70,7 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		{distro.PlaceData, "move the restored data into place", func(context.Context) error { return m.placeData(job) }},
 		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startRestored(ctx, p) }},
 	}, m.controllerSteps(p), m.apiServerSteps(p))
-	p.Next = afterRestore(job)
+	p.Next = afterRestore(job, distro.RejoinCommand)
 	p.Next = slices.Insert(p.Next, len(p.Next)-1, startAPIServers(p.apiServers)...)
 	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.storedMembers(ctx)) == 0 {
 		p.warn("no other node was checked, because neither this node nor the source lists the members")
@@ -126,12 +126,12 @@ func (m *Machine) restoreData(ctx context.Context, job *Job, source Source) erro
 
 func (j *Job) isLost(p Peer) bool { return slices.Contains(j.Lost, p.Name) }
 
-func afterRestore(job *Job) (next distro.Steps) {
+func afterRestore(job *Job, rejoin string) (next distro.Steps) {
 	if stopped := slices.DeleteFunc(slices.Clone(job.Peers), job.isLost); len(stopped) > 0 {
-		next = append(next, distro.Step{Why: "on " + namesOf(stopped) + ", join this cluster", Command: distro.RejoinCommand})
+		next = append(next, distro.Step{Why: "on " + namesOf(stopped) + ", join this cluster", Command: rejoin})
 	}
 	if len(job.Lost) > 0 {
-		next = append(next, distro.Step{Why: "if " + strings.Join(job.Lost, " or ") + " comes back, run this there before it serves again", Command: distro.RejoinCommand})
+		next = append(next, distro.Step{Why: "if " + strings.Join(job.Lost, " or ") + " comes back, run this there before it serves again", Command: rejoin})
 	}
 	return append(next, checkHealth())
 }
