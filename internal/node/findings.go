@@ -77,5 +77,9 @@ func (m *Machine) AddRemoval(ctx context.Context, r *diagnosis.Result) {
 		return
 	}
 	r.Why = strings.TrimPrefix(r.Why+"; "+describeUnknown(peer), "; ")
-	r.Next = strings.TrimSuffix("if it was removed, then "+m.ToReplace("this node").String()+"\notherwise, "+r.Next, "\notherwise, ")
+	next := m.adviseOnRemoval()
+	if r.Next != "" {
+		next += "\notherwise, " + r.Next
+	}
+	r.Next = next
 }

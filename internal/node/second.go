@@ -70,7 +70,7 @@ func (m *Machine) guardStart(p *Plan, k knownPeers, own identity, answered, fail
 		return hint.With(err, "%s", m.chooseCluster(p.Job, others))
 	}
 	if peer, isUnknown := own.unknownTo(answered); isUnknown && !m.Force {
-		return hint.With(refuse("%s", describeUnknown(peer)), "if it was removed, then %s\n--force starts etcd anyway", m.ToReplace("this node"))
+		return hint.With(refuse("%s", describeUnknown(peer)), "%s\n--force starts etcd anyway", m.adviseOnRemoval())
 	}
 	return nil
 }
@@ -88,6 +88,10 @@ func (own identity) unknownTo(answered []answer) (Peer, bool) {
 
 func describeUnknown(to Peer) string {
 	return fmt.Sprintf("%s does not know this member: it was removed, or %[1]s has started a cluster of its own", to.Name)
+}
+
+func (m *Machine) adviseOnRemoval() string {
+	return "if it was removed, then " + m.ToReplace("this node").String()
 }
 
 func describeClusters(answers []answer) string {
