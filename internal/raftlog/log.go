@@ -80,6 +80,15 @@ func (f *Fault) Error() string {
 	return fmt.Sprintf("the WAL is damaged at byte %d of %s: %s", f.Offset, f.File, f.What)
 }
 
+// nextSegmentMissing is Fault.What of a log that ends with a full segment. The files do not tell the two causes apart.
+const nextSegmentMissing = "the segment is full, and the next one is missing: probably the disk had no room for it, or else it was deleted"
+
+// EndsAsOnFullDisk reports whether the only fault of the log is that its last segment is full. etcd exits at that place if it
+// cannot allocate the next segment. It has then lost nothing, and starts again when the disk has room.
+func (l *Log) EndsAsOnFullDisk() bool {
+	return len(l.Faults) == 1 && l.Faults[0].What == nextSegmentMissing
+}
+
 // Span is a part of a file that is neither intact records nor the zeros after them. It can be read until Log.Close.
 type Span struct {
 	*io.SectionReader

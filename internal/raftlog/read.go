@@ -146,7 +146,7 @@ func (r *reader) readSegment(ctx context.Context) error {
 		at = r.readRecord(at)
 	}
 	if r.isLast && at == s.size && s.size > segmentSize { // etcd truncates a full segment just before it begins the next one
-		r.fault(at, Uncounted, "the segment is full, and the next one is missing")
+		r.fault(at, Uncounted, nextSegmentMissing)
 	}
 	return s.err
 }

@@ -43,7 +43,11 @@ func Advice(ctx context.Context, a *app.App, sources ...rescue.Source) (text str
 	default:
 		text = PreferReplace(a) + "\n"
 	}
-	return text + then + Preserve(a, first.Path) + "\nthen recover its data:" + Command(sources...)
+	text += then + Preserve(a, first.Path) + "\nthen recover its data:" + Command(sources...)
+	if mayLackOnlyRoom(ctx, first) {
+		return freeSpace + "\nif the disk was not full, or a WAL file was deleted: " + text
+	}
+	return text
 }
 
 // CopySuffix ends the name of the copy that Preserve advises.
