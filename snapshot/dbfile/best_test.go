@@ -1,6 +1,7 @@
 package dbfile
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"testing"
@@ -36,6 +37,11 @@ func TestADirectoryThatLacksCommittedWritesIsNeverTheBest(t *testing.T) {
 	purged.Log.terms, purged.Log.First = []termRun{{4, 2}}, 4
 	logElsewhere := member(t, "m3", 2, 2, 2, 2)
 	logElsewhere.WALDir = "/wal/m3"
+	withRequest := func(index uint64, terms ...uint64) *Candidate {
+		c := damaged(member(t, "m1", 2, 2, terms...), "damaged")
+		c.Log.lastRequest = raftlog.Position{Index: index, Term: terms[index-1]}
+		return c
+	}
 	for name, tc := range map[string]struct {
 		all        []*Candidate
 		best       int
@@ -58,13 +64,18 @@ func TestADirectoryThatLacksCommittedWritesIsNeverTheBest(t *testing.T) {
 		"the best has its log elsewhere": {
 			[]*Candidate{withoutDatabase, logElsewhere}, 1, "up to 5", "restore m3 --source-wal-dir /wal/m3 --data-dir NEW",
 		},
-		"the best is the first":                {[]*Candidate{member(t, "m3", 2, 2, 2, 2), withoutDatabase}, 0, "up to 5", "restore m3 --data-dir NEW"},
-		"none can be used":                     {[]*Candidate{withoutDatabase}, -1, "", ""},
-		"a damaged one ends at the same entry": {[]*Candidate{damaged(member(t, "m1", 3, 2, 2, 2, 2), "damaged"), member(t, "m3", 3, 2, 2, 2, 2)}, 1, "", ""},
-		"an older one has a problem":           {[]*Candidate{damaged(member(t, "m1", 2, 2, 2, 2), "damaged"), member(t, "m3", 3, 2, 2, 2, 2)}, 1, "", ""},
+		"a damaged one has a write that it has not recorded as committed": {
+			[]*Candidate{withRequest(3, 2, 2, 2), member(t, "m3", 2, 2, 2, 2)}, 1, "later writes, up to entry 3 of term 2", "rescue it",
+		},
+		"a damaged one has only begun a term":                    {[]*Candidate{withRequest(2, 2, 2, 3), member(t, "m3", 2, 2, 2, 2)}, 1, "", ""},
+		"a damaged one has a write that a later leader replaced": {[]*Candidate{withRequest(4, 2, 2, 2, 2), member(t, "m3", 2, 2, 2, 2, 3)}, 1, "", ""},
+		"the best is the first":                                  {[]*Candidate{member(t, "m3", 2, 2, 2, 2), withoutDatabase}, 0, "up to 5", "restore m3 --data-dir NEW"},
+		"none can be used":                                       {[]*Candidate{withoutDatabase}, -1, "", ""},
+		"a damaged one ends at the same entry":                   {[]*Candidate{damaged(member(t, "m1", 3, 2, 2, 2, 2), "damaged"), member(t, "m3", 3, 2, 2, 2, 2)}, 1, "", ""},
+		"an older one has a problem":                             {[]*Candidate{damaged(member(t, "m1", 2, 2, 2, 2), "damaged"), member(t, "m3", 3, 2, 2, 2, 2)}, 1, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := checkBest(tc.all, tc.best)
+			err := cmp.Or(checkHistories(tc.all, tc.best), checkNothingIsLost(tc.all, tc.best))
 			if tc.want == "" && err == nil {
 				return
 			}

@@ -10,9 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -36,6 +38,8 @@ type Candidate struct {
 	Report   *mvccdb.Report
 	Log      *LogState // nil if it cannot be read
 	LogError string
+	// Diverged means that another directory has applied the same entries, but contains other keys.
+	Diverged bool
 }
 
 // Usable reports whether a restore from the directory is possible.
@@ -79,21 +83,24 @@ func Compare(ctx context.Context, places []Place, wait time.Duration) (all []*Ca
 	if err := oneOrigin(ctx, all, wait); err != nil {
 		return all, -1, err
 	}
+	diverged, err := findDiverged(ctx, all, wait)
+	if err != nil {
+		return nil, -1, err
+	}
 	for i, c := range all {
 		if c.Usable() && (best < 0 || newer(c, all[best])) {
 			best = i
 		}
 	}
-	if err := checkBest(all, best); err != nil {
+	if err := cmp.Or(checkHistories(all, best), diverged.err(), checkNothingIsLost(all, best)); err != nil {
 		return all, -1, err
 	}
 	return all, best, nil
 }
 
-// checkBest returns ErrUndecided if a restore from the best directory may lose
-// writes: two directories have different histories, or another directory
-// contains committed entries that the best one lacks.
-func checkBest(all []*Candidate, best int) error {
+// checkHistories returns ErrUndecided if two directories have different histories, so that the ends of their logs
+// cannot be compared.
+func checkHistories(all []*Candidate, best int) error {
 	const twoHistories = "one of them was probably started with an empty disk, or with --force-new-cluster; restore from another one. " +
 		"To compare them, list the keys of each:\n  etcdkit db keys DIR"
 	for i, a := range all {
@@ -109,22 +116,51 @@ func checkBest(all []*Candidate, best int) error {
 	}
 	_, end := all[best].LastEntry()
 	for _, c := range all {
-		if c.committed() <= end {
-			continue
-		}
-		if c.Usable() { // in one history, the leader of a later term has all committed entries
+		if c.Usable() && c.committed() > end { // in one history, the leader of a later term has all committed entries
 			return hint.With(fmt.Errorf("%w: %s and %s have different histories: the first has committed entries up to %d, but the second has a later term and ends at entry %d",
 				ErrUndecided, c.DataDir, all[best].DataDir, c.committed(), end), twoHistories)
 		}
-		err := fmt.Errorf("%w: %s contains committed entries up to %d, but cannot be used as it is; the best of the others, %s, ends at entry %d",
-			ErrUndecided, c.DataDir, c.committed(), all[best].DataDir, end)
-		if c.Report != nil && c.Report.DamageCount == 0 && c.Report.State.ConsistentIndex > end {
+	}
+	return nil
+}
+
+// checkNothingIsLost returns ErrUndecided if a directory that cannot be used has writes that the best one lacks.
+func checkNothingIsLost(all []*Candidate, best int) error {
+	if best < 0 {
+		return nil
+	}
+	term, end := all[best].LastEntry()
+	for _, c := range all {
+		later := c.writesAfter(raftlog.Position{Index: end, Term: term})
+		if c.Usable() || later == "" {
+			continue
+		}
+		err := fmt.Errorf("%w: %s contains %s, but cannot be used as it is; the best of the others, %s, ends at entry %d",
+			ErrUndecided, c.DataDir, later, all[best].DataDir, end)
+		if c.hasSoundDatabase() && c.Report.State.ConsistentIndex > end {
 			return hint.With(err, "its database is newer and undamaged; restore only this database:%s",
 				hint.Command("etcdkit", "snapshot", "restore", partsOf(c.DataDir).Database(), "--skip-hash-check", "--data-dir", "NEW"))
 		}
-		return hint.With(err, "repair it, or restore without these writes:\n  %s", RestoreCommand(all[best].DataDir, all[best].WALDir))
+		return hint.With(err, "rescue it, or restore without these writes:\n  %s", RestoreCommand(all[best].DataDir, all[best].WALDir))
 	}
 	return nil
+}
+
+// writesAfter describes the writes of a directory that are newer than an entry, or returns "". A member records the commit
+// of an entry only with its next entry, so also a request that is not known to be committed may have been acknowledged.
+func (c *Candidate) writesAfter(end raftlog.Position) string {
+	switch {
+	case c.committed() > end.Index:
+		return fmt.Sprintf("committed entries up to %d", c.committed())
+	case c.Log != nil && c.Log.lastRequest.Compare(end) > 0:
+		return fmt.Sprintf("later writes, up to entry %d of term %d", c.Log.lastRequest.Index, c.Log.lastRequest.Term)
+	}
+	return ""
+}
+
+// hasSoundDatabase reports whether the database was read, and nothing speaks against it.
+func (c *Candidate) hasSoundDatabase() bool {
+	return c.Report != nil && c.Report.DamageCount == 0
 }
 
 // RestoreCommand returns the command that restores from a data directory. walDir is
@@ -221,20 +257,12 @@ func candidateOf(ctx context.Context, p Place, wait time.Duration) (c *Candidate
 	c = &Candidate{DataDir: p.DataDir, WALDir: p.WALDir}
 	d, err := openDatabaseOf(ctx, p.DataDir, wait)
 	if err != nil {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		c.Problem, c.Locked, c.Unread = err.Error(), errors.Is(err, ErrLocked), true
-		return c, nil
+		return candidateWithoutDatabase(ctx, p, err)
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
 	c.Report, err = d.File.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true})
 	if err != nil {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		c.Problem, c.Unread = err.Error(), true
-		return c, nil
+		return candidateWithoutDatabase(ctx, p, err)
 	}
 	if c.Report.DamageCount > 0 {
 		c.Problem = (&DamageError{First: c.Report.Damage[0], Count: c.Report.DamageCount}).Error()
@@ -256,4 +284,24 @@ func candidateOf(ctx context.Context, p Place, wait time.Duration) (c *Candidate
 		}
 	}
 	return c, nil
+}
+
+// candidateWithoutDatabase reads the write-ahead log of a directory whose database cannot be read, because the log may have
+// the newest writes. cause is the error about the database.
+func candidateWithoutDatabase(ctx context.Context, p Place, cause error) (*Candidate, error) {
+	c := &Candidate{DataDir: p.DataDir, WALDir: p.WALDir, Problem: cause.Error(), Locked: errors.Is(cause, ErrLocked), Unread: true}
+	if c.Locked || !datadir.Is(p.DataDir) {
+		return c, context.Cause(ctx)
+	}
+	log, err := readLog(ctx, partsOf(p.DataDir).WAL(p.WALDir))
+	if err != nil {
+		c.LogError = err.Error()
+		c.NoLog = errors.Is(err, fs.ErrNotExist)
+		return c, context.Cause(ctx)
+	}
+	c.Log = log
+	c.LogError = log.Damage
+	isLost := errors.Is(cause, fs.ErrNotExist) || errors.Is(cause, mvccdb.ErrNotDatabase) || errors.Is(cause, mvccdb.ErrDamaged)
+	c.Unread = !isLost
+	return c, context.Cause(ctx)
 }

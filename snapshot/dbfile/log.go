@@ -28,6 +28,8 @@ type LogState struct {
 
 	begins uint64 // the database must contain all entries before this index
 	terms  []termRun
+	// lastRequest is the newest entry that may be a write, also after damage. The entry with which a leader begins its term is not one.
+	lastRequest raftlog.Position
 }
 
 // termRun describes consecutive entries with the same term. first is the index
@@ -81,6 +83,13 @@ func readLog(ctx context.Context, dir string) (*LogState, error) {
 		l.extend(e.Position)
 		l.First = l.begins
 		l.EntryBytes += int64(e.Size)
+	}
+	for _, e := range log.Entries {
+		isRequest := e.Type == raftpb.EntryNormal && e.Size > 0
+		isNewer := !e.Replaced && e.Compare(l.lastRequest) > 0
+		if isRequest && isNewer {
+			l.lastRequest = e.Position
+		}
 	}
 	for _, s := range log.Snapshots {
 		l.SnapshotIndex = s.Index

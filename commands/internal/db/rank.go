@@ -26,7 +26,8 @@ const dbRankHelp = `Ranks the data directories of a cluster that has lost its qu
 which one to recover from: the undamaged directory whose write-ahead log ends
 with the highest raft term and index. A restore from it applies the whole WAL.
 The choice is left to you if the histories differ, as after --force-new-cluster,
-or if a damaged directory has committed writes that the others lack.
+if members have applied the same entries but contain different keys, or if a
+damaged directory has writes that the others lack, even if only in its WAL.
 A snapshot file counts as a directory whose log has no further entries.
 Sources of different clusters are not ranked.
 
@@ -166,6 +167,7 @@ type candidateView struct {
 	DataDir       string `json:"dataDir"`
 	WALDir        string `json:"walDir"` // "" if DataDir contains the log
 	Usable        bool   `json:"usable"`
+	Diverged      bool   `json:"diverged"` // another directory has applied the same entries, but contains other keys
 	Problem       string `json:"problem"`
 	Member        string `json:"member"`
 	ClusterID     string `json:"clusterID"`
@@ -204,7 +206,7 @@ func comparisonOf(all []*dbfile.Candidate, best int) comparison {
 		}
 	}
 	for _, c := range all {
-		d := candidateView{DataDir: c.DataDir, WALDir: c.WALDir, Usable: c.Usable(), Problem: c.Problem, LogProblem: c.LogError}
+		d := candidateView{DataDir: c.DataDir, WALDir: c.WALDir, Usable: c.Usable(), Diverged: c.Diverged, Problem: c.Problem, LogProblem: c.LogError}
 		d.LastTerm, d.LastIndex = c.LastEntry()
 		if r := c.Report; r != nil {
 			d.Term, d.AppliedIndex, d.Revision, d.Keys, d.HashKV = r.State.Term, r.State.ConsistentIndex, r.Revision, r.LiveKeys, r.HashKV.Hash
@@ -226,6 +228,8 @@ func (v comparison) table() (header []string, rows [][]string) {
 		switch {
 		case d.DataDir == v.Best:
 			state = "best"
+		case d.Diverged:
+			state = "diverged"
 		case d.Usable:
 			state = "good"
 		}
