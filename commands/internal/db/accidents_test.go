@@ -29,6 +29,13 @@ func expect(t *testing.T, want int, line string, patterns ...string) string {
 	return stdout + stderr
 }
 
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestTheFirstLookAtADataDirectory(t *testing.T) {
 	t.Parallel()
 	const dbName, walName = "member/snap/db", "member/wal/0000000000000000-0000000000000000.wal"
@@ -88,7 +95,26 @@ func TestTheFirstLookAtADataDirectory(t *testing.T) {
 		expect(t, 3, "db info -o json "+dir, `"rescue":{"result":"complete","revision":11,"keys":10}`)
 	})
 	t.Run("the database is empty", func(t *testing.T) {
-		expect(t, 3, "db info "+dirOf(nil, wal), "WAL: all records are intact", "a rescue would be complete: revision 11, 10 keys")
+		expect(t, 3, "db info "+dirOf(nil, wal), "WAL +all records are intact", "rescue +would be complete: revision 11, 10 keys")
+		expect(t, 3, "db info -o json "+dirOf(nil, wal), `"integrity":"broken"`)
+	})
+	t.Run("the database is missing", func(t *testing.T) {
+		dir := dirOf(nil, wal)
+		must(t, os.Remove(filepath.Join(dir, dbName)))
+		expect(t, 3, "db info -o json "+dir, `"integrity":"broken"`, `"damage":\["the database is missing"\]`, `"rescue":{"result":"complete"`, "snapshot rescue")
+	})
+	t.Run("the WAL is elsewhere", func(t *testing.T) {
+		dir, walDir := dirOf(db, wal), filepath.Join(t.TempDir(), "wal")
+		must(t, os.Rename(filepath.Join(dir, "member", "wal"), walDir))
+		info := "db info " + dir + " --wal-dir "
+		if out := expect(t, 4, info+walDir, "WAL +all records are intact", "no damage was found"); strings.Contains(out, "may be missing") {
+			t.Errorf("the WAL was read, but:\n%s", out)
+		}
+		expect(t, 4, info+t.TempDir(), "contains no WAL")
+		expect(t, 2, "db info --wal-dir= "+dir, "is empty")
+		expect(t, 2, "db info "+filepath.Join(dir, dbName)+" --wal-dir "+walDir, "requires a data directory")
+		must(t, os.Remove(filepath.Join(dir, dbName)))
+		expect(t, 3, info+walDir, "rescue +would be complete: revision 11, 10 keys", "--wal-dir "+walDir)
 	})
 }
 

@@ -24,7 +24,7 @@ import (
 
 // NewCmd returns the group of commands that inspect database files.
 func NewCmd(a *app.App) *cobra.Command {
-	cmd := a.Group("db", "Inspect snapshots and data directories; files are never changed",
+	cmd := a.Group("db", "Inspect snapshots and data directories, and put deleted keys back",
 		newDBInfoCmd(a),
 		nextstep.Declare(nextstep.Context, newDBKeysCmd(a)),
 		nextstep.Declare(nextstep.Context, newDBGetCmd(a)),
@@ -49,8 +49,9 @@ If the directory is damaged, a trial in --scratch shows what a rescue would give
 ` + sources.Help + `
 This command describes a stored file, so a repository means its latest backup.
 
-Exit codes: 0 shown, not damaged; 2 wrong usage; 3 damaged or not a database; 4
-the integrity is unknown, or the file is unreadable or locked.`
+Exit codes: 0 shown, not damaged; 2 wrong usage; 3 damaged, not a database, or a
+data directory without its database; 4 the integrity is unknown, or the file is
+unreadable or locked.`
 
 func newDBInfoCmd(a *app.App) *cobra.Command {
 	d := &sources.Database{App: a}
@@ -60,17 +61,24 @@ func newDBInfoCmd(a *app.App) *cobra.Command {
 		Use:         "info SOURCE", Short: "Show buckets, pages, revisions, keys and members", Long: dbInfoHelp,
 		Example: "  etcdkit db info backup.db\n  etcdkit db info /var/lib/etcd -o json",
 		Args:    cobra.ExactArgs(1),
-		RunE: a.Run(func(ctx context.Context, args []string) error {
-			a.SaveMemory()
-			return runDBInfo(ctx, d, args[0])
-		}),
 	}
+	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
+		a.SaveMemory()
+		if cmd.Flags().Changed("wal-dir") {
+			if err := checkWALDir(args[0], d.WALDir); err != nil {
+				return err
+			}
+		}
+		return runDBInfo(ctx, d, args[0])
+	})
 	d.Bind(cmd)
+	cmd.Flags().StringVar(&d.WALDir, "wal-dir", "", "WAL directory of SOURCE, if SOURCE is a data directory (default inside SOURCE)")
+	app.Must(cmd.MarkFlagDirname("wal-dir"))
 	return cmd
 }
 
 func runDBInfo(ctx context.Context, d *sources.Database, path string) error {
-	a, source := d.App, rescue.Source{Path: path}
+	a, source := d.App, rescue.Source{Path: path, WALDir: d.WALDir}
 	var s *dbfile.FileStatus
 	err := d.With(ctx, path, func(f *dbfile.File, update progress.Func) (err error) {
 		s, err = dbfile.Status(ctx, f, update)
@@ -80,19 +88,15 @@ func runDBInfo(ctx context.Context, d *sources.Database, path string) error {
 		return err
 	})
 	if err != nil && (s == nil || s.DamageCount == 0) {
-		if datadir.Is(path) && damage.Causes(err, path) {
-			wal, faults := checkWAL(ctx, d, path)
-			a.Note("WAL: %s", strings.Join(append([]string{wal}, faults...), "; "))
-			if f := forecastRescue(ctx, d, path); f != nil {
-				a.Note("a rescue %s", f)
-			}
+		if !isDatabaseLost(ctx, err, path) {
+			return damage.Explain(ctx, a, err, source)
 		}
-		return damage.Explain(ctx, a, err, source)
+		s = statusOfLost(path, err)
 	}
 	var wal string
 	var faults []string
 	if datadir.Is(path) {
-		wal, faults = checkWAL(ctx, d, path)
+		wal, faults = checkWAL(ctx, d, source)
 	}
 	if len(faults) > 0 && s.Integrity != dbfile.Broken {
 		s.Integrity, s.Reason = dbfile.Broken, faults[0]
@@ -101,7 +105,7 @@ func runDBInfo(ctx context.Context, d *sources.Database, path string) error {
 	v.WAL, v.Damage, err = wal, append(v.Damage, faults...), sources.Verdict(s)
 	switch {
 	case s.Integrity == dbfile.Broken && datadir.Is(path):
-		v.Rescue = forecastRescue(ctx, d, path)
+		v.Rescue = forecastRescue(ctx, d, source)
 		err = hint.Replace(err, "%s", damage.Advice(ctx, a, source))
 	case s.Integrity == dbfile.Broken && s.Path == path:
 		err = hint.Replace(err, "%s", damage.Advice(ctx, a, source))
@@ -189,6 +193,9 @@ func dbInfoOf(s *dbfile.FileStatus) dbInfo {
 	for _, d := range s.Damage {
 		v.Damage = append(v.Damage, d.Error())
 	}
+	if s.DamageCount > 0 && len(s.Damage) == 0 { // the file could not be opened
+		v.Damage = append(v.Damage, s.Reason)
+	}
 	for _, d := range s.Warnings {
 		v.Warnings = append(v.Warnings, d.Error())
 	}
@@ -201,7 +208,9 @@ func (v dbInfo) simple(w io.Writer) {
 	}
 	row("file", "%s, %s", v.File, output.Bytes(v.FileSize))
 	row("integrity", "%s: %s", v.Integrity, v.Reason)
-	row("pages", "%d (%d bytes each), %d unreachable", v.Pages, v.PageSize, v.UnreachablePages)
+	if v.Pages > 0 {
+		row("pages", "%d (%d bytes each), %d unreachable", v.Pages, v.PageSize, v.UnreachablePages)
+	}
 	if v.isPartial {
 		row("keys", "unknown, because the database is damaged")
 	} else {

@@ -5,17 +5,56 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
 	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
+// checkWALDir returns an error unless --wal-dir names a WAL, and SOURCE a data directory.
+func checkWALDir(source, walDir string) error {
+	if walDir == "" {
+		return cli.Usage(hint.With(errors.New("--wal-dir is empty"), "set a value, or omit the flag to use its default"))
+	}
+	if !datadir.Is(source) {
+		return cli.Usagef("--wal-dir requires a data directory as SOURCE, and %s is not a data directory", source)
+	}
+	_, err := raftlog.Files(walDir)
+	return cli.CannotTell(hint.With(err, "name the folder in etcd's --wal-dir flag"))
+}
+
+// isDatabaseLost reports whether err means that the database of a data directory is missing, or too damaged to be opened.
+func isDatabaseLost(ctx context.Context, err error, dir string) bool {
+	if ctx.Err() != nil || errors.Is(err, cli.ErrUsage) {
+		return false
+	}
+	return datadir.Is(dir) && damage.Causes(err, dir)
+}
+
+// statusOfLost describes the lost database of a data directory. cause is the error of the attempt to read it.
+func statusOfLost(dir string, cause error) *dbfile.FileStatus {
+	parts, _ := datadir.Find(dir) // isDatabaseLost has found it
+	s := &dbfile.FileStatus{Report: &mvccdb.Report{DamageCount: 1}, Path: parts.Database(), Integrity: dbfile.Broken, Reason: "the database is missing"}
+	if info, err := os.Stat(s.Path); err == nil {
+		s.FileSize = info.Size()
+		s.Reason = strings.TrimPrefix(cause.Error(), s.Path+": ")
+	}
+	return s
+}
+
 // checkWAL describes the WAL of a data directory. faults are its damage, or why it does not continue the database.
-func checkWAL(ctx context.Context, d *sources.Database, dir string) (state string, faults []string) {
-	l, err := readWAL(ctx, dir)
+func checkWAL(ctx context.Context, d *sources.Database, source rescue.Source) (state string, faults []string) {
+	l, err := readWAL(ctx, source.Path, source.WALDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "missing; unless etcd has --wal-dir, it may start and drop new writes", nil
 	}
@@ -30,10 +69,10 @@ func checkWAL(ctx context.Context, d *sources.Database, dir string) (state strin
 		return fmt.Sprintf("damaged; the last readable entry is %d", l.Last.Index), faults
 	}
 	state = fmt.Sprintf("all records are intact, up to entry %d", l.Last.Index)
-	if damage.InUse(dir) {
+	if damage.InUse(source.Path) {
 		return state, nil
 	}
-	return state, damage.Mismatch(ctx, dir, l, d.Wait)
+	return state, damage.Mismatch(ctx, source.Path, l, d.Wait)
 }
 
 // rescueForecast is the result of a rescue from one data directory.
@@ -44,12 +83,12 @@ type rescueForecast struct {
 }
 
 // forecastRescue tries a rescue, and discards its snapshot. It returns nil if it cannot.
-func forecastRescue(ctx context.Context, d *sources.Database, dir string) *rescueForecast {
-	if damage.InUse(dir) {
+func forecastRescue(ctx context.Context, d *sources.Database, source rescue.Source) *rescueForecast {
+	if damage.InUse(source.Path) {
 		return nil
 	}
-	done := progress.Waiting(ctx, "a trial rescue of "+dir)
-	r, err := rescue.Run(ctx, []rescue.Source{{Path: dir}}, rescue.Options{Scratch: d.Scratch})
+	done := progress.Waiting(ctx, "a trial rescue of "+source.Path)
+	r, err := rescue.Run(ctx, []rescue.Source{source}, rescue.Options{Scratch: d.Scratch})
 	done()
 	if err == nil {
 		err = r.Close()

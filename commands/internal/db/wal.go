@@ -58,7 +58,7 @@ func runDBWAL(ctx context.Context, a *app.App, dir string) (err error) {
 	if err := sources.Refuse(a, dir, sources.DataDir|sources.Folder); err != nil {
 		return sources.Unreachable(err)
 	}
-	l, err := readWAL(ctx, dir)
+	l, err := readWAL(ctx, dir, "")
 	if errors.Is(err, fs.ErrNotExist) {
 		err = hint.With(err, "name a data directory, or the folder in etcd's --wal-dir flag")
 	}
@@ -89,11 +89,12 @@ func runDBWAL(ctx context.Context, a *app.App, dir string) (err error) {
 	return cli.Verdict(hint.With(l.Faults[0], "%s", damage.Advice(ctx, a, rescue.Source{Path: dir})))
 }
 
-// readWAL reads the WAL in a folder, or that of a data directory. While etcd runs, an incomplete end does not count as damage.
-func readWAL(ctx context.Context, dir string) (*raftlog.Log, error) {
+// readWAL reads the WAL in a folder, or that of a data directory, which is in walDir unless that is "".
+// While etcd runs, an incomplete end does not count as damage.
+func readWAL(ctx context.Context, dir, walDir string) (*raftlog.Log, error) {
 	folder := dir
 	if parts, err := datadir.Find(dir); err == nil {
-		folder = parts.WAL("")
+		folder = parts.WAL(walDir)
 	}
 	l, err := raftlog.Read(ctx, folder)
 	if err != nil || len(l.Faults) == 0 || !damage.InUse(dir) {

@@ -15,6 +15,8 @@ import (
 type Database struct {
 	App *app.App
 	Flags
+	// WALDir is the WAL of a data directory that has it elsewhere. The command that sets it reports on that WAL itself.
+	WALDir string
 }
 
 // Bind defines the flags.
@@ -37,7 +39,7 @@ func (d *Database) With(ctx context.Context, text string, fn func(f *dbfile.File
 	update, done := Meter(d.App, "reading "+f.Path)
 	err = fn(f, update)
 	done()
-	if err == nil {
+	if err == nil && d.WALDir == "" {
 		NoteLog(ctx, d.App, f)
 	}
 	return Judged(app.Unread(err))
