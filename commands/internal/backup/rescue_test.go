@@ -146,7 +146,7 @@ func TestRescue(t *testing.T) {
 	t.Run("a torn commit loses nothing", func(t *testing.T) {
 		dir, out := c.damaged(t, tearLastCommit), t.TempDir()
 		kit(t, 3, "db info "+dir, leadsToRescue)
-		kit(t, 4, "db rank "+dir, leadsToRescue)
+		kit(t, 3, "db rank "+dir, leadsToRescue)
 		kit(t, 1, "snapshot restore "+dir+" --data-dir "+out+"/refused", leadsToRescue)
 		kit(t, 3, "kube get cm c62 -n shop --from "+dir, `(?m)^c62`, "rebuilt with the WAL")
 		kit(t, 0, "snapshot rescue "+dir, "^COMPLETE", "wrong page number", "to write the snapshot")

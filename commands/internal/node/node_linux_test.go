@@ -145,7 +145,7 @@ func TestADamagedFirstNodeRejoins(t *testing.T) {
 	const bare = "!--listen-peer-urls"
 	cp2.await("health --sample 1ms --max-latency 1m", "on cp1, set the data aside and join the cluster again: etcdkit node rejoin", "!member replace")
 	cp2.refuses(rejoin, "this node is cp2", "!member remove")
-	cp1.want(4, "db rank /var/lib/etcd", "etcdkit node rejoin", "!member replace")
+	cp1.want(3, "db rank /var/lib/etcd", "etcdkit node rejoin", "!member replace")
 	cp2.want(1, "member replace cp1 --name cp1 --peer-urls https://10.0.0.1:2380 --deadline 1ms", "etcdkit node rejoin --endpoints", bare, "!empty data")
 	cp1.want(0, rejoin)
 	wantVoters(t, "first", all...)
