@@ -163,8 +163,8 @@ func (c Context) Shown() map[string]string {
 // EditPath returns the file that commands edit: the one that they read, or else the first that
 // they would read. Call Fill first.
 func (f *Flags) EditPath(env *cli.Env) (string, error) {
-	if f.ConfigFile == NoFile {
-		return "", errDisabled()
+	if err := f.File.CheckEnabled(); err != nil {
+		return "", err
 	}
 	return cmp.Or(f.ConfigFile, f.File.Path, defaultPaths(env)[0]), nil
 }

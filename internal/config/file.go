@@ -58,7 +58,7 @@ type File struct {
 	defaults []string // the default files, nil if the user has named a file
 	hides    []string // the default files if the user has named a file
 	denied   string   // a default file that this user may not read
-	disabled bool     // by NoFile
+	disabled error    // why no file may be used, or nil
 }
 
 // Load reads the configuration file: path if it is set, otherwise the user's file,
@@ -69,9 +69,12 @@ func Load(path string, env *cli.Env) (*File, error) {
 	switch path {
 	case "":
 	case NoFile:
-		return &File{disabled: true}, nil
+		return &File{disabled: errDisabled()}, nil
 	default:
 		file, err := read(path, env)
+		if errors.Is(err, fs.ErrNotExist) && IsOfPlayground(path) {
+			return &File{disabled: errPlaygroundEnded()}, nil
+		}
 		if err == nil {
 			file.hides = defaultPaths(env)
 		}
@@ -121,13 +124,8 @@ func (f *File) Searched() (lines string) {
 	return lines
 }
 
-// CheckEnabled returns an error if NoFile has turned the configuration file off.
-func (f *File) CheckEnabled() error {
-	if f.disabled {
-		return errDisabled()
-	}
-	return nil
-}
+// CheckEnabled returns an error if NoFile has turned the configuration file off, or its playground has ended.
+func (f *File) CheckEnabled() error { return f.disabled }
 
 func errDisabled() error {
 	return hint.With(errors.New(`the configuration file is set to "none"`), "unset the variable ETCDKIT_CONFIG, or name a file with --config")

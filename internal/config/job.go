@@ -39,6 +39,9 @@ func (f *Flags) OtherJobFile() string {
 	if f.File == nil || f.File.hides == nil {
 		return ""
 	}
+	if IsOfPlayground(f.File.Path) { // it has no job, and its commands work only with its variables anyway
+		return ""
+	}
 	if job, _ := backupjob.VariablesOf(f.File.Path); job[backupjob.ConfigVariable] == "" { // opening the repository reports an error
 		return ""
 	}

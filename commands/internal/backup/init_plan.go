@@ -69,6 +69,10 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 	if err := s.read(); err != nil {
 		return nil, cli.Usage(err)
 	}
+	if s.isInPlayground() && s.job.installs() {
+		return nil, cli.Guard(hint.With(errors.New("refusing to schedule backups of a playground: the job would stay when the playground ends"),
+			"omit --schedule, and take further backups yourself:%s", hint.Command("etcdkit", "snapshot", "save", mainRepository)))
+	}
 	if err := s.planRepository(args); err != nil {
 		return nil, err
 	}
@@ -127,6 +131,8 @@ func (s *setup) read() error {
 	s.wasSetUp = err == nil && s.variables.Values[backupjob.ConfigVariable] != ""
 	return err
 }
+
+func (s *setup) isInPlayground() bool { return config.IsOfPlayground(s.file.Path) }
 
 // planRepository joins the stored settings and the given ones.
 func (s *setup) planRepository(args []string) error {
@@ -305,6 +311,9 @@ func (s *setup) planDefaults() {
 		s.setDefault("keep-daily", "14")
 		s.setDefault("keep-weekly", "8")
 		s.setDefault("keep-log", "7d") // else one backup with --keep holds the change log for ever
+	}
+	if s.isInPlayground() { // the files of this node belong to another cluster
+		return
 	}
 	paths := s.a.Global.Node().Files
 	if len(paths) == 0 || s.has("node-files") {

@@ -190,7 +190,7 @@ func (s *setup) writeReport(w io.Writer, r setupReport) {
 	for _, row := range s.rows(r) {
 		output.Lead(w, width, output.Neutral, fmt.Sprintf("%-*s", width, row[0]+":"), row[1])
 	}
-	if !store.IsRemote(r.URL) {
+	if !store.IsRemote(r.URL) && !s.isInPlayground() {
 		output.Text(w, 0, "Backups in a local folder are lost with this node. Mount the folder from another machine, or use a bucket.")
 	}
 	if !r.DryRun {
@@ -202,6 +202,9 @@ func (s *setup) writeReport(w io.Writer, r setupReport) {
 // nextStep returns the most urgent step. The guide has all of them.
 func (s *setup) nextStep(r setupReport) string {
 	switch {
+	case s.isInPlayground():
+		return "the key and the settings are deleted with the playground. Until then, you can save, list and verify backups:" +
+			hint.Command("etcdkit", "snapshot", "list", mainRepository)
 	case r.NewKey:
 		return s.moveKey()
 	case r.Job == nil:

@@ -19,7 +19,9 @@ import (
 func TestLongTheTutorialWorksToItsEnd(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	printed := followWithPlayground(t, docs+"tutorial.md")
+	terminals := newTerminals(t)
+	printed := terminals.follow(docs + "tutorial.md")
+	terminals.stopPlayground()
 	for command, want := range map[string]string{"etcdkit snapshot list @main": "never", "etcdkit check consistency": "m2: hash"} {
 		if !strings.Contains(printed[command], want) {
 			t.Errorf("%s: want %q:\n%s", command, want, printed[command])
@@ -30,10 +32,35 @@ func TestLongTheTutorialWorksToItsEnd(t *testing.T) {
 func TestTheREADMEGetsADeletedKeyBack(t *testing.T) {
 	t.Parallel()
 	need.FirstTier(t)
-	printed := followWithPlayground(t, docs+"../README.md")
+	terminals := newTerminals(t)
+	followTheREADME(terminals)
+	terminals.stopPlayground()
+}
+
+// The second playground gets the shell in which the first one has left its variables and its folder.
+func TestLongTheREADMEWorksWithASecondPlayground(t *testing.T) {
+	t.Parallel()
+	need.SecondTier(t)
+	terminals := newTerminals(t)
+	followTheREADME(terminals)
+	terminals.stopPlayground()
+	if out := terminals.run("etcdkit snapshot list @main", 2); !strings.Contains(out, "playground of this shell has ended") {
+		t.Errorf("after the playground has ended:\n%s", out)
+	}
+	terminals.run("etcdkit playground -- true", 0)
+	followTheREADME(terminals)
+	for _, next := range []string{"list @main", "list backups/", "save", "verify backups/latest --drill", "age @main", "init --dry-run"} {
+		terminals.run("etcdkit snapshot "+next, 0)
+	}
+	terminals.stopPlayground()
+}
+
+func followTheREADME(terminals *twoTerminals) {
+	terminals.t.Helper()
+	printed := terminals.follow(docs + "../README.md")
 	for command, want := range map[string]string{"etcdkit del shop/apples": "1\n", "etcdkit get shop/apples": "shop/apples\nred\n"} {
 		if printed[command] != want {
-			t.Errorf("%s: got %q, want %q", command, printed[command], want)
+			terminals.t.Errorf("%s: got %q, want %q", command, printed[command], want)
 		}
 	}
 }
@@ -41,9 +68,11 @@ func TestTheREADMEGetsADeletedKeyBack(t *testing.T) {
 func TestLongTheCommandsOfTheKeysGuideWork(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	if printed := followWithPlayground(t, docs+"keys.md"); len(printed) < 20 {
+	terminals := newTerminals(t)
+	if printed := terminals.follow(docs + "keys.md"); len(printed) < 20 {
 		t.Errorf("ran only %d commands", len(printed))
 	}
+	terminals.stopPlayground()
 }
 
 // twoTerminals is what the reader of a page has open: a playground, and a shell.
@@ -51,22 +80,29 @@ type twoTerminals struct {
 	t          *testing.T
 	playground *pty.Terminal
 	shell      *clitest.GuideShell
+	lastHealth string           // what health has printed
+	replace    *process.Process // a member replace that waits for the new member
 }
 
-// followWithPlayground types every fenced block of a page that begins by starting a playground, and compares the output
+func newTerminals(t *testing.T) *twoTerminals {
+	t.Helper()
+	dir := t.TempDir()
+	clitest.Installed(t, dir)
+	return &twoTerminals{t: t, shell: &clitest.GuideShell{Dir: dir, Env: []string{
+		"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, "XDG_STATE_HOME=" + dir + "/state",
+		"ETCDKIT_COMMAND_TIMEOUT=1m", "ETCDKIT_DIAL_TIMEOUT=1m", // for a loaded machine
+	}}}
+}
+
+// follow types every fenced block of a page that begins by starting a playground, and compares the output
 // with the samples. It returns what each command has printed last.
-func followWithPlayground(t *testing.T, path string) map[string]string {
+func (terminals *twoTerminals) follow(path string) map[string]string {
+	t := terminals.t
 	t.Helper()
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	clitest.Installed(t, dir)
-	terminals := &twoTerminals{t: t, shell: &clitest.GuideShell{Dir: dir, Env: []string{
-		"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, "XDG_STATE_HOME=" + dir + "/state",
-		"ETCDKIT_COMMAND_TIMEOUT=1m", "ETCDKIT_DIAL_TIMEOUT=1m", // for a loaded machine
-	}}}
 	printed := map[string]string{}
 	for _, block := range regexp.MustCompile("(?ms)^ *```(console)?\n(.*?)^ *```$").FindAllStringSubmatch(string(raw), -1) {
 		hasSample, content := block[1] != "", block[2]
@@ -85,9 +121,13 @@ func followWithPlayground(t *testing.T, path string) map[string]string {
 			t.Errorf("the page shows:\n%s\nbut the commands print:\n%s", content, output)
 		}
 	}
+	return printed
+}
+
+func (terminals *twoTerminals) stopPlayground() {
 	terminals.playground.Type("\x03")
 	terminals.playground.End()
-	return printed
+	terminals.playground = nil
 }
 
 // splitBlock returns the commands of a block without their comments, and the output that the block shows.
@@ -116,15 +156,22 @@ func (terminals *twoTerminals) enter(command, sample string) string {
 		terminals.startPlayground(command)
 	case terminals.playground == nil:
 		t.Fatalf("%s: the page has not started a playground", command)
-	case begins("kill "), begins("start "):
+	case begins("wipe "):
 		terminals.playground.Type(command + "\n")
+		terminals.playground.Wait("has lost its data")
+	case begins("etcdkit member replace"):
+		terminals.startReplace()
+	case begins("start "):
+		terminals.playground.Type(command + "\n")
+		etcdtest.Until(t, "the end of member replace", func(context.Context) bool { return strings.Contains(terminals.replace.Log(), "exit code 0") })
 	case begins("cd "):
 		shell.Dir = strings.TrimSpace(terminals.run(command+" && pwd", 0))
 	case assignment != nil:
 		name := assignment[1]
 		shell.Env = append(shell.Env, name+"="+terminals.run(command+` && printf %s "$`+name+`"`, 0))
 	case begins("etcdkit health"):
-		return terminals.awaitVerdict(command, sample)
+		terminals.lastHealth = terminals.awaitVerdict(command, sample)
+		return terminals.lastHealth
 	case begins("etcdkit watch"):
 		return terminals.watch(command, sample)
 	case begins("etcdkit secrets scan"):
@@ -148,6 +195,19 @@ func (terminals *twoTerminals) startPlayground(command string) {
 	for _, name := range []string{"ETCDKIT_ENDPOINTS", "ETCDKIT_CONFIG"} {
 		shell.Env = append(shell.Env, clitest.Found(t, terminals.playground, `export (`+name+`=\S+)`))
 	}
+}
+
+// startReplace runs the command that health has suggested, until that command waits for the new member.
+func (terminals *twoTerminals) startReplace() {
+	t, shell := terminals.t, terminals.shell
+	t.Helper()
+	command := regexp.MustCompile(`etcdkit member replace .*`).FindString(terminals.lastHealth)
+	if command == "" {
+		t.Fatalf("health has suggested no replacement:\n%s", terminals.lastHealth)
+	}
+	script := command + "; echo exit code $?"
+	terminals.replace = process.Start(t, process.Command{Path: "/bin/sh", Args: []string{"-c", script}, Env: shell.Env, Log: shell.Dir + "/replace.log"})
+	terminals.replace.Await(func(context.Context) bool { return strings.Contains(terminals.replace.Log(), "start the new member") })
 }
 
 func (terminals *twoTerminals) run(command string, wantCode int) string {

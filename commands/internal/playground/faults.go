@@ -13,14 +13,15 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // faultsHelp lists what a person can type into a playground.
 const faultsHelp = `  kill m1      stop the member at once, and keep its data
   isolate m1   cut it off from the other members; clients still reach it
-  start m1     undo kill or isolate
+  wipe m1      stop it, and delete its data
+  start m1     undo kill or isolate; after wipe, join the cluster again
   restart m1   kill it and start it
   kill leader  "leader" or "all" can replace the name in each of these lines
   status       show the state of each member`
@@ -28,6 +29,7 @@ const faultsHelp = `  kill m1      stop the member at once, and keep its data
 // faultyMember is a member of a playground that the user can break.
 type faultyMember struct {
 	*embedded.Member
+	cluster []*faultyMember // all members, including this one
 	cutOff  bool
 	abort   context.CancelFunc // ends the last start, which lasts until the cluster has quorum
 	started chan struct{}      // closed when that start has ended
@@ -41,6 +43,9 @@ func injectFaults(ctx context.Context, a *app.App, cluster *embedded.Cluster) {
 		started := make(chan struct{})
 		close(started)
 		members = append(members, &faultyMember{Member: m, abort: func() {}, started: started})
+	}
+	for _, m := range members {
+		m.cluster = members
 	}
 	defer func() {
 		cancel()
@@ -64,7 +69,7 @@ func injectFaults(ctx context.Context, a *app.App, cluster *embedded.Cluster) {
 				continue
 			}
 			for answer := range strings.SplitSeq(injectFault(ctx, a, members, words), "\n") {
-				output.Text(a.Screen(a.Out), 0, answer)
+				printLine(a.Screen(a.Out), answer)
 			}
 		}
 	}
@@ -122,12 +127,12 @@ func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words
 		return strings.Join(answers, "\n")
 	}
 	mistake := ""
-	if verb := config.Nearest(words[0], []string{"kill", "stop", "isolate", "start", "restart", "status"}); verb != "" && verb != words[0] {
+	if verb := config.Nearest(words[0], []string{"kill", "stop", "isolate", "wipe", "start", "restart", "status"}); verb != "" && verb != words[0] {
 		mistake = fmt.Sprintf("Unknown word %q. Did you mean %s?\n", words[0], verb)
 	} else if len(words) == 2 && !slices.ContainsFunc(members, func(m *faultyMember) bool { return m.isCalled(words[1]) }) {
 		mistake = fmt.Sprintf("No member is called %q.\n", words[1])
 	}
-	return mistake + "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ", or all. Type status to see the leader, or type help. Run other commands in a second terminal."
+	return mistake + "Type kill, isolate, wipe, start or restart, and a member: " + strings.Join(names, ", ") + ", or all. Type status to see the leader, or type help. Run other commands in a second terminal."
 }
 
 // inject applies a typed verb to the member and returns the answer, or "" for an unknown verb.
@@ -140,6 +145,12 @@ func (m *faultyMember) inject(ctx context.Context, a *app.App, verb string, toAl
 	case "kill", "stop":
 		m.kill()
 		return fmt.Sprintf("%s is stopped. To undo this, type: start %s", m.Name(), target)
+	case "wipe":
+		m.kill()
+		if err := m.Wipe(); err != nil {
+			return fmt.Sprintf("%s is stopped, but its data could not be deleted: %v", m.Name(), err)
+		}
+		return m.Name() + " is stopped, and has lost its data."
 	case "isolate":
 		if m.isStarting() || m.ID() == 0 {
 			return m.Name() + " is not serving, so it cannot be isolated."
@@ -167,6 +178,8 @@ func (m *faultyMember) state() string {
 	switch {
 	case m.isStarting():
 		return "starting"
+	case !m.HasData():
+		return "wiped"
 	case m.ID() == 0:
 		return "stopped"
 	case m.cutOff:
@@ -201,6 +214,9 @@ func (m *faultyMember) start(ctx context.Context, a *app.App) string {
 		m.SetCutOff(false)
 		return m.Name() + " is running and connected."
 	default:
+		if refusal := m.prepareStart(); refusal != "" {
+			return refusal
+		}
 		ctx, abort := context.WithCancel(ctx)
 		m.abort, m.started = abort, make(chan struct{})
 		go func() {
@@ -211,4 +227,27 @@ func (m *faultyMember) start(ctx context.Context, a *app.App) string {
 		}()
 	}
 	return m.Name() + " is starting. It serves as soon as the cluster has quorum."
+}
+
+// prepareStart lets a member without data join as a new member. It returns why the member cannot start, or "".
+func (m *faultyMember) prepareStart() (refusal string) {
+	if m.HasData() {
+		return ""
+	}
+	var peers []*embedded.Member
+	for _, peer := range m.cluster {
+		if !peer.isStarting() {
+			peers = append(peers, peer.Member)
+		}
+	}
+	err := m.PrepareJoin(peers)
+	if err == nil {
+		return ""
+	}
+	refusal = m.Name() + " has lost its data, so it can only join as a new member"
+	if errors.Is(err, embedded.ErrNoPeer) {
+		return refusal + ", but no other member is serving. If most members have lost their data, press Ctrl-C and start a new playground."
+	}
+	return refusal + ". Run this in the second terminal, and type start " + m.Name() + " again when the command waits:" +
+		hint.Command("etcdkit", "member", "replace", m.Name(), "--name", m.Name(), "--peer-urls", m.PeerURL())
 }

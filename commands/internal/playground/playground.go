@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"net/url"
@@ -70,6 +71,9 @@ SOURCE. Keys with a lease do not expire.
 With a COMMAND, runs it against the cluster and stops the cluster afterwards.
 The command does not see your ETCDKIT_ and ETCDCTL_ variables or your
 configuration file, so it uses the playground and not a real cluster.
+
+The playground has a configuration file of its own. The settings and the key
+that "snapshot init" stores there are deleted with the cluster.
 
 Exit codes: 0 stopped by Ctrl-C; 1 the cluster did not start; 2 wrong usage; 3 the
 SOURCE is damaged; 4 the SOURCE is unreadable. The exit code of COMMAND is used.`
@@ -159,7 +163,7 @@ func (o *playgroundOptions) run(ctx context.Context, command []string) (err erro
 		return fmt.Errorf("playground: %w", err)
 	}
 	defer func() { err = errors.Join(err, stop()) }()
-	vars := playgroundVars(conn)
+	vars := playgroundVars(conn, cluster.Dir())
 	if len(command) > 0 {
 		return runAgainst(ctx, o.App, vars, command)
 	}
@@ -171,8 +175,11 @@ func (o *playgroundOptions) run(ctx context.Context, command []string) (err erro
 	return nil
 }
 
-// prepare writes the files that the members need to start.
+// prepare writes the files that the members and their clients need.
 func (o *playgroundOptions) prepare(ctx context.Context, content playgroundContent, dir string) error {
+	if err := os.WriteFile(filepath.Join(dir, config.PlaygroundFile), nil, 0o600); err != nil {
+		return fmt.Errorf("create the configuration file: %w", err)
+	}
 	if o.tls {
 		o.certs = embedded.Certs{Dir: dir}
 		if err := o.certs.Create(); err != nil {
@@ -210,14 +217,19 @@ func (o *playgroundOptions) welcome(vars []string, dir, advice string) {
 		output.Commands(w, "  export PATH=$PATH:"+hint.ShellLine(dir))
 	}
 	if o.App.InTTY {
-		advice += "\nTo break a member, type here: kill m1, kill leader, isolate m1 or help."
+		advice += "\nTo break a member, type here: kill m1, isolate m1, wipe m1 or help."
 	}
 	for line := range strings.SplitSeq("  etcdkit health\n"+advice+"\nPress Ctrl-C to stop the cluster and delete its data.", "\n") {
-		if hint.IsCommand(line) {
-			output.Command(w, line)
-		} else {
-			output.Text(w, 0, line)
-		}
+		printLine(w, line)
+	}
+}
+
+// printLine prints a sentence, or a command that can be pasted.
+func printLine(w io.Writer, line string) {
+	if hint.IsCommand(line) {
+		output.Command(w, line)
+	} else {
+		output.Text(w, 0, line)
 	}
 }
 
@@ -253,13 +265,13 @@ func (o *playgroundOptions) configure(member int, cfg *embed.Config) {
 }
 
 // playgroundVars returns the variables that connect to the playground. They also
-// disable the configuration file, which may contain a context of a real cluster.
-func playgroundVars(conn etcd.Config) []string {
+// replace the user's configuration file, which may contain a context of a real cluster.
+func playgroundVars(conn etcd.Config, dir string) []string {
 	vars := []string{"ETCDKIT_ENDPOINTS=" + strings.Join(conn.Endpoints, ",")}
 	if files := conn.TLS; files.CACert != "" {
 		vars = append(vars, "ETCDKIT_CACERT="+files.CACert, "ETCDKIT_CERT="+files.Cert, "ETCDKIT_KEY="+files.Key)
 	}
-	return append(vars, "ETCDKIT_CONFIG="+config.NoFile)
+	return append(vars, "ETCDKIT_CONFIG="+filepath.Join(dir, config.PlaygroundFile))
 }
 
 // runAgainst runs command with these variables in its environment.

@@ -59,6 +59,28 @@ func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
 	}
 }
 
+// Under its old ID, a member without data would panic, and end the whole playground.
+func TestAWipedMemberDoesNotStartUnderItsOldID(t *testing.T) {
+	t.Parallel()
+	need.FirstTier(t)
+	cmd := clitest.Program(t, "etcdkit", "", "playground --members 2")
+	cmd.Env = append(cmd.Env, "TMPDIR="+t.TempDir())
+	term := pty.Start(t, 200, cmd)
+	term.Wait("Press Ctrl-C")
+	for _, step := range []struct{ typed, answer string }{
+		{"wipe m2\nstatus\n", "  wiped"},
+		{"start m2\n", "etcdkit member replace m2 --name m2 --peer-urls http://127.0.0.1:"},
+		{"wipe all\nstart m1\n", "no other member is serving"},
+	} {
+		term.Type(step.typed)
+		term.Wait(step.answer)
+	}
+	term.Type("\x03")
+	if text := term.End(); cmd.Wait() != nil {
+		t.Errorf("%s:\n%s", cmd.ProcessState, text)
+	}
+}
+
 func logSyncs(t *testing.T, endpoint string) uint64 {
 	t.Helper()
 	page, err := health.Scraper(http.DefaultClient, nil)(t.Context(), endpoint)

@@ -33,7 +33,7 @@ func (f *RepoFlags) OrDefault(a *app.App, args []string) (string, error) {
 	if errors.Is(err, config.ErrNoRepository) {
 		err = hint.With(app.MissingFirst(f.cmd), "%sto omit the repository, set ETCDKIT_REPOSITORY, or store it once:%s",
 			a.Global.File.Searched(), ConfigCommand(a, "set-repository", "main", "/var/backups/etcd/"))
-		if a.Global.ConfigFile == config.NoFile { // as in a playground
+		if a.Global.File.CheckEnabled() != nil {
 			err = hint.With(app.MissingFirst(f.cmd), "to omit the repository, set ETCDKIT_REPOSITORY")
 		}
 	}
