@@ -1,6 +1,7 @@
 package commands
 
 import (
+	_ "embed"
 	"maps"
 	"slices"
 
@@ -174,38 +175,7 @@ If etcd does not start, quorum is lost, or a member is lost or corrupt, read:
   etcdkit help recovery
 `
 
-const recoveryPage = `Do not delete a data directory: it may have the newest data. If a member still
-runs, save its data before you change anything:
-  etcdkit snapshot save before.db --cluster
-
-One member is lost
-The others have quorum, so you need no restore. If etcd is a static pod or a
-systemd service, run this on the node of that member:
-  etcdkit node rejoin
-Elsewhere, or for another machine, read the plan, then run it:
-  etcdkit member replace OLD --name NEW --peer-urls URL --dry-run
-
-One member is corrupt
-Do not disarm the alarm while this member is in the cluster. This command finds
-the member, and prints the command that replaces it:
-  etcdkit check consistency
-When the remaining members agree, disarm the alarm:
-  etcdkit alarm disarm
-
-Quorum is lost
-If you can start a majority of the voters, do that. Otherwise, stop etcd and the
-API servers on all nodes. Copy the surviving data directories to one machine,
-and compare them with the backups:
-  etcdkit db rank DIR...
-  etcdkit snapshot list REPO
-Restore one node from the best SOURCE. The command prints the further steps:
-  etcdkit node restore SOURCE --dry-run
-If etcd is started by hand, print the commands for all members instead:
-  etcdkit snapshot restore SOURCE --plan --data-dir /var/lib/etcd
-Do not use etcd's --force-new-cluster: it can drop acknowledged writes.
-
-etcd does not start, and no other member has quorum
-Stop etcd and copy its data directory: each start destroys evidence. Then
-recover its data; add other members and backups as further arguments:
-  etcdkit snapshot rescue /var/lib/etcd --to rescued.db
-`
+// recoveryPage is written by "make gen" from docs/disaster-recovery.md.
+//
+//go:embed help_recovery.txt
+var recoveryPage string

@@ -53,7 +53,7 @@ func run(check bool) error {
 	if check {
 		return compare(tmp)
 	}
-	for _, old := range append(append(folders(), troubleshooting), completionFiles()...) {
+	for _, old := range append(append(folders(), troubleshooting, recoveryTopic), completionFiles()...) {
 		if err := os.RemoveAll(old); err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func generate(dir string) error {
 		return err
 	}
 	hideShared(root, false)
-	return errors.Join(rootPages(root, dir), listExitCodes(dir), tables(dir), causesTable(dir))
+	return errors.Join(rootPages(root, dir), listExitCodes(dir), tables(dir), causesTable(dir), recoveryText(dir))
 }
 
 // tables writes the pages that do not belong to a command.
