@@ -11,18 +11,17 @@ import (
 // welcome is the output of etcdkit without arguments.
 const welcome = `etcdkit backs up, checks and repairs etcd clusters.
 
-  etcdkit health                           check the cluster and show what to do
-  etcdkit snapshot save s3://bucket/etcd/  save and verify a backup
-  etcdkit snapshot restore SOURCE          restore a member from a backup
-  etcdkit secrets scan                     find unencrypted Kubernetes Secrets
-  etcdkit disk check DIR                   check whether a disk is fast enough
+  etcdkit snapshot init URL  set up encrypted backups, and test the first one
+  etcdkit health             learn why etcd is down, and what to do next
+  etcdkit node rejoin        recover this node after it has lost its data
 
 It includes all commands of etcdctl and etcdutl, and replaces each of them when
 called by its name.
 
-  etcdkit help          list all commands
-  etcdkit options       show the global flags
-  etcdkit playground    start a throwaway cluster for experiments
+  etcdkit help           list all commands
+  etcdkit help recovery  choose what to do in an outage
+  etcdkit options        show the global flags
+  etcdkit playground     start a throwaway cluster for experiments
 `
 
 // A task is a group of commands on the root's help page.
