@@ -4,12 +4,14 @@
 // The log consists of segments, which never change. For each segment, a repository
 // contains:
 //
-//	<cluster id>/log/<first revision>-<last revision>-<run>.log[.zst][.age]  the changes
-//	<cluster id>/log/<first revision>-<last revision>-<run>.json             the Manifest, written last
+//	<cluster id>/log/<first revision>-<last revision>-<tag>-<run>.log[.zst][.age]  the changes
+//	<cluster id>/log/<first revision>-<last revision>-<tag>-<run>.json             the Manifest, written last
 //
-// Revisions have 19 digits, so names are sorted by revision. A segment exists if its
+// Revisions have 19 digits, so names are sorted by revision. The tag is a hash of the
+// lineage, so a listing shows which segments belong together. A segment exists if its
 // manifest exists. The manifest is not encrypted and reveals no data: everything
 // except restoring works without an identity.
 //
-// The page docs/log-format.md describes the content of a segment.
+// The page docs/log-format.md describes the content of a segment, and the packs into
+// which segments are merged.
 package archive
