@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,10 +18,12 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
 // losingData is a repository that confirms objects with a text in their key without storing them.
@@ -83,11 +86,20 @@ func TestARevisionAfterTheLogIsRestoredFromTheNextBackup(t *testing.T) {
 	r.once()
 	missed := r.write(3)
 	r.write(3)
-	_, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
-	fail(t, err)
+	next := r.saveBackup()
 	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: missed}})
 	fail(t, err)
-	fail(t, o.Close())
+	defer o.Close()
+	if o.Manifest.Name != next.Name || o.Changes != nil {
+		t.Fatalf("the restore uses backup %s and the change log %v, want only backup %s", o.Manifest.Name, o.Changes, next.Name)
+	}
+	opts := snapshottest.Single(filepath.Join(t.TempDir(), "restored"))
+	opts.ToRevision = o.Revision
+	restored, err := restore.Run(t.Context(), o.Source(), opts)
+	fail(t, err)
+	if got, want := snapshottest.ContentOf(t, restored.DataDir), r.ledger[missed]; got != want || want == r.ledger[next.Revision] {
+		t.Errorf("revision %d:\n%s\nwant this, which must differ from the content of the backup:\n%s", missed, got, want)
+	}
 }
 
 // Two transactions that each create a key have the same revisions and versions. Only their content differs.
