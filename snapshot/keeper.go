@@ -18,7 +18,7 @@ import (
 type keeper struct {
 	repo      store.Store
 	opts      SaveOptions
-	endpoints []string // of the cluster
+	endpoints []string // those of the cluster
 	run       *repository.Run
 	warnings  []string
 	notes     []string
@@ -57,7 +57,10 @@ func (k *keeper) clean(ctx context.Context) error {
 
 // confirmClearText calls SaveOptions.ClearText if this backup would follow an encrypted one without encryption.
 func (k *keeper) confirmClearText() error {
-	if len(k.opts.Recipients) > 0 || k.opts.ClearText == nil || k.listing == nil || !k.listing.NewestIsEncrypted() {
+	if len(k.opts.Recipients) > 0 || k.opts.ClearText == nil {
+		return nil
+	}
+	if k.listing == nil || !k.listing.NewestIsEncrypted() {
 		return nil
 	}
 	k.confirmed = true
@@ -96,7 +99,9 @@ func (k *keeper) newest(ctx context.Context, cluster string) ([]*repository.Back
 		return err == nil
 	}
 	all, err := l.Newest(ctx, repository.LeastBatch, enough)
-	if (err == nil || errors.Is(err, store.ErrDenied)) && !enough(all) && k.listing != nil { // the good one may be older
+	storeHasAnswered := err == nil || errors.Is(err, store.ErrDenied)
+	sawOnlyRecent := k.listing != nil
+	if storeHasAnswered && sawOnlyRecent && !enough(all) { // the good one may be older
 		l, err = repository.ReadListing(ctx, k.repo, cluster)
 		if err == nil {
 			all, err = l.Newest(ctx, repository.LeastBatch, enough)
@@ -137,14 +142,18 @@ func (k *keeper) unchanged(ctx context.Context, c *candidate) *repository.Manife
 		return nil
 	}
 	newest, err := repository.Latest(all, false)
-	if err != nil || newest.Unread() != "" || !k.serves(newest) || newest.EarliestRevision() != newest.LatestRevision() || newest.LatestRevision() != c.revision ||
-		!c.isStillAt(ctx, position{index: newest.AppliedIndex, term: newest.RaftTerm}) {
+	if err != nil || newest.Unread() != "" || !k.serves(newest) {
+		return nil
+	}
+	hasSameRevision := newest.EarliestRevision() == c.revision && newest.LatestRevision() == c.revision
+	if !hasSameRevision || !c.isStillAt(ctx, position{index: newest.AppliedIndex, term: newest.RaftTerm}) {
 		return nil
 	}
 	// Two clusters that were set up by one script can have the same log index. The content
 	// of an encrypted backup cannot be compared, so its host and endpoint must match.
 	found, _ := c.askMember(ctx, k.repo, newest)
-	if found == another || (found == unproven && (newest.Writer.Host != k.opts.Host || newest.Endpoint != c.endpoint)) {
+	hasSameOrigin := newest.Writer.Host == k.opts.Host && newest.Endpoint == c.endpoint
+	if found == another || (found == unproven && !hasSameOrigin) {
 		return nil
 	}
 	k.at = c
@@ -164,8 +173,9 @@ func (k *keeper) serves(b *repository.Backup) bool {
 			return false
 		}
 	}
-	return (b.Keep || !k.opts.Keep) && slices.Equal(b.Recipients, k.opts.RecipientNames()) &&
-		(!repository.IsSigning(k.repo) || b.IsSigned())
+	lacksKeep := k.opts.Keep && !b.Keep
+	lacksSignature := repository.IsSigning(k.repo) && !b.IsSigned()
+	return !lacksKeep && !lacksSignature && slices.Equal(b.Recipients, k.opts.RecipientNames())
 }
 
 // extendLock locks an earlier backup for as long as this run would lock a new one.
@@ -213,7 +223,10 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		err = examine(ctx, m, folder.Path(m.ClusterID+"/"+m.Data))
 	}
 	if saved.replaced { // its answers do not describe the snapshot
-		k.earlier.answers, k.earlier.forked, k.earlier.logged, k.opts.Apart = nil, nil, "", nil
+		k.earlier.answers = nil
+		k.earlier.forked = nil
+		k.earlier.logged = ""
+		k.opts.Apart = nil
 	}
 	if err == nil {
 		saved.logged = k.earlier.logged

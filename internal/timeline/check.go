@@ -89,13 +89,16 @@ type remains struct {
 	original map[*Backup]*Backup
 }
 
+// without returns the timeline that a reader would find after some backups and parts of the log were deleted. It has copies of the
+// other backups, because a backup belongs to one timeline.
 func (t *Timeline) without(deleted map[*Backup]bool, cuts []Cut) remains {
 	facts := Facts{Succession: t.facts.Succession}
 	original := make(map[*Backup]*Backup)
 	for _, b := range t.Backups {
 		if !deleted[b] {
 			left := new(*b)
-			original[left], facts.Backups = b, append(facts.Backups, left)
+			original[left] = b
+			facts.Backups = append(facts.Backups, left)
 		}
 	}
 	for _, log := range t.facts.Logs {
@@ -134,6 +137,9 @@ func (r remains) misplaced() (all []*Backup) {
 // restores reports whether one good backup of an original history and its log have all revisions of a span.
 func (r remains) restores(h *History, s Span) bool {
 	return slices.ContainsFunc(r.Backups, func(b *Backup) bool {
-		return r.original[b].History() == h && b.isGood() && b.Latest <= s.First && b.Reach() >= s.Last
+		if r.original[b].History() != h || !b.isGood() {
+			return false
+		}
+		return b.Latest <= s.First && b.Reach() >= s.Last
 	})
 }

@@ -34,7 +34,7 @@ func (c *Census) hasMostOf(keys int64) bool { return 2*c.Keys >= keys }
 // A writer that can read passes it on in the Census, so that readers need only the newest backup, and pruning cannot change it.
 type Emptying struct {
 	After               string // the name of the backup before it
-	Cluster, ClusterNow string // of that backup, and of the newest one
+	Cluster, ClusterNow string // the clusters of that backup and of the newest one
 	KeysBefore, KeysNow int64
 	// Last is the newest good backup with most of the keys. That is After, unless it is damaged or deleted. It can be nil.
 	Last *Backup
@@ -90,18 +90,24 @@ func (b *Backup) looksRestoredFrom(old *Backup) bool {
 }
 
 // counted returns the good backups that have a Census: those of each earlier history of the cluster, and then those of this one.
-// Within a history, they are in the order of their revisions, which no clock affects. h can be nil.
-func (h *History) counted() (all []*Backup) {
+// Within a history, they are in the order of their revisions, which no clock affects. The caller must not change the result.
+// h can be nil.
+func (h *History) counted() []*Backup {
 	if h == nil {
 		return nil
 	}
-	newestFirst := h.t.Histories[slices.Index(h.t.Histories, h):]
-	for _, each := range slices.Backward(newestFirst) {
-		own := slices.DeleteFunc(each.withKeys(), func(b *Backup) bool { return b.Keys.Census == nil })
+	return h.withCensus
+}
+
+// findCounted prepares the answer of counted for each history.
+func (t *Timeline) findCounted() {
+	var all []*Backup
+	for _, h := range slices.Backward(t.Histories) {
+		own := slices.DeleteFunc(h.withKeys(), func(b *Backup) bool { return b.Keys.Census == nil })
 		slices.SortStableFunc(own, func(a, b *Backup) int { return cmp.Compare(a.Earliest, b.Earliest) })
 		all = append(all, own...)
+		h.withCensus = slices.Clip(all)
 	}
-	return all
 }
 
 // countedInSuccession is counted for all clusters of the succession, one after the other. h can be nil.
@@ -167,6 +173,10 @@ func (b *Backup) ends(e *Emptying) bool {
 	return c.hasMostOf(e.KeysBefore) || (c.Judged && wasKnown)
 }
 
+// findEmptying goes through some counted backups, oldest first, and returns the Emptying that has not ended with the last one, or nil.
+//
+// The record of a writer counts more than a comparison of neighbors, because the writer has seen backups that may be pruned now.
+// While one Emptying lasts, no second one begins, so the alert keeps naming the backup from before the first loss.
 func (s SuccessionFacts) findEmptying(counted []*Backup) (found *Emptying) {
 	for i, b := range counted {
 		if found == nil && b.isEmptiedSince(counted[:i]) {
@@ -220,6 +230,8 @@ func (h *History) NeedForEmptying() Need {
 	})
 }
 
+// needSinceJudged asks for the backups after the last judged one, or else after the oldest one, unless the latest backup shows that
+// no Emptying lies between them.
 func (h *History) needSinceJudged(latest *Backup) Need {
 	oldest := h.t.facts.Listed[0]
 	since := h.t.backupsByName()[oldest]

@@ -1,20 +1,3 @@
-// Package timeline says what the backups and change logs of one cluster ID mean. Each question has one answer:
-//
-//	which backups have one history       [New]
-//	which backup is the newest           [Newest], and [Timeline.Latest] for a whole repository
-//	how far the log leads from a backup  [Backup.Reach]
-//	where the log ends                   [History.End]
-//	what can be restored, and the gaps   [Timeline.Windows]
-//	the route to a moment                [Timeline.Resolve], then [Timeline.Route]
-//	which keys have vanished             [History.Vanishings]
-//	whether the cluster was emptied      [History.Emptying]
-//	which clusters have had its place    [PresumedSuccession.Of]
-//	which backup has the files           [Backup.BetterFiles]
-//	what pruning must keep               [Pruning.Plan], and [History.Stays] without rules
-//	what a deletion would lose           [Timeline.Losses]
-//
-// It has no store, no clock and no wording. It works on the facts that have been read so far, and its Need methods name
-// those that a question still lacks.
 package timeline
 
 import "time"
@@ -45,11 +28,14 @@ type Backup struct {
 	// Offline means that its manifest is in an archive tier. That lasts, so the pruning of others does not wait for it.
 	Offline bool
 
-	// Lineage is shared by backups that are proven to have one history. The other fields are as in a manifest.
-	Lineage                   string
+	// Lineage is shared by backups that are proven to have one history.
+	Lineage string
+	// Joined are the lineages that the writer has proven to have this history, and Apart those that it has found to contradict it.
+	// Supersedes are those that an operator has given up.
 	Joined, Apart, Supersedes []string
-	UndisputedSince           string
-	FromArchiver, Required    bool
+	UndisputedSince           string // see Timeline.UndisputedSince
+	FromArchiver              bool
+	Required                  bool // no earlier base and the log can replace it, for example because the keys have changed
 	FirstBase                 bool // the archiver found neither a log nor a gap before it
 	Unproven                  bool // its lineage may continue an earlier one
 	Bytes                     int64
@@ -123,6 +109,9 @@ const (
 )
 
 // precedes reports whether a backup was certainly complete before another one began.
+//
+// Only then can a lower revision in the next one prove a rollback. Two saves that overlap may get their snapshots in either
+// order, and so may two hosts whose clocks differ by up to HostSkew.
 func (b *Backup) precedes(next *Backup) bool {
 	began, nextBegan := b.clipped(b.Order), next.clipped(next.Order)
 	completed := b.clipped(b.Order.Add(b.Completed.Sub(b.Created)))

@@ -24,7 +24,8 @@ const (
 
 // ReplacesFilesOf reports whether the files of a backup are worth at least as much as those of an earlier one.
 func (b *Backup) ReplacesFilesOf(earlier *Backup) bool {
-	return b.isGood() && b.Files >= earlier.Files && (b.OfNode || !earlier.OfNode)
+	lacksNodeFiles := earlier.OfNode && !b.OfNode
+	return b.isGood() && b.Files >= earlier.Files && !lacksNodeFiles
 }
 
 // lastFiles is a backup whose files no later one of its host replaces.
@@ -36,8 +37,12 @@ type lastFiles struct {
 }
 
 // lastFiles returns the last files of the history and of its newest hosts.
+//
+// Each host has files of its own, such as its certificates, so the files of another host do not replace them. A host can have
+// several entries: if its newest files are incomplete, its last complete ones count, too.
 func (h *History) lastFiles() (all []lastFiles) {
-	lastSave, hosts := map[string]*Backup{}, map[string]bool{}
+	lastSave := map[string]*Backup{} // by host
+	hosts := map[string]bool{}
 	for _, b := range slices.Backward(h.Backups) {
 		if lastSave[b.Host] == nil {
 			lastSave[b.Host] = b
@@ -50,7 +55,8 @@ func (h *History) lastFiles() (all []lastFiles) {
 		f := lastFiles{Backup: b, isNewest: !slices.ContainsFunc(all, replaces)}
 		f.until, f.witness = graceAfter(b, lastSave[b.Host])
 		if f.isNewest || hosts[b.Host] || len(hosts) < mostHosts {
-			all, hosts[b.Host] = append(all, f), true
+			all = append(all, f)
+			hosts[b.Host] = true
 		}
 	}
 	return all

@@ -25,8 +25,9 @@ type Timeline struct {
 type History struct {
 	Backups []*Backup // oldest first
 
-	t    *Timeline
-	last *Backup
+	t          *Timeline
+	last       *Backup
+	withCensus []*Backup // see counted
 }
 
 // lineage is a series of backups that are proven to have one history.
@@ -67,6 +68,7 @@ func New(facts Facts) *Timeline {
 	t.findConflictsOfNeighbors()
 	t.findConflictsWithLogs()
 	t.joinLineages()
+	t.findCounted()
 	return t
 }
 
@@ -160,6 +162,9 @@ func (t *Timeline) findRecordedConflicts() {
 const maxNeighbors = 32
 
 // findConflictsOfNeighbors compares each backup with the next ones, up to one with quorum that is certainly newer.
+//
+// The next backup alone is not enough. If several hosts save within a few minutes, none of their backups is certainly newer, so a
+// rollback between them only shows against a later one.
 func (t *Timeline) findConflictsOfNeighbors() {
 	for i, b := range t.Backups {
 		if !b.Known {
@@ -167,7 +172,8 @@ func (t *Timeline) findConflictsOfNeighbors() {
 		}
 		compared := 0
 		for _, next := range t.Backups[i+1:] {
-			if !next.Known || (!next.Quorum && !b.Quorum) {
+			eitherHasQuorum := b.Quorum || next.Quorum
+			if !next.Known || !eitherHasQuorum {
 				continue
 			}
 			if next.lineage != b.lineage && contradict(b, next) {
@@ -176,7 +182,8 @@ func (t *Timeline) findConflictsOfNeighbors() {
 			if next.Quorum {
 				compared++
 			}
-			if (next.Quorum && b.precedes(next)) || compared == maxNeighbors {
+			isCertainlyNewer := next.Quorum && b.precedes(next)
+			if isCertainlyNewer || compared == maxNeighbors {
 				break
 			}
 		}
@@ -185,8 +192,13 @@ func (t *Timeline) findConflictsOfNeighbors() {
 
 // contradict reports whether two backups cannot have one history. They can be in any order.
 func contradict(a, b *Backup) bool {
-	return a.wentBackTo(b) || b.wentBackTo(a) || RaftLogIsShorter(a, b) || RaftLogIsShorter(b, a) ||
-		CompareKeys(a, b, false).Difference != NoDifference
+	switch {
+	case a.wentBackTo(b), b.wentBackTo(a):
+		return true
+	case RaftLogIsShorter(a, b), RaftLogIsShorter(b, a):
+		return true
+	}
+	return CompareKeys(a, b, false).Difference != NoDifference
 }
 
 // wentBackTo reports whether the revision or the raft index has decreased. A member without quorum may just be behind.
@@ -194,7 +206,8 @@ func (b *Backup) wentBackTo(next *Backup) bool {
 	if !next.Quorum || !b.precedes(next) {
 		return false
 	}
-	return next.isBelow(b.Earliest) || (0 < next.RaftIndex && next.RaftIndex < b.RaftIndex)
+	hasLowerIndex := 0 < next.RaftIndex && next.RaftIndex < b.RaftIndex
+	return next.isBelow(b.Earliest) || hasLowerIndex
 }
 
 // isBelow reports whether the cluster had certainly not reached a revision when the backup was complete.
@@ -213,13 +226,20 @@ func RaftLogIsShorter(before, after *Backup) bool {
 }
 
 // findConflictsWithLogs adds the backups that were saved after a log had reached a higher revision.
+//
+// Backups alone can miss a rollback. Take a backup at revision 100, a log up to 900, a rollback, and a backup at 500: the two
+// backups fit. But the second one may also have been taken while the log passed 500, by a writer that could not prove its
+// lineage. Only the times tell these cases apart, and they come from two clocks. So a pause of more than LogSkew counts by
+// itself, and a shorter one only if the store has received the objects in the same order. That order cannot decide alone, because
+// a copy or a spool changes it.
 func (t *Timeline) findConflictsWithLogs() {
 	for _, s := range t.suspects() {
 		if s.log.End == nil || !s.backup.isBelow(s.log.End.Revision) {
 			continue
 		}
-		// The order of the objects must confirm a short pause. A copy or a spool changes this order.
-		if pause := s.pause(); pause > LogSkew || (pause > 0 && !s.log.Stored.After(s.backup.Arrived)) {
+		pause := s.pause()
+		isConfirmed := pause > 0 && !s.log.Stored.After(s.backup.Arrived)
+		if pause > LogSkew || isConfirmed {
 			conflict{s.lineage.last, s.backup, false}.add()
 		}
 	}
@@ -230,7 +250,7 @@ func (t *Timeline) findConflictsWithLogs() {
 type suspect struct {
 	backup  *Backup
 	log     *Log
-	lineage *lineage // of the log
+	lineage *lineage // which has the log
 }
 
 // pause returns the time between the end of the log and the backup.
@@ -239,7 +259,9 @@ func (s suspect) pause() time.Duration { return s.backup.clipped(s.backup.Create
 // suspects returns the suspects of each log, oldest first.
 func (t *Timeline) suspects() (all []suspect) {
 	for _, name := range t.logged() {
-		log, own, passed := t.logs[name], t.byName[name], false
+		log := t.logs[name]
+		own := t.byName[name]
+		passed := false // the first backup of the lineage
 		for _, b := range t.Backups {
 			passed = passed || b.Lineage == name
 			isUnrelated := b.Known && b.lineage != own && !b.lineage.isApartFrom(name)
@@ -255,28 +277,19 @@ func (t *Timeline) suspects() (all []suspect) {
 func (t *Timeline) logged() []string { return slices.Sorted(maps.Keys(t.logs)) }
 
 // joinLineages finds the history of each lineage.
+//
+// It goes from the newest lineage to the oldest. Each joins the history of the backup with quorum that follows its last one,
+// unless it contradicts any lineage that this history has so far. It is never offered to another history: after a rollback and
+// a second one, the first and the third history may fit each other, but nothing shows that one continues the other.
 func (t *Timeline) joinLineages() {
-	var next *Backup // with quorum
-	afterUnread := map[*lineage]bool{}
-	unread := false
-	for _, b := range slices.Backward(t.Backups) {
-		if !b.Known {
-			unread = unread || b.causesDoubt()
-			continue
-		}
-		if l := b.lineage; l.last == b {
-			l.next, afterUnread[l] = next, unread
-		}
-		if b.Quorum {
-			next, unread = b, false
-		}
-	}
+	beforeUnread := t.findNextBackups()
 	for i, l := range t.lineages {
 		if l.next == nil && i > 0 { // it has no quorum
 			l.next = t.lineages[0].last
 		}
 		if l.next != nil && l.conflictWith(l.next.lineage.history) == nil {
-			l.history, l.doubtful = l.next.lineage.history, afterUnread[l] || l.next.lineage.doubtful
+			l.history = l.next.lineage.history
+			l.doubtful = beforeUnread[l] || l.next.lineage.doubtful
 			continue
 		}
 		l.history = &History{t: t, last: l.last}
@@ -287,6 +300,28 @@ func (t *Timeline) joinLineages() {
 			h.Backups = append(h.Backups, b)
 		}
 	}
+}
+
+// findNextBackups sets the next backup of each lineage. It returns the lineages that an unreadable backup separates from it.
+func (t *Timeline) findNextBackups() map[*lineage]bool {
+	var next *Backup // with quorum
+	beforeUnread := map[*lineage]bool{}
+	unread := false
+	for _, b := range slices.Backward(t.Backups) {
+		if !b.Known {
+			unread = unread || b.causesDoubt()
+			continue
+		}
+		if l := b.lineage; l.last == b {
+			l.next = next
+			beforeUnread[l] = unread
+		}
+		if b.Quorum {
+			next = b
+			unread = false
+		}
+	}
+	return beforeUnread
 }
 
 // conflictWith returns a contradiction between a lineage and a history, a recorded one if there is any, or nil.

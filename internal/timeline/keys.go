@@ -54,8 +54,11 @@ func (k *Keys) lastsIn(later *Keys) bool {
 	return slices.ContainsFunc(k.oldest, func(h unique.Handle[Key]) bool {
 		key := h.Value()
 		there, found := later.find(key.Created)
+		if !found {
+			return false
+		}
 		isSame := there.Name == key.Name || key.Name == NoMark || there.Name == NoMark
-		return found && isSame && k.isLasting(key) && later.isLasting(there)
+		return isSame && k.isLasting(key) && later.isLasting(there)
 	})
 }
 
@@ -102,16 +105,22 @@ const (
 
 // CompareKeys compares the fingerprints of two backups. Only Kubernetes keeps the UID when it updates a key, so changed
 // UIDs do not count in other clusters, or if a log leads from one backup to the other.
+//
+// Keys are matched by their create revision, because in one history a revision has created the same keys for ever. A key that the
+// later backup lacks proves nothing: it may have been deleted. But a key that only the later one has, although it was created
+// while the earlier fingerprint is complete, comes from another history. A difference only counts if both fingerprints say up to
+// which revision they are complete. One equal UID proves one history, because UIDs are random.
 func CompareKeys(before, after *Backup, logged bool) Comparison {
 	if after.Earliest < before.Earliest {
 		before, after = after, before
 	}
-	old, current := before.Keys, after.Keys
+	old := before.Keys
+	current := after.Keys
 	if old == nil || current == nil || len(old.oldest) == 0 {
 		return Comparison{}
 	}
 	certain := old.below > 0 && current.below > 0
-	changed, names, sameUIDs, otherUIDs := 0, 0, 0, 0
+	var changed, names, sameUIDs, otherUIDs int
 	for _, h := range current.oldest {
 		now := h.Value()
 		then, known := old.find(now.Created)
@@ -146,19 +155,23 @@ func CompareKeys(before, after *Backup, logged bool) Comparison {
 		}
 	}
 	allUIDsChanged := sameUIDs == 0 && otherUIDs >= enoughChanged
-	if allUIDsChanged && certain && !logged && (old.Kubernetes || current.Kubernetes) {
+	uidsMustLast := !logged && (old.Kubernetes || current.Kubernetes)
+	if allUIDsChanged && certain && uidsMustLast {
 		return Comparison{Difference: OtherUIDs}
 	}
-	return Comparison{Same: sameUIDs > 0 || (changed >= enoughChanged && names >= enoughNames)}
+	hasEnoughMatches := changed >= enoughChanged && names >= enoughNames
+	return Comparison{Same: sameUIDs > 0 || hasEnoughMatches}
 }
 
 // differenceTo says why a key cannot have become another one. Each change increases both the revision and the version.
 func (k Key) differenceTo(now Key) Difference {
-	changes, revisions := now.Version-k.Version, now.Modified-k.Modified
+	changes := now.Version - k.Version
+	revisions := now.Modified - k.Modified
+	wasWrittenWithoutChange := changes == 0 && revisions > 0
 	switch {
 	case k.Name != now.Name:
 		return OtherKey
-	case changes < 0, revisions < changes, changes == 0 && revisions > 0:
+	case changes < 0, revisions < changes, wasWrittenWithoutChange:
 		return OtherChanges
 	case changes == 0 && k.UID != now.UID:
 		return OtherObject

@@ -27,7 +27,7 @@ func (s Succession) Linked(id string) []string {
 
 // A Takeover is a save that makes one cluster continue all others of its repository.
 type Takeover struct {
-	ClusterID string   // of the cluster to save
+	ClusterID string   // the cluster to save
 	Continues []string // the clusters that the save must name
 	Renews    bool     // the cluster has a void claim, which a save renews only after a confirmation
 }

@@ -16,7 +16,7 @@ type Log struct {
 	Touched time.Time
 
 	Parts []Part // sorted by their first revision
-	Lost  []Span // of the parts whose data, manifest or signature is unusable
+	Lost  []Span // the revisions of the parts whose data, manifest or signature is unusable
 	// Forks are revisions with two histories. Uncompared ones were archived twice, and may be forks.
 	Forks, Uncompared []Span
 	// Restarts are revisions after which the next part begins anew, although the names show no gap.
@@ -108,14 +108,22 @@ func (l *Log) Join() {
 // joinParts joins parts that touch or overlap, except where the log begins anew after one of some revisions.
 func joinParts(parts []Part, restarts []int64) (all []Span) {
 	for _, p := range parts {
-		switch n := len(all) - 1; {
-		case n < 0, p.First > all[n].Last+1, p.First > all[n].Last && slices.Contains(restarts, all[n].Last):
+		if len(all) == 0 || !all[len(all)-1].isContinuedBy(p, restarts) {
 			all = append(all, p.Span)
-		default:
-			all[n].Last = max(all[n].Last, p.Last)
+			continue
 		}
+		last := &all[len(all)-1]
+		last.Last = max(last.Last, p.Last)
 	}
 	return all
+}
+
+// isContinuedBy reports whether a part overlaps the span, or follows it directly without beginning anew.
+func (s Span) isContinuedBy(p Part, restarts []int64) bool {
+	if p.First == s.Last+1 {
+		return !slices.Contains(restarts, s.Last)
+	}
+	return p.First <= s.Last
 }
 
 // Reach returns the last revision to which the log leads from a backup. Windows, ends, routes and pruning all depend on this
@@ -132,6 +140,10 @@ func (b *Backup) Reach() int64 {
 }
 
 // isOtherHistory reports whether the part that ends at a revision belongs to the other side of a fork before a backup.
+//
+// After a rollback that the archiver has missed, one log has the segments of both sides, and the abandoned side may have the
+// higher revisions. By their names, its segments continue a backup of the new side. Their times show that they do not: they had
+// passed the revision of the backup before it was taken.
 func (l *Log) isOtherHistory(b *Backup, last int64) bool {
 	return l.forkIn(Span{1, b.Latest}) > 0 && l.isAheadOf(b, last)
 }
@@ -139,7 +151,10 @@ func (l *Log) isOtherHistory(b *Backup, last int64) bool {
 // isAheadOf reports whether the part that ends at a revision had a later one than a backup before that backup began.
 func (l *Log) isAheadOf(b *Backup, last int64) bool {
 	p := l.lastPart(Span{last, last})
-	return p != nil && p.Tail != nil && p.Tail.Mark.Revision > b.Latest && p.Tail.Mark.At.Before(b.Created)
+	if p == nil || p.Tail == nil {
+		return false
+	}
+	return p.Tail.Mark.Revision > b.Latest && p.Tail.Mark.At.Before(b.Created)
 }
 
 // lastPart returns the part that reaches furthest among those that end in a span, or nil.

@@ -43,7 +43,7 @@ type Refusal struct {
 	Kind     RefusalKind
 	Backup   *Backup
 	Revision int64
-	Cause    error // of the Checker
+	Cause    error // the error of the Checker
 }
 
 // RefusalKind is a reason to refuse. OlderOK accepts the last three.
@@ -132,7 +132,8 @@ func (t *Timeline) resolveEnd(g *Target, c Checker) *Refusal {
 	if end == nil {
 		return &Refusal{Kind: AllNewer}
 	}
-	g.Anchor, g.Doubt = end.Tip, end.Doubt
+	g.Anchor = end.Tip
+	g.Doubt = end.Doubt
 	if end.Tip == nil {
 		g.Anchor = end.Base
 		if r := g.accept(&Refusal{Kind: NoBase, Revision: end.Archived}); r != nil {
@@ -148,7 +149,8 @@ func (t *Timeline) resolveEnd(g *Target, c Checker) *Refusal {
 	case found.Idle.Revision > found.Last:
 		g.Lost = found.Idle
 	}
-	g.Revision, g.Mark = found.Last, found.Mark
+	g.Revision = found.Last
+	g.Mark = found.Mark
 	for _, b := range t.damagedAfter(end.Latest, found.Last, found.Mark.At) {
 		if r := g.accept(&Refusal{Kind: NewerDamaged, Backup: b}); r != nil {
 			return r
@@ -167,6 +169,10 @@ func (g *Target) accept(r *Refusal) *Refusal {
 }
 
 // resolveTime finds the last revision that had certainly been written at the time.
+//
+// The time of a backup can come from another clock than the marks in the log. If that clock was behind, the backup has writes
+// from after the time, such as the deletion that the operator wants to undo. So if the answer rests on the time of a backup
+// alone, the log before that backup is asked, too. If they disagree, the lower revision is the certain one.
 func (t *Timeline) resolveTime(g *Target, c Checker) *Refusal {
 	at := g.Query.Time
 	before, after := t.Around(at, g.Query.AnyQuorum)
@@ -178,7 +184,6 @@ func (t *Timeline) resolveTime(g *Target, c Checker) *Refusal {
 	if err != nil {
 		return &Refusal{Kind: NoMarks, Cause: err}
 	}
-	// The time of a backup can come from another clock than those in the log. If they disagree, the lower revision is certain.
 	for _, older := range g.bases() {
 		if older.Latest >= before.Latest || found != before.Mark() {
 			continue
@@ -188,12 +193,16 @@ func (t *Timeline) resolveTime(g *Target, c Checker) *Refusal {
 			break
 		}
 		g.WrongClock = append(g.WrongClock, before)
-		before, found, next = older, logged, following
+		before = older
+		found = logged
+		next = following
 	}
 	if found.At.After(at) {
 		return &Refusal{Kind: AllNewer}
 	}
-	g.Revision, g.Mark, g.Next = found.Revision, found, next
+	g.Revision = found.Revision
+	g.Mark = found
+	g.Next = next
 	return nil
 }
 
@@ -228,7 +237,8 @@ func (t *Timeline) Around(at time.Time, anyQuorum bool) (before, after *Backup) 
 	}
 	for _, b := range t.Backups {
 		isLater := b.Lineage == before.Lineage && b.Created.After(at) && b.Latest > before.Latest
-		if isLater && b.IsUsable(anyQuorum) && (after == nil || b.Latest < after.Latest) {
+		isNearer := after == nil || b.Latest < after.Latest
+		if isLater && isNearer && b.IsUsable(anyQuorum) {
 			after = b
 		}
 	}

@@ -112,7 +112,8 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 	if latest == nil || len(h.t.facts.Listed) == 0 {
 		return Need{}
 	}
-	t, rivals := h.t, h.missingRivals()
+	t := h.t
+	rivals := h.missingRivals()
 	if n := h.NeedForEnd(anyQuorum); !n.IsEmpty() {
 		return n
 	}
@@ -165,7 +166,8 @@ func (t *Timeline) needBoundary() (n Need) {
 			if before != nil && before != b.History() && len(between) > 0 {
 				n.Backups = append(n.Backups, between[len(between)/2])
 			}
-			before, between = b.History(), nil
+			before = b.History()
+			between = nil
 		}
 	}
 	return n

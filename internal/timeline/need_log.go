@@ -47,7 +47,8 @@ func (t *Timeline) NeedForWindows(depth Depth, lineages ...string) (n Need) {
 		// Overlaps are compared once for all windows of a log.
 		d, lacks := w.lacks(depth)
 		if lacks && !slices.ContainsFunc(n.Details, func(asked Detail) bool { return asked.Log == w.log && asked.Kind == Overlaps }) {
-			d.Lineage, d.Log = w.Lineage, w.log
+			d.Lineage = w.Lineage
+			d.Log = w.log
 			n.Details = append(n.Details, d)
 		}
 	}

@@ -46,6 +46,7 @@ func (t *Timeline) EarlierOrphans() (lineages []string) {
 // MayHave reports whether a backup belongs to a lineage, or has a manifest that is too damaged to show that.
 func (t *Timeline) MayHave(lineage string) bool {
 	return slices.ContainsFunc(t.Backups, func(b *Backup) bool {
-		return b.Lineage == lineage || !b.Known || (b.Lineage == "" && b.FromArchiver)
+		isBaseWithoutLineage := b.FromArchiver && b.Lineage == ""
+		return b.Lineage == lineage || !b.Known || isBaseWithoutLineage
 	})
 }

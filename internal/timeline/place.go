@@ -76,10 +76,11 @@ func (t *Timeline) lostBase(g *Target, all Windows) (lost *Backup) {
 	q.Revision = g.Revision
 	for _, b := range t.Backups {
 		hasMoment := q.follows(b) || (q.Time.IsZero() && b.Latest == q.Revision)
+		isBase := b.IsUsable(q.AnyQuorum) && q.follows(b)
 		switch {
 		case b.IsDamaged() && hasMoment && all.index(b) < 0:
 			lost = b
-		case lost != nil && b.IsUsable(q.AnyQuorum) && q.follows(b) && !b.IsOlder(lost):
+		case lost != nil && isBase && !b.IsOlder(lost):
 			lost = nil
 		}
 	}
@@ -93,8 +94,11 @@ func (g *Target) Elsewhere(all Windows) Windows {
 
 // BackupElsewhere returns the last backup of another history that contains the revision of a query, or nil.
 func (t *Timeline) BackupElsewhere(g *Target) *Backup {
+	if !g.Query.hasRevision() {
+		return nil
+	}
 	return t.lastSaved(func(b *Backup) bool {
-		return g.Query.hasRevision() && b.History() != g.Anchor.History() && b.IsUsable(g.Query.AnyQuorum) && b.contains(g.Revision)
+		return b.History() != g.Anchor.History() && b.IsUsable(g.Query.AnyQuorum) && b.contains(g.Revision)
 	})
 }
 

@@ -91,6 +91,10 @@ func stepsWithoutLog() []func(*planner) {
 }
 
 // Plan returns what is deleted: the doomed backups that nothing else needs, and the log that no kept backup needs.
+//
+// The order of the steps matters. The bases come first, because the logs are cut at the backups that stay so far. The backups
+// that stay for their keys or their files come after the cuts: one of them may stay for months, and must not keep the log of all
+// that time. The evidence comes last, see keepEvidence.
 func (p Pruning) Plan() *Plan {
 	n := p.newPlanner()
 	n.keepDoubtful()
@@ -148,19 +152,26 @@ func (n *planner) spareUntil(until time.Time, why Reason, b *Backup) {
 }
 
 // keepDoubtful keeps the backups that an unreadable object may separate from the history, and those that would show this.
+//
+// Take the backups A, B and C of three lineages, where B cannot be read at the moment. A and C fit, so they seem to have one
+// history. But B may contradict either of them, and A would then be the end of an earlier history. So A stays, and so does C,
+// with which B will be compared. In the same way, a suspect stays while the end of its log cannot be read.
 func (n *planner) keepDoubtful() {
 	t := n.History.t
-	var before *Backup
-	unread := false
+	var before *Backup // the last one with a valid manifest
+	unread := false    // an unreadable one has followed it
 	for _, b := range t.Backups {
 		if !b.Known {
 			unread = unread || b.causesDoubt()
 			continue
 		}
-		if b.lineage.doubtful || (unread && (before == nil || before.lineage != b.lineage)) {
+		isOtherLineage := before == nil || before.lineage != b.lineage
+		mayShowContradiction := unread && isOtherLineage
+		if b.lineage.doubtful || mayShowContradiction {
 			n.spare(InDoubt, b)
 		}
-		before, unread = b, false
+		before = b
+		unread = false
 	}
 	for _, s := range t.suspects() {
 		if s.log.Unread {
@@ -216,7 +227,8 @@ func (n *planner) oldestKept(counts func(*Backup) bool) (revision int64) {
 			return 0
 		case b.History() != n.History, n.plan.Doomed[b], !counts(b):
 		case !found || b.Earliest < revision:
-			revision, found = b.Earliest, true
+			revision = b.Earliest
+			found = true
 		}
 	}
 	return revision
@@ -224,8 +236,13 @@ func (n *planner) oldestKept(counts func(*Backup) bool) (revision int64) {
 
 // cutLog returns the revision before which a log without a window in KeepLog is deleted, and keeps a base for the rest. oldest is
 // the revision of the oldest kept backup.
+//
+// A log that has not expired may have the newest state of the cluster, and is worthless without a backup of its own lineage. The
+// rules do not know lineages, and may keep only backups of other ones. So the last backup that the log has reached stays if the
+// lineage would otherwise have none, or if it is the newest one of the lineage.
 func (n *planner) cutLog(lineage string, oldest int64) (before int64) {
-	h, last := n.History, n.History.t.logs[lineage].Last
+	h := n.History
+	last := h.t.logs[lineage].Last
 	own := func(b *Backup) bool { return b.Lineage == lineage }
 	if n.isExpired(lineage, oldest) {
 		return max(last+1, n.oldestKept(own))
@@ -242,7 +259,8 @@ func (n *planner) cutLog(lineage string, oldest int64) (before int64) {
 // that rule, it ends before the oldest kept backup.
 func (n *planner) isExpired(lineage string, oldest int64) bool {
 	t := n.History.t
-	log, latest := t.logs[lineage], n.History.Latest(false)
+	log := t.logs[lineage]
+	latest := n.History.Latest(false)
 	switch {
 	case latest == nil, t.byName[lineage].doubtful, log.Unread: // it may end another history
 		return false
@@ -282,9 +300,12 @@ func (n *planner) keepBasesOfWindows() map[string]int64 {
 // keepBeforeGap keeps the log before a revision, and its base, if the kept windows begin with a backup that is not old. The gap
 // before them may not exist: a base may be unreadable at the moment, or the listing may lack an object. It returns the new cut.
 func (n *planner) keepBeforeGap(lineage string, first int64) int64 {
-	var base *Backup
+	var base *Backup // the newest old one, or else the first one
 	for _, b := range n.History.Backups {
-		if b.Lineage == lineage && b.isGood() && (base == nil || n.isOld(b)) {
+		if b.Lineage != lineage || !b.isGood() {
+			continue
+		}
+		if base == nil || n.isOld(b) {
 			base = b
 		}
 	}
@@ -304,7 +325,7 @@ func (n *planner) keepBeforeGap(lineage string, first int64) int64 {
 type windowBases struct {
 	*planner
 	byRevision, byAge []*Backup
-	last              int64 // revision of the window
+	last              int64 // the last revision of the window
 	lastOwn           int   // index in byAge of the newest backup that an archiver has saved, else 0
 }
 
@@ -329,9 +350,15 @@ func (w *windowBases) canBeginLog(i int) bool {
 }
 
 // beginning returns the newest old backup with which the log can begin, or else the first one.
+//
+// All of the window before that backup is deleted, so its data is checked first. The first base needs no check, because nothing
+// of the window lies before it.
 func (w *windowBases) beginning() *Backup {
 	for i, b := range slices.Backward(w.byAge) {
-		if w.isOld(b) && w.canBeginLog(i) && (b == w.byRevision[0] || w.IsIntact(b)) {
+		if !w.isOld(b) || !w.canBeginLog(i) {
+			continue
+		}
+		if b == w.byRevision[0] || w.IsIntact(b) {
 			return b
 		}
 	}
@@ -344,7 +371,8 @@ func (w *windowBases) keepLaterBeginnings() {
 	var last time.Time
 	for i, b := range w.byAge {
 		period := b.Completed.Truncate(min(w.KeepLog, 24*time.Hour))
-		if i != w.lastOwn && (!period.After(last) || !w.canBeginLog(i)) {
+		isKept := i == w.lastOwn || (period.After(last) && w.canBeginLog(i))
+		if !isKept {
 			continue
 		}
 		if !b.Created.After(w.Now.Add(HostSkew)) { // else no later backup would begin a day
@@ -357,24 +385,30 @@ func (w *windowBases) keepLaterBeginnings() {
 }
 
 // keepIrreplaceable keeps the backups after the beginning that no earlier kept backup and the log can replace.
+//
+// The names of the segments promise that the log leads past a backup, but a segment may be damaged, unsigned, or not linked to
+// the one before it. The backup is then the only way to the revisions after it. So the log is checked up to the first change
+// after each doomed backup. Only the backups since the last break count as substitutes. A kept base of the archiver is treated
+// like a break, because a restore starts from it, and needs no log before it.
 func (w *windowBases) keepIrreplaceable(beginning *Backup) {
 	kept := []*Backup{beginning}
 	proven := beginning.Earliest // the log leads from kept to here, so each part is checked once
 	for _, b := range w.byRevision[slices.Index(w.byRevision, beginning)+1:] {
 		beginsAnew := b.FromArchiver || b.Required
 		if w.plan.Doomed[b] {
-			if b.Required || !w.Connects(w.byAge[w.lastOwn], proven, min(b.Latest+1, w.last)) { // with the link at b
-				beginsAnew = true
-			} else {
+			isPassed := !b.Required && w.Connects(w.byAge[w.lastOwn], proven, min(b.Latest+1, w.last))
+			if isPassed {
 				proven = max(proven, b.Latest)
-				if w.hasSubstitute(kept, b) {
-					continue
-				}
+			}
+			if isPassed && w.hasSubstitute(kept, b) {
+				continue
 			}
 			w.keep(NeededByLog, b)
+			beginsAnew = beginsAnew || !isPassed
 		}
 		if beginsAnew {
-			kept, proven = nil, b.Earliest
+			kept = nil
+			proven = b.Earliest
 		}
 		kept = append(kept, b)
 	}
@@ -384,9 +418,13 @@ func (w *windowBases) keepIrreplaceable(beginning *Backup) {
 // with the same keys.
 func (w *windowBases) hasSubstitute(kept []*Backup, b *Backup) bool {
 	for _, k := range slices.Backward(kept) {
-		if w.HaveSameKeys(k, b) {
-			return (k.FromArchiver || !b.FromArchiver) && w.HaveSameUsers(k, b) && w.IsIntact(k)
+		if !w.HaveSameKeys(k, b) {
+			continue
 		}
+		if b.FromArchiver && !k.FromArchiver { // an ordinary backup may have been rolled back, see canBeginLog
+			return false
+		}
+		return w.HaveSameUsers(k, b) && w.IsIntact(k)
 	}
 	return false
 }
@@ -397,11 +435,14 @@ func (w *windowBases) hasSubstitute(kept []*Backup, b *Backup) bool {
 func (n *planner) keepBeforeRollback() {
 	all := slices.DeleteFunc(slices.Clone(n.History.t.Backups), func(b *Backup) bool { return !b.isGood() })
 	for i := 1; i < len(all); i++ {
-		last, b := all[i-1], all[i]
-		switch h := b.History(); {
-		case h != n.History && h.Backups[0] == b && b.Latest < last.Earliest:
+		last := all[i-1]
+		b := all[i]
+		beginsOtherHistory := b.History() != n.History && b.History().Backups[0] == b
+		areJoined := last.lineage == b.lineage && last.Lineage != b.Lineage
+		switch {
+		case beginsOtherHistory && b.Latest < last.Earliest:
 			n.spare(Evidence, last)
-		case last.lineage == b.lineage && last.Lineage != b.Lineage && last.wentBackTo(b):
+		case areJoined && last.wentBackTo(b):
 			n.spare(Evidence, last, b)
 		case last.lineage == b.lineage && n.mayHideRollback(last, b):
 			n.spare(InDoubt, last, b)

@@ -23,7 +23,8 @@ func LastSegments(stored []ListedSegment, lineage string, clusterRevision int64)
 	if len(stored) == 0 {
 		return nil
 	}
-	last, tag := stored[len(stored)-1], Tag(lineage)
+	last := stored[len(stored)-1]
+	tag := Tag(lineage)
 	for _, s := range stored {
 		if s.Tag == tag {
 			last = s
@@ -62,6 +63,11 @@ const (
 )
 
 // JointOf returns where the log ends for a writer. Each argument can be nil.
+//
+// Usually the last segment has reached the latest backup, and the writer continues after it. Otherwise the log lags behind a
+// backup that another job has saved. The writer then continues after the last segment or the idle record, whichever is further,
+// so that no gap arises. An end whose lineage the latest backup calls apart does not count, because the cluster has left that
+// history.
 func JointOf(latest *Backup, segment, idle *Tip) Joint {
 	if latest == nil && segment == nil {
 		return Nowhere
@@ -76,7 +82,11 @@ func JointOf(latest *Backup, segment, idle *Tip) Joint {
 		return AfterBase
 	case !hasIdle:
 		return AfterSegment
-	case !counts(segment), idle.Revision > segment.Revision, idle.Lineage == latest.Lineage && idle.Lineage != segment.Lineage:
+	case !counts(segment):
+		return AfterIdle
+	}
+	onlyIdleHasLatestLineage := idle.Lineage == latest.Lineage && segment.Lineage != latest.Lineage
+	if idle.Revision > segment.Revision || onlyIdleHasLatestLineage {
 		return AfterIdle
 	}
 	return AfterSegment

@@ -27,7 +27,8 @@ type Route struct {
 // A change of users or roles creates no revision. If they matter, a time or the end therefore uses the last backup of exactly
 // its revision.
 func (t *Timeline) Route(g *Target, c Checker, usersMatter bool) (*Route, *Refusal) {
-	q, bases := g.Query, g.bases()
+	q := g.Query
+	bases := g.bases()
 	readable := slices.DeleteFunc(slices.Clone(bases), func(b *Backup) bool { return !c.CanDecrypt(b) })
 	r, refusal := g.routeAmong(readable, c)
 	if refusal != nil && refusal.Kind != Failed && len(readable) < len(bases) {

@@ -10,12 +10,18 @@ import "slices"
 // contradiction, here or by their writers. It returns "" if anything that was read casts doubt on that.
 func (t *Timeline) UndisputedSince() (since string) {
 	isDoubtful := func(b *Backup) bool {
-		return !b.Known || b.Unread || len(b.Apart) > 0 || len(b.lineage.conflicts) > 0 || !b.Order.Equal(b.Created)
+		if !b.Known || b.Unread {
+			return true
+		}
+		isContradicted := len(b.Apart) > 0 || len(b.lineage.conflicts) > 0
+		showsWrongClock := !b.Order.Equal(b.Created) // the names then do not show which backups are neighbors
+		return isContradicted || showsWrongClock
 	}
 	if len(t.facts.Logs) > 0 || slices.ContainsFunc(t.Backups, isDoubtful) { // a log can contradict any backup
 		return ""
 	}
-	read, passedOn := t.backupsByName(), ""
+	read := t.backupsByName()
+	passedOn := ""
 	for _, name := range slices.Backward(t.facts.Listed) {
 		if read[name] == nil {
 			break
@@ -38,7 +44,9 @@ func (t *Timeline) NeedToDelete(doomed []string) Need {
 	if since == "" || slices.ContainsFunc(doomed, func(name string) bool { return name < since }) {
 		return t.NeedAll()
 	}
-	read, listed, names := t.backupsByName(), t.facts.Listed, slices.Clone(doomed)
+	read := t.backupsByName()
+	listed := t.facts.Listed
+	names := slices.Clone(doomed)
 	for _, name := range doomed {
 		at := slices.Index(listed, name)
 		for _, step := range []int{-1, 1} {

@@ -19,7 +19,7 @@ type Claim struct {
 // Cluster is what a Succession knows about one cluster of a repository.
 type Cluster struct {
 	ID     string
-	Claims []Claim // of its newest trusted manifest that has any, oldest first
+	Claims []Claim // from its newest trusted manifest that has any, oldest first
 	// First is the time of its oldest backup. Last is that of its newest backup, "unchanged" record or change log.
 	First, Last time.Time
 	// ClaimsUnread and LogUnread mean that it may have claims, and that Last may be later.
@@ -61,7 +61,8 @@ func (s Succession) chain(id string) []Claim {
 	seen := map[string]bool{id: true}
 	for i := 0; i < len(claims); i++ {
 		if old := claims[i].ClusterID; !seen[old] {
-			seen[old], claims = true, append(claims, s.standing(old)...)
+			seen[old] = true
+			claims = append(claims, s.standing(old)...)
 		}
 	}
 	return claims
@@ -140,7 +141,8 @@ func (s Succession) Hold(old string, now time.Time) (h *Hold) {
 		claims = append(claims, s.standing(id)...)
 	}
 	for _, c := range s {
-		if c.ClaimsUnread && c.ID != old && c.First.Unix() >= s.find(old).Last.Unix() {
+		isLater := c.ID != old && c.First.Unix() >= s.find(old).Last.Unix()
+		if isLater && c.ClaimsUnread { // it may continue the old cluster, from any of its backups
 			claims = append(claims, Claim{Since: c.First})
 		}
 	}

@@ -33,6 +33,8 @@ type Vanishing struct {
 
 func (b *Backup) showsKeys() bool { return b.isGood() && b.Keys != nil }
 
+// losesKeysIn reports whether the next backup has none of the lasting oldest keys of b. One that has no later revision proves
+// nothing, because it may come from a member that had not yet received these keys.
 func (b *Backup) losesKeysIn(next *Backup) bool {
 	return next.Latest > b.Earliest && b.Keys.hasLasting() && !b.Keys.lastsIn(next.Keys)
 }

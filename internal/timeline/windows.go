@@ -12,7 +12,7 @@ type Window struct {
 	Span
 	From, To time.Time
 	Bases    []*Backup // the lowest revision first
-	Bytes    int64     // of the bases and of the log
+	Bytes    int64     // the size of the bases and of the log
 	// Logged is the end of its last whole part, or 0. Timed is the revision that To selects.
 	Logged, Timed int64
 
@@ -104,7 +104,8 @@ func (t *Timeline) windowsOf(lineage string) (all Windows) {
 	for _, w := range groups {
 		isPruned := w != last && t.facts.Records.Pruned[lineage] > w.Last // the backup was kept longer than its log
 		isQuiet := !isPruned && t.facts.Records.idleAt(lineage, w.Last) != nil
-		if w.First == w.Last && w.BrokenUpTo == 0 && !isQuiet {
+		hasLog := w.First != w.Last || w.BrokenUpTo != 0
+		if !hasLog && !isQuiet {
 			continue // backups without a log neither have a window nor divide a gap
 		}
 		if len(all) == 0 {
@@ -144,6 +145,9 @@ func groupByReach(bases []*Backup) (all Windows) {
 
 // findBrokenEnd sets BrokenUpTo for the last window of a lineage. An earlier lineage is checked like the newest one, because it
 // has the data that an emptied cluster has lost. Its end may only be missing if it was superseded or pruned.
+//
+// Two things show that a log once went further than its last window: parts after a missing or unusable one, and an idle record
+// with a higher revision. The record also survives the loss of the last segments, which leaves no other trace.
 func (t *Timeline) findBrokenEnd(w *Window) {
 	present, earlier := t.facts.Records.idleEnds(w.Lineage)
 	end := present
@@ -157,43 +161,66 @@ func (t *Timeline) findBrokenEnd(w *Window) {
 	if end <= w.Last {
 		return
 	}
-	w.BrokenUpTo, w.ForkAfter = end, w.log.forkIn(Span{w.Last + 1, end})
+	w.BrokenUpTo = end
+	w.ForkAfter = w.log.forkIn(Span{w.Last + 1, end})
 	if w.ForkAfter == 0 && w.log.isOtherHistory(w.Bases[0], end) {
 		w.ForkAfter = w.log.forkIn(Span{1, w.First})
 	}
 }
 
-// findBeginning sets Begins and the gap of the first window of a lineage. There is none if the log is proven to be complete
-// since it was started, or since it was pruned. Without this proof, its first segments may have been lost.
+// findBeginning sets Begins and the gap of the first window of a lineage.
+//
+// If the lineage has older backups, the log does not lead from them to the window. That may be as it should be, or the first
+// segments may have been lost. A revision before the window is accounted for in one of three ways:
+//
+//   - The log was started after it, see loggedAfter.
+//   - The record of pruning includes it.
+//   - It is still stored, in the parts that directly follow that record. A prune deletes old bases, but cuts the log at the oldest
+//     backup that stays. If that backup is from before the log, such as the last verified one, the log outlives its bases.
+//
+// The gap consists of the revisions after the last one that is accounted for. For example, a backup at revision 10 stays, the base
+// at 50 was pruned, the log has 51 to 80 and 101 to 120, and the window begins with a base at 100. Then only 81 to 99 are missing.
 func (t *Timeline) findBeginning(w *Window, bases []*Backup) {
 	w.Begins = w.First
 	stored := joinParts(w.log.Parts, nil)
 	if len(stored) > 0 && stored[0].Last >= w.First { // pruning can delete a base and keep its log
 		w.Begins = min(w.First, stored[0].First-1)
 	}
-	older := bases[:slices.Index(bases, w.Bases[0])]
 	pruned := t.facts.Records.Pruned[w.Lineage]
-	if len(older) == 0 || pruned >= w.Begins {
+	started, mayBeOlder := w.loggedAfter(bases)
+	if !mayBeOlder || pruned >= w.Begins {
 		return
 	}
-	after := older[len(older)-1].Latest // the last revision before the missing ones
-	switch i := slices.IndexFunc(bases, func(b *Backup) bool { return b.FromArchiver }); {
-	case i < 0:
-	case bases[i].Latest < w.First: // a log has followed this base
-		after = bases[i].Latest
-	case bases[i].Latest == w.First && bases[i].FirstBase:
-		return
-	}
-	// An older backup keeps the log whose bases were pruned. That part is not missing, so the gap begins after it.
-	if i := slices.IndexFunc(stored, func(s Span) bool { return s.Has(pruned + 1) }); i >= 0 && pruned >= after {
-		after = stored[i].Last
-		if after+1 >= w.First {
+	accountedFor := max(started, pruned)
+	if i := slices.IndexFunc(stored, func(s Span) bool { return s.Has(pruned + 1) }); i >= 0 && pruned >= started {
+		accountedFor = stored[i].Last
+		if accountedFor+1 >= w.First { // the log is complete since the record of pruning
 			w.Begins = pruned
 			return
 		}
 	}
-	w.Before = w.Bases[0].GapFrom(max(after, pruned) + 1)
+	w.Before = w.Bases[0].GapFrom(accountedFor + 1)
 	w.Before.Prunable = w.Before.Missing > 0
+}
+
+// loggedAfter returns the revision after which a log is expected before the first window of a lineage. bases are all its good
+// backups, sorted by revision.
+//
+// That is the revision of the first base of an archiver, because a log has followed it. If that base is gone, the last backup before
+// the window stands for it. mayBeOlder is false if no backup precedes the window, or if the archiver has started the log with it.
+func (w *Window) loggedAfter(bases []*Backup) (revision int64, mayBeOlder bool) {
+	older := bases[:slices.Index(bases, w.Bases[0])]
+	if len(older) == 0 {
+		return 0, false
+	}
+	switch own := first(bases, func(b *Backup) bool { return b.FromArchiver }); {
+	case own == nil:
+	case own.Latest < w.First:
+		return own.Latest, true
+	case own.Latest == w.First && own.FirstBase:
+		return 0, false
+	}
+	return older[len(older)-1].Latest, true
 }
 
 // addGapBetweenLineages adds the gap before the first window of a lineage, if an archiver has begun it with a base that could not
@@ -203,8 +230,10 @@ func (t *Timeline) addGapBetweenLineages(before, w *Window) {
 	gap := base.GapFrom(before.Last + 1)
 	mayContinue := base.isLaterBase() && base.Unproven && !slices.Contains(base.Apart, before.Lineage)
 	if mayContinue && gap.Missing > w.Before.Missing && t.facts.Records.Pruned[w.Lineage] == 0 {
-		gap.Fork, gap.Prunable = w.Before.Fork, true
-		before.MissingAfter, w.Before = 0, gap
+		gap.Fork = w.Before.Fork
+		gap.Prunable = true
+		w.Before = gap
+		before.MissingAfter = 0
 	}
 }
 
@@ -217,14 +246,18 @@ func (t *Timeline) findSizeAndTime(w *Window) {
 		}
 	}
 	if last := w.log.lastPart(own); last != nil { // else the cluster is quiet, or the log forks in its first part
-		w.Logged, w.tail = last.Last, last.Tail
+		w.Logged = last.Last
+		w.tail = last.Tail
 	}
-	w.To, w.Timed = w.From, w.First
+	w.To = w.From
+	w.Timed = w.First
 	if idle := t.facts.Records.idleAt(w.Lineage, max(w.First, w.Logged)); idle != nil {
-		w.tail, w.Timed = idle, idle.Mark.Revision
+		w.tail = idle
+		w.Timed = idle.Mark.Revision
 	}
 	if w.tail != nil && w.tail.Mark.At.After(w.To) {
-		w.To, w.Timed = w.tail.Mark.At, w.tail.Mark.Revision
+		w.To = w.tail.Mark.At
+		w.Timed = w.tail.Mark.Revision
 	}
 }
 
@@ -240,15 +273,25 @@ func (w *Window) findDoubt() {
 	}
 	base := w.Bases[len(w.Bases)-1]
 	w.Early = w.log.isAheadOf(base, w.Logged)
-	w.EndInDoubt = w.Early || (base.Latest <= w.Uncompared.Last && base.Latest < w.Last)
+	endNeedsOverlap := base.Latest <= w.Uncompared.Last && base.Latest < w.Last
+	w.EndInDoubt = w.Early || endNeedsOverlap
 }
 
 // LostBeginning reports whether older bases and their log were deleted without pruning, so that the window is now the first one
 // of its lineage. oldest is the oldest base that an archiver has saved in this lineage, or an empty backup.
+//
+// No gap shows such a loss, because nothing is left before it. Two traces remain: the oldest base says that it was not the first
+// one, or no base of the archiver is left and the log begins before the window. But a later base may also begin a new lineage, if
+// the archiver could not prove the old one or has found it apart. Its older bases then have another lineage, and are not lost.
 func (w *Window) LostBeginning(oldest *Backup, pruned int64) bool {
 	hadOlderBase := oldest.isLaterBase() || (!oldest.FromArchiver && w.Begins < w.First)
-	mayBeginLineage := (oldest.Unproven || len(oldest.Apart) > 0) && pruned == 0 && w.Begins >= oldest.Latest
-	return hadOlderBase && w.Before.Missing == 0 && pruned < w.Begins && !mayBeginLineage
+	isExplained := w.Before.Missing != 0 || pruned >= w.Begins // by a gap, or by pruning
+	if !hadOlderBase || isExplained {
+		return false
+	}
+	hasNewLineage := oldest.Unproven || len(oldest.Apart) > 0
+	mayBeginLineage := hasNewLineage && pruned == 0 && w.Begins >= oldest.Latest
+	return !mayBeginLineage
 }
 
 // lastsUntil reports whether the window answers a time, or a later one. If the next backup has its last revision, nothing

@@ -46,9 +46,11 @@ func Clean(ctx context.Context, l *repository.Listing, opts CleanOptions) (found
 	}
 	ended, living := opts.Runs.Read(repository.PlaceOf(l.Repo))
 	c := &cleaner{Listing: l, opts: opts, ended: ended, living: living}
+	isRecent := func(d *repository.DeadRun) bool { return opts.Now().Sub(d.Began) < repository.SettleTime }
 	defer func() {
+		mayHaveLeftovers := err != nil || opts.DryRun || c.unsure
 		for _, d := range ended {
-			if err != nil || opts.DryRun || c.unsure || opts.Now().Sub(d.Began) < repository.SettleTime {
+			if mayHaveLeftovers || isRecent(d) {
 				d.Run.Abandon() // the next run checks again
 				continue
 			}
@@ -56,7 +58,7 @@ func Clean(ctx context.Context, l *repository.Listing, opts CleanOptions) (found
 		}
 	}()
 	for _, d := range ended {
-		recent = recent || opts.Now().Sub(d.Began) < repository.SettleTime
+		recent = recent || isRecent(d)
 	}
 	if err := c.find(ctx); err != nil {
 		return nil, recent, err
@@ -151,7 +153,8 @@ func (c *cleaner) consider(ctx context.Context, name repository.Object, l Leftov
 		}
 		l.Reason = fmt.Sprintf("unfinished since %s", l.Since.UTC().Format(time.RFC3339))
 		if clock.err != nil {
-			l.Kept, l.Reason = true, l.Reason+"; "+clock.err.Error()
+			l.Kept = true
+			l.Reason += "; " + clock.err.Error()
 		}
 	}
 	c.found = append(c.found, l)
@@ -233,7 +236,8 @@ func (c *cleaner) remove(ctx context.Context) error {
 			err = c.Repo.Delete(ctx, l.Key)
 		}
 		if errors.Is(err, store.ErrProtected) {
-			c.found[i].Kept, c.found[i].Reason = true, err.Error()
+			c.found[i].Kept = true
+			c.found[i].Reason = err.Error()
 			continue
 		}
 		c.found[i].Removed = err == nil

@@ -95,7 +95,9 @@ func (d *decider) split() {
 	for _, name := range d.view.Timeline.NeedAll().Backups {
 		assumed[name] = true
 	}
-	h, only, lineage := d.history(), d.only(), ""
+	h := d.history()
+	only := d.only()
+	lineage := "" // which the assumed backups have
 	if h != nil && d.view.Timeline.IsProven() {
 		lineage = h.Last().Lineage
 	}
@@ -145,26 +147,25 @@ func (d *decider) otherHistory(h *timeline.History) string {
 // need applies the rules, and returns what must be read before anything is deleted.
 func (d *decider) need() timeline.Need {
 	d.split()
-	t, hasLog := d.view.Timeline, len(d.Logs) > 0
-	isDoomedBase := func(decision *Decision) bool { return !decision.Keep && decision.Backup.IsFromArchiver() }
+	t := d.view.Timeline
+	hasLog := len(d.Logs) > 0
+	deletes := dooms(d.decisions)
 	switch {
 	case d.history() == nil:
 		return t.NeedAll()
-	case !hasLog && !dooms(d.decisions):
+	case !hasLog && !deletes:
 		return timeline.Need{}
-	case !t.IsProven() && d.Lineage != "", d.history() != t.Current(), hasLog && d.Log > 0, slices.ContainsFunc(d.decisions, isDoomedBase):
-		return t.NeedAll()
-	case dooms(d.decisions) && slices.ContainsFunc(d.decisions, (*Decision).showsWrongClock):
+	case d.needsAllBackups():
 		return t.NeedAll()
 	}
 	var need timeline.Need
 	if !t.IsProven() {
 		need = t.NeedToDelete(doomedNames(d.decisions))
 	}
-	deletes := dooms(d.decisions)
 	for _, decision := range d.decisions {
 		takesRoom := decision.counted || d.MaxSize > 0 // it may displace another backup
-		if decision.Backup.Assumed && (!decision.Keep || takesRoom) && deletes {
+		affectsDeletion := !decision.Keep || takesRoom
+		if deletes && affectsDeletion && decision.Backup.Assumed {
 			need.Backups = append(need.Backups, decision.Backup.Name)
 		}
 	}
@@ -175,6 +176,23 @@ func (d *decider) need() timeline.Need {
 		return d.history().NeedToKeep(d.doomed(), d.now)
 	}
 	return need
+}
+
+// needsAllBackups reports whether the prune depends on something that the names of the unread backups do not show.
+func (d *decider) needsAllBackups() bool {
+	t := d.view.Timeline
+	isDoomedBase := func(decision *Decision) bool { return !decision.Keep && decision.Backup.IsFromArchiver() }
+	switch {
+	case d.Lineage != "" && !t.IsProven(): // which of them have this lineage
+		return true
+	case d.history() != t.Current(): // which of them have this history
+		return true
+	case len(d.Logs) > 0 && d.Log > 0: // which of them begin a window
+		return true
+	case slices.ContainsFunc(d.decisions, isDoomedBase): // which of them can replace this base
+		return true
+	}
+	return dooms(d.decisions) && slices.ContainsFunc(d.decisions, (*Decision).showsWrongClock) // their order
 }
 
 // oldestKept returns the name of the kept backup with which the log begins, unless it has been read.

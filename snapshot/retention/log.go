@@ -28,7 +28,8 @@ func (p *Pruned) trimLog(ctx context.Context, d *decider) error {
 		}
 		t, err := archive.Trim(ctx, d.Repo, d.cluster, own, opts)
 		if t != nil && t.Objects+t.Locked > 0 {
-			p.Logs, changed = append(p.Logs, *t), changed || t.Objects > 0
+			p.Logs = append(p.Logs, *t)
+			changed = changed || t.Objects > 0
 		}
 		if err != nil {
 			return err

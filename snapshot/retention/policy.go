@@ -286,7 +286,7 @@ func (p Policy) limitSize(decisions []*Decision) {
 		return
 	}
 	var total [3]int64 // by minimum rank
-	protected := true
+	protected := true  // up to the last good backup
 	for _, d := range slices.Backward(decisions) {
 		if !d.Keep && p.onlySize() {
 			d.keep("within --max-size")
@@ -295,7 +295,8 @@ func (p Policy) limitSize(decisions []*Decision) {
 			continue
 		}
 		rank := proofRank(d.Backup)
-		if total[rank]+d.Backup.StoredBytes > p.MaxSize && !protected && !d.future && !d.newest {
+		mustStay := protected || d.future || d.newest
+		if total[rank]+d.Backup.StoredBytes > p.MaxSize && !mustStay {
 			d.drop("exceeds --max-size together with the newer backups")
 		} else {
 			for w := range rank + 1 {

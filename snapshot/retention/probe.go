@@ -12,7 +12,7 @@ import (
 
 // prober reads the facts that a plan asks for. It reads those of each backup only once.
 type prober struct {
-	ctx context.Context // of the one plan
+	ctx context.Context // a prober serves one plan
 	*decider
 
 	intact, trusted map[*timeline.Backup]bool

@@ -76,7 +76,8 @@ func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.R
 	for _, d := range p.Decisions {
 		if b := d.Backup; !d.Keep {
 			file.Deleting = append(file.Deleting, b.Attached()...)
-			doomed, objects = append(doomed, d), append(objects, append([]string{b.Key(b.Name + repository.ManifestSuffix)}, b.Attached()...))
+			doomed = append(doomed, d)
+			objects = append(objects, append([]string{b.Key(b.Name + repository.ManifestSuffix)}, b.Attached()...))
 		}
 	}
 	if len(doomed) == 0 {
@@ -84,7 +85,8 @@ func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.R
 	}
 	run, err := runs.Start(repository.NewRun(), file)
 	// Pruning is the remedy for a full disk, and a container often has no folder for the file.
-	if err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EROFS) {
+	hasNoPlaceForFile := errors.Is(err, syscall.ENOSPC) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
+	if err != nil && !hasNoPlaceForFile {
 		return fmt.Errorf("prune: %w", err)
 	}
 	done, err := store.DeleteAll(ctx, repo, objects)

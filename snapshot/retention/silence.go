@@ -94,7 +94,8 @@ func (p *Pruned) spareLogs(clusters []*decider, silent silences, unsure error) {
 	for _, d := range clusters {
 		doubt := cmp.Or(unsure, silent[d.cluster])
 		cutsByAge := d.Log > 0 && d.cutsLog()
-		if doubt == nil || d.Force || !cutsByAge || slices.Contains(p.spared, d.cluster) {
+		trustsTime := doubt == nil || d.Force
+		if trustsTime || !cutsByAge || slices.Contains(p.spared, d.cluster) {
 			continue
 		}
 		p.spared = append(p.spared, d.cluster)

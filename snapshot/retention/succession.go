@@ -16,13 +16,13 @@ import (
 // legacy is what a prune knows about a cluster that another one continues. It is zero for all others.
 type legacy struct {
 	hold *timeline.Hold
-	heir *decider // of its successor, if that is pruned, too
+	heir *decider // the decider of its successor, if that is pruned, too
 	// after is the next newer cluster if the rules count the backups of both together, and later are the backups from there on.
 	after *decider
 	later []*repository.Backup
 	ended time.Time // when it has last stored something
 
-	joint []*Decision // of the rules alone, about its own backups and then the later ones
+	joint []*Decision // what the rules alone decide about its own backups, and then about the later ones
 }
 
 // deciders returns a decider for each cluster to prune. A cluster comes before those that it continues.
@@ -43,17 +43,25 @@ func (o PruneOptions) deciders(ctx context.Context, l *repository.Listing, now t
 		all = append(all, d)
 		return d
 	}
+	includesOldClusters := o.Cluster == "" || o.Continued
+	countsTogether := includesOldClusters && o.Lineage == ""
 	for _, id := range l.Of(o.Cluster).Clusters() {
 		if o.Cluster == "" && s.Successor(id) != "" {
 			continue
 		}
-		heir, continued, inherited := add(id), s.Continued(id), s.Inherited(id, now)
+		heir := add(id)
+		continued := s.Continued(id)
+		inherited := s.Inherited(id, now)
 		after := heir
 		for _, old := range s {
 			switch {
-			case slices.Contains(inherited, old.ID) && o.Lineage == "" && (o.Cluster == "" || o.Continued):
+			case slices.Contains(inherited, old.ID) && countsTogether:
 				d := add(old.ID)
-				d.Saved, d.heir, d.after, d.ended, after = nil, heir, after, old.Last, d
+				d.Saved = nil
+				d.heir = heir
+				d.after = after
+				d.ended = old.Last
+				after = d
 			case slices.Contains(continued, old.ID) && o.Cluster == "":
 				add(old.ID).heir = heir
 			}
@@ -74,7 +82,8 @@ func (d *decider) decideWithLater(ctx context.Context, l *repository.Listing) er
 		unread := make(map[string]bool)
 		for _, later := range d.joint[len(d.inside):] {
 			mayBeVerified := len(l.Records[later.Backup.Name]) > 0
-			if later.Backup.Assumed && (later.counted || d.MaxSize > 0 || mayBeVerified) {
+			mayDisplace := later.counted || d.MaxSize > 0 || mayBeVerified
+			if later.Backup.Assumed && mayDisplace {
 				unread[later.Backup.Name] = true
 			}
 		}
@@ -101,7 +110,8 @@ func (d *decider) loadSuccession(ctx context.Context) error {
 
 // applyRules decides about the backups of the history to prune, which are sorted oldest first.
 func (d *decider) applyRules(inside []*repository.Backup) []*Decision {
-	d.inside, d.joint = inside, nil
+	d.inside = inside
+	d.joint = nil
 	decisions := d.Split(inside, d.now)
 	if slices.ContainsFunc(d.later, (*repository.Backup).Good) {
 		decisions = d.splitWithLater()
@@ -127,7 +137,8 @@ func (d *decider) splitWithLater() (own []*Decision) {
 	for _, joint := range d.joint[:len(d.inside)] {
 		decision := &Decision{Backup: joint.Backup, clock: joint.clock, counted: joint.counted}
 		if joint.Keep {
-			decision.Keep, decision.Reasons = true, joint.Reasons
+			decision.Keep = true
+			decision.Reasons = joint.Reasons
 		}
 		own = append(own, decision)
 	}
@@ -145,6 +156,10 @@ func (d *decider) displaced() string {
 }
 
 // isOutlived reports whether nothing of the cluster is needed, not even its newest backup.
+//
+// No rule ever deletes the newest backup of a history, so each restore would leave one behind for ever. It may go when the rules,
+// applied to this cluster and its successors together, keep none of its backups, when the period of the change log has passed,
+// and when the successors have all that it had: the keys, a verified backup, an examined one, and the files.
 func (d *decider) isOutlived() bool {
 	if len(d.joint) == 0 || len(d.inside) != len(d.Manifests) || d.now.Sub(d.ended) < d.Log {
 		return false
@@ -209,7 +224,8 @@ func (p *Pruned) deleteLog(ctx context.Context, d *decider) (isGone bool, _ erro
 	opts := archive.TrimOptions{StaleAfter: DefaultStaleAfter, Now: d.now, DryRun: d.DryRun}
 	for _, b := range d.inside {
 		if log := d.view.Timeline.LogOf(b.Lineage); log != nil {
-			opts.Lineages, opts.UpTo = append(opts.Lineages, b.Lineage), max(opts.UpTo, log.Last+1)
+			opts.Lineages = append(opts.Lineages, b.Lineage)
+			opts.UpTo = max(opts.UpTo, log.Last+1)
 		}
 	}
 	t, err := archive.Trim(ctx, d.Repo, d.cluster, objects, opts)
