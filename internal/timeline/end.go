@@ -31,7 +31,8 @@ func (h *History) Latest(anyQuorum bool) *Backup {
 func Newest(all []*Backup, fits func(*Backup) bool) (newest *Backup) {
 	hasQuorum := slices.ContainsFunc(all, func(b *Backup) bool { return b.Quorum }) // else the members may have different histories
 	for _, b := range all {
-		if fits(b) && (newest == nil || !hasQuorum || b.Earliest >= newest.Earliest) {
+		isBehind := hasQuorum && newest != nil && b.Earliest < newest.Earliest
+		if fits(b) && !isBehind {
 			newest = b
 		}
 	}
@@ -77,6 +78,9 @@ type End struct {
 }
 
 // End returns the newest state, or nil if no backup is usable. h can be nil.
+//
+// The log that goes furthest need not be that of the latest backup. A job that cannot read gives each backup a lineage of its
+// own, while the archiver continues its log beside it. So all logs of the history are compared.
 func (h *History) End(anyQuorum bool) *End {
 	latest := h.Latest(anyQuorum)
 	if latest == nil {
@@ -87,7 +91,8 @@ func (h *History) End(anyQuorum bool) *End {
 		e.Archived = max(e.Archived, own.Last)
 	}
 	for _, name := range h.logged() {
-		log, base := h.t.logs[name], h.lastBase(name, math.MaxInt64, anyQuorum)
+		log := h.t.logs[name]
+		base := h.lastBase(name, math.MaxInt64, anyQuorum)
 		reach := int64(0)
 		if base != nil {
 			reach = base.Reach()
@@ -95,10 +100,12 @@ func (h *History) End(anyQuorum bool) *End {
 		// The log of a quiet cluster ends with the revision of a backup, but says that it is still current.
 		isQuiet := reach == e.Archived && e.Tip != nil && e.Tip.log() == nil
 		if log.Last > e.Archived || isQuiet {
-			e.Archived, e.Tip = max(e.Archived, log.Last), base
+			e.Archived = max(e.Archived, log.Last)
+			e.Tip = base
 		}
 		if reach > e.Revision {
-			e.Revision, e.Base = reach, base
+			e.Revision = reach
+			e.Base = base
 		}
 	}
 	for _, s := range h.t.suspects() {
@@ -170,12 +177,30 @@ func (h *History) unknownLogs(revision int64) []*Log {
 	return slices.DeleteFunc(slices.Clone(h.t.facts.Logs), func(log *Log) bool { return log.Last < revision || known[log] || h.callsApart(log.Tag) })
 }
 
-// damagedAfter returns the damaged backups that may have a newer state than a usable one and the log after it. The log is
-// complete up to a revision and a time.
+// MayHideNewerState reports whether a backup is damaged, and may have a newer state than the latest usable one. A restore of that
+// one would then lose writes that were saved, so the operator must ask for it.
+//
+// A later time is not enough if the manifest shows a lower revision in the same lineage: that member was just behind. In another
+// lineage, a lower revision may be the newest state after a rollback.
+func (b *Backup) MayHideNewerState(latest *Backup) bool {
+	if !b.IsDamaged() || b.IsOlder(latest) {
+		return false
+	}
+	hasSameLineage := b.Known && b.Lineage != "" && b.Lineage == latest.Lineage
+	return !hasSameLineage || b.Latest >= latest.Earliest
+}
+
+// damagedAfter returns the backups that may hide a newer state than the latest usable one, except those that the log replaces.
+// The log is complete up to a revision and a time.
 func (t *Timeline) damagedAfter(latest *Backup, revision int64, until time.Time) (newer []*Backup) {
+	isInLog := func(b *Backup) bool {
+		if !b.Known { // only its name has a time
+			return b.Created.Unix() < until.Unix()
+		}
+		return b.History() == latest.History() && b.Latest <= revision
+	}
 	for _, b := range t.Backups {
-		isCovered := (b.Known && b.History() == latest.History() && b.Latest <= revision) || (!b.Known && b.Created.Unix() < until.Unix())
-		if b.IsDamaged() && !b.IsOlder(latest) && !isCovered {
+		if b.MayHideNewerState(latest) && !isInLog(b) {
 			newer = append(newer, b)
 		}
 	}
@@ -198,7 +223,9 @@ func (h *History) Bases(anyQuorum bool) []*Backup {
 // compaction, so no other one reaches further back from there.
 func (h *History) FirstWith(revision int64, anyQuorum bool) (first *Backup) {
 	for _, b := range h.Backups {
-		if b.IsUsable(anyQuorum) && b.Earliest >= revision && (first == nil || b.Earliest < first.Earliest) {
+		hasRevision := b.IsUsable(anyQuorum) && b.Earliest >= revision
+		isEarlier := first == nil || b.Earliest < first.Earliest
+		if hasRevision && isEarlier {
 			first = b
 		}
 	}
@@ -208,7 +235,7 @@ func (h *History) FirstWith(revision int64, anyQuorum bool) (first *Backup) {
 // Setback is another history that went further than the newest one. Members that lose their disks start empty with the same
 // cluster ID, and the next backup makes this state the latest.
 type Setback struct {
-	Own, Earlier *End     // of several earlier histories, the one that went furthest
+	Own, Earlier *End     // Earlier belongs to the history that went furthest
 	Lineages     []string // one of each history that went further
 }
 
@@ -219,8 +246,12 @@ func (h *History) Setback(anyQuorum bool) *Setback {
 		return nil
 	}
 	for _, other := range h.t.Histories {
+		if other == h {
+			continue
+		}
 		end := other.End(false)
-		if other == h || end == nil || end.Archived <= s.Own.Revision || other.supersededBy(h) != nil {
+		wentFurther := end != nil && end.Archived > s.Own.Revision
+		if !wentFurther || other.supersededBy(h) != nil {
 			continue
 		}
 		s.Lineages = append(s.Lineages, end.Latest.Lineage)
@@ -241,7 +272,8 @@ const lockRevisions = 10
 // IsEmptied reports whether the newest state is empty, or has only the locks of an archiver.
 func (s *Setback) IsEmptied() bool {
 	hasLog := len(s.Own.Latest.History().t.facts.Logs) > 0
-	return s.Own.Revision == 1 || (s.Own.Revision <= lockRevisions && hasLog && s.Own.Latest.Keys.mayBeLocks())
+	hasOnlyLocks := hasLog && s.Own.Revision <= lockRevisions && s.Own.Latest.Keys.mayBeLocks()
+	return s.Own.Revision == 1 || hasOnlyLocks
 }
 
 // supersededBy returns the backups that say that an operator has replaced the history: later ones, and those of its successor.

@@ -169,12 +169,7 @@ func unusable(all []*Backup, latest *Backup) (newer []*Backup) {
 		case b.Problem == "":
 		case latest == nil:
 			newer = append(newer, b)
-		case b.ClusterID != latest.ClusterID:
-		case b.Schema == 0 && b.CreatedAt.Before(latest.CreatedAt.Truncate(time.Second)): // names have a precision of one second
-		case b.Schema != 0 && !b.Order().After(latest.Order()):
-		case b.Schema != 0 && (!b.Quorum || (b.Lineage == latest.Lineage && b.LatestRevision() < latest.EarliestRevision())):
-			// Its manifest shows that it is not the latest.
-		default:
+		case b.ClusterID == latest.ClusterID && b.Facts().MayHideNewerState(latest.Facts()):
 			newer = append(newer, b)
 		}
 	}
