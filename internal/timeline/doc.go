@@ -1,0 +1,123 @@
+// Package timeline says what the backups and change logs of one cluster ID mean: which backup is the newest, what can be
+// restored, and what may be deleted.
+//
+// # The problem
+//
+// A repository looks like one series of backups, of which the oldest can go. It often is not. A cluster keeps its ID when it is
+// rolled back or reinstalled, and its backup job goes on saving, so the newest backups may be those of an empty cluster, and the
+// oldest ones the only copy of the data. Several hosts save, each by its own clock. Some may write to the store but not read it.
+// Objects get lost, or cannot be read for a while. And the data is usually encrypted, so all that can be known is in the names
+// of the objects and in the manifests.
+//
+// The package has no store, no clock and no wording. It works on the [Facts] that have been read so far. Its Need methods name
+// those that a question still lacks; the caller reads them, makes a new [Timeline], and asks again.
+//
+// # Terms
+//
+// About backups:
+//
+//   - A backup is good if it was taken with quorum and no damage is known. Only good backups count as a copy of the data.
+//   - A lineage is a random name that backups share if a writer has proven that they belong together. A writer without proof
+//     begins a new lineage. A later one may prove that two lineages are one, and records them as joined.
+//   - Two backups contradict each other if no cluster can have had both states: the revision went back, the raft log is too
+//     short, or the fingerprints of their oldest keys do not fit. A writer that finds this calls the other lineage apart.
+//   - A history is a series of lineages without a contradiction. So a lineage needs proof, and a history only the absence of
+//     disproof. The current history has the last backup with quorum.
+//   - A suspect is a backup that comes after the backups of another lineage, with a lower revision than the log of that lineage.
+//     If it was saved after that log had ended, the revision went back. (Suspect clocks, in package retention, are unrelated.)
+//   - A setback is an earlier history that got further than the current one, until an operator supersedes it.
+//   - A vanishing is a backup whose oldest keys the next one lacks. An emptying is a vanishing that also takes most keys.
+//
+// About the change log, which is "the log" in this package:
+//
+//   - Each lineage has at most one log, which consists of parts: segments, or packs of segments. A base is a backup from which
+//     a restore replays the log. The reach of a backup is the last revision to which the log leads from it.
+//   - A window is a span of revisions that can all be restored. It begins with a base. A gap is what is missing before a window.
+//   - A fork is a span of revisions that was archived twice, with different changes.
+//   - A mark says when the cluster had a revision. Marks translate a time into a revision.
+//   - An idle record says that the cluster has stayed at the last revision of the log. A quiet cluster writes no segment, so
+//     without it a complete log would look like one whose archiver has died.
+//   - A [Tip] is a lineage and a revision at which a log ends, for an archiver that resumes. [End.Tip] is the backup that the
+//     furthest log of a history continues.
+//   - An orphan is a log that has lost all its backups.
+//
+// About several cluster IDs in one repository:
+//
+//   - A restored cluster gets a new ID, and may claim to continue the old one. The claim is void if the old cluster stores
+//     anything afterwards. The [Succession] consists of the claims, and decides which cluster the commands follow.
+//   - The [PresumedSuccession] adds the clusters that make no claim, but have taken over the address of one that has ended. It
+//     can raise an alert and keep a backup. It never selects a cluster.
+//
+// # Why a prune deletes nothing that a restore needs
+//
+// The retention rules, in package retention, doom some backups of one history. [Pruning.Plan] can only take backups off that
+// list, and then says where each log is cut. The argument has five steps.
+//
+// 1. A backup is only replaced by a later one of its own history. The rules see one history at a time, and always keep its newest
+// good backup. So the backups of a reinstalled cluster do not displace those from before, however many there are.
+//
+// 2. A later backup does not always have what an earlier one has, even in one history. So the plan also keeps the last backup
+// before an emptying or a rollback, the last one before a vanishing for the [Grace], and the newest files of the nodes.
+//
+// 3. A log is only cut at a backup that stays. With [Pruning.KeepLog], that is a base from before that period, and a later base
+// goes only if a kept one and the log give the same result. Without it, the log stays from the oldest kept backup on. A whole
+// log goes only if a later backup has passed its end.
+//
+// 4. What cannot be read is not taken as absent. An unreadable manifest may be the one that shows a contradiction, so the backups
+// that it may separate from the history stay. Each answer of the [Prober] is false in doubt, which keeps more.
+//
+// 5. A prune does not change what the remaining backups mean. Readers compare neighbors, and a deletion makes new neighbors. So the
+// last step builds the timeline of what would remain, and keeps more backups until that has the same histories and the same
+// alert. Steps 1 to 4 therefore hold for the next prune, too.
+//
+// [Pruning.Check] does not rely on these steps. It compares what can be restored before and after the plan, and the caller
+// deletes nothing if it finds a loss.
+//
+// Package retention deletes more than a plan in two cases, each with guards of its own: an orphan that the operator names, and an
+// old cluster of which the rules keep nothing, because its successor has all that it had.
+//
+// The argument has a limit: a rollback that leaves no contradiction in the manifests is invisible here. A window may then begin
+// with a base that does not fit its log. A restore finds this, because it compares the last change of the base with the log.
+//
+// # An example
+//
+// An archiver saves a base each day. On day 4, all members lose their disks, and start empty with the same cluster ID.
+//
+//	backup  day  revision  lineage  calls apart  log of the lineage
+//	A       1    100       x                     101 to 350
+//	B       2    200       x
+//	C       3    300       x
+//	D       4    5         y        x            6 to 70
+//	E       5    40        y        x
+//	F       6    60        y        x
+//
+// There are two histories, A to C and D to F, with the windows 100 to 350 and 5 to 70. The second one is current, so the latest
+// backup is F, although C has a higher revision. The first one is a setback, because 350 is more than 70.
+//
+// A rule that keeps the last backup dooms D and E, and does not see A, B and C. Without KeepLog, both are deleted, and the log of
+// y is cut before revision 60. With a KeepLog that reaches back to a time between E and F, the plan keeps E, and cuts the log
+// before revision 40.
+//
+// Now suppose that no manifest calls x apart. Readers still find two histories, because the revision goes back from C to D. But
+// one day the new cluster passes revision 350, and its backups may then fit C. Without D, they would seem to continue C, and the
+// rule would delete A, B and C. So the plan keeps D as evidence, although it keeps no log for it.
+//
+// # Where each question is answered
+//
+//	which backups have one history       [New]
+//	which backup is the newest           [Newest], and [Timeline.Latest] for a whole repository
+//	whether a damaged one is newer       [Backup.MayHideNewerState]
+//	how far the log leads from a backup  [Backup.Reach]
+//	where the log ends                   [History.End]
+//	where an archiver resumes            [JointOf]
+//	what can be restored, and the gaps   [Timeline.Windows]
+//	the route to a moment                [Timeline.Resolve], then [Timeline.Route]
+//	whether the cluster has lost writes  [History.Setback]
+//	which keys have vanished             [History.Vanishings]
+//	whether the cluster was emptied      [History.Emptying]
+//	which cluster continues which        [Succession.Successor]
+//	which clusters have had its place    [PresumedSuccession.Of]
+//	which backup has the files           [Backup.BetterFiles]
+//	what pruning must keep               [Pruning.Plan], and [History.Stays] without rules
+//	what a deletion would lose           [Timeline.Losses]
+package timeline
