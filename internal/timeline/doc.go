@@ -77,7 +77,8 @@
 // old cluster of which the rules keep nothing, because its successor has all that it had.
 //
 // The argument has a limit: a rollback that leaves no contradiction in the manifests is invisible here. A window may then begin
-// with a base that does not fit its log. A restore finds this, because it compares the last change of the base with the log.
+// with a base that does not fit its log. A restore finds this, because it compares the last change of the base with the log,
+// so a prune keeps the part with that change. If that part is lost, too, nothing shows the rollback.
 //
 // # An example
 //

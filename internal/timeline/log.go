@@ -167,6 +167,12 @@ func (l *Log) lastPart(s Span) (last *Part) {
 	return last
 }
 
+// isCutRightAfter reports whether a cut deletes the part that ends with a revision, and keeps the one that begins after it.
+func (l *Log) isCutRightAfter(revision, before int64) bool {
+	i := slices.IndexFunc(l.Parts, func(p Part) bool { return p.Last >= before })
+	return i >= 0 && l.Parts[i].First == revision+1 && l.lastPart(Span{revision, revision}) != nil
+}
+
 // forkIn returns the first revision of the first fork that affects a span, or 0.
 func (l *Log) forkIn(s Span) int64 {
 	for _, fork := range l.Forks {

@@ -118,6 +118,9 @@ func (p Pruning) Plan() *Plan {
 		step(n)
 	}
 	n.keepEvidence((*planner).keepWitnesses, (*planner).keepAnswerAboutKeys)
+	for i, cut := range n.plan.Cuts {
+		n.plan.Cuts[i].Before = n.keepLastChange(cut)
+	}
 	return n.plan
 }
 
@@ -318,6 +321,25 @@ func (n *planner) keepBeforeGap(lineage string, first int64) int64 {
 		return base.Earliest
 	}
 	return first
+}
+
+// keepLastChange returns the revision before which a log is really cut: it also keeps the part with the last change of a backup
+// that the rest of the log continues directly.
+//
+// A backup from before the cut can stay without its log, for example for its files. If the first part that remains happens to
+// begin right after it, a restore still uses it as a base. But an ordinary backup may have been rolled back, see canBeginLog, and
+// a restore can only find this by comparing its last change with the log. Without that part, the restore would succeed with a
+// state that has never existed.
+func (n *planner) keepLastChange(cut Cut) (before int64) {
+	log := n.History.t.logs[cut.Lineage]
+	before = cut.Before
+	for _, b := range n.History.Bases(false) { // the part that stays for one backup may begin right after the next one
+		isOrdinary := b.Lineage == cut.Lineage && !b.FromArchiver
+		if isOrdinary && n.stays(b) && log.isCutRightAfter(b.Latest, before) {
+			before = b.Latest
+		}
+	}
+	return before
 }
 
 // windowBases decides which backups of a window can replace others, together with the log. The window itself only shows that
