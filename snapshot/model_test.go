@@ -89,6 +89,17 @@ type restored struct {
 	err     error
 	said    string // notes and warnings, or the error and its hint
 	omitted *repository.Omitted
+	instead *restored // after errRolledBack, the restore from another base; nil if no other base leads to the revision
+}
+
+// orInstead returns the result for an operator who takes another base if the first one was rolled back.
+func (r restored) orInstead() restored { return *cmp.Or(r.instead, &r) }
+
+// breaksPromise reports whether a restore fails that list or a hint has offered. They read no data, so they cannot know that a
+// base was rolled back. If another base leads to the revision, the restore from that one counts.
+func (r restored) breaksPromise() bool {
+	err := r.orInstead().err
+	return err != nil && !errors.Is(err, errRolledBack) && !errors.Is(err, errUndetectable)
 }
 
 func (r restored) String() string {
@@ -113,10 +124,9 @@ func (s *simulation) restore(name string, opts repository.OpenOptions) restored 
 		err = s.askWitness(o.Manifest)
 	}
 	switch {
-	case errors.Is(err, errRolledBack) && !s.hurt:
-		s.checkOtherBase(o)
-		return restored{err: err, said: err.Error()}
-	case errors.Is(err, errNeverExisted) && !s.hurt: // else the segment that shows the rollback may be lost
+	case errors.Is(err, errRolledBack):
+		return restored{err: err, said: err.Error(), instead: s.restoreFromOtherBase(o, name == "latest")}
+	case errors.Is(err, errNeverExisted):
 		s.fail("%s with %+v: %v", name, opts.Moment, err)
 	case err != nil:
 		return restored{err: err, said: err.Error()}
@@ -138,7 +148,11 @@ func (s *simulation) restore(name string, opts repository.OpenOptions) restored 
 var (
 	errCompacted    = errors.New("the database has compacted this revision")
 	errNeverExisted = errors.New("the restored state has never existed")
-	errRolledBack   = fmt.Errorf("the base contradicts the change log, or else %w", errNeverExisted)
+	errRolledBack   = errors.New("the base contradicts the change log")
+	// errUndetectable is the only wrong restore that the model accepts. The base was taken just before a rollback, and the log
+	// continues it with the changes after that rollback. Only the change with the revision of the base could show this, and that
+	// is lost. A restore cannot refuse each such base, because a backup must make the log before it unnecessary.
+	errUndetectable = errors.New("the base was rolled back, and the segment that shows this is lost")
 )
 
 // replay compares the last change of a base with the log, like a restore, and then applies the log.
@@ -150,7 +164,11 @@ func (s *simulation) replay(log *archive.Log, base *state, revision int64) (*sta
 	now := base
 	err = log.Each(s.Context(), base.revision, revision, func(change *mvccdb.Record) error {
 		id, err := strconv.Atoi(string(change.Value))
-		if err == nil && s.states[id].parent != now {
+		switch {
+		case err != nil, s.states[id].parent == now:
+		case now == base && s.hasLostChange(log.Lineage, base.revision):
+			err = errUndetectable
+		default:
 			err = errNeverExisted
 		}
 		now = s.states[id]
@@ -175,13 +193,44 @@ func (s *simulation) askWitness(m *repository.Manifest) error {
 	return err
 }
 
-// checkOtherBase checks that the backup which a refusal recommends leads to the revision.
-func (s *simulation) checkOtherBase(o *repository.Opened) {
-	if spare := o.Older(s.repo.url); spare != "" {
-		if got := s.restore(path.Base(spare), repository.OpenOptions{Moment: repository.Moment{Revision: o.Revision}}); got.err != nil {
-			s.fail("%s was rolled back, and %s says: %v", o.Name, spare, got)
+// restoreFromOtherBase restores the revision after its base was refused because of a rollback. It returns nil only if no backup
+// leads there. If the restore has chosen the base itself, its refusal must recommend the other one, and that advice must work.
+func (s *simulation) restoreFromOtherBase(o *repository.Opened, wasChosen bool) *restored {
+	if s.repo.unreadable != "" { // any command may fail now
+		return nil
+	}
+	log := &archive.Log{Repository: s.repo, ClusterID: s.cluster, Lineage: o.Manifest.Lineage}
+	other := s.trueBase(log, o.Revision)
+	if spare := path.Base(o.Older(s.repo.url)); s.backups[spare] != nil {
+		if _, err := log.CheckAfter(s.Context(), s.backups[spare].revision, o.Revision); err == nil || !s.hurt {
+			other = spare
+		}
+	} else if other != "" && wasChosen && o.Changes != nil {
+		s.fail("%s was rolled back, and the refusal does not recommend %s", o.Name, other)
+	}
+	if other == "" {
+		return nil
+	}
+	got := s.restore(other, repository.OpenOptions{Moment: repository.Moment{Revision: o.Revision}})
+	if got.err != nil && !errors.Is(got.err, errUndetectable) {
+		s.fail("%s was rolled back, and %s says: %v", o.Name, other, got)
+	}
+	return &got
+}
+
+// trueBase returns the name of a good backup from which a log leads to the true state at a revision, or "".
+func (s *simulation) trueBase(log *archive.Log, revision int64) string {
+	all, err := repository.List(s.Context(), s.repo, s.cluster)
+	s.must(err)
+	for _, b := range all {
+		if !b.Good() || b.Lineage != log.Lineage || b.Revision >= revision {
+			continue
+		}
+		if _, err := s.replay(log, s.backups[b.Name], revision); err == nil {
+			return b.Name
 		}
 	}
+	return ""
 }
 
 func (s *simulation) restoreLatest(m repository.Moment) restored {
@@ -257,7 +306,7 @@ func (s *simulation) checkListed(r report) {
 				}
 			}
 			got := s.restore(name, repository.OpenOptions{Moment: repository.Moment{Revision: revision}})
-			if got.err != nil && !errors.Is(got.err, errNeverExisted) {
+			if got.breaksPromise() {
 				s.fail("list shows revision %d, but %s says: %v", revision, name, got)
 			}
 		}
@@ -267,12 +316,12 @@ func (s *simulation) checkListed(r report) {
 // checkEnd checks that list, age, verify and restore agree on the end, and that a restore behind it warns.
 func (s *simulation) checkEnd(r report, latest, end restored) {
 	switch moment := r.NewestMoment(s.cluster); {
-	case len(r.Windows) == 0, moment == "", errors.Is(end.err, errNeverExisted):
-	case moment == "end" && end.err != nil:
+	case len(r.Windows) == 0, moment == "":
+	case moment == "end" && end.breaksPromise():
 		s.fail("list recommends @end, which says: %v", end)
 	case moment != "end":
 		revision, err := strconv.ParseInt(moment, 10, 64)
-		if got := s.restoreLatest(repository.Moment{Revision: revision}); err != nil || got.err != nil {
+		if got := s.restoreLatest(repository.Moment{Revision: revision}); err != nil || got.breaksPromise() {
 			s.fail("list recommends @%s, which says: %v", moment, got)
 		}
 	}
@@ -319,13 +368,14 @@ func (s *simulation) checkOmitted(latest, end restored) {
 	if o.Base != "" {
 		advised = s.restore(o.Base, repository.OpenOptions{Moment: repository.Moment{Revision: o.Revision}})
 	}
-	if !errors.Is(advised.err, errNeverExisted) && (advised.err != nil || advised.revision != o.Revision) {
+	advised = advised.orInstead()
+	if advised.breaksPromise() || (advised.err == nil && advised.revision != o.Revision) {
 		s.fail("a restore recommends %+v, which says: %v", o, advised)
 	}
 }
 
 var (
-	restoreCommand = regexp.MustCompile(`snapshot restore (\S*)/(\S+)(?: --plan)?(?: --to-revision (\d+))?`)
+	restoreCommand = regexp.MustCompile(`snapshot restore (\S*)/(\S+)(?: --plan| --dry-run)?(?: --to-revision (\d+))?`)
 	clusterFolder  = regexp.MustCompile(`/([0-9a-f]{16})$`)
 	namedBackup    = regexp.MustCompile(`(?:usable backup is|name it:) (?:\S*/)?([^\s;]+)`)
 )
@@ -334,7 +384,8 @@ var (
 func (s *simulation) checkAdvice(text string) {
 	check := func(name string, opts repository.OpenOptions) {
 		got := s.restore(name, opts)
-		if got.err != nil && !errors.Is(got.err, errNeverExisted) && (!opts.OlderOK || !errors.Is(got.err, repository.ErrEmptied)) {
+		mayRefuse := opts.OlderOK && errors.Is(got.err, repository.ErrEmptied)
+		if got.breaksPromise() && !mayRefuse {
 			s.fail("the advice in\n%s\nfails: %v", text, got)
 		}
 	}

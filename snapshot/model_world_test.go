@@ -11,6 +11,7 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -211,6 +212,7 @@ type simulation struct {
 	skew     time.Duration              // of the clock of the next save
 	skewed   bool                       // a clock has been wrong
 	hurt     bool                       // an object was lost, or has been unreadable
+	hurtKeys []string                   // the keys of these objects
 	runs     int
 	steps    []string
 	warnings []string
@@ -442,7 +444,26 @@ func (s *simulation) pick() string {
 	keys := slices.Clone(s.repo.keys)
 	slices.SortStableFunc(keys, func(a, b string) int { return s.repo.objects[b].Modified.Compare(s.repo.objects[a].Modified) })
 	s.hurt = true
-	return append(keys, "nothing")[s.IntN(1+s.IntN(1+len(keys)))]
+	key := append(keys, "nothing")[s.IntN(1+s.IntN(1+len(keys)))]
+	s.hurtKeys = append(s.hurtKeys, key)
+	return key
+}
+
+var segmentName = regexp.MustCompile(`/log/(\d+)-(\d+)-([0-9a-f]+)-`)
+
+// hasLostChange reports whether an object of the log with one revision of a lineage was lost, or has been unreadable.
+func (s *simulation) hasLostChange(lineage string, revision int64) bool {
+	return slices.ContainsFunc(s.hurtKeys, func(key string) bool {
+		name := segmentName.FindStringSubmatch(key)
+		if name == nil || name[3] != timeline.Tag(lineage) {
+			return false
+		}
+		first, err := strconv.ParseInt(name[1], 10, 64)
+		s.must(err)
+		last, err := strconv.ParseInt(name[2], 10, 64)
+		s.must(err)
+		return first <= revision && revision <= last
+	})
 }
 
 func (s *simulation) lose() {
