@@ -291,6 +291,16 @@ func (c *checker) checkTrailer(ctx context.Context) error {
 	return nil
 }
 
+// CheckTrailer compares the SHA-256 at the end of the file with the database, and checks nothing else.
+func (db *DB) CheckTrailer(ctx context.Context) (Trailer, error) {
+	if !db.HasTrailer() {
+		return TrailerNone, nil
+	}
+	c := &checker{db: db}
+	err := c.checkTrailer(ctx)
+	return c.report.Trailer, err
+}
+
 // sum returns the SHA-256 of the database.
 func (db *DB) sum(ctx context.Context) (sum [sha256.Size]byte, err error) {
 	const piece = 128 << 10 // bytes; fits into the processor's cache

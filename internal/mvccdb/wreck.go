@@ -232,6 +232,25 @@ func (p *page) ending(i, end, pageSize int) Ending {
 	return OnForeignPage
 }
 
+// IsBlank reports whether a page or one of its overflow pages is all zeros, or lies behind the end of the file.
+func (w *Wreck) IsBlank(id uint64) (bool, error) {
+	var b []byte
+	for at, last := id, id; at <= last; at++ {
+		if at >= w.pageCount() {
+			return true, nil
+		}
+		var err error
+		b, err = w.pages.ReadPages(Run{First: at, Count: 1}, b)
+		if err != nil || allZero(b) {
+			return true, err
+		}
+		if h := parseHeader(b); at == id && h.beginsTreePage(id) {
+			last += min(uint64(h.overflow), streamOverflow)
+		}
+	}
+	return false, nil
+}
+
 // ZerosIn is DB.ZerosIn for a record of any leaf.
 func (w *Wreck) ZerosIn(r *Record) (Zeros, error) { return w.pages.ZerosIn(r) }
 

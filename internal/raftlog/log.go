@@ -42,6 +42,8 @@ type Log struct {
 	Parents map[uint64]Position
 	// Founded means that the log begins with a new, empty cluster, and not with a restore.
 	Founded bool
+	// Restored means that the log begins with a restore. Both are false if its beginning is purged or damaged.
+	Restored bool
 
 	segments []*segment
 }

@@ -68,7 +68,9 @@ func read(ctx context.Context, dir string, names []string) (_ *Log, err error) {
 			return nil, err
 		}
 	}
-	r.Founded = r.Founded && len(r.Entries) > 0 && r.Entries[0].Index == 1
+	hasBeginning := len(r.Entries) > 0 && r.Entries[0].Index == 1
+	r.Founded = r.Founded && hasBeginning
+	r.Restored = r.Restored && hasBeginning
 	if commit := r.Commit(); commit > r.Last.Index && r.Hidden == 0 {
 		r.fault(r.segment.end, Uncounted, fmt.Sprintf("it ends at entry %d, but records entry %d as committed, so its end is missing", r.Last.Index, commit))
 	}
@@ -278,7 +280,9 @@ func (r *reader) add(rec record, data []byte, at int64) bool {
 // addState adds a hard state. The first one of a restored member has a vote in the first term, which has no election.
 func (r *reader) addState(s *raftpb.HardState) {
 	if !r.begun {
-		r.begun, r.Founded = true, (s.GetTerm() == 1 && s.GetVote() == 0) || (s.GetTerm() > 1 && len(r.Faults) == 0)
+		r.begun = true
+		r.Restored = s.GetTerm() == 1 && s.GetVote() != 0
+		r.Founded = (s.GetTerm() == 1 && !r.Restored) || (s.GetTerm() > 1 && len(r.Faults) == 0)
 	}
 	r.Term = max(r.Term, s.GetTerm())
 	r.Commits[s.GetTerm()] = max(r.Commits[s.GetTerm()], s.GetCommit())

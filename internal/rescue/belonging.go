@@ -5,170 +5,194 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
-// sortSources puts the newest member first, so that the order of the arguments decides nothing but the history.
-func (r *rescue) sortSources() {
-	end := func(s *source) raftlog.Position {
-		if s.log == nil {
-			return raftlog.Position{}
-		}
-		return s.log.Last
-	}
-	slices.SortStableFunc(r.sources, func(a, b *source) int {
-		return cmp.Or(end(b).Compare(end(a)), cmp.Compare(b.appliedIndex(), a.appliedIndex()), cmp.Compare(a.memberID(), b.memberID()), cmp.Compare(a.path, b.path))
-	})
+// related is the sources that are of the history of the first one. No later step sees any other source.
+type related struct {
+	history *history
+	written *written
+	sources []*source // the newest first, so that the order of the arguments decides nothing but the history
+	files   []*file   // in the same order
+	ties    map[*file]tie
+	unused  []Finding
 }
 
-func (r *rescue) filesWhere(holds func(*file) bool) (files []*file) {
-	for _, s := range r.sources {
-		for _, f := range s.files {
-			if holds(f) {
-				files = append(files, f)
-			}
+// tie says how a database file is tied to the history.
+type tie int
+
+const (
+	foreign   tie = iota
+	sameLog       // the index in the file is that of an entry of the history
+	restored      // the history begins with a restore of this backup
+	unchecked     // there is nothing to compare it with, and it is all that is left
+)
+
+// relate decides which sources are of the history. It first joins the WALs, and then compares each other source with
+// these members.
+func relate(ctx context.Context, all []*source) (*related, error) {
+	members, unused, err := joinMembers(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	known, err := newReference(ctx, members)
+	if err != nil {
+		return nil, err
+	}
+	r := &related{history: known.history, written: known.written, ties: map[*file]tie{}, unused: unused}
+	for _, s := range all {
+		isMember := slices.Contains(members, s)
+		if s.log != nil && !isMember {
+			continue
 		}
+		belongs := isMember
+		why := "it has neither a database nor a WAL"
+		for _, f := range s.files {
+			var t tie
+			t, why, err = known.tieOf(ctx, f)
+			if err != nil {
+				return nil, err
+			}
+			if isMember && t != restored {
+				t = sameLog
+			}
+			r.ties[f] = t
+			belongs = belongs || t != foreign
+		}
+		if belongs {
+			r.sources = append(r.sources, s)
+		} else {
+			r.unused = append(r.unused, Finding{s.path, why})
+		}
+	}
+	slices.SortStableFunc(r.sources, func(a, b *source) int {
+		return cmp.Or(b.end().Compare(a.end()), cmp.Compare(r.appliedIndexOf(b), r.appliedIndexOf(a)), cmp.Compare(a.memberID(), b.memberID()), cmp.Compare(a.path, b.path))
+	})
+	r.files = slices.DeleteFunc(filesOf(r.sources), func(f *file) bool { return r.ties[f] == foreign })
+	return r, nil
+}
+
+func filesOf(sources []*source) (files []*file) {
+	for _, s := range sources {
+		files = append(files, s.files...)
 	}
 	return files
 }
 
-func (r *rescue) memberFiles() []*file {
-	return r.filesWhere(func(f *file) bool { return f.source.isMember })
+// end returns the last entry in the WAL of a source, or zero.
+func (s *source) end() raftlog.Position {
+	if s.log == nil {
+		return raftlog.Position{}
+	}
+	return s.log.Last
 }
 
-// relatedFiles returns the files that are known to have the history.
-func (r *rescue) relatedFiles() []*file {
-	return r.filesWhere(func(f *file) bool { return f.source.isMember || f.isRelated })
+// indexOf returns the last entry of the history that a file claims to contain.
+func (r *related) indexOf(f *file) uint64 {
+	if t := r.ties[f]; t == restored || t == foreign {
+		return 0
+	}
+	return f.state.ConsistentIndex
+}
+
+// appliedIndexOf returns the highest such entry in the files of a source.
+func (r *related) appliedIndexOf(s *source) (index uint64) {
+	for _, f := range s.files {
+		index = max(index, r.indexOf(f))
+	}
+	return index
+}
+
+// lastKnownIndex returns the index of the last entry of which any source knows.
+func (r *related) lastKnownIndex() uint64 {
+	last := max(r.history.tip.Index, r.history.commit)
+	for _, s := range r.sources {
+		last = max(last, r.appliedIndexOf(s), s.snapIndex)
+	}
+	return last
+}
+
+// joinMembers returns the first source with those whose WALs continue it, and says why it leaves out the other WALs.
+func joinMembers(ctx context.Context, all []*source) (members []*source, unused []Finding, err error) {
+	members = []*source{all[0]}
+	waiting := slices.DeleteFunc(slices.Clone(all[1:]), func(s *source) bool { return s.log == nil })
+	for len(waiting) > 0 {
+		i, why, err := nextToJoin(ctx, members, waiting)
+		if err != nil {
+			return nil, nil, err
+		}
+		if why == "" {
+			members = append(members, waiting[i])
+		} else {
+			unused = append(unused, Finding{waiting[i].path, why})
+		}
+		waiting = slices.Delete(waiting, i, i+1)
+	}
+	return members, unused, nil
+}
+
+// nextToJoin selects a waiting source, and says why its WAL cannot be joined, or "". A common request is the best
+// evidence, so those sources come first. Each of them can connect further ones.
+func nextToJoin(ctx context.Context, members, waiting []*source) (i int, why string, err error) {
+	for i, s := range waiting {
+		isShared := false
+		for _, log := range logsOf(members) {
+			shared, conflict := compareLogs(log, s.log)
+			if conflict != "" {
+				return i, "it has another history than " + log.Dir + ": " + conflict, nil
+			}
+			isShared = isShared || shared
+		}
+		if isShared {
+			return i, "", nil
+		}
+	}
+	for i, s := range waiting {
+		if isLinked, err := linksByDatabase(ctx, members, s); isLinked || err != nil {
+			return i, "", err
+		}
+	}
+	return 0, "nothing shows that it has the history of " + members[0].path, nil
+}
+
+func logsOf(sources []*source) (logs []*raftlog.Log) {
+	for _, s := range sources {
+		if s.log != nil {
+			logs = append(logs, s.log)
+		}
+	}
+	return logs
+}
+
+// linksByDatabase reports whether a source is of the history although its WAL has no entry in common with it, like a
+// member that was down for long. A database of the side that is ahead must then be tied to the WAL of the other side.
+// If the members have no WAL, their databases are compared with that of the source.
+func linksByDatabase(ctx context.Context, members []*source, s *source) (bool, error) {
+	logs := logsOf(members)
+	if len(logs) == 0 && !hasRecords(filesOf(members)) {
+		return true, nil
+	}
+	withLog, others := []*source{s}, members
+	if len(logs) > 0 && join(logs).tip.Index < s.log.Last.Index {
+		withLog, others = others, withLog
+	}
+	known, err := newReference(ctx, withLog)
+	if err != nil {
+		return false, err
+	}
+	for _, f := range filesOf(others) {
+		t, _, err := known.tieOf(ctx, f)
+		if err != nil {
+			return false, err
+		}
+		isFirstBackup := t == restored && len(logs) == 0
+		if t == sameLog || isFirstBackup {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 func hasRecords(files []*file) bool {
 	return slices.ContainsFunc(files, func(f *file) bool { return len(f.records) > 0 })
-}
-
-// agreement counts the revisions that two groups of files have in common.
-type agreement struct{ equal, different int }
-
-// compareFiles ignores differences that a torn value explains, or a free page from before a restore.
-func compareFiles(own, others []*file) (a agreement) {
-	counts := func(rec *record) bool { return !rec.isTorn && (!rec.isLoose || len(rec.file.leaves) == 0) }
-	for _, f := range own {
-		for _, other := range others {
-			for i := range f.records {
-				rec := &f.records[i]
-				for _, same := range copiesOf(other.records, rec.rev) {
-					mayBeTorn := rec.key == same.key && (rec.isLong || same.isLong)
-					switch {
-					case rec.equals(&same):
-						a.equal++
-					case counts(rec) && counts(&same) && !mayBeTorn:
-						a.different++
-					}
-				}
-			}
-		}
-	}
-	return a
-}
-
-// isLinked reports whether the WAL of a source has the history, although it has no entry in common with the joined ones.
-func (r *rescue) isLinked(ctx context.Context, joined []*raftlog.Log, s *source) (bool, error) {
-	own := r.memberFiles()
-	found := compareFiles(own, s.files)
-	switch {
-	case found.different > 0 && found.different >= found.equal:
-		return false, nil
-	case len(joined) == 0 && (found.equal > 0 || !hasRecords(own)):
-		return true, nil
-	}
-	// Common records are not enough, because a restore keeps them. The member that is ahead must have a write of the other.
-	behind, ahead := join([]*raftlog.Log{s.log}), own
-	if known := join(joined); len(joined) > 0 && known.tip.Index < behind.tip.Index {
-		behind, ahead = known, s.files
-	}
-	w, err := readWritten(ctx, behind.steps)
-	if err != nil {
-		return false, err
-	}
-	return slices.ContainsFunc(ahead, func(f *file) bool {
-		index := f.state.ConsistentIndex
-		isContinued := (behind.at(index+1) != nil && index < w.firstPut) || w.refersTo(f)
-		return w.putsAnyOf(f) || (len(joined) == 0 && isContinued && slices.Contains(f.state.MemberIDs(), s.log.MemberID))
-	}), nil
-}
-
-// checkBelonging says why a backup, or the database of a member without a WAL, is not known to have the history of
-// the first source, or returns "".
-func (r *rescue) checkBelonging(b *base, w *window) (string, error) {
-	known, err := r.sharesMember(b.state)
-	if err != nil || !known {
-		return "it is from another cluster than " + r.first.path + ", or from before a restore", err
-	}
-	if w.hasPuts() && (!b.isMatched || !b.isConfirmed) {
-		return "its last writes are not those in the WAL, so it has another history", nil
-	}
-	if b.isMatched {
-		b.file.isRelated = true
-		return "", nil
-	}
-	upTo, after := r.history.split(b.index)
-	found := compareFiles(r.memberFiles(), []*file{b.file})
-	isBeforeAllWrites := (len(upTo) == len(w.entries) && len(upTo) > 0) || (len(upTo) == 0 && len(after) > 0 && after[0].Index == b.index+1)
-	isKnown := found.equal > 0 || r.written.refersTo(b.file)
-	if len(upTo) > 0 && !isBeforeAllWrites { // common records are not enough: a restore begins a new WAL, and keeps the records
-		isKnown = r.written.putsAnyOf(b.file) && (found.equal > 0 || len(after) > 0)
-	}
-	unknown := "nothing shows that it has the history of " + r.first.path
-	switch {
-	case found.different > 0 && (!isBeforeAllWrites || found.different >= found.equal):
-		return "its records differ from those in " + r.first.path + ", so it has another history", nil
-	case isKnown || isBeforeAllWrites:
-		b.file.isRelated = isKnown && found.different == 0
-	case !hasRecords(r.memberFiles()) && len(upTo) == 0: // it is all that is left
-		b.doubt = b.name + " is used, but " + unknown
-	default:
-		return unknown + "; to use it anyway, restore it", nil
-	}
-	return "", nil
-}
-
-// adoptDamaged decides whether the records of a file without a WAL and without a usable tree are of the history.
-func (r *rescue) adoptDamaged(f *file) error {
-	if len(f.holes) == 0 && !f.isRefuted && len(f.state.Damage) == 0 {
-		return nil
-	}
-	known, err := r.sharesMember(f.state)
-	if err != nil || (!known && len(f.state.Members) > 0) {
-		return err
-	}
-	found := compareFiles(r.memberFiles(), []*file{f})
-	upTo, _ := r.history.split(f.state.ConsistentIndex)
-	f.isRelated = found.different == 0 && (r.written.putsAnyOf(f) || (found.equal > 0 && len(upTo) == 0))
-	if i := slices.IndexFunc(r.Unused, func(u Finding) bool { return u.Path == f.path }); f.isRelated && i >= 0 {
-		r.damage(f.path, r.Unused[i].What)
-		r.Unused = slices.Delete(r.Unused, i, i+1)
-	}
-	return nil
-}
-
-// sharesMember reports whether a database contains or leads to a member of the history, or whether no such member is known.
-func (r *rescue) sharesMember(state *mvccdb.State) (bool, error) {
-	var known []uint64
-	for _, l := range r.history.logs {
-		if l.MemberID != 0 {
-			known = append(known, l.MemberID)
-		}
-	}
-	for _, f := range r.memberFiles() {
-		known = append(known, f.state.MemberIDs()...)
-	}
-	_, after := r.history.split(state.ConsistentIndex)
-	later := *state
-	var err error
-	later.Members, err = membersAfter(state.Members, after)
-	if err != nil {
-		return false, err
-	}
-	ids := append(later.MemberIDs(), state.MemberIDs()...)
-	return len(known) == 0 || slices.ContainsFunc(ids, func(id uint64) bool { return slices.Contains(known, id) }), nil
 }

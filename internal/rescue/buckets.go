@@ -6,17 +6,15 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
-// buckets contains the elements of the small buckets of a salvage.
+// buckets contains the elements of the small buckets of a database, by bucket and key.
 type buckets map[string]map[string][]byte
 
 // readBuckets takes each small bucket from the newest tree in which it is whole, or else what is left of it.
@@ -27,14 +25,16 @@ func (s *salvage) readBuckets(ctx context.Context) error {
 	}
 	lost := map[string]bool{}
 	for _, name := range []string{mvccdb.AuthBucket, mvccdb.UsersBucket, mvccdb.RolesBucket, mvccdb.LeaseBucket, mvccdb.ClusterBucket} {
-		s.buckets[name], lost[name] = map[string][]byte{}, true
+		s.buckets[name] = map[string][]byte{}
+		lost[name] = true
 		for i, tree := range trees {
 			intact, isWhole, err := intactElements(ctx, tree, name)
 			if err != nil {
 				return err
 			}
 			if isWhole || len(s.buckets[name]) == 0 {
-				s.buckets[name], lost[name] = intact, !isWhole || i > 0
+				s.buckets[name] = intact
+				lost[name] = !isWhole || i > 0
 			}
 			if isWhole {
 				break
@@ -55,6 +55,25 @@ func (s *salvage) readBuckets(ctx context.Context) error {
 	return nil
 }
 
+// readBucket returns copies of the intact elements of a small bucket, and whether these are all.
+func readBucket(ctx context.Context, tree *mvccdb.DB, name string) (all []mvccdb.Element, isWhole bool, err error) {
+	exists, isDamaged := false, false
+	opts := mvccdb.Options{Buckets: []string{name}, Workers: 1, Warning: func(*mvccdb.Damage) { isDamaged = true }}
+	opts.Damage = func(*mvccdb.Damage) error {
+		isDamaged = true
+		return nil
+	}
+	err = mvccdb.Scan(ctx, tree, opts, func(b *mvccdb.Batch) (struct{}, error) {
+		exists = true
+		for _, e := range b.Elements {
+			e.RawKey, e.RawValue = bytes.Clone(e.RawKey), bytes.Clone(e.RawValue)
+			all = append(all, e)
+		}
+		return struct{}{}, nil
+	}, func(struct{}) error { return nil })
+	return all, exists && !isDamaged, err
+}
+
 // intactElements returns the elements of a small bucket that etcd can decode, and whether these are all.
 func intactElements(ctx context.Context, tree *mvccdb.DB, name string) (map[string][]byte, bool, error) {
 	elements, isWhole, err := readBucket(ctx, tree, name)
@@ -73,30 +92,6 @@ func (b buckets) hasLease(id int64) bool { return b[mvccdb.LeaseBucket][leaseKey
 
 func (b buckets) addLease(id, ttl int64) {
 	b[mvccdb.LeaseBucket][leaseKey(id)], _ = proto.Marshal(&leasepb.Lease{ID: id, TTL: ttl}) // never fails
-}
-
-// permits judges whether a user may write a key. Except for root, it may have been different at the time of the write.
-func (b buckets) permits(name string, key []byte) verdict {
-	var user authpb.User
-	stored := b[mvccdb.UsersBucket][name]
-	switch {
-	case name == "root":
-		return yes
-	case name == "":
-		return no
-	case stored == nil || proto.Unmarshal(stored, &user) != nil || slices.Contains(user.GetRoles(), "root"):
-		return likely
-	}
-	for _, roleName := range user.GetRoles() {
-		var role authpb.Role
-		_ = proto.Unmarshal(b[mvccdb.RolesBucket][roleName], &role) // intactElements has checked it
-		for _, p := range role.GetKeyPermission() {
-			if p.GetPermType() != authpb.Permission_READ && (raftlog.Write{Key: p.GetKey(), End: p.GetRangeEnd()}).Covers(key) {
-				return likely
-			}
-		}
-	}
-	return unlikely
 }
 
 // emptyBuckets returns the buckets of a new member.

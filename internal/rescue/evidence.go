@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"slices"
 	"sort"
-
-	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
-// evidence is what all sources of the history show, whatever became of their trees.
+// evidence is what the pages of all sources show, whatever became of their trees.
 type evidence struct {
 	records []record // by revision; several may have the same one
 	anchors []anchor // in their order
-	backups []*base  // whose SHA-256 matches
+	// refuted are the files whose last commit is readable, but contradicts the WAL. etcd may have started with such a
+	// tree, and written records that are not true.
+	refuted    []*file
+	divergence *divergence // nil if the members agree
+	// shifted has the keys of the records that dropShifted has removed, with the last entry that has made one.
+	shifted map[uint64]uint64
 }
 
 // anchor is an entry whose revision is known, because it alone puts the value of a record.
@@ -22,42 +25,76 @@ type anchor struct {
 	hash     uint64
 }
 
-func (r *rescue) gatherEvidence(bases []*base) error {
-	r.evidence = evidence{}
-	files := r.relatedFiles()
-	for _, f := range files {
-		if len(r.records) == 0 {
-			r.records = f.records
-		} else {
-			r.records = merge(r.records, f.records)
-		}
+func (r *related) gatherEvidence(refuted []*file) (evidence, error) {
+	e := evidence{refuted: refuted, shifted: map[uint64]uint64{}}
+	for _, f := range r.files {
+		e.records = merge(e.records, f.records)
 	}
-	for _, b := range bases {
-		if b.isProven && !b.isSpare && slices.Contains(files, b.file) {
-			r.backups = append(r.backups, b)
-		}
-	}
-	r.anchors = findAnchors(r.records, r.written)
-	for i := range r.records {
-		for j := i + 1; j < len(r.records) && r.records[j].rev == r.records[i].rev; j++ {
-			if err := r.markTorn(&r.records[i], &r.records[j]); err != nil {
-				return err
+	for copies := range eachRevision(e.records) {
+		for i := range copies {
+			for j := range i {
+				if err := r.markTorn(&copies[j], &copies[i]); err != nil {
+					return e, err
+				}
 			}
 		}
 	}
-	return nil
+	for _, f := range refuted {
+		e.dropShifted(f, r.written)
+	}
+	e.divergence = findDivergence(e.records, r.written, refuted)
+	if e.divergence != nil {
+		e.records = slices.DeleteFunc(slices.Clone(e.records), e.divergence.excludes)
+	}
+	e.anchors = findAnchors(e.records, r.written)
+	return e, nil
 }
 
-// markTorn finds the torn one of two different copies of a record: there, the difference begins with a page.
-func (r *rescue) markTorn(a, b *record) error {
+// dropShifted removes the records that etcd has written at wrong revisions after it had started with a refuted tree.
+//
+// Such a record is too low: a client had read its revision before the entry that has made it. The wrong revisions begin
+// after the last earlier one that a client has read, or that is older than the WAL. No value is lost, because the WAL has
+// the requests of these records.
+func (e *evidence) dropShifted(f *file, w *written) {
+	isTooLow := func(rec record) bool {
+		index := w.onlyPutOf(&rec)
+		return index > 0 && rec.rev.Main <= w.highestReadUpTo(index)
+	}
+	first := slices.IndexFunc(f.records, func(rec record) bool { return !rec.isLoose && isTooLow(rec) })
+	if first < 0 {
+		return
+	}
+	since := int64(0)
+	for _, rec := range slices.Backward(f.records[:first]) {
+		isRead := func(e expectation) bool { return e.key == rec.key && e.revision == rec.rev.Main }
+		isPutInTree := !rec.isLoose && !rec.isDeletion
+		if isPutInTree && (!w.hasPut(&rec) || slices.ContainsFunc(w.expected, isRead)) {
+			since = rec.rev.Main + 1
+			break
+		}
+	}
+	e.records = slices.DeleteFunc(slices.Clone(e.records), func(rec record) bool {
+		isLater := !rec.isLoose && rec.rev.Main >= since && (rec.isDeletion || w.hasPut(&rec))
+		isShifted := rec.file == f && (isLater || isTooLow(rec))
+		if isShifted {
+			e.shifted[rec.key] = max(e.shifted[rec.key], w.onlyPutOf(&rec))
+		}
+		return isShifted
+	})
+}
+
+// markTorn finds the torn one of two different copies of a record. An overflow page of another commit makes a value
+// differ from the beginning of that page on. Copies lie at different offsets, so that is the case in only one of them.
+func (r *related) markTorn(a, b *record) error {
 	const chance = 8 // so many bytes at the beginning of a page may be equal nevertheless
-	if a.key != b.key || a.hash == b.hash || a.isTorn || b.isTorn {
+	differ := a.key == b.key && a.hash != b.hash
+	if !differ || a.isTorn || b.isTorn {
 		return nil
 	}
 	first, errA := a.load()
 	second, errB := b.load()
-	if errA != nil || errB != nil || len(first.RawValue) != len(second.RawValue) {
-		return cmp.Or(errA, errB)
+	if err := cmp.Or(errA, errB); err != nil || len(first.RawValue) != len(second.RawValue) {
+		return err
 	}
 	at := 0
 	for at < len(first.RawValue) && first.RawValue[at] == second.RawValue[at] {
@@ -65,18 +102,27 @@ func (r *rescue) markTorn(a, b *record) error {
 	}
 	inA, errA := a.file.PlaceInPage(&first, at)
 	inB, errB := b.file.PlaceInPage(&second, at)
-	a.isTorn = inA < chance && inB >= chance && !a.isSummed() && !r.written.has(a)
-	b.isTorn = inB < chance && inA >= chance && !b.isSummed() && !r.written.has(b)
+	a.isTorn = inA < chance && inB >= chance && !r.hasChecksum(a)
+	b.isTorn = inB < chance && inA >= chance && !r.hasChecksum(b)
 	return cmp.Or(errA, errB)
 }
 
+// hasChecksum reports whether a checksum covers the value of a record: that of a backup, or that of an entry.
+func (r *related) hasChecksum(rec *record) bool { return rec.isSummed() || r.written.hasPut(rec) }
+
+// merge merges sorted records. It does not copy the records of a single file.
 func merge(a, b []record) []record {
+	if len(a) == 0 {
+		return b
+	}
 	all := make([]record, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
 		if a[0].rev.Compare(b[0].rev) <= 0 {
-			all, a = append(all, a[0]), a[1:]
+			all = append(all, a[0])
+			a = a[1:]
 		} else {
-			all, b = append(all, b[0]), b[1:]
+			all = append(all, b[0])
+			b = b[1:]
 		}
 	}
 	return append(append(all, a...), b...)
@@ -88,8 +134,8 @@ func findAnchors(records []record, w *written) []anchor {
 	var all []anchor
 	for i := range records {
 		rec := &records[i]
-		if entries := w.puts[rec.hash]; entries.First > 0 && entries.First == entries.Last && !rec.isDeletion && !w.kept[rec.key] {
-			all = append(all, anchor{entries.First, rec.rev.Main, rec.hash})
+		if index := w.onlyPutOf(rec); index > 0 {
+			all = append(all, anchor{index, rec.rev.Main, rec.hash})
 		}
 	}
 	// An entry adds at most one revision, so the index of a later anchor is at least as far ahead of its revision.
@@ -98,7 +144,7 @@ func findAnchors(records []record, w *written) []anchor {
 		return cmp.Or(cmp.Compare(a.revision, b.revision), cmp.Compare(b.index, a.index))
 	})
 	all = slices.CompactFunc(all, func(a, b anchor) bool { return a.index == b.index && a.revision == b.revision })
-	var ends []int // of the best series of each length
+	var ends []int // the last anchor of the best series of each length
 	before := make([]int, len(all))
 	for i, a := range all {
 		n := sort.Search(len(ends), func(n int) bool { return lead(all[ends[n]]) > lead(a) })
@@ -118,15 +164,4 @@ func findAnchors(records []record, w *written) []anchor {
 		}
 	}
 	return series
-}
-
-// laterRecords returns the records after an outcome. With any of them, it is not complete.
-func (r *rescue) laterRecords(o *outcome) []record {
-	later := from(r.records, mvccdb.Revision{Main: o.report.Revision + 1})
-	// The free pages of a backup can have writes that followed it, and a restore keeps these pages.
-	isJustRestored := r.history.at(1) != nil && !r.history.isFounded() && len(r.Damage) == 0
-	if isJustRestored && (r.written.lastWrite == 0 || o.hasForeignRecords) {
-		return slices.DeleteFunc(slices.Clone(later), func(rec record) bool { return rec.isLoose })
-	}
-	return later
 }

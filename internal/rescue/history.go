@@ -22,97 +22,12 @@ type history struct {
 	steps  []step // by index; damage leaves holes
 	tip    raftlog.Position
 	commit uint64 // the highest index that any member knew to be committed
-	// passwords are the hashes that entries set. Before 3.5, each member hashed passwords itself.
-	passwords map[string]bool
 }
 
 // step is an entry of the history.
 type step struct {
 	*raftlog.Entry
 	committed bool
-}
-
-// joinLogs sets r.history. It drops the WALs that do not belong to the first source.
-func (r *rescue) joinLogs(ctx context.Context) error {
-	var joined []*raftlog.Log
-	var waiting []*source
-	for _, s := range r.sources {
-		if s.log == nil || len(s.log.Entries) == 0 {
-			s.log = nil
-			continue
-		}
-		switch foreign, err := s.hasForeignLog(); {
-		case err != nil:
-			return err
-		case foreign:
-			r.damage(s.log.Dir, "the WAL belongs to member "+output.ID(s.log.MemberID)+", which is not in the database")
-			s.log = nil
-		default:
-			waiting = append(waiting, s)
-		}
-	}
-	for len(waiting) > 0 {
-		i, why, err := r.nextToJoin(ctx, joined, waiting)
-		if err != nil {
-			return err
-		}
-		if s := waiting[i]; why != "" {
-			r.Unused = append(r.Unused, Finding{s.log.Dir, why})
-			s.log = nil
-		} else {
-			joined, s.isMember = append(joined, s.log), true
-		}
-		waiting = slices.Delete(waiting, i, i+1)
-	}
-	r.history = join(joined)
-	return nil
-}
-
-// hasForeignLog reports whether the database of a source knows nothing of the member that wrote its WAL.
-func (s *source) hasForeignLog() (bool, error) {
-	id, unknown := s.log.MemberID, false
-	for _, f := range s.files {
-		if id == 0 || slices.Contains(f.state.MemberIDs(), id) {
-			return false, nil
-		}
-		unknown = unknown || (len(f.state.Members) > 0 && len(f.state.Damage) == 0)
-	}
-	for i := range s.log.Entries {
-		if e := &s.log.Entries[i]; unknown && e.Type == raftpb.EntryConfChange && e.Index > s.appliedIndex() {
-			request, err := e.Request()
-			if err != nil || request.Change.GetNodeId() == id {
-				return false, err
-			}
-		}
-	}
-	return unknown, nil
-}
-
-// nextToJoin selects a source, and says why its WAL cannot be joined, or "". Clusters that are created with the
-// same flags have the same IDs, so only a common entry or write proves a common history.
-func (r *rescue) nextToJoin(ctx context.Context, joined []*raftlog.Log, waiting []*source) (i int, why string, err error) {
-	if waiting[0] == r.first {
-		return 0, "", nil
-	}
-	for i, s := range waiting {
-		isShared := false
-		for _, known := range joined {
-			shared, conflict := compareLogs(known, s.log)
-			if conflict != "" {
-				return i, "it has another history than " + known.Dir + ": " + conflict, nil
-			}
-			isShared = isShared || shared
-		}
-		if isShared {
-			return i, "", nil
-		}
-	}
-	for i, s := range waiting {
-		if isLinked, err := r.isLinked(ctx, joined, s); isLinked || err != nil {
-			return i, "", err
-		}
-	}
-	return 0, "nothing shows that it has the history of " + r.first.path, nil
 }
 
 // compareLogs reports whether two logs have a request in common, and describes their first contradiction.
@@ -122,20 +37,26 @@ func compareLogs(a, b *raftlog.Log) (shared bool, conflict string) {
 	}
 	inA := join([]*raftlog.Log{a})
 	for _, s := range join([]*raftlog.Log{b}).steps {
-		switch other := inA.at(s.Index); {
-		case other == nil:
-		case other.Term == s.Term && other.Sum != s.Sum, other.Term != s.Term && other.committed && s.committed:
-			return false, fmt.Sprintf("entry %d differs", s.Index)
-		case other.Term == s.Term && s.Type == raftpb.EntryNormal && s.Size > 0: // a request contains a time
-			shared = true
+		other := inA.at(s.Index)
+		if other == nil {
+			continue
 		}
+		isReplacement := other.Term != s.Term && (!other.committed || !s.committed)
+		if isReplacement {
+			continue
+		}
+		if other.Term != s.Term || other.Sum != s.Sum {
+			return false, fmt.Sprintf("entry %d differs", s.Index)
+		}
+		isRequest := s.Type == raftpb.EntryNormal && s.Size > 0 // its ID contains a time, so two clusters never share one
+		shared = shared || isRequest
 	}
 	return shared, ""
 }
 
 // join joins the logs of one history.
 func join(logs []*raftlog.Log) *history {
-	h := &history{logs: logs, passwords: map[string]bool{}}
+	h := &history{logs: logs}
 	commits, parents := map[uint64]uint64{}, map[uint64]raftlog.Position{}
 	for _, l := range logs {
 		for term, index := range l.Commits {
@@ -217,6 +138,11 @@ func (h *history) missing(first, last uint64) uint64 {
 // isFounded reports whether the history begins with a new, empty cluster.
 func (h *history) isFounded() bool {
 	return slices.ContainsFunc(h.logs, func(l *raftlog.Log) bool { return l.Founded })
+}
+
+// isRestored reports whether the history begins with a restore.
+func (h *history) isRestored() bool {
+	return slices.ContainsFunc(h.logs, func(l *raftlog.Log) bool { return l.Restored })
 }
 
 // eachRequest calls visit with the request of each step.

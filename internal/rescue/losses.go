@@ -41,18 +41,22 @@ func (r *rescue) listLater(ctx context.Context, o *outcome) error {
 	if err := r.listLaterRecords(o); err != nil {
 		return err
 	}
-	var later []step
-	for _, l := range r.history.logs {
+	later := r.history.entriesAfter(o.base.reach)
+	r.listHoles(o.base.reach, later)
+	return r.listWrites(ctx, later)
+}
+
+// entriesAfter returns the entries of all WALs after an index, also those that are not known to be of the history.
+func (h *history) entriesAfter(index uint64) (later []step) {
+	for _, l := range h.logs {
 		for i := range l.Entries {
-			if e := &l.Entries[i]; e.Index > o.base.reach && !e.Replaced {
+			if e := &l.Entries[i]; e.Index > index && !e.Replaced {
 				later = append(later, step{Entry: e})
 			}
 		}
 	}
 	slices.SortStableFunc(later, func(a, b step) int { return cmp.Compare(a.Index, b.Index) })
-	later = slices.CompactFunc(later, func(a, b step) bool { return a.Position == b.Position })
-	r.listHoles(o.base.reach, later)
-	return r.listWrites(ctx, later)
+	return slices.CompactFunc(later, func(a, b step) bool { return a.Position == b.Position })
 }
 
 // listWrites adds the writes of steps to the losses.
@@ -84,13 +88,17 @@ func (r *rescue) listHoles(index uint64, steps []step) {
 
 // listLaterRecords adds the records that are newer than an outcome.
 func (r *rescue) listLaterRecords(o *outcome) error {
-	later := r.laterRecords(o)
+	later := o.later
 	for _, rec := range later {
 		stored, err := rec.load()
 		if err != nil {
 			return err
 		}
-		r.lose(map[bool]Kind{false: LostWrite, true: LostDeletion}[rec.isDeletion], string(stored.Key))
+		if rec.isDeletion {
+			r.lose(LostDeletion, string(stored.Key))
+		} else {
+			r.lose(LostWrite, string(stored.Key))
+		}
 	}
 	if len(later) > 0 {
 		r.LostRevisions = append(r.LostRevisions, Range{uint64(o.report.Revision) + 1, uint64(later[len(later)-1].rev.Main)})

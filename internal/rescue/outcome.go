@@ -29,197 +29,14 @@ type outcome struct {
 	base        *base
 	name        string // in the scratch folder
 	report      *mvccdb.Report
-	fingerprint [sha256.Size]byte // of keys, history, leases, users and roles
+	fingerprint [sha256.Size]byte // a hash of its keys, their history, leases, users and roles
 
-	doubt        string // why it may not be a true state, "" if nothing speaks against it
+	later        []record // the records after its revision; with any of them, it is not complete
+	doubt        string   // why it may not be a true state, "" if nothing speaks against it
 	doubtfulKeys []string
-	witnesses    []*base // that lead to the same fingerprint, without copies of each other
-	isProven     bool    // checksums cover one of them
-	// hasForeignRecords means that a free page has its last revision from another history.
-	hasForeignRecords bool
 }
 
-// bestOutcome returns the newest outcome that is a true state, and the newest one that may not be. Both may be nil.
-func (r *rescue) bestOutcome(ctx context.Context, bases []*base) (exact, doubtful *outcome, err error) {
-	slices.SortStableFunc(bases, func(a, b *base) int { return cmp.Compare(b.reach, a.reach) })
-	for len(bases) > 0 {
-		n := 1
-		for n < len(bases) && bases[n].reach == bases[0].reach {
-			n++
-		}
-		best, err := r.elect(ctx, bases[:n])
-		if err != nil || (best != nil && best.doubt == "") {
-			return best, doubtful, err
-		}
-		doubtful, bases = cmp.Or(doubtful, best), bases[n:]
-	}
-	return nil, doubtful, nil
-}
-
-// elect builds bases that reach the same entry, and returns the outcome with the best evidence, or nil.
-func (r *rescue) elect(ctx context.Context, bases []*base) (*outcome, error) {
-	var rivals []*outcome
-	for len(bases) > 0 {
-		n := 1
-		if len(bases) > 1 && bases[1].file == bases[0].file {
-			n = 2
-		}
-		isSettled := len(rivals) == 1 && rivals[0].doubt == ""
-		if b := bases[0]; b.file == nil && isSettled && sizeOf(b.steps) > windowBytes {
-			break // another check is not worth the time
-		}
-		o, err := r.outcomeOfFile(ctx, bases[:n])
-		if err != nil {
-			return nil, err
-		}
-		bases = bases[n:]
-		if o != nil {
-			rivals = r.addVote(rivals, o)
-		}
-	}
-	if len(rivals) == 0 {
-		return nil, nil
-	}
-	slices.SortStableFunc(rivals, func(a, b *outcome) int { return cmp.Compare(b.weight(), a.weight()) })
-	best := rivals[0]
-	if len(best.witnesses) > 1 || best.isProven {
-		best.doubt, best.doubtfulKeys = "", nil
-	}
-	for _, other := range rivals[1:] {
-		// A tree that fits the WAL and has more revisions than a replay shows that this etcd applies entries differently.
-		isAhead := other.doubt == "" && other.report.Revision > best.report.Revision
-		if len(best.witnesses) > len(other.witnesses) || (best.isProven && !isAhead) {
-			r.reject(other.base, "its content differs from the result of "+best.base.name+", which has better evidence")
-		} else if err := r.doubt(ctx, best, other); err != nil {
-			return nil, err
-		}
-	}
-	return best, nil
-}
-
-func sizeOf(steps []step) (size int64) {
-	for _, s := range steps {
-		size += int64(s.Size)
-	}
-	return size
-}
-
-// weight orders rivals.
-func (o *outcome) weight() int {
-	weight := 2 * len(o.witnesses)
-	if o.doubt == "" {
-		weight++
-	}
-	if o.isProven {
-		weight += 1 << 20
-	}
-	return weight
-}
-
-// addVote adds an outcome to the rivals, or its vote to an equal one.
-func (r *rescue) addVote(rivals []*outcome, o *outcome) []*outcome {
-	o.witnesses, o.isProven = []*base{o.base}, o.base.isProven && o.doubt == ""
-	for _, same := range rivals {
-		if same.fingerprint == o.fingerprint {
-			if !slices.ContainsFunc(same.witnesses, o.base.isCopyOf) {
-				same.witnesses = append(same.witnesses, o.base)
-			}
-			same.isProven = same.isProven || o.isProven
-			r.discard(o)
-			return rivals
-		}
-	}
-	return append(rivals, o)
-}
-
-// doubt records that nothing decides between two outcomes.
-func (r *rescue) doubt(ctx context.Context, o, other *outcome) error {
-	o.doubt = fmt.Sprintf("%s and %s lead to different states, and nothing shows which one is true", o.base.name, other.base.name)
-	live := map[string]uint64{}
-	for _, each := range []*outcome{o, other} {
-		own := map[string]uint64{}
-		err := r.eachRecord(ctx, each, func(rec *mvccdb.Record) {
-			own[string(rec.Key)] = hashOf(rec.RawKey, rec.RawValue)
-			if rec.Tombstone {
-				delete(own, string(rec.Key))
-			}
-		})
-		if err != nil {
-			return err
-		}
-		for key, hash := range own {
-			live[key] ^= hash
-		}
-	}
-	for key, difference := range live {
-		if difference != 0 {
-			o.doubtfulKeys = append(o.doubtfulKeys, key)
-		}
-	}
-	return nil
-}
-
-// outcomeOfFile returns the outcome of one or two trees of a file, or nil.
-func (r *rescue) outcomeOfFile(ctx context.Context, bases []*base) (*outcome, error) {
-	var built []*outcome
-	for _, b := range bases {
-		o, err := r.build(ctx, b)
-		if err != nil {
-			return nil, err
-		}
-		if o != nil {
-			built = append(built, o)
-		}
-	}
-	if len(built) == 2 && built[0].fingerprint == built[1].fingerprint {
-		r.discard(built[1])
-		built = built[:1]
-	}
-	var proven []*outcome
-	for _, o := range built {
-		found, err := r.refute(ctx, o)
-		if err != nil {
-			return nil, err
-		}
-		if found == nil {
-			proven = append(proven, o)
-			continue
-		}
-		if found.lacksKeys {
-			o.base.refuteTree()
-		}
-		r.reject(o.base, found.what)
-		r.discard(o)
-	}
-	switch len(proven) {
-	case 0:
-		return nil, nil
-	case 1:
-		return proven[0], nil
-	}
-	return r.decide(ctx, proven[0], proven[1])
-}
-
-// decide selects between the different outcomes of the last and the previous commit of a file. Either the first has
-// a stale page, or a later commit has reused a page of the second. A reused page can only add later writes, which
-// change the revisions, or continue a compaction.
-func (r *rescue) decide(ctx context.Context, newer, older *outcome) (*outcome, error) {
-	state := newer.base.state
-	isStale := newer.report.Revision == older.report.Revision && newer.report.State.Auth() == older.report.State.Auth() &&
-		state.ScheduledCompact == state.FinishedCompact
-	if isStale {
-		r.reject(newer.base, "the last commit is not the result of the previous one and the WAL: a page is stale")
-		r.discard(newer)
-		return older, nil
-	}
-	if older.report.LiveKeys > newer.report.LiveKeys { // a key too many does less harm than a lost one
-		newer, older = older, newer
-	}
-	defer r.discard(older)
-	return newer, r.doubt(ctx, newer, older)
-}
-
-// build copies a base and applies its steps. It returns nil if the base turns out to be unusable.
+// build copies a base and applies its steps. The error is an unusableError if that refutes the base.
 func (r *rescue) build(ctx context.Context, b *base) (*outcome, error) {
 	r.step("applying the WAL to %s", b.name)
 	size := 2 * sizeOf(b.steps)
@@ -230,28 +47,19 @@ func (r *rescue) build(ctx context.Context, b *base) (*outcome, error) {
 			return repack.New(b.tree.PageSize()).Finish(ctx, out, b.tree, func() bool { return true }, func([]mvccdb.Run) {})
 		}
 	}
-	o, err := r.create(ctx, b, size, write, func(a *replay.Applier) error {
-		if fault, err := probe(ctx, a, b.idle); err != nil {
+	return r.create(ctx, b, size, write, func(a *replay.Applier) error {
+		if err := probe(ctx, a, b.idle); err != nil {
 			return err
-		} else if fault != "" {
-			return errors.New(fault)
 		}
-		for _, s := range b.steps {
-			e, err := s.Load()
-			if err == nil {
-				err = cmp.Or(a.Apply(e), context.Cause(ctx))
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
+		return r.applySteps(ctx, a, b)
 	})
-	if unusable, ok := errors.AsType[*unusableError](err); ok {
-		r.reject(b, unusable.Error())
-		return nil, nil
+}
+
+func sizeOf(steps []step) (size int64) {
+	for _, s := range steps {
+		size += int64(s.Size)
 	}
-	return o, err
+	return size
 }
 
 // unusableError means that the data has caused an error, and not this machine.
@@ -355,7 +163,7 @@ func (r *rescue) inspect(ctx context.Context, o *outcome, f *os.File) error {
 			return err
 		}
 		for _, e := range elements {
-			fmt.Fprintf(sum, "%s %q %s\n", name, e.RawKey, r.history.meaningOf(name, e.RawValue))
+			fmt.Fprintf(sum, "%s %q %s\n", name, e.RawKey, r.written.meaningOf(name, e.RawValue))
 		}
 	}
 	sum.Sum(o.fingerprint[:0])
@@ -363,14 +171,14 @@ func (r *rescue) inspect(ctx context.Context, o *outcome, f *os.File) error {
 }
 
 // meaningOf returns the part of a record that is the same in all members, and in all versions of etcd.
-func (h *history) meaningOf(bucket string, value []byte) string {
+func (w *written) meaningOf(bucket string, value []byte) string {
 	var user authpb.User
 	var role authpb.Role
 	var text bytes.Buffer
 	switch {
 	case bucket == mvccdb.UsersBucket && proto.Unmarshal(value, &user) == nil:
 		fmt.Fprintf(&text, "%q", user.GetRoles())
-		if h.passwords[string(user.GetPassword())] {
+		if w.passwords[string(user.GetPassword())] {
 			text.Write(user.GetPassword())
 		}
 	case bucket == mvccdb.RolesBucket && proto.Unmarshal(value, &role) == nil:

@@ -1,11 +1,3 @@
-// Package rescue recovers the data of an etcd cluster from damaged data directories, and writes it as a snapshot.
-// It changes none of its sources.
-//
-// The WALs of all sources are joined to one history. A base is a state from which this history can be applied: a tree
-// of a database file, a backup, or the empty database of a new cluster. Only meta pages have a checksum, so a tree
-// with stale or reused pages can look whole. Each base is therefore compared with the entries that it claims to
-// contain (fit.go), its outcome with every readable record of the history (proof.go), and the outcomes of all bases
-// with each other (outcome.go). If no outcome passes, each key gets its newest record or write instead (salvage.go).
 package rescue
 
 import (
@@ -116,35 +108,40 @@ func (r *Rescued) Keep(path string) (err error) {
 // Close removes the snapshot, unless it was kept.
 func (r *Rescued) Close() error { return r.folder.Remove() }
 
-// rescue is one run.
+// rescue is one run. Each step of the argument sets one of its parts, which later steps only read.
 type rescue struct {
 	Report
-	opts    Options
-	folder  *scratch.Folder
-	built   int     // number of databases in folder so far
-	first   *source // it defines the history
-	sources []*source
-	history *history
-	written *written
+	*related
 	evidence
+	opts   Options
+	folder *scratch.Folder
+	built  int // number of databases in folder so far
 }
 
 // Run recovers the best possible state of the first source. Damage is not an error.
-func Run(ctx context.Context, sources []Source, opts Options) (_ *Rescued, err error) {
+func Run(ctx context.Context, from []Source, opts Options) (_ *Rescued, err error) {
 	r := &rescue{opts: opts}
 	r.opts.Log = cmp.Or(opts.Log, zap.NewNop())
+	var sources []*source
 	defer func() {
-		r.close()
+		for _, s := range sources {
+			s.close()
+		}
 		if err != nil && r.folder != nil {
 			err = errors.Join(err, r.folder.Remove())
 		}
 	}()
-	for _, s := range sources {
-		err := r.open(ctx, s)
-		if len(r.sources) > 1 && (errors.Is(err, datadir.ErrNotFound) || errors.Is(err, mvccdb.ErrNotDatabase)) {
-			r.Unused = append(r.Unused, Finding{s.Path, "it is neither a data directory nor a database"})
-		} else if err != nil {
+	for _, each := range from {
+		r.step("reading %s", each.Path)
+		s, err := open(ctx, each, opts.Lock)
+		isSomethingElse := errors.Is(err, datadir.ErrNotFound) || errors.Is(err, mvccdb.ErrNotDatabase)
+		switch {
+		case isSomethingElse && len(sources) > 0:
+			r.Unused = append(r.Unused, Finding{each.Path, "it is neither a data directory nor a database"})
+		case err != nil:
 			return nil, err
+		default:
+			sources = append(sources, s)
 		}
 	}
 	kind := scratch.Kind{Prefix: ".etcdkit-rescue-", Marker: "in-use"}
@@ -152,6 +149,9 @@ func Run(ctx context.Context, sources []Source, opts Options) (_ *Rescued, err e
 	r.folder, err = kind.New(opts.Scratch)
 	if err != nil {
 		return nil, fmt.Errorf("create a folder for the rescued database: %w", err)
+	}
+	if err := r.read(ctx, sources); err != nil {
+		return nil, err
 	}
 	best, err := r.recover(ctx)
 	if err != nil {
@@ -167,100 +167,98 @@ func Run(ctx context.Context, sources []Source, opts Options) (_ *Rescued, err e
 	return &Rescued{Report: r.Report, folder: r.folder, name: best.name}, nil
 }
 
-// read reads the records and the writes of all sources.
-func (r *rescue) read(ctx context.Context) (err error) {
-	for _, f := range r.filesWhere(func(*file) bool { return true }) {
-		r.step("reading the pages of %s", f.path)
-		if err := f.readIntact(ctx); err != nil {
-			return fmt.Errorf("%s: %w", f.path, err)
+// read reads the pages of all sources, and keeps the sources that are of the history.
+func (r *rescue) read(ctx context.Context, sources []*source) (err error) {
+	for _, s := range sources {
+		for _, f := range s.files {
+			r.step("reading the pages of %s", f.path)
+			if err := f.readPages(ctx); err != nil {
+				return fmt.Errorf("%s: %w", f.path, err)
+			}
 		}
 	}
-	if err := r.joinLogs(ctx); err != nil {
+	r.related, err = relate(ctx, sources)
+	if err != nil {
 		return err
 	}
-	r.sortSources()
-	r.written, err = readWritten(ctx, r.history.steps)
-	return err
+	for _, f := range r.files {
+		if why := tooNew(f.state); why != "" {
+			return fmt.Errorf("%s: %s", f.path, why)
+		}
+	}
+	r.Unused = append(r.Unused, r.unused...)
+	for _, s := range r.sources {
+		for _, f := range s.damage {
+			r.damage(f.Path, f.What)
+		}
+	}
+	return nil
 }
 
 // recover returns the best outcome and sets the result, or returns nil.
 func (r *rescue) recover(ctx context.Context) (*outcome, error) {
-	if err := r.read(ctx); err != nil {
-		return nil, err
-	}
-	bases, err := r.findBases(ctx)
+	bases, refuted, err := r.findBases(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := r.gatherEvidence(bases); err != nil {
-		return nil, err
-	}
-	exact, doubtful, err := r.bestOutcome(ctx, bases)
+	r.evidence, err = r.gatherEvidence(refuted)
 	if err != nil {
 		return nil, err
 	}
-	if exact != nil {
-		if r.reachesEnd(exact.base) && len(r.laterRecords(exact)) == 0 {
+	if d := r.divergence; d != nil {
+		r.reportDivergence(d)
+		bases = slices.DeleteFunc(bases, func(b *base) bool { return slices.Contains(d.losers, b.file) })
+	}
+	c, err := r.choose(ctx, bases)
+	if err != nil {
+		return nil, err
+	}
+	if o := c.exact; o != nil {
+		if r.reachesEnd(o.base) && len(o.later) == 0 {
 			r.Result = Complete
-			return exact, nil
+			return o, nil
 		}
-		hasNewer := r.hasNewer(exact)
-		if exact.report.Revisions > 0 && (!hasNewer || !r.opts.Newest) { // an empty database is no earlier state worth having
-			r.Result, r.HasNewer = Earlier, hasNewer
-			r.explainEarlier(exact)
-			return exact, r.listLater(ctx, exact)
-		}
-	}
-	if doubtful != nil {
-		r.reason("%s", doubtful.doubt)
-		r.lose(Doubtful, doubtful.doubtfulKeys...)
-	}
-	for _, o := range []*outcome{exact, doubtful} {
-		if o == nil {
-			continue
+		hasNewer := r.hasNewer(o)
+		prefersPartial := hasNewer && r.opts.Newest
+		if o.report.Revisions > 0 && !prefersPartial { // an empty database is no earlier state worth having
+			r.Result = Earlier
+			r.HasNewer = hasNewer
+			r.explainEarlier(o)
+			return o, r.listLater(ctx, o)
 		}
 		r.discard(o)
-		if f := o.base.file; f != nil && !slices.Contains(r.relatedFiles(), f) {
-			f.isRelated = true
-			if err := r.gatherEvidence(bases); err != nil {
-				return nil, err
-			}
-		}
+	}
+	if o := c.doubtful; o != nil {
+		r.reason("%s", o.doubt)
+		r.lose(Doubtful, o.doubtfulKeys...)
+		r.discard(o)
 	}
 	r.Result = Partial
-	return r.salvage(ctx)
+	return r.salvage(ctx, bases, slices.Concat(refuted, c.refuted))
 }
 
 // hasNewer reports whether a record or a committed write after an outcome can be read.
 func (r *rescue) hasNewer(o *outcome) bool {
+	if len(o.later) > 0 {
+		return true
+	}
 	_, after := r.history.split(o.base.reach)
-	return len(r.laterRecords(o)) > 0 || (len(after) > 0 && after[0].Index <= r.written.lastWrite && o.base.mayApply(after[0]))
+	return o.base.reach < r.written.lastWrite && o.base.mayApply(after[0])
 }
 
 // reachesEnd reports whether a base reaches the end of the history, and whether this end is the true one.
 func (r *rescue) reachesEnd(b *base) bool { return b.hasMajority && b.reach >= r.lastKnownIndex() }
 
-// lastKnownIndex returns the index of the last entry of which any source knows.
-func (r *rescue) lastKnownIndex() uint64 {
-	last := max(r.history.tip.Index, r.history.commit)
-	for _, s := range r.sources {
-		if s.isMember || slices.ContainsFunc(s.files, func(f *file) bool { return f.isRelated }) {
-			last = max(last, s.appliedIndex(), s.snapIndex)
-		}
-	}
-	return last
-}
-
 // explainEarlier says why a true state is not complete.
 func (r *rescue) explainEarlier(o *outcome) {
-	b, h := o.base, r.history
+	b := o.base
 	voters := len(votersOf(b.members))
 	switch {
-	case len(h.logs) == 0:
+	case len(r.history.logs) == 0:
 		r.reason("without a WAL, writes after this revision may be lost")
 	case r.reachesEnd(b):
-		r.reason("the WAL has lost its end: %s has later records", r.laterRecords(o)[0].file.path)
-	case b.reach < r.lastKnownIndex() && h.at(b.reach+1) == nil:
+		r.reason("the WAL has lost its end: %s has later records", o.later[0].file.path)
+	case b.reach < r.lastKnownIndex() && r.history.at(b.reach+1) == nil:
 		r.reason("entry %d cannot be read, so no later entry can be applied", b.reach+1)
 	case voters > 1:
 		r.reason("the WALs of %d of %d voters were read to their ends; the others may have later writes, so only entries that are known to be committed were applied",
@@ -273,8 +271,11 @@ func (r *rescue) explainEarlier(o *outcome) {
 // describe completes the report, and appends the SHA-256 to the database of an outcome.
 func (r *rescue) describe(ctx context.Context, o *outcome) error {
 	b := o.base
-	r.Revision, r.Keys, r.From = o.report.Revision, o.report.LiveKeys, b.name
-	r.Members, r.Unseen = b.members, b.unseen
+	r.Revision = o.report.Revision
+	r.Keys = o.report.LiveKeys
+	r.From = b.name
+	r.Members = b.members
+	r.Unseen = b.unseen
 	if b.reach > b.index {
 		r.Applied = Range{b.index + 1, b.reach}
 	}

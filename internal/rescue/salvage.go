@@ -27,13 +27,16 @@ const lostLeaseTTL = 3600
 // counts as compacted: etcd would derive wrong versions from a history with holes.
 type salvage struct {
 	*rescue
-	files   []*file       // the newest first
-	state   *mvccdb.State // of the first file
-	start   *base         // the newest state that is known to be true; its revision is 0 if there is none
-	buckets buckets
+	coverage
+	files     []*file       // the newest first
+	state     *mvccdb.State // that of the first file, with its index in this history
+	start     *base         // the newest state that is known to be true; its revision is 0 if there is none
+	compacted int64         // the last revision that may be compacted
+	buckets   buckets
+	gate      gate
 
 	live []liveKey // by revision
-	end  int64     // revision of the result
+	end  int64     // the revision of the result
 }
 
 type liveKey struct {
@@ -42,22 +45,29 @@ type liveKey struct {
 }
 
 // salvage returns the outcome of all readable records and entries, or nil if there are none.
-func (r *rescue) salvage(ctx context.Context) (*outcome, error) {
+func (r *rescue) salvage(ctx context.Context, bases []*base, refuted []*file) (*outcome, error) {
 	if len(r.records) == 0 && r.written.firstPut == 0 {
 		return nil, nil
 	}
 	r.step("collecting the newest version of each key")
-	s := r.newSalvage()
-	b, steps, err := s.plan(ctx)
-	if err = cmp.Or(err, s.readBuckets(ctx)); err != nil {
+	s, err := r.newSalvage(ctx, bases, refuted)
+	if err != nil {
 		return nil, err
 	}
-	if err := s.collect(ctx, steps); err != nil {
+	b, steps, err := s.plan()
+	if err != nil {
 		return nil, err
 	}
-	if !b.hasMajority || r.history.tip.Index < r.lastKnownIndex() || slices.ContainsFunc(s.live, s.isAfterWAL) {
-		r.LostRevisions = append(r.LostRevisions, Range{First: uint64(s.end) + 1})
+	f, err := s.follow(ctx, steps)
+	if err != nil {
+		return nil, err
 	}
+	f.listLostRevisions(b.hasMajority)
+	f.collect()
+	if err := f.listUnapplied(ctx, steps); err != nil {
+		return nil, err
+	}
+	s.setLeases(f.leases)
 	size := int64(0)
 	for _, f := range s.files {
 		size = max(size, f.size)
@@ -66,31 +76,52 @@ func (r *rescue) salvage(ctx context.Context) (*outcome, error) {
 	return r.create(ctx, b, size+2*sizeOf(steps), s.write, func(a *replay.Applier) error { return s.applySettings(ctx, a, steps) })
 }
 
-// isAfterWAL reports whether a key shows that the WAL has lost its end.
-func (s *salvage) isAfterWAL(k liveKey) bool {
-	return k.record != nil && len(s.anchors) > 0 && k.record.rev.Main > s.anchors[len(s.anchors)-1].revision && !s.written.has(k.record) && !s.written.kept[k.record.key]
-}
-
-func (r *rescue) newSalvage() *salvage {
-	s := &salvage{rescue: r, files: r.relatedFiles(), state: new(mvccdb.State), start: new(base), buckets: buckets{}}
-	slices.SortStableFunc(s.files, func(a, b *file) int { return cmp.Compare(b.state.ConsistentIndex, a.state.ConsistentIndex) })
+func (r *rescue) newSalvage(ctx context.Context, bases []*base, refuted []*file) (s *salvage, err error) {
+	s = &salvage{rescue: r, files: slices.Clone(r.files), state: new(mvccdb.State), start: new(base), buckets: buckets{}}
+	if d := r.divergence; d != nil {
+		s.files = slices.DeleteFunc(s.files, func(f *file) bool { return d.since == 0 && slices.Contains(d.losers, f) })
+		refuted = slices.Concat(refuted, d.losers)
+		if err := r.listDivergedKeys(d); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(s.files, func(a, b *file) int { return cmp.Compare(r.indexOf(b), r.indexOf(a)) })
 	if len(s.files) > 0 {
-		s.state = s.files[0].state
+		s.state = r.stateOf(s.files[0])
 	}
-	if r.history.isFounded() {
-		s.start.revision = 1
-	}
-	for _, b := range r.backups {
-		if b.revision > s.start.revision {
+	for _, b := range bases {
+		isTrue := b.isSummed && !b.isRestored && b.doubt == ""
+		if isTrue && b.revision > s.start.revision {
 			s.start = b
 		}
 	}
-	return s
+	s.compacted = r.written.compacted
+	for _, f := range s.files {
+		s.compacted = max(s.compacted, f.state.CompactRevision())
+		hasLostItsState := f.state.ConsistentIndex == 0 && len(f.records) > 0
+		if hasLostItsState && r.written.compacted == 0 {
+			s.compacted = unbounded
+		}
+	}
+	s.coverage, err = s.findCoverage(ctx, refuted)
+	s.gate = gate{s.state, s.buckets, r.written}
+	return s, cmp.Or(err, s.readBuckets(ctx))
+}
+
+// stateOf returns the state in a file as a state of this history.
+func (r *related) stateOf(f *file) *mvccdb.State {
+	state := *f.state
+	if r.ties[f] == restored {
+		state.ConsistentIndex = 0
+		state.Members = nil
+	}
+	return &state
 }
 
 // plan returns the base that describes the salvage, and the steps after its start that may be applied.
-func (s *salvage) plan(ctx context.Context) (*base, []step, error) {
-	b := &base{name: "no database", state: s.state, index: s.state.ConsistentIndex}
+func (s *salvage) plan() (b *base, steps []step, err error) {
+	b = &base{name: "no database"}
+	b.state = s.state
 	if len(s.files) > 0 {
 		b.name = "the intact pages of " + s.files[0].path
 	}
@@ -98,103 +129,116 @@ func (s *salvage) plan(ctx context.Context) (*base, []step, error) {
 		b.name += " and of " + output.Count(len(s.files)-1, "more file")
 	}
 	if i := slices.IndexFunc(s.files, func(f *file) bool { return len(f.state.Members) > 0 }); i > 0 {
-		b.state, b.index = s.files[i].state, s.files[i].state.ConsistentIndex
+		b.state = s.stateOf(s.files[i])
 	}
-	if err := s.follow(b); err != nil {
+	b.index = b.state.ConsistentIndex
+	b.continuation, err = s.continuationOf(b)
+	if err != nil {
 		return nil, nil, err
 	}
-	_, steps := s.history.split(s.start.index)
-	n := len(steps)
-	for n > 0 && !b.mayApply(steps[n-1]) && (len(s.anchors) == 0 || steps[n-1].Index > s.anchors[len(s.anchors)-1].index) {
-		n--
+	lastApplied := b.index // a member applies only committed entries
+	if len(s.anchors) > 0 {
+		lastApplied = max(lastApplied, s.anchors[len(s.anchors)-1].index)
+	}
+	_, steps = s.history.split(s.start.index)
+	for len(steps) > 0 {
+		if last := steps[len(steps)-1]; last.Index <= lastApplied || b.mayApply(last) {
+			break
+		}
+		steps = steps[:len(steps)-1]
 	}
 	_, after := s.history.split(b.index)
 	s.listHoles(b.index, after)
-	members, err := membersAfter(b.state.Members, after)
-	b.members, b.reach = members, b.index
-	if n > 0 {
-		b.index, b.reach = steps[0].Index-1, steps[n-1].Index
+	b.members, err = membersAfter(b.state.Members, after)
+	b.reach = b.index
+	if len(steps) > 0 {
+		b.index = steps[0].Index - 1
+		b.reach = steps[len(steps)-1].Index
 	}
-	return b, steps[:n], cmp.Or(err, s.listWrites(ctx, steps[n:]))
+	return b, steps, err
 }
 
-// bestCopies returns one record for each revision and key. Up to the start, only its own records count.
-func (s *salvage) bestCopies() (best []record, disputed map[mvccdb.Revision]bool) {
-	best, disputed = make([]record, 0, len(s.records)), map[mvccdb.Revision]bool{}
-	var copies []record
-	for rest := s.records; len(rest) > 0; {
-		copies = append(copies[:0], copiesOf(rest, rest[0].rev)...)
-		rest = rest[len(copies):]
-		votes := func(rec *record) (n int) {
-			for i := range copies {
-				if same := &copies[i]; same.equals(rec) {
-					n++
-					if same.isSummed() || s.written.has(same) {
-						return len(copies) + 1
-					}
-				}
-			}
-			return n
-		}
-		if copies[0].rev.Main <= s.start.revision && !slices.ContainsFunc(copies, func(rec record) bool { return rec.file == s.start.file && !rec.isLoose }) {
-			continue
-		}
-		first := slices.MinFunc(copies, func(a, b record) int {
-			blanks := 0
-			if a.key == b.key && a.hash != b.hash {
-				blanks = cmp.Compare(a.blanks, b.blanks)
-			}
-			return cmp.Or(trueFirst(votes(&a) > len(copies), votes(&b) > len(copies)), trueFirst(!a.isTorn, !b.isTorn), blanks, cmp.Compare(votes(&b), votes(&a)),
-				trueFirst(!a.isLoose, !b.isLoose), cmp.Compare(slices.Index(s.files, a.file), slices.Index(s.files, b.file)))
-		})
-		best = append(best, first)
-		for _, other := range copies {
-			switch {
-			case other.isTorn || other.equals(&first):
-			case other.key != first.key && !other.isDeletion && s.written.has(&other): // etcd has started with a damaged database
-				best = append(best, other)
-			case other.key == first.key && votes(&first) <= len(copies):
-				disputed[first.rev] = true
-			}
+// listLostRevisions sets the revision of the result, and reports the revisions that have neither a record nor an entry,
+// and that no tree shows to be compacted.
+func (f *follower) listLostRevisions(hasMajority bool) {
+	f.end = max(f.revision, f.bounds.first, f.state.CompactRevision(), f.recorded.last())
+	for _, k := range f.keys {
+		f.end = max(f.end, k.revision)
+	}
+	_, afterEntries := divide(f.records, f.bounds.first)
+	isUnrequested := func(rec record) bool { return !rec.isDeletion && !rec.isLong && !f.written.mayHavePut(&rec) }
+	hasLostItsEnd := f.history.tip.Index < f.lastKnownIndex() || slices.ContainsFunc(afterEntries, isUnrequested)
+	if hasLostItsEnd || f.index == f.start.index {
+		unseen := span{f.bounds.first + 1, f.end}
+		f.unseen = union(f.unseen, spans{unseen})
+		f.noteUnseen(unseen)
+	}
+	for _, unseen := range f.unseen {
+		unseen.last = min(unseen.last, f.end)
+		for _, lost := range f.explained.lack(unseen) {
+			f.addLostRevisions(lost)
 		}
 	}
-	return best, disputed
+	if hasLostItsEnd || !hasMajority {
+		f.LostRevisions = append(f.LostRevisions, Range{First: uint64(f.end) + 1})
+	}
 }
 
-// collect sets the keys, the leases and the revision of the result, and lists the losses.
-func (s *salvage) collect(ctx context.Context, steps []step) error {
-	if err := s.dropMisapplied(); err != nil {
-		return err
-	}
-	records, disputed := s.bestCopies()
-	t := &trace{
-		salvage: s, moment: exactly(s.start.revision), ahead: records, blind: s.start.revision, seen: []Range{{1, uint64(s.start.revision)}},
-		keys: map[string]*version{}, leased: map[int64]map[string]bool{}, leases: map[int64]int64{},
-	}
-	if s.start.revision == 0 {
-		t.moment, t.blind = moment{1, 1, unbounded}, unbounded
-	}
-	if err := t.follow(ctx, s.start.index, steps); err != nil {
-		return err
-	}
-	maps.DeleteFunc(t.keys, func(_ string, v *version) bool { return v == nil })
-	s.end = max(t.revision, s.state.CompactRevision())
-	if len(records) > 0 {
-		s.end = max(s.end, records[len(records)-1].rev.Main)
-	}
-	t.refuteTrees()
-	forgotten := t.listLostRevisions(records, s.end)
-	for key, v := range t.keys {
-		v.isGuessed = v.isGuessed || (v.record != nil && disputed[v.record.rev])
-		if t.judgeKey(key, v, forgotten) {
-			s.live, s.end = append(s.live, liveKey{key, v}), max(s.end, v.revision)
+// addLostRevisions reports a range. The loose records in a compacted hole would cut it into as many ranges, although any
+// of them may be outdated. So two ranges are joined unless a tree covers something between them.
+func (f *follower) addLostRevisions(lost span) {
+	if n := len(f.LostRevisions); n > 0 && lost.first <= f.compacted {
+		last := &f.LostRevisions[n-1]
+		between := span{int64(last.Last) + 1, lost.first - 1}
+		isInTree := func(file *file) bool { return file.covered.contain(only(between.first)) }
+		if !slices.ContainsFunc(f.sound, isInTree) && f.unseen.contain(between) {
+			last.Last = uint64(lost.last)
+			return
 		}
 	}
-	slices.SortFunc(s.live, func(a, b liveKey) int {
-		return cmp.Or(cmp.Compare(a.revision, b.revision), cmp.Compare(a.name, b.name))
+	f.LostRevisions = append(f.LostRevisions, Range{uint64(lost.first), uint64(lost.last)})
+}
+
+// collect sets the keys of the result, and lists those that may be wrong.
+func (f *follower) collect() {
+	for _, key := range f.names {
+		k := f.keys[key]
+		// A removed version was replaced, and the sound files have no later one. So the key was deleted, or its next
+		// version is in a lost revision.
+		mayBeLost := k.isRemoved && k.revisions.first < f.lastLost
+		k.passCompaction()
+		hasServedOtherValue := f.shifted[idOf([]byte(key))] > k.index && k.index > 0
+		switch {
+		case k.isTorn:
+			f.lose(LostWrite, key)
+		case k.hasRival, !k.isCertain, mayBeLost, hasServedOtherValue:
+			f.lose(Doubtful, key)
+		case f.mayBeDeleted(k):
+			f.Losses = append(f.Losses, Loss{Key: key, Kind: Doubtful, MayBeDeleted: true})
+		}
+		if k.exists() {
+			f.live = append(f.live, liveKey{key, &k.version})
+		}
+	}
+	slices.SortStableFunc(f.live, func(a, b liveKey) int { return cmp.Compare(a.revision, b.revision) })
+}
+
+// listUnapplied lists the writes of the readable entries that were not applied, because they may not be of the history.
+func (f *follower) listUnapplied(ctx context.Context, applied []step) error {
+	last := f.start.index
+	if len(applied) > 0 {
+		last = applied[len(applied)-1].Index
+	}
+	unapplied := slices.DeleteFunc(f.history.entriesAfter(f.start.index), func(s step) bool { return s.Index <= last && f.history.at(s.Index) != nil })
+	err := eachRequest(ctx, unapplied, func(_ step, request raftlog.Request) error {
+		for key := range f.leased[request.V3.GetLeaseRevoke().GetID()] {
+			if f.keys[key].exists() {
+				f.lose(LostDeletion, key)
+			}
+		}
+		return nil
 	})
-	s.setLeases(t.leases)
-	return nil
+	return cmp.Or(err, f.listWrites(ctx, unapplied))
 }
 
 // setLeases applies the grants and revocations of the WAL, and adds the leases that keys need.
@@ -225,7 +269,7 @@ func (s *salvage) setLeases(logged map[int64]int64) {
 func (s *salvage) applySettings(ctx context.Context, a *replay.Applier, steps []step) error {
 	steps = slices.DeleteFunc(slices.Clone(steps), func(st step) bool { return st.Index <= s.state.ConsistentIndex })
 	return eachRequest(ctx, steps, func(st step, request raftlog.Request) error {
-		if v3 := request.V3; len(request.Writes()) > 0 || v3.GetLeaseGrant() != nil || v3.GetLeaseRevoke() != nil || v3.GetCompaction() != nil {
+		if mayWrite(request) || request.V3.GetLeaseGrant() != nil || request.V3.GetCompaction() != nil {
 			return nil
 		}
 		e, err := st.Load()

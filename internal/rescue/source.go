@@ -7,10 +7,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
@@ -25,80 +29,116 @@ const noWAL = "the WAL is missing; if it is in another folder, set --wal-dir"
 
 // source is an open Source.
 type source struct {
-	path  string
-	files []*file
-	log   *raftlog.Log // nil if there is none, or if it belongs to another history
-	// isMember means that the source is known to belong to the history: it is the first one, or its WAL was joined.
-	isMember bool
+	path   string
+	files  []*file
+	log    *raftlog.Log // nil if it has no readable entry
+	damage []Finding    // that was found when it was opened
 	// snapIndex is the highest index in the name of a .snap file. This entry was committed, even if the WAL has lost it.
 	snapIndex uint64
-	closers   []func() error
+
+	lock    func(*os.File) error // see Options.Lock
+	closers []func() error
 }
 
 // file is a database file of a source.
 type file struct {
 	*mvccdb.Wreck
-	path    string
-	source  *source
-	size    int64
-	state   *mvccdb.State // of the newest tree in which it can be read, or empty
-	found   []*mvccdb.DB  // see searchTrees
-	scanned bool
-	intact
-
-	isInstalled bool // it is the database of a data directory
-	isSummed    bool // its SHA-256 matches
-	isRelated   bool // its source is no member, but its records are known to be of the history
-	isRefuted   bool // its tree looks whole, but lacks keys
+	pages
+	path        string
+	source      *source
+	size        int64
+	isInstalled bool          // it is the database of a data directory
+	state       *mvccdb.State // from the newest tree in which it can be read, or empty
+	found       []*mvccdb.DB  // the newest trees that no meta page names, if a meta page is lost
 }
 
-// open adds a source.
-func (r *rescue) open(ctx context.Context, from Source) error {
-	s := &source{path: from.Path, isMember: len(r.sources) == 0}
-	r.sources = append(r.sources, s)
-	r.first = r.sources[0]
+// open opens a source. Damage is no error.
+func open(ctx context.Context, from Source, lock func(*os.File) error) (_ *source, err error) {
+	s := &source{path: from.Path, lock: lock}
+	defer func() {
+		if err != nil {
+			s.close()
+		}
+	}()
 	if from.File != nil {
-		return r.addFile(ctx, s, from.Path, from.File)
+		return s, s.addFile(ctx, from.Path, from.File)
 	}
 	info, err := os.Stat(from.Path)
+	if err != nil {
+		return nil, err
+	}
 	parts, notFound := datadir.Find(from.Path)
 	switch {
-	case err != nil:
-		return err
-	case info.IsDir() && notFound != nil && from.WALDir == "":
-		return notFound
-	case info.IsDir():
-		err = r.openDatabases(ctx, s, parts)
+	case !info.IsDir():
+		err = s.openFile(ctx, from.Path)
+	case notFound != nil && from.WALDir == "":
+		return nil, notFound
 	default:
-		err = r.openFile(ctx, s, from.Path)
+		err = s.openDatabases(ctx, parts)
 	}
-	if err != nil || (!info.IsDir() && from.WALDir == "") {
-		return err
+	hasWAL := info.IsDir() || from.WALDir != ""
+	if err != nil || !hasWAL {
+		return s, err
 	}
 	dir := parts.WAL(from.WALDir)
-	r.step("reading %s", dir)
-	s.log, err = raftlog.Read(ctx, dir)
+	err = s.openLog(ctx, dir)
 	if errors.Is(err, fs.ErrNotExist) && from.WALDir == "" {
-		r.damage(dir, noWAL)
-		return nil
+		s.note(dir, noWAL)
+		return s, nil
 	}
+	return s, err
+}
+
+func (s *source) note(path, what string) { s.damage = append(s.damage, Finding{path, what}) }
+
+// openLog reads the WAL, and keeps it unless it is empty or was written by a member that the database does not know.
+func (s *source) openLog(ctx context.Context, dir string) error {
+	log, err := raftlog.Read(ctx, dir)
 	if err != nil {
 		return err
 	}
-	s.closers = append(s.closers, s.log.Close)
-	for _, f := range s.log.Faults {
-		r.damage(f.File, fmt.Sprintf("byte %d: %s", f.Offset, f.What))
+	s.closers = append(s.closers, log.Close)
+	for _, f := range log.Faults {
+		s.note(f.File, fmt.Sprintf("byte %d: %s", f.Offset, f.What))
 	}
-	return nil
+	if len(log.Entries) == 0 {
+		return nil
+	}
+	isKnown, err := s.knowsWriterOf(log)
+	if isKnown {
+		s.log = log
+	} else {
+		s.note(log.Dir, "the WAL belongs to member "+output.ID(log.MemberID)+", which is not in the database")
+	}
+	return err
+}
+
+// knowsWriterOf reports whether the database has the member that wrote a WAL, gets it from a later entry, or cannot tell.
+func (s *source) knowsWriterOf(log *raftlog.Log) (bool, error) {
+	hasWriter := func(f *file) bool { return slices.Contains(f.state.MemberIDs(), log.MemberID) }
+	hasAllMembers := func(f *file) bool { return len(f.state.Members) > 0 && len(f.state.Damage) == 0 }
+	canTell := log.MemberID != 0 && slices.ContainsFunc(s.files, hasAllMembers)
+	if !canTell || slices.ContainsFunc(s.files, hasWriter) {
+		return true, nil
+	}
+	for i := range log.Entries {
+		if e := &log.Entries[i]; e.Type == raftpb.EntryConfChange && e.Index > s.appliedIndex() {
+			request, err := e.Request()
+			if err != nil || request.Change.GetNodeId() == log.MemberID {
+				return true, err
+			}
+		}
+	}
+	return false, nil
 }
 
 // openDatabases opens the database of a data directory, and those that a leader has sent and etcd has not installed yet.
-func (r *rescue) openDatabases(ctx context.Context, s *source, parts datadir.Dir) error {
-	switch err := r.openFile(ctx, s, parts.Database()); {
+func (s *source) openDatabases(ctx context.Context, parts datadir.Dir) error {
+	switch err := s.openFile(ctx, parts.Database()); {
 	case errors.Is(err, fs.ErrNotExist):
-		r.damage(parts.Database(), "the database is missing")
+		s.note(parts.Database(), "the database is missing")
 	case errors.Is(err, mvccdb.ErrNotDatabase):
-		r.damage(parts.Database(), "the file contains other data than a database")
+		s.note(parts.Database(), "the file contains other data than a database")
 	case err != nil:
 		return err
 	default:
@@ -107,7 +147,7 @@ func (r *rescue) openDatabases(ctx context.Context, s *source, parts datadir.Dir
 	s.snapIndex = highestSnapIndex(parts)
 	sent, _ := parts.Received() // the folder may be missing
 	for _, path := range sent {
-		if err := r.openFile(ctx, s, path); err != nil && !errors.Is(err, mvccdb.ErrNotDatabase) {
+		if err := s.openFile(ctx, path); err != nil && !errors.Is(err, mvccdb.ErrNotDatabase) {
 			return err
 		}
 	}
@@ -126,42 +166,57 @@ func highestSnapIndex(parts datadir.Dir) (highest uint64) {
 	return highest
 }
 
-func (r *rescue) openFile(ctx context.Context, s *source, path string) error {
+func (s *source) openFile(ctx context.Context, path string) error {
 	handle, err := regular.Open(path)
 	if err != nil {
 		return err
 	}
 	s.closers = append(s.closers, handle.Close)
-	if r.opts.Lock != nil {
-		if err := r.opts.Lock(handle); err != nil {
+	if s.lock != nil {
+		if err := s.lock(handle); err != nil {
 			return err
 		}
 	}
-	return r.addFile(ctx, s, path, handle)
+	return s.addFile(ctx, path, handle)
 }
 
-func (r *rescue) addFile(ctx context.Context, s *source, path string, handle *os.File) error {
+func (s *source) addFile(ctx context.Context, path string, handle *os.File) error {
 	info, err := handle.Stat()
 	if err != nil {
 		return err
 	}
 	f := &file{path: path, source: s, size: info.Size(), state: new(mvccdb.State)}
 	f.Wreck, err = mvccdb.OpenWreck(handle, f.size)
+	if err == nil {
+		err = f.findState(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	s.files = append(s.files, f)
 	for _, d := range f.Damage {
-		r.damage(path, d.Error())
+		s.note(path, d.Error())
 	}
-	if err := f.readState(ctx, f.Trees); err != nil || f.state.ConsistentIndex > 0 || f.size == 0 {
+	return nil
+}
+
+// findState sets f.state, and searches the file for further trees if the meta pages do not lead to one.
+func (f *file) findState(ctx context.Context) error {
+	const most = 8 // the pages of older trees were reused
+	if err := f.readState(ctx, f.Trees); err != nil {
 		return err
 	}
-	found, err := f.searchTrees(ctx)
-	if err != nil {
+	hasState := f.state.ConsistentIndex > 0
+	hasLostMetaPage := len(f.Damage) > 0 && len(f.Trees) < 2
+	if hasState && !hasLostMetaPage {
+		return nil
+	}
+	found, err := f.FindTrees(ctx)
+	f.found = found[:min(len(found), most)]
+	if err != nil || hasState {
 		return err
 	}
-	return f.readState(ctx, found)
+	return f.readState(ctx, f.found)
 }
 
 // readState sets f.state from the first tree that has one.
@@ -169,7 +224,7 @@ func (f *file) readState(ctx context.Context, trees []*mvccdb.DB) error {
 	for _, tree := range trees {
 		state, err := mvccdb.IntactState(ctx, tree)
 		if err != nil {
-			return fmt.Errorf("%s: %w", f.path, err)
+			return err
 		}
 		if state.ConsistentIndex > 0 {
 			f.state = state
@@ -177,19 +232,6 @@ func (f *file) readState(ctx context.Context, trees []*mvccdb.DB) error {
 		}
 	}
 	return nil
-}
-
-// searchTrees returns the newest trees that no meta page names.
-func (f *file) searchTrees(ctx context.Context) ([]*mvccdb.DB, error) {
-	const most = 8 // the pages of older ones were reused
-	if !f.scanned {
-		found, err := f.FindTrees(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", f.path, err)
-		}
-		f.found, f.scanned = found[:min(len(found), most)], true
-	}
-	return f.found, nil
 }
 
 // memberID returns the member that wrote the WAL of a source, or 0 if it is unknown.
@@ -209,10 +251,8 @@ func (s *source) appliedIndex() (index uint64) {
 }
 
 // close ignores errors, because nothing was written.
-func (r *rescue) close() {
-	for _, s := range r.sources {
-		for _, closeFile := range s.closers {
-			_ = closeFile()
-		}
+func (s *source) close() {
+	for _, closeFile := range s.closers {
+		_ = closeFile()
 	}
 }

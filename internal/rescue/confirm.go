@@ -1,0 +1,320 @@
+package rescue
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// comparison compares a tree whose pages are valid with its window: the last entries that it claims to contain. Each
+// check returns the contradiction that it finds, or "".
+type comparison struct {
+	*examined
+	*content
+	history *history
+	window  []step
+	gate    gate
+	leases  map[int64]int64 // the leases in the tree
+
+	lastOldRevocation uint64 // the last entry that revokes a lease whose grant is not in the WAL
+}
+
+// compare returns e with the result of the comparison.
+func (e examined) compare(ctx context.Context, content *content, h *history, window []step) (_ examined, err error) {
+	c := &comparison{examined: &e, content: content, history: h, window: window}
+	c.leases, err = c.tree.LeaseTTLs(ctx)
+	if err != nil {
+		return e, err
+	}
+	c.gate, err = gateOf(ctx, c.tree, e.state, c.written)
+	if err != nil {
+		return e, err
+	}
+	for id, index := range c.written.revoked {
+		if c.written.granted[id] == 0 {
+			c.lastOldRevocation = max(c.lastOldRevocation, index)
+		}
+	}
+	for _, check := range []func(context.Context) (string, error){
+		c.checkTerm, c.checkRestoredKeys, c.checkRecentPuts, c.checkCertainWrites, c.checkLeases, c.checkReads, c.checkEnd, c.checkBeginning,
+	} {
+		fault, err := check(ctx)
+		if fault != "" {
+			e.faults = []string{fault}
+			e.isRefuted = true
+		}
+		if fault != "" || err != nil {
+			return e, err
+		}
+	}
+	if len(window) == 0 {
+		e.followsHole = len(h.steps) > 0 && h.steps[0].Index <= e.index
+		return e, nil
+	}
+	e.followsHole = window[0].Index > h.steps[0].Index && h.at(window[0].Index-1) == nil
+	e.isConfirmed = len(c.recent) > 0 && c.isInWindow(&c.recent[len(c.recent)-1])
+	e.idle, err = c.idleWrites(ctx)
+	return e, err
+}
+
+// isInWindow reports whether an entry of the window may have put the value of a change.
+func (c *comparison) isInWindow(put *change) bool {
+	entries := c.written.puts[put.hash]
+	return entries.Last >= c.window[0].Index && entries.First <= c.index
+}
+
+// checkTerm finds a database and a WAL from two clusters with the same IDs.
+func (c *comparison) checkTerm(context.Context) (string, error) {
+	if last := c.history.at(c.index); last != nil && last.committed && contradictsTerm(c.state, last.Term) {
+		return fmt.Sprintf("its last entry, %d, has term %d, but term %d in the WAL", c.index, c.term, last.Term), nil
+	}
+	return "", nil
+}
+
+// checkRestoredKeys finds a restored member whose folder snap was deleted. etcd 3.5 and 3.6 then apply the WAL to an
+// empty database. A restored tree has a record from before the WAL, or at least more revisions than the WAL can have made.
+func (c *comparison) checkRestoredKeys(ctx context.Context) (string, error) {
+	hasAllEntries := len(c.window) > 0 && c.window[0].Index == 1
+	hasRun := c.state.Term > 1
+	if !c.history.isRestored() || !hasAllEntries || !hasRun {
+		return "", nil
+	}
+	revision := int64(1)
+	err := eachRequest(ctx, c.window, func(_ step, request raftlog.Request) error {
+		if mayWrite(request) {
+			revision++
+		}
+		return nil
+	})
+	isOlder := func(put change) bool { return !c.isInWindow(&put) }
+	if c.revision > revision || slices.ContainsFunc(c.recent, isOlder) {
+		return "", err
+	}
+	return "the WAL begins with a restore, but the database has nothing from a backup: etcd may have started without its database", err
+}
+
+// mayWrite reports whether a request can make a revision.
+func mayWrite(request raftlog.Request) bool {
+	return len(request.Writes()) > 0 || request.V3.GetLeaseRevoke() != nil
+}
+
+// checkRecentPuts finds a torn value, a page of another cluster, and a page that a later commit has reused. Once the
+// records of the tree have begun to be puts of the window, all later ones must be puts of the window too.
+//
+// A member whose database was a few entries ahead of its WAL has records without entries, and they are true. It must have
+// been restarted after them, so a record before a new term is excused, unless the WAL explains it as damage.
+func (c *comparison) checkRecentPuts(context.Context) (string, error) {
+	if len(c.window) == 0 {
+		return "", nil
+	}
+	var unrequested *change
+	var term uint64 // the term of the last anchor
+	anchors := 0
+	for i := range c.recent {
+		put := &c.recent[i]
+		index := c.anchorOf(put)
+		switch {
+		case index > 0 && unrequested != nil && c.history.at(index).Term == term:
+			return c.notWritten(unrequested), nil
+		case index > 0:
+			unrequested = nil
+			term = c.history.at(index).Term
+			if !put.isCreation { // a creation may be older than a request that has failed to repeat it
+				anchors++
+			}
+		case anchors < enough, c.isInWindow(put), c.written.kept[put.key]:
+		case c.written.hasPut(&put.record), c.written.sizes[sized{put.key, put.size}]: // it is too new, or torn
+			return c.notWritten(put), nil
+		default:
+			unrequested = put
+		}
+	}
+	if unrequested != nil && c.window[len(c.window)-1].Term == term {
+		return c.notWritten(unrequested), nil
+	}
+	return "", nil
+}
+
+// anchorOf returns the only entry of the window that can have made a put, or 0. An entry makes at most one revision, so
+// it cannot have made a record that is further from the end of the tree than the entry is.
+func (c *comparison) anchorOf(put *change) uint64 {
+	index := c.written.onlyPutOf(&put.record)
+	if !c.isInWindow(put) || c.revision-put.rev.Main > int64(c.index-index) {
+		return 0
+	}
+	return index
+}
+
+func (c *comparison) notWritten(put *change) string {
+	return fmt.Sprintf("revision %d is not what the entries of the WAL up to %d have written", put.rev.Main, c.index)
+}
+
+// checkCertainWrites finds a stale leaf, and a stale root that hides most leaves. The WAL does not say whether a request
+// has succeeded, but the usual requests leave their key in a known condition either way, see isReflected.
+func (c *comparison) checkCertainWrites(ctx context.Context) (fault string, err error) {
+	err = eachRequest(ctx, c.window, func(s step, request raftlog.Request) error {
+		writes := simpleWritesOf(request)
+		isAccepted := fault == "" && c.gate.accepts(s.Index, request) == yes
+		if !isAccepted || slices.ContainsFunc(writes, func(w raftlog.Write) bool { return c.mayLackLease(s.Index, w) }) {
+			return nil
+		}
+		if slices.ContainsFunc(writes, func(w raftlog.Write) bool { return !c.isReflected(s.Index, w) }) {
+			fault = lacksWrite(s.Index)
+		}
+		return nil
+	})
+	return fault, err
+}
+
+func lacksWrite(index uint64) string {
+	return fmt.Sprintf("it lacks the write of entry %d, which it claims to contain", index)
+}
+
+// simpleWritesOf returns the writes of a request that has no condition, or only one on the mod revision of the key that
+// it writes. Kubernetes sends such requests.
+func simpleWritesOf(request raftlog.Request) []raftlog.Write {
+	writes := request.Writes()
+	txn := request.V3.GetTxn()
+	keepsSomething := func(w raftlog.Write) bool { return w.Put.GetIgnoreValue() || w.Put.GetIgnoreLease() }
+	isOther := func(op *pb.RequestOp) bool { return op.GetRequestRange() != nil || op.GetRequestTxn() != nil } // a read can fail
+	if slices.ContainsFunc(writes, keepsSomething) || slices.ContainsFunc(txn.GetSuccess(), isOther) {
+		return nil
+	}
+	switch compares := txn.GetCompare(); {
+	case len(compares) == 0 && len(txn.GetFailure()) == 0:
+		return writes
+	case len(compares) != 1 || len(writes) != 1:
+		return nil
+	case writes[0].Expected != raftlog.AnyRevision && len(compares[0].GetRangeEnd()) == 0:
+		return writes
+	}
+	return nil
+}
+
+// mayLackLease reports whether etcd may have refused a put because its lease did not exist.
+func (c *comparison) mayLackLease(index uint64, w raftlog.Write) bool {
+	lease := w.Put.GetLease()
+	_, exists := c.leases[lease]
+	return lease != 0 && (!exists || c.written.granted[lease] > index)
+}
+
+// isReflected reports whether the last change of a key in the tree can follow a simple write.
+func (c *comparison) isReflected(index uint64, w raftlog.Write) bool {
+	key := idOf(w.Key)
+	last, isKnown := c.last[key]
+	exists := isKnown && !last.isDeletion
+	isPutSince := c.written.puts[last.hash].Last >= index || c.written.kept[key]
+	switch {
+	case len(w.End) > 0:
+		return true
+	case w.Expected > 0: // if the key had the expected revision, the write has replaced it
+		return !exists || last.rev.Main != w.Expected || isPutSince
+	case w.Put == nil:
+		return !exists || w.Expected == 0 || isPutSince
+	case exists: // a creation fails if the key exists, and another put cannot fail
+		return w.Expected == 0 || isPutSince
+	}
+	// The key existed after this entry, so a later one must have deleted it. If a creation has failed, the key may have
+	// had a lease of which we know nothing.
+	mayHaveExpired := w.Expected == 0 && c.lastOldRevocation > index
+	return mayHaveExpired || c.written.mayDelete(w.Key, 0, index)
+}
+
+// checkLeases finds a stale page in the bucket of leases.
+func (c *comparison) checkLeases(ctx context.Context) (string, error) {
+	exists := map[int64]bool{}
+	err := eachRequest(ctx, c.window, func(s step, request raftlog.Request) error {
+		grant, revoke := request.V3.GetLeaseGrant(), request.V3.GetLeaseRevoke()
+		id := grant.GetID() + revoke.GetID() // a request is only one of both
+		// etcd 3.4 stores its index only with a change of keys, so its tree may contain later entries for the lease.
+		mayBeAhead := c.term == 0 && max(c.written.granted[id], c.written.revoked[id]) > c.index
+		mayBeRefused := c.gate.accepts(s.Index, request) != yes || grant.GetTTL() > math.MaxInt32
+		if id == 0 || mayBeAhead || mayBeRefused {
+			delete(exists, id)
+		} else {
+			exists[id] = grant != nil
+		}
+		return nil
+	})
+	for id, want := range exists {
+		if _, has := c.leases[id]; has != want {
+			return fmt.Sprintf("its leases are not those after entry %d of the WAL", c.index), err
+		}
+	}
+	for _, key := range c.leased {
+		_, has := c.leases[key.lease]
+		_, isLogged := exists[key.lease]
+		isRecent := isLogged || key.rev.Main > c.state.CompactRevision() // old versions of etcd have left such keys behind
+		if !has && isRecent {
+			return fmt.Sprintf("the key of revision %d has a lease that does not exist", key.rev.Main), err
+		}
+	}
+	return "", err
+}
+
+// checkReads finds a tree that has lost keys from before the window, and one with which etcd has then started. A
+// transaction names the revision at which its client has read the key. So the tree must have that key with this revision
+// or a later one, unless it was deleted.
+//
+// A client may be out of date, most of all after a restore. So this refutes a tree only if it lacks most of these keys,
+// or several that are older than all its records, as it does if a part of the tree has replaced its root.
+func (c *comparison) checkReads(ctx context.Context) (string, error) {
+	_, ahead := c.history.split(c.index)
+	read := map[string]int64{} // the last revision that is expected of a key; a client repeats its read after a conflict
+	err := eachRequest(ctx, slices.Concat(c.window, ahead[:min(len(ahead), entriesAhead)]), func(s step, request raftlog.Request) error {
+		for _, w := range request.Writes() {
+			isInTree := s.Index <= c.index || w.Expected <= c.revision
+			if w.Expected > 0 && isInTree {
+				read[string(w.Key)] = w.Expected
+			}
+		}
+		return nil
+	})
+	found, lacking, beforeOldest := 0, 0, 0
+	for key, revision := range read {
+		switch {
+		case c.last[idOf([]byte(key))].rev.Main >= revision:
+			found++
+		case c.written.mayDelete([]byte(key), 0, 1):
+		case revision < c.oldest.Main:
+			beforeOldest++
+			lacking++
+		default:
+			lacking++
+		}
+	}
+	lacksMost := lacking >= enough && lacking > found
+	if lacksMost || beforeOldest >= enough {
+		return fmt.Sprintf("it lacks %d of %d keys that transactions in the WAL have read", lacking, lacking+found), err
+	}
+	return "", err
+}
+
+// idleWrites returns the writes of the window that certainly follow the last change of the tree.
+func (c *comparison) idleWrites(ctx context.Context) (idle []step, err error) {
+	var last change
+	if n := len(c.recent); n > 0 {
+		last = c.recent[n-1]
+	}
+	hasAnchors := slices.ContainsFunc(c.recent, func(put change) bool { return c.anchorOf(&put) > 0 })
+	if c.written.kept[last.key] || (hasAnchors && !c.isConfirmed) {
+		return nil, nil // the entry of the last change is unknown
+	}
+	endsWithDeletion := last.rev.Main < c.revision
+	err = eachRequest(ctx, c.window, func(s step, request raftlog.Request) error {
+		switch {
+		case s.Index <= c.written.puts[last.hash].Last, c.written.switchesBetween(s.Index, c.index):
+		case endsWithDeletion && mayDelete(request):
+			idle = nil
+		case mayWrite(request):
+			idle = append(idle, s)
+		}
+		return nil
+	})
+	return idle, err
+}

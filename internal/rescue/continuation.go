@@ -1,0 +1,93 @@
+package rescue
+
+import (
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// continuation says how far the history continues a base.
+type continuation struct {
+	steps   []step          // that can be applied
+	reach   uint64          // the index after them
+	members []mvccdb.Member // after them
+
+	unseen      []mvccdb.Member // the voters without a WAL whose end is known
+	hasMajority bool            // the ends of the WALs of most voters are known
+	isAlone     bool            // there is only one voter
+}
+
+// mayApply reports whether an entry is certain to stay in the history.
+//
+// A new leader can overwrite an entry that is not committed. But if the ends of most WALs are known, the newest one
+// contains every committed entry, and its member could have won the next election. And nobody can overwrite the entries
+// of the only voter.
+func (c *continuation) mayApply(s step) bool { return s.committed || c.hasMajority || c.isAlone }
+
+// continuationOf returns the consecutive entries after a base that may be applied.
+func (r *related) continuationOf(b *base) (c continuation, err error) {
+	_, after := r.history.split(b.index)
+	committed := len(after)
+	for committed > 0 && !after[committed-1].committed {
+		committed--
+	}
+	atCommit, err := membersAfter(b.state.Members, after[:committed])
+	if err != nil {
+		return c, err
+	}
+	atTip, err := membersAfter(atCommit, after[committed:])
+	if err != nil {
+		return c, err
+	}
+	isBackup := b.file != nil && b.file.source.log == nil
+	showsOutdatedWALs := isBackup && b.index > r.history.tip.Index
+	c = continuation{reach: b.index, hasMajority: !showsOutdatedWALs, isAlone: true}
+	// If an uncommitted entry changes the members, both sets of voters must have their majority.
+	for _, members := range [][]mvccdb.Member{atTip, atCommit} {
+		voters := votersOf(members)
+		c.unseen = slices.DeleteFunc(slices.Clone(voters), func(m mvccdb.Member) bool {
+			return slices.ContainsFunc(r.sources, func(s *source) bool { return s.hasLogOf(m, members) && r.knowsEnd(s, b) })
+		})
+		c.hasMajority = c.hasMajority && 2*len(c.unseen) < len(voters)
+		c.isAlone = c.isAlone && len(voters) == 1
+	}
+	for i, s := range after {
+		if s.Index != c.reach+1 || !c.mayApply(s) {
+			break
+		}
+		c.reach = s.Index
+		c.steps = after[:i+1]
+	}
+	c.members, err = membersAfter(b.state.Members, c.steps)
+	return c, err
+}
+
+// hasLogOf reports whether a source has the WAL of one of all members. A WAL that has lost its ID can be assigned only
+// to the only member.
+func (s *source) hasLogOf(m mvccdb.Member, all []mvccdb.Member) bool {
+	if s.log == nil {
+		return false
+	}
+	return s.log.MemberID == m.ID || (s.log.MemberID == 0 && len(all) == 1)
+}
+
+// knowsEnd reports whether the WAL of a source cannot have had an entry that neither the history nor a base contains.
+func (r *related) knowsEnd(s *source, b *base) bool {
+	l := s.log
+	known := max(r.history.tip.Index, b.index)
+	end := l.Last.Index + uint64(l.Hidden)
+	applied := r.appliedIndexOf(s)
+	switch {
+	case l.Hidden == raftlog.Uncounted:
+		return false
+	case l.Torn && applied == end+1: // the incomplete record was whole once
+		return end < known
+	case max(applied, l.Commit()) > end:
+		return false
+	case l.Hidden == 0:
+		return true
+	}
+	// Damage hides the last entries. They are known from elsewhere only if no later leader has written them.
+	return end <= known && l.Term <= max(r.history.tip.Term, b.term)
+}

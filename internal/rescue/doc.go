@@ -1,0 +1,85 @@
+/*
+Package rescue judges the data directories of an etcd cluster, and recovers a snapshot from damaged ones. It changes
+none of its sources. [Run] recovers a snapshot. [Judge] asks only whether one directory can be used as it is.
+
+# The problem
+
+A member stores its data twice. The WAL has the requests in the order in which raft has agreed on them. Each entry has a
+checksum, but no entry says whether its request has succeeded. The database has the results, but only its two meta pages
+have a checksum. After a power failure or a slow copy, a tree of the database can therefore consist of valid pages, and
+still lack most keys, because one of these pages is from another time. etcd starts with such a tree. Its transactions
+then take the wrong branch, and it stores results that the cluster never had.
+
+So a tree that looks whole proves nothing. It must be compared with the WAL, and with everything else that is readable.
+
+# Terms
+
+  - A source is a data directory or a backup. The first one decides which cluster is meant.
+  - The history is the entries of all WALs that belong together, by index. Damage leaves holes in it.
+  - A record is one change of one key, with its revision. A leaf page can be read alone, so records survive on pages
+    that no tree contains. Such a record is loose. It was true once, but its key may have changed since.
+  - An anchor is a record whose value exactly one entry puts. It shows which revision that entry has made.
+  - A tree is one commit of a database. A file has the last commit and usually the previous one.
+  - A base is a tree that may serve as a starting point, or the empty database of a new cluster.
+  - An outcome is a base to which etcd's own code has applied the later entries.
+
+# The argument
+
+Every member applies the same entries in the same order, and gets the same state. So if a base is a state that the
+cluster had, and no entry after it is missing, the outcome is a state that the cluster had too. We call that a true
+state. Four steps find the evidence for these two conditions. Each step uses only what the earlier ones have accepted.
+
+1. Belonging (history.go, belonging.go). Each source is of this history, or it is not used for anything. Equal IDs are
+not enough, because a cluster that is restored or created with the same flags has the same IDs.
+
+2. Bases (base.go, confirm.go). A tree is a base if all its pages are valid, and if the WAL confirms it. The tree names
+the last entry that it contains. It must then have the writes that cannot have failed before this entry, its newest
+records must be writes of the WAL, and it must have the keys that clients have read, which their transactions name with
+a revision. A backup also has a checksum, which covers every byte.
+
+The WAL of a quiet cluster has no write that could confirm anything. There, a whole tree that a meta page names is
+enough, unless something refutes it. The reason is that pages of different times get mixed only if pages are rewritten,
+and etcd rewrites the pages of keys only for a request, which would be in the WAL.
+
+3. Outcomes (outcome.go, proof.go). The WAL confirms only the recent part of a tree. So each outcome is compared with
+every readable record of every source, also the loose ones. One record that a true state would have, and that the
+outcome lacks, refutes it.
+
+4. Choice (choice.go, divergence.go). Outcomes that reach the same entry must be equal. If they are not, a checksum or a
+majority decides. If nothing decides, or if members have stored different writes at one revision, no outcome is called
+true.
+
+The result is complete if the chosen outcome reaches the last entry of which any source knows, no record is newer, and
+the WALs of a majority of the voters were read to their ends. Raft acknowledges a write only when a majority has it, so
+no acknowledged write can be missing then. Any other true state is earlier.
+
+This is evidence, and no proof. Damage that leaves no trace in any source passes all steps. docs/rescue.md lists it.
+
+[Judge] takes step 2 for the tree that a restore would use. That step needs no copy, and little memory.
+
+# If no state is true
+
+The result is then partial (salvage.go). It does not use etcd's code, because one missing record would send all later
+transactions on that key down the wrong branch. Each key begins with its newest record (newest.go), and only the
+requests after that record are followed (requests.go). The revision that an entry has made is known only as a range
+between two anchors (clock.go). A key is listed as doubtful unless each of its later requests has a certain result.
+
+A loose record may belong to a key that was deleted, and whose deletion was compacted. Only the absence of a record from
+a later page shows that. coverage.go decides which files can be believed when they lack a record.
+
+Where a result is not certain, one assumption selects the likelier version: a client compares a key only with a
+revision that it has read. So the first transaction that names a new revision has probably succeeded.
+
+# An example
+
+The WAL of a single member has the entries 900 to 1,000. The last commit of its database contains entry 995 and revision
+700, but its root page is zeros. The previous commit contains entry 990 and revision 696. Entry 989 updates /a if /a has
+revision 650, and this tree has the new value at revision 696. The other entries up to 990 fit too, so the tree is a
+base. The entries 991 to 1,000 lead to revision 704. The loose pages of the last commit have the revisions 697 to 700,
+which equal those of the outcome. The result is complete.
+
+Suppose instead that both commits have lost the leaf with the revisions 690 to 693. There is no base. Entry 982 has made
+revision 689 and entry 987 revision 694, so the four entries between them have all succeeded, and their keys are
+recovered from the WAL. The result is partial all the same, because only etcd's code can give a true state.
+*/
+package rescue

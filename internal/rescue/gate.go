@@ -1,0 +1,97 @@
+package rescue
+
+import (
+	"context"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// chance says whether something has happened. Only yes and no are certain. The chance of several conditions together is
+// the lowest one.
+type chance int8
+
+const (
+	no chance = iota
+	unlikely
+	likely
+	yes
+)
+
+func chanceOf(holds, isCertain bool) chance {
+	switch {
+	case holds && isCertain:
+		return yes
+	case holds:
+		return likely
+	case isCertain:
+		return no
+	}
+	return unlikely
+}
+
+// not returns the chance of the opposite.
+func (c chance) not() chance { return yes - c }
+
+// gate knows whether an alarm or a missing permission has made etcd refuse a request. It has only the alarms, users and
+// roles of one database, so it is certain only if they cannot have changed between the request and that database.
+type gate struct {
+	state   *mvccdb.State
+	buckets buckets
+	written *written
+}
+
+func gateOf(ctx context.Context, tree *mvccdb.DB, state *mvccdb.State, w *written) (g gate, err error) {
+	g = gate{state, buckets{}, w}
+	for _, name := range []string{mvccdb.UsersBucket, mvccdb.RolesBucket} {
+		g.buckets[name], _, err = intactElements(ctx, tree, name)
+		if err != nil {
+			break
+		}
+	}
+	return g, err
+}
+
+// accepts returns the chance that etcd has carried out a request. It is never no.
+func (g gate) accepts(index uint64, request raftlog.Request) chance {
+	isKnown := g.state.ConsistentIndex > 0 && len(g.state.Damage) == 0
+	if !isKnown || g.written.switchesBetween(index, g.state.ConsistentIndex) {
+		return likely
+	}
+	writes := request.Writes()
+	needsSpace := request.V3.GetLeaseGrant() != nil || slices.ContainsFunc(writes, func(w raftlog.Write) bool { return w.Put != nil })
+	for _, alarm := range g.state.Alarms {
+		if needsSpace || alarm.Type == pb.AlarmType_CORRUPT.String() {
+			return unlikely
+		}
+	}
+	header := request.V3.GetHeader()
+	if !g.state.AuthEnabled || header.GetUsername() == "root" {
+		return yes
+	}
+	if slices.ContainsFunc(writes, func(w raftlog.Write) bool { return !g.mayWrite(header.GetUsername(), w.Key) }) {
+		return unlikely
+	}
+	// A range, a lease and a second key need permissions of their own.
+	isOneKey := len(writes) == 1 && len(writes[0].End) == 0 && writes[0].Put.GetLease() == 0
+	hasSameRoles := header.GetAuthRevision() == g.state.AuthRevision
+	return chanceOf(true, isOneKey && hasSameRoles && len(simpleWritesOf(request)) == 1)
+}
+
+// mayWrite reports whether a user may read and write a key.
+func (g gate) mayWrite(name string, key []byte) bool {
+	var user authpb.User
+	_ = proto.Unmarshal(g.buckets[mvccdb.UsersBucket][name], &user) // intactElements has checked it
+	return slices.ContainsFunc(user.GetRoles(), func(roleName string) bool {
+		var role authpb.Role
+		_ = proto.Unmarshal(g.buckets[mvccdb.RolesBucket][roleName], &role) // likewise
+		return roleName == "root" || slices.ContainsFunc(role.GetKeyPermission(), func(p *authpb.Permission) bool {
+			return p.GetPermType() == authpb.Permission_READWRITE && raftlog.Write{Key: p.GetKey(), End: p.GetRangeEnd()}.Covers(key)
+		})
+	})
+}

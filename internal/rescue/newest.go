@@ -1,0 +1,162 @@
+package rescue
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// version is one change of a key.
+type version struct {
+	// The value is in one of these two. Both are nil if the key does not exist.
+	record *record
+	entry  *raftlog.Entry
+	hash   uint64
+
+	revisions span   // it has one of them
+	revision  int64  // the likeliest one
+	index     uint64 // the entry that has made it, or 0 if it is a record
+
+	created, count, lease int64
+	// isRemoved means that a compaction has removed its record. So it was replaced, and is not the last version.
+	isRemoved bool
+}
+
+func (v *version) exists() bool { return v.record != nil || v.entry != nil }
+
+// track is what is known of a key. It begins with its newest record, and each later request changes it.
+type track struct {
+	version // the likeliest one
+
+	start *record // the newest record, or nil
+	tree  *file   // the newest sound file whose tree has it, or nil
+	size  int     // bytes of its value
+	// mayBeTorn means that this value ends on an overflow page, and that no checksum covers it.
+	mayBeTorn bool
+
+	named     int64 // the highest revision that a request has expected of the key, and has probably replaced
+	isCertain bool  // the records and the readable entries allow no other version
+	hasRival  bool  // another readable value may be the last one
+	isTorn    bool  // the newest value is torn, so version has an older one
+}
+
+// startRevision returns the revision of the newest record, or 0.
+func (k *track) startRevision() int64 {
+	if k.start == nil {
+		return 0
+	}
+	return k.start.rev.Main
+}
+
+// readNewestRecords returns a track for each key that has a record.
+func (s *salvage) readNewestRecords() (map[string]*track, error) {
+	keys := map[string]*track{}
+	for copies := range eachRevision(s.records) {
+		best, others := s.bestCopies(copies)
+		for _, rec := range best {
+			stored, err := rec.load()
+			if err != nil {
+				return nil, err
+			}
+			if key := string(stored.Key); key != "" { // a restore with a bump adds a record without a key
+				keys[key] = s.trackAfter(keys[key], rec, &stored)
+				keys[key].hasRival = keys[key].hasRival || len(others) > 0
+			}
+		}
+		for _, rec := range others {
+			stored, err := rec.load()
+			if err != nil {
+				return nil, err
+			}
+			if rec.key != best[0].key {
+				s.lose(Doubtful, string(stored.Key))
+			}
+		}
+	}
+	return keys, nil
+}
+
+// bestCopies selects among the records of one revision. If a checksum covers some of them, these are all used, because
+// etcd has written each at some time. Otherwise one is used, and others are those that may be the true one instead.
+func (s *salvage) bestCopies(copies []record) (best, others []*record) {
+	all := make([]*record, len(copies))
+	for i := range copies {
+		all[i] = &copies[i]
+	}
+	slices.SortStableFunc(all, func(a, b *record) int {
+		blanks := 0
+		if a.key == b.key {
+			blanks = cmp.Compare(a.blanks, b.blanks)
+		}
+		return cmp.Or(trueFirst(s.hasChecksum(a), s.hasChecksum(b)), trueFirst(!a.isTorn, !b.isTorn), blanks,
+			cmp.Compare(votes(copies, b), votes(copies, a)), trueFirst(!a.isLoose, !b.isLoose))
+	})
+	best = []*record{all[0]}
+	for _, rec := range all[1:] {
+		switch {
+		case rec.isTorn, slices.ContainsFunc(best, rec.equals):
+		case s.hasChecksum(rec), rec.isDeletion && s.written.deleted[rec.key] > 0:
+			best = append(best, rec)
+		case !s.hasChecksum(best[0]):
+			others = append(others, rec)
+		}
+	}
+	return best, others
+}
+
+// trackAfter returns the track of a key after its next record. old is nil for the first one.
+func (s *salvage) trackAfter(old *track, rec *record, stored *mvccdb.Record) *track {
+	old = cmp.Or(old, new(track))
+	k := &track{start: rec, tree: s.newestTreeWith(rec), size: len(stored.Value), isCertain: true}
+	k.version = version{hash: rec.hash, revisions: only(rec.rev.Main), revision: rec.rev.Main, created: stored.CreateRevision, count: stored.Version, lease: stored.Lease}
+	lacking := s.treeThatLacks(rec)
+	// A compaction removes the older records of a key first. So this one is from the cluster before a restore.
+	if lacking != nil && old.start != nil && lacking.hasInTree(old.start) {
+		return old
+	}
+	if rec.isDeletion {
+		return k
+	}
+	k.record = rec
+	k.isRemoved = lacking != nil || s.emptied.contain(only(rec.rev.Main))
+	k.mayBeTorn = (rec.isLong || rec.isTorn) && !s.hasChecksum(rec)
+	if k.mayBeTorn && rec.isTorn {
+		k.isTorn = true
+		k.record = old.record
+		k.hash = old.hash
+	}
+	// If etcd starts with a tree that hides a key, a request succeeds that had failed. Its record does not continue the
+	// versions of the key, and no request deletes the key in between.
+	continues := stored.CreateRevision == old.created && (stored.Version > old.count || rec.hash == old.hash)
+	mayBeMisapplied := !slices.Contains(s.sound, rec.file) && s.written.hasPut(rec) && !continues
+	replacesKey := old.exists() && !old.isRemoved && !s.written.mayDelete(stored.Key, old.lease, 1)
+	if mayBeMisapplied && replacesKey {
+		if index := s.written.onlyPutOf(old.start); index > 0 && s.history.missing(index, s.written.puts[rec.hash].First) == 0 {
+			k = old // all entries in between are known
+		}
+		k.hasRival = true
+	}
+	return k
+}
+
+// firstDisputedEntry returns the first entry whose revision another entry has made too, or 0. etcd has then applied the
+// entries from there on twice, once to a damaged tree, and the revisions do not show which record is newer.
+func (s *salvage) firstDisputedEntry() uint64 {
+	if d := s.divergence; d != nil && !slices.Contains(s.sound, d.winner) {
+		return d.index
+	}
+	for copies := range eachRevision(s.records) {
+		var entries []uint64
+		for i := range copies {
+			if index := s.written.onlyPutOf(&copies[i]); index > 0 {
+				entries = append(entries, index)
+			}
+		}
+		if len(entries) > 1 && slices.Min(entries) != slices.Max(entries) {
+			return slices.Min(entries)
+		}
+	}
+	return 0
+}

@@ -1,0 +1,300 @@
+package rescue
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// revokedTTL is the time to live of a lease that an entry has revoked.
+const revokedTTL = -1
+
+// follower applies the requests of the WAL to the tracks of the keys. A request matters only if it may be later than the
+// newest record of its key, and if the sound files do not show that it has failed.
+type follower struct {
+	*salvage
+	clock
+	keys   map[string]*track
+	names  []string                  // the keys in their order
+	leased map[int64]map[string]bool // the keys that have had a lease
+	leases map[int64]int64           // the time to live of the leases that entries grant or revoke
+
+	disputedFrom uint64 // see firstDisputedEntry
+	lastLost     int64  // the highest revision so far of which neither a record nor an entry is left
+	// lastForgotten is the highest such revision whose record a compaction may have removed. It may have deleted any key.
+	lastForgotten int64
+}
+
+// follow returns the tracks of all keys after some steps.
+func (s *salvage) follow(ctx context.Context, steps []step) (_ *follower, err error) {
+	f := &follower{salvage: s, leased: map[int64]map[string]bool{}, leases: map[int64]int64{}, disputedFrom: s.firstDisputedEntry()}
+	f.clock = clock{index: s.start.index, bounds: only(s.start.revision), anchors: s.anchors}
+	f.keys, err = s.readNewestRecords()
+	if err != nil {
+		return nil, err
+	}
+	for key, k := range f.keys {
+		f.attach(key, k.lease)
+	}
+	err = eachRequest(ctx, steps, func(_ step, request raftlog.Request) error {
+		for _, w := range request.Writes() {
+			if f.keys[string(w.Key)] == nil {
+				f.keys[string(w.Key)] = new(track)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	f.names = slices.Sorted(maps.Keys(f.keys))
+	if s.start.revision == 0 { // a restored cluster can begin at any revision
+		f.bounds = span{1, unbounded}
+	}
+	for i, each := range steps {
+		isFirstUnknown := i == 0 && s.start.revision == 0
+		if each.Index != f.index+1 || isFirstUnknown {
+			f.noteUnseen(f.skipTo(each.Index))
+		}
+		err := eachRequest(ctx, steps[i:i+1], func(st step, request raftlog.Request) error {
+			f.apply(st, request)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return f, nil
+}
+
+func (f *follower) attach(key string, lease int64) {
+	if lease == 0 {
+		return
+	}
+	if f.leased[lease] == nil {
+		f.leased[lease] = map[string]bool{}
+	}
+	f.leased[lease][key] = true
+}
+
+// noteUnseen notes revisions whose entries cannot be read.
+func (f *follower) noteUnseen(unseen span) {
+	f.lastLost = max(f.lastLost, f.explained.lack(unseen).last())
+	unseen.last = min(unseen.last, f.compacted)
+	f.lastForgotten = max(f.lastForgotten, f.recorded.lack(unseen).last())
+}
+
+// mayBeDeleted reports whether the version of a key is a record whose deletion a compaction may have removed.
+func (f *follower) mayBeDeleted(k *track) bool {
+	return k.index == 0 && k.exists() && f.currentUntil(k.start, k.tree) < f.lastForgotten
+}
+
+// isCurrent reports whether a key certainly has its version: no request is in doubt, and no change can be lost.
+func (f *follower) isCurrent(k *track) bool {
+	isAfterLosses := k.index > f.lastMissing || (k.revisions.first >= f.lastLost && !f.mayBeDeleted(k))
+	return k.isCertain && !k.hasRival && isAfterLosses
+}
+
+// entry is a step while it is applied.
+type entry struct {
+	step
+	at   span    // the revisions that it makes if it changes anything
+	made *record // a record that it has made, or nil
+}
+
+// apply applies one entry.
+func (f *follower) apply(s step, request raftlog.Request) {
+	if grant := request.V3.GetLeaseGrant(); grant != nil {
+		f.leases[grant.GetID()] = min(max(grant.GetTTL(), 1), math.MaxInt32)
+	}
+	if !mayWrite(request) {
+		f.index = s.Index
+		return
+	}
+	for _, file := range f.sound {
+		precedesEntry := f.ties[file] == restored || (file.state.ConsistentIndex > 0 && file.state.ConsistentIndex < s.Index)
+		if precedesEntry && !file.isMixed {
+			f.raise(file.newest)
+		}
+	}
+	e := entry{step: s, at: f.next(s.Index)}
+	e.made = f.recordMadeBy(e, request)
+	effects := f.effectsOf(e, request)
+	changes := no
+	for _, each := range effects {
+		changes = max(changes, f.applyEffect(e, each))
+	}
+	// Without a record, a range or a lease can have had keys of which we know nothing.
+	mayHaveUnknownKeys := f.lastLost > 0 || e.at.first <= f.compacted
+	if mayHaveUnknownKeys && mayDelete(request) && len(simpleWritesOf(request)) != 1 {
+		changes = max(changes, unlikely)
+	}
+	switch {
+	case e.made != nil:
+		changes = yes
+	case f.hasLeftNoRecord(e) && e.at.first > f.compacted && e.at.isExact():
+		changes = no
+	}
+	f.advance(s.Index, e.at, changes)
+	if revoke := request.V3.GetLeaseRevoke(); revoke != nil && f.gate.accepts(s.Index, request) >= likely {
+		f.leases[revoke.GetID()] = revokedTTL
+	}
+}
+
+// recordMadeBy returns a record of the revision that an entry would make, if the entry asks for that change.
+func (f *follower) recordMadeBy(e entry, request raftlog.Request) *record {
+	if !e.at.isExact() {
+		return nil
+	}
+	writes := request.Writes()
+	records, _ := divide(from(f.records, mvccdb.Revision{Main: e.at.first}), e.at.first)
+	for i := range records {
+		rec := &records[i]
+		isAskedFor := func(w raftlog.Write) bool {
+			if w.Put == nil {
+				return rec.isDeletion && (len(w.End) > 0 || idOf(w.Key) == rec.key)
+			}
+			return !rec.isDeletion && hashOf(w.Key, w.Put.GetValue()) == rec.hash
+		}
+		isRevoked := rec.isDeletion && request.V3.GetLeaseRevoke() != nil
+		if isRevoked || slices.ContainsFunc(writes, isAskedFor) {
+			return rec
+		}
+	}
+	return nil
+}
+
+// hasLeftNoRecord reports whether the sound files show that an entry has no lasting record beside those that were read.
+func (f *follower) hasLeftNoRecord(e entry) bool {
+	if !slices.ContainsFunc(f.sound, func(file *file) bool { return f.indexOf(file) >= e.Index }) {
+		return false
+	}
+	if e.made != nil { // a hole can have further records of its transaction
+		return f.known.contain(e.at)
+	}
+	return f.settled.contain(e.at)
+}
+
+// applyEffect applies one change that an entry may have made, and returns the chance that it has made a revision.
+func (f *follower) applyEffect(e entry, change effect) chance {
+	k := f.keys[change.key]
+	if f.disputedFrom > 0 && e.Index >= f.disputedFrom {
+		defer func() { k.hasRival = true }()
+	}
+	if k.repair(e, change) {
+		return likely
+	}
+	start := k.startRevision()
+	if k.index == 0 && e.at.first <= start && change.expected < start {
+		// The entry may precede the newest record. Only a write without a revision can matter nevertheless.
+		isOutdated := change.expected > 0 && change.expected <= k.named
+		k.named = max(k.named, min(change.expected, start-1))
+		if e.at.last <= start || change.expected > 0 || k.isResultOf(change) {
+			return chanceOf(!isOutdated, false)
+		}
+		change.overall = min(change.overall, chanceOf(e.Index > f.indexOf(k.start.file), false))
+	}
+	if change.overall == no {
+		return no
+	}
+	isRemoved := f.hasLeftNoRecord(e)
+	isStillInTree := k.index == 0 && k.tree != nil && !k.tree.isMixed && k.tree.covered.contain(e.at)
+	if isRemoved && (e.at.first > f.compacted || isStillInTree) { // so it has failed
+		return unlikely
+	}
+	if change.put == nil && !k.exists() {
+		k.hasRival = k.hasRival && change.overall != yes
+		k.isCertain = k.isCertain || change.overall == yes
+		return min(change.overall, chanceOf(false, f.isCurrent(k)))
+	}
+	if change.overall == unlikely {
+		k.isCertain = false
+		k.hasRival = k.hasRival || (change.put != nil && !isRemoved)
+		return unlikely
+	}
+	mayStay := change.onVersion != yes && k.exists() && !k.isRemoved
+	k.hasRival = change.overall != yes && (k.hasRival || mayStay)
+	k.isCertain = change.overall == yes
+	k.named = max(k.named, change.expected)
+	k.replace(e, change, max(f.likelyNext(e.at), change.expected+1))
+	k.isRemoved = isRemoved
+	f.attach(change.key, k.lease)
+	return change.overall
+}
+
+// isResultOf reports whether a key is as a change leaves it. It does not matter then which of both is later.
+func (k *track) isResultOf(change effect) bool {
+	if change.put == nil {
+		return !k.exists()
+	}
+	return k.hash == hashOf(change.put.GetKey(), change.put.GetValue()) && k.lease == change.put.GetLease()
+}
+
+// repair takes the value of the newest record from the entry that has made it, if the record is torn. No entry has the
+// value of such a record, but one has a value of the same size at its revision.
+func (k *track) repair(e entry, change effect) bool {
+	if k.start == nil || k.index > 0 || change.put == nil {
+		return false
+	}
+	start := k.startRevision()
+	hash := hashOf(change.put.GetKey(), change.put.GetValue())
+	mayHaveMade := e.at.first <= start && start <= e.at.last && change.expected < start
+	if !k.mayBeTorn || !mayHaveMade || len(change.put.GetValue()) != k.size {
+		return false
+	}
+	k.hasRival = k.hasRival || k.entry != nil || !e.at.isExact()
+	if k.entry == nil || change.expected > k.named {
+		k.record = nil
+		k.entry = e.Entry
+		k.hash = hash
+	}
+	k.named = max(k.named, change.expected)
+	k.isTorn = false
+	return true
+}
+
+// replace sets the version that a change makes.
+func (k *track) replace(e entry, change effect, revision int64) {
+	old := k.version
+	k.version = version{revisions: e.at, revision: revision, index: e.Index}
+	put := change.put
+	k.isTorn = put.GetIgnoreValue() && (k.isTorn || !old.exists())
+	if put == nil {
+		return
+	}
+	k.entry = e.Entry
+	k.hash = hashOf(put.GetKey(), put.GetValue())
+	k.lease = put.GetLease()
+	k.created = revision
+	k.count = 1
+	if old.exists() {
+		k.created = old.created
+		k.count = old.count + 1
+	}
+	if put.GetIgnoreValue() {
+		k.record = old.record
+		k.entry = old.entry
+		k.hash = old.hash
+	}
+	if put.GetIgnoreLease() {
+		k.lease = old.lease
+	}
+}
+
+// passCompaction updates a key for a time after the last compaction. A version that the compaction has removed no longer
+// exists then. Unless a rival is left, the key does not exist either, because the sound files would have its record.
+func (k *track) passCompaction() {
+	if k.isRemoved {
+		k.record = nil
+		k.entry = nil
+		k.lease = 0
+		k.isTorn = false
+	}
+	if !k.exists() && !k.hasRival {
+		k.isCertain = true
+	}
+}

@@ -1,0 +1,79 @@
+package rescue
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// wasRestored reports whether the history begins with a restore of exactly this backup. Its IDs and its index are those
+// of the old cluster, so only its keys can show that.
+//
+// Most keys are the same in all backups of the old cluster. A later one has the mistake that the restore has undone, and
+// an earlier one has keys that were deleted. So one key that certainly was different after the restore rejects a backup.
+func (r *reference) wasRestored(ctx context.Context, f *file) (bool, error) {
+	if !r.history.isRestored() || !f.isSummed() {
+		return false, nil
+	}
+	begun, err := r.revisionsAtRestore(ctx, f.newest)
+	if err != nil {
+		return false, err
+	}
+	live, same := liveRecords(f), 0
+	for key, revision := range begun {
+		switch rec := live[key]; {
+		case rec == nil && revision == 0:
+		case rec == nil || rec.rev.Main != revision:
+			return false, nil
+		default:
+			same++
+		}
+	}
+	// If etcd has started with an empty database, the member has none of these records, and others at their revisions.
+	sharing := slices.DeleteFunc(slices.Clone(r.files), func(member *file) bool {
+		return !slices.ContainsFunc(member.records, func(rec record) bool { return !rec.isLoose && f.hasInTree(&rec) && !r.written.hasPut(&rec) })
+	})
+	if len(sharing) == 0 {
+		return same >= enough, nil
+	}
+	_, isContradicted := r.compareRecords(f)
+	hasOtherKeys := func(member *file) bool { return f.lacksRecordOf(member) || r.hasLaterRestoredKey(member, f.newest) }
+	return !isContradicted && !slices.ContainsFunc(sharing, hasOtherKeys), nil
+}
+
+// revisionsAtRestore returns the mod revisions that keys certainly had when the WAL began, with 0 for a key that did not
+// exist. That is what the first request for a key expects, if the second one shows that it has succeeded, because it
+// expects a new revision.
+func (r *reference) revisionsAtRestore(ctx context.Context, newest int64) (map[uint64]int64, error) {
+	n := 0
+	for n < len(r.history.steps) && r.history.steps[n].Index == uint64(n+1) {
+		n++
+	}
+	first, requests, certain := map[uint64]int64{}, map[uint64]int{}, map[uint64]int64{}
+	err := eachRequest(ctx, r.history.steps[:n], func(_ step, request raftlog.Request) error {
+		for _, w := range request.Writes() {
+			key := idOf(w.Key)
+			requests[key]++
+			switch {
+			case requests[key] == 1:
+				first[key] = w.Expected
+			case requests[key] > 2 || first[key] == raftlog.AnyRevision:
+			case w.Expected > max(first[key], newest):
+				certain[key] = first[key]
+			}
+		}
+		return nil
+	})
+	return certain, err
+}
+
+// hasLaterRestoredKey reports whether a member has a key after a revision that no entry has put, so the restore has brought it.
+func (r *reference) hasLaterRestoredKey(member *file, revision int64) bool {
+	_, later := divide(member.records, revision)
+	return slices.ContainsFunc(later, func(rec record) bool {
+		isBump := rec.key == idOf(nil)
+		isIntactPut := !rec.isLoose && !rec.isDeletion && !rec.isLong
+		return isIntactPut && !isBump && !r.written.mayHavePut(&rec)
+	})
+}
