@@ -37,8 +37,15 @@ bin/etcdkit:
 	$(MAKE) build
 
 .PHONY: install
-install: bin/etcdkit ## install the program, man pages, completions and systemd units below PREFIX
+install: bin/etcdkit ## install the program, guides, man pages, completions and systemd units below PREFIX
 	internal/tools/install '$(PREFIX)' '$(DESTDIR)'
+
+# ARCH is the processor of the nodes, such as amd64 or arm64.
+ARCH ?= $(or $(GOARCH),$(shell $(GO) env GOARCH))
+
+.PHONY: dist
+dist: ## build the tarball, the .deb and the .rpm for Linux on ARCH, with checksums, in dist
+	internal/tools/dist '$(VERSION)' '$(ARCH)'
 
 .PHONY: demo
 demo: build ## watch etcdkit at work on a temporary cluster that loses members and runs full
@@ -203,7 +210,7 @@ check: lint fmt-check gen-check compat test ## run everything that a change must
 
 .PHONY: clean
 clean: ## remove build results
-	rm -rf bin dist
+	rm -rf bin dist .release
 
 .PHONY: release-check
 release-check: ## build and test a release without publishing it (takes long)
@@ -216,5 +223,5 @@ release-files: ## generate the extra files of a release
 	if [ -n "$$PACKAGE_KEY_FILE" ]; then cd internal/tools/packages && \
 		$(GO) run . public-key "$$PACKAGE_KEY_FILE" >$(CURDIR)/.release/etcdkit_packages.asc; fi
 	$(GO) run ./internal/tools/gen/notices >.release/THIRD_PARTY_NOTICES.md
-	$(GO) run ./cmd/etcdkit config example >.release/config.yaml
 	internal/tools/man-pages .release/man
+	internal/tools/guides .release/guides

@@ -1,4 +1,4 @@
-# Builds the releases.
+# Builds the releases. make dist also reads the sections archives and nfpms (internal/tools/packages).
 version: 2
 project_name: etcdkit
 
@@ -36,7 +36,7 @@ archives:
     files:
       - { src: LICENSE, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
       - { src: README.md, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
-      - { src: CHANGELOG.md, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
+      - { src: .release/guides, dst: ., info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
       - { src: .release/THIRD_PARTY_NOTICES.md, strip_parent: true, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
       - { src: ".release/man/*.1", dst: man, strip_parent: true, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
       - { src: "completions/_etcdkit", dst: completions, strip_parent: true, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
@@ -94,7 +94,9 @@ nfpms:
       - { src: LICENSE, dst: /usr/share/doc/etcdkit/copyright, file_info: &readable { mode: 0644 } }
       - { src: .release/THIRD_PARTY_NOTICES.md, dst: /usr/share/doc/etcdkit/THIRD_PARTY_NOTICES.md, file_info: *readable }
       - { src: CHANGELOG.md, dst: /usr/share/doc/etcdkit/CHANGELOG.md, file_info: *readable }
-      - { src: .release/config.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml, file_info: *readable }
+      - { src: commands/internal/config/example.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml, file_info: *readable }
+      # The guides are not in /usr/share/doc, because minimal systems tell dpkg to skip that folder.
+      - { src: .release/guides, dst: /usr/share/etcdkit, type: tree }
       - { src: ".release/man/*.1", dst: /usr/share/man/man1/, file_info: *readable }
       - { src: completions/etcdkit.bash, dst: /usr/share/bash-completion/completions/etcdkit, file_info: *readable }
       - { src: completions/etcdkit.fish, dst: /usr/share/fish/vendor_completions.d/etcdkit.fish, file_info: *readable }

@@ -50,7 +50,7 @@ func setHelp(a *app.App, root *cobra.Command) {
 			text = strings.Replace(text, "\n  "+cmd.UseLine()+"\n", "\n", 1) // a group does nothing by itself
 		}
 		if cmd == root {
-			text = strings.Replace(mainCommandsFirst(text), "\nFlags:\n", "\n"+topicList()+"\nFlags:\n", 1)
+			text = strings.Replace(mainCommandsFirst(text), "\nFlags:\n", "\n"+topicList()+"\n"+guidesSection()+"\nFlags:\n", 1)
 		}
 		text = withDescription(cmd, text, width)
 		_ = a.PrintHelp(text) // cobra has no way to report the error

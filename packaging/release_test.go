@@ -77,3 +77,20 @@ for tag in v1.9.0-rc.1 v1.9.0 v1.10.0 v1.9.1 v1.11.0-rc.1 v1.10.1; do git tag $t
 		t.Errorf("got %q, %v; want %q", out, err, want)
 	}
 }
+
+func TestMakeDistPacksWithTheLibraryOfTheRelease(t *testing.T) {
+	t.Parallel()
+	nfpm := regexp.MustCompile(`goreleaser/nfpm/v2 \S+`)
+	release, dist := nfpm.FindString(read(t, "../internal/tools/goreleaser.mod")), nfpm.FindString(read(t, "../internal/tools/packages/go.mod"))
+	if release == "" || dist != release {
+		t.Errorf("a release uses %q, but make dist uses %q", release, dist)
+	}
+}
+
+func TestMakeDistRefusesAnUnknownProcessor(t *testing.T) {
+	t.Parallel()
+	out, err := runScript(t, t.TempDir(), nil, `"$SOURCE/internal/tools/dist" v1.2.3 intel`)
+	if err == nil || !strings.HasPrefix(out, `invalid ARCH "intel": want one of amd64 arm64`) {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

@@ -1,5 +1,6 @@
-// Command packages checks .deb and .rpm packages without the programs of a distribution.
+// Command packages builds and checks .deb and .rpm packages without the programs of a distribution.
 //
+//	packages build PROGRAM VERSION ARCH UNIXTIME FOLDER   # writes the files of make dist
 //	packages new-key SECRET             # creates an OpenPGP key for tests
 //	packages public-key SECRET          # prints the public part of a key
 //	packages verify PUBLIC PACKAGE...   # fails unless the key has signed each package
@@ -32,6 +33,8 @@ func main() {
 
 func run(args []string) error {
 	switch {
+	case len(args) == 6 && args[0] == "build":
+		return buildAll(args[1], args[2], args[3], args[4], args[5])
 	case len(args) == 2 && args[0] == "new-key":
 		return newKey(args[1])
 	case len(args) == 2 && args[0] == "public-key":
@@ -44,7 +47,7 @@ func run(args []string) error {
 		}
 		return unpackDeb(args[1], args[2])
 	}
-	return errors.New("want new-key SECRET, public-key SECRET, verify PUBLIC PACKAGE..., or unpack PACKAGE FOLDER")
+	return errors.New("want build PROGRAM VERSION ARCH UNIXTIME FOLDER, new-key SECRET, public-key SECRET, verify PUBLIC PACKAGE..., or unpack PACKAGE FOLDER")
 }
 
 func isRPM(path string) bool { return filepath.Ext(path) == ".rpm" }
