@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"io"
 	"strings"
 	"testing"
 
