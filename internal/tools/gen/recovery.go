@@ -52,7 +52,7 @@ func recoveryText(dir string) error {
 		}
 		text.WriteString(plainParagraph(paragraph))
 	}
-	text.WriteString("\nNames that end with .md are pages of the manual.\n")
+	text.WriteString("\nNames that end with .md are guides. \"etcdkit help\" says where they are.\n")
 	path := filepath.Join(dir, recoveryTopic)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
