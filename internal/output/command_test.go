@@ -36,13 +36,16 @@ func TestAContinuedCommandKeepsItsArguments(t *testing.T) {
 	}
 }
 
-func TestAFlagStaysWithItsValue(t *testing.T) {
+func TestAFlagStaysWithItsValueAndANumberWithItsUnit(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"to read, add --rev 170":  "to read, add|--rev 170",
 		"to read it, use -w json": "to read it, use|-w json",
 		"you may add --all to it": "you may add --all|to it",
 		"with --all or --a, 170":  "with --all or --a,|170",
+		"the default is of 1 s":   "the default is of|1 s",
+		"it has freed (4.1 MiB)":  "it has freed|(4.1 MiB)",
+		"it has removed 170 keys": "it has removed 170|keys",
 	} {
 		if got := strings.Join(output.Wrap(text, 19, 19), "|"); got != want {
 			t.Errorf("got %q, want %q", got, want)

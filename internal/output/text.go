@@ -2,6 +2,7 @@ package output
 
 import (
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/clipperhouse/displaywidth"
@@ -88,7 +89,7 @@ func Wrap(text string, first, others int) []string {
 	line, empty, room := "", true, first
 	for word := range strings.SplitSeq(text, " ") {
 		if !empty && displaywidth.String(line)+1+displaywidth.String(word) > room {
-			if i := strings.LastIndexByte(line, ' '); i > 0 && isFlagAndValue(line[i+1:], word) && displaywidth.String(line[i:]+word) <= others {
+			if i := strings.LastIndexByte(line, ' '); i > 0 && belongTogether(line[i+1:], word) && displaywidth.String(line[i:]+word) <= others {
 				line, word = line[:i], line[i+1:]+" "+word
 			}
 			lines = append(lines, strings.TrimRight(line, " "))
@@ -100,6 +101,18 @@ func Wrap(text string, first, others int) []string {
 		line, empty = line+word, false
 	}
 	return append(lines, line)
+}
+
+// belongTogether reports whether a line should not end between two words.
+func belongTogether(first, second string) bool {
+	return isFlagAndValue(first, second) || isNumberAndUnit(first, second)
+}
+
+// isNumberAndUnit reports whether two words of a sentence look like "1 s" or "(4.1 MiB)".
+func isNumberAndUnit(number, unit string) bool {
+	endsWithDigit := strings.TrimRight(number, "0123456789") != number
+	units := []string{"µs", "ms", "s", "min", "h", "B", "KiB", "MiB", "GiB", "TiB"}
+	return endsWithDigit && slices.Contains(units, strings.TrimRight(unit, ",.;:)"))
 }
 
 // isFlagAndValue reports whether two words of a sentence look like "--rev 170", "--data-dir DIR" or "-o json".
