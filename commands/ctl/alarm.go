@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -40,11 +43,7 @@ CORRUPT, replace the corrupt member first: "etcdkit check consistency" finds it.
   etcdkit alarm disarm
 
 Exit codes: 0 disarmed, even if no alarm was armed; 1 failed; 2 wrong usage.`),
-		RunE: t.run(func(ctx context.Context, args []string) error {
-			return runAlarm(ctx, t, "disarm", args, func(ctx context.Context, c *clientv3.Client) (*clientv3.AlarmResponse, error) {
-				return c.AlarmDisarm(ctx, &clientv3.AlarmMember{})
-			})
-		}),
+		RunE: t.run(func(ctx context.Context, args []string) error { return runAlarmDisarm(ctx, t, args) }),
 	}
 	group := t.group("alarm <subcommand>", "Alarm related commands. Use `etcdctl alarm --help` to see subcommands", t.text("Alarm related commands", "List and disarm alarms, and recover from NOSPACE"), groupMaintenance,
 		t.offer(disarm, output.Fields, output.Protobuf), t.offer(list, output.Table, output.Fields, output.Protobuf))
@@ -62,6 +61,50 @@ func runAlarm(ctx context.Context, t *tree, name string, args []string, ask func
 		}
 		return t.print(t.alarmResult((*pb.AlarmResponse)(resp)))
 	})
+}
+
+// runAlarmDisarm explains its result on standard error, because scripts parse the list on standard output.
+func runAlarmDisarm(ctx context.Context, t *tree, args []string) error {
+	var disarmed []*pb.AlarmMember
+	err := runAlarm(ctx, t, "disarm", args, func(ctx context.Context, c *clientv3.Client) (*clientv3.AlarmResponse, error) {
+		resp, err := c.AlarmDisarm(ctx, &clientv3.AlarmMember{})
+		isExplained := !t.upstream() && !t.Global.Quiet
+		if err == nil && isExplained && len(resp.Alarms) > 0 {
+			disarmed = resp.Alarms
+			t.Note("disarmed %s", output.Count(len(disarmed), "alarm"))
+		}
+		return resp, err
+	})
+	was := func(kind pb.AlarmType) bool {
+		return slices.ContainsFunc(disarmed, func(a *pb.AlarmMember) bool { return a.GetAlarm() == kind })
+	}
+	if was(pb.AlarmType_CORRUPT) {
+		t.Note("disarming CORRUPT repairs no data; check that all members have the same data:%s", hint.Command("etcdkit", "check", "consistency"))
+	}
+	if was(pb.AlarmType_NOSPACE) {
+		t.warnOfFullDatabase(ctx)
+	}
+	return err
+}
+
+// warnOfFullDatabase names the fullest database, if NOSPACE will return.
+func (t *tree) warnOfFullDatabase(ctx context.Context) {
+	facts, _ := t.facts(ctx) // without facts, no member has a size
+	var fullest string
+	var used float64
+	for _, m := range facts.Members {
+		if m.Status != nil && m.Status.QuotaUsed() > used {
+			fullest = m.Label()
+			used = m.Status.QuotaUsed()
+		}
+	}
+	switch {
+	case fullest == "":
+		t.Note("disarming NOSPACE frees no space; check the size of the databases:%s", hint.Command("etcdkit", "health"))
+	case used >= health.NearlyFull:
+		t.Warn("the database of %s still uses %.0f%% of its quota, so NOSPACE can return with the next writes; free space:%s",
+			fullest, 100*used, hint.Command("etcdkit", "alarm", "recover"))
+	}
 }
 
 func (t *tree) alarmResult(r *pb.AlarmResponse) result {

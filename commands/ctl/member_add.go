@@ -4,26 +4,30 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 type memberAddOptions struct {
 	peerURLs string
 	learner  bool
+	dryRun   bool
 }
 
 const memberAddHelp = `Adds a new member to the cluster. Run this before you start the member for the
-first time. It prints the settings and the command that start the member.
+first time. It prints the settings of the member, and the next steps.
 
 The new member is a learner, which has no vote and cannot put the quorum at
 risk. Promote it when it has caught up ("member promote --wait").
@@ -46,6 +50,7 @@ func newMemberAddCmd(t *tree) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&opts.peerURLs, "peer-urls", "", t.text("comma separated peer URLs for the new member.", "peer URLs of the new member, separated by commas"))
 	cmd.Flags().BoolVar(&opts.learner, "learner", t.Dialect.AddsLearners(), t.text("indicates if the new member is raft learner", "add the member as a learner, which has no vote"))
+	t.bindMemberDryRun(cmd, &opts.dryRun)
 	return t.offer(cmd, output.Protobuf)
 }
 
@@ -62,7 +67,7 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 		if err != nil {
 			return err
 		}
-		t.printStartCommand(args[0], opts.peerURLs, (*pb.MemberAddResponse)(resp))
+		defer t.adviseNewMember(args[0], opts.peerURLs, (*pb.MemberAddResponse)(resp))
 		return t.print(t.memberAddResult(args[0], opts.peerURLs, (*pb.MemberAddResponse)(resp)))
 	}
 	if t.upstream() {
@@ -73,10 +78,33 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 	if err != nil {
 		return err
 	}
-	if err := t.allow(maintain.GuardAdd(facts, opts.learner)); err != nil {
+	change, err := maintain.GuardAdd(facts, opts.learner)
+	if opts.dryRun && (err == nil || t.Global.Force) {
+		return t.planAddition(args[0], opts, facts.Listed(), change)
+	}
+	if err := t.allow(change, err); err != nil {
 		return err
 	}
 	return t.changeMembers(ctx, facts, 0, add)
+}
+
+// planAddition prints the result of a dry run. It also checks what the real run leaves to etcd.
+func (t *tree) planAddition(name string, opts memberAddOptions, members []health.Member, change maintain.Change) error {
+	isNew := func(url string) bool { return slices.Contains(splitURLs(opts.peerURLs), url) }
+	for _, m := range members {
+		if slices.ContainsFunc(m.PeerURLs, isNew) {
+			return rpctypes.ErrPeerURLExist
+		}
+	}
+	role := "voter"
+	if opts.learner {
+		role = "learner"
+		if i := slices.IndexFunc(members, func(m health.Member) bool { return m.Learner }); i >= 0 {
+			t.Warn("%s is a learner already; etcd refuses a second one, unless it runs with a higher --max-learners", members[i].Named())
+		}
+	}
+	step := fmt.Sprintf("add %s at %s as a %s", name, opts.peerURLs, role)
+	return t.print(plannedChange(maintain.Action{Action: "add", Member: name}, step, change))
 }
 
 func (o memberAddOptions) check(t *tree, args []string) error {
@@ -123,18 +151,33 @@ func (t *tree) memberAddResult(name, peerURLs string, r *pb.MemberAddResponse) r
 	}, r.GetHeader(), r.GetMember(), r.GetMembers())
 }
 
-// printStartCommand prints the command that starts the new member to standard error, because
-// scripts parse the result on standard output.
-func (t *tree) printStartCommand(name, peerURLs string, r *pb.MemberAddResponse) {
+// adviseNewMember prints the next steps to standard error, because scripts parse the result on standard output.
+//
+// etcd refuses to start if it gets a setting both as a variable and as a flag. So somebody who sees
+// the variables of the result gets no command with the same settings.
+func (t *tree) adviseNewMember(name, peerURLs string, r *pb.MemberAddResponse) {
 	if t.upstream() || t.Global.Quiet {
 		return
 	}
-	if node := t.Global.Found; node.Name != "" {
-		fmt.Fprintf(t.Err, "%s\n\n", node.ToJoin())
-		return
+	urls, node := splitURLs(peerURLs), t.Global.Found
+	var steps string
+	switch {
+	case node.Name != "":
+		steps = node.ToJoin().String()
+	case t.OutTTY && t.Format == output.Simple:
+		steps = "start the new member with these variables and an empty data directory; also set its --listen-peer-urls, " +
+			"--listen-client-urls and --advertise-client-urls" + etcd.AddTLS(urls)
+	default:
+		fmt.Fprintf(t.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n", etcd.AddTLS(urls), maintain.StartCommand(name, urls, health.Listed(r.GetMembers())))
 	}
-	fmt.Fprintf(t.Err, "start the new member with an empty data directory%s:\n\n%s\n\n", etcd.AddTLS(splitURLs(peerURLs)),
-		maintain.StartCommand(name, splitURLs(peerURLs), health.Listed(r.GetMembers())))
+	if r.GetMember().GetIsLearner() && !node.Operable() { // node rejoin promotes the member itself
+		steps += t.NextStep("\nthen give it a vote; this command waits until it has caught up:" +
+			hint.Command("etcdkit", "member", "promote", output.ID(r.GetMember().GetID()), "--wait"))
+	}
+	if steps != "" {
+		fmt.Fprintln(t.Err)
+		output.Advice(output.Screen(t.Err, t.ErrWidth), "", strings.TrimSpace(steps))
+	}
 }
 
 // initialCluster returns the value of --initial-cluster for the new member. The member

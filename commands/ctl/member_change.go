@@ -42,10 +42,15 @@ quorum is or would be lost (--force overrides).`),
 			return t.runMember(ctx, args, memberCommand{guard: maintain.GuardRemove, confirm: t.confirmRemoval, dry: dryRun, do: t.removeMember})
 		}),
 	}
-	if !t.upstream() {
-		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect on the quorum and change nothing")
-	}
+	t.bindMemberDryRun(cmd, &dryRun)
 	return t.offer(cmd, output.Protobuf)
+}
+
+// bindMemberDryRun defines --dry-run, which etcdctl does not have.
+func (t *tree) bindMemberDryRun(cmd *cobra.Command, dryRun *bool) {
+	if !t.upstream() {
+		cmd.Flags().BoolVar(dryRun, "dry-run", false, "show the effect on the quorum and change nothing")
+	}
 }
 
 // confirmRemoval asks before a voter is removed that is alive.
@@ -56,14 +61,20 @@ func (t *tree) confirmRemoval(m health.Member) error {
 	return t.Confirm(fmt.Sprintf("remove %s, which is alive, and can only return as a new, empty member?", m.Named()))
 }
 
-// plannedRemoval is the result of a dry run.
+// plannedRemoval is the result of a dry run of member remove.
 func plannedRemoval(m health.Member, c maintain.Change) result {
+	return plannedChange(maintain.Action{Action: "remove", Member: m.Label(), MemberIDHex: m.IDHex}, "remove "+m.Named(), c)
+}
+
+// plannedChange is the result of a dry run with one action, which step describes for people.
+func plannedChange(action maintain.Action, step string, c maintain.Change) result {
+	action.Detail = c.String()
 	type plan struct {
 		Plan []maintain.Action `json:"plan"`
 	}
 	return result{
-		native: plan{[]maintain.Action{{Action: "remove", Member: m.Label(), MemberIDHex: m.IDHex, Detail: c.String()}}},
-		simple: lines("plan:", "  1. remove "+m.Named(), "     before: "+c.Before.String(), "     after:  "+c.After.String()),
+		native: plan{[]maintain.Action{action}},
+		simple: lines("plan:", "  1. "+step, "     before: "+c.Before.String(), "     after:  "+c.After.String()),
 	}
 }
 
