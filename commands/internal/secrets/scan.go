@@ -143,13 +143,12 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	for i, step := range report.Next {
 		report.Next[i].Command = f.commandOf(a, step)
 	}
+	printErr := a.Print(secretsView(report, failOn, apiErr, f.limit))
 	if source == "" {
-		a.Note("only live keys were scanned; to scan the rest, name the data directory on the host of a member:%s",
+		a.Note("a running cluster does not show all that it stores; to scan the rest, name the data directory on the host of a member:%s",
 			hint.Command("etcdkit", "secrets", "scan", cmp.Or(a.Global.Found.DataDir, "/var/lib/etcd")))
 	}
-	view := secretsView(report, failOn, f.limit)
-	view.Routine = view.Routine && apiErr == nil
-	return errors.Join(a.Print(view), apiErr, judgeSecrets(report, failOn), metricsErr)
+	return errors.Join(printErr, apiErr, judgeSecrets(report, failOn), metricsErr)
 }
 
 // commandOf returns the command of a step with the flags of this scan. Without them, the next scan would check less.
@@ -166,12 +165,12 @@ func (f *secretsFlags) commandOf(a *app.App, step secrets.Step) string {
 	return a.Connected(command)
 }
 
-// secretsView returns the report in every output format.
-func secretsView(r *secrets.Report, failOn secrets.FailOn, limit int) output.Result {
+// secretsView returns the report in every output format. apiErr is the result of judgeAPIServer.
+func secretsView(r *secrets.Report, failOn secrets.FailOn, apiErr error, limit int) output.Result {
 	return output.Result{
-		Routine:  r.Verdict(failOn) == nil,
+		Routine:  r.Verdict(failOn) == nil && apiErr == nil,
 		JSON:     r,
-		Simple:   func(w io.Writer) { printSecrets(w, r, limit) },
+		Simple:   func(w io.Writer) { printSecrets(w, r, verdictLine(r, failOn, apiErr), limit) },
 		Table:    func() ([]string, [][]string) { return secretsTable(r) },
 		Optional: optionalInSecrets(),
 		Other: map[output.Format]func(io.Writer) error{formatSARIF: func(w io.Writer) error {

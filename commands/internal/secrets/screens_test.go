@@ -1,7 +1,7 @@
 package secrets
 
 import (
-	"io"
+	"strings"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -10,7 +10,31 @@ import (
 )
 
 func TestScreens(t *testing.T) {
-	screens.Check(t, "secrets-scan", output.Result{Simple: func(w io.Writer) { printSecrets(w, sampleSecrets(), 10) }})
+	screens.Check(t, "secrets-scan", output.Result{Simple: secretsView(sampleSecrets(), secrets.DefaultFailOn(), nil, 10).Simple})
+}
+
+func TestTheFirstLineAgreesWithTheExitCode(t *testing.T) {
+	t.Parallel()
+	live := []secrets.Coverage{{Place: secrets.Live, Read: true}}
+	plain := []secrets.Count{{Place: secrets.Live, State: secrets.Plain, Count: 1}}
+	for want, tc := range map[string]struct {
+		report secrets.Report
+		failOn secrets.FailOn
+		apiErr error
+	}{
+		"BAD: found 1 stored object without the required":                     {report: secrets.Report{Summary: plain}, failOn: secrets.DefaultFailOn()},
+		"BAD: the configured keys do not decrypt 2 stored":                    {report: secrets.Report{NotOpened: 2}},
+		"BAD: the API server":                                                 {report: secrets.Report{Places: live}, apiErr: errNoConfig},
+		"UNKNOWN: the scan is incomplete: wal":                                {report: secrets.Report{Places: []secrets.Coverage{{Place: secrets.WAL}}}},
+		"OK: --fail-on accepts 1 stored object in clear":                      {report: secrets.Report{Summary: plain}, failOn: secrets.FailOn{{State: secrets.Unknown}}},
+		"OK: found no object without the required encryption (scanned: live)": {report: secrets.Report{Places: live}, failOn: secrets.DefaultFailOn()},
+	} {
+		var out strings.Builder
+		secretsView(&tc.report, tc.failOn, tc.apiErr, 0).Simple(&out)
+		if !strings.HasPrefix(out.String(), want) {
+			t.Errorf("want %q at the beginning of:\n%s", want, &out)
+		}
+	}
 }
 
 func sampleSecrets() *secrets.Report {
@@ -21,5 +45,7 @@ func sampleSecrets() *secrets.Report {
 			{Resource: "secrets", Place: "history", State: secrets.Plain, Count: 3},
 		},
 		Findings: []secrets.Finding{{Resource: "secrets", Namespace: "default", Name: "db-password", Place: "history", State: secrets.Plain, Revision: 17}},
+		Keys:     []secrets.KeyUse{{Provider: "aescbc", Key: "key1", Counts: map[secrets.Place]int{secrets.Live: 41}}},
+		Places:   []secrets.Coverage{{Place: secrets.Live, Read: true, Objects: 41}, {Place: secrets.History, Read: true, Objects: 3}},
 	}
 }

@@ -10,8 +10,32 @@ import (
 	"github.com/etcdkit/etcdkit/secrets"
 )
 
+// verdictLine answers the question of a scan in one sentence. It agrees with the exit code.
+func verdictLine(r *secrets.Report, failOn secrets.FailOn, apiErr error) string {
+	err, hits := r.Verdict(failOn), failOn.Hits(r)
+	switch {
+	case hits > 0:
+		return "BAD: found " + output.Count(hits, "stored object") + " without the required encryption"
+	case r.NotOpened > 0:
+		return "BAD: the configured keys do not decrypt " + output.Count(r.NotOpened, "stored object")
+	case apiErr != nil:
+		return "BAD: the API server of this node cannot read the encrypted objects"
+	case err != nil:
+		return "UNKNOWN: " + err.Error()
+	}
+	if tolerated := secrets.DefaultFailOn().Hits(r); tolerated > 0 {
+		return "OK: --fail-on accepts " + output.Count(tolerated, "stored object") + " in clear text or in an unknown format"
+	}
+	var places []string
+	for _, p := range r.Places {
+		places = append(places, string(p.Place))
+	}
+	return "OK: found no object without the required encryption (scanned: " + strings.Join(places, ", ") + ")"
+}
+
 // printSecrets shows a report in words.
-func printSecrets(w io.Writer, r *secrets.Report, limit int) {
+func printSecrets(w io.Writer, r *secrets.Report, verdict string, limit int) {
+	output.Text(w, 2, verdict)
 	output.Text(w, 2, fmt.Sprintf("%s, revision %d, Kubernetes under %s", printable(r.Source), r.Revision, printable(strings.Join(r.Prefixes, ", "))))
 	fmt.Fprintln(w)
 	if len(r.Summary) == 0 {
@@ -118,18 +142,19 @@ func printKeys(w io.Writer, r *secrets.Report) {
 	if len(r.Keys) == 0 {
 		return
 	}
-	output.Heading(w, "\nkeys:")
+	output.Heading(w, "\nencryption keys:")
 	for _, k := range r.Keys {
 		var uses []string
 		for _, place := range secrets.Places() {
 			if n := k.Counts[place]; n > 0 {
-				uses = append(uses, fmt.Sprintf("%s %d", place, n))
+				uses = append(uses, fmt.Sprintf("%s (%s)", output.Count(n, "object"), place))
 			}
 		}
+		use := "encrypts " + strings.Join(uses, ", ")
 		if len(uses) == 0 {
-			uses = []string{"configured but not used here"}
+			use = "is configured, but not used here"
 		}
-		fmt.Fprintf(w, "  %s %s: %s\n", printable(k.Provider), printable(k.Key), strings.Join(uses, ", "))
+		output.Text(w, 4, fmt.Sprintf("  %s key %s %s", printable(k.Provider), printable(k.Key), use))
 	}
 }
 
@@ -164,24 +189,22 @@ func printDetected(w io.Writer, r *secrets.Report, limit int) {
 func printPlaces(w io.Writer, r *secrets.Report) {
 	fmt.Fprintln(w)
 	for _, p := range r.Places {
-		words := fmt.Sprintf("%-8s %s", p.Place, output.Count(p.Objects, "object version"))
+		words := fmt.Sprintf("scanned %s: %s", placeInWords(p.Place), output.Count(p.Objects, "object"))
 		if p.Bytes > 0 {
 			words += " in " + output.Bytes(p.Bytes)
 		}
 		if !p.Read {
-			words = fmt.Sprintf("%-8s not read completely", p.Place)
+			words = placeInWords(p.Place) + " was not read completely"
 		}
 		if p.Reason != "" {
-			words += ": " + printable(p.Reason)
+			words += "; " + printable(p.Reason)
 		}
 		output.Text(w, 2, words)
 	}
 	if len(r.NotLookedAt) > 0 {
 		places := make([]string, len(r.NotLookedAt))
 		for i, place := range r.NotLookedAt {
-			places[i] = string(place) + map[secrets.Place]string{
-				secrets.History: " (older revisions)", secrets.Free: " (unused pages)", secrets.WAL: " (the write-ahead log)", secrets.Other: " (other files)",
-			}[place]
+			places[i] = placeInWords(place)
 		}
 		output.Lead(w, 2, output.Warning, "not scanned: ", strings.Join(places, ", "))
 	}
@@ -201,6 +224,15 @@ func printPlaces(w io.Writer, r *secrets.Report) {
 	for _, d := range r.Damage {
 		output.Text(w, 4, "  "+printable(d))
 	}
+}
+
+// placeInWords returns the name of a place with its meaning.
+func placeInWords(place secrets.Place) string {
+	meaning := map[secrets.Place]string{
+		secrets.Live: "current values", secrets.History: "older revisions", secrets.Free: "unused pages",
+		secrets.WAL: "the write-ahead log", secrets.Other: "other files",
+	}[place]
+	return fmt.Sprintf("%s (%s)", place, meaning)
 }
 
 func shownOf(n, limit int) int {
