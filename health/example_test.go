@@ -27,5 +27,5 @@ func ExampleJudge() {
 	// Output:
 	// degraded
 	// warning, reach: no answer at http://10.0.0.3:2379: connection refused
-	// warning, quorum: 2 of 3 voters alive, quorum is 2, tolerates 0 more failures: the next failure stops the cluster
+	// warning, quorum: the quorum needs every voter that is still alive: the next failure stops the cluster
 }

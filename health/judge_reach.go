@@ -189,12 +189,11 @@ func (j *judge) quorum() {
 		return
 	}
 	if ReadsServed(j.facts) && j.askedAll() && voting.Serves() && voting.CanLose() == 0 && voting.Alive < voting.Voters {
-		voting.Unseen = 0 // each of these members has a problem of its own
 		next := AliveFirst(j.facts)
 		if j.opts.Shown == "" {
 			next += "; then watch:\n  etcdkit health --watch"
 		}
-		j.find(Warning, "", KindQuorum, next, "%s: the next failure stops the cluster", voting)
+		j.find(Warning, "", KindQuorum, next, "the quorum needs every voter that is still alive: the next failure stops the cluster")
 	}
 }
 

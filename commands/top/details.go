@@ -60,7 +60,7 @@ func (d Data) operationFacts(i int) (facts []fact) {
 	}
 	for _, o := range d.Tick.Load[i].Operations {
 		if o.Slow > 0 || (o.Rate > 0 && o.Name != "apply unknown") { // etcd's name for its own entries
-			facts = append(facts, fact{o.Name, fmt.Sprintf("%s/s, p99 %s, %d slow", perSecond(o.Rate), secondsOrDash(o.P99), o.Slow)})
+			facts = append(facts, fact{operationTitle(o), fmt.Sprintf("%s/s, p99 %s, %d slow", perSecond(o.Rate), secondsOrDash(o.P99), o.Slow)})
 		}
 	}
 	return facts

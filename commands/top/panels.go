@@ -202,7 +202,7 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 	unread := ""
 	switch total := d.Tick.Total; {
 	case p == Slow:
-		note = "SLOW counts operations over 100 ms since top was started"
+		note = "SLOW is how often an operation took over 100 ms since top started"
 	case p == Requests && total.Measured:
 		note = "per second: " + requestsText(total.Requests)
 	case total.Measured:
@@ -253,9 +253,20 @@ const slowColumn = 3
 
 func operation(member cell, o live.Operation) []cell {
 	return []cell{
-		member, textCell(o.Name), numberCell(fmt.Sprint(o.Slow), float64(o.Slow)),
+		member, textCell(operationTitle(o)), numberCell(fmt.Sprint(o.Slow), float64(o.Slow)),
 		numberCell(secondsOrDash(o.P99), orZero(o.P99)), numberCell(perSecond(o.Rate), o.Rate),
 	}
+}
+
+// operationTitle returns the name of an operation for people. Programs read its other name in JSON.
+func operationTitle(o live.Operation) string {
+	switch o.Name {
+	case "other, such as reads that waited":
+		return "other slow requests"
+	case "confirm a read":
+		return "reads waiting for the leader"
+	}
+	return o.Name
 }
 
 // trips lists the round trip times from the member with this index to its peers, the longest first. A narrow

@@ -147,6 +147,9 @@ func (r *recovery) reportUncompacted(ctx context.Context, facts health.Facts) {
 		}
 		page := r.scrape(ctx, m.Endpoint)
 		if p, ok := health.Uncompacted(page, facts.Time); ok {
+			if !r.dry { // the problem is shown after the compaction of this run
+				p.Evidence = "nothing compacts the history regularly, so it will fill the database again"
+			}
 			p.Next = facts.BeforeRestart(p.Next)
 			r.out.Problems = append(r.out.Problems, p)
 		}

@@ -44,7 +44,7 @@ func ReadVariables(path string) (*Variables, error) {
 	}
 	for i, line := range v.lines {
 		if problem := whyNotPortable(line); problem != "" {
-			return nil, hint.With(fmt.Errorf("%s: line %d: a shell and systemd would not read the same variable, because of %s", path, i+1, problem), lineHint)
+			return nil, hint.With(fmt.Errorf("%s: line %d %s", path, i+1, problem), lineHint)
 		}
 	}
 	return v, nil
@@ -127,11 +127,11 @@ func whyNotPortable(line string) string {
 	case line == "" || line[0] == '#':
 		return ""
 	case strings.HasSuffix(line, "\r"):
-		return "the line ends of Windows"
+		return "has a Windows line end (CRLF), which a shell would add to the value; save the file with Unix line ends"
 	case strings.HasPrefix(line, "export "):
-		return "the word export"
+		return `begins with "export", so systemd would ignore it`
 	case !regexp.MustCompile(`^` + namePattern + `=` + valuePattern + `$`).MatchString(line):
-		return "a comment or a space"
+		return "has a comment, or a space around the =, which a shell and systemd read differently"
 	}
 	return ""
 }

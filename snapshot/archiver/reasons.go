@@ -11,7 +11,7 @@ import (
 func (s *state) describe(why archiving.Reason) string {
 	switch {
 	case why.Has(archiving.EndsLog):
-		return "a new change log begins"
+		return "a new change log must start from a full backup"
 	case why.Has(archiving.StrayBase | archiving.StrayBackup):
 		return fmt.Sprintf("the change log does not lead to backup %s, which may have another history", s.Stray)
 	case why.Has(archiving.Gap | archiving.NoBase):

@@ -50,6 +50,17 @@ func TestInitWorksBelowTheFoldersOfAUser(t *testing.T) {
 	run("unset ETCDKIT_ENDPOINTS; etcdkit snapshot save; etcdkit snapshot verify --level decoded")
 }
 
+func TestInitSaysInOneErrorThatItCannotWrite(t *testing.T) {
+	t.Parallel()
+	_, run := asUser(t)
+	out := run("mkdir -m 500 backups; etcdkit snapshot init backups/etcd/ || test $? = 3")
+	for text, want := range map[string]bool{"error: cannot write to ": true, "/etcd/: permission denied": true, "with sudo": true, "multipart": false} {
+		if strings.Contains(out, text) != want {
+			t.Errorf("contains %q: %t\n%s", text, !want, out)
+		}
+	}
+}
+
 func TestPruningNeedsNoFolderForState(t *testing.T) {
 	t.Parallel()
 	_, run := asUser(t)

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -101,7 +103,7 @@ func (s *setup) apply(ctx context.Context) error {
 	}
 	checks, err := repository.CheckStore(ctx, s.store, s.a.Now)
 	if errors.Is(err, repository.ErrStoreLacks) {
-		return errors.Join(s.a.Print(checkStoreResult(s.store.URL(), checks)), cli.Verdict(err))
+		return s.refuseStore(checks, err)
 	}
 	if err != nil {
 		return sources.StoreKind(err)
@@ -118,6 +120,20 @@ func (s *setup) apply(ctx context.Context) error {
 		return hint.Append(err, s.adviseRepeating())
 	}
 	return s.applyJob(ctx)
+}
+
+// refuseStore reports a failed check of the store. If the first write has failed, the other steps only show its consequences.
+func (s *setup) refuseStore(checks []repository.Check, err error) error {
+	url, put := s.store.URL(), checks[0]
+	if put.Result != repository.ResultBad || s.a.Format != output.Simple {
+		return errors.Join(s.a.Print(checkStoreResult(url, checks)), cli.Verdict(err))
+	}
+	_, cause, _ := strings.Cut(put.Detail, ": ") // after the name of the test object
+	err = fmt.Errorf("cannot write to %s: %s", url, cmp.Or(cause, put.Detail))
+	if !store.IsRemote(url) && os.Geteuid() > 0 {
+		err = hint.With(err, "if only root may write there, run the command with sudo")
+	}
+	return cli.Verdict(err)
 }
 
 func (s *setup) adviseRepeating() string {

@@ -352,6 +352,9 @@ func reportVerified(a *app.App, results []*repository.Verification) error {
 	}
 	err := a.Print(verifyResult(results))
 	noteSecrets(a, results)
+	if needsIdentity && a.Global.Typed("key") {
+		a.Warn("--key was not used to decrypt: it is the key of a TLS client certificate")
+	}
 	switch {
 	case len(results) == 1 && verify.OnlyFilesDamaged(results[0]):
 		return errors.Join(err, cli.Verdict(hint.With(repository.ErrFilesDamaged, "save a new backup; the snapshot of this one can still be restored, without --files-to")))

@@ -23,11 +23,11 @@ func TestTheSampleOfARecoveryFromNospaceIsCurrent(t *testing.T) {
 	if !errors.Is(err, rpctypes.ErrNoSpace) {
 		t.Fatal(err)
 	}
-	for _, flag := range []string{"--dry-run", "--yes"} {
-		code, stdout, stderr := clitest.Kit(t, "alarm", "recover", flag, "--endpoints", cluster.Endpoints()[0], "--command-timeout", "1m")
+	for _, line := range []string{"alarm recover --dry-run", "alarm recover"} {
+		code, stdout, stderr := clitest.Kit(t, append(strings.Fields(line), "--endpoints", cluster.Endpoints()[0], "--command-timeout", "1m")...)
 		if code != 0 {
-			t.Fatalf("%s: exit code %d\n%s%s", flag, code, stdout, stderr)
+			t.Fatalf("%s: exit code %d\n%s%s", line, code, stdout, stderr)
 		}
-		guide.Read(t, docs+"maintenance.md").Shows("alarm recover "+flag, stderr+stdout)
+		guide.Read(t, docs+"maintenance.md").Shows(line+"\n", stderr+stdout)
 	}
 }

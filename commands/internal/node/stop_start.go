@@ -69,7 +69,7 @@ func (o *options) switchServices(ctx context.Context, a *app.App, procedure node
 	}
 	onlyAPIServer := found.LocalURL == "" && found.Etcd.Manager == distro.Unmanaged && found.APIServer.Manager != distro.Unmanaged
 	if !found.Operable() && !onlyAPIServer && !isHalfBuilt {
-		step := distro.Step{Why: string(procedure) + " etcd in the way of this node", Command: found.Advice.Start}
+		step := distro.Step{Why: string(procedure) + " etcd by hand, with the tool that runs it on this node", Command: found.Advice.Start}
 		if procedure == node.Stop {
 			step.Command = found.Advice.Stop
 		}

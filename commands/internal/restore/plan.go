@@ -87,7 +87,7 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 				}
 			}
 			if !facts.Bump.Auto && facts.Bump.By == 0 {
-				fmt.Fprintf(&script, "# no bump, so %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags(restore.KubernetesBump))
+				fmt.Fprintf(&script, "# without a revision bump, %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags(restore.KubernetesBump))
 			}
 			printPlan(&script, a, plan, files, opts.DataDir, output.IsScreen(w))
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))

@@ -129,7 +129,7 @@ func (v restoredView) facts(w io.Writer) {
 		row("revision", "%d, bumped by %s from %d and compacted", v.Revision, humanize.Comma(int64(v.BumpedBy)), v.SourceRevision)
 	} else {
 		row("revision", "%d", v.Revision)
-		row("no bump", "%s %s", missedWrites, bumpFlags(restore.KubernetesBump))
+		row("caution", "without a revision bump, %s %s", missedWrites, bumpFlags(restore.KubernetesBump))
 	}
 	if v.NewestRevision > v.SourceRevision {
 		row("left out", "all changes after revision %d; the newest revision of the source is %d", v.SourceRevision, v.NewestRevision)
@@ -202,7 +202,7 @@ func (v restoredView) nextSteps(w io.Writer) {
 		output.Script(w, hint.Indent+hint.ShellLine(slices.Concat(v.backup, endpoints)...))
 	}
 	if v.check != nil {
-		step("The cluster ID is new; its first save says how to let the jobs follow it. Check its backups:")
+		step("The restored cluster has a new ID. Its first backup prints how to switch the backup jobs to it. Then check its backups:")
 		output.Script(w, hint.Indent+hint.ShellLine(v.check...))
 	}
 }
