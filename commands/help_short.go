@@ -22,8 +22,11 @@ const (
 // shortHelp returns the page of -h: as much of the page of --help as fits one screen, the most useful parts first.
 func shortHelp(cmd *cobra.Command, width int) string {
 	if cmd.HasSubCommands() {
-		return cmd.Short + "\n" + helpSection("Usage", "  "+cmd.CommandPath()+" [command]\n") + commandList(cmd, width) +
-			"\nUse --help for the full page, or \"" + cmd.CommandPath() + " COMMAND -h\" for a command.\n"
+		foot := "\nUse --help for the full page, or \"" + cmd.CommandPath() + " COMMAND -h\" for a command.\n"
+		if tasksOf(cmd) != nil { // the titles leave no room for the usage
+			return cmd.Short + "\n\n" + commandsByTask(cmd, width) + foot
+		}
+		return cmd.Short + "\n" + helpSection("Usage", "  "+cmd.CommandPath()+" [command]\n") + commandList(cmd, width) + foot
 	}
 	const foot = "\nUse --help for details, all flags and exit codes.\n"
 	head := cmd.Short + "\n" + helpSection("Usage", "  "+cmd.UseLine()+"\n")

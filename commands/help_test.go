@@ -222,7 +222,7 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 		_, out, _ := clitest.Run(t, append(strings.Fields(cmd.CommandPath()), "-h")...)
 		want := `(?s)\nExamples:\n.*\nUse --help [^\n]+\n$`
 		if cmd.HasSubCommands() {
-			want = `(?s)ommands:\n.*\nUse --help [^\n]+\n$`
+			want = `(?s)(ommands|backups):\n.*\nUse --help [^\n]+\n$`
 		}
 		if strings.Count(out, "\n") > 23 || regexp.MustCompile(`.{81}|\\\n\n`).MatchString(out) || !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("%s -h is too large or incomplete:\n%s", cmd.CommandPath(), out)
@@ -235,6 +235,19 @@ func TestShortHelpOfBackupsHasRoomForItsMainFlags(t *testing.T) {
 	for command, last := range map[string]string{"save": "--keep-daily", "restore": "--identity"} {
 		if _, out, _ := clitest.Run(t, "etcdkit", "snapshot", command, "-h"); !strings.Contains(out, "\n      "+last+" ") {
 			t.Errorf("%s is missing:\n%s", last, out)
+		}
+	}
+}
+
+func TestTheHelpOfSnapshotListsEveryCommandUnderATask(t *testing.T) {
+	t.Parallel()
+	group, _, _ := commands.Tree("etcdkit", &cli.Env{}).Find([]string{"snapshot"})
+	for _, help := range []string{"-h", "--help"} {
+		_, out, _ := clitest.Run(t, "etcdkit", "snapshot", help)
+		for _, cmd := range group.Commands() {
+			if !regexp.MustCompile(`\n[A-Z][a-z ]+ back(ups)?:\n(  .*\n)*  ` + cmd.Name() + `  `).MatchString(out) {
+				t.Errorf("%s lists %s under no task:\n%s", help, cmd.Name(), out)
+			}
 		}
 	}
 }

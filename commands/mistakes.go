@@ -28,8 +28,18 @@ func explainMistakes(a *app.App, root *cobra.Command, line []string) {
 			cmd.Args = onlySubcommands
 		case cmd.Args != nil:
 			cmd.Args = a.SuggestContext(app.ExplainArguments(cmd.Args))
+		case cmd.Name() == "defrag":
+			cmd.Args = refuseDefragAll
 		}
 	})
+}
+
+// refuseDefragAll explains "defrag all". The command checks all other arguments itself.
+func refuseDefragAll(cmd *cobra.Command, args []string) error {
+	if slices.Equal(args, []string{"all"}) {
+		return onlySubcommands(cmd, args)
+	}
+	return nil
 }
 
 // requireWholeNames refuses abbreviations of native commands that delete something or remove
@@ -105,18 +115,30 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit put KEY VALUE"
 	case "etcdkit rm", "etcdkit delete":
 		return "etcdkit del KEY"
-	case "etcdkit status", "etcdkit doctor", "etcdkit leader":
+	case "etcdkit status", "etcdkit doctor", "etcdkit leader", "etcdkit node status":
 		return "etcdkit health"
 	case "etcdkit backup", "etcdkit snapshot backup", "etcdkit snapshot create":
 		return "etcdkit snapshot save TARGET"
 	case "etcdkit restore":
-		return "etcdkit snapshot restore SOURCE"
+		return "etcdkit node restore SOURCE\nor, to write only a data directory, without stopping and starting etcd:\n  etcdkit snapshot restore SOURCE --data-dir DIR"
 	case "etcdkit snapshots", "etcdkit snapshot ls", "etcdkit snapshot snapshots":
 		return "etcdkit snapshot list REPO"
 	case "etcdkit forget", "etcdkit snapshot forget", "etcdkit snapshot rm", "etcdkit snapshot remove":
 		return "etcdkit snapshot delete REPO ID\nor, to delete by --keep-* rules:\n  etcdkit snapshot prune REPO"
-	case "etcdkit init", "etcdkit snapshot init":
-		return "etcdkit config set-repository NAME URL"
+	case "etcdkit init":
+		return "etcdkit snapshot init REPO"
+	case "etcdkit defragment", "etcdkit defrag all":
+		return "etcdkit defrag-all"
+	case "etcdkit member rm", "etcdkit member del", "etcdkit member delete":
+		return "etcdkit member remove MEMBER"
+	case "etcdkit alarm clear", "etcdkit alarm reset":
+		return "etcdkit alarm disarm\nor, to free space before NOSPACE is disarmed:\n  etcdkit alarm recover"
+	case "etcdkit alarm ls", "etcdkit alarms":
+		return "etcdkit alarm list"
+	case "etcdkit check disk":
+		return "etcdkit disk check DIR"
+	case "etcdkit report", "etcdkit support-bundle":
+		return "etcdkit health -o json"
 	case "etcdkit snapshot diff":
 		return "etcdkit db diff A B"
 	case "etcdkit snapshot stats":
@@ -166,8 +188,25 @@ func flagOfOthers(line string) string {
 		return "verify always reads the whole backup; --all verifies every backup"
 	case "snapshot save --tag":
 		return "use --label KEY=VALUE"
-	case "snapshot restore --dry-run":
-		return "--plan prints what to run, and restores nothing"
+	case "defrag --all":
+		return "to defragment all members, one at a time, use:\n  etcdkit defrag-all --all"
+	case "health --report":
+		return "to save the report, redirect it to a file:\n  etcdkit health -o json"
+	}
+	return ""
+}
+
+// synonymOf returns the flag that people mean by a name from another command or tool, or "".
+func synonymOf(name string) string {
+	switch name {
+	case "n", "plan":
+		return "dry-run"
+	case "endpoint-url":
+		return "s3-endpoint"
+	case "encrypt", "recipient":
+		return "encrypt-to"
+	case "to-revision", "revision":
+		return "rev"
 	}
 	return ""
 }
@@ -196,14 +235,27 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	if habit := kube.KubectlFlagHint(name); habit != "" && app.IsLikeKubectl(cmd) {
 		return hint.With(err, "%s", habit)
 	}
-	switch cmp.Or(unknown.GetSpecifiedShortnames(), name) {
+	typed := cmp.Or(unknown.GetSpecifiedShortnames(), name)
+	if synonym := synonymOf(typed); cmd.Flags().Lookup(synonym) != nil {
+		return hint.With(err, "did you mean --%s?", synonym)
+	}
+	if slices.Contains(line, "-yaml") { // its first letter is the flag -y
+		typed = "yaml"
+		err = errors.New("unknown flag: -yaml")
+	}
+	switch typed {
 	case "format", "json", "yaml":
 		return hint.With(err, "the output format is set with -o, for example: -o json")
 	case "jq", "jsonpath", "template":
 		return hint.With(err, app.JSONPathHint)
 	case "no-headers":
 		return hint.With(err, "omit --no-headers: only commands that list a table have this flag")
-	case "version", "v":
+	case "v", "verbose":
+		if cmd.HasParent() || typed == "verbose" {
+			return hint.With(err, "-o wide shows all columns of a table, and --debug logs the requests to etcd")
+		}
+		fallthrough
+	case "version":
 		return hint.With(err, "use:\n  etcdkit version")
 	case "r", "repo":
 		return hint.With(err, "the repository is an argument or the variable ETCDKIT_REPOSITORY, for example:\n  etcdkit snapshot list REPO")
@@ -219,7 +271,7 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	}
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Deprecated == "" {
+		if f.Deprecated == "" && !f.Hidden {
 			names = append(names, f.Name)
 		}
 	})

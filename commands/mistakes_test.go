@@ -43,7 +43,6 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 		"member repl m1":               `"etcdkit member replace" cannot be abbreviated`,
 		"mem li --hepl":                "did you mean --help?",
 		"db get a.db --prefix b":       "etcdkit db keys SOURCE --prefix PREFIX",
-		"snapshot restore a --dry-run": "--plan prints what to run",
 		"health --format=json":         "for example: -o json",
 		"kube describe pods --watch":   "etcdkit kube get RESOURCE --watch",
 		"kube describe pods -w":        "-w does not watch",
@@ -87,6 +86,42 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 				t.Errorf("exit code %d, want %d; no %q in\n%s%s", code, wantCode, want, stdout, stderr)
 			}
 		})
+	}
+}
+
+func TestAWrongGuessGetsTheRightSpelling(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"init":                     "\n  etcdkit snapshot init REPO\n",
+		"restore":                  "\n  etcdkit node restore SOURCE\n",
+		"help restore":             "\n  etcdkit snapshot restore SOURCE --data-dir DIR\n",
+		"defragment":               " defrag-all\n",
+		"defrag all":               " defrag-all\n",
+		"defrag --all":             " defrag-all --all\n",
+		"member rm m1":             " member remove MEMBER\n",
+		"member delete m1":         " member remove MEMBER\n",
+		"alarm clear":              " alarm disarm\n",
+		"alarm ls":                 " alarm list\n",
+		"check disk":               " disk check DIR\n",
+		"node status":              " health\n",
+		"support-bundle":           " health -o json\n",
+		"health --report":          " health -o json\n",
+		"health -v":                "-o wide shows all columns",
+		"-v":                       " version\n",
+		"health -yaml":             "unknown flag: -yaml\netcdkit: hint: the output format is set with -o",
+		"del a -yes":               "did you mean --yes?",
+		"snapshot prune a/ -n":     "did you mean --dry-run?",
+		"snapshot list a/ -n":      "read the help",
+		"node restore a --plan":    "did you mean --dry-run?",
+		"snapshot save --encrypt":  "did you mean --encrypt-to?",
+		"db get a b --to-revision": "did you mean --rev?",
+
+		"snapshot init a/ --endpoint-url b": "did you mean --s3-endpoint?",
+	} {
+		code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", "127.0.0.1:1"}, strings.Fields(line)...)...)
+		if code != 2 || !strings.Contains(strings.ReplaceAll(stderr, " --endpoints=127.0.0.1:1", ""), want) {
+			t.Errorf("%s: exit code %d, want 2; no %q in\n%s", line, code, want, stderr)
+		}
 	}
 }
 

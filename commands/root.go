@@ -150,6 +150,8 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 	reword(root)
 	explainMistakes(a, root, line)
 	requireWholeNames(root, line)
+	eachCommand(root, acceptSourceEitherWay)
+	eachCommand(root, groupSubcommands)
 	setHelp(a, root)
 	if slices.Contains(line, cobra.ShellCompRequestCmd) || slices.Contains(line, cobra.ShellCompNoDescRequestCmd) { // an alias may put flags first
 		addCompletions(a, root)

@@ -81,7 +81,7 @@ func (s *Saved) judgeKeys(e earlier, accepted []string) (warned bool) {
 	s.Warnings = append(s.Warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s, and the cluster has %s instead of %d; "+
 		"that backup stays, and snapshot age fails, until the keys are back. If that was a mistake, restore it:%s",
 		repository.NameBeforeEmptying(found), output.Count(int(found.KeysNow), "key"), found.KeysBefore,
-		hint.Command("etcdkit", "snapshot", "restore", source+repository.ShortID(found.After), "--plan")))
+		hint.Command("etcdkit", "snapshot", "restore", source+repository.ShortID(found.After), "--dry-run")))
 	return true
 }
 

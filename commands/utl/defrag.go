@@ -81,7 +81,7 @@ func adviseCompact(t *tree, d *dbfile.Defragmented) {
 	if len(left) > 0 {
 		t.Warn("%s. If etcd starts, run:%s\nOtherwise, restore all members without their history:%s", strings.Join(left, ", and "),
 			hint.Command("etcdkit", "alarm", "recover"),
-			hint.Command("etcdkit", "snapshot", "restore", d.DataDir, "--compact", "--plan", "--move-aside", "--data-dir", d.DataDir))
+			hint.Command("etcdkit", "snapshot", "restore", d.DataDir, "--compact", "--dry-run", "--move-aside", "--data-dir", d.DataDir))
 	}
 }
 

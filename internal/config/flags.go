@@ -114,7 +114,7 @@ func (f *Flags) bindNative(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.AllContexts, "all-contexts", false, "run health, endpoint status or snapshot age for every context")
 	fs.StringVar(&f.PasswordFile, "password-file", "", "read the password from this file (- reads a line from standard input); unlike --password, it is not visible in the process list")
 	fs.StringVar(&f.ExpectClusterID, "expect-cluster-id", "", "fail unless the cluster has this ID (hexadecimal)")
-	fs.BoolVar(&f.Yes, "yes", false, "answer yes to all questions")
+	fs.BoolVarP(&f.Yes, "yes", "y", false, "answer yes to all questions")
 	fs.BoolVar(&f.Force, "force", false, "override safety checks, such as those that protect quorum")
 	fs.BoolVarP(&f.Quiet, "quiet", "q", false, "print no progress and no notes, and no confirmation of a success")
 	fs.BoolVar(&f.NoJournal, "no-journal", false, "do not record commands that change a cluster in the local journal")

@@ -54,6 +54,6 @@ func (n Node) ToRestore(source ...string) Steps {
 		write := hint.ShellLine(slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--files-to", "FOLDER"})...)
 		return append(Steps{{ByHand, "write the plain file SNAPSHOT into a new FOLDER", write}}, n.Advice.Restore...)
 	}
-	plan := slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--plan", "--data-dir", cmp.Or(n.DataDir, "DIR")})
+	plan := slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--dry-run", "--data-dir", cmp.Or(n.DataDir, "DIR")})
 	return Steps{{ByHand, "print the steps for all members", hint.ShellLine(plan...)}}
 }

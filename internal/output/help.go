@@ -36,7 +36,8 @@ func isHeading(before, line, after string) bool {
 	if indented {
 		return strings.HasPrefix(strings.TrimSpace(after), "-")
 	}
-	return before == ""
+	followsList := strings.HasPrefix(before, "  ") && strings.HasSuffix(title, ":")
+	return before == "" || followsList
 }
 
 // helpLine writes a line that may begin with the name of a command or a flag.

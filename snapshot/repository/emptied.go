@@ -46,7 +46,7 @@ func (e emptiedError) Advice(location string) string {
 		repo += e.Last.Cluster + "/"
 	}
 	return fmt.Sprintf("backup %s (%s) stays until the keys are back; if that was a mistake, restore it:%s\n%s", ShortID(e.Last.Name), output.Time(e.Last.Created),
-		hint.Command("etcdkit", "snapshot", "restore", repo+ShortID(e.Last.Name), "--plan"), accept)
+		hint.Command("etcdkit", "snapshot", "restore", repo+ShortID(e.Last.Name), "--dry-run"), accept)
 }
 
 // NeedsSuccession reports whether LoadSuccession can change the answer to whether a cluster that is in use was emptied.

@@ -47,7 +47,7 @@ func describeVanishings(h *timeline.History, location string, now time.Time) (wa
 		}
 		id := ShortID(v.Last.Name)
 		warnings = append(warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s (%s), which stays until %s; if that was a mistake, restore it:%s",
-			id, output.Time(v.Last.Created), v.Until.UTC().Format(time.DateOnly), hint.Command("etcdkit", "snapshot", "restore", location+id, "--plan")))
+			id, output.Time(v.Last.Created), v.Until.UTC().Format(time.DateOnly), hint.Command("etcdkit", "snapshot", "restore", location+id, "--dry-run")))
 	}
 	return warnings
 }

@@ -410,7 +410,7 @@ func TestALogWithoutBackupsIsStillTheNewestHistory(t *testing.T) {
 		}
 	}
 	checkMoments(t, map[string]momentCase{
-		"a revision":     {moment: atRevision(20), err: repository.ErrBase, says: "--plan --to-revision 20", change: orphaned},
+		"a revision":     {moment: atRevision(20), err: repository.ErrBase, says: "--dry-run --to-revision 20", change: orphaned},
 		"named":          {moment: atRevision(20), base: 20, change: func(l *timeline) { orphaned(l); l.name = l.backup(20).Name }},
 		"allowed":        {moment: atRevision(20), base: 20, says: "no usable backup", change: func(l *timeline) { orphaned(l); l.opts.OlderOK = true }},
 		"a newer backup": {moment: atRevision(20), base: 20, change: func(l *timeline) { l.addBackups(50); orphaned(l) }},

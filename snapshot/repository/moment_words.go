@@ -195,7 +195,7 @@ func (r *route) offer(ctx context.Context, g *timeline.Target, windows timeline.
 
 // planCommand returns the line of a hint that plans the restore of a revision from a certain backup.
 func (r *route) planCommand(b *timeline.Backup, revision int64) string {
-	return hint.Command("etcdkit", "snapshot", "restore", r.location+b.Name, "--plan", "--to-revision", fmt.Sprint(revision))
+	return hint.Command("etcdkit", "snapshot", "restore", r.location+b.Name, "--dry-run", "--to-revision", fmt.Sprint(revision))
 }
 
 func (r *route) placeOfRevision(p timeline.Place) string {

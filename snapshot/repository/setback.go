@@ -76,7 +76,7 @@ func (s *SetbackError) Advice(location string) string {
 }
 
 func (s *SetbackError) restoreAdvice(location string) string {
-	args := []string{"etcdkit", "snapshot", "restore", location + s.earlier.Name, "--plan"}
+	args := []string{"etcdkit", "snapshot", "restore", location + s.earlier.Name, "--dry-run"}
 	if s.restorable > s.earlier.LatestRevision() {
 		args = append(args, "--to-revision", fmt.Sprint(s.restorable))
 	}

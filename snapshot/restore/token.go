@@ -60,7 +60,7 @@ func (c *Copied) selectToken(opts Options, bump, automatic uint64) (string, erro
 	}
 	if opts.CheckToken && IsToken(opts.Token) && opts.Token != own {
 		return "", hint.With(fmt.Errorf("--initial-cluster-token %s belongs to another --bump-revision; the token for this bump is %s", opts.Token, own),
-			"restore every member with the same --bump-revision; to change it, run --plan with the new bump and without a token, and restore all members again")
+			"restore every member with the same --bump-revision; to change it, run --dry-run with the new bump and without a token, and restore all members again")
 	}
 	return cmp.Or(opts.Token, own), nil
 }

@@ -61,7 +61,7 @@ func (g *generation) restoreInPlace(from repository.Manifest) {
 func (g *generation) wantAlert() (errs string) {
 	g.t.Helper()
 	_, errs = g.run(3, "snapshot", "age", g.repo)
-	source := regexp.MustCompile(`snapshot restore (\S+) --plan`).FindStringSubmatch(errs)
+	source := regexp.MustCompile(`snapshot restore (\S+) --dry-run`).FindStringSubmatch(errs)
 	if source == nil {
 		g.t.Fatalf("age advises no restore: %s", errs)
 	}
@@ -76,7 +76,7 @@ func (g *generation) wantAlert() (errs string) {
 func (g *generation) wantNoAlert() {
 	g.t.Helper()
 	g.run(0, "snapshot", "age", g.repo)
-	if out, errs := expectRun(g.t, 0, "snapshot", "list", g.repo); strings.Contains(out+errs, "emptied") || strings.Contains(errs, "--plan") {
+	if out, errs := expectRun(g.t, 0, "snapshot", "list", g.repo); strings.Contains(out+errs, "emptied") || strings.Contains(errs, "--dry-run") {
 		g.t.Errorf("list reports a loss:\n%s%s", out, errs)
 	}
 }

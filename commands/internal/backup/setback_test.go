@@ -30,7 +30,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	loseData()
 	empty := regexp.MustCompile(`ID (\w{8})`).FindStringSubmatch(do(0, "snapshot save DIR/r/", "lost their data"))[1]
 
-	advice := "earlier history reached revision 14.*restore \\S+/r/" + earlier + " --plan --to-revision 14"
+	advice := "earlier history reached revision 14.*restore \\S+/r/" + earlier + " --dry-run --to-revision 14"
 	do(0, "snapshot list DIR/r/", "warning: .*"+advice)
 	for _, source := range []string{"DIR/r/", "DIR/r/latest", "DIR/r/@end"} {
 		do(5, "snapshot restore --data-dir DIR/refused "+source, "is empty.*"+advice)
@@ -41,7 +41,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 		do(3, check, "may have lost data.*"+advice+`.*--supersede \w{16}`)
 	}
 	do(0, "snapshot verify DIR/r/"+earlier, "")
-	do(0, "snapshot restore --plan DIR/r/"+empty, "")
+	do(0, "snapshot restore --dry-run DIR/r/"+empty, "")
 	do(0, "snapshot restore --to-revision 14 --data-dir DIR/d DIR/r/"+earlier, "")
 	do(0, "db get DIR/d late", "kept")
 

@@ -38,7 +38,7 @@ creates a repository.
   etcdkit snapshot save
   etcdkit snapshot list
   etcdkit snapshot verify --drill
-  etcdkit snapshot restore latest --data-dir /var/lib/etcd --plan`
+  etcdkit snapshot restore latest --data-dir /var/lib/etcd --dry-run`
 	cmd.AddCommand(utl.NativeStatus(a), restore.NewCmd(a))
 	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "delete", "keygen", "list", "prune", "rescue", "show", "verify")
 	return cmd

@@ -186,7 +186,7 @@ func (j *journey) practiseARestore() {
 	m1, m2 := j.newMachine("m1"), j.newMachine("m2")
 	m1.run(j.restore.Block("scp "))
 	m1.run(j.restore.Block("snapshot list"))
-	plan := m1.sample(j.restore.Block("--plan"))
+	plan := m1.sample(j.restore.Block("--dry-run"))
 	m1.run(j.restore.Block("--files-to"))
 	m1.run(j.restore.Block("snapshot copy") + "etcdkit snapshot status etcd.db")
 	m2.write("/etc/etcdkit/backup.key", m1.read("/etc/etcdkit/backup.key"), 0o600)
@@ -217,7 +217,7 @@ func (j *journey) returnToTheBackup() {
 	}
 	onAll(j.restore.Block("scp ") + j.restore.Block("--drill"))
 	onAll("mv /etc/kubernetes/manifests/*.yaml /root/")
-	plan := j.nodes[0].run("etcdkit snapshot restore @main/latest --plan --data-dir /var/lib/etcd")
+	plan := j.nodes[0].run("etcdkit snapshot restore @main/latest --dry-run --data-dir /var/lib/etcd")
 	for _, n := range j.nodes {
 		n.run(commandOf(j.t, plan, j.nodes[0], n.name))
 	}

@@ -54,7 +54,7 @@ func warnSingleMember(a *app.App, o restoreOptions, state *mvccdb.State, source 
 	})
 	a.Remind("the source had %d members, but the restored cluster has only ONE member, because --initial-cluster is missing. "+
 		"Members that are restored this way form separate clusters. To restore one cluster, print the commands for all members:%s",
-		len(state.Members), hint.Command(slices.Concat([]string{"etcdkit", "snapshot", "restore", source, "--plan"}, o.point.args(), flags)...))
+		len(state.Members), hint.Command(slices.Concat([]string{"etcdkit", "snapshot", "restore", source, "--dry-run"}, o.point.args(), flags)...))
 }
 
 // storedVoters returns the names of the voters and their --initial-cluster. It returns nothing

@@ -31,14 +31,14 @@ one member of a new cluster. A failed restore leaves nothing behind. Without a
 repository, latest, an ID and @MOMENT refer to the default repository.
 
 Restore all members from the same snapshot and with the same --initial-cluster;
---plan prints their commands. For Kubernetes, the revision is bumped, which makes
-clients discard their caches. The bump also passes the revisions that the
+--dry-run prints their commands. For Kubernetes, the revision is bumped, which
+makes clients discard their caches. The bump also passes the revisions that the
 repository shows of earlier restores. The default token is derived from the
 snapshot and the bump, so members with different data cannot join.
 
 --to-revision, --to-time and REPO/@MOMENT restore an earlier state: any in a
 change log (see snapshot list), or one since the last compaction of a snapshot
-(see db info). Each member must get the same revision; --plan prints it.
+(see db info). Each member must get the same revision; --dry-run prints it.
 
 --files-to writes the files that were saved with the backup below a new folder.
 Without --data-dir and the flags of a member, no data directory is restored.
@@ -81,20 +81,20 @@ func NewCmdWith(a *app.App, backups Backups) *cobra.Command {
 	o := restoreOptions{from: &Flags{other: backups}}
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgSource).
-			CommonFlags("data-dir plan name initial-cluster identity move-aside").
-			FlagGroup("New member", "data-dir name initial-cluster initial-advertise-peer-urls plan move-aside owner wal-dir").
+			CommonFlags("data-dir dry-run name initial-cluster identity move-aside").
+			FlagGroup("New member", "data-dir name initial-cluster initial-advertise-peer-urls dry-run move-aside owner wal-dir").
 			FlagGroup("What to restore", "to-revision to-time files-to any-quorum older-ok source-wal-dir identity trust").
 			FlagGroup("New history", "bump-revision mark-compacted initial-cluster-token unknown-lease-ttl compact disable-auth"),
 		Use:   "restore SOURCE [--data-dir DIR]",
 		Short: "Restore a snapshot to a data directory",
 		Long:  restoreHelp,
 		Example: `  etcdkit snapshot restore backup.db --data-dir /var/lib/etcd
-  etcdkit snapshot restore latest --data-dir /var/lib/etcd --plan
+  etcdkit snapshot restore latest --data-dir /var/lib/etcd --dry-run
   etcdkit snapshot restore @main/@2026-01-31T12:00:00Z --data-dir /var/lib/etcd
   etcdkit snapshot restore @main/820d451d --data-dir /var/lib/etcd
-  etcdkit snapshot restore @main/@end --data-dir /var/lib/etcd --plan
+  etcdkit snapshot restore @main/@end --data-dir /var/lib/etcd --dry-run
   etcdkit snapshot restore s3://backups/prod/latest --files-to /root/files
-  etcdkit snapshot restore backup.db --data-dir /var/lib/etcd --plan \
+  etcdkit snapshot restore backup.db --data-dir /var/lib/etcd --dry-run \
     --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380`,
 		Args: func(cmd *cobra.Command, args []string) error { return cobra.ExactArgs(1)(cmd, joinBackup(args)) },
 	}
@@ -130,7 +130,7 @@ func (o *restoreOptions) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&o.name, "name", defaultName, "name of this member")
 	fs.Uint64Var(&o.mmapSize, "initial-memory-map-size", backend.InitialMmapSize, "initial size of the database's memory map in bytes; 0 for the default")
 	fs.BoolVar(&o.compacted, "mark-compacted", false, "mark older revisions as compacted; required if --bump-revision is a number")
-	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default this member; with --plan, the old voters)")
+	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default this member; with --dry-run, the old voters)")
 	fs.StringVar(&o.token, "initial-cluster-token", "", "token of the new cluster (default derived from the snapshot)")
 	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster, of this node, or of the only old member)")
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
@@ -140,7 +140,9 @@ func (o *restoreOptions) bind(fs *pflag.FlagSet) {
 	fs.BoolVar(&o.moveAside, "move-aside", false, "rename an existing member directory to member.old-TIME")
 	fs.BoolVar(&o.compact, "compact", false, "drop the history of all keys and disarm NOSPACE, for a member that is over its quota")
 	fs.BoolVar(&o.disableAuth, "disable-auth", false, "turn authentication off, if the password of root is lost; users and roles stay")
-	fs.BoolVar(&o.plan, "plan", false, "only print the restore commands for all members")
+	fs.BoolVar(&o.plan, "dry-run", false, "only print the restore commands for all members")
+	fs.BoolVar(&o.plan, "plan", false, "same as --dry-run")
+	app.Must(fs.MarkHidden("plan"))
 	o.point.bind(fs)
 }
 
@@ -273,7 +275,7 @@ func refuseEmpty(fs *pflag.FlagSet) error {
 // options converts the flags to options.
 func (o *restoreOptions) options(a *app.App) (restore.Options, error) {
 	if o.plan && o.filesTo != "" {
-		return restore.Options{}, cli.Usagef("--plan and --files-to cannot be used together: a plan changes nothing")
+		return restore.Options{}, cli.Usagef("--dry-run and --files-to cannot be used together: a dry run changes nothing")
 	}
 	if _, err := types.NewURLs(strings.Split(o.peers, ",")); err != nil && o.peers != "" {
 		return restore.Options{}, cli.Usagef("invalid --initial-advertise-peer-urls %q: want https://HOST:2380", o.peers)

@@ -64,7 +64,7 @@ func resultTitles() map[string][]string {
 		"utl/migrate.go":                        {"migrate"},
 		"internal/restore/restore.go":           {"snapshot restore"},
 		"internal/restore/files.go":             {"snapshot restore --files-to"},
-		"internal/restore/plan.go":              {"snapshot restore --plan"},
+		"internal/restore/plan.go":              {"snapshot restore --dry-run"},
 		"utl/status.go":                         {undocumented, "snapshot status"},
 	}
 }
