@@ -31,8 +31,8 @@ func (f *RepoFlags) OrDefault(a *app.App, args []string) (string, error) {
 	}
 	found, err := a.Global.DefaultRepository(a.Env)
 	if errors.Is(err, config.ErrNoRepository) {
-		err = hint.With(app.MissingFirst(f.cmd), "%sto omit the repository, set ETCDKIT_REPOSITORY, or store it once:%s",
-			a.Global.File.Searched(), ConfigCommand(a, "set-repository", "main", "/var/backups/etcd/"))
+		err = hint.With(app.MissingFirst(f.cmd), "%sto set up backups, with a default repository:%s\nif you have a repository, set ETCDKIT_REPOSITORY, or store it once:%s",
+			a.Global.File.Searched(), hint.Command("etcdkit", "snapshot", "init", "/var/backups/etcd/"), ConfigCommand(a, "set-repository", "main", "URL"))
 		if a.Global.File.CheckEnabled() != nil {
 			err = hint.With(app.MissingFirst(f.cmd), "to omit the repository, set ETCDKIT_REPOSITORY")
 		}
