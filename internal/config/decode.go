@@ -7,24 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// strictDecoder is viper's decoder of the configuration file. It fills in file and
-// returns nothing to viper, which would convert names to lower case and drop
-// values of an unexpected type.
-type strictDecoder struct{ file *File }
-
-// Decoder returns the decoder itself for every format.
-func (d strictDecoder) Decoder(string) (viper.Decoder, error) { return d, nil }
-
-// Decode fills in the file. It returns an error with the line for anything that it
+// parse fills in the file. It returns an error with the line for anything that it
 // does not understand.
-func (d strictDecoder) Decode(raw []byte, _ map[string]any) error {
+func (f *File) parse(raw []byte) error {
 	document, err := text.ParseYAML(raw)
 	switch {
 	case err != nil:
@@ -34,10 +25,10 @@ func (d strictDecoder) Decode(raw []byte, _ map[string]any) error {
 	case document.Root == nil: // comments alone
 		return nil
 	}
-	if err := d.file.decode(document.Root); err != nil {
+	if err := f.decode(document.Root); err != nil {
 		return err
 	}
-	d.file.Current = d.file.ContextName(d.file.Current)
+	f.Current = f.ContextName(f.Current)
 	return nil
 }
 

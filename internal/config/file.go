@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -11,10 +12,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/spf13/afero"
-	"github.com/spf13/viper"
-
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -152,23 +151,18 @@ func systemPath(env *cli.Env) string { return env.RootDir + systemFile }
 // Parse decodes the content of a configuration file at path.
 func Parse(path string, content []byte) (*File, error) {
 	file := &File{Path: path, Contexts: map[string]Context{}, Repositories: map[string]Repository{}}
-	return file, strictDecoder{file}.Decode(content, nil)
+	return file, file.parse(content)
 }
 
-// read reads the file with viper and decodes it strictly. A signal interrupts a
-// blocked read.
+// read reads the file and decodes it strictly. A signal interrupts a blocked read.
 func read(path string, env *cli.Env) (*File, error) {
-	file := &File{Path: path, Contexts: map[string]Context{}, Repositories: map[string]Repository{}}
-	v := viper.NewWithOptions(viper.WithDecoderRegistry(strictDecoder{file}))
-	v.SetFs(regularFiles{afero.NewOsFs()})
-	v.SetConfigFile(path)
-	v.SetConfigType("yaml")
-	_, err := cli.Interruptible(env, func() (struct{}, error) { return struct{}{}, v.ReadInConfig() })
-	if parse, ok := errors.AsType[viper.ConfigParseError](err); ok {
-		err = parse.Unwrap()
-	}
+	var file *File
+	content, err := cli.Interruptible(env, func() ([]byte, error) { return readBounded(path) })
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, fmt.Errorf("configuration file: %w", pathErr)
+	}
+	if err == nil {
+		file, err = Parse(path, content)
 	}
 	if err != nil {
 		return nil, text.Fault(fmt.Errorf("configuration file %s: %w", path, err))
@@ -179,39 +173,19 @@ func read(path string, env *cli.Env) (*File, error) {
 	return file, nil
 }
 
-// regularFiles opens only regular files of limited size: reading a FIFO would
-// hang, and a device may never end.
-type regularFiles struct{ afero.Fs }
-
-func (f regularFiles) Open(name string) (afero.File, error) {
-	info, err := f.Stat(name)
-	switch {
-	case err != nil:
-		return nil, err
-	case !info.Mode().IsRegular():
-		return nil, &fs.PathError{Op: "open", Path: name, Err: errors.New("not a regular file")}
-	}
-	file, err := f.Fs.Open(name)
+// readBounded reads a regular file of at most MaxFileSize bytes. A file below /proc has no size, and may not end. Some of them
+// refuse a read of a single byte, so it reads a whole page beyond the limit.
+func readBounded(path string) ([]byte, error) {
+	f, err := regular.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	return &boundedFile{File: file, left: MaxFileSize}, nil
-}
-
-// boundedFile ends with an error after too many bytes: a file below /proc has no
-// size, and may not end.
-type boundedFile struct {
-	afero.File
-	left int
-}
-
-func (f *boundedFile) Read(b []byte) (int, error) {
-	n, err := f.File.Read(b)
-	f.left -= n
-	if f.left < 0 {
-		return 0, &fs.PathError{Op: "read", Path: f.Name(), Err: fmt.Errorf("the file is larger than %d bytes", MaxFileSize)}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, MaxFileSize+int64(os.Getpagesize())))
+	if len(content) > MaxFileSize {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("the file is larger than %d bytes", MaxFileSize)}
 	}
-	return n, err
+	return content, err
 }
 
 // ContextName returns the name of a context as the file spells it, or name if there is none.
