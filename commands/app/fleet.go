@@ -255,7 +255,8 @@ func (a *App) printProblems(w io.Writer, fleet Fleet, runs []contextRun) {
 				output.Advice(w, label, p.Next)
 				label = "  "
 			}
-			printed, hasCommand = true, hasCommand || strings.Contains(p.Next, hint.Indent+"etcdkit ")
+			printed = true
+			hasCommand = hasCommand || hasOwnCommand(p.Next)
 		}
 		if printed && !hasCommand && fleet.Problems != nil {
 			output.Advice(w, label, "check this cluster:"+a.commandFor(run.Context, "etcdkit", "health"))

@@ -43,7 +43,7 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(st
 
 func (a *App) nextStepVia(text string, endpoints []string) string {
 	text = a.withEndpointSource(text)
-	if !strings.Contains(text, hint.Indent+"etcdkit ") {
+	if !hasOwnCommand(text) {
 		return text
 	}
 	flags := nextstep.Flags{Connection: a.connectionVia(endpoints), Store: a.Global.BucketArgs(), Tree: a.Tree}
@@ -55,6 +55,10 @@ func (a *App) nextStepVia(text string, endpoints []string) string {
 	}
 	return strings.Join(lines, "\n")
 }
+
+// hasOwnCommand reports whether a next step has a command of etcdkit. Only its text can show that, because the steps of a run for
+// several contexts arrive as JSON.
+func hasOwnCommand(next string) bool { return strings.Contains(next, hint.Indent+"etcdkit ") }
 
 // withEndpointSource makes advice about the value of --endpoints name the context or the variable that has set it.
 func (a *App) withEndpointSource(text string) string {
