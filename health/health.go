@@ -80,6 +80,8 @@ type Problem struct {
 	Check    Kind     `json:"check"`
 	Evidence string   `json:"evidence"`
 	Next     string   `json:"next"` // a command or an instruction
+	// Ended means that a monitor still lists the problem, although it no longer counts.
+	Ended bool `json:"-"`
 }
 
 // Gap is missing evidence.

@@ -75,7 +75,7 @@ func (d Data) memberDetail(i int) detail {
 		for _, f := range health.Findings(slices.DeleteFunc(slices.Clone(d.Tick.Problems), others)) {
 			all = append(append(all, nil), findingLines(f, width)...)
 		}
-		events := slices.DeleteFunc(slices.Clone(d.Tick.Events), func(e live.Event) bool { return !strings.HasPrefix(e.Text, m.Label()+" ") })
+		events := slices.DeleteFunc(slices.Clone(d.Tick.Events), func(e live.Event) bool { return e.Member != m.Label() })
 		if len(events) > 0 {
 			all = slices.Concat(all, []line{nil, {{"events", strong}}}, d.eventLines(events, width))
 		}

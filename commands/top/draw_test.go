@@ -72,7 +72,7 @@ func cluster() Data {
 			Load:   []live.Load{load, {State: "no answer"}, leader},
 			Total:  load,
 			Course: []live.Moment{{Time: report.Time.Add(-4 * time.Second), Revisions: math.NaN(), Reads: 60, InUseBytes: 90 << 20}, {Revisions: 80, Reads: 240, ReadSeconds: 0.004, InUseBytes: 93 << 20}, {Time: report.Time, Revisions: 31.5, Reads: 120, ReadSeconds: 0.001, InUseBytes: 96 << 20}},
-			Events: []live.Event{{Time: report.Time, Text: "control-1 is the leader"}, {Time: report.Time, Severity: health.Warning, Text: "control-2 stopped answering"}},
+			Events: []live.Event{{Time: report.Time, Text: "control-1 is the leader", Member: "control-1"}, {Time: report.Time, Severity: health.Warning, Text: "control-2 stopped answering", Member: "control-2"}},
 		},
 		Writers: &objects.Rates{
 			Period:     10 * time.Second,
@@ -193,7 +193,7 @@ func TestEndedProblemsTakeOneLine(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	for _, member := range []string{"control-1", "control-3", "control-1"} {
-		d.Tick.Problems = append(d.Tick.Problems, health.Problem{Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk"})
+		d.Tick.Problems = append(d.Tick.Problems, health.Problem{Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk", Ended: true})
 	}
 	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 50})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      control-1, control-3  slow reads (earlier) ") || strings.Count(screen, "slow reads") != 1 {

@@ -18,9 +18,16 @@ import (
 // one row. The worst problem also shows its first step, unless it is an info.
 func (d Data) problems(filter string, width int) (all []item) {
 	f := browse.NewFilter(filter)
-	now, ended := live.Ended(slices.DeleteFunc(slices.Clone(d.Tick.Problems), func(p health.Problem) bool {
-		return !f.Selects(append(briefWords(p), string(p.Severity), cmp.Or(p.Member, "cluster"))...)
-	}))
+	var now, ended []health.Problem
+	for _, p := range d.Tick.Problems {
+		switch {
+		case !f.Selects(append(briefWords(p), string(p.Severity), cmp.Or(p.Member, "cluster"))...):
+		case p.Ended:
+			ended = append(ended, p)
+		default:
+			now = append(now, p)
+		}
+	}
 	groups, names := groupProblems(now), 0
 	earlier := groupProblems(ended)
 	for _, g := range slices.Concat(groups, earlier[:min(1, len(earlier))]) {

@@ -26,6 +26,7 @@ type Event struct {
 	Time     time.Time
 	Severity health.Severity
 	Text     string
+	Member   string // the label of the member that it is about; "" for the cluster
 }
 
 const maxEvents = 50
@@ -107,8 +108,11 @@ func (t *Tick) total() (sum Load) {
 	return sum
 }
 
-func (t *Tick) note(severity health.Severity, text string) {
-	t.Events = append(t.Events, Event{t.Time, severity, text})
+// note adds an event of the cluster.
+func (t *Tick) note(severity health.Severity, text string) { t.noteAbout("", severity, text) }
+
+func (t *Tick) noteAbout(member string, severity health.Severity, text string) {
+	t.Events = append(t.Events, Event{Time: t.Time, Severity: severity, Text: text, Member: member})
 }
 
 // noteMembers notes what has happened to each member.
@@ -117,28 +121,28 @@ func (t *Tick) noteMembers(before *Tick) {
 	haveLists := slices.ContainsFunc(t.Members, isListed) && slices.ContainsFunc(before.Members, isListed)
 	for _, old := range before.Members {
 		if haveLists && old.Listed && !slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.ID == old.ID }) {
-			t.note(health.Warning, old.Label()+" was removed")
+			t.noteAbout(old.Label(), health.Warning, old.Label()+" was removed")
 		}
 	}
 	for _, m := range t.Members {
 		i := slices.IndexFunc(before.Members, func(old health.Member) bool { return old.ID == m.ID })
 		if i < 0 && haveLists && m.Listed {
-			t.note(health.Info, m.Label()+" was added")
+			t.noteAbout(m.Label(), health.Info, m.Label()+" was added")
 		}
 		if i < 0 || m.ID == 0 {
 			continue
 		}
 		switch old := before.Members[i]; {
 		case old.Reachable && !m.Reachable:
-			t.note(health.Warning, m.Label()+" stopped answering")
+			t.noteAbout(m.Label(), health.Warning, m.Label()+" stopped answering")
 		case !old.Reachable && m.Reachable:
-			t.note(health.Info, m.Label()+" began to answer")
+			t.noteAbout(m.Label(), health.Info, m.Label()+" began to answer")
 		case old.Learner && !m.Learner:
-			t.note(health.Info, m.Label()+" was promoted to a voter")
+			t.noteAbout(m.Label(), health.Info, m.Label()+" was promoted to a voter")
 		case old.Metrics != nil && m.Metrics != nil && restarted(old.Metrics.Last, m.Metrics.Last):
-			t.note(health.Warning, m.Label()+" restarted")
+			t.noteAbout(m.Label(), health.Warning, m.Label()+" restarted")
 		case old.Status != nil && m.Status != nil && m.Status.SizeBytes < old.Status.SizeBytes:
-			t.note(health.Info, "the database file of "+m.Label()+" shrank")
+			t.noteAbout(m.Label(), health.Info, "the database file of "+m.Label()+" shrank")
 		}
 	}
 }
@@ -150,7 +154,7 @@ func (t *Tick) noteRevisions(before *Tick) {
 		if now, known := t.revisions[m.ID]; !known || (now < old && !m.Life().Alive) { // it may still be applying its log
 			t.revisions[m.ID] = old
 		} else if now < old {
-			t.note(health.Critical, fmt.Sprintf("the revision of %s went back from %d to %d", m.Label(), old, now))
+			t.noteAbout(m.Label(), health.Critical, fmt.Sprintf("the revision of %s went back from %d to %d", m.Label(), old, now))
 		}
 	}
 }
@@ -158,7 +162,7 @@ func (t *Tick) noteRevisions(before *Tick) {
 // noteCluster notes changes of the leader, the alarm NOSPACE and the verdict.
 func (t *Tick) noteCluster(before *Tick) {
 	if leader := t.Cluster.Leader; leader != "" && leader != before.Cluster.Leader {
-		t.note(health.Info, leader+" is the leader")
+		t.noteAbout(leader, health.Info, leader+" is the leader")
 	}
 	if t.RefusesWrites() && !before.RefusesWrites() {
 		t.note(health.Critical, "the quota is used up; writes are refused")

@@ -2,6 +2,7 @@ package live
 
 import (
 	"math"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -40,6 +41,9 @@ func TestChangesBecomeEvents(t *testing.T) {
 		var texts []string
 		for _, e := range m.add(next).Events[1:] {
 			texts = append(texts, e.Text)
+			if named := regexp.MustCompile(`m\d`).FindString(e.Text); e.Member != named {
+				t.Errorf("%q is about the member %q, want %q", e.Text, e.Member, named)
+			}
 		}
 		if got := strings.Join(texts, ", "); got != want {
 			t.Errorf("got %q, want %q", got, want)

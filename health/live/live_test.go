@@ -138,7 +138,11 @@ func TestASlowMomentDoesNotChangeTheVerdict(t *testing.T) {
 		m.steady(&r)
 		var got []string
 		for _, p := range r.Problems {
-			got = append(got, string(p.Severity)+": "+p.Evidence)
+			text := string(p.Severity) + ": " + p.Evidence
+			got = append(got, text)
+			if want := strings.HasPrefix(text, "info: recently: "); p.Ended != want {
+				t.Errorf("measurement %d: %q has ended: %t, want %t", i, text, p.Ended, want)
+			}
 		}
 		if r.Verdict != tc.verdict || strings.Join(got, ", ") != tc.want {
 			t.Errorf("measurement %d: %s with %q, want %s with %q", i, r.Verdict, got, tc.verdict, tc.want)

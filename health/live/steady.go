@@ -83,6 +83,7 @@ func (m *Monitor) recent(known []sighting, now time.Time) (all []health.Problem)
 		p.Evidence = Recently + p.Evidence
 		if old.ticks == 0 {
 			p.Severity = health.Info
+			p.Ended = true
 		}
 		all = append(all, p)
 	}
@@ -93,6 +94,8 @@ func (m *Monitor) recent(known []sighting, now time.Time) (all []health.Problem)
 const Recently = "recently: "
 
 // Ended splits the problems of a tick into those that count now, and those that have ended recently.
+//
+// Deprecated: use the field Ended of a problem. This function reads the evidence, so it also works for problems from JSON.
 func Ended(problems []health.Problem) (now, ended []health.Problem) {
 	for _, p := range problems {
 		if p.Severity == health.Info && strings.HasPrefix(p.Evidence, Recently) {
