@@ -1,5 +1,5 @@
 // Package config combines flags, environment variables and the configuration file.
-// Below the command layer it is the only package that uses pflag and viper. Each
+// Below the command layer it is the only package that uses pflag. Each
 // setting is stored only in the variable of its flag. The package does not connect
 // to a cluster.
 package config
