@@ -95,7 +95,7 @@ SEED ?= $(shell echo $$(($$(date -u +%s) / 86400 * 10000)))
 .PHONY: test-seeds
 test-seeds: reference ## run the generated tests with the seeds of today, or from SEED on
 	@echo 'To repeat this run: make test-seeds SEED=$(SEED)'
-	$(TEST) -timeout 90m -run '^TestLongModel(OfClocks)?$$' ./snapshot -first-seed $(SEED) -seeds 5000
+	$(TEST) -timeout 90m -run '^TestLongModel(OfClocks|OfRollbacks)?$$' ./snapshot -first-seed $(SEED) -seeds 5000
 	$(TEST) -timeout 90m -run '^TestLongRandomOperator$$' ./commands/internal/node -first-seed $(SEED) -seeds 100
 	$(TEST) -timeout 90m -run '^TestLong(Accidents|RescueNeverClaimsMoreThanIsTrue)$$' ./internal/rescue -rescue.seed $(SEED)
 	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./internal/testing/parity
