@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,10 +17,10 @@ var (
 	ErrNotAdded = errors.New("the cluster does not wait for a new member at this peer URL")
 )
 
-// Wipe stops the member and deletes its data directory, as the loss of a disk would.
+// Wipe stops the member and deletes its data directory in the cluster's folder, as the loss of a disk would.
 func (m *Member) Wipe() error {
 	m.Stop()
-	return m.parent.Named(os.RemoveAll(m.cfg.Dir))
+	return m.parent.RemoveAll(filepath.Base(m.cfg.Dir))
 }
 
 // HasData reports whether the member has a WAL to start from.
