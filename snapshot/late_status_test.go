@@ -57,3 +57,30 @@ func TestAChangeThatTheMemberAppliesLateIsSaved(t *testing.T) {
 		t.Error("the lease was granted before the run, but is in no backup")
 	}
 }
+
+// starved is a member whose first quorum reads time out.
+type starved struct {
+	snapshot.Client
+	late atomic.Int32
+}
+
+func (s *starved) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	if s.late.Add(1) <= 2 {
+		return nil, context.DeadlineExceeded
+	}
+	return s.Client.Get(ctx, key, opts...)
+}
+
+func TestASlowMemberWithALeaderHasQuorum(t *testing.T) {
+	t.Parallel()
+	slow := source(cluster(t, 1, 20).Endpoints()[0])
+	slow.Dial = func(ctx context.Context, endpoint string) (snapshot.Client, error) {
+		member, err := dial(ctx, endpoint)
+		return &starved{Client: member}, err
+	}
+	saved, err := snapshot.Save(t.Context(), slow, store.NewFolder(t.TempDir()), snapshot.SaveOptions{})
+	fail(t, err)
+	if !saved.Manifest.Quorum {
+		t.Errorf("the backup counts as one without quorum: %q", saved.Warnings)
+	}
+}

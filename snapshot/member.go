@@ -107,8 +107,44 @@ func (s Source) candidates(ctx context.Context) (usable, failed []*candidate, er
 		err := fmt.Errorf("save snapshot: the endpoints belong to different clusters: %s", describeClusters(clusters))
 		return nil, nil, errors.Join(hint.With(err, "set --endpoints to members of one cluster"), closeAll(usable))
 	}
+	awaitQuorum(ctx, usable)
 	slices.SortStableFunc(usable, compareCandidates)
 	return usable, failed, nil
+}
+
+// awaitQuorum repeats the quorum read if it has failed on all members, as long as one of them knows a leader.
+//
+// A member without quorum loses its leader within an election timeout. So such a member is only slow, for example on a
+// starved machine, and its backup must not be marked as one without quorum.
+func awaitQuorum(ctx context.Context, members []*candidate) {
+	const rounds = 5
+	for range rounds {
+		if slices.ContainsFunc(members, func(c *candidate) bool { return c.quorum }) {
+			return
+		}
+		var wg sync.WaitGroup
+		for _, c := range members {
+			if c.status.Leader != 0 && !c.status.IsLearner {
+				wg.Go(func() { c.probeAgain(ctx) })
+			}
+		}
+		wg.Wait()
+	}
+}
+
+// probeAgain renews the status of a member, and repeats the quorum read if the member still has a leader.
+func (c *candidate) probeAgain(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	status, err := c.client.Status(ctx, c.endpoint)
+	isSameMember := err == nil && status.Header.GetMemberId() == c.status.Header.GetMemberId()
+	if !isSameMember || status.Header.GetClusterId() != c.status.Header.GetClusterId() {
+		return
+	}
+	c.status = status
+	if status.Leader != 0 {
+		c.probe(ctx)
+	}
 }
 
 func describeClusters(clusters map[string]string) string {
