@@ -40,6 +40,8 @@ type Candidate struct {
 	LogError string
 	// Diverged means that another directory has applied the same entries, but contains other keys.
 	Diverged bool
+
+	isRefuted bool // see CompareJudged
 }
 
 // Usable reports whether a restore from the directory is possible.
@@ -69,11 +71,24 @@ type Place struct {
 // first by term and then by index. best is -1 if no directory can be used, and
 // with every error, such as ErrClusters and ErrUndecided.
 func Compare(ctx context.Context, places []Place, wait time.Duration) (all []*Candidate, best int, err error) {
+	return CompareJudged(ctx, places, wait, func(Place) (string, error) { return "", nil })
+}
+
+// CompareJudged is Compare with a further check of each data directory whose database and log are well formed. If judge
+// returns a problem, the directory cannot be used. If it returns an error, the comparison ends.
+func CompareJudged(ctx context.Context, places []Place, wait time.Duration, judge func(Place) (problem string, err error)) (all []*Candidate, best int, err error) {
 	best = -1
 	for _, p := range places {
 		c, err := candidateOf(ctx, p, wait)
 		if err != nil {
 			return nil, -1, err
+		}
+		if c.Usable() && !c.IsFile {
+			c.Problem, err = judge(p)
+			if err != nil {
+				return nil, -1, err
+			}
+			c.isRefuted = !c.Usable()
 		}
 		all = append(all, c)
 	}
@@ -160,7 +175,8 @@ func (c *Candidate) writesAfter(end raftlog.Position) string {
 
 // hasSoundDatabase reports whether the database was read, and nothing speaks against it.
 func (c *Candidate) hasSoundDatabase() bool {
-	return c.Report != nil && c.Report.DamageCount == 0
+	isWellFormed := c.Report != nil && c.Report.DamageCount == 0
+	return isWellFormed && !c.isRefuted
 }
 
 // RestoreCommand returns the command that restores from a data directory. walDir is

@@ -43,7 +43,8 @@ changed. If a file is damaged, the error shows where.
 
 const dbInfoHelp = `Shows the contents of a database: buckets, pages, revisions, live keys and
 members, and the versions and the raft index of the etcd that wrote it. In a
-data directory, it also checks the WAL, and whether it continues the database.
+data directory, it also checks the WAL, whether it continues the database, and
+whether the keys contradict it; with --force, that last finding is only a warning.
 If the directory is damaged, a trial in --scratch shows what a rescue would give.
 
 ` + sources.Help + `
@@ -93,23 +94,31 @@ func runDBInfo(ctx context.Context, d *sources.Database, path string) error {
 		}
 		s = statusOfLost(path, err)
 	}
-	var wal string
-	var faults []string
+	var wal walState
 	if datadir.Is(path) {
-		wal, faults = checkWAL(ctx, d, source)
+		wal, err = checkDirectory(ctx, d, source, s)
+		if err != nil {
+			return err
+		}
 	}
-	if len(faults) > 0 && s.Integrity != dbfile.Broken {
-		s.Integrity, s.Reason = dbfile.Broken, faults[0]
+	if len(wal.faults) > 0 && s.Integrity != dbfile.Broken {
+		s.Integrity = dbfile.Broken
+		s.Reason = strings.TrimPrefix(wal.faults[0], s.Path+": ")
 	}
 	v := dbInfoOf(s)
-	v.WAL, v.Damage, err = wal, append(v.Damage, faults...), sources.Verdict(s)
+	v.WAL = wal.summary
+	v.Damage = append(v.Damage, wal.faults...)
+	if wal.ruling.Warning != "" {
+		v.Warnings = append(v.Warnings, wal.ruling.Warning)
+	}
+	err = sources.Verdict(s)
 	switch {
 	case s.Integrity == dbfile.Broken && datadir.Is(path):
 		v.Rescue = forecastRescue(ctx, d, source)
 		err = hint.Replace(err, "%s", damage.Advice(ctx, a, source))
 	case s.Integrity == dbfile.Broken && s.Path == path:
 		err = hint.Replace(err, "%s", damage.Advice(ctx, a, source))
-	case datadir.Is(path):
+	case datadir.Is(path) && !wal.ruling.IsForced:
 		err = hint.With(err, "no damage was found; the database of a data directory never has a SHA-256")
 	}
 	return errors.Join(a.Print(output.Result{JSON: v, Simple: v.simple}), err)
@@ -145,7 +154,7 @@ type dbInfo struct {
 	Alarms           []string       `json:"alarms"`
 	Buckets          []dbBucketInfo `json:"buckets"`
 	Damage           []string       `json:"damage"`   // of the database, and of the WAL of a data directory
-	Warnings         []string       `json:"warnings"` // etcd can use the database, but records may be lost
+	Warnings         []string       `json:"warnings"` // etcd can use the database, but records may be lost, or were not compared with the WAL
 
 	WAL    string          `json:"wal,omitempty"`    // the state of the WAL of a data directory, for people
 	Rescue *rescueForecast `json:"rescue,omitempty"` // what a rescue of a damaged data directory would give

@@ -52,27 +52,50 @@ func statusOfLost(dir string, cause error) *dbfile.FileStatus {
 	return s
 }
 
-// checkWAL describes the WAL of a data directory. faults are its damage, or why it does not continue the database.
-func checkWAL(ctx context.Context, d *sources.Database, source rescue.Source) (state string, faults []string) {
+// walState is what the WAL says about a data directory.
+type walState struct {
+	summary string
+	faults  []string // its damage, or why it does not fit the database
+	isRead  bool
+	ruling  damage.Ruling
+}
+
+// checkDirectory checks the WAL of a data directory. If that and the database are well formed, it asks the judge.
+func checkDirectory(ctx context.Context, d *sources.Database, source rescue.Source, db *dbfile.FileStatus) (wal walState, err error) {
+	wal = checkWAL(ctx, d, source)
+	isWellFormed := len(wal.faults) == 0 && db.Integrity != dbfile.Broken
+	if !wal.isRead || !isWellFormed {
+		return wal, nil
+	}
+	defer progress.Waiting(ctx, "the comparison of the keys with the WAL")()
+	wal.ruling, err = damage.Judge(ctx, d.App, source)
+	if wal.ruling.Damage != "" {
+		wal.faults = []string{wal.ruling.Damage}
+	}
+	return wal, err
+}
+
+// checkWAL checks the records of the WAL of a data directory, and whether it continues the database.
+func checkWAL(ctx context.Context, d *sources.Database, source rescue.Source) walState {
 	l, err := readWAL(ctx, source.Path, source.WALDir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "missing; unless etcd has --wal-dir, it may start and drop new writes", nil
+		return walState{summary: "missing; unless etcd has --wal-dir, it may start and drop new writes"}
 	}
 	if err != nil {
-		return "not checked: " + err.Error(), nil
+		return walState{summary: "not checked: " + err.Error()}
 	}
 	defer l.Close()
+	wal := walState{summary: fmt.Sprintf("all records are intact, up to entry %d", l.Last.Index), isRead: true}
 	for _, f := range l.Faults {
-		faults = append(faults, f.Error())
+		wal.faults = append(wal.faults, f.Error())
 	}
-	if len(faults) > 0 {
-		return fmt.Sprintf("damaged; the last readable entry is %d", l.Last.Index), faults
+	switch {
+	case len(wal.faults) > 0:
+		wal.summary = fmt.Sprintf("damaged; the last readable entry is %d", l.Last.Index)
+	case !damage.InUse(source.Path):
+		wal.faults = damage.Mismatch(ctx, source.Path, l, d.Wait)
 	}
-	state = fmt.Sprintf("all records are intact, up to entry %d", l.Last.Index)
-	if damage.InUse(source.Path) {
-		return state, nil
-	}
-	return state, damage.Mismatch(ctx, source.Path, l, d.Wait)
+	return wal
 }
 
 // rescueForecast is the result of a rescue from one data directory.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,6 +29,7 @@ with the highest raft term and index. A restore from it applies the whole WAL.
 The choice is left to you if the histories differ, as after --force-new-cluster,
 if members have applied the same entries but contain different keys, or if a
 damaged directory has writes that the others lack, even if only in its WAL.
+A directory whose keys contradict its WAL is damaged, unless you add --force.
 A snapshot file counts as a directory whose log has no further entries.
 Sources of different clusters are not ranked.
 
@@ -78,7 +80,13 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 	if err != nil {
 		return err
 	}
-	all, best, err := dbfile.Compare(ctx, places, wait)
+	isForced := map[string]bool{}
+	all, best, err := dbfile.CompareJudged(ctx, places, wait, func(p dbfile.Place) (string, error) {
+		ruling, err := damage.Judge(ctx, a, rescue.Source{Path: p.DataDir, WALDir: p.WALDir})
+		ruling.Warn(a)
+		isForced[p.DataDir] = ruling.IsForced
+		return ruling.Damage, err
+	})
 	mixed := errors.Is(err, dbfile.ErrClusters) || errors.Is(err, dbfile.ErrUndecided)
 	if err != nil && !mixed {
 		return err
@@ -90,8 +98,9 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 	}
 	v := comparisonOf(all, best)
 	v.undecided = mixed
-	if node := a.Global.Node(); best >= 0 && node.DataDir != "" {
-		v.steps = node.ToRestore(sourceOf(all[best])...)
+	if best >= 0 {
+		v.adviseRestore(a.Global.Node(), all[best], isForced[v.Best])
+		warnOfHiddenWrites(a, all)
 	}
 	if err := a.Print(output.Result{JSON: v, Simple: v.simple, Table: v.table, WideOnly: wideInRank(), Optional: optionalInRank()}); err != nil {
 		return err
@@ -120,6 +129,16 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 		return cli.Verdict(errors.New("no data directory is usable for recovery"))
 	}
 	return nil
+}
+
+// warnOfHiddenWrites names the rescue beside the best directory, if the end of another one is unknown.
+func warnOfHiddenWrites(a *app.App, all []*dbfile.Candidate) {
+	for _, c := range all {
+		if c.Log != nil && c.Log.Damage != "" {
+			a.Warn("the damaged WAL of %s may have had later writes; to see what all directories give together, run:%s", c.DataDir, damage.Command(damagedFirst(all)...))
+			return
+		}
+	}
 }
 
 // refuseOtherKinds returns for each place why its kind cannot be ranked, or nil. Such a place counts as unreadable, so the others are
@@ -184,26 +203,30 @@ type candidateView struct {
 	BeyondCommit  uint64 `json:"entriesBeyondCommit"`
 }
 
-// sourceOf returns the arguments with which a restore reads a candidate.
-func sourceOf(c *dbfile.Candidate) []string {
-	args := []string{c.DataDir}
-	if c.WALDir != "" {
-		args = append(args, "--source-wal-dir", c.WALDir)
+// adviseRestore adds the way to restore from the best directory.
+func (v *comparison) adviseRestore(node distro.Node, best *dbfile.Candidate, isForced bool) {
+	var flags []string
+	if best.IsFile && !best.HasHash {
+		flags = append(flags, "--skip-hash-check")
 	}
-	if c.IsFile && !c.HasHash {
-		args = append(args, "--skip-hash-check")
+	if isForced {
+		flags = append(flags, "--force")
 	}
-	return args
+	v.Restore = strings.Join(append([]string{dbfile.RestoreCommand(best.DataDir, best.WALDir)}, flags...), " ")
+	if node.DataDir == "" {
+		return
+	}
+	source := []string{best.DataDir}
+	if best.WALDir != "" {
+		source = append(source, "--source-wal-dir", best.WALDir)
+	}
+	v.steps = node.ToRestore(append(source, flags...)...)
 }
 
 func comparisonOf(all []*dbfile.Candidate, best int) comparison {
 	v := comparison{Directories: []candidateView{}}
 	if best >= 0 {
 		v.Best = all[best].DataDir
-		v.Restore = dbfile.RestoreCommand(v.Best, all[best].WALDir)
-		if all[best].IsFile && !all[best].HasHash {
-			v.Restore += " --skip-hash-check"
-		}
 	}
 	for _, c := range all {
 		d := candidateView{DataDir: c.DataDir, WALDir: c.WALDir, Usable: c.Usable(), Diverged: c.Diverged, Problem: c.Problem, LogProblem: c.LogError}

@@ -47,6 +47,9 @@ func (o *restoreOptions) nodeWithSteps(a *app.App) distro.Node {
 func (o *restoreOptions) sourceArgs(src *source) []string {
 	selecting := []string{"source-wal-dir", "skip-hash-check", "any-quorum", "older-ok", "to-revision", "to-time", "unknown-lease-ttl", "compact", "disable-auth"}
 	flags := sources.GivenFlags(o.flags, func(flag string) bool { return sources.IsAccess(flag) || slices.Contains(selecting, flag) })
+	if src.accepted.isForced {
+		flags = append(flags, "--force")
+	}
 	return append([]string{src.from.Text}, flags...)
 }
 

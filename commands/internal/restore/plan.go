@@ -28,7 +28,12 @@ import (
 // revision.
 func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Options, src *source) error {
 	opts.PlanState = true
-	facts, err := restore.Plan(ctx, src.Source, opts)
+	var facts restore.Facts
+	err := src.withChecks(ctx, a, func(accept func(restore.Copied) error) (err error) {
+		opts.Accept = accept
+		facts, err = restore.Plan(ctx, src.Source, opts)
+		return err
+	})
 	unread := src.opened.WithoutIdentity && errors.Is(err, codec.ErrNoIdentity)
 	if unread {
 		facts, err = restore.PlanUnread(src.Source, src.opened.Manifest.Outline(), opts)
@@ -266,6 +271,9 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 	}
 	if o.from.SkipHashCheck {
 		args = append(args, "--skip-hash-check")
+	}
+	if o.from.accepted.isForced {
+		args = append(args, "--force")
 	}
 	if o.compact {
 		args = append(args, "--compact")

@@ -47,7 +47,8 @@ restores itself, such as k3s, a source without files, a moment, or --compact.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: a target directory
 is not empty or in use, the member belongs on another node, skipping the change
-log was not confirmed, or a token of your own requires a --bump-revision.`
+log was not confirmed, a token of your own requires a --bump-revision, or the
+keys of a data directory contradict its WAL (--force overrides that).`
 
 const (
 	defaultName    = "default"
@@ -202,7 +203,6 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	if err := src.later.confirm(a, o); err != nil {
 		return errors.Join(err, src.close())
 	}
-	opts.Accept = src.accept
 	defer func() { warnAll(a, src.warnings) }()
 	src.printNotes(ctx, a)
 	if !o.plan || a.Format != output.Simple { // the text of a plan has these steps

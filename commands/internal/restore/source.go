@@ -40,6 +40,7 @@ type Flags struct {
 	anyQuorum, olderOK bool
 	warned             bool    // about the flaws of a pinned source, which is read several times
 	other              Backups // replaces the flags for repositories
+	accepted           acceptedDirectory
 }
 
 // Bind defines the flags.
@@ -91,11 +92,14 @@ type source struct {
 	warnings []string           // found while the source was read
 	later    *laterChanges      // nil if nothing is left out
 	reached  *reached           // nil outside a repository, and before settleBump
+
+	directory directoryState     // zero unless the source is a data directory
+	accepted  *acceptedDirectory // shared by all readings of a command
 }
 
 // open opens a source of any kind.
 func (f *Flags) open(ctx context.Context, a *app.App, from *sources.Source, opts repository.OpenOptions) (s *source, err error) {
-	s = &source{from: from, pinned: from, opened: &repository.Opened{}}
+	s = &source{from: from, pinned: from, opened: &repository.Opened{}, accepted: &f.accepted}
 	switch from.Kind {
 	case sources.DataDir:
 		return s, s.openDataDir(ctx, f.SourceWALDir, f.Wait)
@@ -150,6 +154,7 @@ func (s *source) openDataDir(ctx context.Context, walDir string, wait time.Durat
 		return err
 	}
 	s.Source, s.close = restore.FromDataDir(d), d.Close
+	s.directory = stateOf(d, walDir)
 	if n := d.V2Keys(ctx); n > 0 {
 		s.warnings = append(s.warnings, fmt.Sprintf("the restore drops %s of the v2 API, which etcd keeps outside its database; if you need them, read them from the old member with etcd 3.5", output.Count(n, "key")))
 	}
@@ -233,11 +238,15 @@ func (s *source) printNotes(ctx context.Context, a *app.App) {
 }
 
 // run restores the source. job is a word for the progress.
-func (s *source) run(ctx context.Context, a *app.App, opts restore.Options, job string) (*restore.Restored, error) {
-	update, done := sources.Meter(a, job+" "+s.from.Text)
-	defer done()
-	opts.Progress, opts.Accept = update, s.accept
-	r, err := restore.Run(ctx, s.Source, opts)
+func (s *source) run(ctx context.Context, a *app.App, opts restore.Options, job string) (r *restore.Restored, err error) {
+	err = s.withChecks(ctx, a, func(accept func(restore.Copied) error) (err error) {
+		update, done := sources.Meter(a, job+" "+s.from.Text)
+		defer done()
+		opts.Progress = update
+		opts.Accept = accept
+		r, err = restore.Run(ctx, s.Source, opts)
+		return err
+	})
 	if errors.Is(err, restore.ErrNotEmpty) || errors.Is(err, restore.ErrInUse) {
 		err = cli.Guard(err)
 	}
