@@ -225,3 +225,6 @@ release-files: ## generate the extra files of a release
 	$(GO) run ./internal/tools/gen/notices >.release/THIRD_PARTY_NOTICES.md
 	internal/tools/man-pages .release/man
 	internal/tools/guides .release/guides
+	cp -R .release/guides .release/guide-folders
+	find .release/guide-folders -type f -delete
+	find .release/guide-folders -exec touch -r .release/guides {} +

@@ -96,7 +96,7 @@ nfpms:
       - { src: CHANGELOG.md, dst: /usr/share/doc/etcdkit/CHANGELOG.md, file_info: *readable }
       - { src: commands/internal/config/example.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml, file_info: *readable }
       # The guides are not in /usr/share/doc, because minimal systems tell dpkg to skip that folder.
-      - { src: .release/guides, dst: /usr/share/etcdkit, type: tree }
+      - { src: .release/guides, dst: /usr/share/etcdkit, file_info: *readable }
       - { src: ".release/man/*.1", dst: /usr/share/man/man1/, file_info: *readable }
       - { src: completions/etcdkit.bash, dst: /usr/share/bash-completion/completions/etcdkit, file_info: *readable }
       - { src: completions/etcdkit.fish, dst: /usr/share/fish/vendor_completions.d/etcdkit.fish, file_info: *readable }
@@ -112,6 +112,8 @@ nfpms:
       - { dst: /usr/share/doc/etcdkit, type: dir, packager: rpm }
       - { dst: /usr/share/doc/etcdkit/examples, type: dir, packager: rpm }
       - { dst: /usr/lib/systemd/system/etcdkit-.service.d, type: dir, packager: rpm }
+      # Without a mode, nfpm gives the folders of a tree an invalid one. A mode would also apply to files, so this tree has none.
+      - { src: .release/guide-folders, dst: /usr/share/etcdkit, type: tree, packager: rpm, file_info: { mode: 0755 } }
     scripts:
       postinstall: packaging/postinstall.sh
       preremove: packaging/preremove.sh

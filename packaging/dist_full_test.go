@@ -29,7 +29,8 @@ works() { # works PROGRAM GUIDES
 top=${PWD%/*}; umask 022
 mkdir ../tar; tar -xzf dist/*.tar.gz -C ../tar; works ../tar/etcdkit "$top/tar/docs"
 for format in deb rpm; do
-  .release/packages unpack dist/*.$format ../$format | grep 'update-alternatives --remove'
+  .release/packages unpack dist/*.$format ../$format >../about
+  grep 'update-alternatives --remove' ../about
   works ../$format/usr/bin/etcdkit "$top/$format/usr/share/etcdkit/docs"
   [ -f ../$format/usr/lib/systemd/system/etcdkit-verify.timer ]
 done
