@@ -32,7 +32,6 @@ func draw(drawing string, logs ...*Log) Facts {
 	return facts
 }
 
-//nolint:unparam // the cases name the lineage of their backups
 func logOf(lineage string, first, last int64, end time.Time) *Log {
 	return &Log{Tag: Tag(lineage), Spans: []Span{{first, last}}, Last: last, Stored: end, Touched: end, Ending: Ending{End: &Mark{Revision: last, At: end}}}
 }
