@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -142,7 +143,7 @@ func apiFault(ctx context.Context, root fs.FS, n distro.Node) string {
 }
 
 // expiry judges the certificates. renewCA is the next step for the first CA that has expired.
-func (f Facts) expiry() (all []Finding, renewCA string) {
+func (f Facts) expiry() (all []health.Problem, renewCA string) {
 	const day = 24 * time.Hour
 	for _, c := range f.certificates {
 		next := cmp.Or(renewCA, f.Node.Advice.Renew.String(), "renew it, then restart the processes that use it")
@@ -152,12 +153,13 @@ func (f Facts) expiry() (all []Finding, renewCA string) {
 		what, date := fmt.Sprintf("%s %s (%s)", c.role, c.path, output.Printable(c.Subject)), c.NotAfter.Format(time.DateOnly)
 		switch left := c.NotAfter.Sub(f.Now); {
 		case left <= 0:
-			all = append(all, Finding{Critical, CheckCerts, what + " expired on " + date, next})
+			all = append(all, health.Problem{Severity: health.Critical, Check: health.KindCerts, Evidence: what + " expired on " + date, Next: next})
 			if c.isCA {
 				renewCA = cmp.Or(renewCA, next)
 			}
 		case left < f.CertExpiry:
-			all = append(all, Finding{Warning, CheckCerts, fmt.Sprintf("%s expires in %s, on %s", what, output.Count(int(left/day), "day"), date), next})
+			evidence := fmt.Sprintf("%s expires in %s, on %s", what, output.Count(int(left/day), "day"), date)
+			all = append(all, health.Problem{Severity: health.Warning, Check: health.KindCerts, Evidence: evidence, Next: next})
 		}
 	}
 	return all, renewCA

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/upgrade"
 	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
@@ -58,7 +60,7 @@ func (r removedFlag) advice(name string, settings distro.Settings) string {
 
 // JudgeUpgrade returns the settings of a node's etcd that a minor version does not know. etcd refuses such a flag,
 // but ignores such a variable or key.
-func JudgeUpgrade(n distro.Node, to string) (all []Finding) {
+func JudgeUpgrade(n distro.Node, to string) (all []health.Problem) {
 	gone := removedFlags()
 	for _, name := range slices.Sorted(maps.Keys(n.EtcdFlags)) {
 		old := gone[name]
@@ -66,13 +68,16 @@ func JudgeUpgrade(n distro.Node, to string) (all []Finding) {
 			continue
 		}
 		spelled := n.EtcdFlags.Spelling(name, name)
-		found := Finding{Warning, CheckUpgrade, "etcd " + to + " ignores " + spelled, old.advice(name, n.EtcdFlags) + inSettings(n)}
+		found := health.Problem{
+			Severity: health.Warning, Check: upgrade.Kind, Evidence: "etcd " + to + " ignores " + spelled,
+			Next: old.advice(name, n.EtcdFlags) + inSettings(n),
+		}
 		if n.EtcdFlags.IsFlag(name) {
-			found.Severity, found.Evidence = Critical, "etcd "+to+" does not start with "+spelled
+			found.Severity, found.Evidence = health.Critical, "etcd "+to+" does not start with "+spelled
 		}
 		switch {
 		case n.Advice.OwnsMembers:
-			found.Severity, found.Next = Info, n.Name+" updates its own settings; if you have added this one, "+found.Next
+			found.Severity, found.Next = health.Info, n.Name+" updates its own settings; if you have added this one, "+found.Next
 		case n.Name == distro.Kubeadm:
 			found.Next += ", and in the ConfigMap kubeadm-config if it is there"
 		}

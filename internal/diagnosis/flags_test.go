@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
@@ -46,15 +47,15 @@ func TestUpgradeNamesEachFormOfASetting(t *testing.T) {
 	const url = "http://127.0.0.1:2379"
 	for _, tc := range []struct {
 		file, text string
-		severity   Severity
+		severity   health.Severity
 		next       string
 	}{
-		{"etc/default/etcd", `DAEMON_ARGS="--listen-client-urls ` + url + ` --experimental-initial-corrupt-check=false"`, Critical, "with --feature-gates=InitialCorruptCheck=false in /etc/default/etcd"},
-		{"etc/etcd.env", "ETCD_LISTEN_CLIENT_URLS=" + url + "\nETCD_EXPERIMENTAL_MEMORY_MLOCK=true\nETCD_PROXY=off", Warning, "with ETCD_MEMORY_MLOCK"},
-		{"etc/etcd/etcd.yml", "listen-client-urls: " + url + "\nexperimental-compaction-batch-limit: 5\ndiscovery:", Warning, "with compaction-batch-limit"},
+		{"etc/default/etcd", `DAEMON_ARGS="--listen-client-urls ` + url + ` --experimental-initial-corrupt-check=false"`, health.Critical, "with --feature-gates=InitialCorruptCheck=false in /etc/default/etcd"},
+		{"etc/etcd.env", "ETCD_LISTEN_CLIENT_URLS=" + url + "\nETCD_EXPERIMENTAL_MEMORY_MLOCK=true\nETCD_PROXY=off", health.Warning, "with ETCD_MEMORY_MLOCK"},
+		{"etc/etcd/etcd.yml", "listen-client-urls: " + url + "\nexperimental-compaction-batch-limit: 5\ndiscovery:", health.Warning, "with compaction-batch-limit"},
 		{
 			"etc/kubernetes/manifests/etcd.yaml", `spec: {containers: [{name: etcd, args: ["--listen-client-urls=` + url + `"], env: [{name: ETCD_DISCOVERY, value: x}]}]}`,
-			Warning, "remove ETCD_DISCOVERY",
+			health.Warning, "remove ETCD_DISCOVERY",
 		},
 	} {
 		node, err := distro.Discover(fstest.MapFS{tc.file: {Data: []byte(tc.text)}}, "")

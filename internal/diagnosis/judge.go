@@ -9,36 +9,13 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// Severity has the values of the same type in package health.
-type Severity string
-
-// The severities.
-const (
-	Critical Severity = "critical"
-	Warning  Severity = "warning"
-	Info     Severity = "info"
-)
-
-// Check is the subject of a finding, as the report of health names it.
-type Check string
-
-// The checks.
-const (
-	CheckNode    Check = "node"
-	CheckCerts   Check = "certs"
-	CheckUpgrade Check = "upgrade"
-)
-
-// Finding is a problem with its next step.
-type Finding struct {
-	Severity       Severity
-	Check          Check
-	Evidence, Next string
-}
+// KindNode is the check that finds problems of the machine of a member.
+const KindNode health.Kind = "node"
 
 // Result is the judgement of a node.
 type Result struct {
@@ -46,8 +23,8 @@ type Result struct {
 	Why, Next string
 	// HasCause means that the files or the messages of etcd show why it has ended.
 	HasCause bool
-	// Findings are the other problems.
-	Findings []Finding
+	// Findings are the other problems. The caller sets their Member.
+	Findings []health.Problem
 	// RenewCA is the next step for every certificate, if a CA has expired.
 	RenewCA string
 }
@@ -73,7 +50,7 @@ func (f Facts) hasFailed() bool {
 func (f Facts) isDown() bool { return f.isStopped || f.hasFailed() || f.Data.Damage != "" }
 
 // explain prefers the files to the last message, whose cause may have been repaired since.
-func (f Facts) explain(obstacles []Finding) (why, next string) {
+func (f Facts) explain(obstacles []health.Problem) (why, next string) {
 	cause, isKnown := causeOf(f.failure.text)
 	switch {
 	case len(obstacles) > 0:
@@ -101,59 +78,59 @@ func (f failure) String() string {
 	return fmt.Sprintf("etcd ended at %s UTC with: %s", f.time.UTC().Format(time.DateTime), f.text)
 }
 
-func find(s Severity, next, evidence string, args ...any) []Finding {
-	return []Finding{{s, CheckNode, fmt.Sprintf(evidence, args...), next}}
+func find(s health.Severity, next, evidence string, args ...any) []health.Problem {
+	return []health.Problem{{Severity: s, Check: KindNode, Evidence: fmt.Sprintf(evidence, args...), Next: next}}
 }
 
-func (f Facts) damage() []Finding {
+func (f Facts) damage() []health.Problem {
 	if f.Data.Damage == "" {
 		return nil
 	}
-	return find(Warning, f.Data.Repair, "its data directory is damaged: %s", f.Data.Damage)
+	return find(health.Warning, f.Data.Repair, "its data directory is damaged: %s", f.Data.Damage)
 }
 
 // segmentBytes is the size of a file of the WAL. etcd ends if it cannot reserve the next one.
 const segmentBytes = 64_000_000
 
-func (f Facts) noSpace() []Finding {
+func (f Facts) noSpace() []health.Problem {
 	if len(f.disks) == 0 || f.fullest().free >= segmentBytes {
 		return nil
 	}
-	return find(Critical, fullDisk().nextOn(f), "the disk of %s is full: %s free, but the next WAL file needs %s",
+	return find(health.Critical, fullDisk().nextOn(f), "the disk of %s is full: %s free, but the next WAL file needs %s",
 		f.fullest().path, output.Bytes(f.fullest().free), output.Bytes(segmentBytes))
 }
 
-func (f Facts) littleSpace() []Finding {
+func (f Facts) littleSpace() []health.Problem {
 	need := f.InUseBytes + segmentBytes
 	for _, d := range f.disks {
 		if d.path == f.Node.DataDir && segmentBytes <= d.free && d.free < need {
-			return find(Warning, fullDisk().nextOn(f), "the disk of %s has %s free, but a defragmentation needs %s", d.path, output.Bytes(d.free), output.Bytes(need))
+			return find(health.Warning, fullDisk().nextOn(f), "the disk of %s has %s free, but a defragmentation needs %s", d.path, output.Bytes(d.free), output.Bytes(need))
 		}
 	}
 	return nil
 }
 
-func (f Facts) access() []Finding {
+func (f Facts) access() []health.Problem {
 	if len(f.denied) == 0 {
 		return nil
 	}
-	return find(Warning, noAccess().nextOn(f), "etcd runs as %s, and cannot open files of another user: %s", f.Node.Etcd.User, strings.Join(f.denied, ", "))
+	return find(health.Warning, noAccess().nextOn(f), "etcd runs as %s, and cannot open files of another user: %s", f.Node.Etcd.User, strings.Join(f.denied, ", "))
 }
 
-func (f Facts) version() []Finding {
+func (f Facts) version() []health.Problem {
 	image := imageVersion(f.manifest)
 	if !IsOlder(image, f.Data.Version) {
 		return nil
 	}
-	return find(Warning, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
+	return find(health.Warning, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
 }
 
 // oldFlags needs no message: after a change of the manifest, the kubelet can take minutes to try it.
-func (f Facts) oldFlags() (all []Finding) {
+func (f Facts) oldFlags() (all []health.Problem) {
 	image, gone := imageVersion(f.manifest), removedFlags()
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
 		if image != "" && !IsOlder(image, gone[name].in) && f.Node.EtcdFlags.IsFlag(name) {
-			all = append(all, find(Warning, f.dropRemoved(name, gone[name]).String(), "etcd %s does not start with --%s", image, name)...)
+			all = append(all, find(health.Warning, f.dropRemoved(name, gone[name]).String(), "etcd %s does not start with --%s", image, name)...)
 		}
 	}
 	return all
@@ -167,7 +144,7 @@ func IsOlder(a, b string) bool {
 }
 
 // restart reports an etcd that runs between two failures, or has just been repaired.
-func (f Facts) restart() []Finding {
+func (f Facts) restart() []health.Problem {
 	if !f.failure.isPast || f.Now.Sub(f.failure.time) > recently {
 		return nil
 	}
@@ -175,18 +152,18 @@ func (f Facts) restart() []Finding {
 	if cause, ok := causeOf(f.failure.text); ok {
 		next = cause.Next
 	}
-	return find(Info, "if it ends again: "+next, "before its last start, %s", f.failure)
+	return find(health.Info, "if it ends again: "+next, "before its last start, %s", f.failure)
 }
 
-func (f Facts) apiServer() (all []Finding) {
+func (f Facts) apiServer() (all []health.Problem) {
 	if f.isAPIAstray {
-		all = find(Critical, "set --etcd-servers of the API server to "+f.Node.LocalURL,
+		all = find(health.Critical, "set --etcd-servers of the API server to "+f.Node.LocalURL,
 			"the API server looks for etcd at %s, where nothing listens", shown(f.Node.APIFlags["etcd-servers"]))
 	}
 	if f.apiFault != "" {
-		all = append(all, Finding{
-			Critical, CheckCerts, "the API server cannot log in to etcd: " + f.apiFault,
-			"give --etcd-certfile and --etcd-keyfile of the API server a certificate from etcd's CA, and its key",
+		all = append(all, health.Problem{
+			Severity: health.Critical, Check: health.KindCerts, Evidence: "the API server cannot log in to etcd: " + f.apiFault,
+			Next: "give --etcd-certfile and --etcd-keyfile of the API server a certificate from etcd's CA, and its key",
 		})
 	}
 	return all

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -14,9 +15,9 @@ import (
 )
 
 // Findings returns what a node command has left undone, for health. It needs no Lock, and changes nothing.
-func (m *Machine) Findings(ctx context.Context, state diagnosis.State) []diagnosis.Finding {
-	warning := func(evidence, next string) []diagnosis.Finding {
-		return []diagnosis.Finding{{Severity: diagnosis.Warning, Check: diagnosis.CheckNode, Evidence: evidence, Next: next}}
+func (m *Machine) Findings(ctx context.Context, state diagnosis.State) []health.Problem {
+	warning := func(evidence, next string) []health.Problem {
+		return []health.Problem{{Severity: health.Warning, Check: diagnosis.KindNode, Evidence: evidence, Next: next}}
 	}
 	if m.Etcd.Manager == distro.Unmanaged && m.APIServer.Manager == distro.Unmanaged {
 		return nil
@@ -44,7 +45,7 @@ func (m *Machine) Findings(ctx context.Context, state diagnosis.State) []diagnos
 
 // learnerFinding reports a learner that no command is going to promote, as after a rejoin that was given up. Its client
 // port does not tell: a learner refuses to list the members there.
-func (m *Machine) learnerFinding(ctx context.Context) []diagnosis.Finding {
+func (m *Machine) learnerFinding(ctx context.Context) []health.Problem {
 	if !m.Operable() {
 		return nil
 	}
@@ -57,7 +58,7 @@ func (m *Machine) learnerFinding(ctx context.Context) []diagnosis.Finding {
 		Command: hint.ShellLine("etcdkit", "member", "promote", output.ID(own.ID)),
 	}}
 	const evidence = "the member of this node is a learner, so it takes no writes"
-	return []diagnosis.Finding{{Severity: diagnosis.Info, Check: diagnosis.CheckNode, Evidence: evidence, Next: promote.String()}}
+	return []health.Problem{{Severity: health.Info, Check: diagnosis.KindNode, Evidence: evidence, Next: promote.String()}}
 }
 
 // AddRemoval adds to the diagnosis of a silent etcd that its peers no longer list it. etcd says so in its messages,

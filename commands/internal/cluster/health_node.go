@@ -104,9 +104,9 @@ func explainSilence(report *health.Report, own string, result diagnosis.Result) 
 
 // addFindings puts the findings before the problems of the same severity, which they may cause. If no member
 // answers, the verdict stays unknown.
-func addFindings(report *health.Report, own string, findings []diagnosis.Finding, answers bool) {
-	for i, f := range findings {
-		p := health.Problem{Severity: health.Severity(f.Severity), Member: own, Check: health.Kind(f.Check), Evidence: f.Evidence, Next: f.Next}
+func addFindings(report *health.Report, own string, findings []health.Problem, answers bool) {
+	for i, p := range findings {
+		p.Member = own
 		if p.Check == health.KindCerts && p.Severity == health.Warning {
 			p.Next = report.BeforeRestart(p.Next)
 		}
