@@ -27,12 +27,13 @@ var order = binary.LittleEndian
 
 // tree describes a commit of a database. It does not use the code that is tested.
 type tree struct {
-	txid    uint64
-	index   uint64          // consistent index
-	pages   map[int]int     // the first page of the node that contains a page
-	keysAt  int             // offset of the number of the root page of the key bucket
-	leaves  []int           // of the key bucket
-	records map[int64][]int // the pages that contain the records of a revision
+	txid     uint64
+	index    uint64          // consistent index
+	pages    map[int]int     // the first page of the node that contains a page
+	keysAt   int             // offset of the number of the root page of the key bucket
+	leaves   []int           // of the key bucket
+	branches []int           // of the key bucket, the root first
+	records  map[int64][]int // the pages that contain the records of a revision
 }
 
 // treeOf reads the last or the previous commit.
@@ -53,6 +54,9 @@ func (t *tree) walk(db []byte, at int, bucket string, inline bool) {
 	}
 	if db[at+8] == 2 && bucket == "key" && !inline {
 		t.leaves = append(t.leaves, at/pageSize)
+	}
+	if db[at+8] == 1 && bucket == "key" {
+		t.branches = append(t.branches, at/pageSize)
 	}
 	for i := range int(order.Uint16(db[at+10:])) {
 		e := at + 16 + 16*i

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"unique"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -22,84 +22,43 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
-// film is the disks of a real cluster at many moments, and the ledger of a watch. Its members have raft snapshots,
-// and the first segment of their WALs is purged. An accident mixes the blocks of several frames.
+// film is the disks of a real cluster at many moments, and the ledger of a watch. Its members have raft snapshots.
+// An accident damages a frame, or mixes the blocks of several frames.
 type film struct {
 	*cluster
-	frames   []frame
+	frames   []frame          // a few requests apart
+	stills   map[string]frame // special moments
 	ledger   []*clientv3.Event
+	entries  map[int64]uint64 // the index of the entry that has made a revision
+	leaseLog []leaseSet
+	saved    []savedBackup
 	old      []byte // a backup that the WAL does not reach
 	recent   []byte // one that it reaches
-	watch    clientv3.WatchChan
-	now      map[string]*mvccpb.KeyValue
-	revision int64
+
+	isPurged    bool // new frames lack the first segment of the WAL
+	watch       clientv3.WatchChan
+	now         map[string]*mvccpb.KeyValue
+	revision    int64
+	masterLease clientv3.LeaseID
 }
 
 type frame struct {
 	revision int64
 	images   []image // of each member
+	saved    int     // so many backups of the film are older
 }
 
-// image contains the files below the folder member.
-type image map[string]blocks
-
-// blocks is a file. Equal blocks share their memory, and those at its end may be left out if they are zeros.
-type blocks struct {
-	size int64
-	all  []unique.Handle[string]
+// leaseSet is the leases after a grant or a revocation.
+type leaseSet struct {
+	Revision int64
+	IDs      []clientv3.LeaseID // sorted
 }
 
-var zeroBlock = unique.Make(string(make([]byte, pageSize)))
-
-func (b blocks) at(i int) unique.Handle[string] {
-	if i < len(b.all) {
-		return b.all[i]
-	}
-	return zeroBlock
-}
-
-func (b blocks) bytes() []byte {
-	all := make([]byte, 0, len(b.all)*pageSize)
-	for _, block := range b.all {
-		all = append(all, block.Value()...)
-	}
-	return all
-}
-
-func imageOf(dataDir string) image {
-	const unused = 256 // so many blocks of zeros end a file
-	m := image{}
-	for _, pattern := range []string{"snap/db", "snap/*.snap", "wal/*.wal"} {
-		for _, path := range must(filepath.Glob(filepath.Join(dataDir, "member", pattern))) {
-			f, err := os.Open(path)
-			if err != nil { // purged meanwhile
-				continue
-			}
-			b, piece := blocks{size: must(f.Stat()).Size()}, make([]byte, unused*pageSize)
-			for filepath.Base(path) != firstSegment {
-				n, _ := io.ReadFull(f, piece)
-				if bytes.Count(piece[:n], []byte{0}) == n {
-					m[filepath.Join(filepath.Dir(pattern), filepath.Base(path))] = b
-					break
-				}
-				for block := range slices.Chunk(piece[:n], pageSize) {
-					b.all = append(b.all, unique.Make(string(block)))
-				}
-			}
-			check(f.Close())
-		}
-	}
-	return m
-}
-
-func (m image) write(dataDir string) string {
-	for name, b := range m {
-		path := filepath.Join(dataDir, "member", name)
-		check(os.MkdirAll(filepath.Dir(path), 0o700))
-		check(os.WriteFile(path, b.bytes(), 0o600))
-		check(os.Truncate(path, b.size))
-	}
-	return dataDir
+type savedBackup struct {
+	Name         string
+	Bytes        []byte
+	IsReached    bool // the WAL of each later frame has every write since
+	MayBeRefused bool // it is from before a restore, so the rescue need not take anything from it
 }
 
 // newCluster starts an empty cluster with a ledger.
@@ -117,18 +76,14 @@ func newCluster(t *testing.T, k kind, seed int) *film {
 		c.record(true)
 		c.enableAuth(t.Context())
 	}
-	return &film{cluster: c, now: map[string]*mvccpb.KeyValue{}, revision: 1, watch: c.root[0].Watch(t.Context(), "/", clientv3.WithPrefix(), clientv3.WithRev(2))}
+	return &film{
+		cluster: c, stills: map[string]frame{}, entries: map[int64]uint64{}, now: map[string]*mvccpb.KeyValue{},
+		revision: 1, watch: c.watchAfter(0, 1),
+	}
 }
 
-func newFilm(t *testing.T, k kind, seed int) *film {
-	f := newCluster(t, k, seed)
-	f.age(500)
-	for range 80 {
-		f.write(1 + f.random.IntN(10))
-		f.shoot()
-	}
-	f.stop()
-	return f
+func (c *cluster) watchAfter(member int, revision int64) clientv3.WatchChan {
+	return c.root[member].Watch(c.t.Context(), "/", clientv3.WithPrefix(), clientv3.WithRev(revision+1))
 }
 
 // age writes, takes the backups, and fills the first segment of the WAL.
@@ -136,27 +91,60 @@ func (f *film) age(requests int) {
 	f.write(requests)
 	f.old = f.backup()
 	f.write(requests / 2)
-	never, large := clientv3.Compare(clientv3.Version("/never"), "=", 1), clientv3.OpPut("/never", strings.Repeat("x", 1_400_000))
-	for len(must(filepath.Glob(filepath.Join(f.dataDir(0), "member", "wal", "*.wal")))) < 2 {
-		must(f.root[0].Txn(f.t.Context()).If(never).Then(large).Commit())
-	}
+	f.fillSegment()
 	f.write(100)
 	f.recent = f.backup()
 	f.write(50)
+}
+
+// fillSegment sends large requests that change nothing, until each member has begun the second segment of its WAL.
+func (f *film) fillSegment() {
+	for member := range f.members {
+		for len(must(filepath.Glob(filepath.Join(f.dataDir(member), "member", "wal", "*.wal")))) < 2 {
+			f.sendInVain(1_400_000)
+			must(f.root[member].Get(f.t.Context(), "/")) // the member has logged it
+		}
+	}
+	f.isPurged = true
+}
+
+// sendInVain adds an entry that changes nothing.
+func (f *film) sendInVain(size int) {
+	never := clientv3.Compare(clientv3.Version("/never"), "=", 1)
+	must(f.root[0].Txn(f.t.Context()).If(never).Then(clientv3.OpPut("/never", strings.Repeat("x", size))).Commit())
 }
 
 func (f *film) backup() []byte { return must(io.ReadAll(must(f.root[0].Snapshot(f.t.Context())))) }
 
 // shoot adds a frame.
 func (f *film) shoot() frame {
-	var now frame
-	for i, client := range f.root {
-		f.await(must(client.Get(f.t.Context(), "/")).Header.Revision) // the member has applied everything
-		now.images = append(now.images, imageOf(f.dataDir(i)))
+	f.frames = append(f.frames, f.look())
+	return f.frames[len(f.frames)-1]
+}
+
+// look returns the present frame.
+func (f *film) look() frame {
+	f.await(must(f.root[0].Get(f.t.Context(), "/")).Header.Revision)
+	now := frame{revision: f.revision, saved: len(f.saved)}
+	for member, client := range f.root {
+		must(client.Get(f.t.Context(), "/")) // the member has applied everything
+		now.images = append(now.images, f.steadyImage(member))
 	}
-	now.revision = f.revision
-	f.frames = append(f.frames, now)
 	return now
+}
+
+// steadyImage reads the files of a member until its database has not changed meanwhile, so a kill could leave them.
+func (f *film) steadyImage(member int) image {
+	var purged []string
+	if f.isPurged {
+		purged = []string{firstSegment}
+	}
+	for {
+		m := imageOf(f.dataDir(member), purged...)
+		if bytes.HasPrefix(must(os.ReadFile(filepath.Join(f.dataDir(member), "member", database))), m[database].bytes()) {
+			return m
+		}
+	}
 }
 
 // await completes the ledger up to a revision.
@@ -191,17 +179,30 @@ func (f *film) stateAt(revision int64) state {
 	return s
 }
 
+// hadLeases reports whether the cluster had exactly these leases at some time during a revision.
+func (f *film) hadLeases(revision int64, ids []clientv3.LeaseID) bool {
+	var before []clientv3.LeaseID
+	for _, set := range f.leaseLog {
+		if set.Revision < revision {
+			before = set.IDs
+		} else if set.Revision == revision && slices.Equal(set.IDs, ids) {
+			return true
+		}
+	}
+	return slices.Equal(before, ids)
+}
+
 // write sends requests like those of Kubernetes, with frequent compactions.
 func (f *film) write(requests int) {
 	for range requests {
-		f.await(f.send(f.t.Context()))
+		f.send(f.t.Context())
 	}
 }
 
-// send sends a request, which may fail, and returns the revision after it.
-func (f *film) send(ctx context.Context) int64 {
+// send sends a request, which may fail.
+func (f *film) send(ctx context.Context) {
 	r, client := f.random, f.root[0]
-	key := fmt.Sprintf("/registry/%s/ns-%d/o-%d", []string{"pods", "configmaps", "secrets"}[r.IntN(3)], r.IntN(3), r.IntN(100))
+	key := fmt.Sprintf("/registry/%s/ns-%d/o-%d", []string{"pods", "configmaps", "secrets", "rolebindings"}[r.IntN(4)], r.IntN(3), r.IntN(75))
 	n := r.IntN(100)
 	switch {
 	case n < 15:
@@ -209,37 +210,117 @@ func (f *film) send(ctx context.Context) int64 {
 	case n < 40 && len(f.now) > 0:
 		key = slices.Sorted(maps.Keys(f.now))[r.IntN(len(f.now))]
 	}
-	noise := make([]byte, 50+r.IntN(900))
-	if r.IntN(12) == 0 {
-		noise = make([]byte, 2000+r.IntN(7000))
-	}
-	for i := range noise {
-		noise[i] = byte(r.Uint32())
-	}
-	value, expected := base64.URLEncoding.EncodeToString(noise), f.now[key].GetModRevision()
-	if r.IntN(10) == 0 { // an outdated view
-		expected = f.stateAt(expected - 1).keys[key].GetModRevision()
-	}
-	op := clientv3.OpPut(key, value)
+	value := f.newValue()
+	put := clientv3.OpPut(key, value)
 	switch {
 	case n >= 30 && n < 40:
-		op = clientv3.OpDelete(key)
+		f.sendGuarded(ctx, clientv3.OpDelete(key))
+	case n < 75:
+		f.sendGuarded(ctx, put)
+	case n < 78:
+		f.renewMasterLease(ctx)
+	case n < 79:
+		f.note(must(client.Delete(ctx, key[:len(key)-1], clientv3.WithPrefix())).Header)
 	case n < 80:
+		isNew := []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(key), "=", 0)}
+		f.note(must(client.Txn(ctx).Then(clientv3.OpTxn(isNew, []clientv3.Op{put}, []clientv3.Op{clientv3.OpDelete(key + "-b")})).Commit()).Header)
 	case n < 83:
-		return must(client.Txn(ctx).Then(op, clientv3.OpPut(key+"-b", value[:20])).Commit()).Header.Revision
+		f.note(must(client.Txn(ctx).Then(put, clientv3.OpPut(key+"-b", value[:20])).Commit()).Header)
 	case n < 87 || len(f.leases) == 0:
-		f.leases = append(f.leases, must(client.Grant(ctx, 36000)).ID)
-		return 0
+		f.leases = append(f.leases, f.grant(ctx))
 	case n < 95:
-		key, expected = "/registry/events/ns-0/e-"+value[:8], 0
-		op = clientv3.OpPut(key, value, clientv3.WithLease(f.leases[len(f.leases)-1]))
+		f.sendGuarded(ctx, clientv3.OpPut("/registry/events/ns-0/e-"+value[:8], value, clientv3.WithLease(f.leases[len(f.leases)-1])))
 	case n < 97:
-		oldest := f.leases[0]
+		f.revoke(ctx, f.leases[0])
 		f.leases = f.leases[1:]
-		return must(client.Revoke(ctx, oldest)).Header.Revision
 	default:
 		_, _ = client.Compact(ctx, max(1, f.revision-int64(r.IntN(2)*r.IntN(30))), clientv3.WithCompactPhysical()) // it may be compacted already
-		return 0
 	}
-	return must(client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", expected)).Then(op).Else(clientv3.OpGet(key)).Commit()).Header.Revision
+}
+
+// churn rewrites and deletes a few keys again and again. The compactions leave few records of these requests, so
+// little but the WAL shows which revision each one has made.
+func (f *film) churn(requests int) {
+	ctx, r := f.t.Context(), f.random
+	for i := 1; i <= requests; i++ {
+		key := fmt.Sprintf("/registry/secrets/ns-%d/o-%d", r.IntN(3), r.IntN(25))
+		switch n := r.IntN(100); {
+		case n < 8:
+			f.renewMasterLease(ctx)
+		case n < 18:
+			f.sendGuarded(ctx, clientv3.OpPut(fmt.Sprint("/registry/events/ns-1/e-", r.Uint32()), f.newValue()))
+		case n < 54:
+			f.sendGuarded(ctx, clientv3.OpPut(fmt.Sprint("/registry/leases/kube-node-lease/n-", r.IntN(8)), f.newValue()[:60]))
+		case n < 66 && f.now[key] != nil:
+			f.sendGuarded(ctx, clientv3.OpDelete(key))
+		default:
+			f.sendGuarded(ctx, clientv3.OpPut(key, f.newValue()))
+		}
+		if i%200 == 0 {
+			must(f.root[0].Compact(ctx, f.revision-20, clientv3.WithCompactPhysical()))
+		}
+	}
+}
+
+// newValue returns a value that no other request has. Some values need several pages.
+func (f *film) newValue() string {
+	noise := make([]byte, 50+f.random.IntN(900))
+	if f.random.IntN(12) == 0 {
+		noise = make([]byte, 2000+f.random.IntN(7000))
+	}
+	for i := range noise {
+		noise[i] = byte(f.random.Uint32())
+	}
+	return base64.URLEncoding.EncodeToString(noise)
+}
+
+// sendGuarded sends a transaction that compares the revision of its key. One in ten has an outdated view of the key.
+func (f *film) sendGuarded(ctx context.Context, op clientv3.Op) {
+	key := string(op.KeyBytes())
+	expected := f.now[key].GetModRevision()
+	if f.random.IntN(10) == 0 {
+		expected = f.stateAt(expected - 1).keys[key].GetModRevision()
+	}
+	f.note(must(f.root[0].Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", expected)).Then(op).Else(clientv3.OpGet(key)).Commit()).Header)
+}
+
+// renewMasterLease writes the same value with a new lease, like an API server. The previous lease usually ends without a key.
+func (f *film) renewMasterLease(ctx context.Context) {
+	previous := f.masterLease
+	f.masterLease = f.grant(ctx)
+	f.sendGuarded(ctx, clientv3.OpPut("/registry/masterleases/192.0.2.1", "the same endpoints", clientv3.WithLease(f.masterLease)))
+	if previous != 0 {
+		f.revoke(ctx, previous)
+	}
+}
+
+func (f *film) grant(ctx context.Context) clientv3.LeaseID {
+	id := must(f.root[0].Grant(ctx, 36000)).ID
+	f.noteLeases(append(f.liveLeases(), id))
+	return id
+}
+
+func (f *film) revoke(ctx context.Context, id clientv3.LeaseID) {
+	f.note(must(f.root[0].Revoke(ctx, id)).Header)
+	f.noteLeases(slices.DeleteFunc(f.liveLeases(), func(other clientv3.LeaseID) bool { return other == id }))
+}
+
+func (f *film) liveLeases() []clientv3.LeaseID {
+	if len(f.leaseLog) == 0 {
+		return nil
+	}
+	return slices.Clone(f.leaseLog[len(f.leaseLog)-1].IDs)
+}
+
+func (f *film) noteLeases(ids []clientv3.LeaseID) {
+	slices.Sort(ids)
+	f.leaseLog = append(f.leaseLog, leaseSet{f.revision, ids})
+}
+
+// note adds the changes of the last request to the ledger. Nobody else writes, so its entry is the last one that is committed.
+func (f *film) note(h *pb.ResponseHeader) {
+	if h.Revision > f.revision {
+		f.await(h.Revision)
+		f.entries[h.Revision] = must(pb.NewMaintenanceClient(f.root[0].ActiveConnection()).Status(f.t.Context(), &pb.StatusRequest{})).RaftIndex
+	}
 }

@@ -135,6 +135,7 @@ type cluster struct {
 	dir     string
 	clients []string // addresses
 	peers   []string
+	flags   []string // further ones, for each member
 	running []*process.Process
 	root    []*clientv3.Client // of each member
 	limited *clientv3.Client   // may only write Pods
@@ -181,7 +182,7 @@ func (c *cluster) start(member int) {
 	if c.members == 1 {
 		flags = append(flags, "--heartbeat-interval", "2", "--election-timeout", "10")
 	}
-	c.running[member] = startEtcd(c.t, c.etcd, c.dir, c.clients[member], c.peers[member], flags)
+	c.running[member] = startEtcd(c.t, c.etcd, c.dir, c.clients[member], c.peers[member], append(flags, c.flags...))
 }
 
 func startEtcd(t *testing.T, program, dir, client, peer string, flags []string) *process.Process {

@@ -1,0 +1,177 @@
+package rescue_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"maps"
+	"os"
+	"slices"
+
+	bolt "go.etcd.io/bbolt"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+type change struct {
+	key      string
+	revision int64
+}
+
+// traces is what the bytes of some sources show of the ledger. It is read without the code that is tested.
+//
+// A change of a key is readable in two cases:
+//
+//   - Its record, with the true value or as a deletion, is on a leaf page of a database or a backup. The page may be
+//     free, or cut off from its tree.
+//   - The entry of its request is in a WAL, and the checksum of the record before that entry proves the entry intact.
+//     The entry may follow a hole. It may be a deletion of a range, or the revocation of the key's lease.
+//
+// If the last change of a key is not readable, no byte can show that the key is wrong. This includes a torn value of
+// which neither another page nor a WAL has a copy.
+type traces struct {
+	onPage map[change]bool
+	inWAL  map[uint64]bool // indexes of entries that can change keys
+	last   int64           // the last revision with any trace
+}
+
+func newTraces() traces { return traces{onPage: map[change]bool{}, inWAL: map[uint64]bool{}} }
+
+func (tr *traces) add(other traces) {
+	maps.Copy(tr.onPage, other.onPage)
+	maps.Copy(tr.inWAL, other.inWAL)
+	tr.last = max(tr.last, other.last)
+}
+
+// tracesIn reads a data directory or a backup. end is the last revision before the accident.
+func (f *film) tracesIn(path string, end int64) traces {
+	tr, values := newTraces(), map[change][]byte{}
+	for _, e := range f.ledger {
+		values[change{string(e.Kv.Key), e.Kv.ModRevision}] = e.Kv.Value
+	}
+	files := imageOf(path)
+	db, err := os.ReadFile(path)
+	if err != nil {
+		db = files[database].bytes()
+	}
+	eachStored(db, func(c change, value []byte) {
+		if want, isTrue := values[c]; isTrue && bytes.Equal(value, want) {
+			tr.onPage[c] = true
+			tr.last = max(tr.last, c.revision)
+		}
+	})
+	for name, b := range files {
+		if !matches("wal/*.wal", name) {
+			continue
+		}
+		segment := b.bytes()
+		eachWrite(segment, func(index uint64) { tr.inWAL[index] = true })
+		for _, e := range slices.Backward(f.ledger) {
+			at := e.Kv.ModRevision - 1 // the record of the last value may be incomplete
+			isNews, isUnique := at > tr.last && at < end, len(e.Kv.Value) > 50
+			if isNews && isUnique && bytes.Contains(segment, e.Kv.Value) {
+				tr.last = at
+			}
+		}
+	}
+	return tr
+}
+
+// eachWrite visits the intact entries of a segment that can change keys.
+func eachWrite(segment []byte, visit func(index uint64)) {
+	table, sum := crc32.MakeTable(crc32.Castagnoli), uint32(0)
+	for at := 0; at+8 <= len(segment); at += 8 {
+		size := int(order.Uint64(segment[at:]) & (1<<56 - 1))
+		if size == 0 || size > len(segment)-at-8 {
+			continue
+		}
+		rec := new(walpb.Record)
+		if proto.Unmarshal(segment[at+8:][:size], rec) != nil {
+			continue
+		}
+		isIntact := crc32.Update(sum, table, rec.Data) == rec.GetCrc()
+		if e := new(raftpb.Entry); isIntact && rec.GetType() == wal.EntryType {
+			check(proto.Unmarshal(rec.Data, e))
+			if canChangeKeys(e) {
+				visit(e.GetIndex())
+			}
+		}
+		sum = rec.GetCrc()
+		at += (size + 7) / 8 * 8
+	}
+}
+
+func canChangeKeys(e *raftpb.Entry) bool {
+	r := new(pb.InternalRaftRequest)
+	if e.GetType() != raftpb.EntryNormal || proto.Unmarshal(e.GetData(), r) != nil {
+		return false
+	}
+	return slices.Contains([]bool{r.Put != nil, r.DeleteRange != nil, r.Txn != nil, r.LeaseRevoke != nil}, true)
+}
+
+// eachStored visits the records of every leaf that no other page has overwritten up to their end.
+func eachStored(db []byte, visit func(change, []byte)) {
+	begins := func(at int) bool { return order.Uint64(db[at:]) == uint64(at/pageSize) }
+	for at := 2 * pageSize; at+pageSize <= len(db); at += pageSize {
+		if !begins(at) || db[at+8] != 2 {
+			continue
+		}
+		limit := at + pageSize
+		for limit+pageSize <= len(db) && !begins(limit) {
+			limit += pageSize
+		}
+		for i := range int(order.Uint16(db[at+10:])) {
+			e := at + 16 + 16*i
+			if e+16 > limit {
+				break
+			}
+			key := e + int(order.Uint32(db[e+4:]))
+			value := key + int(order.Uint32(db[e+8:]))
+			end, kv := value+int(order.Uint32(db[e+12:])), new(mvccpb.KeyValue)
+			if end <= limit && value-key >= 17 && proto.Unmarshal(db[value:end], kv) == nil {
+				visit(change{string(kv.Key), int64(binary.BigEndian.Uint64(db[key:]))}, kv.Value)
+			}
+		}
+	}
+}
+
+// content is what a database has for clients.
+type content struct {
+	keys    map[string]*mvccpb.KeyValue
+	leases  []clientv3.LeaseID // sorted
+	hasAuth bool
+}
+
+// contentOf reads a snapshot with bbolt.
+func contentOf(snapshot string) content {
+	db, c := must(bolt.Open(snapshot, 0o600, &bolt.Options{ReadOnly: true})), content{keys: map[string]*mvccpb.KeyValue{}}
+	defer db.Close()
+	tx := must(db.Begin(false))
+	defer func() { check(tx.Rollback()) }()
+	each := func(bucket string, visit func(key, value []byte)) {
+		if b := tx.Bucket([]byte(bucket)); b != nil {
+			check(b.ForEach(func(key, value []byte) error { visit(key, value); return nil }))
+		}
+	}
+	each("key", func(revision, value []byte) {
+		kv := new(mvccpb.KeyValue)
+		check(proto.Unmarshal(value, kv))
+		c.keys[string(kv.Key)] = kv
+		if isDeletion, isBump := len(revision) > 17, len(kv.Key) == 0; isDeletion || isBump {
+			delete(c.keys, string(kv.Key))
+		}
+	})
+	each("lease", func(id, _ []byte) { c.leases = append(c.leases, clientv3.LeaseID(binary.BigEndian.Uint64(id))) })
+	slices.Sort(c.leases)
+	each("auth", func(key, value []byte) {
+		if string(key) == "authEnabled" {
+			c.hasAuth = bytes.Equal(value, []byte{1})
+		}
+	})
+	return c
+}
