@@ -123,15 +123,16 @@ func (q *inquest) checkResult(o outcome, want rescue.Result) {
 //
 // One kind of key does not count. An added source may have a key that was deleted later, while no byte shows the
 // deletion. Such a key looks exactly like one whose record is lost, and that must be kept. It may come back if the
-// report lists it, or names the revision of its deletion as lost.
+// report lists it, or names the revision of its deletion as lost. It may then also stand in the way of a later creation
+// of the key, which looks like one that has failed.
 func (q *inquest) checkAdded(fewer, more []string) {
 	before, after := q.newestOf(fewer), q.newestOf(more)
-	last, tr := q.lastChanges(), q.traces(more)
+	tr := q.traces(more)
 	wrongBefore := q.wrongKeys(before.keys)
 	isNew := func(key string) bool { return !slices.Contains(wrongBefore, key) }
 	isExcused := func(key string) bool {
-		e := last[key]
-		if e == nil || e.Type != clientv3.EventTypeDelete || q.isReadable(tr, e) {
+		e := q.deletionAfter(key, after.keys[key].GetModRevision())
+		if e == nil || q.isReadable(tr, e) {
 			return false
 		}
 		isReported := after.lists(key) || after.hasLost(e.Kv.ModRevision)
@@ -142,6 +143,17 @@ func (q *inquest) checkAdded(fewer, more []string) {
 		added := slices.DeleteFunc(wrongAfter, func(key string) bool { return !isNew(key) })
 		q.fail("MORE WRONG", after, "%d keys are wrong, but %d with fewer sources: %s\n    before: %s", count, len(wrongBefore), q.describe(after, added), before)
 	}
+}
+
+// deletionAfter returns the last deletion of a key after a revision and before the accident, or nil.
+func (q *inquest) deletionAfter(key string, revision int64) (last *clientv3.Event) {
+	for _, e := range q.ledger {
+		isInTime := revision < e.Kv.ModRevision && e.Kv.ModRevision <= q.end
+		if isInTime && e.Type == clientv3.EventTypeDelete && string(e.Kv.Key) == key {
+			last = e
+		}
+	}
+	return last
 }
 
 // checkUnused requires the same result without the sources that are reported as not used.
