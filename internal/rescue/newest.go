@@ -135,6 +135,7 @@ func (s *salvage) trackAfter(old *track, rec *record, stored *mvccdb.Record) *tr
 	if mayBeMisapplied && replacesKey {
 		if index := s.written.onlyPutOf(old.start); index > 0 && s.history.missing(index, s.written.puts[rec.hash].First) == 0 {
 			k = old // all entries in between are known
+			s.misapplied[rec.hash] = true
 		}
 		k.hasRival = true
 	}

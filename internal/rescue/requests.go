@@ -154,6 +154,9 @@ func (f *follower) recordMadeBy(e entry, request raftlog.Request) *record {
 	records, _ := divide(from(f.records, mvccdb.Revision{Main: e.at.first}), e.at.first)
 	for i := range records {
 		rec := &records[i]
+		if f.misapplied[rec.hash] {
+			continue
+		}
 		isAskedFor := func(w raftlog.Write) bool {
 			if w.Put == nil {
 				return rec.isDeletion && (len(w.End) > 0 || idOf(w.Key) == rec.key)

@@ -34,6 +34,8 @@ type salvage struct {
 	compacted int64         // the last revision that may be compacted
 	buckets   buckets
 	gate      gate
+	// misapplied are the hashes of the records that trackAfter has passed over. They do not show that a request has succeeded.
+	misapplied map[uint64]bool
 
 	live []liveKey // by revision
 	end  int64     // the revision of the result
@@ -77,7 +79,7 @@ func (r *rescue) salvage(ctx context.Context, bases []*base, refuted []*file) (*
 }
 
 func (r *rescue) newSalvage(ctx context.Context, bases []*base, refuted []*file) (s *salvage, err error) {
-	s = &salvage{rescue: r, files: slices.Clone(r.files), state: new(mvccdb.State), start: new(base), buckets: buckets{}}
+	s = &salvage{rescue: r, files: slices.Clone(r.files), state: new(mvccdb.State), start: new(base), buckets: buckets{}, misapplied: map[uint64]bool{}}
 	if d := r.divergence; d != nil {
 		s.files = slices.DeleteFunc(s.files, func(f *file) bool { return d.since == 0 && slices.Contains(d.losers, f) })
 		refuted = slices.Concat(refuted, d.losers)
