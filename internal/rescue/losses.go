@@ -88,8 +88,7 @@ func (r *rescue) listHoles(index uint64, steps []step) {
 
 // listLaterRecords adds the records that are newer than an outcome.
 func (r *rescue) listLaterRecords(o *outcome) error {
-	later := o.later
-	for _, rec := range later {
+	for _, rec := range o.later {
 		stored, err := rec.load()
 		if err != nil {
 			return err
@@ -100,8 +99,8 @@ func (r *rescue) listLaterRecords(o *outcome) error {
 			r.lose(LostWrite, string(stored.Key))
 		}
 	}
-	if len(later) > 0 {
-		r.LostRevisions = append(r.LostRevisions, Range{uint64(o.report.Revision) + 1, uint64(later[len(later)-1].rev.Main)})
+	if n := len(o.later); n > 0 {
+		r.LostRevisions = append(r.LostRevisions, Range{uint64(o.report.Revision) + 1, uint64(o.later[n-1].rev.Main)})
 	}
 	return nil
 }

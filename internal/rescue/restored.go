@@ -7,11 +7,12 @@ import (
 	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
-// wasRestored reports whether the history begins with a restore of exactly this backup. Its IDs and its index are those
+// wasRestored reports whether the history begins with a restore of this backup. Its IDs and its index are those
 // of the old cluster, so only its keys can show that.
 //
 // Most keys are the same in all backups of the old cluster. A later one has the mistake that the restore has undone, and
 // an earlier one has keys that were deleted. So one key that certainly was different after the restore rejects a backup.
+// An earlier one in which no such key is found does no harm: it is a past state, like any backup that the WAL does not reach.
 func (r *reference) wasRestored(ctx context.Context, f *file) (bool, error) {
 	if !r.history.isRestored() || !f.isSummed() {
 		return false, nil
@@ -38,8 +39,7 @@ func (r *reference) wasRestored(ctx context.Context, f *file) (bool, error) {
 		return same >= enough, nil
 	}
 	_, isContradicted := r.compareRecords(f)
-	hasOtherKeys := func(member *file) bool { return f.lacksRecordOf(member) || r.hasLaterRestoredKey(member, f.newest) }
-	return !isContradicted && !slices.ContainsFunc(sharing, hasOtherKeys), nil
+	return !isContradicted && !slices.ContainsFunc(sharing, f.lacksRecordOf), nil
 }
 
 // revisionsAtRestore returns the mod revisions that keys certainly had when the WAL began, with 0 for a key that did not
@@ -66,14 +66,4 @@ func (r *reference) revisionsAtRestore(ctx context.Context, newest int64) (map[u
 		return nil
 	})
 	return certain, err
-}
-
-// hasLaterRestoredKey reports whether a member has a key after a revision that no entry has put, so the restore has brought it.
-func (r *reference) hasLaterRestoredKey(member *file, revision int64) bool {
-	_, later := divide(member.records, revision)
-	return slices.ContainsFunc(later, func(rec record) bool {
-		isBump := rec.key == idOf(nil)
-		isIntactPut := !rec.isLoose && !rec.isDeletion && !rec.isLong
-		return isIntactPut && !isBump && !r.written.mayHavePut(&rec)
-	})
 }
