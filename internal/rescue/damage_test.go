@@ -118,13 +118,9 @@ func newWreck(w *twin, random *rand.Rand, at, member int, d disk) *wreck {
 	add := func(rec *walpb.Record) {
 		sum = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), rec.Data)
 		rec = &walpb.Record{Type: rec.Type, Crc: new(sum), Data: rec.Data}
-		b, last := must(proto.Marshal(rec)), len(k.segments)-1
-		frame, padding := uint64(len(b)), (8-len(b)%8)%8
-		if padding > 0 {
-			frame |= uint64(0x80|padding) << 56
-		}
+		last := len(k.segments) - 1
 		r := walRecord{Record: rec, segment: last, at: len(k.segments[last])}
-		k.segments[last] = append(append(order.AppendUint64(k.segments[last], frame), b...), make([]byte, padding)...)
+		k.segments[last] = appendFrame(k.segments[last], rec)
 		if e := new(raftpb.Entry); rec.GetType() == wal.EntryType && proto.Unmarshal(rec.Data, e) == nil {
 			r.index = e.GetIndex()
 		}
@@ -147,6 +143,16 @@ func newWreck(w *twin, random *rand.Rand, at, member int, d disk) *wreck {
 	}
 	k.segments[len(k.segments)-1] = append(k.segments[len(k.segments)-1], make([]byte, 2*pageSize)...)
 	return k
+}
+
+// appendFrame appends a record to a segment of a WAL.
+func appendFrame(segment []byte, rec *walpb.Record) []byte {
+	b := must(proto.Marshal(rec))
+	frame, padding := uint64(len(b)), (8-len(b)%8)%8
+	if padding > 0 {
+		frame |= uint64(0x80|padding) << 56
+	}
+	return append(append(order.AppendUint64(segment, frame), b...), make([]byte, padding)...)
 }
 
 // write writes a data directory.
