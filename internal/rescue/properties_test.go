@@ -14,8 +14,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
-	"github.com/etcdkit/etcdkit/snapshot/dbfile"
-	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"  //nolint:depguard // the test combines the restore with the judge, as the command does
+	"github.com/etcdkit/etcdkit/snapshot/restore" //nolint:depguard // the test combines the restore with the judge, as the command does
 )
 
 // inquest checks the properties that hold for each accident.
