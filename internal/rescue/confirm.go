@@ -95,7 +95,7 @@ func (c *comparison) checkRestoredKeys(ctx context.Context) (string, error) {
 	if c.revision > revision || slices.ContainsFunc(c.recent, isOlder) {
 		return "", err
 	}
-	return "the WAL begins with a restore, but the database has nothing from a backup: etcd may have started without its database", err
+	return "the WAL begins with a restore, but the database has nothing from a backup: the backup was empty, or etcd has started without its database", err
 }
 
 // mayWrite reports whether a request can make a revision.
@@ -107,7 +107,7 @@ func mayWrite(request raftlog.Request) bool {
 // records of the tree have begun to be puts of the window, all later ones must be puts of the window too.
 //
 // A member whose database was a few entries ahead of its WAL has records without entries, and they are true. It must have
-// been restarted after them, so a record before a new term is excused, unless the WAL explains it as damage.
+// been restarted after them, so a record is excused if the next anchor has a new term, and if it looks neither reused nor torn.
 func (c *comparison) checkRecentPuts(context.Context) (string, error) {
 	if len(c.window) == 0 {
 		return "", nil
@@ -127,8 +127,11 @@ func (c *comparison) checkRecentPuts(context.Context) (string, error) {
 			if !put.isCreation { // a creation may be older than a request that has failed to repeat it
 				anchors++
 			}
-		case anchors < enough, c.isInWindow(put), c.written.kept[put.key]:
-		case c.written.hasPut(&put.record), c.written.sizes[sized{put.key, put.size}]: // it is too new, or torn
+		case anchors < enough: // the record may be older than the window
+		case c.isInWindow(put), c.written.kept[put.key]: // several entries may have made it
+		case c.written.hasPut(&put.record): // only an entry after the index puts it, so its page was reused
+			return c.notWritten(put), nil
+		case c.written.sizes[sized{put.key, put.size}]: // an entry puts other bytes of this size, so it is torn
 			return c.notWritten(put), nil
 		default:
 			unrequested = put
@@ -140,11 +143,14 @@ func (c *comparison) checkRecentPuts(context.Context) (string, error) {
 	return "", nil
 }
 
-// anchorOf returns the only entry of the window that can have made a put, or 0. An entry makes at most one revision, so
-// it cannot have made a record that is further from the end of the tree than the entry is.
+// anchorOf returns the only entry of the window that can have made a put, or 0.
+//
+// A request can repeat a value from before the window. So only the last record with that value counts. And an entry makes
+// at most one revision, so it cannot have made a record that is further from the end of the tree than the entry is.
 func (c *comparison) anchorOf(put *change) uint64 {
 	index := c.written.onlyPutOf(&put.record)
-	if !c.isInWindow(put) || c.revision-put.rev.Main > int64(c.index-index) {
+	isTooOld := c.lastWithValue[put.hash] > put.rev.Main || c.revision-put.rev.Main > int64(c.index-index)
+	if !c.isInWindow(put) || isTooOld {
 		return 0
 	}
 	return index
@@ -269,7 +275,11 @@ func (c *comparison) checkReads(ctx context.Context) (string, error) {
 	err := eachRequest(ctx, slices.Concat(c.window, ahead[:min(len(ahead), entriesAhead)]), func(s step, request raftlog.Request) error {
 		for _, w := range request.Writes() {
 			isInTree := s.Index <= c.index || w.Expected <= c.revision
-			if w.Expected > 0 && isInTree {
+			isUndone := c.history.isRestored() && w.Expected > c.revision // the client has read it before the restore
+			switch {
+			case w.Expected <= 0 || isUndone:
+				delete(read, string(w.Key))
+			case isInTree:
 				read[string(w.Key)] = w.Expected
 			}
 		}

@@ -6,7 +6,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
-// content is what the comparison with the WAL needs from the keys of a tree. It grows with the WAL, not with the tree.
+// content is what the comparison with the WAL needs from the keys of a tree. It keeps only the keys that the WAL
+// names, and those with a lease, so that it stays small for a large tree.
 type content struct {
 	file    *file
 	tree    *mvccdb.DB
@@ -16,6 +17,8 @@ type content struct {
 	last   map[uint64]change // the last change of each key that the WAL names
 	recent []change          // the last puts, in their order
 	leased map[uint64]change // the keys that exist and have a lease
+
+	lastWithValue map[uint64]int64 // the last revision in recent with a hash
 
 	zeros  zeroCount
 	zeroed []*mvccdb.Damage
@@ -72,5 +75,6 @@ func (c *content) add(each change) {
 	}
 	if each.rev.Main >= c.since && !each.isDeletion {
 		c.recent = append(c.recent, each)
+		c.lastWithValue[each.hash] = each.rev.Main
 	}
 }

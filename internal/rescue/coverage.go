@@ -13,6 +13,10 @@ import (
 // them, and each key that was put there has been changed or deleted since. The same holds between two leaves of a tree,
 // unless the tree is mixed. Neither holds if etcd has started with a tree that hides keys, and has added to its leaves.
 // So only a sound file shows a lack: one that nothing refutes.
+//
+// For example, a tree has lost the branch above the revisions 100 to 199, and one of its loose leaves has the records
+// 110 and 120. Then 111 to 119 are emptied. They and all revisions outside the hole are known. 110 and 120 are recorded,
+// and with the known ones they are settled. Nothing is known of 100 to 109.
 type coverage struct {
 	sound []*file // the newest first
 	// emptied are the revisions between neighbors in a leaf that no tree covers.

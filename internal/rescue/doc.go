@@ -20,7 +20,11 @@ So a tree that looks whole proves nothing. It must be compared with the WAL, and
   - A record is one change of one key, with its revision. A leaf page can be read alone, so records survive on pages
     that no tree contains. Such a record is loose. It was true once, but its key may have changed since.
   - An anchor is a record whose value exactly one entry puts. It shows which revision that entry has made.
-  - A tree is one commit of a database. A file has the last commit and usually the previous one.
+  - A value is torn if a part of it is from another time. That can happen where it continues on an overflow page.
+  - A tree is one commit of a database. A file has the last commit and usually the previous one, which is a spare. A
+    tree is mixed if it has pages of several commits.
+  - The window of a tree is the last entries that it claims to contain.
+  - A backup is summed if the SHA-256 at its end matches.
   - A base is a tree that may serve as a starting point, or the empty database of a new cluster.
   - An outcome is a base to which etcd's own code has applied the later entries.
 
@@ -28,7 +32,8 @@ So a tree that looks whole proves nothing. It must be compared with the WAL, and
 
 Every member applies the same entries in the same order, and gets the same state. So if a base is a state that the
 cluster had, and no entry after it is missing, the outcome is a state that the cluster had too. We call that a true
-state. Four steps find the evidence for these two conditions. Each step uses only what the earlier ones have accepted.
+state. (It may include a last request that no client saw succeed, if the cluster would have committed it at its next
+start.) Four steps find the evidence for these two conditions. Each step uses only what the earlier ones have accepted.
 
 1. Belonging (history.go, belonging.go). Each source is of this history, or it is not used for anything. Equal IDs are
 not enough, because a cluster that is restored or created with the same flags has the same IDs.
@@ -38,8 +43,8 @@ the last entry that it contains. It must then have the writes that cannot have f
 records must be writes of the WAL, and it must have the keys that clients have read, which their transactions name with
 a revision. A backup also has a checksum, which covers every byte.
 
-The WAL of a quiet cluster has no write that could confirm anything. There, a whole tree that a meta page names is
-enough, unless something refutes it. The reason is that pages of different times get mixed only if pages are rewritten,
+These conditions hold trivially if the window has no write, as in a quiet cluster. A whole tree that nothing refutes
+is then enough, but only if a meta page names it. The reason is that pages of different times get mixed only if pages are rewritten,
 and etcd rewrites the pages of keys only for a request, which would be in the WAL.
 
 3. Outcomes (outcome.go, proof.go). The WAL confirms only the recent part of a tree. So each outcome is compared with
@@ -56,7 +61,8 @@ no acknowledged write can be missing then. Any other true state is earlier.
 
 This is evidence, and no proof. Damage that leaves no trace in any source passes all steps. docs/rescue.md lists it.
 
-[Judge] takes step 2 for the tree that a restore would use. That step needs no copy, and little memory.
+[Judge] takes step 2 for the tree that a restore would use. That step needs no copy, and little memory. etcd must not
+run meanwhile. Judge leaves it to the restore to check that the WAL is intact, and that it continues the database.
 
 # If no state is true
 
@@ -80,7 +86,7 @@ base. The entries 991 to 1,000 lead to revision 704. The loose pages of the last
 which equal those of the outcome. The result is complete.
 
 Suppose instead that both commits have lost the leaf with the revisions 690 to 693. There is no base. Entry 982 has made
-revision 689 and entry 987 revision 694, so the four entries between them have all succeeded, and their keys are
-recovered from the WAL. The result is partial all the same, because only etcd's code can give a true state.
+revision 689 and entry 987 revision 694. Four entries and four revisions lie between them, so all four have succeeded,
+and their keys are recovered from the WAL. The result is partial all the same, because only etcd's code can give a true state.
 */
 package rescue

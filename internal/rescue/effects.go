@@ -19,7 +19,7 @@ type effect struct {
 
 // odds are two chances that a condition has held. They differ if the version of a key is itself in doubt.
 type odds struct {
-	onVersion chance // given that the keys had their likeliest versions
+	onVersion chance // given that the key that is changed had its likeliest version
 	overall   chance
 }
 
@@ -129,15 +129,18 @@ func (f *follower) effectsOfOperation(e entry, put *pb.PutRequest, del *pb.Delet
 	case hasFailed && !hasSucceeded:
 		holds = certainly().not()
 	}
-	for _, each := range success {
-		each.odds = each.and(holds)
-		all = append(all, each)
+	return append(underCondition(success, holds, txn), underCondition(failure, holds.not(), txn)...)
+}
+
+// underCondition returns the effects of a branch of a transaction, given the odds that etcd has taken it.
+func underCondition(effects []effect, taken odds, txn *pb.TxnRequest) []effect {
+	for i, each := range effects {
+		effects[i].odds = each.and(taken)
+		if slices.ContainsFunc(txn.GetCompare(), func(c *pb.Compare) bool { return string(c.GetKey()) != each.key }) {
+			effects[i].onVersion = effects[i].overall
+		}
 	}
-	for _, each := range failure {
-		each.odds = each.and(holds.not())
-		all = append(all, each)
-	}
-	return all
+	return effects
 }
 
 // effectsOfBranch returns the effects of a branch of a transaction, and whether a record shows that etcd has taken it.

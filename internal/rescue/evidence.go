@@ -18,7 +18,7 @@ type evidence struct {
 	shifted map[uint64]uint64
 }
 
-// anchor is an entry whose revision is known, because it alone puts the value of a record.
+// anchor is a record whose value only one entry puts, with that entry.
 type anchor struct {
 	index    uint64
 	revision int64

@@ -45,7 +45,7 @@ func examine(ctx context.Context, f *file, tree *mvccdb.DB, h *history, w *writt
 	if err != nil {
 		return e.failed(err)
 	}
-	c := &content{file: f, tree: tree, written: w, last: map[uint64]change{}, leased: map[uint64]change{}}
+	c := &content{file: f, tree: tree, written: w, last: map[uint64]change{}, leased: map[uint64]change{}, lastWithValue: map[uint64]int64{}}
 	if last != nil {
 		c.since = last.Rev.Main - int64(len(window)) - entriesAhead
 	}

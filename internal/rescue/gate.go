@@ -71,15 +71,16 @@ func (g gate) accepts(index uint64, request raftlog.Request) chance {
 		}
 	}
 	header := request.V3.GetHeader()
+	// etcd refuses a token from before the last change of a user or role, even that of root.
+	hasSameRoles := header.GetAuthRevision() == g.state.AuthRevision
 	if !g.state.AuthEnabled || header.GetUsername() == "root" {
-		return yes
+		return chanceOf(true, hasSameRoles || !g.state.AuthEnabled)
 	}
 	if slices.ContainsFunc(writes, func(w raftlog.Write) bool { return !g.mayWrite(header.GetUsername(), w.Key) }) {
 		return unlikely
 	}
 	// A range, a lease and a second key need permissions of their own.
 	isOneKey := len(writes) == 1 && len(writes[0].End) == 0 && writes[0].Put.GetLease() == 0
-	hasSameRoles := header.GetAuthRevision() == g.state.AuthRevision
 	return chanceOf(true, isOneKey && hasSameRoles && len(simpleWritesOf(request)) == 1)
 }
 

@@ -131,8 +131,8 @@ func (s *salvage) trackAfter(old *track, rec *record, stored *mvccdb.Record) *tr
 	// versions of the key, and no request deletes the key in between.
 	continues := stored.CreateRevision == old.created && (stored.Version > old.count || rec.hash == old.hash)
 	mayBeMisapplied := !slices.Contains(s.sound, rec.file) && s.written.hasPut(rec) && !continues
-	replacesKey := old.exists() && !old.isRemoved && !s.written.mayDelete(stored.Key, old.lease, 1)
-	if mayBeMisapplied && replacesKey {
+	replacesKey := old.exists() && !old.isRemoved
+	if mayBeMisapplied && replacesKey && !s.written.mayDelete(stored.Key, old.lease, 1) {
 		if index := s.written.onlyPutOf(old.start); index > 0 && s.history.missing(index, s.written.puts[rec.hash].First) == 0 {
 			k = old // all entries in between are known
 			s.misapplied[rec.hash] = true

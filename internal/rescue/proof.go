@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // proof compares an outcome with the records of all sources. Each check returns the contradiction that it finds, or "".
@@ -83,13 +84,16 @@ func (p *proof) checkKeys() (string, error) {
 			return fmt.Sprintf("it lacks the key of revision %d in %s, which no entry deletes", rec.rev.Main, rec.file.path), nil
 		}
 	}
-	if unexplained > min(found, p.outcome.report.LiveKeys) && !p.base.isSummed {
+	// A member that has received a raft snapshot has a hole in its WAL too, which can span any number of deletions.
+	isWALDamaged := slices.ContainsFunc(p.history.logs, func(l *raftlog.Log) bool { return len(l.Faults) > 0 })
+	if unexplained > min(found, p.outcome.report.LiveKeys) && isWALDamaged && !p.base.isSummed {
 		return "it lacks most keys that the WAL has written, and no readable entry deletes them", nil
 	}
 	return "", nil
 }
 
-// knownSince returns the first entry that can have replaced a record, or 0 if one before the WAL can have done so.
+// knownSince returns an entry from which on the WAL has all requests that can have replaced a record: the one that has
+// put it, or the one after its backup. It returns 0 if the record may have been replaced before the WAL begins.
 func (p *proof) knownSince(rec *record) uint64 {
 	index := p.indexOf(rec.file)
 	isReachedByWAL := index > 0 && index <= p.base.reach && p.history.missing(index, index+1) < 2
@@ -143,6 +147,8 @@ func (p *proof) isRequested(rec *record) bool {
 func (p *proof) contradicts(rec, own *record) bool {
 	isOwnFromWAL := own.rev.Main > p.base.revision || p.isRequested(own)
 	switch {
+	case rec.isLoose && isOwnFromWAL: // a free page from before a restore can have a value that clients repeat
+		return p.written.onlyPutOf(rec) > 0
 	case p.hasChecksum(rec):
 		return true
 	case rec.isTorn || isOwnFromWAL || p.base.isSummed:

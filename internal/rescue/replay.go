@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/raftlog"
@@ -14,27 +13,10 @@ import (
 // probe finds a stale leaf that has lost a write of any form. It executes the entries after the last change of a base
 // again. If one changes anything now, it did so then. The database is useless afterwards in this case, and else unchanged.
 func probe(ctx context.Context, a *replay.Applier, idle []step) error {
-	isRevokedLater := map[int64]bool{}
-	err := eachRequest(ctx, idle, func(_ step, request raftlog.Request) error {
-		isRevokedLater[request.V3.GetLeaseRevoke().GetID()] = true
-		return nil
-	})
-	if err != nil {
-		return err
-	}
 	before := a.Revision()
 	return eachRequest(ctx, idle, func(s step, request raftlog.Request) error {
-		if revoke := request.V3.GetLeaseRevoke(); revoke != nil {
-			delete(isRevokedLater, revoke.GetID())
+		if request.V3.GetLeaseRevoke() != nil { // a client may have granted the same ID again
 			return nil
-		}
-		for _, w := range request.Writes() {
-			if w.Put != nil && isRevokedLater[w.Put.GetLease()] { // the lease existed then
-				w.Put.Lease = 0
-			}
-		}
-		if header := request.V3.GetHeader(); header.GetUsername() == "root" { // its permissions never change
-			header.AuthRevision = math.MaxUint64
 		}
 		a.Execute(request.V3)
 		if a.Revision() != before {

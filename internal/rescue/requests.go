@@ -161,7 +161,8 @@ func (f *follower) recordMadeBy(e entry, request raftlog.Request) *record {
 			if w.Put == nil {
 				return rec.isDeletion && (len(w.End) > 0 || idOf(w.Key) == rec.key)
 			}
-			return !rec.isDeletion && hashOf(w.Key, w.Put.GetValue()) == rec.hash
+			isUnrequested := idOf(w.Key) == rec.key && !f.written.hasPut(rec) // it is torn, or the put keeps the value
+			return !rec.isDeletion && (isUnrequested || hashOf(w.Key, w.Put.GetValue()) == rec.hash)
 		}
 		isRevoked := rec.isDeletion && request.V3.GetLeaseRevoke() != nil
 		if isRevoked || slices.ContainsFunc(writes, isAskedFor) {
@@ -173,7 +174,8 @@ func (f *follower) recordMadeBy(e entry, request raftlog.Request) *record {
 
 // hasLeftNoRecord reports whether the sound files show that an entry has no lasting record beside those that were read.
 func (f *follower) hasLeftNoRecord(e entry) bool {
-	if !slices.ContainsFunc(f.sound, func(file *file) bool { return f.indexOf(file) >= e.Index }) {
+	mayContainEntry := func(file *file) bool { return f.indexOf(file) >= e.Index || file.state.ConsistentIndex == 0 }
+	if !slices.ContainsFunc(f.sound, mayContainEntry) {
 		return false
 	}
 	if e.made != nil { // a hole can have further records of its transaction
@@ -183,6 +185,14 @@ func (f *follower) hasLeftNoRecord(e entry) bool {
 }
 
 // applyEffect applies one change that an entry may have made, and returns the chance that it has made a revision.
+//
+// Unless the change precedes the newest record, or the sound files show that it has failed, its chance decides:
+//
+//	chance    version   isCertain  hasRival
+//	no        stays     stays      stays
+//	unlikely  stays     false      set by a put that can be the last version
+//	likely    replaced  false      set if the old version can have stayed, and can be the last one
+//	yes       replaced  true       false
 func (f *follower) applyEffect(e entry, change effect) chance {
 	k := f.keys[change.key]
 	if f.disputedFrom > 0 && e.Index >= f.disputedFrom {
@@ -234,7 +244,7 @@ func (k *track) isResultOf(change effect) bool {
 	if change.put == nil {
 		return !k.exists()
 	}
-	return k.hash == hashOf(change.put.GetKey(), change.put.GetValue()) && k.lease == change.put.GetLease()
+	return k.exists() && k.hash == hashOf(change.put.GetKey(), change.put.GetValue()) && k.lease == change.put.GetLease()
 }
 
 // repair takes the value of the newest record from the entry that has made it, if the record is torn. No entry has the

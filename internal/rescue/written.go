@@ -14,15 +14,15 @@ import (
 
 // written is an index of what entries request. It does not say whether etcd has carried them out. Keys are IDs.
 type written struct {
-	puts     map[uint64]Range     // the first and the last entry that puts a key with a value, by their hash
-	lastPut  map[uint64]uint64    // the last entry that puts a key
-	sizes    map[sized]bool       // the sizes of the values that entries put
-	kept     map[uint64]bool      // keys that an entry puts without naming the value
-	deleted  map[uint64]uint64    // the last entry that deletes a single key
-	ranges   map[[2]string]uint64 // the last entry that deletes a range
-	granted  map[int64]uint64     // the last entry that grants a lease
-	revoked  map[int64]uint64     // the last entry that revokes a lease
-	leases   map[uint64][]int64   // the leases with which a key is put
+	puts     map[uint64]Range  // the first and the last entry that puts a key with a value, by their hash
+	lastPut  map[uint64]uint64 // the last entry that puts a key
+	sizes    map[sized]bool    // the sizes of the values that entries put
+	kept     map[uint64]bool   // keys that an entry puts without naming the value
+	deleted  map[uint64]uint64 // the last entry that deletes a single key
+	ranges   deletedRanges
+	granted  map[int64]uint64   // the last entry that grants a lease
+	revoked  map[int64]uint64   // the last entry that revokes a lease
+	leases   map[uint64][]int64 // the leases with which a key is put
 	expected []expectation
 	switches []uint64 // the entries that change an alarm, or turn authentication on or off
 	// passwords are the hashes that entries set. Before 3.5, each member hashed passwords itself.
@@ -48,9 +48,10 @@ type expectation struct {
 func readWritten(ctx context.Context, steps []step) (*written, error) {
 	w := &written{
 		puts: map[uint64]Range{}, lastPut: map[uint64]uint64{}, sizes: map[sized]bool{}, kept: map[uint64]bool{},
-		deleted: map[uint64]uint64{}, ranges: map[[2]string]uint64{},
+		deleted: map[uint64]uint64{},
 		granted: map[int64]uint64{}, revoked: map[int64]uint64{}, leases: map[uint64][]int64{}, passwords: map[string]bool{},
 	}
+	defer w.ranges.sort()
 	return w, eachRequest(ctx, steps, func(s step, request raftlog.Request) error {
 		v3 := request.V3
 		switch {
@@ -78,7 +79,7 @@ func (w *written) add(index uint64, write raftlog.Write) {
 	w.lastWrite = index
 	switch {
 	case len(write.End) > 0:
-		w.ranges[[2]string{string(write.Key), string(write.End)}] = index
+		w.ranges.add(write, index)
 	case write.Put == nil:
 		w.deleted[key] = index
 	case write.Put.GetIgnoreValue():
@@ -92,8 +93,10 @@ func (w *written) add(index uint64, write raftlog.Write) {
 	if write.Put != nil {
 		w.lastPut[key] = index
 	}
-	if lease := write.Put.GetLease(); lease != 0 {
-		w.leases[key] = append(w.leases[key], lease)
+	lease, known := write.Put.GetLease(), w.leases[key]
+	isRepeated := len(known) > 0 && known[len(known)-1] == lease
+	if lease != 0 && !isRepeated {
+		w.leases[key] = append(known, lease)
 	}
 	if write.Expected > 0 {
 		w.expected = append(w.expected, expectation{index, key, write.Expected, max(write.Expected, w.highestReadUpTo(index))})
@@ -132,12 +135,7 @@ func (w *written) mayDelete(key []byte, lease int64, since uint64) bool {
 	if w.deleted[id] >= since || isRevoked(lease) || slices.ContainsFunc(w.leases[id], isRevoked) {
 		return true
 	}
-	for bounds, index := range w.ranges {
-		if index >= since && (raftlog.Write{Key: []byte(bounds[0]), End: []byte(bounds[1])}).Covers(key) {
-			return true
-		}
-	}
-	return false
+	return w.ranges.cover(string(key), since)
 }
 
 // switchesBetween reports whether etcd may refuse other writes at one entry than after another one.
