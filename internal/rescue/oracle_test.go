@@ -198,11 +198,21 @@ func (j judge) untruth(revision int64, c content) string {
 	case untrue != "", !j.checksSettings, revision == 1:
 		return untrue
 	case !j.hadLeases(revision, c.leases):
-		return fmt.Sprintf("the cluster did not have these %d leases at revision %d", len(c.leases), revision)
+		return fmt.Sprintf("the cluster did not have these %d leases at revision %d, but at revisions %v", len(c.leases), revision, j.revisionsWith(c.leases))
 	case c.hasAuth != j.auth:
 		return fmt.Sprintf("authentication is %t, want %t", c.hasAuth, j.auth)
 	}
 	return ""
+}
+
+// revisionsWith returns the revisions at which a grant or a revocation has left exactly these leases.
+func (j judge) revisionsWith(leases []clientv3.LeaseID) (revisions []int64) {
+	for _, set := range j.leaseLog {
+		if slices.Equal(set.IDs, leases) {
+			revisions = append(revisions, set.Revision)
+		}
+	}
+	return revisions
 }
 
 // checkKept requires each key whose last record is on a page.
