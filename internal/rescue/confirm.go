@@ -41,7 +41,7 @@ func (e examined) compare(ctx context.Context, content *content, h *history, win
 		}
 	}
 	for _, check := range []func(context.Context) (string, error){
-		c.checkTerm, c.checkRestoredKeys, c.checkRecentPuts, c.checkCertainWrites, c.checkLeases, c.checkReads, c.checkEnd, c.checkBeginning,
+		c.checkTerm, c.checkRestoredKeys, c.checkRecentPuts, c.checkCertainWrites, c.checkLeases, c.checkLaterLeases, c.checkReads, c.checkEnd, c.checkBeginning,
 	} {
 		fault, err := check(ctx)
 		if fault != "" {
@@ -258,6 +258,32 @@ func (c *comparison) checkLeases(ctx context.Context) (string, error) {
 		isRecent := isLogged || key.rev.Main > c.state.CompactRevision() // old versions of etcd have left such keys behind
 		if !has && isRecent {
 			return fmt.Sprintf("the key of revision %d has a lease that does not exist", key.rev.Main), err
+		}
+	}
+	return "", err
+}
+
+// checkLaterLeases finds a page of leases from a later commit, in a copy whose WAL ends before their grants.
+//
+// A member takes the IDs of leases and of requests from one counter, which it sets from the clock when it starts (source:
+// etcd's package idutil). So a lease that is slightly ahead of the member's last request was granted after that request.
+func (c *comparison) checkLaterLeases(ctx context.Context) (string, error) {
+	const (
+		counterBits = 48      // the bits above name the member
+		slightly    = 1 << 20 // a start sets the counter so near only if the clock was set back to within four seconds
+	)
+	last := map[int64]int64{}
+	err := eachRequest(ctx, c.window, func(_ step, request raftlog.Request) error {
+		if id := int64(request.V3.GetHeader().GetID() & math.MaxInt64); id != 0 {
+			last[id>>counterBits] = max(last[id>>counterBits], id)
+		}
+		return nil
+	})
+	for id := range c.leases {
+		request, isOfMember := last[id>>counterBits]
+		isLater := isOfMember && request < id && id-request < slightly
+		if isLater && c.written.granted[id] == 0 && c.term != 0 { // for etcd 3.4, see checkLeases
+			return fmt.Sprintf("it has a lease that was granted after entry %d of the WAL", c.index), err
 		}
 	}
 	return "", err
