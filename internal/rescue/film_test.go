@@ -179,17 +179,21 @@ func (f *film) stateAt(revision int64) state {
 	return s
 }
 
-// hadLeases reports whether the cluster had exactly these leases at some time during a revision.
-func (f *film) hadLeases(revision int64, ids []clientv3.LeaseID) bool {
+// hadLeases reports whether the cluster had exactly these leases at some time during a revision. It may have had
+// further ones for which mayLack holds.
+func (f *film) hadLeases(revision int64, ids []clientv3.LeaseID, mayLack func(clientv3.LeaseID) bool) bool {
+	areThese := func(had []clientv3.LeaseID) bool {
+		return slices.Equal(ids, slices.DeleteFunc(slices.Clone(had), func(id clientv3.LeaseID) bool { return !slices.Contains(ids, id) && mayLack(id) }))
+	}
 	var before []clientv3.LeaseID
 	for _, set := range f.leaseLog {
 		if set.Revision < revision {
 			before = set.IDs
-		} else if set.Revision == revision && slices.Equal(set.IDs, ids) {
+		} else if set.Revision == revision && areThese(set.IDs) {
 			return true
 		}
 	}
-	return slices.Equal(before, ids)
+	return areThese(before)
 }
 
 // write sends requests like those of Kubernetes, with frequent compactions.

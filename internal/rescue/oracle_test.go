@@ -189,6 +189,16 @@ func (j judge) untruth(revision int64, c content) string {
 	if revision > j.end {
 		return fmt.Sprintf("the cluster never had revision %d", revision)
 	}
+	// A copy can have the leases of a later commit than its WAL. If that commit has only revoked a lease without keys, no
+	// byte shows it, and no client can tell it from an expiry.
+	accident := j.end
+	isRevokedUnused := func(id clientv3.LeaseID) bool {
+		isUsed := slices.ContainsFunc(slices.Collect(maps.Values(c.keys)), func(kv *mvccpb.KeyValue) bool { return kv.Lease == int64(id) })
+		isRevoked := slices.ContainsFunc(j.leaseLog, func(set leaseSet) bool {
+			return revision < set.Revision && set.Revision <= accident && !slices.Contains(set.IDs, id)
+		})
+		return isRevoked && !isUsed
+	}
 	j.end = revision
 	if wrong := j.wrongKeys(c.keys); len(wrong) > 0 {
 		return fmt.Sprintf("%d keys are wrong at revision %d: %s", len(wrong), revision, j.describe(outcome{content: c}, wrong))
@@ -197,7 +207,7 @@ func (j judge) untruth(revision int64, c content) string {
 	switch {
 	case untrue != "", !j.checksSettings, revision == 1:
 		return untrue
-	case !j.hadLeases(revision, c.leases):
+	case !j.hadLeases(revision, c.leases, isRevokedUnused):
 		return fmt.Sprintf("the cluster did not have these %d leases at revision %d, but at revisions %v", len(c.leases), revision, j.revisionsWith(c.leases))
 	case c.hasAuth != j.auth:
 		return fmt.Sprintf("authentication is %t, want %t", c.hasAuth, j.auth)
