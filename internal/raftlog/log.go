@@ -83,7 +83,7 @@ func (f *Fault) Error() string {
 }
 
 // nextSegmentMissing is Fault.What of a log that ends with a full segment. The files do not tell the two causes apart.
-const nextSegmentMissing = "the segment is full, and the next one is missing: probably the disk had no room for it, or else it was deleted"
+const nextSegmentMissing = "the segment is full, and the next one is missing: probably the disk was full, or else it was deleted"
 
 // EndsAsOnFullDisk reports whether the only fault of the log is that its last segment is full. etcd exits at that place if it
 // cannot allocate the next segment. It has then lost nothing, and starts again when the disk has room.

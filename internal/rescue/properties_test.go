@@ -103,7 +103,7 @@ func (q *inquest) newestOf(paths []string) outcome {
 	return q.outcomeOf(true, paths)
 }
 
-var namesFullDisk = regexp.MustCompile(`(?i)full disk|disk (is|was) full|disk had no room|no space`)
+var namesFullDisk = regexp.MustCompile(`(?i)full disk|disk (is|was) full|no space`)
 
 func (q *inquest) checkResult(o outcome, want rescue.Result) {
 	if !o.Result.IsAtLeast(want) {

@@ -36,7 +36,7 @@ func TestLongAFullDiskIsNamedAsTheCauseOfTheEndOfAWAL(t *testing.T) {
 	etcdtest.Until(t, "etcd reports the full disk", func(context.Context) bool { return strings.Contains(m.Log(), "no space left on device") })
 	m.Kill()
 
-	const cause, advice = "probably the disk had no room", "free space on the disk"
+	const cause, advice = "probably the disk was full", "free space on the disk"
 	for line, code := range map[string]int{"db info": 3, "db wal": 3, "db rank": 3, "snapshot restore --data-dir " + t.TempDir(): 1} {
 		expect(t, code, line+" "+m.DataDir, cause, advice, "snapshot rescue")
 	}
