@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -43,7 +44,7 @@ Exit codes: 0 shown; 2 a setting or the configuration file is invalid.`,
 	minify := cmd.Flags().Bool("minify", false, "omit the other contexts, and all repositories except the default one")
 	cmd.RunE = a.Run(func(context.Context, []string) error {
 		a.RemindOfOverride()
-		return a.Print(settingsResult(a, a.Global.Settings(cmd.Flags()), *minify))
+		return a.Print(settingsResult(a, a.Global.Node(), a.Global.Settings(cmd.Flags()), *minify))
 	})
 	return cmd
 }
@@ -57,7 +58,7 @@ type configView struct {
 	Settings     []config.Setting `json:"settings"`
 }
 
-func settingsResult(a *app.App, settings []config.Setting, minify bool) output.Result {
+func settingsResult(a *app.App, node distro.Node, settings []config.Setting, minify bool) output.Result {
 	file := a.Global.File
 	v := configView{
 		File: file.Path, Context: a.Global.SelectedContext(), Settings: settings,
@@ -83,6 +84,9 @@ func settingsResult(a *app.App, settings []config.Setting, minify bool) output.R
 	return output.Result{JSON: v, Table: table, Simple: func(w io.Writer) {
 		fmt.Fprintf(w, "configuration file: %s\n", orNone(v.File))
 		fmt.Fprintf(w, "context: %s\n", orNone(v.Context))
+		if node.Name != "" {
+			output.Text(w, 2, fmt.Sprintf("found on this node: %s, %s", node.Title(), strings.Join(node.Endpoints, ", ")))
+		}
 		for _, name := range v.Repositories {
 			output.Text(w, 2, fmt.Sprintf("repository @%s: %s", name, shownURL(file.Repositories[name])))
 		}

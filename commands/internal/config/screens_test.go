@@ -7,6 +7,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/testing/screens"
 )
@@ -19,7 +20,7 @@ func TestScreens(t *testing.T) {
 			"prod": {"endpoints": {Values: []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379", "https://10.0.0.3:2379"}, List: true}},
 			"lab":  {"endpoints": {Values: []string{"http://127.0.0.1:2379"}}},
 		}}, "prod"),
-		"config-view": settingsResult(a, []config.Setting{
+		"config-view": settingsResult(a, distro.Node{}, []config.Setting{
 			{Name: "cacert", Value: "/etc/kubernetes/pki/etcd/ca.crt", Source: "configuration file"},
 			{Name: "endpoints", Value: "[https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379]", Source: "configuration file"},
 			{Name: "write-out", Value: "simple", Source: "default"},
