@@ -75,6 +75,7 @@ func (r remains) firstLost(w *Window, since time.Time) *Backup {
 	checked := int64(0)
 	for _, b := range needed {
 		reach := b.Reach()
+		// A base that leads no further than an earlier one has no moments that were not checked already.
 		if reach > checked && !r.restores(b.History(), Span{b.Latest, reach}) {
 			return b
 		}

@@ -11,22 +11,32 @@
 //
 // The package has no store, no clock and no wording. It works on the [Facts] that have been read so far. Its Need methods name
 // those that a question still lacks; the caller reads them, makes a new [Timeline], and asks again.
+// Two backups that are neighbors in a Timeline may therefore have others between them that have not been read yet.
 //
 // # Terms
 //
 // About backups:
 //
 //   - A backup is good if it was taken with quorum and no damage is known. Only good backups count as a copy of the data.
+//   - A backup is ordinary if another job than the archiver has saved it.
+//   - The exact revision of a backup may be unknown. It lies between the fields Earliest and Latest of the [Backup].
+//   - A key is a key in etcd. Encryption and signing keys are called by their full name, except in the identifiers
+//     [Prober.HaveSameKeys] and [HasKeysOfLog].
+//   - The fingerprint of a backup, [Keys], describes its oldest keys. Such a key is lasting unless it is deleted already, or
+//     nobody would miss it.
 //   - A lineage is a random name that backups share if a writer has proven that they belong together. A writer without proof
 //     begins a new lineage. A later one may prove that two lineages are one, and records them as joined.
 //   - Two backups contradict each other if no cluster can have had both states: the revision went back, the raft log is too
 //     short, or the fingerprints of their oldest keys do not fit. A writer that finds this calls the other lineage apart.
 //   - A history is a series of lineages without a contradiction. So a lineage needs proof, and a history only the absence of
 //     disproof. The current history has the last backup with quorum.
-//   - A suspect is a backup that comes after the backups of another lineage, with a lower revision than the log of that lineage.
-//     If it was saved after that log had ended, the revision went back. (Suspect clocks, in package retention, are unrelated.)
+//   - A suspect is a backup that may follow a rollback which only a log shows. It comes after a backup of another lineage, but
+//     has a lower revision than the end of the log of that lineage. If it was saved after that log had ended, the revision went
+//     back, and the two lineages contradict each other. If it was saved before, the cluster had not got that far yet, and there
+//     is no contradiction. (Suspect clocks, in package retention, are unrelated.)
 //   - A setback is an earlier history that got further than the current one, until an operator supersedes it.
-//   - A vanishing is a backup whose oldest keys the next one lacks. An emptying is a vanishing that also takes most keys.
+//   - A vanishing is a backup whose lasting keys are all missing in the next one. An emptying is a vanishing that also
+//     takes most keys.
 //
 // About the change log, which is "the log" in this package:
 //
@@ -59,9 +69,16 @@
 // 2. A later backup does not always have what an earlier one has, even in one history. So the plan also keeps the last backup
 // before an emptying or a rollback, the last one before a vanishing for the [Grace], and the newest files of the nodes.
 //
-// 3. A log is only cut at a backup that stays. With [Pruning.KeepLog], that is a base from before that period, and a later base
-// goes only if a kept one and the log give the same result. Without it, the log stays from the oldest kept backup on. A whole
-// log goes only if a later backup has passed its end.
+// 3. A log is only cut at a backup that stays, so the rest of the log has a base. [Pruning.KeepLog] is the period, counted back
+// from now, in which each moment must stay restorable. The rules are:
+//
+//   - Without KeepLog, the log stays from the oldest kept backup of its lineage on.
+//   - With KeepLog, a log that reaches into that period stays from a base that was saved before the period began. If there is no
+//     such base, all of the log stays.
+//   - With KeepLog, a later base goes only if an earlier kept base and the log can replace it. The log must be intact between
+//     them. Both bases must have the same etcd users and roles, because a change of those is not in the log. They must also have
+//     the same encryption and signing keys, so that whoever could restore the one can restore the other.
+//   - A whole log goes only if a later backup has passed its end.
 //
 // 4. What cannot be read is not taken as absent. An unreadable manifest may be the one that shows a contradiction, so the backups
 // that it may separate from the history stay. Each answer of the [Prober] is false in doubt, which keeps more.
@@ -76,9 +93,14 @@
 // Package retention deletes more than a plan in two cases, each with guards of its own: an orphan that the operator names, and an
 // old cluster of which the rules keep nothing, because its successor has all that it had.
 //
-// The argument has a limit: a rollback that leaves no contradiction in the manifests is invisible here. A window may then begin
-// with a base that does not fit its log. A restore finds this, because it compares the last change of the base with the log,
-// so a prune keeps the part with that change. If that part is lost, too, nothing shows the rollback.
+// The argument has a limit: this package cannot see a rollback that leaves no contradiction in the manifests. Say a backup is
+// saved at revision 200, the cluster is rolled back to 150, and the log records other changes from 151 on. The backup then seems
+// to be a base for the log from 201 on, but the two together give a state that has never existed.
+//
+// A restore can see more, because it opens the data. It compares change 200 in the backup with change 200 in the log, and refuses
+// the base if they differ. That check needs the part of the log with change 200, although the replay only begins at 201. So a
+// prune that keeps the backup and the log from 201 on also keeps that part. If the part is lost in another way, nothing shows the
+// rollback.
 //
 // # An example
 //

@@ -57,6 +57,7 @@ const leastSamples = 16
 // losesMostIn reports whether the next backup has less than half as many keys as b.
 func (b *Backup) losesMostIn(next *Backup) bool {
 	before, after := b.Keys.Census, next.Keys.Census
+	// Each counted key stands for Step keys. Exact counts have a Step of 1, and need no margin.
 	isBeyondChance := before.Keys-after.Keys > leastSamples*(max(before.Step, after.Step)-1)
 	return isBeyondChance && !after.hasMostOf(before.Keys)
 }
@@ -226,7 +227,7 @@ func (h *History) NeedForEmptying() Need {
 		case slices.Contains(h.t.Unread(h.t.facts.Listed...), e.After):
 			return Need{Backups: []string{e.After}}
 		}
-		return h.t.NeedAll()
+		return h.t.NeedAll() // the backup before the Emptying is damaged or deleted, so any other one may be Last
 	})
 }
 
@@ -254,6 +255,7 @@ func (h *History) needSinceJudged(latest *Backup) Need {
 }
 
 // staysFullUntil reports whether the cluster was not emptied in b, and cannot have been emptied between it and a later backup.
+// An Emptying takes all lasting keys, so one that is still there rules it out.
 func (b *Backup) staysFullUntil(later *Backup) bool {
 	if b.Keys == nil {
 		return false
@@ -288,6 +290,7 @@ func (n *planner) keepAnswerAboutKeys() {
 		doomed := slices.DeleteFunc(slices.Clone(counted), n.stays)
 		slices.Reverse(doomed)
 		enough := slices.IndexFunc(doomed, func(b *Backup) bool { return emptyingWith(b).equals(present) })
+		// If no single backup is enough, the newest one stays, and the search is repeated. Keeping all of them is always enough.
 		n.spare(ShowsKeys, doomed[max(0, enough)])
 	}
 }

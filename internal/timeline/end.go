@@ -108,6 +108,8 @@ func (h *History) End(anyQuorum bool) *End {
 			e.Base = base
 		}
 	}
+	// A suspect that seems to have been saved after the log had ended may be the newer state. This holds even if the pause is too
+	// short to prove a rollback, see findConflictsWithLogs.
 	for _, s := range h.t.suspects() {
 		leadsToEnd := e.Tip != nil && s.log == e.Tip.log()
 		if leadsToEnd && s.log.End != nil && s.pause() > 0 {
@@ -127,7 +129,7 @@ func (e *End) IsSelected(w *Window) bool {
 		return false
 	}
 	s := h.Setback(false)
-	return s == nil || !s.IsEmptied()
+	return s == nil || !s.IsEmptied() // a restore refuses an empty state unless its backup is named
 }
 
 // Written returns the last revision that is known to have been archived, even if its segments or all its bases are lost. w is

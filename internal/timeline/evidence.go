@@ -23,7 +23,7 @@ func (n *planner) keepEvidence(more ...func(*planner)) {
 			return
 		}
 		round.findEvidence(more)
-		if len(round.plan.Doomed) == 0 {
+		if len(round.plan.Doomed) == 0 { // the round has needed all the backups that were left
 			for b, reasons := range round.plan.Kept {
 				n.keep(reasons[0], left.original[b])
 			}
@@ -104,6 +104,7 @@ func (n *planner) keepHistories() {
 		return t.without(deleted, nil).hasHistoriesOf(t)
 	}
 	for len(candidates) > 0 && !areEnough(0) {
+		// All candidates together are enough, so the last one needs no test.
 		needed := sort.Search(len(candidates)-1, func(i int) bool { return areEnough(i + 1) })
 		n.spare(Evidence, candidates[needed])
 		candidates = candidates[:needed]

@@ -35,7 +35,7 @@ type Backup struct {
 	Joined, Apart, Supersedes []string
 	UndisputedSince           string // see Timeline.UndisputedSince
 	FromArchiver              bool
-	Required                  bool // no earlier base and the log can replace it, for example because the keys have changed
+	Required                  bool // no earlier base and the log can replace it, for example because of new encryption keys
 	FirstBase                 bool // the archiver found neither a log nor a gap before it
 	Unproven                  bool // its lineage may continue an earlier one
 	Bytes                     int64

@@ -123,7 +123,7 @@ func (t *Timeline) addToLineage(b *Backup) {
 		t.lineages = append(t.lineages, l)
 	}
 	b.lineage = l
-	if b.Lineage != "" {
+	if b.Lineage != "" { // backups without a lineage are not proven to belong together
 		t.byName[b.Lineage] = l
 	}
 	for _, name := range b.Apart {
@@ -245,8 +245,8 @@ func (t *Timeline) findConflictsWithLogs() {
 	}
 }
 
-// suspect is a backup that follows the backups of another lineage, and has a lower revision than their log. Only the time
-// at the end of this log shows whether the revision has decreased.
+// suspect is a backup that may follow a rollback: it comes after a backup of another lineage, and has a lower revision than the
+// log of that lineage. The revision has only decreased if that log had ended before the backup, see findConflictsWithLogs.
 type suspect struct {
 	backup  *Backup
 	log     *Log
@@ -256,7 +256,8 @@ type suspect struct {
 // pause returns the time between the end of the log and the backup.
 func (s suspect) pause() time.Duration { return s.backup.clipped(s.backup.Created).Sub(s.log.End.At) }
 
-// suspects returns the suspects of each log, oldest first.
+// suspects returns the suspects of each log, oldest first. A backup is no longer a suspect once a writer has decided the question,
+// by joining the two lineages or by calling them apart.
 func (t *Timeline) suspects() (all []suspect) {
 	for _, name := range t.logged() {
 		log := t.logs[name]
@@ -284,7 +285,8 @@ func (t *Timeline) logged() []string { return slices.Sorted(maps.Keys(t.logs)) }
 func (t *Timeline) joinLineages() {
 	beforeUnread := t.findNextBackups()
 	for i, l := range t.lineages {
-		if l.next == nil && i > 0 { // it has no quorum
+		// Except for the newest one, only a lineage without quorum can lack a next backup. It is compared with the current history.
+		if l.next == nil && i > 0 {
 			l.next = t.lineages[0].last
 		}
 		if l.next != nil && l.conflictWith(l.next.lineage.history) == nil {
@@ -324,7 +326,8 @@ func (t *Timeline) findNextBackups() map[*lineage]bool {
 	return beforeUnread
 }
 
-// conflictWith returns a contradiction between a lineage and a history, a recorded one if there is any, or nil.
+// conflictWith returns a contradiction between a lineage and a history, a recorded one if there is any, or nil. New adds
+// the recorded ones first.
 func (l *lineage) conflictWith(h *History) *conflict {
 	if i := slices.IndexFunc(l.conflicts, func(c conflict) bool { return c.other(l).history == h }); i >= 0 {
 		return &l.conflicts[i]

@@ -6,7 +6,8 @@ import (
 	"unique"
 )
 
-// NoMark replaces a mark of a Key that is unknown.
+// NoMark replaces the Name or the UID of a Key if that hash is unknown. A key has no Name if its revision has created other keys,
+// too. (These marks are unrelated to a Mark of the log.)
 const NoMark = "-"
 
 // Key is one of the oldest keys of a backup. Name and UID are hashes.
@@ -47,6 +48,7 @@ func (k *Keys) find(created int64) (Key, bool) {
 
 func (k *Keys) isLasting(key Key) bool { return !slices.Contains(k.Transient, key.Created) }
 
+// hasLasting reports whether any key is not transient. Each such key lasts in its own fingerprint.
 func (k *Keys) hasLasting() bool { return k.lastsIn(k) }
 
 // lastsIn reports whether a later fingerprint still has any key that is not transient.
@@ -130,6 +132,7 @@ func CompareKeys(before, after *Backup, logged bool) Comparison {
 			}
 			continue
 		}
+		// Without names, these may be two keys of one transaction, so a difference proves nothing.
 		if then.Name == NoMark || now.Name == NoMark {
 			if then == now && now.UID != NoMark {
 				sameUIDs++

@@ -93,7 +93,7 @@ func Tag(lineage string) string {
 }
 
 // Join sets Spans. After a fork, the log continues only from a later base, because a restore refuses a base whose last change
-// has two versions.
+// has two versions. The first such base has the revision fork.Last+1, so its log begins with fork.Last+2.
 func (l *Log) Join() {
 	l.Spans = joinParts(l.Parts, l.Restarts)
 	for _, fork := range l.Forks {
@@ -173,7 +173,7 @@ func (l *Log) isCutRightAfter(revision, before int64) bool {
 	return i >= 0 && l.Parts[i].First == revision+1 && l.lastPart(Span{revision, revision}) != nil
 }
 
-// forkIn returns the first revision of the first fork that affects a span, or 0.
+// forkIn returns the first revision of the first fork that affects a span, or 0. A fork also affects the revision after it, see Join.
 func (l *Log) forkIn(s Span) int64 {
 	for _, fork := range l.Forks {
 		if max(fork.First, s.First) <= min(fork.Last+1, s.Last) {

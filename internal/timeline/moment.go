@@ -86,7 +86,7 @@ func (q Query) follows(b *Backup) bool {
 	return b.Latest < q.Revision
 }
 
-// HasBases reports whether the newest backups reach back far enough to begin the search.
+// HasBases reports whether the newest backups reach back far enough to begin the search: Route tries up to baseTries of them.
 func (q Query) HasBases(newest []*Backup) bool {
 	return len(slices.DeleteFunc(slices.Clone(newest), func(b *Backup) bool { return !b.IsUsable(q.AnyQuorum) || !q.follows(b) })) >= baseTries
 }
@@ -146,7 +146,7 @@ func (t *Timeline) resolveEnd(g *Target, c Checker) *Refusal {
 		return &Refusal{Kind: Failed, Cause: err}
 	case found.Broken != nil:
 		return &Refusal{Kind: BrokenEnd, Cause: found.Broken}
-	case found.Idle.Revision > found.Last:
+	case found.Idle.Revision > found.Last: // the last segments are lost, see findBrokenEnd
 		g.Lost = found.Idle
 	}
 	g.Revision = found.Last
@@ -185,7 +185,8 @@ func (t *Timeline) resolveTime(g *Target, c Checker) *Refusal {
 		return &Refusal{Kind: NoMarks, Cause: err}
 	}
 	for _, older := range g.bases() {
-		if older.Latest >= before.Latest || found != before.Mark() {
+		restsOnBackupAlone := found == before.Mark() // the log has no later mark up to the time
+		if older.Latest >= before.Latest || !restsOnBackupAlone {
 			continue
 		}
 		logged, following, err := c.MarksAround(at, older, before)

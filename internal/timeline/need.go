@@ -67,6 +67,8 @@ func (h *History) NeedForEnd(anyQuorum bool) Need {
 	if latest == nil {
 		return Need{}
 	}
+	// A log matters if it goes further than the log of the latest backup. If that backup has no log, one that ends with its
+	// revision matters, too, because it may be the log of a quiet cluster, see End.
 	beyond := latest.Latest
 	if own := latest.log(); own != nil {
 		beyond = max(beyond, own.Last) + 1
@@ -94,7 +96,7 @@ func (h *History) needBases(reached, below int64, anyQuorum bool) Need {
 	return h.t.needEnds()
 }
 
-// NeedForTime asks for the last base of a log from before a time.
+// NeedForTime asks for the last base of a log from before a time. Newer backups without a log may hide it, see Around.
 func (t *Timeline) NeedForTime(at time.Time, anyQuorum bool) Need {
 	if before, _ := t.Around(at, anyQuorum); before == nil || before.IsArchived() || len(before.Apart) > 0 {
 		return Need{}
@@ -113,7 +115,7 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 		return Need{}
 	}
 	t := h.t
-	rivals := h.missingRivals()
+	lacksRival := h.missingRivals()
 	if n := h.NeedForEnd(anyQuorum); !n.IsEmpty() {
 		return n
 	}
@@ -122,13 +124,14 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 	if wentBack || h.Setback(anyQuorum) != nil {
 		return t.NeedAll()
 	}
-	if len(t.Histories) == 1 && !rivals {
+	// Nothing points to another history. If the oldest backup is proven to have the same lineage, no samples are needed.
+	if len(t.Histories) == 1 && !lacksRival {
 		if oldest := t.Unread(t.facts.Listed[0]); len(oldest) > 0 || len(t.lineages) == 1 {
 			return Need{Backups: oldest, Optional: true}
 		}
 	}
 	n := t.needSamples().or(t.needBoundary)
-	if n.IsEmpty() && rivals {
+	if n.IsEmpty() && lacksRival { // a manifest names another history, but the samples have missed it
 		return t.NeedOlder()
 	}
 	return n

@@ -74,6 +74,7 @@ func (w *Window) lacks(depth Depth) (Detail, bool) {
 	case w.Logged > 0 && w.tail == nil:
 		return Detail{Kind: LastPart, Span: Span{w.First, w.Logged}}, true
 	case depth == Restorable && w.Logged > 0 && w.tail.Linked > w.First:
+		// The tail only vouches for the parts after Linked. The log may begin anew between any two parts before that.
 		unlinked := Span{w.First, min(w.Last, w.tail.Linked+1)}
 		if !slices.ContainsFunc(w.log.Joints, func(s Span) bool { return s.Has(unlinked.First) && s.Has(unlinked.Last) }) {
 			return Detail{Kind: Joints, Span: unlinked}, true

@@ -17,6 +17,7 @@ func (t *Timeline) Orphans() []*Log {
 }
 
 // mayBeOrphans returns the logs without a backup that were stored after the latest one, unless this calls them apart.
+// It compares whole seconds, because a store may omit fractions.
 func (t *Timeline) mayBeOrphans() []*Log {
 	latest := t.Latest(false)
 	if latest == nil {

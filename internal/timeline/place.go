@@ -38,7 +38,7 @@ func (t *Timeline) Place(g *Target, all Windows) Place {
 	switch first, last := all[0], all[len(all)-1]; {
 	case at.Before(first.From):
 		return Place{Kind: TooOld, After: first}
-	case at.After(last.To) && last.BrokenUpTo == 0:
+	case at.After(last.To) && last.BrokenUpTo == 0: // a broken log went further, and may have had the target
 		return Place{Kind: TooNew, Before: last}
 	}
 	for i, w := range all[1:] {
@@ -64,7 +64,7 @@ func (g *Target) placeOfRevision(all Windows) Place {
 		return Place{Kind: InOtherHistory}
 	case g.Revision < first.First:
 		return Place{Kind: TooOld, After: first}
-	case g.Revision > last.Last && last.BrokenUpTo == 0:
+	case g.Revision > last.Last && last.BrokenUpTo == 0: // see Place
 		return Place{Kind: TooNew, Before: last}
 	}
 	return Place{}

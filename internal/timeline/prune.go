@@ -25,13 +25,14 @@ type Pruning struct {
 type Prober interface {
 	// IsIntact reports whether the data of a backup matches its manifest.
 	IsIntact(b *Backup) bool
-	// HaveSameKeys reports whether two backups are encrypted and signed with the same keys.
+	// HaveSameKeys reports whether two backups have the same encryption and signing keys.
 	HaveSameKeys(a, b *Backup) bool
 	// HaveSameUsers reports whether no user or role has changed between two backups.
 	HaveSameUsers(earlier, later *Backup) bool
 	// WasWrittenBy reports whether the log agrees that the revision of a backup had been written at a time.
 	WasWrittenBy(b *Backup, at time.Time) bool
-	// Connects reports whether the log leads from one revision to another for a reader who trusts a base.
+	// Connects reports whether the log leads from one revision to another for a reader who trusts a base. If that base
+	// has a valid signature, the log must have one, too.
 	Connects(trusted *Backup, from, to int64) bool
 }
 
@@ -42,7 +43,7 @@ type Reason int
 const (
 	NeededByLog    Reason = iota // within KeepLog
 	LastBase                     // no later backup can be continued with the log
-	HasKeysOfLog                 // no later backup has the keys of the log
+	HasKeysOfLog                 // no later backup has the encryption and signing keys of the log
 	Evidence                     // without it, two histories would look like one, or a replaced one would look lost
 	KeysVanished                 // see Vanishing
 	DatesVanishing               // the Grace of a Vanishing begins with it
@@ -108,7 +109,7 @@ func (p Pruning) Plan() *Plan {
 	for _, name := range p.History.logged() {
 		switch first := beginnings[name]; {
 		case !n.covers(name):
-		case first > 0:
+		case first > 0: // the lineage has a window within KeepLog
 			n.plan.Cuts = append(n.plan.Cuts, Cut{name, n.keepBeforeGap(name, first)})
 		default:
 			n.plan.Cuts = append(n.plan.Cuts, Cut{name, n.cutLog(name, oldest)})
@@ -193,8 +194,10 @@ func (n *planner) keepNewBases() {
 	}
 }
 
-// keepBaseOfRunningLog keeps the last base of a running archiver, unless a later backup of its lineage with the same keys stays.
-// Whoever can decrypt the log, or trusts its signature, could not restore it from any other backup.
+// keepBaseOfRunningLog keeps the last base of a running archiver, unless a later backup of its lineage with the same encryption
+// and signing keys stays. Whoever can decrypt the log, or trusts its signature, could not restore it from any other backup.
+//
+// If no later backup of its lineage stays at all, a recent base is kept even without a running log, which may be on its way.
 func (n *planner) keepBaseOfRunningLog() {
 	var later []*Backup
 	for _, b := range slices.Backward(n.History.Backups) {
@@ -220,12 +223,12 @@ func (n *planner) keepBaseOfRunningLog() {
 }
 
 // oldestKept returns the lowest revision of some kept backups of the history. It is 0 if there is none, or if an unusable
-// manifest may hide an older one.
+// manifest may hide an older one. A cut before 0 deletes nothing.
 func (n *planner) oldestKept(counts func(*Backup) bool) (revision int64) {
 	found := false
 	for _, b := range n.History.t.Backups {
 		switch {
-		case b.Offline:
+		case b.Offline: // it stays unreadable, and would stop the cut for ever
 		case !found && (!b.Known || b.Unread):
 			return 0
 		case b.History() != n.History, n.plan.Doomed[b], !counts(b):
@@ -248,6 +251,7 @@ func (n *planner) cutLog(lineage string, oldest int64) (before int64) {
 	last := h.t.logs[lineage].Last
 	own := func(b *Backup) bool { return b.Lineage == lineage }
 	if n.isExpired(lineage, oldest) {
+		// All of the log goes. A cut is also stored as the record of pruning, and the revisions before it do not count as a gap.
 		return max(last+1, n.oldestKept(own))
 	}
 	base := h.lastBase(lineage, last, false)
@@ -313,10 +317,10 @@ func (n *planner) keepBeforeGap(lineage string, first int64) int64 {
 		}
 	}
 	switch log := n.History.t.logs[lineage]; {
-	case !n.isOld(base) && log.hasAny(1, first):
+	case !n.isOld(base) && log.hasAny(1, first): // without an old backup, all of the log may be within KeepLog
 		n.keep(NeededByLog, base)
 		return 1 // no segment ends with the first revision
-	case log.hasAny(base.Earliest, first):
+	case log.hasAny(base.Earliest, first): // if the gap is not real, the log leads from this base into KeepLog
 		n.keep(NeededByLog, base)
 		return base.Earliest
 	}
@@ -365,8 +369,12 @@ func (n *planner) basesOf(w *Window) *windowBases {
 	return bases
 }
 
-// canBeginLog reports whether the log before a backup in byAge may be deleted one day. An ordinary backup can have other keys than
-// the log. It can also belong to a history that was rolled back, but then the archiver has saved a later base.
+// canBeginLog reports whether the log before a backup in byAge may be deleted one day. A base of the archiver always
+// qualifies.
+//
+// An ordinary backup must pass two tests. It can belong to a history that was rolled back, but then the archiver has saved a later
+// base, so it must follow the newest one. And it can have other encryption and signing keys than the log, so it must have those of
+// that base.
 func (w *windowBases) canBeginLog(i int) bool {
 	return w.byAge[i].FromArchiver || (i >= w.lastOwn && w.HaveSameKeys(w.byAge[i], w.byAge[w.lastOwn]))
 }
@@ -389,6 +397,7 @@ func (w *windowBases) beginning() *Backup {
 
 // keepLaterBeginnings keeps the first backup of each day within KeepLog with which the log can begin. Without them, the log would
 // keep its present beginning, and grow forever. The newest base of the archiver is among them, because canBeginLog depends on it.
+// If KeepLog is less than a day, the periods are as long as KeepLog, so that the log does not grow to a whole day.
 func (w *windowBases) keepLaterBeginnings() {
 	var last time.Time
 	for i, b := range w.byAge {
@@ -411,33 +420,41 @@ func (w *windowBases) keepLaterBeginnings() {
 // The names of the segments promise that the log leads past a backup, but a segment may be damaged, unsigned, or not linked to
 // the one before it. The backup is then the only way to the revisions after it. So the log is checked up to the first change
 // after each doomed backup. Only the backups since the last break count as substitutes. A kept base of the archiver is treated
-// like a break, because a restore starts from it, and needs no log before it.
+// like a break, because a restore starts from it, and needs no log before it. So is a Required backup, which has something that
+// the earlier backups and the log lack.
 func (w *windowBases) keepIrreplaceable(beginning *Backup) {
-	kept := []*Backup{beginning}
-	proven := beginning.Earliest // the log leads from kept to here, so each part is checked once
+	// The archiver writes the log, so its newest base shows whether a restore can require a signature of the log. An ordinary
+	// backup comes from another job, which may sign differently. The oldest one is only used if the window has no such base.
+	trusted := w.byAge[w.lastOwn]
+
+	// The log is known to lead from the substitutes to checkedUpTo, so each part is checked once. The check starts at the Earliest
+	// revision of a base, because the base may lack every change after that. It passes a doomed backup at its Latest revision,
+	// because that backup may have every change up to there.
+	substitutes := []*Backup{beginning}
+	checkedUpTo := beginning.Earliest
 	for _, b := range w.byRevision[slices.Index(w.byRevision, beginning)+1:] {
 		beginsAnew := b.FromArchiver || b.Required
 		if w.plan.Doomed[b] {
-			isPassed := !b.Required && w.Connects(w.byAge[w.lastOwn], proven, min(b.Latest+1, w.last))
+			isPassed := !b.Required && w.Connects(trusted, checkedUpTo, min(b.Latest+1, w.last))
 			if isPassed {
-				proven = max(proven, b.Latest)
+				checkedUpTo = max(checkedUpTo, b.Latest)
 			}
-			if isPassed && w.hasSubstitute(kept, b) {
+			if isPassed && w.hasSubstitute(substitutes, b) {
 				continue
 			}
 			w.keep(NeededByLog, b)
 			beginsAnew = beginsAnew || !isPassed
 		}
 		if beginsAnew {
-			kept = nil
-			proven = b.Earliest
+			substitutes = nil
+			checkedUpTo = b.Earliest
 		}
-		kept = append(kept, b)
+		substitutes = append(substitutes, b)
 	}
 }
 
 // hasSubstitute reports whether a restore still works without b, and gives the same users. It would take the newest kept backup
-// with the same keys.
+// with the same encryption and signing keys, so only that one is judged: an older one that fits would not be used.
 func (w *windowBases) hasSubstitute(kept []*Backup, b *Backup) bool {
 	for _, k := range slices.Backward(kept) {
 		if !w.HaveSameKeys(k, b) {

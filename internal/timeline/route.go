@@ -46,6 +46,8 @@ func (t *Timeline) Route(g *Target, c Checker, usersMatter bool) (*Route, *Refus
 		r.Base = cmp.Or(exact, r.Base)
 	}
 	r.Spare = first(bases, func(b *Backup) bool { return b != r.Base && b.Lineage == r.Base.Lineage && b.Latest <= g.Revision })
+	// The base contains the revision, and was chosen only because no log leads there yet. An older base exists, and will be
+	// preferred once its log has reached the revision.
 	r.Provisional = r.Via != r.Base && t.LastLogged() < g.Revision && bases[len(bases)-1].Latest < g.Revision
 	return r, nil
 }
@@ -85,13 +87,14 @@ func (g *Target) routeAmong(bases []*Backup, c Checker) (*Route, *Refusal) {
 		case via == nil, b.Completed.Before(via.Completed):
 			via = b
 		}
-		if b.Reached < g.Revision {
+		if b.Reached < g.Revision { // nothing shows that it was still being stored, so no older one is needed
 			break
 		}
 	}
 	if via != nil {
 		return &Route{Target: g, Base: via, Via: via}, nil
 	}
+	// No log leads to the revision, so a backup must contain it. The oldest such backup stays the same while new ones arrive.
 	for _, b := range slices.Backward(bases) {
 		if b.contains(g.Revision) || (b == g.Query.Named && b.Earliest >= g.Revision) {
 			return &Route{Target: g, Base: b}, nil

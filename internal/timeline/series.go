@@ -55,6 +55,7 @@ func (t *Timeline) NeedToDelete(doomed []string) Need {
 				if b == nil {
 					names = append(names, listed[i])
 				}
+				// A backup counts as good until it has been read. If it is not, the next call goes further.
 				if b == nil || (b.isGood() && b.Keys != nil) {
 					good++
 				}

@@ -8,7 +8,7 @@ type Stay struct {
 	Until  time.Time // zero if an event ends it
 }
 
-// sameKeys answers for a plan that must not download anything.
+// sameKeys answers for a plan that must not download anything. It assumes equal encryption and signing keys.
 type sameKeys struct{ Prober }
 
 func (sameKeys) HaveSameKeys(_, _ *Backup) bool { return true }

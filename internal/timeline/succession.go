@@ -85,7 +85,7 @@ func (s Succession) claimants(id string) (ids []string) {
 // Successor returns the cluster that has the place of an old one today. It returns "" if there is none, and in doubt.
 func (s Succession) Successor(old string) string {
 	last := slices.DeleteFunc(s.claimants(old), func(id string) bool { return len(s.claimants(id)) > 0 })
-	if len(last) != 1 || s.find(old).LogUnread {
+	if len(last) != 1 || s.find(old).LogUnread { // the unread log may make the claim void
 		return ""
 	}
 	return last[0]

@@ -13,7 +13,8 @@ const (
 	graceSlack = 24 * time.Hour
 )
 
-// graceAfter returns when the Grace of a backup ends that a later one has begun. witness is the later one if it must stay, else nil.
+// graceAfter returns when the Grace of b ends, which has begun with a later backup. If the answer uses the time of the later
+// backup, that is returned as witness: it must stay, so that the next prune finds the same end. Otherwise witness is nil.
 func graceAfter(b, later *Backup) (until time.Time, witness *Backup) {
 	if later.savedAt().Sub(b.savedAt()) > graceSlack {
 		return later.savedAt().Add(Grace), later
@@ -55,7 +56,9 @@ func (b *Backup) KeysBefore() (last *Backup, isUsual bool) {
 	if i < 1 || !all[i-1].losesKeysIn(b) {
 		return nil, false
 	}
-	return all[i-1], i > 1 && all[i-2].Latest > 1 && !all[i-2].Keys.lastsIn(all[i-1].Keys)
+	// Revision 1 is an empty cluster. Its first keys are new, too, but they have not replaced any others.
+	wasInUse := i > 1 && all[i-2].Latest > 1
+	return all[i-1], wasInUse && !all[i-2].Keys.lastsIn(all[i-1].Keys)
 }
 
 // Vanishings returns the first and the newest Vanishing whose Grace has not ended. There can be one for each deployment, and
@@ -64,18 +67,22 @@ func (h *History) Vanishings(now time.Time) (found []Vanishing) {
 	all := h.withKeys()
 	for i := 1; i < len(all); i++ {
 		last, next := all[i-1], all[i]
+		// Only true neighbors count. With more backups between them, the keys may have been replaced a few at a time.
 		if !last.losesKeysIn(next) || len(h.t.unreadBetween(last.Name, next.Name)) > 0 {
 			continue
 		}
 		if until, witness := graceAfter(last, h.t.dateOfLoss(last, next)); now.Before(until) {
-			found = append(found[:min(1, len(found))], Vanishing{last, until, next, witness})
+			first := found[:min(1, len(found))] // empty if this is the first one
+			found = append(first, Vanishing{last, until, next, witness})
 		}
 	}
 	return found
 }
 
-// dateOfLoss returns the backup whose time counts for a Vanishing. Only the writer of the next backup knows that none between
-// them was pruned. Without its word, the Grace would begin anew with each prune.
+// dateOfLoss returns the backup whose time counts for a Vanishing.
+//
+// That is the backup whose writer has recorded the loss, or an unreadable one, which may have that record. Otherwise it is last.
+// The time of next does not count by itself: once it is pruned, a newer backup takes its place, and the Grace would begin anew.
 func (t *Timeline) dateOfLoss(last, next *Backup) *Backup {
 	for _, b := range t.Backups[slices.Index(t.Backups, last)+1 : slices.Index(t.Backups, next)+1] {
 		if b.Unread || (b.Keys != nil && b.Keys.VanishedAfter == last.Name) {
@@ -85,7 +92,8 @@ func (t *Timeline) dateOfLoss(last, next *Backup) *Backup {
 	return last
 }
 
-// unreadBetween returns the names between two others whose backups have not been read.
+// unreadBetween returns the names between two others whose backups have not been read yet. (Backup.Unread is something else: a
+// read that has failed.)
 func (t *Timeline) unreadBetween(first, last string) []string {
 	if len(t.Backups) == len(t.facts.Listed) {
 		return nil
@@ -96,16 +104,27 @@ func (t *Timeline) unreadBetween(first, last string) []string {
 // mostSearched ends the search for a Vanishing, which would read all backups if keys come and go.
 const mostSearched = 40
 
-// NeedForVanishings asks for the backup in the middle between two that share no key. As long as the oldest keys
-// last, that is none. h can be nil.
+// NeedForVanishings asks for the backups that Vanishings lacks. h can be nil.
+//
+// It is a binary search. If two backups that were read share no lasting key, a Vanishing may lie between them, and it asks for
+// the backup in the middle. Like Vanishings, it follows only the first and the newest of these ranges. A range that ends too long
+// ago is skipped, because the Grace of any Vanishing in it is over.
+//
+// The backups before the oldest one that was read are a range, too: keys that have vanished there leave no trace in the later
+// fingerprints. So even in a healthy cluster, the search halves that range until it has read the oldest backup, or one from
+// before the Grace.
 func (h *History) NeedForVanishings(now time.Time) Need {
 	var middles []string
-	last := &Backup{Keys: &Keys{}} // stands for the time before the first one that was read
+	// The first range begins with a placeholder: its empty name sorts before all others, and it shares no key with any backup.
+	last := &Backup{Keys: &Keys{}}
 	for _, next := range h.withKeys() {
+		// Unlike losesKeysIn, this does not require lasting keys in last: a backup between the two may have had some.
 		mayHaveLost := next.Latest > last.Earliest && !last.Keys.lastsIn(next.Keys)
-		if mayHaveLost && now.Sub(next.savedAt()) < Grace+graceSlack && len(h.t.Backups) < mostSearched {
+		mayBeInGrace := now.Sub(next.savedAt()) < Grace+graceSlack
+		if mayHaveLost && mayBeInGrace && len(h.t.Backups) < mostSearched {
 			if between := h.t.unreadBetween(last.Name, next.Name); len(between) > 0 {
-				middles = append(middles[:min(1, len(middles))], between[len(between)/2])
+				ofFirstRange := middles[:min(1, len(middles))] // empty if this is the first one
+				middles = append(ofFirstRange, between[len(between)/2])
 			}
 		}
 		last = next
@@ -119,6 +138,7 @@ func (h *History) NeedToKeep(doomed map[*Backup]bool, now time.Time) (n Need) {
 	for i := 1; i < len(all); i++ {
 		if last, next := all[i-1], all[i]; doomed[last] && last.losesKeysIn(next) {
 			between := h.t.unreadBetween(last.Name, next.Name)
+			// Only the backup directly after last decides whether last is a Vanishing.
 			n.Backups = append(n.Backups, between[:min(1, len(between))]...)
 		}
 	}

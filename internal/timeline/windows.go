@@ -233,7 +233,7 @@ func (t *Timeline) addGapBetweenLineages(before, w *Window) {
 		gap.Fork = w.Before.Fork
 		gap.Prunable = true
 		w.Before = gap
-		before.MissingAfter = 0
+		before.MissingAfter = 0 // the gap now reports what is missing after that window
 	}
 }
 
@@ -295,7 +295,7 @@ func (w *Window) LostBeginning(oldest *Backup, pruned int64) bool {
 }
 
 // lastsUntil reports whether the window answers a time, or a later one. If the next backup has its last revision, nothing
-// was written until then.
+// was written until then. The first base does not count as such a backup, because the window only begins with it.
 func (w *Window) lastsUntil(at time.Time) bool {
 	next := slices.IndexFunc(w.Bases, func(b *Backup) bool { return b.Earliest == w.Last })
 	return !w.To.Before(at) || (next > 0 && w.Bases[next].Created.After(at))
