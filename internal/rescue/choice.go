@@ -34,6 +34,8 @@ func (r *rescue) choose(ctx context.Context, bases []*base) (c choice, err error
 		if err != nil {
 			return c, err
 		}
+		// A salvage must not believe these files when they lack a record. It does not read a spare if the last commit has
+		// records, and a summed backup lacks none, whatever the WAL has made of it.
 		for _, b := range slices.Concat(refuted, outvoted) {
 			if !b.isSpare && !b.isSummed {
 				c.refuted = append(c.refuted, b.file)
@@ -132,10 +134,10 @@ func (r *rescue) elect(ctx context.Context, rivals []*rival) (_ *outcome, outvot
 		switch {
 		case isStale(other, best):
 			r.reject(other.base, "the last commit is not the result of the previous one and the WAL: a page is stale")
-			outvoted = append(outvoted, other.base)
+			outvoted = append(outvoted, other.bases...)
 		case compareSupport(best, other) < 0:
 			r.reject(other.base, "its content has diverged from that of "+best.base.name+", which has better evidence")
-			outvoted = append(outvoted, other.base)
+			outvoted = append(outvoted, other.bases...)
 		default:
 			best.doubt = fmt.Sprintf("%s and %s have diverged, and nothing shows which state is true", best.base.name, other.base.name)
 			keys, err := r.differingKeys(ctx, best.outcome, other.outcome)

@@ -12,7 +12,8 @@ type clock struct {
 	unseen      spans  // the revisions so far that such entries, or those before the WAL, may have made
 }
 
-// nextAnchor returns the first anchor from an entry on, or one that is beyond all.
+// nextAnchor returns the first anchor from an entry on, or one that is beyond all. It passes over an anchor whose
+// revision the cluster has reached already, which etcd has written after a start with a damaged tree.
 func (c *clock) nextAnchor(index uint64) anchor {
 	for len(c.anchors) > 0 && (c.anchors[0].index < index || c.anchors[0].revision <= c.bounds.first) {
 		c.anchors = c.anchors[1:]
@@ -47,7 +48,7 @@ func (c *clock) next(index uint64) span {
 	if next.index == index {
 		return only(next.revision)
 	}
-	if next.index > 0 {
+	if next.index > 0 { // the entries up to the next anchor make at most one revision each
 		c.raise(next.revision - 1 - int64(next.index-index))
 	}
 	first := c.bounds.first + 1
@@ -57,7 +58,8 @@ func (c *clock) next(index uint64) span {
 // likelyNext returns the likeliest one of the revisions that an entry makes.
 func (c *clock) likelyNext(at span) int64 { return min(max(c.revision+1, at.first), at.last) }
 
-// advance passes an entry, given its revisions and the chance that it has made one.
+// advance passes an entry, given its revisions and the chance that it has made one. Any chance raises the upper bound,
+// and only certainty raises the lower one. An entry for which the anchors leave no revision has made none.
 func (c *clock) advance(index uint64, at span, changes chance) {
 	c.index = index
 	next := c.nextAnchor(index)

@@ -182,12 +182,13 @@ func lacksWrite(index uint64) string {
 }
 
 // simpleWritesOf returns the writes of a request that has no condition, or only one on the mod revision of the key that
-// it writes. Kubernetes sends such requests.
+// it writes. Kubernetes sends such requests. It returns nil for any other request, and for one that can fail for
+// another reason: a put that keeps the value or the lease of a missing key, or a read at a compacted revision.
 func simpleWritesOf(request raftlog.Request) []raftlog.Write {
 	writes := request.Writes()
 	txn := request.V3.GetTxn()
 	keepsSomething := func(w raftlog.Write) bool { return w.Put.GetIgnoreValue() || w.Put.GetIgnoreLease() }
-	isOther := func(op *pb.RequestOp) bool { return op.GetRequestRange() != nil || op.GetRequestTxn() != nil } // a read can fail
+	isOther := func(op *pb.RequestOp) bool { return op.GetRequestRange() != nil || op.GetRequestTxn() != nil }
 	if slices.ContainsFunc(writes, keepsSomething) || slices.ContainsFunc(txn.GetSuccess(), isOther) {
 		return nil
 	}

@@ -32,20 +32,27 @@ So a tree that looks whole proves nothing. It must be compared with the WAL, and
 
 Every member applies the same entries in the same order, and gets the same state. So if a base is a state that the
 cluster had, and no entry after it is missing, the outcome is a state that the cluster had too. We call that a true
-state. (It may include a last request that no client saw succeed, if the cluster would have committed it at its next
-start.) Four steps find the evidence for these two conditions. Each step uses only what the earlier ones have accepted.
+state. It may include a last request that no client saw succeed, if the cluster would have committed that request at its
+next start.
+
+Four steps find the evidence for these two conditions. Each step uses only what the earlier ones have accepted.
 
 1. Belonging (history.go, belonging.go). Each source is of this history, or it is not used for anything. Equal IDs are
 not enough, because a cluster that is restored or created with the same flags has the same IDs.
 
-2. Bases (base.go, confirm.go). A tree is a base if all its pages are valid, and if the WAL confirms it. The tree names
-the last entry that it contains. It must then have the writes that cannot have failed before this entry, its newest
-records must be writes of the WAL, and it must have the keys that clients have read, which their transactions name with
-a revision. A backup also has a checksum, which covers every byte.
+2. Bases (base.go, confirm.go). A tree is a base if all its pages are valid, and if its window confirms it in three ways:
 
-These conditions hold trivially if the window has no write, as in a quiet cluster. A whole tree that nothing refutes
-is then enough, but only if a meta page names it. The reason is that pages of different times get mixed only if pages are rewritten,
-and etcd rewrites the pages of keys only for a request, which would be in the WAL.
+  - The tree has each write of the window that cannot have failed.
+  - The newest records of the tree are writes of the window.
+  - The tree has the keys that clients have read. A transaction shows such a read, because it names the revision that
+    it expects of its key.
+
+A backup also has a checksum, which covers every byte.
+
+The window of a quiet cluster has no write, so it confirms nothing. A whole tree that nothing refutes is then enough.
+The reason is that pages of different times get mixed only if pages are rewritten, and etcd rewrites the pages of keys
+only for a request, which would be in the WAL. This holds for the two commits that the meta pages name. If these pages
+are lost, a search of the file finds trees of any age, and one of those needs a write of the window.
 
 3. Outcomes (outcome.go, proof.go). The WAL confirms only the recent part of a tree. So each outcome is compared with
 every readable record of every source, also the loose ones. One record that a true state would have, and that the
@@ -71,8 +78,9 @@ transactions on that key down the wrong branch. Each key begins with its newest 
 requests after that record are followed (requests.go). The revision that an entry has made is known only as a range
 between two anchors (clock.go). A key is listed as doubtful unless each of its later requests has a certain result.
 
-A loose record may belong to a key that was deleted, and whose deletion was compacted. Only the absence of a record from
-a later page shows that. coverage.go decides which files can be believed when they lack a record.
+A loose record may belong to a key that was deleted, and whose deletion a compaction has removed. That compaction has
+removed the record too, so a newer leaf has its neighbors without it. coverage.go decides which files can be believed
+when they lack a record in this way. We call these files sound.
 
 Where a result is not certain, one assumption selects the likelier version: a client compares a key only with a
 revision that it has read. So the first transaction that names a new revision has probably succeeded.

@@ -18,6 +18,9 @@ type effect struct {
 }
 
 // odds are two chances that a condition has held. They differ if the version of a key is itself in doubt.
+//
+// For example, a key probably has a value with a lease, and an entry revokes that lease. It is only likely that the entry
+// has deleted the key. But if the key had this value, the deletion is certain, so this value is certainly not the last one.
 type odds struct {
 	onVersion chance // given that the key that is changed had its likeliest version
 	overall   chance
@@ -36,7 +39,8 @@ func (f *follower) oddsOn(k *track, c chance) odds {
 	return odds{c, chanceOf(c >= likely, (c == yes || c == no) && f.isCurrent(k))}
 }
 
-// trackAt returns the track of a key for an entry.
+// trackAt returns the track of a key, and brings it up to the time of an entry. Every key that the entry compares or
+// changes must pass here, or a version that a compaction has removed would still count as its value.
 func (f *follower) trackAt(e entry, key string) *track {
 	k := cmp.Or(f.keys[key], new(track))
 	if e.at.first > f.compacted {
@@ -84,7 +88,7 @@ func (f *follower) allows(e entry, change effect) chance {
 	switch {
 	case id == 0:
 		return allowed
-	case isLogged:
+	case isLogged: // a later grant may be of the same ID
 		return min(allowed, chanceOf(ttl != revokedTTL, f.written.granted[id] <= e.Index))
 	case f.buckets.hasLease(id) && f.written.granted[id] == 0:
 		return min(allowed, chanceOf(true, f.lastMissing <= f.state.ConsistentIndex))
@@ -95,7 +99,8 @@ func (f *follower) allows(e entry, change effect) chance {
 	return min(allowed, chanceOf(!isGone, false))
 }
 
-// effectsOfOperation returns the effects of a put, a deletion or a transaction.
+// effectsOfOperation returns the effects of a put, a deletion or a transaction. A transaction has those of both branches,
+// each with the odds of its branch. A record that only one branch can have made is better evidence than the comparisons.
 func (f *follower) effectsOfOperation(e entry, put *pb.PutRequest, del *pb.DeleteRangeRequest, txn *pb.TxnRequest) (all []effect) {
 	switch {
 	case put != nil:

@@ -144,6 +144,7 @@ func findAnchors(records []record, w *written) []anchor {
 		return cmp.Or(cmp.Compare(a.revision, b.revision), cmp.Compare(b.index, a.index))
 	})
 	all = slices.CompactFunc(all, func(a, b anchor) bool { return a.index == b.index && a.revision == b.revision })
+	// The series is therefore a longest subsequence with a rising lead, which patience sorting finds.
 	var ends []int // the last anchor of the best series of each length
 	before := make([]int, len(all))
 	for i, a := range all {

@@ -81,7 +81,8 @@ func (g gate) accepts(index uint64, request raftlog.Request) chance {
 	}
 	// A range, a lease and a second key need permissions of their own.
 	isOneKey := len(writes) == 1 && len(writes[0].End) == 0 && writes[0].Put.GetLease() == 0
-	return chanceOf(true, isOneKey && hasSameRoles && len(simpleWritesOf(request)) == 1)
+	comparesNoOtherKey := simpleWritesOf(request) != nil
+	return chanceOf(true, isOneKey && comparesNoOtherKey && hasSameRoles)
 }
 
 // mayWrite reports whether a user may read and write a key.

@@ -106,7 +106,7 @@ type entry struct {
 	made *record // a record that it has made, or nil
 }
 
-// apply applies one entry.
+// apply applies one entry to the keys, the leases and the clock.
 func (f *follower) apply(s step, request raftlog.Request) {
 	if grant := request.V3.GetLeaseGrant(); grant != nil {
 		f.leases[grant.GetID()] = min(max(grant.GetTTL(), 1), math.MaxInt32)
@@ -115,7 +115,7 @@ func (f *follower) apply(s step, request raftlog.Request) {
 		f.index = s.Index
 		return
 	}
-	for _, file := range f.sound {
+	for _, file := range f.sound { // an entry after a database makes a later revision than any in its tree
 		precedesEntry := f.ties[file] == restored || (file.state.ConsistentIndex > 0 && file.state.ConsistentIndex < s.Index)
 		if precedesEntry && !file.isMixed {
 			f.raise(file.newest)
@@ -130,13 +130,14 @@ func (f *follower) apply(s step, request raftlog.Request) {
 	}
 	// Without a record, a range or a lease can have had keys of which we know nothing.
 	mayHaveUnknownKeys := f.lastLost > 0 || e.at.first <= f.compacted
-	if mayHaveUnknownKeys && mayDelete(request) && len(simpleWritesOf(request)) != 1 {
+	namesItsKey := len(request.Writes()) == 1 && len(request.Writes()[0].End) == 0
+	if mayHaveUnknownKeys && mayDelete(request) && !namesItsKey {
 		changes = max(changes, unlikely)
 	}
 	switch {
 	case e.made != nil:
 		changes = yes
-	case f.hasLeftNoRecord(e) && e.at.first > f.compacted && e.at.isExact():
+	case f.hasLeftNoRecord(e) && e.at.first > f.compacted && e.at.isExact(): // another entry has made that revision
 		changes = no
 	}
 	f.advance(s.Index, e.at, changes)
@@ -173,6 +174,7 @@ func (f *follower) recordMadeBy(e entry, request raftlog.Request) *record {
 }
 
 // hasLeftNoRecord reports whether the sound files show that an entry has no lasting record beside those that were read.
+// A file shows nothing about an entry after its index. If its index is lost, only the revisions can tell.
 func (f *follower) hasLeftNoRecord(e entry) bool {
 	mayContainEntry := func(file *file) bool { return f.indexOf(file) >= e.Index || file.state.ConsistentIndex == 0 }
 	if !slices.ContainsFunc(f.sound, mayContainEntry) {
@@ -203,7 +205,9 @@ func (f *follower) applyEffect(e entry, change effect) chance {
 	}
 	start := k.startRevision()
 	if k.index == 0 && e.at.first <= start && change.expected < start {
-		// The entry may precede the newest record. Only a write without a revision can matter nevertheless.
+		// The entry may precede the newest record. If it expects an older revision, it changes nothing either way: it is
+		// replaced by that record, or it fails after it. For the clock, it has probably succeeded unless an earlier request
+		// has used up its revision. A write without a revision probably follows the record if it follows the record's file.
 		isOutdated := change.expected > 0 && change.expected <= k.named
 		k.named = max(k.named, min(change.expected, start-1))
 		if e.at.last <= start || change.expected > 0 || k.isResultOf(change) {
@@ -216,10 +220,11 @@ func (f *follower) applyEffect(e entry, change effect) chance {
 	}
 	isRemoved := f.hasLeftNoRecord(e)
 	isStillInTree := k.index == 0 && k.tree != nil && !k.tree.isMixed && k.tree.covered.contain(e.at)
-	if isRemoved && (e.at.first > f.compacted || isStillInTree) { // so it has failed
+	// A successful request would have a record, unless it was compacted. And then the older record would be gone too.
+	if isRemoved && (e.at.first > f.compacted || isStillInTree) {
 		return unlikely
 	}
-	if change.put == nil && !k.exists() {
+	if change.put == nil && !k.exists() { // it makes a revision only if we are wrong about the key
 		k.hasRival = k.hasRival && change.overall != yes
 		k.isCertain = k.isCertain || change.overall == yes
 		return min(change.overall, chanceOf(false, f.isCurrent(k)))
