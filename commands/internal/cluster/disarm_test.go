@@ -32,7 +32,8 @@ func TestDisarmSaysThatTheDatabaseIsStillFull(t *testing.T) {
 	if !regexp.MustCompile(`^etcdkit: disarmed 1 alarm\n.*still uses \d+% of its quota.*\n  etcdkit .*alarm recover\n$`).MatchString(stderr) {
 		t.Errorf("the messages are:\n%s", stderr)
 	}
-	if code, stdout, stderr = clitest.Kit(t, disarm...); code != 0 || stdout+stderr != "" {
+	code, stdout, stderr = clitest.Kit(t, disarm...)
+	if code != 0 || stdout+stderr != "" {
 		t.Errorf("without an alarm: exit code %d\n%s%s", code, stdout, stderr)
 	}
 }

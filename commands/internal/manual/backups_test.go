@@ -37,7 +37,10 @@ func TestTheGuideToSavingByHandWorks(t *testing.T) {
 	sh.Env = append(sh.Env, "ETCDKIT_CONFIG="+config)
 	const exampleID = "0d55f443"
 	keptID := exampleID
-	for _, c := range clitest.GuideCommands(t, docs+"save-and-verify.md") {
+	for _, c := range slices.Concat(clitest.GuideCommands(t, docs+"upgrade.md"), clitest.GuideCommands(t, docs+"save-and-verify.md")) {
+		if strings.Contains(c.Line, "health") || !strings.Contains(c.Line, "snapshot") { // the steps of the upgrade have a test of their own
+			continue
+		}
 		line := strings.ReplaceAll(c.Line, exampleID, keptID)
 		if strings.Contains(line, "snapshot delete") {
 			line += " --yes" // the reader confirms on a terminal

@@ -248,6 +248,7 @@ func (m *faultyMember) prepareStart() (refusal string) {
 	if errors.Is(err, embedded.ErrNoPeer) {
 		return refusal + ", but no other member is serving. If most members have lost their data, press Ctrl-C and start a new playground."
 	}
-	return refusal + ". Run this in the second terminal, and type start " + m.Name() + " again when the command waits:" +
-		hint.Command("etcdkit", "member", "replace", m.Name(), "--name", m.Name(), "--peer-urls", m.PeerURL())
+	wiped, peerURL := m.Name(), m.PeerURL()
+	return refusal + ". Run this in the second terminal, and type start " + wiped + " again when the command waits:" +
+		hint.Command("etcdkit", "member", "replace", wiped, "--name", wiped, "--peer-urls", peerURL)
 }
