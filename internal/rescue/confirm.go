@@ -80,8 +80,8 @@ func (c *comparison) checkTerm(context.Context) (string, error) {
 // empty database. A restored tree has a record from before the WAL, or at least more revisions than the WAL can have made.
 func (c *comparison) checkRestoredKeys(ctx context.Context) (string, error) {
 	hasAllEntries := len(c.window) > 0 && c.window[0].Index == 1
-	hasRun := c.state.Term > 1
-	if !c.history.isRestored() || !hasAllEntries || !hasRun {
+	mayHaveLostFolder := c.state.Term > 1 && !c.file.source.hasFirstSnap
+	if !c.history.isRestored() || !hasAllEntries || !mayHaveLostFolder {
 		return "", nil
 	}
 	revision := int64(1)
@@ -95,7 +95,7 @@ func (c *comparison) checkRestoredKeys(ctx context.Context) (string, error) {
 	if c.revision > revision || slices.ContainsFunc(c.recent, isOlder) {
 		return "", err
 	}
-	return "the WAL begins with a restore, but the database has nothing from a backup: the backup was empty, or etcd has started without its database", err
+	return "the WAL begins with a restore, but the database has nothing from a backup: etcd has started without its database", err
 }
 
 // mayWrite reports whether a request can make a revision.

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -33,6 +35,10 @@ func TestClientsOfARestoredMemberCauseNoFalseAlarm(t *testing.T) {
 				}
 			},
 		},
+		"the backup was empty": {
+			before: func(context.Context, *clientv3.Client) {},
+			after:  func(ctx context.Context, c *clientv3.Client) { must(c.Put(ctx, "/a", "1")) },
+		},
 		"clients expect revisions that the restore has undone": {
 			after: func(ctx context.Context, c *clientv3.Client) {
 				for i := range 4 {
@@ -56,13 +62,14 @@ func TestClientsOfARestoredMemberCauseNoFalseAlarm(t *testing.T) {
 			ctx, servers := t.Context(), etcdtest.StartServers(t, etcdtest.ServerOptions{})
 			m := servers.Members[0]
 			client := etcdtest.Client(t, m.Endpoint)
-			must(client.Put(ctx, "/old", "x"))
 			if c.before != nil {
 				c.before(ctx, client)
+			} else {
+				must(client.Put(ctx, "/old", "x"))
 			}
 			backup := fileWith(t, must(io.ReadAll(must(client.Snapshot(ctx)))))
 			m.Kill()
-			m.DataDir = filepath.Join(t.TempDir(), "restored")
+			check(os.RemoveAll(m.DataDir))
 			etcdutlRestore(t, backup, "--data-dir", m.DataDir, "--name", m.Name, "--initial-cluster", m.Name+"="+m.PeerURL, "--initial-advertise-peer-urls", m.PeerURL)
 			m.Start()
 			c.after(ctx, etcdtest.Client(t, m.Endpoint))
@@ -78,5 +85,42 @@ func TestClientsOfARestoredMemberCauseNoFalseAlarm(t *testing.T) {
 				t.Errorf("the result is %s, with the damage %q", r.Result, r.Damage)
 			}
 		})
+	}
+}
+
+// No client compares a revision here, so nothing can confirm the backup, and nothing rejects it.
+func TestTheRestoredBackupGivesItsKeysToAMemberThatHasLostThem(t *testing.T) {
+	t.Parallel()
+	ctx, m := t.Context(), etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0]
+	put := func(prefix string, count int) *clientv3.Client {
+		client := etcdtest.Client(t, m.Endpoint)
+		for i := range count {
+			must(client.Put(ctx, fmt.Sprint(prefix, i), "x"))
+		}
+		return client
+	}
+	content := must(io.ReadAll(must(put("/old/", 20).Snapshot(ctx))))
+	backup := fileWith(t, content)
+	m.Kill()
+	check(os.RemoveAll(m.DataDir))
+	etcdutlRestore(t, backup, "--data-dir", m.DataDir, "--name", m.Name, "--initial-cluster", m.Name+"="+m.PeerURL,
+		"--initial-advertise-peer-urls", m.PeerURL, "--initial-cluster-token", "for other IDs")
+	m.Start()
+	put("/new/", 5)
+	m.Stop()
+
+	rescued := func(sources ...rescue.Source) rescue.Report {
+		r := must(rescue.Run(ctx, sources, rescue.Options{Scratch: t.TempDir()}))
+		check(r.Close())
+		return r.Report
+	}
+	db := filepath.Join(m.DataDir, "member", "snap", "db")
+	check(os.Remove(db))
+	if r := rescued(rescue.Source{Path: m.DataDir}, rescue.Source{Path: backup}); !strings.Contains(fmt.Sprint(r.Unused), "in the place of member/snap/db") {
+		t.Errorf("the report does not say how to use the backup: %q", r.Unused)
+	}
+	check(os.WriteFile(db, content, 0o600))
+	if r := rescued(rescue.Source{Path: m.DataDir}); r.Result != rescue.Partial || r.Keys != 25 {
+		t.Errorf("%s with %d keys, want partial with 25", r.Result, r.Keys)
 	}
 }

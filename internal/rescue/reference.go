@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -36,7 +37,7 @@ func (r *reference) tieOf(ctx context.Context, f *file) (t tie, why string, err 
 	if isRestored, err := others.wasRestored(ctx, f); isRestored || err != nil {
 		return restored, "", err
 	}
-	return foreign, why, nil
+	return foreign, cmp.Or(others.adviceForBackup(f), why), nil
 }
 
 // tieToLog decides whether a member of the history has written a file.

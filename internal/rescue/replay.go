@@ -55,8 +55,9 @@ func (r *rescue) applySteps(ctx context.Context, a *replay.Applier, b *base) err
 		for _, w := range request.Writes() {
 			key := idOf(w.Key)
 			switch {
-			case isMade[made{key, w.Expected}]:
+			case isMade[made{key, w.Expected}] && a.Revision() > before:
 				met++
+			case isMade[made{key, w.Expected}]: // a conflict
 			case w.Expected > b.revision:
 				missed++
 			}
@@ -71,7 +72,7 @@ func (r *rescue) applySteps(ctx context.Context, a *replay.Applier, b *base) err
 	// A restore may have raised the revision. A record of a member that the replay has made again excludes that too.
 	isReproduced := func(rec record) bool { return isMade[made{rec.key, rec.rev.Main}] && r.written.onlyPutOf(&rec) > 0 }
 	if b.isRestored && met == 0 && !slices.ContainsFunc(r.records, isReproduced) {
-		return errors.New("nothing shows that the restore has kept its revision")
+		return errors.New("nothing shows that exactly this backup was restored, and with its own revision")
 	}
 	return nil
 }

@@ -13,6 +13,9 @@ import (
 // Most keys are the same in all backups of the old cluster. A later one has the mistake that the restore has undone, and
 // an earlier one has keys that were deleted. So one key that certainly was different after the restore rejects a backup.
 // An earlier one in which no such key is found does no harm: it is a past state, like any backup that the WAL does not reach.
+//
+// If the members have lost all restored keys, and no client has compared one, nothing tells the backups apart. Only the
+// operator knows then, and says so by copying the backup over the database. applySteps keeps the result from being called true.
 func (r *reference) wasRestored(ctx context.Context, f *file) (bool, error) {
 	if !r.history.isRestored() || !f.isSummed() {
 		return false, nil
@@ -36,10 +39,22 @@ func (r *reference) wasRestored(ctx context.Context, f *file) (bool, error) {
 		return !slices.ContainsFunc(member.records, func(rec record) bool { return !rec.isLoose && f.hasInTree(&rec) && !r.written.hasPut(&rec) })
 	})
 	if len(sharing) == 0 {
-		return same >= enough, nil
+		return same >= enough || f.isInstalled, nil
 	}
 	_, isContradicted := r.compareRecords(f)
 	return !isContradicted && !slices.ContainsFunc(sharing, f.lacksRecordOf), nil
+}
+
+// adviceForBackup says how to use a backup that may be the restored one, or returns "".
+func (r *reference) adviceForBackup(f *file) string {
+	hasRestoredKeys := func(member *file) bool {
+		return slices.ContainsFunc(member.records, func(rec record) bool { return !rec.isDeletion && !r.written.mayHavePut(&rec) })
+	}
+	if !r.history.isRestored() || !f.isSummed() || slices.ContainsFunc(r.files, hasRestoredKeys) {
+		return ""
+	}
+	return "the WAL begins with a restore, but nothing shows that this backup was restored; if you know that it was, " +
+		"put it as a plain snapshot file in the place of member/snap/db in a copy of " + r.path + ", and rescue that copy"
 }
 
 // revisionsAtRestore returns the mod revisions that keys certainly had when the WAL began, with 0 for a key that did not

@@ -35,6 +35,8 @@ type source struct {
 	damage []Finding    // that was found when it was opened
 	// snapIndex is the highest index in the name of a .snap file. This entry was committed, even if the WAL has lost it.
 	snapIndex uint64
+	// hasFirstSnap means that the .snap file of a restore is still there, so the folder snap has never been deleted.
+	hasFirstSnap bool
 
 	lock    func(*os.File) error // see Options.Lock
 	closers []func() error
@@ -116,7 +118,10 @@ func (s *source) openLog(ctx context.Context, dir string) error {
 // knowsWriterOf reports whether the database has the member that wrote a WAL, gets it from a later entry, or cannot tell.
 func (s *source) knowsWriterOf(log *raftlog.Log) (bool, error) {
 	hasWriter := func(f *file) bool { return slices.Contains(f.state.MemberIDs(), log.MemberID) }
-	hasAllMembers := func(f *file) bool { return len(f.state.Members) > 0 && len(f.state.Damage) == 0 }
+	hasAllMembers := func(f *file) bool {
+		mayBeOfOldCluster := log.Restored && mvccdb.HasTrailer(f.size) // the restored backup was copied over the database
+		return len(f.state.Members) > 0 && len(f.state.Damage) == 0 && !mayBeOfOldCluster
+	}
 	canTell := log.MemberID != 0 && slices.ContainsFunc(s.files, hasAllMembers)
 	if !canTell || slices.ContainsFunc(s.files, hasWriter) {
 		return true, nil
@@ -144,7 +149,7 @@ func (s *source) openDatabases(ctx context.Context, parts datadir.Dir) error {
 	default:
 		s.files[0].isInstalled = true
 	}
-	s.snapIndex = highestSnapIndex(parts)
+	s.readSnapNames(parts)
 	sent, _ := parts.Received() // the folder may be missing
 	for _, path := range sent {
 		if err := s.openFile(ctx, path); err != nil && !errors.Is(err, mvccdb.ErrNotDatabase) {
@@ -154,16 +159,16 @@ func (s *source) openDatabases(ctx context.Context, parts datadir.Dir) error {
 	return nil
 }
 
-// highestSnapIndex returns the highest index of the files TERM-INDEX.snap, or 0.
-func highestSnapIndex(parts datadir.Dir) (highest uint64) {
+// readSnapNames reads the names of the files TERM-INDEX.snap. Only a restore writes one of term 1.
+func (s *source) readSnapNames(parts datadir.Dir) {
 	paths, _ := parts.RaftSnapshots() // the folder may be missing
 	for _, path := range paths {
 		var term, index uint64
 		if _, err := fmt.Sscanf(filepath.Base(path), "%016x-%016x.snap", &term, &index); err == nil {
-			highest = max(highest, index)
+			s.snapIndex = max(s.snapIndex, index)
+			s.hasFirstSnap = s.hasFirstSnap || term == 1
 		}
 	}
-	return highest
 }
 
 func (s *source) openFile(ctx context.Context, path string) error {
