@@ -52,7 +52,7 @@ func newDBKeysCmd(a *app.App) *cobra.Command {
 			d.Revision = o.rev
 			err := d.ShowIntact(ctx, a, args[0], func() error {
 				return d.With(ctx, args[0], func(f *dbfile.File, update progress.Func) error {
-					return printFileKeys(ctx, a, f, dbfile.KeysOptions{Prefix: []byte(o.prefix), Revision: o.rev, Sorted: !o.byRevision, Progress: update})
+					return printFileKeys(ctx, d, f, dbfile.KeysOptions{Prefix: []byte(o.prefix), Revision: o.rev, Sorted: !o.byRevision, Progress: update})
 				})
 			})
 			if errors.Is(err, mvccdb.ErrCompacted) || errors.Is(err, mvccdb.ErrFutureRevision) {
@@ -101,10 +101,13 @@ func keyViewOf(k dbfile.KeyInfo, asked string) keyView {
 }
 
 // printFileKeys prints the keys while it reads them.
-func printFileKeys(ctx context.Context, a *app.App, f *dbfile.File, opts dbfile.KeysOptions) error {
+func printFileKeys(ctx context.Context, d *sources.Database, f *dbfile.File, opts dbfile.KeysOptions) error {
 	return stream.Result[keyView]{
 		Each: func(fn func(keyView) error) error {
-			return f.Keys(ctx, opts, func(k dbfile.KeyInfo) error { return fn(keyViewOf(k, string(opts.Prefix))) })
+			return f.Keys(ctx, opts, func(k dbfile.KeyInfo) error {
+				d.EndProgress()
+				return fn(keyViewOf(k, string(opts.Prefix)))
+			})
 		},
 		Text: func(k keyView) string {
 			return fmt.Sprintf("%9s  %s", output.Bytes(int64(k.ValueBytes)), output.Printable(k.Key))
@@ -117,5 +120,5 @@ func printFileKeys(ctx context.Context, a *app.App, f *dbfile.File, opts dbfile.
 				strconv.FormatInt(k.Version, 10), k.Lease, strconv.Itoa(k.ValueBytes),
 			}
 		},
-	}.Print(a)
+	}.Print(d.App)
 }

@@ -3,6 +3,7 @@ package sources
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +18,8 @@ type Database struct {
 	Flags
 	// WALDir is the WAL of a data directory that has it elsewhere. The command that sets it reports on that WAL itself.
 	WALDir string
+	// EndProgress erases the progress of With for good. A function that prints while it reads calls it first.
+	EndProgress func()
 }
 
 // Bind defines the flags.
@@ -37,8 +40,19 @@ func (d *Database) With(ctx context.Context, text string, fn func(f *dbfile.File
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	update, done := Meter(d.App, "reading "+f.Path)
-	err = fn(f, update)
-	done()
+	var mu sync.Mutex
+	d.EndProgress = sync.OnceFunc(func() {
+		mu.Lock()
+		defer mu.Unlock()
+		update = progress.Discard
+		done()
+	})
+	err = fn(f, func(read, total int64) {
+		mu.Lock()
+		defer mu.Unlock()
+		update(read, total)
+	})
+	d.EndProgress()
 	if err == nil && d.WALDir == "" {
 		NoteLog(ctx, d.App, f)
 	}
