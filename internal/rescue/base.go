@@ -61,7 +61,8 @@ func (r *rescue) examineTrees(ctx context.Context, f *file) (all []*base, err er
 			return nil, err
 		}
 		all = append(all, last)
-		// After a restore, the previous commit belongs to the old cluster. A restore writes term 1, which has no election.
+		// After a restore, the previous commit belongs to the old cluster. A restore writes term 1, which has no election,
+		// and one entry for each member. If the last commit is damaged, the previous one still has the restored keys.
 		isJustRestored := last.state.Term == 1 && last.index <= uint64(len(last.state.Members))
 		if isJustRestored && len(last.faults) == 0 {
 			return all, nil

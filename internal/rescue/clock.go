@@ -5,7 +5,7 @@ package rescue
 type clock struct {
 	index    uint64 // the last entry
 	bounds   span   // the revision after it
-	revision int64  // the likeliest one; it numbers the recovered keys, and decides nothing
+	revision int64  // the likeliest one; it numbers the result and its keys, but decides about no request
 	anchors  []anchor
 
 	lastMissing uint64 // the last entry so far that cannot be read

@@ -46,7 +46,7 @@ func examine(ctx context.Context, f *file, tree *mvccdb.DB, h *history, w *writt
 		return e.failed(err)
 	}
 	c := &content{file: f, tree: tree, written: w, last: map[uint64]change{}, leased: map[uint64]change{}, lastWithValue: map[uint64]int64{}}
-	if last != nil {
+	if last != nil { // an entry makes at most one revision, and the last record may be on a page of the next commit
 		c.since = last.Rev.Main - int64(len(window)) - entriesAhead
 	}
 	if err := e.checkPages(ctx, c); err != nil || len(e.faults) > 0 {

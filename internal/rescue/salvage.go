@@ -161,16 +161,19 @@ func (s *salvage) plan() (b *base, steps []step, err error) {
 }
 
 // listLostRevisions sets the revision of the result, and reports the revisions that have neither a record nor an entry,
-// and that no tree shows to be compacted.
+// and that no tree shows to be compacted. It must precede collect, because lost revisions put keys in doubt.
 func (f *follower) listLostRevisions(hasMajority bool) {
 	f.end = max(f.revision, f.bounds.first, f.state.CompactRevision(), f.recorded.last())
 	for _, k := range f.keys {
 		f.end = max(f.end, k.revision)
 	}
+	// A later record that no entry puts shows that the WAL has lost its end. A deletion does not name its request, and a
+	// long value may be torn, so these show nothing.
 	_, afterEntries := divide(f.records, f.bounds.first)
 	isUnrequested := func(rec record) bool { return !rec.isDeletion && !rec.isLong && !f.written.mayHavePut(&rec) }
 	hasLostItsEnd := f.history.tip.Index < f.lastKnownIndex() || slices.ContainsFunc(afterEntries, isUnrequested)
-	if hasLostItsEnd || f.index == f.start.index {
+	hasFollowedNoEntry := f.index == f.start.index
+	if hasLostItsEnd || hasFollowedNoEntry {
 		unseen := span{f.bounds.first + 1, f.end}
 		f.unseen = union(f.unseen, spans{unseen})
 		f.noteUnseen(unseen)
