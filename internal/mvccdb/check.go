@@ -1,6 +1,7 @@
 package mvccdb
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -37,6 +38,8 @@ type CheckOptions struct {
 	// Distinct promises that the database is compacted at its last revision, so that no key has two records. The check
 	// then needs no table of the keys.
 	Distinct bool
+	// Reached, if set, gets the pages that the trees contain.
+	Reached *PageSet
 }
 
 const (
@@ -97,7 +100,7 @@ func (r *Report) SpareMetaDamage() *Damage {
 // Check reads the complete file once, and returns a report. It returns an error
 // only if the file cannot be read. The report contains all damage.
 func (db *DB) Check(ctx context.Context, opts CheckOptions) (*Report, error) {
-	c := &checker{db: db, opts: opts, reached: new(PageSet)}
+	c := &checker{db: db, opts: opts, reached: cmp.Or(opts.Reached, new(PageSet))}
 	if c.opts.MaxDamage == 0 {
 		c.opts.MaxDamage = defaultMaxDamage
 	}

@@ -86,13 +86,13 @@ func (w *Wreck) tree(m meta) *DB {
 // Root returns the number of the page that lists the buckets.
 func (db *DB) Root() uint64 { return db.meta.root }
 
-// eachPage calls visit with every page that has the header of a leaf or a branch, in use or not. The data of
+// eachPage calls visit with every page that has the header of a leaf or a branch, except those to skip. The data of
 // a page ends early if the file does, or if another page has overwritten its end. It is valid during the call.
-func (w *Wreck) eachPage(ctx context.Context, visit func(*page)) (err error) {
+func (w *Wreck) eachPage(ctx context.Context, skip *PageSet, visit func(*page)) (err error) {
 	size := uint64(w.pages.meta.pageSize)
 	var buf []byte
 	var open *page // a page whose overflow pages follow
-	for run := range w.pages.Unreachable(new(PageSet)) {
+	for run := range w.pages.Unreachable(skip) {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -127,7 +127,7 @@ func (w *Wreck) eachPage(ctx context.Context, visit func(*page)) (err error) {
 // can be read, the highest consistent index first. Any of their pages may have been reused since.
 func (w *Wreck) FindTrees(ctx context.Context) ([]*DB, error) {
 	var roots []uint64
-	err := w.eachPage(ctx, func(p *page) {
+	err := w.eachPage(ctx, new(PageSet), func(p *page) {
 		if _, f := p.check(false); f != nil || p.count == 0 {
 			return
 		}
@@ -159,26 +159,37 @@ func (w *Wreck) FindTrees(ctx context.Context) ([]*DB, error) {
 	return found, nil
 }
 
-// BeginsSubtree reports whether a branch begins with a revision, and another one has it as a child after older
-// revisions. Both may be free pages.
-func (w *Wreck) BeginsSubtree(ctx context.Context, rev Revision) (bool, error) {
-	var branches, children []uint64
-	err := w.eachPage(ctx, func(p *page) {
+// BeginsSubtree reports whether a free branch has a child after older revisions that is a branch too, and begins with a
+// revision. inUse are the pages that are not free.
+func (w *Wreck) BeginsSubtree(ctx context.Context, rev Revision, inUse *PageSet) (bool, error) {
+	var children []uint64
+	err := w.eachPage(ctx, inUse, func(p *page) {
 		if _, f := p.check(false); p.flags != flagBranch || f != nil {
 			return
 		}
-		for i := range int(p.count) {
+		for i := 1; i < int(p.count); i++ {
 			e := p.element(i)
-			switch first, _, err := ParseRevision(e.key); {
-			case err != nil || first != rev:
-			case i == 0:
-				branches = append(branches, p.id)
-			default:
+			if first, _, err := ParseRevision(e.key); err == nil && first == rev && e.child < w.pageCount() {
 				children = append(children, e.child)
 			}
 		}
 	})
-	return slices.ContainsFunc(children, func(id uint64) bool { return slices.Contains(branches, id) }), err
+	for _, id := range children {
+		b, err := w.pages.ReadPages(Run{First: id, Count: 1}, nil)
+		if err != nil {
+			return false, err
+		}
+		p := &page{header: parseHeader(b), data: b}
+		if !p.beginsTreePage(id) || p.flags != flagBranch || p.count == 0 {
+			continue
+		}
+		if _, f := p.check(false); f == nil {
+			if first, _, err := ParseRevision(p.element(0).key); err == nil && first == rev {
+				return true, nil
+			}
+		}
+	}
+	return false, err
 }
 
 // EachRecord calls visit with every record that can be decoded in any leaf of the file, in use or not.
@@ -186,7 +197,7 @@ func (w *Wreck) BeginsSubtree(ctx context.Context, rev Revision) (bool, error) {
 func (w *Wreck) EachRecord(ctx context.Context, visit func(*Record, Ending)) error {
 	order := binary.NativeEndian
 	var r Record
-	return w.eachPage(ctx, func(p *page) {
+	return w.eachPage(ctx, new(PageSet), func(p *page) {
 		if p.flags != flagLeaf {
 			return
 		}

@@ -20,6 +20,7 @@ type content struct {
 
 	lastWithValue map[uint64]int64 // the last revision in recent with a hash
 
+	inUse  mvccdb.PageSet // the pages of the tree
 	zeros  zeroCount
 	zeroed []*mvccdb.Damage
 }

@@ -67,7 +67,7 @@ func (e examined) failed(err error) (examined, error) {
 // checkPages reads the whole tree once. It fills c, and adds the faults that are visible without the WAL.
 func (e *examined) checkPages(ctx context.Context, c *content) error {
 	const mostFaults = 10
-	report, err := c.tree.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, MaxDamage: mostFaults, Collect: c.collect})
+	report, err := c.tree.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, MaxDamage: mostFaults, Collect: c.collect, Reached: &c.inUse})
 	if err != nil {
 		return err
 	}

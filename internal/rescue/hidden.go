@@ -48,7 +48,7 @@ func (c *comparison) checkBeginning(ctx context.Context) (string, error) {
 	if c.file.isSummed() {
 		return "", nil
 	}
-	if isPart, err := c.file.BeginsSubtree(ctx, c.oldest); err != nil || !isPart {
+	if isPart, err := c.file.BeginsSubtree(ctx, c.oldest, &c.inUse); err != nil || !isPart {
 		return "", err
 	}
 	isHidden := map[uint64]bool{}
