@@ -41,7 +41,11 @@ func Decode(e *raftpb.Entry) (r Request, err error) {
 	if len(e.GetData()) == 0 {
 		return r, nil
 	}
-	if v3 := new(pb.InternalRaftRequest); proto.Unmarshal(e.GetData(), v3) == nil {
+	// A request of the v2 API without a path, such as the quorum read of a health check, also parses as one of the v3 API.
+	// It then seems to be a read and a put at once, which no real one is.
+	v3 := new(pb.InternalRaftRequest)
+	isV3 := proto.Unmarshal(e.GetData(), v3) == nil && (v3.Range == nil || v3.Put == nil)
+	if isV3 {
 		return Request{V3: v3}, nil
 	}
 	r.V2 = decodeV2(e.GetData())
@@ -65,7 +69,8 @@ func decodeV2(b []byte) *V2Request {
 			r.Value = string(data)
 		}
 	})
-	if !ok || !strings.HasPrefix(r.Path, "/") {
+	hasNoPath := r.Path == "" && r.Method != ""
+	if !ok || (!hasNoPath && !strings.HasPrefix(r.Path, "/")) {
 		return nil
 	}
 	return &r

@@ -150,7 +150,7 @@ func (a *Applier) applyV2(r raftlog.Request) error {
 	v, err := r.ClusterVersion()
 	if v != nil {
 		a.cluster.SetVersion(v, ignoreVersion, membership.ApplyBoth)
-	} else {
+	} else if r.V2.Path != "" {
 		a.memberships++
 	}
 	return err
