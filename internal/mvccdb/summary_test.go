@@ -86,9 +86,16 @@ func TestTheExaminationStoresAFewBytesForEachPage(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := written(t, func(s *store) { tc.fill(t, s) })
-			wantExamined(t, b)
-			if got := mvccdb.Stored(b) / int64(len(b)/pageSize); got > tc.perPage {
+			// The same writes leave other free pages in each run. In so small a file, a few old branch pages more add
+			// several bytes for each page, so the average is taken over several files.
+			var stored, pages int64
+			for range 4 {
+				b := written(t, func(s *store) { tc.fill(t, s) })
+				wantExamined(t, b)
+				stored += mvccdb.Stored(b)
+				pages += int64(len(b) / pageSize)
+			}
+			if got := stored / pages; got > tc.perPage {
 				t.Errorf("%d bytes for each page, want at most %d", got, tc.perPage)
 			}
 		})
