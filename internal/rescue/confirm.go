@@ -40,6 +40,10 @@ func (e examined) compare(ctx context.Context, content *content, h *history, win
 			c.lastOldRevocation = max(c.lastOldRevocation, index)
 		}
 	}
+	e.followsHole = len(h.steps) > 0 && h.steps[0].Index <= e.index
+	if len(window) > 0 {
+		e.followsHole = window[0].Index > h.steps[0].Index && h.at(window[0].Index-1) == nil
+	}
 	for _, check := range []func(context.Context) (string, error){
 		c.checkTerm, c.checkRestoredKeys, c.checkRecentPuts, c.checkCertainWrites, c.checkLeases, c.checkLaterLeases, c.checkReads, c.checkEnd, c.checkBeginning,
 	} {
@@ -53,10 +57,8 @@ func (e examined) compare(ctx context.Context, content *content, h *history, win
 		}
 	}
 	if len(window) == 0 {
-		e.followsHole = len(h.steps) > 0 && h.steps[0].Index <= e.index
 		return e, nil
 	}
-	e.followsHole = window[0].Index > h.steps[0].Index && h.at(window[0].Index-1) == nil
 	e.isConfirmed = len(c.recent) > 0 && c.isInWindow(&c.recent[len(c.recent)-1])
 	e.idle, err = c.idleWrites(ctx)
 	return e, err
@@ -232,10 +234,19 @@ func (c *comparison) isReflected(index uint64, w raftlog.Write) bool {
 	return mayHaveExpired || c.written.mayDelete(w.Key, 0, index)
 }
 
-// checkLeases finds a stale page in the bucket of leases.
+// checkLeases finds a stale or reused page in the bucket of leases. If a hole cuts the window short, the entries before
+// it count too, because each missing entry explains only one lease.
 func (c *comparison) checkLeases(ctx context.Context) (string, error) {
+	steps, explained := c.window, uint64(0)
+	if upTo, _ := c.history.split(c.index); c.followsHole && len(upTo) > 0 {
+		steps = upTo
+		explained = c.history.missing(upTo[0].Index, c.index)
+	}
 	exists := map[int64]bool{}
-	err := eachRequest(ctx, c.window, func(s step, request raftlog.Request) error {
+	err := eachRequest(ctx, steps, func(s step, request raftlog.Request) error {
+		if isSwitch(request) {
+			clear(exists)
+		}
 		grant, revoke := request.V3.GetLeaseGrant(), request.V3.GetLeaseRevoke()
 		id := grant.GetID() + revoke.GetID() // a request is only one of both
 		// etcd 3.4 stores its index only with a change of keys, so its tree may contain later entries for the lease.
@@ -248,10 +259,14 @@ func (c *comparison) checkLeases(ctx context.Context) (string, error) {
 		}
 		return nil
 	})
+	wrong := uint64(0)
 	for id, want := range exists {
 		if _, has := c.leases[id]; has != want {
-			return fmt.Sprintf("its leases are not those after entry %d of the WAL", c.index), err
+			wrong++
 		}
+	}
+	if wrong > explained {
+		return fmt.Sprintf("its leases are not those after entry %d of the WAL", c.index), err
 	}
 	for _, key := range c.leased {
 		_, has := c.leases[key.lease]

@@ -29,6 +29,8 @@ type coverage struct {
 	recorded spans
 	// explained are the revisions that are not reported as lost.
 	explained spans
+	// isLasting has the hashes of the lasting records, see lastingRecords.
+	isLasting map[uint64]bool
 	// walBegins is the revision of the first anchor. A copy takes less time than a WAL covers, so the pages of a mixed
 	// tree are no older.
 	walBegins int64
@@ -42,6 +44,10 @@ func (s *salvage) findCoverage(ctx context.Context, refuted []*file) (c coverage
 	lasting, err := s.lastingRecords()
 	if err != nil {
 		return c, err
+	}
+	c.isLasting = map[uint64]bool{}
+	for _, rec := range lasting {
+		c.isLasting[rec.hash] = true
 	}
 	for _, f := range s.files {
 		if slices.Contains(refuted, f) {
@@ -90,7 +96,7 @@ func recordedIn(records []record, files []*file) (all spans) {
 // emptiedSpans returns the revisions between the neighbors in each leaf of a file, as far as its tree does not show them.
 func (f *file) emptiedSpans(ctx context.Context) (all spans, err error) {
 	const elementSize = 16 // bytes of the header of a record in its leaf
-	if f.isSummed() {
+	if f.isSummed() || f.hasForeignLeaves() {
 		return nil, nil
 	}
 	var previous mvccdb.Record
@@ -104,6 +110,17 @@ func (f *file) emptiedSpans(ctx context.Context) (all spans, err error) {
 		previous = *r
 	})
 	return union(all), err
+}
+
+// hasForeignLeaves reports whether a file has changes of two keys at one revision. Some of its leaves are from another
+// cluster then, and lack our records for that reason.
+func (f *file) hasForeignLeaves() bool {
+	for copies := range eachRevision(f.records) {
+		if slices.ContainsFunc(copies, func(rec record) bool { return rec.key != copies[0].key }) {
+			return true
+		}
+	}
+	return false
 }
 
 // lastingRecords returns the anchors whose key no later entry changes. No compaction can have removed them.

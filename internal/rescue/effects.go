@@ -69,6 +69,9 @@ func (f *follower) effectsOf(e entry, request raftlog.Request) (all []effect) {
 		if each.put != nil && each.overall != no {
 			accepted = min(accepted, f.allows(e, each))
 		}
+		if f.gate.hasUnknownUser(request) && f.keys[each.key].record != nil { // an intact record is better than such a guess
+			accepted = min(accepted, unlikely)
+		}
 	}
 	for i := range all {
 		all[i].odds = all[i].and(odds{accepted, accepted})

@@ -59,10 +59,22 @@ func gateOf(ctx context.Context, tree *mvccdb.DB, state *mvccdb.State, w *writte
 
 // accepts returns the chance that etcd has carried out a request. It is never no.
 func (g gate) accepts(index uint64, request raftlog.Request) chance {
-	isKnown := g.state.ConsistentIndex > 0 && len(g.state.Damage) == 0
-	if !isKnown || g.written.switchesBetween(index, g.state.ConsistentIndex) {
+	if g.state.ConsistentIndex == 0 || g.written.switchesBetween(index, g.state.ConsistentIndex) {
 		return likely
 	}
+	if len(g.state.Damage) > 0 { // what is left of the small buckets may be incomplete
+		return min(likely, g.acceptsByState(request))
+	}
+	return g.acceptsByState(request)
+}
+
+// hasUnknownUser reports whether a request is from a user whose permissions are lost.
+func (g gate) hasUnknownUser(request raftlog.Request) bool {
+	name := request.V3.GetHeader().GetUsername()
+	return name != "" && name != "root" && g.buckets[mvccdb.UsersBucket][name] == nil
+}
+
+func (g gate) acceptsByState(request raftlog.Request) chance {
 	writes := request.Writes()
 	needsSpace := request.V3.GetLeaseGrant() != nil || slices.ContainsFunc(writes, func(w raftlog.Write) bool { return w.Put != nil })
 	for _, alarm := range g.state.Alarms {
@@ -75,6 +87,9 @@ func (g gate) accepts(index uint64, request raftlog.Request) chance {
 	hasSameRoles := header.GetAuthRevision() == g.state.AuthRevision
 	if !g.state.AuthEnabled || header.GetUsername() == "root" {
 		return chanceOf(true, hasSameRoles || !g.state.AuthEnabled)
+	}
+	if g.hasUnknownUser(request) {
+		return likely
 	}
 	if slices.ContainsFunc(writes, func(w raftlog.Write) bool { return !g.mayWrite(header.GetUsername(), w.Key) }) {
 		return unlikely

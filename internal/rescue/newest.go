@@ -54,7 +54,7 @@ func (k *track) startRevision() int64 {
 func (s *salvage) readNewestRecords() (map[string]*track, error) {
 	keys := map[string]*track{}
 	for copies := range eachRevision(s.records) {
-		best, others := s.bestCopies(copies)
+		best, isDisputed := s.bestCopies(copies)
 		for _, rec := range best {
 			stored, err := rec.load()
 			if err != nil {
@@ -62,16 +62,7 @@ func (s *salvage) readNewestRecords() (map[string]*track, error) {
 			}
 			if key := string(stored.Key); key != "" { // a restore with a bump adds a record without a key
 				keys[key] = s.trackAfter(keys[key], rec, &stored)
-				keys[key].hasRival = keys[key].hasRival || len(others) > 0
-			}
-		}
-		for _, rec := range others {
-			stored, err := rec.load()
-			if err != nil {
-				return nil, err
-			}
-			if rec.key != best[0].key {
-				s.lose(Doubtful, string(stored.Key))
+				keys[key].hasRival = keys[key].hasRival || isDisputed
 			}
 		}
 	}
@@ -79,8 +70,9 @@ func (s *salvage) readNewestRecords() (map[string]*track, error) {
 }
 
 // bestCopies selects among the records of one revision. If a checksum covers some of them, these are all used, because
-// etcd has written each at some time. Otherwise one is used, and others are those that may be the true one instead.
-func (s *salvage) bestCopies(copies []record) (best, others []*record) {
+// etcd has written each at some time. Otherwise nothing shows which one is true, and the revision is disputed. Each of its
+// keys then gets its likeliest copy, because a key too many does less harm than a lost one.
+func (s *salvage) bestCopies(copies []record) (best []*record, isDisputed bool) {
 	all := make([]*record, len(copies))
 	for i := range copies {
 		all[i] = &copies[i]
@@ -100,10 +92,13 @@ func (s *salvage) bestCopies(copies []record) (best, others []*record) {
 		case s.hasChecksum(rec), rec.isDeletion && s.written.deleted[rec.key] > 0:
 			best = append(best, rec)
 		case !s.hasChecksum(best[0]):
-			others = append(others, rec)
+			isDisputed = true
+			if !slices.ContainsFunc(best, func(other *record) bool { return other.key == rec.key }) {
+				best = append(best, rec)
+			}
 		}
 	}
-	return best, others
+	return best, isDisputed
 }
 
 // trackAfter returns the track of a key after its next record. old is nil for the first one.
@@ -120,7 +115,13 @@ func (s *salvage) trackAfter(old *track, rec *record, stored *mvccdb.Record) *tr
 		return k
 	}
 	k.record = rec
-	k.isRemoved = lacking != nil || s.emptied.contain(only(rec.rev.Main))
+	// The lack of a record is only a suspicion in two cases, so the record is kept and its key is listed. A single leaf
+	// that contradicts the tree of a member may be from another cluster. And if no readable entry changes the key later, a
+	// stale page explains the lack as well as a missing entry does.
+	isLacking := lacking != nil || s.emptied.contain(only(rec.rev.Main))
+	isLackingOnlyInLeaf := lacking == nil && k.tree != nil && !k.tree.isSummed()
+	k.isRemoved = isLacking && !isLackingOnlyInLeaf && !s.isLasting[rec.hash]
+	k.hasRival = isLacking && !k.isRemoved
 	k.mayBeTorn = (rec.isLong || rec.isTorn) && !s.hasChecksum(rec)
 	if k.mayBeTorn && rec.isTorn {
 		k.isTorn = true

@@ -59,7 +59,7 @@ func readWritten(ctx context.Context, steps []step) (*written, error) {
 			w.granted[v3.GetLeaseGrant().GetID()] = s.Index
 		case v3.GetLeaseRevoke() != nil:
 			w.revoked[v3.GetLeaseRevoke().GetID()] = s.Index
-		case v3.GetAlarm().GetAction() != pb.AlarmRequest_GET, v3.GetAuthEnable() != nil, v3.GetAuthDisable() != nil:
+		case isSwitch(request):
 			w.switches = append(w.switches, s.Index)
 		}
 		if encoded := v3.GetAuthUserAdd().GetHashedPassword() + v3.GetAuthUserChangePassword().GetHashedPassword(); encoded != "" {
@@ -72,6 +72,11 @@ func readWritten(ctx context.Context, steps []step) (*written, error) {
 		}
 		return nil
 	})
+}
+
+// isSwitch reports whether a request changes an alarm, or turns authentication on or off.
+func isSwitch(request raftlog.Request) bool {
+	return request.V3.GetAlarm().GetAction() != pb.AlarmRequest_GET || request.V3.GetAuthEnable() != nil || request.V3.GetAuthDisable() != nil
 }
 
 func (w *written) add(index uint64, write raftlog.Write) {
