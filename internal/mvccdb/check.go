@@ -295,7 +295,7 @@ func (c *checker) checkTrailer(ctx context.Context) error {
 }
 
 // CheckTrailer compares the SHA-256 at the end of the file with the database, and checks nothing else.
-func (db *DB) CheckTrailer(ctx context.Context) (Trailer, error) {
+func CheckTrailer(ctx context.Context, db *DB) (Trailer, error) {
 	if !db.HasTrailer() {
 		return TrailerNone, nil
 	}

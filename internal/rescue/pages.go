@@ -42,7 +42,7 @@ func (p *pages) lacks(rec *record) bool {
 // readPages sets f.pages.
 func (f *file) readPages(ctx context.Context) (err error) {
 	if len(f.Trees) > 0 {
-		f.trailer, err = f.Trees[0].CheckTrailer(ctx)
+		f.trailer, err = mvccdb.CheckTrailer(ctx, f.Trees[0])
 	}
 	if err = cmp.Or(err, f.readRecords(ctx)); err != nil {
 		return err
