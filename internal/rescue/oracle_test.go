@@ -157,7 +157,8 @@ func (j judge) run(opts rescue.Options, paths ...string) outcome {
 	o := outcome{Report: r.Report, content: contentOf(snapshot), paths: paths, newest: opts.Newest}
 	if j.boots {
 		served := boot(j.t, j.etcd, snapshot)
-		if o.keys = served.keys; served.revision != o.Revision {
+		o.keys = served.keys
+		if served.revision != o.Revision {
 			j.fail("UNTRUE", o, "etcd serves revision %d", served.revision)
 		}
 	}

@@ -215,14 +215,16 @@ func (q *inquest) restoreFrom(dir string) restoration {
 	const peer = "http://127.0.0.1:2380" // only stored
 	ctx, r := q.t.Context(), restoration{dir: dir}
 	d, err := dbfile.OpenDataDir(ctx, dir, "", time.Minute)
-	if r.refusal = err; err == nil {
+	r.refusal = err
+	if err == nil {
 		into := restore.Options{
 			DataDir: filepath.Join(q.t.TempDir(), "new"), NoWAL: true, Now: time.Now,
 			Name: "m", PeerURLs: []string{peer}, InitialCluster: "m=" + peer,
 		}
 		done, err := restore.Run(ctx, restore.FromDataDir(d), into)
 		check(d.Close())
-		if r.refusal = err; err == nil {
+		r.refusal = err
+		if err == nil {
 			r.revision = done.Revision
 			r.content = contentOf(filepath.Join(into.DataDir, "member", database))
 		}
