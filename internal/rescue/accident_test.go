@@ -73,10 +73,16 @@ func (c *scene) explainFailure() {
 			c.t.Logf("film %q at revision %d; etcd has started: %t", name, c.moment.revision, c.starts)
 		}
 	}
+	keep(c.t, func(folder string) { c.write(folder) })
+}
+
+// keep lets a failed test write its sources, if -rescue.keep asks for that. etcd places its pages differently in each
+// run, so a seed alone does not repeat a failure.
+func keep(t *testing.T, write func(folder string)) {
 	if *keepIn != "" {
-		folder := filepath.Join(*keepIn, strings.NewReplacer("/", "-", ":", "", ",", "").Replace(c.t.Name()))
-		c.write(folder)
-		c.t.Logf("the sources are in %s", folder)
+		folder := filepath.Join(*keepIn, strings.NewReplacer("/", "-", ":", "", ",", "").Replace(t.Name()))
+		write(folder)
+		t.Logf("the sources are in %s", folder)
 	}
 }
 

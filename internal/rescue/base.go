@@ -13,7 +13,7 @@ type base struct {
 	name    string     // for people
 	file    *file      // nil for the empty database
 	tree    *mvccdb.DB // likewise
-	isSpare bool       // it is not the tree that etcd would use, so its faults are no damage
+	isSpare bool       // it is not the tree that etcd would use, so its faults are not reported
 
 	examined
 	isSummed   bool   // checksums cover all of it
@@ -31,12 +31,12 @@ func (r *rescue) findBases(ctx context.Context) (all []*base, refuted []*file, e
 			return nil, nil, fmt.Errorf("%s: %w", f.path, err)
 		}
 		for _, b := range trees {
-			if len(b.faults) == 0 {
+			if b.isBase() {
 				all = append(all, b)
 				continue
 			}
 			r.reject(b, b.faults...)
-			if b.isRefuted && !b.isSpare && !f.hasUnreadablePage {
+			if b.standing == refutedTree && !b.isSpare && !f.hasUnreadablePage {
 				refuted = append(refuted, f)
 			}
 		}
@@ -64,16 +64,16 @@ func (r *rescue) examineTrees(ctx context.Context, f *file) (all []*base, err er
 		// After a restore, the previous commit belongs to the old cluster. A restore writes term 1, which has no election,
 		// and one entry for each member. If the last commit is damaged, the previous one still has the restored keys.
 		isJustRestored := last.state.Term == 1 && last.index <= uint64(len(last.state.Members))
-		if isJustRestored && len(last.faults) == 0 {
+		if isJustRestored && last.isBase() {
 			return all, nil
 		}
 	}
 	if len(f.Trees) == 2 {
 		previous := &base{name: "the previous commit of " + f.path, file: f, tree: f.Trees[1], isSpare: true, doubt: all[0].doubt}
 		previous.examined, err = examine(ctx, f, previous.tree, r.history, r.written)
-		return checkOrder(all[0], previous), err
+		return inOrder(*all[0], *previous), err
 	}
-	if len(all) > 0 && len(all[0].faults) == 0 {
+	if len(all) > 0 && all[0].isBase() {
 		return all, nil
 	}
 	// Trees before the last two have lost pages to later commits, and what is left of them can look whole. Without a meta
@@ -84,7 +84,7 @@ func (r *rescue) examineTrees(ctx context.Context, f *file) (all []*base, err er
 		if err != nil {
 			return nil, err
 		}
-		if b.isConfirmed {
+		if b.isConfirmed() {
 			all = append(all, b)
 		}
 	}
@@ -125,25 +125,24 @@ func (e examined) beforeFirstEntry() examined {
 	return e
 }
 
-// checkOrder handles a last commit that contains less than the previous one. Either it has a stale page, or a later
-// commit has reused a page of the previous one, or the previous one is from another WAL.
-func checkOrder(last, previous *base) []*base {
-	areBases := len(last.faults)+len(previous.faults) == 0
+// inOrder returns the two commits of a file, with a new verdict if the last one contains less than the previous one.
+// Either it has a stale page then, or a later commit has reused a page of the previous one, or the previous one is from
+// another WAL.
+func inOrder(last, previous base) []*base {
 	isInOrder := last.revision >= previous.revision && last.index >= previous.index
 	switch {
-	case !areBases || isInOrder:
-	case last.isConfirmed && !previous.isConfirmed:
-		return []*base{last}
-	case last.isConfirmed: // the outcomes of both are compared later
+	case isInOrder, !last.isBase(), !previous.isBase():
+	case last.isConfirmed() && !previous.isConfirmed():
+		return []*base{&last}
+	case last.isConfirmed(): // the outcomes of both are compared later
 	default:
 		const what = "the last commit contains less than the previous one: a page is stale"
-		last.faults = []string{what}
-		last.isRefuted = true
-		if !previous.isConfirmed {
+		last.verdict = verdict{refutedTree, []string{what}}
+		if !previous.isConfirmed() {
 			previous.doubt = last.name + ": " + what + ", and no WAL shows which one"
 		}
 	}
-	return []*base{last, previous}
+	return []*base{&last, &previous}
 }
 
 // reject reports why a base cannot be used. That is damage only for the tree that etcd would use. An intact backup that

@@ -14,7 +14,7 @@ import (
 // comparison compares a tree whose pages are valid with its window: the last entries that it claims to contain. Each
 // check returns the contradiction that it finds, or "".
 type comparison struct {
-	*examined
+	examined
 	*content
 	history *history
 	window  []step
@@ -24,44 +24,46 @@ type comparison struct {
 	lastOldRevocation uint64 // the last entry that revokes a lease whose grant is not in the WAL
 }
 
-// compare returns e with the result of the comparison.
-func (e examined) compare(ctx context.Context, content *content, h *history, window []step) (_ examined, err error) {
-	c := &comparison{examined: &e, content: content, history: h, window: window}
+// compare returns the verdict of the window on a tree, and its idle writes.
+func compare(ctx context.Context, e examined, content *content, h *history, window []step) (v verdict, idle []step, err error) {
+	c := &comparison{examined: e, content: content, history: h, window: window}
 	c.leases, err = c.tree.LeaseTTLs(ctx)
 	if err != nil {
-		return e, err
+		return v, nil, err
 	}
 	c.gate, err = gateOf(ctx, c.tree, e.state, c.written)
 	if err != nil {
-		return e, err
+		return v, nil, err
 	}
 	for id, index := range c.written.revoked {
 		if c.written.granted[id] == 0 {
 			c.lastOldRevocation = max(c.lastOldRevocation, index)
 		}
 	}
-	e.followsHole = len(h.steps) > 0 && h.steps[0].Index <= e.index
-	if len(window) > 0 {
-		e.followsHole = window[0].Index > h.steps[0].Index && h.at(window[0].Index-1) == nil
-	}
 	for _, check := range []func(context.Context) (string, error){
 		c.checkTerm, c.checkRestoredKeys, c.checkRecentPuts, c.checkCertainWrites, c.checkLeases, c.checkLaterLeases, c.checkReads, c.checkEnd, c.checkBeginning,
 	} {
 		fault, err := check(ctx)
-		if fault != "" {
-			e.faults = []string{fault}
-			e.isRefuted = true
+		if err != nil {
+			return v, nil, err
 		}
-		if fault != "" || err != nil {
-			return e, err
+		if fault != "" {
+			return verdict{refutedTree, []string{fault}}, nil, nil
 		}
 	}
 	if len(window) == 0 {
-		return e, nil
+		return verdict{standing: unrefutedTree}, nil, nil
 	}
-	e.isConfirmed = len(c.recent) > 0 && c.isInWindow(&c.recent[len(c.recent)-1])
-	e.idle, err = c.idleWrites(ctx)
-	return e, err
+	idle, err = c.idleWrites(ctx)
+	if c.endsInWindow() {
+		return verdict{standing: confirmedTree}, idle, err
+	}
+	return verdict{standing: unrefutedTree}, idle, err
+}
+
+// endsInWindow reports whether an entry of the window may have put the last value of the tree.
+func (c *comparison) endsInWindow() bool {
+	return len(c.recent) > 0 && c.isInWindow(&c.recent[len(c.recent)-1])
 }
 
 // isInWindow reports whether an entry of the window may have put the value of a change.
@@ -88,7 +90,7 @@ func (c *comparison) checkRestoredKeys(ctx context.Context) (string, error) {
 	}
 	revision := int64(1)
 	err := eachRequest(ctx, c.window, func(_ step, request raftlog.Request) error {
-		if mayWrite(request) {
+		if canWrite(request) {
 			revision++
 		}
 		return nil
@@ -100,8 +102,8 @@ func (c *comparison) checkRestoredKeys(ctx context.Context) (string, error) {
 	return "the WAL begins with a restore, but the database has nothing from a backup: etcd has started without its database", err
 }
 
-// mayWrite reports whether a request can make a revision.
-func mayWrite(request raftlog.Request) bool {
+// canWrite reports whether a request can make a revision.
+func canWrite(request raftlog.Request) bool {
 	return len(request.Writes()) > 0 || request.V3.GetLeaseRevoke() != nil
 }
 
@@ -313,22 +315,22 @@ func (c *comparison) checkLaterLeases(ctx context.Context) (string, error) {
 // or several that are older than all its records, as it does if a part of the tree has replaced its root.
 func (c *comparison) checkReads(ctx context.Context) (string, error) {
 	_, ahead := c.history.split(c.index)
-	read := map[string]int64{} // the last revision that is expected of a key; a client repeats its read after a conflict
+	expected := map[string]int64{} // the last revision that is expected of a key; a client repeats its read after a conflict
 	err := eachRequest(ctx, slices.Concat(c.window, ahead[:min(len(ahead), entriesAhead)]), func(s step, request raftlog.Request) error {
 		for _, w := range request.Writes() {
 			isInTree := s.Index <= c.index || w.Expected <= c.revision
 			isUndone := c.history.isRestored() && w.Expected > c.revision // the client has read it before the restore
 			switch {
 			case w.Expected <= 0 || isUndone:
-				delete(read, string(w.Key))
+				delete(expected, string(w.Key))
 			case isInTree:
-				read[string(w.Key)] = w.Expected
+				expected[string(w.Key)] = w.Expected
 			}
 		}
 		return nil
 	})
 	found, lacking, beforeOldest := 0, 0, 0
-	for key, revision := range read {
+	for key, revision := range expected {
 		switch {
 		case c.last[idOf([]byte(key))].rev.Main >= revision:
 			found++
@@ -354,16 +356,16 @@ func (c *comparison) idleWrites(ctx context.Context) (idle []step, err error) {
 		last = c.recent[n-1]
 	}
 	hasAnchors := slices.ContainsFunc(c.recent, func(put change) bool { return c.anchorOf(&put) > 0 })
-	if c.written.kept[last.key] || (hasAnchors && !c.isConfirmed) {
+	if c.written.kept[last.key] || (hasAnchors && !c.endsInWindow()) {
 		return nil, nil // the entry of the last change is unknown
 	}
 	endsWithDeletion := last.rev.Main < c.revision
 	err = eachRequest(ctx, c.window, func(s step, request raftlog.Request) error {
 		switch {
 		case s.Index <= c.written.puts[last.hash].Last, c.written.switchesBetween(s.Index, c.index):
-		case endsWithDeletion && mayDelete(request):
+		case endsWithDeletion && canDelete(request):
 			idle = nil
-		case mayWrite(request):
+		case canWrite(request):
 			idle = append(idle, s)
 		}
 		return nil

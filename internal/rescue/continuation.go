@@ -21,8 +21,8 @@ type continuation struct {
 // mayApply reports whether an entry is certain to stay in the history.
 //
 // A new leader can overwrite an entry that is not committed. But if the ends of most WALs are known, the newest one
-// contains every committed entry, and its member could have won the next election. And nobody can overwrite the entries
-// of the only voter.
+// contains every committed entry, and its member could have won the next election. And the entries of the only voter
+// cannot be overwritten.
 func (c *continuation) mayApply(s step) bool { return s.committed || c.hasMajority || c.isAlone }
 
 // continuationOf returns the consecutive entries after a base that may be applied.

@@ -31,8 +31,8 @@ type coverage struct {
 	explained spans
 	// isLasting has the hashes of the lasting records, see lastingRecords.
 	isLasting map[uint64]bool
-	// walBegins is the revision of the first anchor. A copy takes less time than a WAL covers, so the pages of a mixed
-	// tree are no older.
+	// walBegins is the revision of the first anchor. A copy takes less time than a WAL covers, so the stale pages of a
+	// mixed tree were written after this revision.
 	walBegins int64
 }
 
@@ -63,7 +63,7 @@ func (s *salvage) findCoverage(ctx context.Context, refuted []*file) (c coverage
 		c.sound = append(c.sound, f)
 		c.emptied = union(c.emptied, emptied)
 		if f.isMixed {
-			c.explained = union(c.explained, spans{{c.walBegins, unbounded}}.subtractFrom(f.covered))
+			c.explained = union(c.explained, f.covered.before(c.walBegins))
 		} else {
 			c.known = union(c.known, f.covered)
 		}
@@ -73,14 +73,6 @@ func (s *salvage) findCoverage(ctx context.Context, refuted []*file) (c coverage
 	c.known = union(c.known, c.emptied)
 	c.settled = union(c.known, recordedIn(s.records, c.sound))
 	return c, nil
-}
-
-// subtractFrom returns the revisions of another set that are not in this one.
-func (all spans) subtractFrom(other spans) (rest spans) {
-	for _, s := range other {
-		rest = append(rest, all.lack(s)...)
-	}
-	return rest
 }
 
 // recordedIn returns the revisions whose first record is in one of some files.

@@ -82,6 +82,9 @@ A loose record may belong to a key that was deleted, and whose deletion a compac
 removed the record too, so a newer leaf has its neighbors without it. coverage.go decides which files can be believed
 when they lack a record in this way. We call these files sound.
 
+Two kinds of record are left out, because the WAL shows that they are not true: those that etcd has written after a start
+with a damaged tree (replayed.go), and those of another cluster (isDisproved).
+
 Where a result is not certain, one assumption selects the likelier version: a client compares a key only with a
 revision that it has read. So the first transaction that names a new revision has probably succeeded.
 
@@ -94,7 +97,8 @@ base. The entries 991 to 1,000 lead to revision 704. The loose pages of the last
 which equal those of the outcome. The result is complete.
 
 Suppose instead that both commits have lost the leaf with the revisions 690 to 693. There is no base. Entry 982 has made
-revision 689 and entry 987 revision 694. Four entries and four revisions lie between them, so all four have succeeded,
-and their keys are recovered from the WAL. The result is partial all the same, because only etcd's code can give a true state.
+revision 689 and entry 987 revision 694. Four entries and four revisions lie between them, so the revision of each entry is
+known, and their keys are recovered from the WAL. The result is partial all the same, because only etcd's code can give
+a true state.
 */
 package rescue

@@ -14,8 +14,8 @@ type evidence struct {
 	// tree, and written records that are not true.
 	refuted    []*file
 	divergence *divergence // nil if the members agree
-	// shifted has the keys of the records that dropShifted has removed, with the last entry that has made one.
-	shifted map[uint64]uint64
+	// replayed has the keys of the records that dropReplayed has removed, with the last entry that has made one.
+	replayed map[uint64]uint64
 }
 
 // anchor is a record whose value only one entry puts, with that entry.
@@ -26,7 +26,7 @@ type anchor struct {
 }
 
 func (r *related) gatherEvidence(refuted []*file) (evidence, error) {
-	e := evidence{refuted: refuted, shifted: map[uint64]uint64{}}
+	e := evidence{refuted: refuted, replayed: map[uint64]uint64{}}
 	for _, f := range r.files {
 		e.records = merge(e.records, f.records)
 	}
@@ -39,8 +39,10 @@ func (r *related) gatherEvidence(refuted []*file) (evidence, error) {
 			}
 		}
 	}
-	for _, f := range refuted {
-		e.dropShifted(f, r.written)
+	for _, f := range r.files {
+		if f.isMixed || slices.Contains(refuted, f) {
+			e.dropReplayed(f, r.written)
+		}
 	}
 	e.divergence = findDivergence(e.records, r.written, refuted)
 	if e.divergence != nil {
@@ -48,39 +50,6 @@ func (r *related) gatherEvidence(refuted []*file) (evidence, error) {
 	}
 	e.anchors = findAnchors(e.records, r.written)
 	return e, nil
-}
-
-// dropShifted removes the records that etcd has written at wrong revisions after it had started with a refuted tree.
-//
-// Such a record is too low: a client had read its revision before the entry that has made it. The wrong revisions begin
-// after the last earlier one that a client has read, or that is older than the WAL. No value is lost, because the WAL has
-// the requests of these records.
-func (e *evidence) dropShifted(f *file, w *written) {
-	isTooLow := func(rec record) bool {
-		index := w.onlyPutOf(&rec)
-		return index > 0 && rec.rev.Main <= w.highestReadUpTo(index)
-	}
-	first := slices.IndexFunc(f.records, func(rec record) bool { return !rec.isLoose && isTooLow(rec) })
-	if first < 0 {
-		return
-	}
-	since := int64(0)
-	for _, rec := range slices.Backward(f.records[:first]) {
-		isRead := func(e expectation) bool { return e.key == rec.key && e.revision == rec.rev.Main }
-		isPutInTree := !rec.isLoose && !rec.isDeletion
-		if isPutInTree && (!w.hasPut(&rec) || slices.ContainsFunc(w.expected, isRead)) {
-			since = rec.rev.Main + 1
-			break
-		}
-	}
-	e.records = slices.DeleteFunc(slices.Clone(e.records), func(rec record) bool {
-		isLater := !rec.isLoose && rec.rev.Main >= since && (rec.isDeletion || w.hasPut(&rec))
-		isShifted := rec.file == f && (isLater || isTooLow(rec))
-		if isShifted {
-			e.shifted[rec.key] = max(e.shifted[rec.key], w.onlyPutOf(&rec))
-		}
-		return isShifted
-	})
 }
 
 // markTorn finds the torn one of two different copies of a record. An overflow page of another commit makes a value
@@ -126,6 +95,12 @@ func merge(a, b []record) []record {
 		}
 	}
 	return append(append(all, a...), b...)
+}
+
+// hasAnchor reports whether a series says that an entry has made a revision.
+func hasAnchor(series []anchor, index uint64, revision int64) bool {
+	i, isFound := slices.BinarySearchFunc(series, revision, func(a anchor, revision int64) int { return cmp.Compare(a.revision, revision) })
+	return isFound && series[i].index == index
 }
 
 // findAnchors returns the longest series of anchors that is possible. A request that has failed can repeat the value

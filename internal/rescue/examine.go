@@ -17,16 +17,31 @@ type examined struct {
 	// oldest and newest are the revisions of its first and last record.
 	oldest, newest mvccdb.Revision
 
-	faults []string // why it is no base
-	// isRefuted means that a fault concerns its keys, and is no blank part of a value.
-	isRefuted bool
-	// isConfirmed means that the last value in the tree is one that the entries before its index put.
-	isConfirmed bool
+	verdict
 	// followsHole means that damage hides the entries before those with which the tree was compared.
 	followsHole bool
 	// idle are the writes after its last change. They must not change it again, see probe.
 	idle []step
 }
+
+// verdict is what the checks say about a tree.
+type verdict struct {
+	standing standing
+	faults   []string // why it cannot be a base
+}
+
+type standing int
+
+const (
+	unrefutedTree standing = iota // nothing speaks against the tree, and no write of the WAL speaks for it
+	confirmedTree                 // its last value is one that the entries before its index put
+	unusableTree                  // it has a fault that does not put its other keys in doubt, such as a blank part of a value
+	refutedTree                   // it lacks keys, or has wrong ones
+)
+
+func (v verdict) isBase() bool { return len(v.faults) == 0 }
+
+func (v verdict) isConfirmed() bool { return v.standing == confirmedTree }
 
 // examine checks the pages of a tree, and compares it with the last entries that it claims to contain.
 func examine(ctx context.Context, f *file, tree *mvccdb.DB, h *history, w *written) (e examined, err error) {
@@ -37,7 +52,7 @@ func examine(ctx context.Context, f *file, tree *mvccdb.DB, h *history, w *writt
 	e.index = e.state.ConsistentIndex
 	e.term = termOf(e.state)
 	if e.index == 0 && len(h.steps) > 0 { // etcd creates such a database if it finds none
-		e.faults = []string{"the database contains no entry of the WAL"}
+		e.verdict = verdict{unusableTree, []string{"the database contains no entry of the WAL"}}
 		return e, nil
 	}
 	window := h.windowAt(e.index, e.term)
@@ -49,10 +64,20 @@ func examine(ctx context.Context, f *file, tree *mvccdb.DB, h *history, w *writt
 	if last != nil { // an entry makes at most one revision, and the last record may be on a page of the next commit
 		c.since = last.Rev.Main - int64(len(window)) - entriesAhead
 	}
-	if err := e.checkPages(ctx, c); err != nil || len(e.faults) > 0 {
+	const mostFaults = 10
+	report, err := tree.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, MaxDamage: mostFaults, Collect: c.collect, Reached: &c.inUse})
+	if err != nil {
 		return e, err
 	}
-	return e.compare(ctx, c, h, window)
+	e.revision = report.Revision
+	e.oldest = report.First
+	e.newest = report.Last
+	if e.verdict = verdictOnPages(report, c); !e.isBase() {
+		return e, nil
+	}
+	e.followsHole = h.hasHoleBefore(window, e.index)
+	e.verdict, e.idle, err = compare(ctx, e, c, h, window)
+	return e, err
 }
 
 // failed turns an error into a fault if the data has caused it.
@@ -60,33 +85,31 @@ func (e examined) failed(err error) (examined, error) {
 	if !errors.Is(err, mvccdb.ErrDamaged) {
 		return e, err
 	}
-	e.faults = []string{err.Error()}
+	e.verdict = verdict{unusableTree, []string{err.Error()}}
 	return e, nil
 }
 
-// checkPages reads the whole tree once. It fills c, and adds the faults that are visible without the WAL.
-func (e *examined) checkPages(ctx context.Context, c *content) error {
-	const mostFaults = 10
-	report, err := c.tree.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, MaxDamage: mostFaults, Collect: c.collect, Reached: &c.inUse})
-	if err != nil {
-		return err
-	}
-	e.revision = report.Revision
-	e.oldest = report.First
-	e.newest = report.Last
-	for _, d := range slices.Concat(report.Damage, report.Warnings) {
-		e.faults = append(e.faults, d.Error())
-		e.isRefuted = e.isRefuted || d.Bucket == mvccdb.KeyBucket
-	}
+// verdictOnPages returns the faults that are visible without the WAL.
+func verdictOnPages(report *mvccdb.Report, c *content) verdict {
+	damage := slices.Concat(report.Damage, report.Warnings)
+	concernsKeys := slices.ContainsFunc(damage, func(d *mvccdb.Damage) bool { return d.Bucket == mvccdb.KeyBucket })
 	if c.zeros.showsDamage(len(c.zeroed)) {
-		for _, d := range c.zeroed {
-			e.faults = append(e.faults, d.Error())
-		}
+		damage = append(damage, c.zeroed...)
+	}
+	var faults []string
+	for _, d := range damage {
+		faults = append(faults, d.Error())
 	}
 	if more := report.DamageCount - len(report.Damage); more > 0 {
-		e.faults = append(e.faults, fmt.Sprintf("%d more faults", more))
+		faults = append(faults, fmt.Sprintf("%d more faults", more))
 	}
-	return nil
+	switch {
+	case concernsKeys:
+		return verdict{refutedTree, faults}
+	case len(faults) > 0:
+		return verdict{unusableTree, faults}
+	}
+	return verdict{standing: unrefutedTree}
 }
 
 // Limits of the comparison of a tree with the history. Stale and reused pages concern the last commits.
@@ -95,6 +118,14 @@ const (
 	windowBytes   = 64 << 20
 	entriesAhead  = 10_000 // a commit of etcd contains at most so many
 )
+
+// hasHoleBefore reports whether the WAL has entries before the window of a tree, and lacks the one that would join them.
+func (h *history) hasHoleBefore(window []step, index uint64) bool {
+	if len(window) == 0 {
+		return len(h.steps) > 0 && h.steps[0].Index <= index
+	}
+	return window[0].Index > h.steps[0].Index && h.at(window[0].Index-1) == nil
+}
 
 // windowAt returns the last consecutive entries up to an index, or none if that entry is missing or has another term.
 func (h *history) windowAt(index, term uint64) []step {

@@ -91,7 +91,7 @@ func (g gate) acceptsByState(request raftlog.Request) chance {
 	if g.hasUnknownUser(request) {
 		return likely
 	}
-	if slices.ContainsFunc(writes, func(w raftlog.Write) bool { return !g.mayWrite(header.GetUsername(), w.Key) }) {
+	if slices.ContainsFunc(writes, func(w raftlog.Write) bool { return !g.permits(header.GetUsername(), w.Key) }) {
 		return unlikely
 	}
 	// A range, a lease and a second key need permissions of their own.
@@ -100,8 +100,8 @@ func (g gate) acceptsByState(request raftlog.Request) chance {
 	return chanceOf(true, isOneKey && comparesNoOtherKey && hasSameRoles)
 }
 
-// mayWrite reports whether a user may read and write a key.
-func (g gate) mayWrite(name string, key []byte) bool {
+// permits reports whether a user may read and write a key.
+func (g gate) permits(name string, key []byte) bool {
 	var user authpb.User
 	_ = proto.Unmarshal(g.buckets[mvccdb.UsersBucket][name], &user) // intactElements has checked it
 	return slices.ContainsFunc(user.GetRoles(), func(roleName string) bool {

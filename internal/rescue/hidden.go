@@ -20,7 +20,7 @@ func (c *comparison) checkEnd(ctx context.Context) (string, error) {
 	}
 	mayBeDeletion, hasHidden := false, false
 	err := eachRequest(ctx, c.window, func(_ step, request raftlog.Request) error {
-		mayBeDeletion = mayBeDeletion || mayDelete(request)
+		mayBeDeletion = mayBeDeletion || canDelete(request)
 		return nil
 	})
 	if err != nil || mayBeDeletion {
@@ -36,8 +36,8 @@ func (c *comparison) checkEnd(ctx context.Context) (string, error) {
 	return fmt.Sprintf("its records end at revision %d, and no write confirms its revision %d: a page is stale", c.newest.Main, c.revision), err
 }
 
-// mayDelete reports whether a request can delete a key.
-func mayDelete(request raftlog.Request) bool {
+// canDelete reports whether a request can delete a key.
+func canDelete(request raftlog.Request) bool {
 	return request.V3.GetLeaseRevoke() != nil || slices.ContainsFunc(request.Writes(), func(w raftlog.Write) bool { return w.Put == nil })
 }
 

@@ -55,7 +55,7 @@ func judge(ctx context.Context, from Source) (Judgement, error) {
 		return Judgement{}, err
 	}
 	e, err := examine(ctx, f, f.Trees[0], h, w)
-	if err != nil || len(e.faults) == 0 {
+	if err != nil || e.isBase() {
 		return Judgement{}, err
 	}
 	return Judgement{Refutation: f.path + ": " + e.faults[0]}, nil

@@ -3,6 +3,7 @@ package rescue
 import (
 	"cmp"
 	"slices"
+	"sort"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/raftlog"
@@ -60,13 +61,34 @@ func (s *salvage) readNewestRecords() (map[string]*track, error) {
 			if err != nil {
 				return nil, err
 			}
-			if key := string(stored.Key); key != "" { // a restore with a bump adds a record without a key
-				keys[key] = s.trackAfter(keys[key], rec, &stored)
-				keys[key].hasRival = keys[key].hasRival || isDisputed
+			key := string(stored.Key)
+			if key == "" || s.isDisproved(keys[key], rec, &stored) { // a restore with a bump adds a record without a key
+				continue
 			}
+			keys[key] = s.trackAfter(keys[key], rec, &stored)
+			keys[key].hasRival = keys[key].hasRival || isDisputed
 		}
 	}
 	return keys, nil
+}
+
+// isDisproved finds a record on a page of another cluster: the WAL has all entries that can have made its revision, and
+// none of them asks for its change. old is the track of its key, or nil.
+func (s *salvage) isDisproved(old *track, rec *record, stored *mvccdb.Record) bool {
+	next := sort.Search(len(s.anchors), func(i int) bool { return s.anchors[i].revision >= rec.rev.Main })
+	if next < 2 || next == len(s.anchors) || rec.isSummed() { // the first anchor may be older, see knownSince
+		return false
+	}
+	first, last := s.anchors[next-1].index, s.anchors[next].index
+	mayLackEntries := s.history.missing(first, last) > 0 || s.history.at(first).Term != s.history.at(last).Term // see checkRecentPuts
+	if mayLackEntries {
+		return false
+	}
+	if !rec.isDeletion { // a torn value still has its size
+		return !s.written.kept[rec.key] && !s.written.sizes[sized{rec.key, len(stored.Value)}]
+	}
+	mayHaveHadLease := old == nil || old.lease != 0 // a lost version of the key may have had another one
+	return !mayHaveHadLease && !s.written.mayDelete(stored.Key, 0, first)
 }
 
 // bestCopies selects among the records of one revision. If a checksum covers some of them, these are all used, because

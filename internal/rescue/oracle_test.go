@@ -26,6 +26,7 @@ type judge struct {
 	boots          bool              // upstream's etcd reads the result, and not only bbolt
 	checksSettings bool              // the film knows each lease, and whether authentication is on
 	hasStarted     bool              // etcd has run after the accident, and may have stored a value at another revision
+	isMixed        bool              // the sources have blocks of different times
 	mayBeRefused   map[string]bool   // sources from which the rescue need not take anything
 	read           map[string]traces // by source; nil if the sources may change
 }
@@ -178,27 +179,31 @@ func (j judge) checkClaims(o outcome) {
 	if o.Result == rescue.Partial {
 		j.checkKept(o, tr)
 		j.checkListed(o, tr)
-	} else if untrue := j.untruth(o.Revision, o.content); untrue != "" {
+	} else if untrue := j.untruth(o.Revision, o.content, o.paths...); untrue != "" {
 		j.fail("UNTRUE", o, "%s", untrue)
 	} else if o.Result == rescue.Complete && tr.last > o.Revision {
 		j.fail("UNTRUE", o, "revision %d has left a trace", tr.last)
 	}
 }
 
-// untruth says why the cluster never had a content at a revision, or returns "".
-func (j judge) untruth(revision int64, c content) string {
+// untruth says why the cluster never had a content at a revision, or returns "". paths are its sources.
+func (j judge) untruth(revision int64, c content, paths ...string) string {
 	if revision > j.end {
 		return fmt.Sprintf("the cluster never had revision %d", revision)
 	}
-	// A copy can have the leases of a later commit than its WAL. If that commit has only revoked a lease without keys, no
-	// byte shows it, and no client can tell it from an expiry.
+	// A copy can have the leases of a later commit than its WAL. If that commit has only revoked a lease without keys
+	// whose grant is not readable, the copy has the same bytes as an undamaged directory in which the lease has ended earlier.
 	accident := j.end
 	isRevokedUnused := func(id clientv3.LeaseID) bool {
 		isUsed := slices.ContainsFunc(slices.Collect(maps.Values(c.keys)), func(kv *mvccpb.KeyValue) bool { return kv.Lease == int64(id) })
 		isRevoked := slices.ContainsFunc(j.leaseLog, func(set leaseSet) bool {
 			return revision < set.Revision && set.Revision <= accident && !slices.Contains(set.IDs, id)
 		})
-		return isRevoked && !isUsed
+		if !j.isMixed || !isRevoked || isUsed {
+			return false
+		}
+		tr := j.traces(paths)
+		return !tr.showsLease(id, j.entries[revision])
 	}
 	j.end = revision
 	if wrong := j.wrongKeys(c.keys); len(wrong) > 0 {
@@ -226,7 +231,8 @@ func (j judge) revisionsWith(leases []clientv3.LeaseID) (revisions []int64) {
 	return revisions
 }
 
-// checkKept requires each key whose last record is on a page.
+// checkKept requires each key whose last record is on a page. If only a guess can choose between two copies of that
+// record, the key must have its revision, and be listed.
 func (j judge) checkKept(o outcome, tr traces) {
 	var dropped []string
 	for key, want := range j.stateAt(j.end).keys {
@@ -234,6 +240,10 @@ func (j judge) checkKept(o outcome, tr traces) {
 			continue
 		}
 		j.counts[countOnPage]++
+		isGuess := !tr.beyondDoubt[change{key, want.ModRevision}] && !tr.inWAL[j.entries[want.ModRevision]]
+		if isGuess && o.lists(key) && o.keys[key].GetModRevision() == want.ModRevision {
+			continue
+		}
 		hasRevision := j.hasStarted || o.keys[key].GetModRevision() == want.ModRevision
 		if !haveSameValue(o.keys[key], want) || !hasRevision {
 			dropped = append(dropped, key)

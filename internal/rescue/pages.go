@@ -15,13 +15,17 @@ import (
 type pages struct {
 	records []record // from all pages, by revision; equal copies are left out
 	trailer mvccdb.Trailer
+	extent
+	// hasUnreadablePage means that a page of the tree is lost or invalid.
+	hasUnreadablePage bool
+}
 
+// extent says which revisions a tree has.
+type extent struct {
 	// covered are the revisions between the holes of the tree. If the tree is from one commit, it has every record of
 	// these revisions that no compaction has removed.
 	covered spans
 	newest  int64 // the last revision in the tree
-	// hasUnreadablePage means that etcd cannot start with the tree.
-	hasUnreadablePage bool
 	// isMixed means that the tree has pages of other commits. Such a page can hide records without leaving a hole.
 	isMixed bool
 }
@@ -48,12 +52,12 @@ func (f *file) readPages(ctx context.Context) (err error) {
 		return err
 	}
 	for i, tree := range slices.Concat(f.Trees, f.found) {
-		if err := f.readTree(ctx, tree); err != nil {
+		isOlderCommit := i > 0 || len(f.Trees) == 0
+		f.extent, err = f.readTree(ctx, tree, isOlderCommit)
+		if err != nil {
 			return err
 		}
 		if f.newest > 0 {
-			isOlderCommit := i > 0 || len(f.Trees) == 0 // later commits may have reused its pages
-			f.isMixed = f.isMixed || isOlderCommit
 			break
 		}
 	}
@@ -154,12 +158,14 @@ func (f *file) placesOf(ctx context.Context, tree *mvccdb.DB) (all []place, err 
 }
 
 // readTree marks the records of a tree, and finds the revisions that it covers. A hole that is not blank, or that has
-// no damaged page at all, shows that the tree is mixed.
-func (f *file) readTree(ctx context.Context, tree *mvccdb.DB) error {
+// no damaged page at all, shows that the tree is mixed. An older commit counts as mixed, because later commits may have
+// reused its pages.
+func (f *file) readTree(ctx context.Context, tree *mvccdb.DB, isOlderCommit bool) (extent, error) {
 	places, err := f.placesOf(ctx, tree)
 	if err != nil {
-		return err
+		return extent{}, err
 	}
+	isMixed := isOlderCommit
 	compact := max(f.state.CompactRevision(), 1)
 	var covered spans
 	var previous mvccdb.Revision
@@ -169,9 +175,9 @@ func (f *file) readTree(ctx context.Context, tree *mvccdb.DB) error {
 		if p.record == damaged {
 			isBlank, err := f.IsBlank(p.page)
 			if err != nil {
-				return err
+				return extent{}, err
 			}
-			f.isMixed = f.isMixed || !isBlank
+			isMixed = isMixed || !isBlank
 			if !isInHole {
 				covered = covered.add(span{begin, max(previous.Main, p.first.Main) - 1})
 			}
@@ -184,7 +190,7 @@ func (f *file) readTree(ctx context.Context, tree *mvccdb.DB) error {
 		skipsRevisions := rec.rev.Main > compact && !isNext
 		if skipsRevisions && !isInHole {
 			covered = covered.add(span{begin, previous.Main - 1})
-			f.isMixed = true
+			isMixed = true
 		}
 		if skipsRevisions || isInHole {
 			begin = rec.rev.Main + min(rec.rev.Sub, 1) // the hole may have the beginning of this transaction
@@ -196,7 +202,5 @@ func (f *file) readTree(ctx context.Context, tree *mvccdb.DB) error {
 	if !isInHole {
 		covered = covered.add(span{begin, previous.Main})
 	}
-	f.covered = covered
-	f.newest = previous.Main
-	return nil
+	return extent{covered, previous.Main, isMixed}, nil
 }

@@ -154,7 +154,7 @@ func (p *proof) contradicts(rec, own *record) bool {
 	case rec.isTorn || isOwnFromWAL || p.base.isSummed:
 		return false
 	case rec.key != own.key || rec.isDeletion != own.isDeletion: // a free page can be from before a restore
-		return !rec.isLoose && !p.base.isConfirmed
+		return !rec.isLoose && !p.base.isConfirmed()
 	}
 	// These are two values of one old change, and nothing else knows the right one.
 	members := map[uint64]bool{}

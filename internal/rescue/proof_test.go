@@ -26,7 +26,7 @@ var (
 	cases     = flag.Int("rescue.cases", 0, "number of cases for each twin of TestLongRescueNeverClaimsMoreThanIsTrue")
 	firstSeed = flag.Int("rescue.seed", 0, "seed of the first case")
 	etcd34    = flag.String("rescue.etcd34", "", "path of etcd 3.4, for two more twins")
-	noBoot    = flag.Bool("rescue.only-results", false, "check the kind of each result, but do not start etcd with it")
+	noBoot    = flag.Bool("rescue.only-results", false, "read each result with bbolt, and do not start etcd with it")
 )
 
 func TestRescueNeverClaimsMoreThanIsTrue(t *testing.T) {
@@ -155,7 +155,11 @@ func damagesOfThree() []damage {
 	}}
 	combination := damage{"three members, random combination", "", func(c *trial) bool {
 		for member := 1; member <= c.random.IntN(3); member++ {
-			if k := c.addMember(member, lagging(c)); !k.withoutBeginning() || !k.combine() {
+			at := lagging(c)
+			if member == 2 && c.others[0].moment < c.moment { // a write is acknowledged only when two members have it
+				at = c.moment
+			}
+			if k := c.addMember(member, at); !k.withoutBeginning() || !k.combine() {
 				return false
 			}
 		}
@@ -231,8 +235,7 @@ func newTrial(w *twin, d damage, seed int) *trial {
 	return nil
 }
 
-func (c *trial) run(t *testing.T, want rescue.Result, booted map[[sha256.Size]byte]state) rescue.Result {
-	dir := t.TempDir()
+func (c *trial) writeSources(dir string) []rescue.Source {
 	sources := []rescue.Source{{Path: c.write(filepath.Join(dir, "first"))}}
 	for i, k := range c.others {
 		sources = append(sources, rescue.Source{Path: k.write(filepath.Join(dir, fmt.Sprint("member", i)))})
@@ -241,13 +244,19 @@ func (c *trial) run(t *testing.T, want rescue.Result, booted map[[sha256.Size]by
 		sources = append(sources, rescue.Source{Path: filepath.Join(dir, fmt.Sprint("backup", i))})
 		check(os.WriteFile(sources[len(sources)-1].Path, b, 0o600))
 	}
-	r, err := rescue.Run(t.Context(), sources, rescue.Options{Scratch: dir})
+	return sources
+}
+
+func (c *trial) run(t *testing.T, want rescue.Result, booted map[[sha256.Size]byte]state) rescue.Result {
+	dir := t.TempDir()
+	r, err := rescue.Run(t.Context(), c.writeSources(dir), rescue.Options{Scratch: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() {
 		check(r.Close())
 		if t.Failed() {
+			keep(t, func(folder string) { c.writeSources(folder) })
 			r.Losses = r.Losses[:min(len(r.Losses), 3)]
 			t.Logf("moment %d, index %d, purged %t: %s", c.moment, c.tree.index, c.isPurged, strings.ReplaceAll(fmt.Sprintf("%+v", r.Report), dir, ""))
 		}
@@ -264,21 +273,27 @@ func (c *trial) run(t *testing.T, want rescue.Result, booted map[[sha256.Size]by
 	if r.Result == rescue.Complete && r.Revision != c.truth.revision {
 		t.Errorf("UNTRUE: complete at revision %d, want %d", r.Revision, c.truth.revision)
 	}
-	if *noBoot {
-		return r.Result
-	}
 	snapshot := filepath.Join(dir, "rescued.db")
 	check(r.Keep(snapshot))
-	sum := sha256.Sum256(must(os.ReadFile(snapshot)))
-	if _, known := booted[sum]; !known {
-		booted[sum] = boot(t, c.etcd, snapshot)
-	}
-	if got := booted[sum]; got.revision != r.Revision {
+	if got := c.stateIn(t, snapshot, r.Revision, booted); got.revision != r.Revision {
 		t.Errorf("UNTRUE: etcd serves revision %d, but the report has %d", got.revision, r.Revision)
 	} else if untrue := c.compare(r.Report, got); untrue != "" {
 		t.Errorf("UNTRUE: %s: %s", r.Result, untrue)
 	}
 	return r.Result
+}
+
+// stateIn returns what etcd serves from a snapshot. With -rescue.only-results, bbolt reads only its keys and leases.
+func (c *trial) stateIn(t *testing.T, snapshot string, revision int64, booted map[[sha256.Size]byte]state) state {
+	if *noBoot {
+		stored := contentOf(snapshot)
+		return state{revision: revision, keys: stored.keys, leases: fmt.Sprint(stored.leases), auth: unreadAuth}
+	}
+	sum := sha256.Sum256(must(os.ReadFile(snapshot)))
+	if _, known := booted[sum]; !known {
+		booted[sum] = boot(t, c.etcd, snapshot)
+	}
+	return booted[sum]
 }
 
 // compare returns what is untrue about a report, or "".

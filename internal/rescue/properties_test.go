@@ -31,7 +31,7 @@ func newInquest(c *scene, counts map[string]int) *inquest {
 	q := &inquest{scene: c, outcomes: map[string]outcome{}}
 	q.judge = judge{
 		film: c.film, t: c.t, end: c.moment.revision, counts: counts,
-		checksSettings: true, hasStarted: c.starts, mayBeRefused: map[string]bool{}, read: map[string]traces{},
+		checksSettings: true, hasStarted: c.starts, isMixed: c.isMixed, mayBeRefused: map[string]bool{}, read: map[string]traces{},
 	}
 	q.dirs, q.others = c.write(c.t.TempDir())
 	for i, f := range c.further {
@@ -131,18 +131,37 @@ func (q *inquest) checkAdded(fewer, more []string) {
 	wrongBefore := q.wrongKeys(before.keys)
 	isNew := func(key string) bool { return !slices.Contains(wrongBefore, key) }
 	isExcused := func(key string) bool {
-		e := q.deletionAfter(key, after.keys[key].GetModRevision())
-		if e == nil || q.isReadable(tr, e) {
+		kept := change{key, after.keys[key].GetModRevision()}
+		e := q.deletionAfter(key, kept.revision)
+		if e == nil || q.isReadable(tr, e) || q.showsEnd(tr, kept) {
 			return false
 		}
+		isAdded := tr.onPage[kept] && !q.traces(fewer).onPage[kept]
 		isReported := after.lists(key) || after.hasLost(e.Kv.ModRevision)
-		return isNew(key) && isReported && tr.onPage[change{key, after.keys[key].GetModRevision()}]
+		return isNew(key) && isReported && isAdded
 	}
 	if wrongAfter := slices.DeleteFunc(q.wrongKeys(after.keys), isExcused); len(wrongAfter) > len(wrongBefore) {
 		count := len(wrongAfter)
 		added := slices.DeleteFunc(wrongAfter, func(key string) bool { return !isNew(key) })
 		q.fail("MORE WRONG", after, "%d keys are wrong, but %d with fewer sources: %s\n    before: %s", count, len(wrongBefore), q.describe(after, added), before)
 	}
+}
+
+// showsEnd reports whether readable bytes show that a record was replaced: a leaf lacks it, or a later write of its key
+// has certainly succeeded.
+func (q *inquest) showsEnd(tr traces, c change) bool {
+	for gap := range tr.gaps {
+		if q.scene.hasTrueLeaves && gap[0] < c.revision && c.revision < gap[1] {
+			return true
+		}
+	}
+	isLaterWrite := func(e *clientv3.Event) bool {
+		at := e.Kv.ModRevision
+		isLater := string(e.Kv.Key) == c.key && c.revision < at && at <= q.end
+		mayHaveFailed := e.IsCreate() && tr.isGuarded[q.entries[at]] && !tr.onPage[change{c.key, at}]
+		return isLater && q.isReadable(tr, e) && !mayHaveFailed
+	}
+	return q.stateAt(q.end).keys[c.key] != nil && slices.ContainsFunc(q.ledger, isLaterWrite)
 }
 
 // deletionAfter returns the last deletion of a key after a revision and before the accident, or nil.
@@ -258,7 +277,7 @@ func (q *inquest) checkRestore(dir string) {
 	if r.refusal != nil {
 		return
 	}
-	untrue := q.untruth(r.revision, r.content)
+	untrue := q.untruth(r.revision, r.content, dir)
 	if mayEndEarlier := c.mayLoseEnd || c.members > 1; r.revision < q.end && !mayEndEarlier {
 		untrue += " the last writes are missing"
 	}

@@ -170,7 +170,7 @@ func (r *reference) compareRecords(f *file) (equal int, isContradicted bool) {
 	return equal, isContradicted
 }
 
-// isUndoneIn reports whether a backup has a lower revision than the file of a member, and yet is no earlier state of it.
+// isUndoneIn reports whether a backup has a lower revision than the file of a member, and yet is not an earlier state of it.
 // It is then from before a restore. Its index is higher, or it lacks a record that the member still has from before it,
 // although compactions only remove records.
 func (f *file) isUndoneIn(member *file) bool {

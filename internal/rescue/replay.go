@@ -36,7 +36,7 @@ func (r *rescue) applySteps(ctx context.Context, a *replay.Applier, b *base) err
 		key      uint64
 		revision int64
 	}
-	needsConfirmation := b.isRestored || (b.followsHole && !b.isConfirmed && !b.isSummed)
+	needsConfirmation := b.isRestored || (b.followsHole && !b.isConfirmed() && !b.isSummed)
 	isMade := map[made]bool{}
 	met, missed := 0, 0
 	for _, s := range b.steps {

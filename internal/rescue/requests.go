@@ -111,7 +111,7 @@ func (f *follower) apply(s step, request raftlog.Request) {
 	if grant := request.V3.GetLeaseGrant(); grant != nil {
 		f.leases[grant.GetID()] = min(max(grant.GetTTL(), 1), math.MaxInt32)
 	}
-	if !mayWrite(request) {
+	if !canWrite(request) {
 		f.index = s.Index
 		return
 	}
@@ -131,7 +131,7 @@ func (f *follower) apply(s step, request raftlog.Request) {
 	// Without a record, a range or a lease can have had keys of which we know nothing.
 	mayHaveUnknownKeys := f.lastLost > 0 || e.at.first <= f.compacted
 	namesItsKey := len(request.Writes()) == 1 && len(request.Writes()[0].End) == 0
-	if mayHaveUnknownKeys && mayDelete(request) && !namesItsKey {
+	if mayHaveUnknownKeys && canDelete(request) && !namesItsKey {
 		changes = max(changes, unlikely)
 	}
 	switch {

@@ -220,7 +220,7 @@ func (r *rescue) recover(ctx context.Context) (*outcome, error) {
 		}
 		hasNewer := r.hasNewer(o)
 		prefersPartial := hasNewer && r.opts.Newest
-		if o.report.Revisions > 0 && !prefersPartial { // an empty database is no earlier state worth having
+		if o.report.Revisions > 0 && !prefersPartial { // an empty database would be true, but useless
 			r.Result = Earlier
 			r.HasNewer = hasNewer
 			r.explainEarlier(o)

@@ -301,7 +301,7 @@ func TestRulesOfBases(t *testing.T) {
 			s.accepts(s.withFreePages(s.file(s.tables().without("/a")), deleted))
 		}},
 
-		// checkOrder
+		// inOrder
 		{"an unfinished commit has reused a page of the previous one", func(s *stage) {
 			previous := s.tables()
 			s.put("/a")
@@ -488,13 +488,63 @@ func TestRulesOfPartialResults(t *testing.T) {
 			db := s.tables()
 			s.salvages("/first", s.directory(s.withFreePages(s.withLostLeaf(db.without("/first", "/a")), db)))
 		}},
-		// dropShifted
+		// isTooLow
 		{"etcd has started with hidden keys, and has created one again at too low a revision", func(s *stage) {
 			s.putOld("/a", "/b", "/c", "/hidden")
 			damaged := s.tables().without("/a", "/b", "/c", "/hidden")
 			s.update("/a", "/b", "/c", "/d", "/d")
 			s.putIf(hasRevision("/hidden", 0), "/hidden")
 			s.salvages("/d", s.directory(s.file(s.misapply(damaged))))
+		}},
+		// isOutlier in misplacement
+		{"etcd has applied entries again behind newer records, whose entries are lost", func(s *stage) {
+			s.put("/a", "/b", "/c", "/d")
+			early := s.tables()
+			s.put("/again")
+			short := s.image()
+			s.put(unreadable+"/1", unreadable+"/2", unreadable+"/3", "/newer")
+			damaged := s.tables().without("/b").at(early)
+			s.put("/free")
+			free := s.tables()
+			s.startWith(short)
+			s.salvages("/free", s.directory(s.withFreePages(s.file(s.misapply(damaged)), free)))
+		}},
+		// followsLooseOutlier in misplacement
+		{"etcd has created a hidden key again, and a free page has the true record of that revision", func(s *stage) {
+			s.putOld("/hidden", "/old")
+			s.put("/a", "/b", "/c")
+			damaged := s.tables().without("/hidden", "/old", "/b")
+			s.putIf(exists("/old"), "/d")
+			free := s.tables()
+			s.putIf(hasRevision("/hidden", 0), "/hidden")
+			s.put("/e", "/f")
+			s.salvages("/hidden", s.directory(s.withFreePages(s.file(s.misapply(damaged)), free)))
+		}},
+		// isDisproved
+		{"a leaf of another cluster has our keys at compacted revisions", func(s *stage) {
+			s.putOld("/kept", "/alive")
+			s.put("/a", "/b", "/c", "/gone")
+			s.do(clientv3.OpDelete("/gone"))
+			foreign := s.tables().renamed("/gone", "/alive").renamed("/c", "/kept")
+			s.put("/c", "/d")
+			s.compact()
+			dir := s.directory(s.withFreePages(s.file(s.tables().without("/b")), foreign))
+			s.salvages("/kept", dir)
+			s.salvages("/alive", dir)
+		}},
+		// the revision of a later record in listLostRevisions
+		{"the WAL has lost its end, and only a long value is left of it", func(s *stage) {
+			s.putFiller()
+			s.put("/a", "/b")
+			db, short := s.tables(), s.image()
+			s.put(unreadable + "/lost")
+			lost := s.now().revision
+			s.do(clientv3.OpPut("/long", strings.Repeat("long", 2000)))
+			free := s.tables().without(unreadable + "/lost")
+			s.startWith(short)
+			if o := s.rescues(rescue.Partial, s.directory(s.withFreePages(s.withLostLeaf(db), free.without(unreadable+"/1")))); !o.hasLost(lost) {
+				s.test.Errorf("revision %d is not reported as lost: %s", lost, o)
+			}
 		}},
 		// firstDisputedEntry
 		{"etcd has applied entries twice, and a put has a higher revision than the later deletion", func(s *stage) {

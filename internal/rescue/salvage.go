@@ -167,11 +167,12 @@ func (f *follower) listLostRevisions(hasMajority bool) {
 	for _, k := range f.keys {
 		f.end = max(f.end, k.revision)
 	}
-	// A later record that no entry puts shows that the WAL has lost its end. A deletion does not name its request, and a
-	// long value may be torn, so these show nothing.
+	// A record shows that the WAL has lost its end if the entries cannot reach its revision, or if no entry puts it. A
+	// deletion does not name its request, and a long value may be torn, so only their revisions count.
 	_, afterEntries := divide(f.records, f.bounds.first)
 	isUnrequested := func(rec record) bool { return !rec.isDeletion && !rec.isLong && !f.written.mayHavePut(&rec) }
-	hasLostItsEnd := f.history.tip.Index < f.lastKnownIndex() || slices.ContainsFunc(afterEntries, isUnrequested)
+	hasLaterRecord := f.recorded.last() > f.bounds.last || slices.ContainsFunc(afterEntries, isUnrequested)
+	hasLostItsEnd := f.history.tip.Index < f.lastKnownIndex() || hasLaterRecord
 	hasFollowedNoEntry := f.index == f.start.index
 	if hasLostItsEnd || hasFollowedNoEntry {
 		unseen := span{f.bounds.first + 1, f.end}
@@ -212,7 +213,7 @@ func (f *follower) collect() {
 		// version is in a lost revision.
 		mayBeLost := k.isRemoved && k.revisions.first < f.lastLost
 		k.passCompaction()
-		hasServedOtherValue := f.shifted[idOf([]byte(key))] > k.index && k.index > 0
+		hasServedOtherValue := f.replayed[idOf([]byte(key))] > k.index && k.index > 0
 		switch {
 		case k.isTorn:
 			f.lose(LostWrite, key)
@@ -274,7 +275,7 @@ func (s *salvage) setLeases(logged map[int64]int64) {
 func (s *salvage) applySettings(ctx context.Context, a *replay.Applier, steps []step) error {
 	steps = slices.DeleteFunc(slices.Clone(steps), func(st step) bool { return st.Index <= s.state.ConsistentIndex })
 	return eachRequest(ctx, steps, func(st step, request raftlog.Request) error {
-		if mayWrite(request) || request.V3.GetLeaseGrant() != nil || request.V3.GetCompaction() != nil {
+		if canWrite(request) || request.V3.GetLeaseGrant() != nil || request.V3.GetCompaction() != nil {
 			return nil
 		}
 		e, err := st.Load()

@@ -97,6 +97,11 @@ type scene struct {
 	hasWholeWAL bool // so a backup that it reaches makes the result complete
 	hasAllKeys  bool // the directories of all members together show each key
 	mayLoseEnd  bool // the last writes may have vanished without a trace
+	isMixed     bool // the files have blocks of different times
+	// hasTrueLeaves means that each leaf is from this cluster and from before the accident. If its neighbors lack a
+	// record, a compaction has removed it.
+	hasTrueLeaves bool
+
 	isFullDisk  bool
 	hasDiverged bool
 }
@@ -276,6 +281,7 @@ func diverge(c *scene) {
 func mix(combine func(*rand.Rand, []image) image) func(*scene) {
 	return func(c *scene) {
 		c.mayLoseEnd = true
+		c.isMixed = true
 		c.strikeAll(func(member int, _ image) image {
 			var images []image
 			for _, each := range c.frames[c.at-1-c.random.IntN(min(19, c.at)) : c.at+1] {
@@ -308,6 +314,7 @@ func losePages(part func(*rand.Rand, []byte) []byte) func(*scene) {
 			c.goTo(f)
 		}
 		c.hasWholeWAL = true
+		c.hasTrueLeaves = c.film == c.series[purged]
 		c.strikeAll(func(_ int, m image) image {
 			db := m[database].bytes()
 			clear(part(c.random, db))

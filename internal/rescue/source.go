@@ -54,7 +54,7 @@ type file struct {
 	found       []*mvccdb.DB  // the newest trees that no meta page names, if a meta page is lost
 }
 
-// open opens a source. Damage is no error.
+// open opens a source. Damage is not an error.
 func open(ctx context.Context, from Source, lock func(*os.File) error) (_ *source, err error) {
 	s := &source{path: from.Path, lock: lock}
 	defer func() {

@@ -47,6 +47,14 @@ func (all spans) from(revision int64) spans {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].last >= revision }):]
 }
 
+// before returns the part of the set that is below a revision.
+func (all spans) before(revision int64) (part spans) {
+	for _, s := range all {
+		part = part.add(span{s.first, min(s.last, revision-1)})
+	}
+	return part
+}
+
 // contain reports whether the set has all revisions of a range.
 func (all spans) contain(s span) bool {
 	rest := all.from(s.last)

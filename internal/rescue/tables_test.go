@@ -74,7 +74,12 @@ func (db tables) torn(key string) tables {
 
 // foreign returns tables in which a record of another cluster has replaced the last one of a key.
 func (db tables) foreign(key string) tables {
-	return db.changed(key, func(kv *mvccpb.KeyValue) { kv.Key = []byte("/foreign") })
+	return db.renamed(key, "/foreign")
+}
+
+// renamed returns tables in which the last record of a key is one of another key.
+func (db tables) renamed(key, other string) tables {
+	return db.changed(key, func(kv *mvccpb.KeyValue) { kv.Key = []byte(other) })
 }
 
 // at returns tables with the index and the term of other ones. Two clusters with the same flags count from the same start.

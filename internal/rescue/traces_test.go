@@ -38,13 +38,40 @@ type traces struct {
 	onPage map[change]bool
 	inWAL  map[uint64]bool // indexes of entries that can change keys
 	last   int64           // the last revision with any trace
+
+	intact    map[uint64]bool             // indexes of all entries
+	isGuarded map[uint64]bool             // indexes of transactions, which may have failed
+	granted   map[clientv3.LeaseID]uint64 // the index of each grant
+	gaps      map[[2]int64]bool           // the revisions of true records that are neighbors in a leaf
+	// beyondDoubt are the changes with a true value that has no torn copy at the same place of another leaf. An overflow
+	// page has no header, so nothing shows which one of two such copies is torn.
+	beyondDoubt map[change]bool
 }
 
-func newTraces() traces { return traces{onPage: map[change]bool{}, inWAL: map[uint64]bool{}} }
+func newTraces() traces {
+	return traces{
+		onPage: map[change]bool{}, inWAL: map[uint64]bool{}, intact: map[uint64]bool{}, isGuarded: map[uint64]bool{},
+		granted: map[clientv3.LeaseID]uint64{}, gaps: map[[2]int64]bool{}, beyondDoubt: map[change]bool{},
+	}
+}
+
+// showsLease reports whether the grant of a lease is readable, and each entry from there up to an index.
+func (tr *traces) showsLease(id clientv3.LeaseID, until uint64) bool {
+	index, isGranted := tr.granted[id]
+	for isGranted && index <= until && tr.intact[index] {
+		index++
+	}
+	return isGranted && index > until
+}
 
 func (tr *traces) add(other traces) {
 	maps.Copy(tr.onPage, other.onPage)
 	maps.Copy(tr.inWAL, other.inWAL)
+	maps.Copy(tr.intact, other.intact)
+	maps.Copy(tr.isGuarded, other.isGuarded)
+	maps.Copy(tr.granted, other.granted)
+	maps.Copy(tr.gaps, other.gaps)
+	maps.Copy(tr.beyondDoubt, other.beyondDoubt)
 	tr.last = max(tr.last, other.last)
 }
 
@@ -59,18 +86,13 @@ func (f *film) tracesIn(path string, end int64) traces {
 	if err != nil {
 		db = files[database].bytes()
 	}
-	eachStored(db, func(c change, value []byte) {
-		if want, isTrue := values[c]; isTrue && bytes.Equal(value, want) {
-			tr.onPage[c] = true
-			tr.last = max(tr.last, c.revision)
-		}
-	})
+	tr.addPages(db, values)
 	for name, b := range files {
 		if !matches("wal/*.wal", name) {
 			continue
 		}
 		segment := b.bytes()
-		eachWrite(segment, func(index uint64) { tr.inWAL[index] = true })
+		eachEntry(segment, tr.addEntry)
 		for _, e := range slices.Backward(f.ledger) {
 			at := e.Kv.ModRevision - 1 // the record of the last value may be incomplete
 			isNews, isUnique := at > tr.last && at < end, len(e.Kv.Value) > 50
@@ -82,8 +104,55 @@ func (f *film) tracesIn(path string, end int64) traces {
 	return tr
 }
 
-// eachWrite visits the intact entries of a segment that can change keys.
-func eachWrite(segment []byte, visit func(index uint64)) {
+// addPages adds the records of a database, given the true values.
+func (tr *traces) addPages(db []byte, values map[change][]byte) {
+	type place struct {
+		change
+		offset int
+	}
+	isTrueAt, isTornAt := map[place]bool{}, map[place]bool{}
+	var previous storedRecord // the last true one
+	eachStored(db, func(r storedRecord) {
+		want, isOfLedger := values[r.change]
+		at := place{r.change, r.valueAt % pageSize}
+		if !isOfLedger || !bytes.Equal(r.value, want) {
+			isTornAt[at] = true
+			return
+		}
+		isTrueAt[at] = true
+		tr.onPage[r.change] = true
+		tr.last = max(tr.last, r.revision)
+		if r.headerAt == previous.headerAt+16 {
+			tr.gaps[[2]int64{previous.revision, r.revision}] = true
+		}
+		previous = r
+	})
+	for at := range isTrueAt {
+		if !isTornAt[at] {
+			tr.beyondDoubt[at.change] = true
+		}
+	}
+}
+
+func (tr *traces) addEntry(e *raftpb.Entry) {
+	tr.intact[e.GetIndex()] = true
+	r := new(pb.InternalRaftRequest)
+	if e.GetType() != raftpb.EntryNormal || proto.Unmarshal(e.GetData(), r) != nil {
+		return
+	}
+	if slices.Contains([]bool{r.Put != nil, r.DeleteRange != nil, r.Txn != nil, r.LeaseRevoke != nil}, true) {
+		tr.inWAL[e.GetIndex()] = true
+	}
+	if r.Txn != nil {
+		tr.isGuarded[e.GetIndex()] = true
+	}
+	if r.LeaseGrant != nil {
+		tr.granted[clientv3.LeaseID(r.LeaseGrant.GetID())] = e.GetIndex()
+	}
+}
+
+// eachEntry visits the intact entries of a segment.
+func eachEntry(segment []byte, visit func(*raftpb.Entry)) {
 	table, sum := crc32.MakeTable(crc32.Castagnoli), uint32(0)
 	for at := 0; at+8 <= len(segment); at += 8 {
 		size := int(order.Uint64(segment[at:]) & (1<<56 - 1))
@@ -97,25 +166,22 @@ func eachWrite(segment []byte, visit func(index uint64)) {
 		isIntact := crc32.Update(sum, table, rec.Data) == rec.GetCrc()
 		if e := new(raftpb.Entry); isIntact && rec.GetType() == wal.EntryType {
 			check(proto.Unmarshal(rec.Data, e))
-			if canChangeKeys(e) {
-				visit(e.GetIndex())
-			}
+			visit(e)
 		}
 		sum = rec.GetCrc()
 		at += (size + 7) / 8 * 8
 	}
 }
 
-func canChangeKeys(e *raftpb.Entry) bool {
-	r := new(pb.InternalRaftRequest)
-	if e.GetType() != raftpb.EntryNormal || proto.Unmarshal(e.GetData(), r) != nil {
-		return false
-	}
-	return slices.Contains([]bool{r.Put != nil, r.DeleteRange != nil, r.Txn != nil, r.LeaseRevoke != nil}, true)
+// storedRecord is a record in a leaf.
+type storedRecord struct {
+	change
+	value             []byte
+	headerAt, valueAt int // offsets in the file
 }
 
 // eachStored visits the records of every leaf that no other page has overwritten up to their end.
-func eachStored(db []byte, visit func(change, []byte)) {
+func eachStored(db []byte, visit func(storedRecord)) {
 	begins := func(at int) bool { return order.Uint64(db[at:]) == uint64(at/pageSize) }
 	for at := 2 * pageSize; at+pageSize <= len(db); at += pageSize {
 		if !begins(at) || db[at+8] != 2 {
@@ -134,7 +200,7 @@ func eachStored(db []byte, visit func(change, []byte)) {
 			value := key + int(order.Uint32(db[e+8:]))
 			end, kv := value+int(order.Uint32(db[e+12:])), new(mvccpb.KeyValue)
 			if end <= limit && value-key >= 17 && proto.Unmarshal(db[value:end], kv) == nil {
-				visit(change{string(kv.Key), int64(binary.BigEndian.Uint64(db[key:]))}, kv.Value)
+				visit(storedRecord{change{string(kv.Key), int64(binary.BigEndian.Uint64(db[key:]))}, kv.Value, e, value})
 			}
 		}
 	}

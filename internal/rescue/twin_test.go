@@ -66,7 +66,13 @@ type state struct {
 	auth     string
 }
 
+// unreadAuth stands for users and roles that are not compared.
+const unreadAuth = "unread"
+
 func (s state) difference(want state) string {
+	if s.auth == unreadAuth {
+		s.auth = want.auth
+	}
 	if s.revision != want.revision || s.leases != want.leases || s.auth != want.auth || len(s.keys) != len(want.keys) {
 		return fmt.Sprintf("revision %d, %d keys, leases %x, auth %x; want %d, %d, %x, %x", s.revision, len(s.keys), short(s.leases), short(s.auth),
 			want.revision, len(want.keys), short(want.leases), short(want.auth))
