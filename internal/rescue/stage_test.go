@@ -1,10 +1,12 @@
 package rescue_test
 
 import (
+	"context"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,6 +65,19 @@ func perform(t *testing.T, etcd string, rules []rule) {
 func (s *stage) run() {
 	s.start(0)
 	s.root[0] = connect(s.t, s.running[0], s.clients[0], "root")
+	s.running[0].Await(s.hasClusterVersion)
+}
+
+// hasClusterVersion reports whether etcd has set the version of the cluster. It adds that entry in the background, and
+// the rescue does not believe the term in a database without it.
+func (s *stage) hasClusterVersion(ctx context.Context) bool {
+	response, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.clients[0]+"/version", http.NoBody)))
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	answer, _ := io.ReadAll(response.Body) // a part of it says no
+	return strings.Contains(string(answer), `"etcdcluster":"3.`)
 }
 
 func (s *stage) reset() {

@@ -105,7 +105,7 @@ func TestLongTheAdviceOfHealthWorksWhenItIsPrinted(t *testing.T) {
 // The only member of a cluster is defragmented only after a question, however it is selected.
 func TestDefragmentingTheOnlyMemberAsks(t *testing.T) {
 	t.Parallel()
-	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	endpoint := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0] // embedded servers would show each other's defragmentations
 	for _, flags := range []string{"--all", "--members m1"} {
 		term := pty.Start(t, 200, clitest.Program(t, "etcdkit", endpoint, "defrag-all "+flags))
 		term.Wait("serves no requests")

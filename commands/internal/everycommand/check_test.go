@@ -14,7 +14,7 @@ import (
 // live cluster larger, for good.
 func TestCheckLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	c := etcdtest.Start(t, embedded.Options{Members: 3})
+	c := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}) // embedded servers would show each other's defragmentations
 	endpoints := "--endpoints=" + strings.Join(c.Endpoints(), ",")
 	_, stdout, stderr := clitest.Run(t, "etcdkit", "check", "perf", "--duration=2s", "-w", "json", endpoints)
 	var result struct {

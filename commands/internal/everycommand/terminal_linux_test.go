@@ -230,7 +230,7 @@ func TestAnArchiveShowsHowFarItIs(t *testing.T) {
 // A load test redraws one line. Its hint names this program.
 func TestALoadTestDoesNotFloodTheTerminal(t *testing.T) {
 	t.Parallel()
-	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	endpoint := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0] // embedded servers would show each other's defragmentations
 	term := pty.Start(t, 80, clitest.Program(t, "etcdkit", endpoint, "check perf --duration 3s"))
 	term.Wait("database size")
 	term.End()
@@ -273,7 +273,7 @@ func TestGetNamesTheCommandThatDecodesAnObject(t *testing.T) {
 
 func TestATerminalGetsNamesAndRevisions(t *testing.T) {
 	t.Parallel()
-	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	endpoint := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0] // embedded servers would show each other's defragmentations
 	if _, err := etcdtest.Client(t, endpoint).Put(t.Context(), "/registry/pods/shop/web", "k8s\x00\x0a"); err != nil {
 		t.Fatal(err)
 	}
