@@ -280,6 +280,7 @@ func TestDiscoverFindsNothing(t *testing.T) {
 		"on a worker of a k3s cluster": node("var/lib/rancher/k3s/agent/client-ca.crt"),
 		"in a person's process":        node(process("7", "1000", "etcd --data-dir /srv/e")...),
 		"in an experiment":             node(process("7", "0", "etcd --data-dir /tmp/e")...),
+		"in a process that is ending":  node(append(process("7", "0", "etcd --data-dir /tmp/e"), "proc/7/cmdline\n")...),
 		"in a proxy":                   node(process("7", "0", "etcd grpc-proxy start")...),
 		"in another network":           node(append(process("7", "0", "etcd --data-dir /srv/e"), "proc/7/ns/net -> net:[2]")...),
 		"if a tunnel has the default port": node(append(process("7", "0", "etcd --data-dir /srv/e --listen-client-urls http://127.0.0.1:4001"),

@@ -69,7 +69,11 @@ func (h *host) isService(dir string) bool {
 
 // flagsOf returns the flags of a process, or nil if it is a proxy or an experiment.
 func (h *host) flagsOf(dir, program string) Settings {
-	args := strings.Split(strings.TrimSuffix(h.text(dir+"/cmdline"), "\x00"), "\x00")[1:]
+	line := h.text(dir + "/cmdline")
+	if line == "" { // the process is just starting or ending, so its flags are unknown, and not the defaults
+		return nil
+	}
+	args := strings.Split(strings.TrimSuffix(line, "\x00"), "\x00")[1:]
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") { // grpc-proxy, gateway
 		return nil
 	}
