@@ -87,12 +87,12 @@ func (f *follower) allows(e entry, change effect) chance {
 		allowed = chanceOf(k.exists(), k.exists() && f.isCurrent(k))
 	}
 	id := change.put.GetLease()
-	ttl, isLogged := f.leases[id]
+	logged, isLogged := f.leases[id]
 	switch {
 	case id == 0:
 		return allowed
-	case isLogged: // a later grant may be of the same ID
-		return min(allowed, chanceOf(ttl != revokedTTL, f.written.granted[id] <= e.Index))
+	case isLogged: // a missing entry may have revoked it, or granted its ID again
+		return min(allowed, chanceOf(logged.ttl != revokedTTL, f.lastMissing < logged.index))
 	case f.buckets.hasLease(id) && f.written.granted[id] == 0:
 		return min(allowed, chanceOf(true, f.lastMissing <= f.state.ConsistentIndex))
 	}

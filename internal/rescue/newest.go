@@ -172,15 +172,20 @@ func (s *salvage) firstDisputedEntry() uint64 {
 		return d.index
 	}
 	for copies := range eachRevision(s.records) {
-		var entries []uint64
-		for i := range copies {
-			if index := s.written.onlyPutOf(&copies[i]); index > 0 {
-				entries = append(entries, index)
-			}
-		}
-		if len(entries) > 1 && slices.Min(entries) != slices.Max(entries) {
-			return slices.Min(entries)
+		if entries := s.written.entriesOf(copies, s.files...); len(entries) > 1 {
+			return entries[0]
 		}
 	}
 	return 0
+}
+
+// entriesOf returns the entries, in their order, that are known to have made the records in some files.
+func (w *written) entriesOf(records []record, files ...*file) (entries []uint64) {
+	for i := range records {
+		if index := w.onlyPutOf(&records[i]); index > 0 && slices.Contains(files, records[i].file) {
+			entries = append(entries, index)
+		}
+	}
+	slices.Sort(entries)
+	return slices.Compact(entries)
 }

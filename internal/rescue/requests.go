@@ -13,6 +13,12 @@ import (
 // revokedTTL is the time to live of a lease that an entry has revoked.
 const revokedTTL = -1
 
+// loggedLease is the last grant or revocation of a lease.
+type loggedLease struct {
+	ttl   int64
+	index uint64
+}
+
 // follower applies the requests of the WAL to the tracks of the keys. A request matters only if it may be later than the
 // newest record of its key, and if the sound files do not show that it has failed.
 type follower struct {
@@ -21,7 +27,7 @@ type follower struct {
 	keys   map[string]*track
 	names  []string                  // the keys in their order
 	leased map[int64]map[string]bool // the keys that have had a lease
-	leases map[int64]int64           // the time to live of the leases that entries grant or revoke
+	leases map[int64]loggedLease     // the leases that entries grant or revoke
 
 	disputedFrom uint64 // see firstDisputedEntry
 	lastLost     int64  // the highest revision so far of which neither a record nor an entry is left
@@ -31,7 +37,7 @@ type follower struct {
 
 // follow returns the tracks of all keys after some steps.
 func (s *salvage) follow(ctx context.Context, steps []step) (_ *follower, err error) {
-	f := &follower{salvage: s, leased: map[int64]map[string]bool{}, leases: map[int64]int64{}, disputedFrom: s.firstDisputedEntry()}
+	f := &follower{salvage: s, leased: map[int64]map[string]bool{}, leases: map[int64]loggedLease{}, disputedFrom: s.firstDisputedEntry()}
 	f.clock = clock{index: s.start.index, bounds: only(s.start.revision), anchors: s.anchors}
 	f.keys, err = s.readNewestRecords()
 	if err != nil {
@@ -109,7 +115,7 @@ type entry struct {
 // apply applies one entry to the keys, the leases and the clock.
 func (f *follower) apply(s step, request raftlog.Request) {
 	if grant := request.V3.GetLeaseGrant(); grant != nil {
-		f.leases[grant.GetID()] = min(max(grant.GetTTL(), 1), math.MaxInt32)
+		f.leases[grant.GetID()] = loggedLease{min(max(grant.GetTTL(), 1), math.MaxInt32), s.Index}
 	}
 	if !canWrite(request) {
 		f.index = s.Index
@@ -142,7 +148,7 @@ func (f *follower) apply(s step, request raftlog.Request) {
 	}
 	f.advance(s.Index, e.at, changes)
 	if revoke := request.V3.GetLeaseRevoke(); revoke != nil && f.gate.accepts(s.Index, request) >= likely {
-		f.leases[revoke.GetID()] = revokedTTL
+		f.leases[revoke.GetID()] = loggedLease{revokedTTL, s.Index}
 	}
 }
 
@@ -162,8 +168,11 @@ func (f *follower) recordMadeBy(e entry, request raftlog.Request) *record {
 			if w.Put == nil {
 				return rec.isDeletion && (len(w.End) > 0 || idOf(w.Key) == rec.key)
 			}
-			isUnrequested := idOf(w.Key) == rec.key && !f.written.hasPut(rec) // it is torn, or the put keeps the value
-			return !rec.isDeletion && (isUnrequested || hashOf(w.Key, w.Put.GetValue()) == rec.hash)
+			keepsOlderValue := w.Put.GetIgnoreValue() && f.written.puts[rec.hash].First < e.Index
+			if mayBeTorn := !f.written.hasPut(rec); mayBeTorn || keepsOlderValue {
+				return !rec.isDeletion && idOf(w.Key) == rec.key
+			}
+			return hashOf(w.Key, w.Put.GetValue()) == rec.hash
 		}
 		isRevoked := rec.isDeletion && request.V3.GetLeaseRevoke() != nil
 		if isRevoked || slices.ContainsFunc(writes, isAskedFor) {

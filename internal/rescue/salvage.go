@@ -248,12 +248,12 @@ func (f *follower) listUnapplied(ctx context.Context, applied []step) error {
 }
 
 // setLeases applies the grants and revocations of the WAL, and adds the leases that keys need.
-func (s *salvage) setLeases(logged map[int64]int64) {
-	for id, ttl := range logged {
-		if ttl == revokedTTL {
+func (s *salvage) setLeases(logged map[int64]loggedLease) {
+	for id, lease := range logged {
+		if lease.ttl == revokedTTL {
 			delete(s.buckets[mvccdb.LeaseBucket], leaseKey(id))
 		} else if !s.buckets.hasLease(id) {
-			s.buckets.addLease(id, ttl)
+			s.buckets.addLease(id, lease.ttl)
 		}
 	}
 	orphans := map[int64]bool{}
