@@ -257,6 +257,7 @@ func TestRulesOfRivalRecords(t *testing.T) {
 				s.put("/long")
 			})
 			s.do(longPutOf("/long", "true"))
+			s.salvageOf(s.tables().torn("/long")).guesses("/long").doubts("/long")
 			s.do(when(failsUnseen(), longPutOf("/long", "fail")))
 			s.salvageOf(s.tables().torn("/long")).guesses("/long").doubts("/long")
 		}},
@@ -281,6 +282,33 @@ func TestRulesOfRivalRecords(t *testing.T) {
 			s.remove("/c")
 			s.put("/d", "/e", "/f", "/g")
 			s.salvageFrom(s.directory(s.ruined(s.misapply(damaged), free))).doubts("/a", "/b", "/c")
+		}},
+		// the copies with a checksum or a request in bestCopies
+		{"the same, and only a free page has the writes that have failed the second time", func(s *ruin) {
+			s.put("/deleted")
+			before := s.tables()
+			s.putIf(holdsUnseen(), "/a")
+			s.do(when(holdsUnseen(), clientv3.OpDelete("/deleted")))
+			s.putIf(holdsUnseen(), "/b")
+			later := []string{"/c", "/d", "/e"}
+			s.put(later...)
+			db := s.tables()
+			replayed := db.without("/a", "/b").withRecordsOf("/deleted", before)
+			for _, key := range later {
+				replayed = replayed.shiftedBy(key, -3)
+			}
+			s.salvageOf(replayed, db.justKeys("/a", "/deleted", "/b")).guesses("/a", "/deleted", "/b")
+		}},
+		// the divergence in firstDisputedEntry
+		{"two members have started with hidden keys, have diverged, and have both created one again", func(s *ruin) {
+			s.putOld("/x", "/y", "/z", "/hidden")
+			damaged := s.tables().without("/x", "/y", "/z", "/hidden")
+			s.put("/a", "/b")
+			s.putIf(hasRevision("/hidden", 0), "/hidden")
+			s.update("/x", "/y", "/z")
+			db := s.misapply(damaged).ofThree()
+			other := db.without("/a").shiftedBy("/b", -1).shiftedBy("/hidden", -1)
+			s.salvageFrom(s.directory(s.file(db)), s.directoryOf(1, s.file(other))).doubts("/hidden")
 		}},
 		// the losers of a divergence in newSalvage
 		{"a member has diverged, and has lost a leaf", func(s *ruin) {
@@ -350,7 +378,7 @@ func TestRulesOfReportedLosses(t *testing.T) {
 			o := judge{t: s.test}.run(rescue.Options{}, withoutWAL(s.directory(s.ruined(db))))
 			salvaged{o, s.stage}.require(o.hasLost(s.revisionOf(unreadable)), "it does not report the lost revision")
 		}},
-		// hasLostItsEnd; hasMajority
+		// hasMajority in listLostRevisions, and a hole without a WAL
 		{"the WAL is lost, or those of the other members are", func(s *ruin) {
 			s.salvageOf(s.tables().ofThree()).reportsLost(after(s.now().revision))
 			s.withoutRecords(func() { s.put(unreadable) })
@@ -368,6 +396,19 @@ func TestRulesOfReportedLosses(t *testing.T) {
 			db, dir := s.tables(), s.directory(nil)
 			s.put("/b")
 			s.salvageFrom(withRuinedDatabase(dir, s.ruined(db, s.tables().justKeys("/b")))).reportsLost(after(s.now().revision))
+		}},
+		// the index of the database in hasLostItsEnd
+		{"the WAL has lost its end, and only a deletion is left of it", func(s *ruin) {
+			s.withoutRecords(func() {
+				s.putIf(failsUnseen(), "/blur")
+				s.putIf(failsUnseen(), "/blur")
+				s.put("/a")
+			})
+			dir := s.directory(nil)
+			s.withoutRecords(func() { s.put(unreadable) })
+			s.remove("/first")
+			r := s.salvageFrom(withRuinedDatabase(dir, s.ruined(s.tables())))
+			r.require(r.hasLost(s.revisionOf(unreadable)), "it does not report the lost revision")
 		}},
 		// the steps in plan; listUnapplied
 		{"one member of three is left, and its last put is not committed", func(s *ruin) {
