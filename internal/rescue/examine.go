@@ -72,7 +72,8 @@ func examine(ctx context.Context, f *file, tree *mvccdb.DB, h *history, w *writt
 	e.revision = report.Revision
 	e.oldest = report.First
 	e.newest = report.Last
-	if e.verdict = verdictOnPages(report, c); !e.isBase() {
+	e.verdict = verdictOnPages(report, c)
+	if !e.isBase() {
 		return e, nil
 	}
 	e.followsHole = h.hasHoleBefore(window, e.index)
