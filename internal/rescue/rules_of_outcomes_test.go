@@ -128,7 +128,7 @@ func TestRulesOfReplayedKeys(t *testing.T) {
 	})
 }
 
-func TestRulesOfRivalRecords(t *testing.T) {
+func TestRulesOfContradictions(t *testing.T) {
 	t.Parallel()
 	performWithVersion(t, reference.Path(t, reference.Etcd37), []rule{
 		// the revision of the compaction in checkRevisions
