@@ -133,7 +133,9 @@ func (c *comparison) checkRecentPuts(context.Context) (string, error) {
 			}
 		case anchors < enough: // the record may be older than the window
 		case c.isInWindow(put), c.written.kept[put.key]: // several entries may have made it
-		case c.written.sizes[sized{put.key, put.size}]: // it is torn, or only an entry after the index puts it
+		case c.written.hasPut(&put.record): // only an entry after the index puts it, so its page was reused
+			return c.notWritten(put), nil
+		case c.written.sizes[sized{put.key, put.size}]: // an entry puts other bytes of this size, so it is torn
 			return c.notWritten(put), nil
 		default:
 			unrequested = put
@@ -148,12 +150,10 @@ func (c *comparison) checkRecentPuts(context.Context) (string, error) {
 // anchorOf returns the only entry of the window that can have made a put, or 0.
 //
 // A request can repeat a value from before the window. So only the last record with that value counts. And an entry makes
-// at most one revision, so it cannot have made a record that is further from the end of the tree than the entry is. If
-// the last leaf is from a later commit, the tree ends with an entry after its index.
+// at most one revision, so it cannot have made a record that is further from the end of the tree than the entry is.
 func (c *comparison) anchorOf(put *change) uint64 {
 	index := c.written.onlyPutOf(&put.record)
-	end := max(c.index, c.written.puts[c.recent[len(c.recent)-1].hash].First)
-	isTooOld := c.lastWithValue[put.hash] > put.rev.Main || c.revision-put.rev.Main > int64(end-index)
+	isTooOld := c.lastWithValue[put.hash] > put.rev.Main || c.revision-put.rev.Main > int64(c.index-index)
 	if !c.isInWindow(put) || isTooOld {
 		return 0
 	}
@@ -349,8 +349,7 @@ func (c *comparison) checkReads(ctx context.Context) (string, error) {
 	return "", err
 }
 
-// idleWrites returns the writes of the window that certainly follow the last change of the tree. It leaves out the
-// revocations of leases, because a client may have granted the same ID again.
+// idleWrites returns the writes of the window that certainly follow the last change of the tree.
 func (c *comparison) idleWrites(ctx context.Context) (idle []step, err error) {
 	var last change
 	if n := len(c.recent); n > 0 {
@@ -366,7 +365,7 @@ func (c *comparison) idleWrites(ctx context.Context) (idle []step, err error) {
 		case s.Index <= c.written.puts[last.hash].Last, c.written.switchesBetween(s.Index, c.index):
 		case endsWithDeletion && canDelete(request):
 			idle = nil
-		case len(request.Writes()) > 0:
+		case canWrite(request):
 			idle = append(idle, s)
 		}
 		return nil

@@ -69,7 +69,7 @@ func (s *salvage) findCoverage(ctx context.Context, refuted []*file) (c coverage
 		}
 	}
 	c.recorded = recordedIn(s.records, s.files)
-	c.explained = union(c.explained, c.known, c.recorded)
+	c.explained = union(c.explained, c.known, wholeIn(s.records))
 	c.known = union(c.known, c.emptied)
 	c.settled = union(c.known, recordedIn(s.records, c.sound))
 	return c, nil
@@ -92,6 +92,21 @@ func recordedIn(records []record, files []*file) (all spans) {
 		if rec := &records[i]; rec.rev.Sub == 0 && slices.Contains(files, rec.file) {
 			all = all.add(only(rec.rev.Main))
 		}
+	}
+	return all
+}
+
+// wholeIn returns the revisions of which all records were probably read. One request can delete many keys, so a deletion
+// before a hole may be continued in it.
+func wholeIn(records []record) (all spans) {
+	for len(records) > 0 {
+		first := records[0].rev
+		own, rest := divide(records, first.Main)
+		precedesHole := len(rest) == 0 || rest[0].rev.Main > first.Main+1
+		if mayContinue := precedesHole && own[len(own)-1].isDeletion; first.Sub == 0 && !mayContinue {
+			all = all.add(only(first.Main))
+		}
+		records = rest
 	}
 	return all
 }

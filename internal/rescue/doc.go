@@ -1,7 +1,7 @@
 /*
 Package rescue judges the data directories of an etcd cluster, and recovers a snapshot from damaged ones. It changes
 none of its sources. [Run] recovers a snapshot. [Judge] asks only whether one directory can be used as it is.
-rules_test.go has the smallest accident that needs each rule.
+The files rules*_test.go have the smallest accident that needs each rule.
 
 # The problem
 

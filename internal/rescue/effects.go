@@ -170,6 +170,11 @@ func (f *follower) holds(e entry, c *pb.Compare) odds {
 	if c.GetResult() == pb.Compare_EQUAL && c.GetModRevision() > 0 {
 		return f.hasRevision(e, k, c.GetModRevision())
 	}
+	// A record that a compaction has removed was replaced. If no client expects it, that has probably happened before the WAL.
+	if k.index == 0 && k.isRemoved && !f.written.wasRead(k.start) {
+		guess := chanceOf(new(track).compare(c) >= likely, false)
+		return odds{guess, guess}
+	}
 	result := k.compare(c)
 	if isBeforeRecord := k.index == 0 && e.at.first <= k.startRevision(); isBeforeRecord { // the track does not go back so far
 		guess := chanceOf(result >= likely, false)

@@ -62,6 +62,9 @@ func (s *salvage) readNewestRecords() (map[string]*track, error) {
 				return nil, err
 			}
 			key := string(stored.Key)
+			if rec.isDeletion {
+				s.deletedKeys[rec.key] = key
+			}
 			if key == "" || s.isDisproved(keys[key], rec, &stored) { // a restore with a bump adds a record without a key
 				continue
 			}

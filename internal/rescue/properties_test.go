@@ -136,9 +136,12 @@ func (q *inquest) checkAdded(fewer, more []string) {
 		if e == nil || q.isReadable(tr, e) || q.showsEnd(tr, kept) {
 			return false
 		}
-		isAdded := tr.onPage[kept] && !q.traces(fewer).onPage[kept]
+		hasKept := func(path string) bool { return q.tracesIn(path, q.end).onPage[kept] } // also if it may be refused
 		isReported := after.lists(key) || after.hasLost(e.Kv.ModRevision)
-		return isNew(key) && isReported && isAdded
+		if !isNew(key) || !isReported {
+			return false
+		}
+		return slices.ContainsFunc(more, hasKept) && !slices.ContainsFunc(fewer, hasKept)
 	}
 	if wrongAfter := slices.DeleteFunc(q.wrongKeys(after.keys), isExcused); len(wrongAfter) > len(wrongBefore) {
 		count := len(wrongAfter)

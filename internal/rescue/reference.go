@@ -149,19 +149,21 @@ func (r *reference) hasPutOfWAL(f *file) bool {
 
 // compareRecords counts the records that a file shares with the members, and reports whether they contradict it.
 //
-// Two trees of one history have the same change at each revision. A loose record shows no contradiction, because a
-// restore keeps the free pages of the old cluster. Neither does a long value that differs, because it may be torn.
+// Two trees of one history have the same change at each revision. A loose record shows a contradiction only if an entry
+// puts it, because a restore keeps the free pages of the old cluster. A long value that differs shows none, because it
+// may be torn.
 func (r *reference) compareRecords(f *file) (equal int, isContradicted bool) {
 	for _, member := range r.files {
 		for i := range member.records {
 			rec := &member.records[i]
 			for _, same := range copiesOf(f.records, rec.rev) {
-				areInTrees := !rec.isLoose && !same.isLoose
-				mayBeTorn := rec.key == same.key && (rec.isLong || same.isLong)
+				isOfHistory := !rec.isLoose || r.written.onlyPutOf(rec) > 0
+				isLong := rec.isLong || same.isLong
+				mayBeTorn := rec.isTorn || (rec.key == same.key && isLong)
 				switch {
 				case rec.equals(&same):
 					equal++
-				case areInTrees && !mayBeTorn && !rec.isTorn:
+				case isOfHistory && !same.isLoose && !mayBeTorn:
 					isContradicted = true
 				}
 			}

@@ -15,11 +15,10 @@ func (f *file) replayedSince(w *written) int64 {
 	for i := range f.records {
 		switch rec := &f.records[i]; {
 		case rec.isLoose:
-		case rec.isDeletion && len(end) == 0 && w.deleted[rec.key] == 0: // its entry may be lost, like that of the value before it
-		case rec.isDeletion, w.mayHavePut(rec):
-			end = append(end, rec)
-		default:
+		case !rec.isDeletion && !w.mayHavePut(rec):
 			end = nil
+		case len(end) > 0, w.hasRequestOf(rec): // before such a record, the entries may be lost, like that of the last value
+			end = append(end, rec)
 		}
 	}
 	first := slices.IndexFunc(end, f.misplacement(w))
@@ -52,6 +51,11 @@ func (f *file) misplacement(w *written) func(*record) bool {
 		return rec.rev.Main >= outlier.rev.Main || w.onlyPutOf(rec) >= w.onlyPutOf(outlier)
 	}
 	return func(rec *record) bool { return w.isTooLow(rec) || isOutlier(rec) || followsLooseOutlier(rec) }
+}
+
+// hasRequestOf reports whether the WAL has the request of a record for certain, or at least a deletion of its key.
+func (w *written) hasRequestOf(rec *record) bool {
+	return w.onlyPutOf(rec) > 0 || (rec.isDeletion && w.deleted[rec.key] > 0)
 }
 
 // isTooLow reports whether a client had read the revision of a record before the entry that has made the record.

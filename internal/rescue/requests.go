@@ -166,7 +166,7 @@ func (f *follower) recordMadeBy(e entry, request raftlog.Request) *record {
 		}
 		isAskedFor := func(w raftlog.Write) bool {
 			if w.Put == nil {
-				return rec.isDeletion && (len(w.End) > 0 || idOf(w.Key) == rec.key)
+				return rec.isDeletion && w.Covers([]byte(f.deletedKeys[rec.key]))
 			}
 			keepsOlderValue := w.Put.GetIgnoreValue() && f.written.puts[rec.hash].First < e.Index
 			if mayBeTorn := !f.written.hasPut(rec); mayBeTorn || keepsOlderValue {
@@ -174,7 +174,8 @@ func (f *follower) recordMadeBy(e entry, request raftlog.Request) *record {
 			}
 			return hashOf(w.Key, w.Put.GetValue()) == rec.hash
 		}
-		isRevoked := rec.isDeletion && request.V3.GetLeaseRevoke() != nil
+		// A deletion does not say which lease its key had, so it is that of a revocation only if no later entry names the key.
+		isRevoked := rec.isDeletion && request.V3.GetLeaseRevoke() != nil && !f.written.namesForDeletion(f.deletedKeys[rec.key], e.Index)
 		if isRevoked || slices.ContainsFunc(writes, isAskedFor) {
 			return rec
 		}

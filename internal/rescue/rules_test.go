@@ -119,6 +119,16 @@ func TestRulesOfBelonging(t *testing.T) {
 			s.put("/e")
 			s.rescues(rescue.Complete, s.directory(nil), s.backup(kept))
 		}},
+		// the loose record in compareRecords
+		{"only free pages have the writes since a restore, and the undone backup is added", func(s *stage) {
+			kept := s.tables()
+			s.put("/undone")
+			undone := s.backup(s.tables())
+			s.restore(kept)
+			s.put("/a", "/b")
+			db := s.tables()
+			s.salvages("/undone", s.directory(s.withFreePages(s.file(db.without("/a", "/b")), db)), undone)
+		}},
 		// revisionsAtRestore
 		{"a lost database, and an undone backup that differs in one key that clients have read", func(s *stage) {
 			s.put("/a", "/b", "/c", "/d")
@@ -496,29 +506,47 @@ func TestRulesOfPartialResults(t *testing.T) {
 			s.putIf(hasRevision("/hidden", 0), "/hidden")
 			s.salvages("/d", s.directory(s.file(s.misapply(damaged))))
 		}},
-		// isOutlier in misplacement
+		// isOutlier in misplacement; hasRequestOf
 		{"etcd has applied entries again behind newer records, whose entries are lost", func(s *stage) {
+			lease := s.grant()
+			s.do(clientv3.OpPut("/master", "the same endpoints"))
+			s.do(clientv3.OpPut("/master", "the same endpoints"))
 			s.put("/a", "/b", "/c", "/d")
 			early := s.tables()
 			s.put("/again")
 			short := s.image()
 			s.put(unreadable+"/1", unreadable+"/2", unreadable+"/3", "/newer")
+			s.do(clientv3.OpPut("/master", "the same endpoints", clientv3.WithLease(lease)))
 			damaged := s.tables().without("/b").at(early)
 			s.put("/free")
 			free := s.tables()
 			s.startWith(short)
-			s.salvages("/free", s.directory(s.withFreePages(s.file(s.misapply(damaged)), free)))
+			dir := s.directory(s.withFreePages(s.file(s.misapply(damaged)), free))
+			s.salvages("/free", dir)
+			s.salvages("/master", dir)
 		}},
 		// followsLooseOutlier in misplacement
 		{"etcd has created a hidden key again, and a free page has the true record of that revision", func(s *stage) {
 			s.putOld("/hidden", "/old")
 			s.put("/a", "/b", "/c")
 			damaged := s.tables().without("/hidden", "/old", "/b")
-			s.putIf(exists("/old"), "/d")
+			s.putIf(hasRevision("/hidden", 0), "/hidden")
+			s.putIf(hasRevision("/old", 0), "/old")
+			s.putIf(exists("/b"), "/d")
+			free := s.tables()
+			s.salvages("/hidden", s.directory(s.withFreePages(s.file(s.misapply(damaged)), free)))
+		}},
+		// the beginning of a replay in replayedSince
+		{"etcd has created a hidden key again, and only a later record is misplaced", func(s *stage) {
+			s.putOld("/a", "/b", "/c", "/hidden")
+			s.putIf(holdsUnseen(), "/true")
+			s.update("/read", "/read")
 			free := s.tables()
 			s.putIf(hasRevision("/hidden", 0), "/hidden")
-			s.put("/e", "/f")
-			s.salvages("/hidden", s.directory(s.withFreePages(s.file(s.misapply(damaged)), free)))
+			s.update("/a", "/b", "/c", "/d", "/d", "/e")
+			dir := s.directory(s.withFreePages(s.file(s.misapply(free.without("/a", "/b", "/c", "/hidden"))), free))
+			s.salvages("/hidden", dir)
+			s.salvages("/true", dir)
 		}},
 		// isDisproved
 		{"a leaf of another cluster has our keys at compacted revisions", func(s *stage) {

@@ -36,6 +36,8 @@ type salvage struct {
 	gate      gate
 	// misapplied are the hashes of the records that trackAfter has passed over. They do not show that a request has succeeded.
 	misapplied map[uint64]bool
+	// deletedKeys are the keys that have a record of a deletion, by their IDs.
+	deletedKeys map[uint64]string
 
 	live []liveKey // by revision
 	end  int64     // the revision of the result
@@ -80,6 +82,7 @@ func (r *rescue) salvage(ctx context.Context, bases []*base, refuted []*file) (*
 
 func (r *rescue) newSalvage(ctx context.Context, bases []*base, refuted []*file) (s *salvage, err error) {
 	s = &salvage{rescue: r, files: slices.Clone(r.files), state: new(mvccdb.State), start: new(base), buckets: buckets{}, misapplied: map[uint64]bool{}}
+	s.deletedKeys = map[uint64]string{}
 	if d := r.divergence; d != nil {
 		s.files = slices.DeleteFunc(s.files, func(f *file) bool { return d.since == 0 && slices.Contains(d.losers, f) })
 		refuted = slices.Concat(refuted, d.losers)
@@ -106,6 +109,7 @@ func (r *rescue) newSalvage(ctx context.Context, bases []*base, refuted []*file)
 		}
 	}
 	s.coverage, err = s.findCoverage(ctx, refuted)
+	s.compacted = max(s.compacted, s.emptied.last()) // a leaf can show a compaction whose entry is lost
 	s.gate = gate{s.state, s.buckets, r.written}
 	return s, cmp.Or(err, s.readBuckets(ctx))
 }

@@ -148,10 +148,12 @@ func (w *written) onlyPutOf(rec *record) uint64 {
 func (w *written) mayDelete(key []byte, lease int64, since uint64) bool {
 	id := idOf(key)
 	isRevoked := func(lease int64) bool { return lease != 0 && w.revoked[lease] >= since }
-	if w.deleted[id] >= since || isRevoked(lease) || slices.ContainsFunc(w.leases[id], isRevoked) {
-		return true
-	}
-	return w.ranges.cover(string(key), since)
+	return isRevoked(lease) || slices.ContainsFunc(w.leases[id], isRevoked) || w.namesForDeletion(string(key), since)
+}
+
+// namesForDeletion reports whether an entry from an index on deletes a key by its name, or in a range.
+func (w *written) namesForDeletion(key string, since uint64) bool {
+	return w.deleted[idOf([]byte(key))] >= since || w.ranges.cover(key, since)
 }
 
 // switchesBetween reports whether etcd may refuse other writes at one entry than after another one.

@@ -1,0 +1,63 @@
+package rescue_test
+
+import (
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// In a slow copy, the pages of the database can be newer than the end of the WAL. The comment above an accident names
+// the rule that it needs.
+func TestRulesOfSlowCopies(t *testing.T) {
+	t.Parallel()
+	performInRuin(t, []ruinRule{
+		// the compaction that a leaf shows in newSalvage
+		{"a leaf from after a lost compaction lacks a deletion", func(s *ruin) {
+			s.put("/a", "/x")
+			stale := s.tables()
+			s.remove("/a")
+			s.put("/y")
+			s.isMixed = true
+			db := s.tables()
+			s.salvageOf(db.withRecordsOf("/a", stale), db.justKeys("/x", "/y")).guesses("/a")
+		}},
+		// namesForDeletion in recordMadeBy
+		{"a lease without keys ends before a deletion, which is the last readable entry", func(s *ruin) {
+			lease := s.grant()
+			s.put("/range/1", "/range/2")
+			stale := s.tables()
+			s.revoke(lease)
+			s.do(clientv3.OpDelete("/range/", clientv3.WithPrefix()))
+			s.idle()
+			dir := s.directory(nil)
+			s.withoutRecords(func() { s.put(unreadable) })
+			lost := s.now().revision
+			s.anchor()
+			s.isMixed = true
+			r := s.salvageFrom(withRuinedDatabase(dir, s.ruined(s.tables().withRecordsOf("/range/2", stale))))
+			r.require(r.hasLost(lost), "the first revision after the WAL is not reported as lost")
+		}},
+		// wholeIn
+		{"a hole begins in the middle of a deletion whose entry is lost", func(s *ruin) {
+			s.put(unreadable+"/1", unreadable+"/2")
+			stale := s.tables()
+			s.withoutEntries(func() { s.do(clientv3.OpDelete(unreadable+"/", clientv3.WithPrefix())) })
+			deletion := s.now().revision
+			s.loseRevision()
+			s.isMixed = true
+			r := s.salvageOf(s.tables().withRecordsOf(unreadable+"/2", stale))
+			r.require(r.hasLost(deletion), "the deletion is not reported as lost")
+		}},
+		// the removed record in holds
+		{"a free page has a key that was deleted long ago, and the record of its new creation is lost", func(s *ruin) {
+			s.put("/a")
+			free := s.tables().justKeys("/a")
+			s.remove("/a")
+			s.age()
+			s.withoutRecords(func() { s.update("/a") })
+			s.anchor()
+			s.compact()
+			s.salvage(free).guesses("/a")
+		}},
+	})
+}
