@@ -26,6 +26,9 @@ type ReplaceOptions struct {
 	Force    bool
 	DryRun   bool
 
+	// ConfirmRemoval, if set, is called before the first change if the old member is a voter that is
+	// alive, and must be removed before the new one is added. An error ends the replacement.
+	ConfirmRemoval func(old health.Member) error
 	// Added, if set, receives the command that starts the new member.
 	Added func(command string)
 	// Progress, if set, receives the progress of the new member.
@@ -72,12 +75,8 @@ func Replace(ctx context.Context, tools Tools, endpoints []string, opts ReplaceO
 }
 
 func (r *replacement) execute(ctx context.Context) error {
-	facts, err := r.find(ctx)
+	facts, err := r.makePlan(ctx)
 	if err != nil {
-		return err
-	}
-	r.out.Plan, err = r.planned(facts)
-	if overridden := r.request.Force && errors.Is(err, ErrRefused); err != nil && !overridden {
 		return err
 	}
 	if r.tools.Planned != nil {
@@ -85,6 +84,15 @@ func (r *replacement) execute(ctx context.Context) error {
 	}
 	if r.request.DryRun || r.note.OldID == "" {
 		return nil
+	}
+	if r.request.ConfirmRemoval != nil && r.removesLivingVoterFirst() {
+		if err := r.request.ConfirmRemoval(*r.old); err != nil {
+			return err
+		}
+		facts, err = r.makePlan(ctx) // the cluster may have changed while the user was thinking
+		if err != nil {
+			return err
+		}
 	}
 	if err := r.takeLock(ctx, facts); err != nil {
 		return err
@@ -104,6 +112,35 @@ func (r *replacement) execute(ctx context.Context) error {
 		facts = now
 	}
 	return r.forget(ctx, facts)
+}
+
+// makePlan puts the remaining steps into the outcome, and returns the facts on which they are based.
+func (r *replacement) makePlan(ctx context.Context) (health.Facts, error) {
+	facts, err := r.find(ctx)
+	if err != nil {
+		return facts, err
+	}
+	r.out.Plan, err = r.planned(facts)
+	if r.request.Force && errors.Is(err, ErrRefused) {
+		return facts, nil
+	}
+	return facts, err
+}
+
+// removesOldFirst reports whether the old member must leave before the new one is added.
+func (r *replacement) removesOldFirst() bool {
+	if r.old == nil {
+		return false
+	}
+	return !r.old.Life().Alive || health.SharesURL(r.old.PeerURLs, r.request.PeerURLs)
+}
+
+// removesLivingVoterFirst reports whether the cluster loses a working voter before it has the new one.
+func (r *replacement) removesLivingVoterFirst() bool {
+	if !r.removesOldFirst() {
+		return false
+	}
+	return r.old.Life().Alive && !r.old.Learner
 }
 
 // stopped adds the remaining steps to the outcome, and the commands that resume or abort the
@@ -224,7 +261,7 @@ func (r *replacement) planned(facts health.Facts) ([]Action, error) {
 	if r.note.OldID == "" && r.done() {
 		return append(plan, Action{Action: actionSkip, Member: r.new.Label(), MemberIDHex: r.new.IDHex, Detail: "already has a vote, and the cluster has no member " + r.request.Old}), nil
 	}
-	first := r.old != nil && (!r.old.Life().Alive || health.SharesURL(r.old.PeerURLs, r.request.PeerURLs))
+	first := r.removesOldFirst()
 	if first {
 		c, _ := GuardRemove(facts, r.old.ID)
 		plan = append(plan, r.leaving(facts, whyRemovedFirst(*r.old)+"; "+c.String())...)

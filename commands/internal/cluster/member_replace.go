@@ -30,7 +30,9 @@ prints how to start the new member, waits until it has caught up, and promotes
 it.
 
 If OLD is not alive, or if the new member takes over its peer URL, OLD is
-removed first. Otherwise OLD stays until the new member has a vote.
+removed first. Otherwise OLD stays until the new member has a vote. If OLD
+is a living voter and must be removed first, the command asks for confirmation.
+It does not ask with --yes, or if standard input is not a terminal.
 
 If the member keeps its machine, and etcd is a static pod or a systemd service,
 run "etcdkit node rejoin" there instead. On a node of a distribution that adds
@@ -41,9 +43,9 @@ interrupted, run it again to resume, or cancel the replacement with --abort,
 which removes the new member if it is still a learner.
 
 Exit codes: 0 replaced; 1 failed, or the new member was not ready by --deadline;
-2 wrong usage; 4 no endpoint answered; 5 refused: the quorum is or would be
-lost, etcd would not accept the new member, or another maintenance command is
-running; 129, 130, 131, 143 ended by a signal.`,
+2 wrong usage; 4 no endpoint answered; 5 not confirmed, or refused: the quorum
+is or would be lost, etcd would not accept the new member, or another
+maintenance command is running; 129, 130, 131, 143 ended by a signal.`,
 		Example: "  etcdkit member replace m2 --name m4 --peer-urls https://10.0.0.4:2380 \\\n      --dry-run\n  etcdkit member replace --abort 8f1a3c5d7e9b2046",
 		Args:    app.Named(cobra.MaximumNArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
@@ -119,6 +121,11 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 			return
 		}
 		fmt.Fprintf(a.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n\n", etcd.AddTLS(opts.PeerURLs), command)
+	}
+	if a.InTTY { // a job cannot answer
+		opts.ConfirmRemoval = func(old health.Member) error {
+			return a.Confirm(fmt.Sprintf("%s is alive and has a vote. Remove it, and replace it with a new, empty member?", old.Named()))
+		}
 	}
 	opts.Progress = app.TellPromotion(report.progress)
 	out, err := maintain.Replace(ctx, tools, endpoints, opts)
