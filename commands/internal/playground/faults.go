@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
@@ -152,7 +153,7 @@ func (m *faultyMember) inject(ctx context.Context, a *app.App, verb string, toAl
 		}
 		return m.Name() + " is stopped, and has lost its data."
 	case "isolate":
-		if m.isStarting() || m.ID() == 0 {
+		if !m.isServing() {
 			return m.Name() + " is not serving, so it cannot be isolated."
 		}
 		m.SetCutOff(true)
@@ -180,6 +181,8 @@ func (m *faultyMember) state() string {
 		return "starting"
 	case !m.HasData():
 		return "wiped"
+	case m.wasRemoved():
+		return "removed"
 	case m.ID() == 0:
 		return "stopped"
 	case m.cutOff:
@@ -199,6 +202,26 @@ func (m *faultyMember) isStarting() bool {
 	}
 }
 
+func (m *faultyMember) isServing() bool {
+	if m.isStarting() {
+		return false
+	}
+	return m.ID() != 0 && !m.wasRemoved()
+}
+
+// wasRemoved reports whether the cluster has removed the member. It blocks while the member is starting.
+func (m *faultyMember) wasRemoved() bool { return m.WasRemoved(m.settledMembers()) }
+
+// settledMembers returns the members that are not starting. A question to the others would block until they have quorum.
+func (m *faultyMember) settledMembers() (settled []*embedded.Member) {
+	for _, member := range m.cluster {
+		if !member.isStarting() {
+			settled = append(settled, member.Member)
+		}
+	}
+	return settled
+}
+
 func (m *faultyMember) kill() {
 	m.abort()
 	<-m.started
@@ -210,6 +233,8 @@ func (m *faultyMember) start(ctx context.Context, a *app.App) string {
 	m.cutOff = false
 	switch {
 	case m.isStarting():
+	case m.HasData() && m.wasRemoved():
+		return fmt.Sprintf("%[1]s was removed from the cluster, and cannot return with its data. To let it join as a new member, type wipe %[1]s, and then start %[1]s.", m.Name())
 	case m.ID() != 0:
 		m.SetCutOff(false)
 		return m.Name() + " is running and connected."
@@ -234,13 +259,7 @@ func (m *faultyMember) prepareStart() (refusal string) {
 	if m.HasData() {
 		return ""
 	}
-	var peers []*embedded.Member
-	for _, peer := range m.cluster {
-		if !peer.isStarting() {
-			peers = append(peers, peer.Member)
-		}
-	}
-	err := m.PrepareJoin(peers)
+	err := m.PrepareJoin(m.settledMembers())
 	if err == nil {
 		return ""
 	}
@@ -248,7 +267,11 @@ func (m *faultyMember) prepareStart() (refusal string) {
 	if errors.Is(err, embedded.ErrNoPeer) {
 		return refusal + ", but no other member is serving. If most members have lost their data, press Ctrl-C and start a new playground."
 	}
-	wiped, peerURL := m.Name(), m.PeerURL()
-	return refusal + ". Run this in the second terminal, and type start " + wiped + " again when the command waits:" +
-		hint.Command("etcdkit", "member", "replace", wiped, "--name", wiped, "--peer-urls", peerURL)
+	if m.wasRemoved() {
+		return refusal + ". If member replace is running, type start " + m.Name() + " again when that command waits. Otherwise, first run this in the second terminal:" +
+			hint.Command("etcdkit", "member", "add", m.Name(), "--peer-urls", m.PeerURL())
+	}
+	// With the ID, the command is harmless if it is repeated. The name would then select the new member.
+	return refusal + ". Run this in the second terminal, and type start " + m.Name() + " again when the command waits:" +
+		hint.Command("etcdkit", "member", "replace", output.ID(m.LastID()), "--name", m.Name(), "--peer-urls", m.PeerURL())
 }

@@ -69,12 +69,13 @@ func TestAWipedMemberDoesNotStartUnderItsOldID(t *testing.T) {
 	term.Wait("Press Ctrl-C")
 	for _, step := range []struct{ typed, answer string }{
 		{"wipe m2\nstatus\n", "  wiped"},
-		{"start m2\n", "etcdkit member replace m2 --name m2 --peer-urls http://127.0.0.1:"},
+		{"start m2\n", " --name m2 --peer-urls http://127.0.0.1:"},
 		{"wipe all\nstart m1\n", "no other member is serving"},
 	} {
 		term.Type(step.typed)
 		term.Wait(step.answer)
 	}
+	clitest.Found(t, term, `etcdkit member replace ([0-9a-f]{16}) `) // the name would later select the new member
 	term.Type("\x03")
 	if text := term.End(); cmd.Wait() != nil {
 		t.Errorf("%s:\n%s", cmd.ProcessState, text)

@@ -26,6 +26,7 @@ type Member struct {
 
 	mu     sync.Mutex
 	server *embed.Etcd // nil while stopped
+	lastID uint64      // of the last start
 }
 
 // Name returns the member's name, as in member list.
@@ -55,6 +56,13 @@ func (m *Member) ID() uint64 {
 	return uint64(m.server.Server.MemberID())
 }
 
+// LastID returns the ID that the member had at its last start, also after it was stopped or wiped.
+func (m *Member) LastID() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.lastID
+}
+
 // IsLeader reports whether the member runs and takes itself for the leader.
 func (m *Member) IsLeader() bool {
 	m.mu.Lock()
@@ -78,6 +86,7 @@ func (m *Member) Start(ctx context.Context) error {
 		return fmt.Errorf("start member %s: %w", m.cfg.Name, m.parent.Named(err))
 	}
 	late.server.Store(server.Server)
+	m.lastID = uint64(server.Server.MemberID())
 	select {
 	case <-server.Server.ReadyNotify():
 		m.server = server

@@ -66,6 +66,23 @@ func (m *Member) PrepareJoin(peers []*Member) error {
 	return nil
 }
 
+// WasRemoved reports whether the cluster has removed this member, as far as the member and its peers know.
+// It blocks while one of them is starting.
+func (m *Member) WasRemoved(peers []*Member) bool {
+	if stoppedByItself := m.ID() != 0 && m.memberList() == nil; stoppedByItself {
+		return true
+	}
+	id := m.LastID()
+	return slices.ContainsFunc(peers, func(peer *Member) bool { return peer.knowsAsRemoved(id) })
+}
+
+// knowsAsRemoved reports whether this member runs, and has applied the removal of the member with that ID.
+func (m *Member) knowsAsRemoved(id uint64) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.server != nil && m.server.Server.IsIDRemoved(id)
+}
+
 // memberList returns the members that this one knows, or nil if it does not run.
 func (m *Member) memberList() []*membership.Member {
 	m.mu.Lock()
