@@ -307,6 +307,9 @@ func explainFlagValue(cmd *cobra.Command, err error) error {
 	if missing.GetSpecifiedName() == "d" && app.PathOf(cmd) == "playground" {
 		return playground.RefuseDetach()
 	}
+	if flag.Name == "prefix" { // in get and del, the prefix is an argument
+		return hint.With(err, "this command takes the prefix after the flag, for example: --prefix shop/")
+	}
 	_, usage := pflag.UnquoteUsage(flag)
 	return hint.With(err, "--%s: %s", flag.Name, usage)
 }

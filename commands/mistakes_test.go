@@ -133,6 +133,7 @@ func TestAnInvalidValueNamesTheValidOnes(t *testing.T) {
 		"get a --limit 99999999999999999999":       "the number is too large",
 		"get a --dial-timeout 5":                   `invalid --dial-timeout "5": want a number with the unit`,
 		"get a --limit":                            "--limit requires a value",
+		"db keys a.db shop/ --prefix":              "for example: --prefix shop/",
 		"get a -prefix":                            "did you mean --prefix?",
 		"health -help":                             "did you mean --help?",
 		"health -hash":                             "unknown flag: -hash\n",

@@ -100,8 +100,8 @@ func deletes(ctx context.Context, client *clientv3.Client, known []string, op cl
 	}
 	if whole, err := coversAllKeys(ctx, client, op, count); err != nil {
 		return "", err
-	} else if whole {
-		what = "the whole keyspace"
+	} else if whole && !wholeKeyspace(op) {
+		what = "the whole keyspace, because the cluster has no other keys"
 	}
 	switch {
 	case what == "":

@@ -46,7 +46,7 @@ func TestDeletionsThatTouchKubernetes(t *testing.T) {
 		"beside a known one":                         {op: prefix("/app/"), known: []string{"/a/b/c/d/e/f"}},
 		"a neighbour that begins the same":           {op: prefix("/app/users"), known: []string{"/app/user"}},
 		"everything":                                 {op: clientv3.OpDelete("\x00", clientv3.WithFromKey()), want: "delete 10 keys of cluster [0-9a-f]+: the whole keyspace?"},
-		"everything by another name":                 {op: prefix("/"), want: "the whole keyspace?"},
+		"everything by another name":                 {op: prefix("/"), want: "the whole keyspace, because the cluster has no other keys?"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := deletes(t.Context(), client, tc.known, tc.op)

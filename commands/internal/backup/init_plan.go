@@ -159,12 +159,15 @@ func (s *setup) planRepository(args []string) error {
 	}
 	other := differing(stored.Settings, given.Settings)
 	change := sources.GivenFlags(s.flags.FlagSet, func(flag string) bool { return slices.Contains(other, flag) })
+	change = append([]string{"etcdkit", "config", "set-repository", backupjob.Repository, "--config", from.Path}, change...)
 	if given.URL != "" && !s.repository.IsAt(given.URL) {
-		other, change = append(other, "url"), append(change, given.URL)
+		return cli.Guard(hint.With(fmt.Errorf("refusing to change the location of %s from %s to %s", mainRepository, sources.ShownURL(stored), given.URL),
+			"to keep the location, omit the argument; for a second cluster, name a configuration file in another folder with --config; "+
+				"to store future backups in the new location, first run:%s", hint.Command(append(change, given.URL)...)))
 	}
 	if len(other) > 0 {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite settings of %s in %s: %s", mainRepository, from.Path, strings.Join(other, ", ")),
-			"omit them; for a second cluster, name a file in another folder with --config; or change them first:%s", hint.Command(append([]string{"etcdkit", "config", "set-repository", backupjob.Repository, "--config", from.Path}, change...)...)))
+			"omit them; for a second cluster, name a file in another folder with --config; or change them first:%s", hint.Command(change...)))
 	}
 	maps.Copy(s.repository.Settings, stored.Settings)
 	return nil

@@ -88,7 +88,7 @@ func settingsResult(a *app.App, node distro.Node, settings []config.Setting, min
 			output.Text(w, 2, fmt.Sprintf("found on this node: %s, %s", node.Title(), strings.Join(node.Endpoints, ", ")))
 		}
 		for _, name := range v.Repositories {
-			output.Text(w, 2, fmt.Sprintf("repository @%s: %s", name, shownURL(file.Repositories[name])))
+			output.Text(w, 2, fmt.Sprintf("repository @%s: %s", name, sources.ShownURL(file.Repositories[name])))
 		}
 		if found, err := a.Global.DefaultRepository(a.Env); err == nil {
 			output.Text(w, 2, fmt.Sprintf("default repository: %s, %s", found.Location, found.Reason))

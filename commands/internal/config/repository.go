@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -89,21 +87,13 @@ func setRepository(ctx context.Context, a *app.App, name string, changes config.
 	return a.Print(repositoryEditResult(file.Path, name, action, file.Repositories[name]))
 }
 
-// shownURL returns the URL of a repository without credentials.
-func shownURL(r config.Repository) string {
-	if filepath.IsAbs(r.URL) {
-		return r.URL
-	}
-	return etcd.Shown([]string{r.URL})[0]
-}
-
 func repositoryEditResult(path, name, action string, r config.Repository) output.Result {
 	settings := config.Context(r.Settings).Shown()
 	return output.Result{
-		JSON:    map[string]any{"file": path, "repository": name, "action": action, "url": shownURL(r), "settings": settings},
+		JSON:    map[string]any{"file": path, "repository": name, "action": action, "url": sources.ShownURL(r), "settings": settings},
 		Routine: true,
 		Simple: func(w io.Writer) {
-			fmt.Fprintf(w, "repository @%s is %s in %s\n  url: %s\n", name, action, path, shownURL(r))
+			fmt.Fprintf(w, "repository @%s is %s in %s\n  url: %s\n", name, action, path, sources.ShownURL(r))
 			for _, flag := range slices.Sorted(maps.Keys(settings)) {
 				fmt.Fprintf(w, "  %s: %s\n", flag, settings[flag])
 			}
@@ -166,7 +156,7 @@ Exit codes: 0 listed; 2 the configuration file is invalid.`,
 func repositoriesResult(file *config.File) output.Result {
 	all, rows := []any{}, [][]string{}
 	for _, name := range slices.Sorted(maps.Keys(file.Repositories)) {
-		url, contexts := shownURL(file.Repositories[name]), file.ContextsOf(name)
+		url, contexts := sources.ShownURL(file.Repositories[name]), file.ContextsOf(name)
 		all = append(all, map[string]any{"name": name, "url": url, "contexts": contexts})
 		rows = append(rows, []string{"@" + name, url, cmp.Or(strings.Join(contexts, ", "), "-")})
 	}

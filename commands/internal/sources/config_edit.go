@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -86,6 +87,14 @@ func StorableURL(a *app.App, location string) (_ string, err error) {
 		location, err = absoluteFolder(location)
 	}
 	return store.WithSlash(location), err
+}
+
+// ShownURL returns the URL of a repository without credentials.
+func ShownURL(r config.Repository) string {
+	if filepath.IsAbs(r.URL) {
+		return r.URL
+	}
+	return etcd.Shown([]string{r.URL})[0]
 }
 
 // checkBucketURL checks the URL of a repository without contacting the store.

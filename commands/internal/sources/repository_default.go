@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -221,10 +222,15 @@ func MissingAtSign(a *app.App, path string) string {
 
 // ConfigCommand returns a config command for the same file, as a next step.
 func ConfigCommand(a *app.App, args ...string) string {
+	return withConfigFile(a, append([]string{"etcdkit", "config"}, args...)...)
+}
+
+// withConfigFile returns a command for the same configuration file, as a next step.
+func withConfigFile(a *app.App, words ...string) string {
 	if a.Global.ConfigFile != "" {
-		args = append(args, "--config", a.Global.ConfigFile)
+		words = append(words, "--config", a.Global.ConfigFile)
 	}
-	return hint.Command(append([]string{"etcdkit", "config"}, args...)...)
+	return hint.Command(words...)
 }
 
 // UnknownRepositoryHint returns the next step for a name that is not one of the known repositories.
@@ -233,6 +239,9 @@ func UnknownRepositoryHint(a *app.App, known []string, name string) string {
 		return err.Error() + ": " + hint.Of(err)
 	}
 	add := "add @" + name + ", with a folder or s3://BUCKET/PREFIX/ as URL:" + ConfigCommand(a, "set-repository", name, "URL")
+	if name == backupjob.Repository {
+		add += "\nif you have no backups yet, set them up, which creates @" + name + ":" + withConfigFile(a, "etcdkit", "snapshot", "init", "/var/backups/etcd/")
+	}
 	if len(known) == 0 {
 		return a.Global.File.Searched() + "set --config, or " + add
 	}
