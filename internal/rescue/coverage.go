@@ -50,7 +50,7 @@ func (s *salvage) findCoverage(ctx context.Context, refuted []*file) (c coverage
 		c.isLasting[rec.hash] = true
 	}
 	for _, f := range s.files {
-		if slices.Contains(refuted, f) || s.hasAppliedTwice(f) {
+		if slices.Contains(refuted, f) || s.hasStartedMixed(f) || s.hasAppliedTwice(f) {
 			continue
 		}
 		emptied, err := f.emptiedSpans(ctx)
@@ -73,6 +73,13 @@ func (s *salvage) findCoverage(ctx context.Context, refuted []*file) (c coverage
 	c.known = union(c.known, c.emptied)
 	c.settled = union(c.known, recordedIn(s.records, c.sound))
 	return c, nil
+}
+
+// hasStartedMixed reports whether a new term has begun in a mixed tree since the last write. etcd may then have applied
+// the last entries to that tree, and a request that has failed there has left no record.
+func (s *salvage) hasStartedMixed(f *file) bool {
+	last := s.history.at(s.written.lastWrite)
+	return f.isMixed && last != nil && f.state.Term > last.Term
 }
 
 // hasAppliedTwice reports whether a file has records of two entries at one revision. etcd has then started with a damaged

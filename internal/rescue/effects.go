@@ -226,6 +226,8 @@ func (k *track) compare(c *pb.Compare) chance {
 func (f *follower) hasRevision(e entry, k *track, expected int64) odds {
 	areRevisionsTrue := len(f.sound) == len(f.files)
 	exists := k.exists() || k.isTorn
+	// If the request has succeeded, a later compaction has removed the version that the client has read.
+	mayBeForgotten := expected <= f.lastForgotten && e.at.first <= f.compacted
 	switch {
 	case k.index == 0 && e.at.first <= k.startRevision() && expected < k.startRevision(): // it may precede the record
 		guess := chanceOf(expected > k.named, false)
@@ -240,6 +242,8 @@ func (f *follower) hasRevision(e entry, k *track, expected int64) odds {
 	case expected < k.revisions.first:
 		return f.oddsOn(k, chanceOf(false, areRevisionsTrue))
 	case exists && expected <= k.revisions.last:
+		return odds{likely, likely}
+	case !exists && k.index == 0 && mayBeForgotten:
 		return odds{likely, likely}
 	case f.isCurrent(k) && areRevisionsTrue:
 		return certainly().not()

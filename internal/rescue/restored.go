@@ -28,6 +28,10 @@ func (r *reference) wasRestored(ctx context.Context, f *file) (bool, error) {
 	for key, revision := range begun {
 		switch rec := live[key]; {
 		case rec == nil && revision == 0:
+		case rec != nil && revision == 0:
+			if mayBeGone, err := r.mayDeleteUnnamed(rec); !mayBeGone {
+				return false, err
+			}
 		case rec == nil || rec.rev.Main != revision:
 			return false, nil
 		default:
@@ -43,6 +47,16 @@ func (r *reference) wasRestored(ctx context.Context, f *file) (bool, error) {
 	}
 	_, isContradicted := r.compareRecords(f)
 	return !isContradicted && !slices.ContainsFunc(sharing, f.lacksRecordOf), nil
+}
+
+// mayDeleteUnnamed reports whether an entry can delete the key of a record without naming it: with its lease, or in a
+// range. The first request for the key may then have created it again.
+func (r *reference) mayDeleteUnnamed(rec *record) (bool, error) {
+	stored, err := rec.load()
+	if err != nil {
+		return false, err
+	}
+	return r.written.revoked[stored.Lease] > 0 || r.written.ranges.cover(string(stored.Key), 1), nil
 }
 
 // adviceForBackup says how to use a backup that may be the restored one, or returns "".

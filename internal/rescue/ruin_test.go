@@ -25,7 +25,7 @@ type ruin struct {
 	hole          int64 // the revision of that leaf
 	lostRevisions []int64
 	lostKeys      []string // all their records are lost
-	isMixed       bool     // the lost leaves have other data, and not zeros
+	hasGarbage    bool     // the lost leaves have other data, and not zeros
 }
 
 // ruinRule is the smallest accident that needs a rule of the partial result.
@@ -217,7 +217,7 @@ func (s *ruin) ruined(db tables, free ...tables) []byte {
 		switch {
 		case !s.isLost(db, revision):
 			file = appendRuinLeaf(file, db, []string{revision})
-		case s.isMixed:
+		case s.hasGarbage:
 			file = append(file, bytes.Repeat([]byte("x"), pageSize)...)
 		default:
 			file = append(file, make([]byte, pageSize)...)

@@ -17,7 +17,7 @@ func TestRulesOfSlowCopies(t *testing.T) {
 			stale := s.tables()
 			s.remove("/a")
 			s.put("/y")
-			s.isMixed = true
+			s.hasGarbage = true
 			db := s.tables()
 			s.salvageOf(db.withRecordsOf("/a", stale), db.justKeys("/x", "/y")).guesses("/a")
 		}},
@@ -33,7 +33,7 @@ func TestRulesOfSlowCopies(t *testing.T) {
 			s.withoutRecords(func() { s.put(unreadable) })
 			lost := s.now().revision
 			s.anchor()
-			s.isMixed = true
+			s.hasGarbage = true
 			r := s.salvageFrom(withRuinedDatabase(dir, s.ruined(s.tables().withRecordsOf("/range/2", stale))))
 			r.require(r.hasLost(lost), "the first revision after the WAL is not reported as lost")
 		}},
@@ -44,9 +44,32 @@ func TestRulesOfSlowCopies(t *testing.T) {
 			s.withoutEntries(func() { s.do(clientv3.OpDelete(unreadable+"/", clientv3.WithPrefix())) })
 			deletion := s.now().revision
 			s.loseRevision()
-			s.isMixed = true
+			s.hasGarbage = true
 			r := s.salvageOf(s.tables().withRecordsOf(unreadable+"/2", stale))
 			r.require(r.hasLost(deletion), "the deletion is not reported as lost")
+		}},
+		// hasStartedMixed
+		{"etcd has started with a tree that hides a key, so its update has failed", func(s *ruin) {
+			s.put("/a")
+			s.anchor()
+			hiding := s.tables().without("/a")
+			s.update("/a")
+			s.anchor()
+			s.hasGarbage = true
+			s.salvageFrom(s.directory(s.ruined(s.misapply(hiding)))).guesses("/a")
+		}},
+		// the forgotten version in hasRevision
+		{"a backup has the deletion of a key, and the records of its new life are compacted or lost", func(s *ruin) {
+			s.put("/a")
+			s.remove("/a")
+			old := s.backup(s.tables())
+			s.put("/a")
+			s.age()
+			s.withoutRecords(func() { s.update("/a") })
+			s.anchor()
+			s.compact()
+			s.idle()
+			s.salvageFrom(s.directory(s.ruined(s.tables())), old).guesses("/a")
 		}},
 		// the removed record in holds
 		{"a free page has a key that was deleted long ago, and the record of its new creation is lost", func(s *ruin) {

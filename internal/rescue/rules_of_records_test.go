@@ -74,7 +74,7 @@ func TestRulesOfCompactedRecords(t *testing.T) {
 			s.put("/x", "/y")
 			s.age()
 			s.salvage(foreign).knows("/a")
-			s.isMixed = true
+			s.hasGarbage = true
 			s.salvage(foreign).guesses("/a")
 		}},
 		// the rival of a record that is kept in trackAfter
@@ -83,7 +83,7 @@ func TestRulesOfCompactedRecords(t *testing.T) {
 			stale := s.tables()
 			s.remove("/a")
 			s.age()
-			s.isMixed = true
+			s.hasGarbage = true
 			db := s.tables()
 			s.salvageOf(db.withRecordsOf("/a", stale), db.justKeys("/x", "/y")).doubts("/a")
 		}},
@@ -139,7 +139,7 @@ func TestRulesOfCompactedRecords(t *testing.T) {
 			s.withoutEntries(func() { s.remove("/deleted") })
 			s.put("/b")
 			s.compact()
-			s.isMixed = true
+			s.hasGarbage = true
 			r := s.salvageOf(s.tables().without("/old", "/a").withRecordsOf("/deleted", stale), stale.justKeys("/old"))
 			r.guesses("/old", "/a").doubts("/deleted")
 		}},
@@ -149,7 +149,7 @@ func TestRulesOfCompactedRecords(t *testing.T) {
 			s.age()
 			s.put("/b", "/c")
 			s.compact()
-			s.isMixed = true
+			s.hasGarbage = true
 			db := s.tables()
 			s.salvageOf(db.without("/b"), db.justKeys("/b")).knows("/first").reportsLost()
 		}},

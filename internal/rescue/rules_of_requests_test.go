@@ -382,7 +382,7 @@ func TestRulesOfTheClock(t *testing.T) {
 			early := s.tables()
 			probe(s)
 			s.anchor()
-			s.isMixed = true
+			s.hasGarbage = true
 			s.salvageOf(s.tables().at(early)).knows("/probe")
 		}},
 		// a request that may precede the newest record in applyEffect

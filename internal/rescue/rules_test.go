@@ -129,6 +129,20 @@ func TestRulesOfBelonging(t *testing.T) {
 			db := s.tables()
 			s.salvages("/undone", s.directory(s.withFreePages(s.file(db.without("/a", "/b")), db)), undone)
 		}},
+		// mayDeleteUnnamed
+		{"the restored backup has keys that a range and a lease have deleted, and that were created again", func(s *stage) {
+			lease := s.grant()
+			s.do(s.putOf("/leased", clientv3.WithLease(lease)))
+			s.put("/range/a", "/a", "/b", "/c")
+			kept := s.tables()
+			s.restore(kept)
+			s.revoke(lease)
+			s.do(clientv3.OpDelete("/range/", clientv3.WithPrefix()))
+			for range 2 {
+				s.update("/leased", "/range/a", "/a", "/b", "/c")
+			}
+			s.rescues(rescue.Complete, s.directory(nil), s.backup(kept))
+		}},
 		// revisionsAtRestore
 		{"a lost database, and an undone backup that differs in one key that clients have read", func(s *stage) {
 			s.put("/a", "/b", "/c", "/d")
