@@ -50,7 +50,8 @@ func (s *salvage) findCoverage(ctx context.Context, refuted []*file) (c coverage
 		c.isLasting[rec.hash] = true
 	}
 	for _, f := range s.files {
-		if slices.Contains(refuted, f) || s.hasStartedMixed(f) || s.hasAppliedTwice(f) {
+		mayHaveReplayed := s.hasStartedMixed(f) || s.hasAppliedTwice(f)
+		if slices.Contains(refuted, f) || mayHaveReplayed {
 			continue
 		}
 		emptied, err := f.emptiedSpans(ctx)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/raftlog"
@@ -123,7 +124,7 @@ func (f *follower) apply(s step, request raftlog.Request) {
 	}
 	for _, file := range f.sound { // an entry after a database makes a later revision than any in its tree
 		precedesEntry := f.ties[file] == restored || (file.state.ConsistentIndex > 0 && file.state.ConsistentIndex < s.Index)
-		if precedesEntry && !file.isMixed {
+		if precedesEntry && !file.isMixed && !f.hasStaleIndex(file) {
 			f.raise(file.newest)
 		}
 	}
@@ -150,6 +151,13 @@ func (f *follower) apply(s step, request raftlog.Request) {
 	if revoke := request.V3.GetLeaseRevoke(); revoke != nil && f.gate.accepts(s.Index, request) >= likely {
 		f.leases[revoke.GetID()] = loggedLease{revokedTTL, s.Index}
 	}
+}
+
+// hasStaleIndex reports whether the tree of a file has a revision that an entry after its index has made. The page with
+// the index is then from an older commit than the keys.
+func (s *salvage) hasStaleIndex(f *file) bool {
+	inTree := sort.Search(len(s.anchors), func(i int) bool { return s.anchors[i].revision > f.newest })
+	return inTree > 1 && !f.isSummed() && s.anchors[inTree-1].index > f.state.ConsistentIndex // the first anchor may be older
 }
 
 // recordMadeBy returns a record of the revision that an entry would make, if the entry asks for that change.

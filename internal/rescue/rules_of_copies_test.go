@@ -48,6 +48,14 @@ func TestRulesOfSlowCopies(t *testing.T) {
 			r := s.salvageOf(s.tables().withRecordsOf(unreadable+"/2", stale))
 			r.require(r.hasLost(deletion), "the deletion is not reported as lost")
 		}},
+		// hasStaleIndex
+		{"the index is from an older commit than the keys", func(s *ruin) {
+			older := s.tables()
+			s.put("/a")
+			s.update("/a")
+			s.anchor()
+			s.salvageOf(s.tables().at(older)).knows("/a").numbers("/a")
+		}},
 		// hasStartedMixed
 		{"etcd has started with a tree that hides a key, so its update has failed", func(s *ruin) {
 			s.put("/a")
