@@ -67,7 +67,7 @@ func TestALogIsReadAfterABrokenFrame(t *testing.T) {
 		"a length beyond the file":             {frame, bytes.Repeat([]byte{0xff}, 8), "wal 1"},
 		"a length that includes other records": {frame, binary.LittleEndian.AppendUint64(nil, 4096), "wal 1"},
 		"a sector of zeroes":                   {frame &^ 7, make([]byte, 512), "wal"},
-		"a wrong checksum":                     {frame + 12, []byte{0xaa}, "wal 1"},
+		"a wrong checksum":                     {frame + 12, []byte{whole[frame+12] ^ 1}, "wal 1"},
 		"garbage in the last record":           {last, bytes.Repeat([]byte{0xff}, 100), "wal 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
