@@ -50,7 +50,8 @@ func (m *Machine) removePod(ctx context.Context, s distro.Service, address strin
 	if kubelet.Manager != distro.Systemd {
 		return end, nil
 	}
-	err = systemctl(ctx, "try-restart", kubelet.Unit())
+	// systemd finishes a restart in any case. If we ended before it, a repeated command would find no kubelet.
+	err = systemctl(context.WithoutCancel(ctx), "try-restart", kubelet.Unit())
 	now := time.Now()
 	return podEnd{settled: now.Add(kubeletLag), orphaned: now, signalled: now}, withLogs(kubelet, err)
 }
