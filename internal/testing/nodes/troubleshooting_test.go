@@ -75,7 +75,8 @@ func TestTroubleshooting(t *testing.T) {
 	r.search(m, search{unknownFailure, "tail ", unknownFailure, "sed -i /auth-token/d " + manifest})
 
 	s.cp1.await("etcdkit member remove cp3 --yes --force")
-	m.await("grep -q 'permanently removed' $(ls -t /var/log/pods/*_etcd-*/etcd/*.log | head -1); ! pidof etcd")
+	// After the first end, the kubelet starts etcd again at once, and health would find a log that has just begun.
+	m.await("[ $(grep -l 'permanently removed' $(ls -t /var/log/pods/*_etcd-*/etcd/*.log | head -2) | wc -l) = 2 ]; ! pidof etcd")
 	r.follow(m, cannotTell, "was removed from its cluster", "etcdkit node ")
 
 	m.run(removeAPIServer)
