@@ -123,7 +123,7 @@ func (r *rescue) elect(ctx context.Context, rivals []*rival) (_ *outcome, outvot
 		return nil, nil, nil
 	}
 	slices.SortStableFunc(rivals, func(a, b *rival) int {
-		return cmp.Or(compareSupport(a, b), trueFirst(!isStale(a, b), !isStale(b, a)), trueFirst(a.doubt == "", b.doubt == ""))
+		return cmp.Or(compareSupport(a, b), trueFirst(!isStale(a, b), !isStale(b, a)))
 	})
 	best := rivals[0]
 	if best.isSummed() || best.witnesses() > 1 {
@@ -157,7 +157,7 @@ func (r *rescue) elect(ctx context.Context, rivals []*rival) (_ *outcome, outvot
 // can only add later writes, which change the revision or the users, or continue a compaction.
 func isStale(last, previous *rival) bool {
 	areCommitsOfOneFile := !last.base.isSpare && slices.ContainsFunc(previous.bases, func(b *base) bool { return b.file == last.base.file })
-	if !areCommitsOfOneFile || compareSupport(last, previous) < 0 {
+	if !areCommitsOfOneFile {
 		return false
 	}
 	isCompacting := last.base.state.ScheduledCompact != last.base.state.FinishedCompact

@@ -133,9 +133,7 @@ func (c *comparison) checkRecentPuts(context.Context) (string, error) {
 			}
 		case anchors < enough: // the record may be older than the window
 		case c.isInWindow(put), c.written.kept[put.key]: // several entries may have made it
-		case c.written.hasPut(&put.record): // only an entry after the index puts it, so its page was reused
-			return c.notWritten(put), nil
-		case c.written.sizes[sized{put.key, put.size}]: // an entry puts other bytes of this size, so it is torn
+		case c.written.sizes[sized{put.key, put.size}]: // it is torn, or only an entry after the index puts it
 			return c.notWritten(put), nil
 		default:
 			unrequested = put
@@ -150,10 +148,12 @@ func (c *comparison) checkRecentPuts(context.Context) (string, error) {
 // anchorOf returns the only entry of the window that can have made a put, or 0.
 //
 // A request can repeat a value from before the window. So only the last record with that value counts. And an entry makes
-// at most one revision, so it cannot have made a record that is further from the end of the tree than the entry is.
+// at most one revision, so it cannot have made a record that is further from the end of the tree than the entry is. If
+// the last leaf is from a later commit, the tree ends with an entry after its index.
 func (c *comparison) anchorOf(put *change) uint64 {
 	index := c.written.onlyPutOf(&put.record)
-	isTooOld := c.lastWithValue[put.hash] > put.rev.Main || c.revision-put.rev.Main > int64(c.index-index)
+	end := max(c.index, c.written.puts[c.recent[len(c.recent)-1].hash].First)
+	isTooOld := c.lastWithValue[put.hash] > put.rev.Main || c.revision-put.rev.Main > int64(end-index)
 	if !c.isInWindow(put) || isTooOld {
 		return 0
 	}
@@ -349,7 +349,8 @@ func (c *comparison) checkReads(ctx context.Context) (string, error) {
 	return "", err
 }
 
-// idleWrites returns the writes of the window that certainly follow the last change of the tree.
+// idleWrites returns the writes of the window that certainly follow the last change of the tree. It leaves out the
+// revocations of leases, because a client may have granted the same ID again.
 func (c *comparison) idleWrites(ctx context.Context) (idle []step, err error) {
 	var last change
 	if n := len(c.recent); n > 0 {
@@ -365,7 +366,7 @@ func (c *comparison) idleWrites(ctx context.Context) (idle []step, err error) {
 		case s.Index <= c.written.puts[last.hash].Last, c.written.switchesBetween(s.Index, c.index):
 		case endsWithDeletion && canDelete(request):
 			idle = nil
-		case canWrite(request):
+		case len(request.Writes()) > 0:
 			idle = append(idle, s)
 		}
 		return nil

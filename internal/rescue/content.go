@@ -40,9 +40,6 @@ func (c *content) collect(b *mvccdb.Batch) func() error {
 	var failed error
 	for i := range b.Records {
 		r := &b.Records[i]
-		if len(r.Key) == 0 { // a restore with a bump adds such a record
-			continue
-		}
 		rec := record{rev: r.Rev, key: idOf(r.Key), isDeletion: r.Tombstone}
 		if r.Rev.Main >= c.since || c.isNamed(rec.key) { // hashing all values would take as long as the check
 			rec.hash = hashOf(r.Key, r.Value)

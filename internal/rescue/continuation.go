@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // continuation says how far the history continues a base.
@@ -76,11 +75,9 @@ func (s *source) hasLogOf(m mvccdb.Member, all []mvccdb.Member) bool {
 func (r *related) knowsEnd(s *source, b *base) bool {
 	l := s.log
 	known := max(r.history.tip.Index, b.index)
-	end := l.Last.Index + uint64(l.Hidden)
+	end := l.Last.Index + uint64(l.Hidden) // far beyond all known entries if they cannot be counted
 	applied := r.appliedIndexOf(s)
 	switch {
-	case l.Hidden == raftlog.Uncounted:
-		return false
 	case l.Torn && applied == end+1: // the incomplete record was whole once
 		return end < known
 	case max(applied, l.Commit()) > end:

@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -96,8 +97,20 @@ func (g gate) acceptsByState(request raftlog.Request) chance {
 	}
 	// A range, a lease and a second key need permissions of their own.
 	isOneKey := len(writes) == 1 && len(writes[0].End) == 0 && writes[0].Put.GetLease() == 0
-	comparesNoOtherKey := simpleWritesOf(request) != nil
-	return chanceOf(true, isOneKey && comparesNoOtherKey && hasSameRoles)
+	if !isOneKey || !readsNoOtherKey(request, writes[0].Key) {
+		return likely
+	}
+	return chanceOf(true, hasSameRoles)
+}
+
+// readsNoOtherKey reports whether a request with one write neither compares nor reads another key. etcd requires the
+// permissions for both branches of a transaction.
+func readsNoOtherKey(request raftlog.Request, key []byte) bool {
+	readsMore := func(op *pb.RequestOp) bool {
+		read := op.GetRequestRange()
+		return !bytes.Equal(read.GetKey(), key) || len(read.GetRangeEnd()) > 0
+	}
+	return simpleWritesOf(request) != nil && !slices.ContainsFunc(request.V3.GetTxn().GetFailure(), readsMore)
 }
 
 // permits reports whether a user may read and write a key.

@@ -15,12 +15,14 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
-// Each client here leaves requests in the WAL that look like lost writes.
+// Each client here leaves requests in the WAL that look like lost writes. Unlike the accidents of the stage, these keep
+// the real files of a restored member. A comment names the exemption without which a case fails.
 func TestClientsOfARestoredMemberCauseNoFalseAlarm(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		before, after func(context.Context, *clientv3.Client)
 	}{
+		// the last record with a value in anchorOf
 		"a script repeats a value from before the restore": {
 			before: func(ctx context.Context, c *clientv3.Client) {
 				for range 5 {
@@ -35,10 +37,12 @@ func TestClientsOfARestoredMemberCauseNoFalseAlarm(t *testing.T) {
 				}
 			},
 		},
+		// the first snap file in checkRestoredKeys
 		"the backup was empty": {
 			before: func(context.Context, *clientv3.Client) {},
 			after:  func(ctx context.Context, c *clientv3.Client) { must(c.Put(ctx, "/a", "1")) },
 		},
+		// isUndone in checkReads
 		"clients expect revisions that the restore has undone": {
 			after: func(ctx context.Context, c *clientv3.Client) {
 				for i := range 4 {
@@ -88,6 +92,7 @@ func TestClientsOfARestoredMemberCauseNoFalseAlarm(t *testing.T) {
 	}
 }
 
+// The installed backup in wasRestored; adviceForBackup.
 // No client compares a revision here, so nothing can confirm the backup, and nothing rejects it.
 func TestTheRestoredBackupGivesItsKeysToAMemberThatHasLostThem(t *testing.T) {
 	t.Parallel()

@@ -77,7 +77,7 @@ func (p *proof) checkKeys() (string, error) {
 		switch {
 		case err != nil:
 			return "", err
-		case len(stored.Key) == 0 || p.written.mayDelete(stored.Key, stored.Lease, since):
+		case p.written.mayDelete(stored.Key, stored.Lease, since):
 		case p.history.missing(since, p.base.reach) > 0:
 			unexplained++
 		default:
@@ -96,7 +96,7 @@ func (p *proof) checkKeys() (string, error) {
 // put it, or the one after its backup. It returns 0 if the record may have been replaced before the WAL begins.
 func (p *proof) knownSince(rec *record) uint64 {
 	index := p.indexOf(rec.file)
-	isReachedByWAL := index > 0 && index <= p.base.reach && p.history.missing(index, index+1) < 2
+	isReachedByWAL := index > 0 && p.history.missing(index, index+1) < 2
 	if rec.isSummed() && isReachedByWAL {
 		return index + 1
 	}

@@ -15,9 +15,6 @@ import (
 func probe(ctx context.Context, a *replay.Applier, idle []step) error {
 	before := a.Revision()
 	return eachRequest(ctx, idle, func(s step, request raftlog.Request) error {
-		if request.V3.GetLeaseRevoke() != nil { // a client may have granted the same ID again
-			return nil
-		}
 		a.Execute(request.V3)
 		if a.Revision() != before {
 			return errors.New(lacksWrite(s.Index))
