@@ -50,8 +50,7 @@ func (s *salvage) findCoverage(ctx context.Context, refuted []*file) (c coverage
 		c.isLasting[rec.hash] = true
 	}
 	for _, f := range s.files {
-		mayHaveReplayed := s.hasStartedMixed(f) || s.hasAppliedTwice(f)
-		if slices.Contains(refuted, f) || mayHaveReplayed {
+		if slices.Contains(refuted, f) || s.mayHaveReplayed(f) {
 			continue
 		}
 		emptied, err := f.emptiedSpans(ctx)
@@ -74,24 +73,6 @@ func (s *salvage) findCoverage(ctx context.Context, refuted []*file) (c coverage
 	c.known = union(c.known, c.emptied)
 	c.settled = union(c.known, recordedIn(s.records, c.sound))
 	return c, nil
-}
-
-// hasStartedMixed reports whether a new term has begun in a mixed tree since the last write. etcd may then have applied
-// the last entries to that tree, and a request that has failed there has left no record.
-func (s *salvage) hasStartedMixed(f *file) bool {
-	last := s.history.at(s.written.lastWrite)
-	return f.isMixed && last != nil && f.state.Term > last.Term
-}
-
-// hasAppliedTwice reports whether a file has records of two entries at one revision. etcd has then started with a damaged
-// tree. A tree with a lost page is not compared with the WAL, so nothing else refutes it.
-func (s *salvage) hasAppliedTwice(f *file) bool {
-	for copies := range eachRevision(s.records) {
-		if len(copies) > 1 && len(s.written.entriesOf(copies, f)) > 1 {
-			return true
-		}
-	}
-	return false
 }
 
 // recordedIn returns the revisions whose first record is in one of some files.

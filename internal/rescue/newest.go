@@ -76,7 +76,7 @@ func (s *salvage) readNewestRecords() (map[string]*track, error) {
 }
 
 // isDisproved finds a record on a page of another cluster: the WAL has all entries that can have made its revision, and
-// none of them asks for its change. old is the track of its key, or nil.
+// none of these entries requests this change. old is the track of its key, or nil.
 func (s *salvage) isDisproved(old *track, rec *record, stored *mvccdb.Record) bool {
 	next := sort.Search(len(s.anchors), func(i int) bool { return s.anchors[i].revision >= rec.rev.Main })
 	if next < 2 || next == len(s.anchors) || rec.isSummed() { // the first anchor may be older, see knownSince
@@ -166,29 +166,4 @@ func (s *salvage) trackAfter(old *track, rec *record, stored *mvccdb.Record) *tr
 		k.hasRival = true
 	}
 	return k
-}
-
-// firstDisputedEntry returns the first entry whose revision another entry has made too, or 0. etcd has then applied the
-// entries from there on twice, once to a damaged tree, and the revisions do not show which record is newer.
-func (s *salvage) firstDisputedEntry() uint64 {
-	if d := s.divergence; d != nil && !slices.Contains(s.sound, d.winner) {
-		return d.index
-	}
-	for copies := range eachRevision(s.records) {
-		if entries := s.written.entriesOf(copies, s.files...); len(entries) > 1 {
-			return entries[0]
-		}
-	}
-	return 0
-}
-
-// entriesOf returns the entries, in their order, that are known to have made the records in some files.
-func (w *written) entriesOf(records []record, files ...*file) (entries []uint64) {
-	for i := range records {
-		if index := w.onlyPutOf(&records[i]); index > 0 && slices.Contains(files, records[i].file) {
-			entries = append(entries, index)
-		}
-	}
-	slices.Sort(entries)
-	return slices.Compact(entries)
 }

@@ -5,6 +5,14 @@ import "slices"
 // If etcd starts with a damaged tree, it applies the last entries of the WAL again, and adds their records to the end of
 // the tree. We call these records replayed. They have wrong revisions, and some are of requests that had failed. They are
 // never needed, because the WAL has their requests.
+//
+// What we do depends on how much the records show:
+//
+//   - If they show where a replay has begun, dropReplayed leaves out all records from there on.
+//   - If they show only that a file may have one (mayHaveReplayed), its records stay, but the file is not sound. trackAfter
+//     then distrusts each of its records that does not continue the versions of its key.
+//   - If two entries have made the same revision (firstDisputedEntry), the later revisions no longer show which of two
+//     records is newer, so the order of the entries decides.
 
 // replayedSince returns the revision from which on the tree of a file may have replayed records, or 0 if nothing shows one.
 //
@@ -78,4 +86,51 @@ func (e *evidence) dropReplayed(f *file, w *written) {
 		}
 		return isReplayed
 	})
+}
+
+// mayHaveReplayed reports whether etcd may have applied entries to a damaged tree of a file, although the misplacement of
+// no record shows it.
+func (s *salvage) mayHaveReplayed(f *file) bool { return s.hasStartedMixed(f) || s.hasAppliedTwice(f) }
+
+// hasStartedMixed reports whether a new term has begun in a mixed tree since the last write. etcd may then have applied
+// the last entries to that tree, and a request that has failed there has left no record.
+func (s *salvage) hasStartedMixed(f *file) bool {
+	last := s.history.at(s.written.lastWrite)
+	return f.isMixed && last != nil && f.state.Term > last.Term
+}
+
+// hasAppliedTwice reports whether a file has records of two entries at one revision. etcd has then started with a damaged
+// tree. A tree with a lost page is not compared with the WAL, so nothing else refutes it.
+func (s *salvage) hasAppliedTwice(f *file) bool {
+	for copies := range eachRevision(s.records) {
+		if len(copies) > 1 && len(s.written.entriesOf(copies, f)) > 1 {
+			return true
+		}
+	}
+	return false
+}
+
+// firstDisputedEntry returns the first entry whose revision another entry has made too, or 0. etcd has then applied the
+// entries from there on twice, once to a damaged tree, and the revisions do not show which record is newer.
+func (s *salvage) firstDisputedEntry() uint64 {
+	if d := s.divergence; d != nil && !slices.Contains(s.sound, d.winner) {
+		return d.index
+	}
+	for copies := range eachRevision(s.records) {
+		if entries := s.written.entriesOf(copies, s.files...); len(entries) > 1 {
+			return entries[0]
+		}
+	}
+	return 0
+}
+
+// entriesOf returns the entries, in their order, that are known to have made the records in some files.
+func (w *written) entriesOf(records []record, files ...*file) (entries []uint64) {
+	for i := range records {
+		if index := w.onlyPutOf(&records[i]); index > 0 && slices.Contains(files, records[i].file) {
+			entries = append(entries, index)
+		}
+	}
+	slices.Sort(entries)
+	return slices.Compact(entries)
 }

@@ -30,8 +30,9 @@ type follower struct {
 	leased map[int64]map[string]bool // the keys that have had a lease
 	leases map[int64]loggedLease     // the leases that entries grant or revoke
 
-	disputedFrom uint64 // see firstDisputedEntry
-	lastLost     int64  // the highest revision so far of which neither a record nor an entry is left
+	ordered      []*file // the sound files whose trees contain no entry after their indexes
+	disputedFrom uint64  // see firstDisputedEntry
+	lastLost     int64   // the highest revision so far of which neither a record nor an entry is left
 	// lastForgotten is the highest such revision whose record a compaction may have removed. It may have deleted any key.
 	lastForgotten int64
 }
@@ -40,6 +41,7 @@ type follower struct {
 func (s *salvage) follow(ctx context.Context, steps []step) (_ *follower, err error) {
 	f := &follower{salvage: s, leased: map[int64]map[string]bool{}, leases: map[int64]loggedLease{}, disputedFrom: s.firstDisputedEntry()}
 	f.clock = clock{index: s.start.index, bounds: only(s.start.revision), anchors: s.anchors}
+	f.ordered = slices.DeleteFunc(slices.Clone(s.sound), func(file *file) bool { return file.isMixed || s.hasStaleIndex(file) })
 	f.keys, err = s.readNewestRecords()
 	if err != nil {
 		return nil, err
@@ -122,9 +124,9 @@ func (f *follower) apply(s step, request raftlog.Request) {
 		f.index = s.Index
 		return
 	}
-	for _, file := range f.sound { // an entry after a database makes a later revision than any in its tree
+	for _, file := range f.ordered { // an entry after a database makes a later revision than any in its tree
 		precedesEntry := f.ties[file] == restored || (file.state.ConsistentIndex > 0 && file.state.ConsistentIndex < s.Index)
-		if precedesEntry && !file.isMixed && !f.hasStaleIndex(file) {
+		if precedesEntry {
 			f.raise(file.newest)
 		}
 	}

@@ -306,7 +306,7 @@ func TestRulesOfTheClock(t *testing.T) {
 			s.salvageFrom(s.directory(s.ruined(db)), backup).guesses("/probe")
 		}},
 		// recordMadeBy; the revision of another entry in apply
-		{"the last records are no anchors", func(s *ruin) {
+		{"the last records are not anchors", func(s *ruin) {
 			lease := s.grant()
 			s.put("/a", "/b")
 			s.do(s.putOf("/c", clientv3.WithLease(lease)))
@@ -386,7 +386,7 @@ func TestRulesOfTheClock(t *testing.T) {
 			s.salvageOf(s.tables().at(early)).knows("/probe")
 		}},
 		// a request that may precede the newest record in applyEffect
-		{"the newest records are no anchors, and may precede requests", func(s *ruin) {
+		{"the newest records are not anchors, and may precede requests", func(s *ruin) {
 			s.put("/a")
 			read := s.revisionOf("/a")
 			s.withoutRecords(func() {
@@ -521,7 +521,7 @@ func TestRulesOfLeasesAndRefusals(t *testing.T) {
 				s.test.Fatal("etcd permits the put")
 			}
 			r := s.salvageOf(db).guesses("/first").doubts("/first")
-			r.require(!r.hasAuth, "authentication is on, but nobody can log in")
+			r.require(!r.hasAuth, "authentication is on, but no user has a password")
 		}},
 	})
 }

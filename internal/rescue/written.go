@@ -24,8 +24,8 @@ type written struct {
 	revoked  map[int64]uint64   // the last entry that revokes a lease
 	leases   map[uint64][]int64 // the leases with which a key is put
 	expected []expectation
-	reads    map[read]bool
-	switches []uint64 // the entries that change an alarm, or turn authentication on or off
+	reads    map[keyAt]bool // the same expectations, for a search by key
+	switches []uint64       // the entries that change an alarm, or turn authentication on or off
 	// passwords are the hashes that entries set. Before 3.5, each member hashed passwords itself.
 	passwords map[string]bool
 
@@ -39,8 +39,8 @@ type sized struct {
 	size int
 }
 
-// read is a key with a revision that a write expects of it.
-type read struct {
+// keyAt is a key with one of its mod revisions.
+type keyAt struct {
 	key      uint64
 	revision int64
 }
@@ -55,7 +55,7 @@ type expectation struct {
 func readWritten(ctx context.Context, steps []step) (*written, error) {
 	w := &written{
 		puts: map[uint64]Range{}, lastPut: map[uint64]uint64{}, sizes: map[sized]bool{}, kept: map[uint64]bool{},
-		deleted: map[uint64]uint64{}, reads: map[read]bool{},
+		deleted: map[uint64]uint64{}, reads: map[keyAt]bool{},
 		granted: map[int64]uint64{}, revoked: map[int64]uint64{}, leases: map[uint64][]int64{}, passwords: map[string]bool{},
 	}
 	defer w.ranges.sort()
@@ -111,7 +111,7 @@ func (w *written) add(index uint64, write raftlog.Write) {
 		w.leases[key] = append(known, lease)
 	}
 	if write.Expected > 0 {
-		w.reads[read{key, write.Expected}] = true
+		w.reads[keyAt{key, write.Expected}] = true
 		w.expected = append(w.expected, expectation{index, key, write.Expected, max(write.Expected, w.highestReadUpTo(index))})
 	}
 }
@@ -126,7 +126,7 @@ func (w *written) highestReadUpTo(index uint64) int64 {
 }
 
 // wasRead reports whether a write expects the revision of a record.
-func (w *written) wasRead(rec *record) bool { return w.reads[read{rec.key, rec.rev.Main}] }
+func (w *written) wasRead(rec *record) bool { return w.reads[keyAt{rec.key, rec.rev.Main}] }
 
 // hasPut reports whether an entry puts exactly the key and the value of a record.
 func (w *written) hasPut(rec *record) bool { return !rec.isDeletion && w.puts[rec.hash].First > 0 }

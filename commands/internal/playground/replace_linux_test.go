@@ -64,7 +64,7 @@ func TestLongAPlaygroundLeadsARemovedMemberBack(t *testing.T) {
 	declined.Type("n\n")
 	declined.Wait("nothing was changed")
 
-	// With --yes, and in a script without a terminal, there is no question.
+	// With --yes, and in a script without a terminal, the command does not ask.
 	replace := onTerminal(byName + " --yes")
 	replace.Wait("start the new member")
 	answers("start m2", "m2 was removed .* wipe m2")

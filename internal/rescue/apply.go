@@ -29,12 +29,8 @@ func probe(ctx context.Context, a *replay.Applier, idle []step) error {
 // the WAL. The entries after it must do so instead. Each of them makes the next revision, so with a wrong base they make
 // other revisions than the real cluster did, and later transactions expect revisions that their keys never get.
 func (r *rescue) applySteps(ctx context.Context, a *replay.Applier, b *base) error {
-	type made struct {
-		key      uint64
-		revision int64
-	}
 	needsConfirmation := b.isRestored || (b.followsHole && !b.isConfirmed() && !b.isSummed)
-	isMade := map[made]bool{}
+	isMade := map[keyAt]bool{}
 	met, missed := 0, 0
 	for _, s := range b.steps {
 		before := a.Revision()
@@ -52,14 +48,14 @@ func (r *rescue) applySteps(ctx context.Context, a *replay.Applier, b *base) err
 		for _, w := range request.Writes() {
 			key := idOf(w.Key)
 			switch {
-			case isMade[made{key, w.Expected}] && a.Revision() > before:
+			case isMade[keyAt{key, w.Expected}] && a.Revision() > before:
 				met++
-			case isMade[made{key, w.Expected}]: // a conflict
+			case isMade[keyAt{key, w.Expected}]: // a conflict
 			case w.Expected > b.revision:
 				missed++
 			}
 			if a.Revision() > before {
-				isMade[made{key, a.Revision()}] = true
+				isMade[keyAt{key, a.Revision()}] = true
 			}
 		}
 	}
@@ -67,7 +63,7 @@ func (r *rescue) applySteps(ctx context.Context, a *replay.Applier, b *base) err
 		return errors.New("it does not lead to the revisions that later transactions expect")
 	}
 	// A restore may have raised the revision. A record of a member that the replay has made again excludes that too.
-	isReproduced := func(rec record) bool { return isMade[made{rec.key, rec.rev.Main}] && r.written.onlyPutOf(&rec) > 0 }
+	isReproduced := func(rec record) bool { return isMade[keyAt{rec.key, rec.rev.Main}] && r.written.onlyPutOf(&rec) > 0 }
 	if b.isRestored && met == 0 && !slices.ContainsFunc(r.records, isReproduced) {
 		return errors.New("nothing shows that exactly this backup was restored, and with its own revision")
 	}
