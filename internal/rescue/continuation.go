@@ -12,9 +12,10 @@ type continuation struct {
 	reach   uint64          // the index after them
 	members []mvccdb.Member // after them
 
-	unseen      []mvccdb.Member // the voters without a WAL whose end is known
-	hasMajority bool            // the ends of the WALs of most voters are known
-	isAlone     bool            // there is only one voter
+	unseen       []mvccdb.Member // the voters without a WAL whose end is known
+	hasMajority  bool            // the ends of the WALs of most voters are known
+	isAlone      bool            // there is only one voter
+	hasOldCopies bool            // see showsOldCopies
 }
 
 // mayApply reports whether an entry is certain to stay in the history.
@@ -39,9 +40,8 @@ func (r *related) continuationOf(b *base) (c continuation, err error) {
 	if err != nil {
 		return c, err
 	}
-	isBackup := b.file != nil && b.file.source.log == nil
-	showsOutdatedWALs := isBackup && b.index > r.history.tip.Index
-	c = continuation{reach: b.index, hasMajority: !showsOutdatedWALs, isAlone: true}
+	c = continuation{reach: b.index, hasOldCopies: r.showsOldCopies(b), isAlone: true}
+	c.hasMajority = !c.hasOldCopies
 	// If an uncommitted entry changes the members, both sets of voters must have their majority.
 	for _, members := range [][]mvccdb.Member{atTip, atCommit} {
 		voters := votersOf(members)
@@ -60,6 +60,30 @@ func (r *related) continuationOf(b *base) (c continuation, err error) {
 	}
 	c.members, err = membersAfter(b.state.Members, c.steps)
 	return c, err
+}
+
+// showsOldCopies reports whether all WALs whose ends are known end before an entry that is committed.
+//
+// A majority has each committed entry, so one WAL of any majority has it. If none does, these WALs are too few, or they were
+// copied while their members went on. Either way, they do not show where the history ends.
+func (r *related) showsOldCopies(b *base) bool {
+	committed, term := max(b.index, r.history.commit), b.term
+	for _, f := range r.files {
+		if f.isSummed() && r.ties[f] == sameLog {
+			term = max(term, termOf(f.state))
+		}
+	}
+	return !slices.ContainsFunc(r.sources, func(s *source) bool {
+		if s.log == nil || !r.knowsEnd(s, b) {
+			return false
+		}
+		end := s.log.Last.Index + uint64(s.log.Hidden)
+		if s.log.Torn {
+			end++
+		}
+		wasReplaced := end == s.log.Last.Index && s.log.Last.Term < term // a database has an entry of a later leader
+		return end >= committed && !wasReplaced
+	})
 }
 
 // hasLogOf reports whether a source has the WAL of one of all members. A WAL that has lost its ID can be assigned only

@@ -64,7 +64,8 @@ true.
 
 The result is complete if the chosen outcome reaches the last entry of which any source knows, no record is newer, and
 the WALs of a majority of the voters were read to their ends. Raft acknowledges a write only when a majority has it, so
-no acknowledged write can be missing then. Any other true state is earlier.
+no acknowledged write can be missing then. That fails for WALs that were copied while their members went on, so one of
+them must have the last entry that is known to be committed. Any other true state is earlier.
 
 This is evidence, and no proof. Damage that leaves no trace in any source passes all steps. docs/rescue.md lists it.
 

@@ -165,10 +165,17 @@ func damagesOfThree() []damage {
 		}
 		return c.withoutBeginning() && c.combine()
 	}}
+	addOldCopies := func(c *trial) bool {
+		return c.addMember(1, c.moment-1-c.random.IntN(9)).withoutBeginning() && c.addMember(2, c.moment-1-c.random.IntN(9)).withoutBeginning()
+	}
 	return []damage{
 		different, different, combination, combination, combination,
 		{"database lost, another member reaches the WAL", rescue.Complete, func(c *trial) bool {
 			return c.addMember(1, lagging(c)).withoutBeginning() && c.maybePurged() && c.loseData()
+		}},
+		{"two old copies, and the newest WAL", "", func(c *trial) bool { return addOldCopies(c) && c.maybePurged() && c.loseData() }},
+		{"two old copies, and a newer database", rescue.Earlier, func(c *trial) bool {
+			return addOldCopies(c) && c.tree.index > max(c.others[0].lastIndex(), c.others[1].lastIndex()) && c.loseLog()
 		}},
 		{"one of three members", rescue.Earlier, func(c *trial) bool { return c.maybePurged() && c.missingPages() }},
 		{"one of three members, and one of another history", rescue.Earlier, func(c *trial) bool {

@@ -260,6 +260,8 @@ func (r *rescue) explainEarlier(o *outcome) {
 		r.reason("the WAL has lost its end: %s has later records", o.later[0].file.path)
 	case b.reach < r.lastKnownIndex() && r.history.at(b.reach+1) == nil:
 		r.reason("entry %d cannot be read, so no later entry can be applied", b.reach+1)
+	case b.hasOldCopies && 2*len(b.unseen) < voters:
+		r.reason("another source has later entries than the whole WALs, so these are old copies, and later writes may be lost")
 	case voters > 1:
 		r.reason("the WALs of %d of %d voters were read to their ends; the others may have later writes, so only entries that are known to be committed were applied",
 			voters-len(b.unseen), voters)

@@ -125,6 +125,25 @@ func TestRulesOfJoinedMembers(t *testing.T) {
 			s.rescuesExactly(rescue.Earlier, withEditedWAL(s.directory(s.file(one)), committed, proposing(raftpb.ConfChangeAddNode, 1)))
 			s.rescuesExactly(rescue.Earlier, withEditedWAL(s.directory(s.file(two)), committed, proposing(raftpb.ConfChangeRemoveNode, 1)))
 		}},
+		// the index of the base and the committed index in showsOldCopies
+		{"two directories are old copies, and the third one has lost the end of its WAL", func(s *stage) {
+			s.put("/a")
+			old, last := s.file(s.tables().ofThree()), s.lastIndex()
+			first, second := s.directory(old), s.directoryOf(1, old)
+			s.put("/b")
+			newer := s.file(s.tables().ofThree())
+			s.rescuesExactly(rescue.Earlier, first, second, withEditedWAL(s.directoryOf(2, newer), endingAt(last), committedUpTo(last)))
+			s.put(garbledKey)
+			s.rescuesExactly(rescue.Earlier, first, second, withGarbledPut(withEditedWAL(s.directoryOf(2, old), votingInNextTerm, committedUpTo(last+1))))
+		}},
+		// the term in showsOldCopies
+		{"two directories are old copies, and a later leader has replaced their last entry", func(s *stage) {
+			s.put("/a")
+			file, committed := s.file(s.tables().ofThree()), s.lastIndex()
+			s.askForAlarms(1)
+			first, second := withEditedWAL(s.directory(file), committedUpTo(committed)), withEditedWAL(s.directoryOf(1, file), committedUpTo(committed))
+			s.rescuesExactly(rescue.Earlier, first, second, s.backup(s.tables().ofThree().inNextTerm()))
+		}},
 		// lastKnownIndex
 		{"two directories are old copies, and the third one knows of a later entry", func(s *stage) {
 			s.put("/a")
@@ -176,7 +195,7 @@ func TestRulesOfTies(t *testing.T) {
 			s.put("/a")
 			s.usesAllOf(s.directory(nil), fileWith(s.test, s.file(s.tables().withEmpty("members"))))
 		}},
-		// a newer file in tieToLog; showsOutdatedWALs in continuationOf
+		// a newer file in tieToLog; showsOldCopies
 		{"the directory is an old copy, and a backup is newer", func(s *stage) {
 			s.put("/a")
 			dir := s.directory(nil)
