@@ -26,7 +26,7 @@ type judge struct {
 	boots          bool              // upstream's etcd reads the result, and not only bbolt
 	checksSettings bool              // the film knows each lease, and whether authentication is on
 	hasStarted     bool              // etcd has run after the accident, and may have stored a value at another revision
-	isMixed        bool              // the sources have blocks of different times
+	hasStaleBlocks bool              // the sources have blocks of different times
 	mayBeRefused   map[string]bool   // sources from which the rescue need not take anything
 	read           map[string]traces // by source; nil if the sources may change
 }
@@ -199,7 +199,7 @@ func (j judge) untruth(revision int64, c content, paths ...string) string {
 		isRevoked := slices.ContainsFunc(j.leaseLog, func(set leaseSet) bool {
 			return revision < set.Revision && set.Revision <= accident && !slices.Contains(set.IDs, id)
 		})
-		if !j.isMixed || !isRevoked || isUsed {
+		if !j.hasStaleBlocks || !isRevoked || isUsed {
 			return false
 		}
 		tr := j.traces(paths)

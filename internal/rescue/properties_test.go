@@ -31,7 +31,7 @@ func newInquest(c *scene, counts map[string]int) *inquest {
 	q := &inquest{scene: c, outcomes: map[string]outcome{}}
 	q.judge = judge{
 		film: c.film, t: c.t, end: c.moment.revision, counts: counts,
-		checksSettings: true, hasStarted: c.starts, isMixed: c.isMixed, mayBeRefused: map[string]bool{}, read: map[string]traces{},
+		checksSettings: true, hasStarted: c.starts, hasStaleBlocks: c.hasStaleBlocks, mayBeRefused: map[string]bool{}, read: map[string]traces{},
 	}
 	q.dirs, q.others = c.write(c.t.TempDir())
 	for i, f := range c.further {

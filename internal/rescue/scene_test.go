@@ -91,13 +91,13 @@ type scene struct {
 	further  []further
 	starts   bool // etcd starts with each damaged directory
 
-	want        rescue.Result // the worst right result, from the directories of all members
-	isUndamaged bool
-	isTrue      bool // each database and its WAL lead to the true state, so the judge must not refute them
-	hasWholeWAL bool // so a backup that it reaches makes the result complete
-	hasAllKeys  bool // the directories of all members together show each key
-	mayLoseEnd  bool // the last writes may have vanished without a trace
-	isMixed     bool // the files have blocks of different times
+	want           rescue.Result // the worst right result, from the directories of all members
+	isUndamaged    bool
+	isTrue         bool // each database and its WAL lead to the true state, so the judge must not refute them
+	hasWholeWAL    bool // so a backup that it reaches makes the result complete
+	hasAllKeys     bool // the directories of all members together show each key
+	mayLoseEnd     bool // the last writes may have vanished without a trace
+	hasStaleBlocks bool // the files have blocks of different times
 	// hasTrueLeaves means that each leaf is from this cluster and from before the accident. If its neighbors lack a
 	// record, a compaction has removed it.
 	hasTrueLeaves bool
@@ -281,7 +281,7 @@ func diverge(c *scene) {
 func mix(combine func(*rand.Rand, []image) image) func(*scene) {
 	return func(c *scene) {
 		c.mayLoseEnd = true
-		c.isMixed = true
+		c.hasStaleBlocks = true
 		c.strikeAll(func(member int, _ image) image {
 			var images []image
 			for _, each := range c.frames[c.at-1-c.random.IntN(min(19, c.at)) : c.at+1] {
