@@ -79,7 +79,8 @@ func (s *salvage) readNewestRecords() (map[string]*track, error) {
 // none of these entries requests this change. old is the track of its key, or nil.
 func (s *salvage) isDisproved(old *track, rec *record, stored *mvccdb.Record) bool {
 	next := sort.Search(len(s.anchors), func(i int) bool { return s.anchors[i].revision >= rec.rev.Main })
-	if next < 2 || next == len(s.anchors) || rec.isSummed() { // the first anchor may be older, see knownSince
+	followsCertainAnchor := next > s.certainFrom
+	if !followsCertainAnchor || next == len(s.anchors) || rec.isSummed() {
 		return false
 	}
 	first, last := s.anchors[next-1].index, s.anchors[next].index
@@ -92,6 +93,30 @@ func (s *salvage) isDisproved(old *track, rec *record, stored *mvccdb.Record) bo
 	}
 	mayHaveHadLease := old == nil || old.lease != 0 // a lost version of the key may have had another one
 	return !mayHaveHadLease && !s.written.mayDelete(stored.Key, 0, first)
+}
+
+// firstCertainAnchor returns the position of the first anchor that cannot be a record from before the WAL, or the number
+// of anchors. Such a record looks like an anchor if a request repeats its value, and leaves no record in the same file:
+// either the request is a creation that fails, or the file is older than the request.
+func (s *salvage) firstCertainAnchor() (int, error) {
+	for i := 1; i < len(s.anchors); i++ { // the first one may always be older, see knownSince
+		a := s.anchors[i]
+		entry, err := s.history.at(a.index).Load()
+		if err != nil {
+			return 0, err
+		}
+		request, _ := raftlog.Decode(entry) // it has a put
+		isCreation := request.V3.GetTxn() != nil && request.Writes()[0].Expected == 0
+		copies, _ := divide(from(s.records, mvccdb.Revision{Main: a.revision}), a.revision)
+		isInOlderFile := slices.ContainsFunc(copies, func(rec record) bool {
+			index := s.indexOf(rec.file)
+			return !rec.isLoose && 0 < index && index < a.index
+		})
+		if !isCreation && !isInOlderFile {
+			return i, nil
+		}
+	}
+	return len(s.anchors), nil
 }
 
 // bestCopies selects among the records of one revision. If a checksum covers some of them, these are all used, because

@@ -53,9 +53,9 @@ func TestFalseAnchorsDisproveNoRecordOfABackup(t *testing.T) {
 	s := newSketch(t)
 	s.create("/a", "/b", "/between", "/c")
 	s.purge()
-	// A client tries again to create its keys with the same values, so their old records look like writes of the WAL.
+	// A client with outdated revisions puts the values that its keys have, so their old records look like writes of the WAL.
 	for _, key := range []string{"/a", "/b", "/c"} {
-		s.failToPut(key, 0)
+		s.failToPut(key, 1)
 		s.idle(1)
 	}
 	backup := s.files.backup(s.db)
@@ -63,6 +63,31 @@ func TestFalseAnchorsDisproveNoRecordOfABackup(t *testing.T) {
 	s.create("/later")
 	if o := s.rescuesExactly(rescue.Partial, s.directory(nil), backup); o.keys["/between"] == nil {
 		t.Errorf("/between is missing: %s", o)
+	}
+}
+
+// both cases of firstCertainAnchor
+func TestRepeatedValuesDisproveNoRecord(t *testing.T) {
+	t.Parallel()
+	for _, isRepeatedAfterDatabase := range []bool{false, true} {
+		s := newSketch(t)
+		s.create("/a", "/b", "/between", "/c")
+		s.purge()
+		file := s.files.file(s.db)
+		for _, key := range []string{"/a", "/b", "/c"} {
+			if isRepeatedAfterDatabase {
+				s.create(key)
+			} else {
+				s.failToPut(key, 0) // a client tries again to create its key
+				file = s.files.file(s.db)
+			}
+			s.idle(1)
+		}
+		s.loseEntry()
+		s.create("/later")
+		if o := s.rescuesExactly(rescue.Partial, s.directory(file)); o.keys["/between"] == nil {
+			t.Errorf("/between is missing: %s", o)
+		}
 	}
 }
 

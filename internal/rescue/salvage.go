@@ -28,12 +28,13 @@ const lostLeaseTTL = 3600
 type salvage struct {
 	*rescue
 	coverage
-	files     []*file       // the newest first
-	state     *mvccdb.State // that of the first file, with its index in this history
-	start     *base         // the newest state that is known to be true; its revision is 0 if there is none
-	compacted int64         // the last revision that may be compacted
-	buckets   buckets
-	gate      gate
+	files       []*file       // the newest first
+	state       *mvccdb.State // that of the first file, with its index in this history
+	start       *base         // the newest state that is known to be true; its revision is 0 if there is none
+	compacted   int64         // the last revision that may be compacted
+	certainFrom int           // see firstCertainAnchor
+	buckets     buckets
+	gate        gate
 	// misapplied are the hashes of the records that trackAfter has passed over. They do not show that a request has succeeded.
 	misapplied map[uint64]bool
 	// deletedKeys are the keys that have a record of a deletion, by their IDs.
@@ -107,6 +108,9 @@ func (r *rescue) newSalvage(ctx context.Context, bases []*base, refuted []*file)
 		if hasLostItsState && r.written.compacted == 0 {
 			s.compacted = unbounded
 		}
+	}
+	if s.certainFrom, err = s.firstCertainAnchor(); err != nil {
+		return nil, err
 	}
 	s.coverage, err = s.findCoverage(ctx, refuted)
 	s.compacted = max(s.compacted, s.emptied.last()) // a leaf can show a compaction whose entry is lost
