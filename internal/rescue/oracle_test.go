@@ -136,6 +136,17 @@ func (j judge) traces(paths []string) traces {
 	return all
 }
 
+// tracesOf is like traces, but also reads the sources that the rescue has used although it might have refused them.
+func (j judge) tracesOf(o outcome) traces {
+	j.mayBeRefused = maps.Clone(j.mayBeRefused)
+	maps.DeleteFunc(j.mayBeRefused, func(path string, _ bool) bool {
+		return !slices.ContainsFunc(o.Unused, func(f rescue.Finding) bool {
+			return f.Path == path || strings.HasPrefix(f.Path, path+string(filepath.Separator))
+		})
+	})
+	return j.traces(o.paths)
+}
+
 // isReadable reports whether any byte shows a change; see traces.
 func (j judge) isReadable(tr traces, e *clientv3.Event) bool {
 	return tr.onPage[change{string(e.Kv.Key), e.Kv.ModRevision}] || tr.inWAL[j.entries[e.Kv.ModRevision]]
@@ -178,7 +189,7 @@ func (j judge) checkClaims(o outcome) {
 	tr := j.traces(o.paths)
 	if o.Result == rescue.Partial {
 		j.checkKept(o, tr)
-		j.checkListed(o, tr)
+		j.checkListed(o, j.tracesOf(o))
 	} else if untrue := j.untruth(o.Revision, o.content, o.paths...); untrue != "" {
 		j.fail("UNTRUE", o, "%s", untrue)
 	} else if o.Result == rescue.Complete && tr.last > o.Revision {
@@ -232,7 +243,7 @@ func (j judge) revisionsWith(leases []clientv3.LeaseID) (revisions []int64) {
 }
 
 // checkKept requires each key whose last record is on a page. If only a guess can choose between two copies of that
-// record, the key must have its revision, and be listed.
+// record, the key must have one of them, and be listed.
 func (j judge) checkKept(o outcome, tr traces) {
 	var dropped []string
 	for key, want := range j.stateAt(j.end).keys {
@@ -240,8 +251,11 @@ func (j judge) checkKept(o outcome, tr traces) {
 			continue
 		}
 		j.counts[countOnPage]++
-		isGuess := !tr.beyondDoubt[change{key, want.ModRevision}] && !tr.inWAL[j.entries[want.ModRevision]]
-		if isGuess && o.lists(key) && o.keys[key].GetModRevision() == want.ModRevision {
+		last, got := change{key, want.ModRevision}, o.keys[key]
+		isGuess := !tr.beyondDoubt[last] && !tr.inWAL[j.entries[want.ModRevision]]
+		isOtherCopy := got.GetModRevision() == want.ModRevision &&
+			slices.ContainsFunc(tr.rivals[last], func(value []byte) bool { return bytes.Equal(value, got.GetValue()) })
+		if isGuess && isOtherCopy && o.lists(key) {
 			continue
 		}
 		hasRevision := j.hasStarted || o.keys[key].GetModRevision() == want.ModRevision

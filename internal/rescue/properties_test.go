@@ -127,7 +127,7 @@ func (q *inquest) checkResult(o outcome, want rescue.Result) {
 // of the key, which looks like one that has failed.
 func (q *inquest) checkAdded(fewer, more []string) {
 	before, after := q.newestOf(fewer), q.newestOf(more)
-	tr := q.traces(more)
+	tr, known := q.tracesOf(after), q.tracesOf(before)
 	wrongBefore := q.wrongKeys(before.keys)
 	isNew := func(key string) bool { return !slices.Contains(wrongBefore, key) }
 	isExcused := func(key string) bool {
@@ -136,12 +136,11 @@ func (q *inquest) checkAdded(fewer, more []string) {
 		if e == nil || q.isReadable(tr, e) || q.showsEnd(tr, kept) {
 			return false
 		}
-		hasKept := func(path string) bool { return q.tracesIn(path, q.end).onPage[kept] } // also if it may be refused
 		isReported := after.lists(key) || after.hasLost(e.Kv.ModRevision)
 		if !isNew(key) || !isReported {
 			return false
 		}
-		return slices.ContainsFunc(more, hasKept) && !slices.ContainsFunc(fewer, hasKept)
+		return tr.onPage[kept] && !known.onPage[kept]
 	}
 	if wrongAfter := slices.DeleteFunc(q.wrongKeys(after.keys), isExcused); len(wrongAfter) > len(wrongBefore) {
 		count := len(wrongAfter)

@@ -2,6 +2,7 @@ package rescue_test
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"hash/crc32"
 	"maps"
@@ -46,12 +47,15 @@ type traces struct {
 	// beyondDoubt are the changes with a true value that has no torn copy at the same place of another leaf. An overflow
 	// page has no header, so nothing shows which one of two such copies is torn.
 	beyondDoubt map[change]bool
+	// rivals are these torn copies. A copy with visible damage is none.
+	rivals map[change][][]byte
 }
 
 func newTraces() traces {
 	return traces{
 		onPage: map[change]bool{}, inWAL: map[uint64]bool{}, intact: map[uint64]bool{}, isGuarded: map[uint64]bool{},
 		granted: map[clientv3.LeaseID]uint64{}, gaps: map[[2]int64]bool{}, beyondDoubt: map[change]bool{},
+		rivals: map[change][][]byte{},
 	}
 }
 
@@ -72,6 +76,9 @@ func (tr *traces) add(other traces) {
 	maps.Copy(tr.granted, other.granted)
 	maps.Copy(tr.gaps, other.gaps)
 	maps.Copy(tr.beyondDoubt, other.beyondDoubt)
+	for c, values := range other.rivals {
+		tr.rivals[c] = append(tr.rivals[c], values...)
+	}
 	tr.last = max(tr.last, other.last)
 }
 
@@ -87,6 +94,13 @@ func (f *film) tracesIn(path string, end int64) traces {
 		db = files[database].bytes()
 	}
 	tr.addPages(db, values)
+	if size := len(db) - sha256.Size; err == nil && size > 0 && sha256.Sum256(db[:size]) == [sha256.Size]byte(db[size:]) {
+		for key, kv := range contentOf(path).keys { // the checksum of a backup decides for the copies in its tree
+			if c := (change{key, kv.ModRevision}); bytes.Equal(kv.Value, values[c]) {
+				tr.beyondDoubt[c] = true
+			}
+		}
+	}
 	for name, b := range files {
 		if !matches("wal/*.wal", name) {
 			continue
@@ -116,7 +130,10 @@ func (tr *traces) addPages(db []byte, values map[change][]byte) {
 		want, isOfLedger := values[r.change]
 		at := place{r.change, r.valueAt % pageSize}
 		if !isOfLedger || !bytes.Equal(r.value, want) {
-			isTornAt[at] = true
+			if isOfLedger && r.looksLike(want) {
+				isTornAt[at] = true
+				tr.rivals[r.change] = append(tr.rivals[r.change], r.value)
+			}
 			return
 		}
 		isTrueAt[at] = true
@@ -177,7 +194,15 @@ func eachEntry(segment []byte, visit func(*raftpb.Entry)) {
 type storedRecord struct {
 	change
 	value             []byte
-	headerAt, valueAt int // offsets in the file
+	headerAt, valueAt int  // offsets in the file
+	overflows         bool // it continues on another page than that of its leaf
+}
+
+// looksLike reports whether a torn record has no sign of damage, given its true value.
+func (r storedRecord) looksLike(want []byte) bool {
+	sector := make([]byte, 512)
+	isZeroed := bytes.Contains(r.value, sector) && !bytes.Contains(want, sector)
+	return r.overflows && len(r.value) == len(want) && !isZeroed
 }
 
 // eachStored visits the records of every leaf that no other page has overwritten up to their end.
@@ -200,7 +225,7 @@ func eachStored(db []byte, visit func(storedRecord)) {
 			value := key + int(order.Uint32(db[e+8:]))
 			end, kv := value+int(order.Uint32(db[e+12:])), new(mvccpb.KeyValue)
 			if end <= limit && value-key >= 17 && proto.Unmarshal(db[value:end], kv) == nil {
-				visit(storedRecord{change{string(kv.Key), int64(binary.BigEndian.Uint64(db[key:]))}, kv.Value, e, value})
+				visit(storedRecord{change{string(kv.Key), int64(binary.BigEndian.Uint64(db[key:]))}, kv.Value, e, value, end > at+pageSize})
 			}
 		}
 	}
