@@ -239,6 +239,9 @@ func (f *follower) hasRevision(e entry, k *track, expected int64) odds {
 		return odds{older, older}
 	case exists && k.revisions == only(expected):
 		return f.oddsOn(k, yes)
+	case k.index == 0 && k.isRemoved && k.revisions == only(expected):
+		// A slow copy can have a leaf from after its WAL. That leaf lacks the record because this request has replaced it.
+		return odds{likely, likely}
 	case expected < k.revisions.first:
 		return f.oddsOn(k, chanceOf(false, areRevisionsTrue))
 	case exists && expected <= k.revisions.last:

@@ -79,6 +79,20 @@ func TestRulesOfSlowCopies(t *testing.T) {
 			s.idle()
 			s.salvageFrom(s.directory(s.ruined(s.tables())), old).guesses("/a")
 		}},
+		// the removed record in hasRevision
+		{"a leaf from after the end of the WAL lacks the record that the last entry has replaced", func(s *ruin) {
+			s.put("/x", "/a", "/y")
+			old := s.backup(s.tables())
+			s.anchor()
+			s.age()
+			s.anchor()
+			s.anchor()
+			db := s.tables()
+			s.update("/a")
+			s.idle()
+			s.hasGarbage = true
+			s.salvageFrom(s.directory(s.ruined(db.without("/a"), db.justKeys("/x", "/y"))), old).guesses("/a")
+		}},
 		// the removed record in holds
 		{"a free page has a key that was deleted long ago, and the record of its new creation is lost", func(s *ruin) {
 			s.put("/a")
