@@ -277,12 +277,13 @@ func TestAnUnreadablePackIsNotDamaged(t *testing.T) {
 func TestARestoreNeedsNoAccessToTheLogBeforeItsBase(t *testing.T) {
 	t.Parallel()
 	l := newLogged(t, store.NewFolder(t.TempDir()))
-	base := l.write(3)
+	l.write(3)
 	l.archive()
+	beforeBase := l.firstKey(".log.zst")
 	l.save()
 	end := l.write(3)
 	l.archive()
-	l.repo = flawed{Store: l.repo, unreadable: fmt.Sprint(base, "-0123abcd.log.zst")}
+	l.repo = flawed{Store: l.repo, unreadable: beforeBase}
 	if _, value, err := l.restore(repository.Moment{Revision: end}); err != nil || value != l.values[end] {
 		t.Errorf("%q, %v; want %q", value, err, l.values[end])
 	}
