@@ -1,0 +1,54 @@
+package slowlog
+
+import "time"
+
+// Kind is what a message of etcd reports.
+type Kind int
+
+// The kinds of events. One slow request can cause a SlowApply, a SlowCall and a Trace.
+const (
+	Other         Kind = iota // a message of etcd that says nothing about its speed
+	SlowApply                 // the server has worked or waited for more than 100 ms on a request
+	SlowCall                  // a client has waited for more than 300 ms; only this kind names the client
+	Trace                     // the steps of a slow request
+	SlowSync                  // a sync of the WAL has taken more than a second
+	LateHeartbeat             // Took is the delay; the leader reports it once for each follower
+	Election                  // a new leader that was not planned
+	Transfer                  // a new leader to which the old one has handed over
+	Join                      // the first leader that a member sees after its start
+	Start                     // the process has started
+	Ready                     // the member serves clients
+	Stop                      // the process has received a signal to stop
+	Defrag                    // a defragmentation has ended
+	Snapshot                  // the database was sent to a client or a peer, or received
+	PeerSilent                // a connection to a peer has timed out or is overloaded
+	PeerDown                  // a peer refuses connections
+)
+
+// Event is one message of etcd. Its strings share the memory of the line, so clone those that you keep.
+type Event struct {
+	Kind Kind
+	Time time.Time     // of the message, which is the end of what it reports
+	Took time.Duration // 0 if the message has no duration
+	Term uint64        // of the new leader
+	Peer string        // the ID of the new leader, or of the peer in trouble
+
+	Request Request // of a SlowApply, SlowCall or Trace
+	Steps   Steps   // of a Trace
+}
+
+// Request is what a message says about a slow request. It never contains a value.
+type Request struct {
+	IsWrite bool
+	Key     string // the first key; "" if the request has none. It can be a secret: see kube.ShownKey
+	IsRange bool   // Key is the beginning of a range
+	Keys    int64  // in the answer; for a SlowCall, in the whole range, also beyond a limit
+	Bytes   int64  // of the answer to a read, or of a write
+	Client  string // the address without the port
+}
+
+// Steps is the time that a request has spent in two kinds of steps.
+type Steps struct {
+	Waiting   time.Duration // for the other members and the WAL
+	Computing time.Duration // in steps that need no disk, no network and no lock of the database
+}

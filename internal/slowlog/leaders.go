@@ -1,0 +1,60 @@
+package slowlog
+
+import (
+	"strings"
+	"time"
+)
+
+// voteWindow is how long a message about a vote or a transfer belongs to the next change of the leader.
+const voteWindow = 5 * time.Second
+
+// leaders follows the messages of raft on one member, to tell elections from planned changes of the leader.
+//
+// The old and the new leader both report a transfer. The other members report only the vote. They can recognize a
+// transfer nevertheless, because it is the only vote that no pre-vote precedes, unless etcd runs with --pre-vote=false.
+type leaders struct {
+	term       uint64 // of the last leader
+	isStarting bool   // the member has seen no leader since its start
+	noPreVotes bool
+	preVote    time.Time
+	transfer   time.Time
+}
+
+func (l *leaders) start(f fields) {
+	*l = leaders{isStarting: true, noPreVotes: strings.HasPrefix(f.after(`"pre-vote":`), "false")}
+}
+
+// observe returns the event for a message that names a new leader, and an event of the kind Other for all others.
+func (l *leaders) observe(m message) Event {
+	has := func(text string) bool { return strings.Contains(m.text, text) }
+	switch {
+	case !has("term"):
+	case strings.HasPrefix(m.text, "raft.node: ") && !has(" lost leader "):
+		return l.newLeader(m)
+	case has("starts to transfer leadership"), has("received MsgTimeoutNow"):
+		l.transfer = m.time
+	case has("MsgPreVote"):
+		l.preVote = m.time
+	case has("received a MsgVote message with higher term"):
+		if !l.noPreVotes && m.time.Sub(l.preVote) > voteWindow {
+			l.transfer = m.time
+		}
+	}
+	return Event{}
+}
+
+// newLeader reads "A elected leader B at term 5" or "A changed leader from B to C at term 5".
+func (l *leaders) newLeader(m message) Event {
+	before, term, _ := strings.Cut(m.text, " at term ")
+	e := Event{Kind: Election, Term: uint64(leadingNumber(term)), Peer: before[strings.LastIndexByte(before, ' ')+1:]} //nolint:gosec // it is not negative
+	switch {
+	case e.Term == 0 || e.Term == l.term: // the member has found its leader again
+		return Event{}
+	case l.isStarting:
+		e.Kind = Join
+	case m.time.Sub(l.transfer) <= voteWindow:
+		e.Kind = Transfer
+	}
+	*l = leaders{term: e.Term, noPreVotes: l.noPreVotes}
+	return e
+}

@@ -1,0 +1,138 @@
+package slowlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+)
+
+// ErrNoLog means that the node has no journal, log file or pod log of etcd.
+var ErrNoLog = errors.New("found no log of etcd on this machine")
+
+// leadIn is how much of the log before Since is read, to know whether the first new leader was planned.
+const leadIn = time.Minute
+
+// ReadNode reads the log of the node's etcd: the file that --log-outputs names, the journal, or the files of the pod.
+// root has the files of the node. ReadNode returns where the log is, also with an error.
+func (r *Reader) ReadNode(ctx context.Context, root fs.FS, n distro.Node) (source string, err error) {
+	if name := n.LogFile(); name != "" {
+		return name, r.readFiles(ctx, root, withRotated(root, strings.TrimPrefix(name, "/")))
+	}
+	if n.Journal != "" {
+		return "the journal of " + n.Journal, r.readJournal(ctx, n.Journal)
+	}
+	var names []string
+	for _, log := range distro.PodLogs(root) {
+		names = append(names, log.Name)
+	}
+	if len(names) > 0 {
+		return "/" + path.Dir(names[len(names)-1]), r.readFiles(ctx, root, names)
+	}
+	if _, err := fs.ReadDir(root, "var/log/pods"); errors.Is(err, fs.ErrPermission) {
+		return "/var/log/pods", fs.ErrPermission
+	}
+	return "", ErrNoLog
+}
+
+// withRotated returns a file and the older ones that etcd (etcd-TIME.log) or logrotate (etcd.log.1, etcd.log-DATE)
+// has made of it, the oldest first.
+func withRotated(root fs.FS, name string) []string {
+	folder := path.Dir(name)
+	base := path.Base(name)
+	prefixes := []string{base + ".", base + "-", strings.TrimSuffix(base, path.Ext(base)) + "-2"}
+	entries, _ := fs.ReadDir(root, folder) // the file itself may be readable nevertheless
+	var older []fs.FileInfo
+	for _, entry := range entries {
+		isRotated := slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(entry.Name(), prefix) })
+		if info, err := entry.Info(); err == nil && isRotated {
+			older = append(older, info)
+		}
+	}
+	slices.SortStableFunc(older, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
+	var names []string
+	for _, info := range older {
+		names = append(names, path.Join(folder, info.Name()))
+	}
+	return append(names, name)
+}
+
+func (r *Reader) readFiles(ctx context.Context, root fs.FS, names []string) error {
+	for i, name := range names {
+		err := r.readFile(ctx, root, name)
+		wasRotatedAway := errors.Is(err, fs.ErrNotExist) && i < len(names)-1
+		if err != nil && !wasRotatedAway {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Reader) readFile(ctx context.Context, root fs.FS, name string) error {
+	info, err := fs.Stat(root, name)
+	if err != nil {
+		return err
+	}
+	from := r.Since.Add(-leadIn)
+	if !info.Mode().IsRegular() || info.ModTime().Before(from) { // a pipe would block
+		return nil
+	}
+	file, err := root.Open(name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if at, ok := file.(io.ReaderAt); ok && !strings.HasSuffix(name, ".gz") {
+		offset := offsetBefore(ctx, at, info.Size(), from)
+		r.isRest = offset > 0 // it is in the middle of a line
+		return r.Read(ctx, io.NewSectionReader(at, offset, info.Size()-offset))
+	}
+	return r.Read(ctx, file)
+}
+
+// offsetBefore returns an offset at which the messages of a file are older than a time, or 0.
+// It tries distances from the end that double, so a large file costs little more than its recent part.
+func offsetBefore(ctx context.Context, file io.ReaderAt, size int64, t time.Time) int64 {
+	const sample = 64 << 10
+	for distance := int64(1 << 20); distance < size; distance *= 2 {
+		isOlder := false
+		probe := Reader{isRest: true, Visit: func(e Event) { isOlder = e.Time.Before(t) }}
+		if probe.Read(ctx, io.NewSectionReader(file, size-distance, sample)) == nil && isOlder {
+			return size - distance
+		}
+	}
+	return 0
+}
+
+// readJournal asks for the bare messages, which is the fastest format. They contain their own times.
+func (r *Reader) readJournal(ctx context.Context, unit string) error {
+	args := []string{"--unit", unit, "--output", "cat", "--all", "--quiet", "--no-pager"}
+	if !r.Since.IsZero() {
+		args = append(args, fmt.Sprintf("--since=@%d", max(0, r.Since.Add(-leadIn).Unix())))
+	}
+	cmd := exec.CommandContext(ctx, "journalctl", args...)
+	var complaint strings.Builder
+	cmd.Stderr = &complaint
+	cmd.WaitDelay = time.Second
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	readErr := r.Read(ctx, out)
+	_ = out.Close() // this ends a journalctl that has more to write
+	if err := cmd.Wait(); err != nil && readErr == nil {
+		return fmt.Errorf("journalctl: %w: %s", err, strings.TrimSpace(complaint.String()))
+	}
+	return readErr
+}
