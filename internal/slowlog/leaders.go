@@ -36,11 +36,24 @@ func (l *leaders) observe(m message) Event {
 	case has("MsgPreVote"):
 		l.preVote = m.time
 	case has("received a MsgVote message with higher term"):
-		if !l.noPreVotes && m.time.Sub(l.preVote) > voteWindow {
+		if l.lacksPreVote(m.time) {
 			l.transfer = m.time
 		}
 	}
 	return Event{}
+}
+
+// lacksPreVote reports whether a vote at this time cannot be an election, because no pre-vote has preceded it.
+func (l *leaders) lacksPreVote(at time.Time) bool {
+	return !l.noPreVotes && at.Sub(l.preVote) > voteWindow
+}
+
+// hasMissedVote reports whether a follower has gone directly from one leader to the next. Entries and votes use
+// different connections, so the first entry of a new leader can overtake its request for the vote.
+func hasMissedVote(text string) bool {
+	own, rest, isDirect := strings.Cut(strings.TrimPrefix(text, "raft.node: "), " changed leader from ")
+	wasLeader := strings.HasPrefix(rest, own+" ")
+	return isDirect && !wasLeader
 }
 
 // newLeader reads "A elected leader B at term 5" or "A changed leader from B to C at term 5".
@@ -52,7 +65,7 @@ func (l *leaders) newLeader(m message) Event {
 		return Event{}
 	case l.isStarting:
 		e.Kind = Join
-	case m.time.Sub(l.transfer) <= voteWindow:
+	case m.time.Sub(l.transfer) <= voteWindow, hasMissedVote(m.text) && l.lacksPreVote(m.time):
 		e.Kind = Transfer
 	}
 	*l = leaders{term: e.Term, noPreVotes: l.noPreVotes}

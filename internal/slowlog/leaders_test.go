@@ -1,0 +1,28 @@
+package slowlog
+
+import (
+	"testing"
+	"time"
+)
+
+func TestALeaderWhoseEntryOvertakesTheVote(t *testing.T) {
+	t.Parallel()
+	const preVote = "a [logterm: 2, index: 9, vote: 0] cast MsgPreVote for c [logterm: 2, index: 9] at term 2"
+	for name, tc := range map[string]struct {
+		texts []string
+		want  Kind
+	}{
+		"a follower":                  {[]string{"raft.node: a changed leader from b to c at term 3"}, Transfer},
+		"a follower after a pre-vote": {[]string{preVote, "raft.node: a changed leader from b to c at term 3"}, Election},
+		"a leader that has stalled":   {[]string{"raft.node: a changed leader from a to c at term 3"}, Election},
+	} {
+		var l leaders
+		var last Event
+		for _, text := range tc.texts {
+			last = l.observe(message{time: time.Unix(1e9, 0), text: text})
+		}
+		if last.Kind != tc.want {
+			t.Errorf("%s: got kind %d, want %d", name, last.Kind, tc.want)
+		}
+	}
+}
