@@ -18,9 +18,9 @@ import (
 )
 
 const dbDuHelp = `Shows how much space keys use: by prefix and, for Kubernetes, by resource and
-namespace. Also lists the largest and the most revised keys. History is the space
-of older revisions and deletions, which a compaction and a defragmentation would
-free. Without SOURCE, reads all keys of the live cluster.
+namespace. Also counts the leases, and lists the largest and the most revised
+keys. History is the space of older revisions and deletions, which a compaction and
+a defragmentation would free. Without SOURCE, reads all keys of the live cluster.
 
 For a live cluster, HISTORY is an estimate: older revisions count with the size of
 the newest one, and deleted keys are missing. A backup has the exact numbers.
@@ -43,6 +43,7 @@ func newDBDuCmd(a *app.App) *cobra.Command {
 			if o.Depth < 0 || o.Top < 0 || limit < 0 {
 				return cli.Usagef("--depth, --top and --limit cannot be negative")
 			}
+			o.Leases = o.Prefix == "" // a lease belongs to no prefix
 			u, _, err := d.Measure(ctx, strings.Join(args, ""), o)
 			if err != nil {
 				return err
@@ -70,6 +71,7 @@ type usageView struct {
 	Namespaces  []useView `json:"namespaces"`
 	Largest     []keyUse  `json:"largestKeys"`
 	MostRevised []keyUse  `json:"mostRevisedKeys"`
+	Leases      *int      `json:"leases"` // the number of leases; null with --prefix, or if they could not be counted
 	sources.ReadRevisions
 }
 
@@ -90,7 +92,7 @@ type keyUse struct {
 
 func usageOf(u *usage.Usage) usageView {
 	v := usageView{
-		Total: useOf(u.Total), Kubernetes: u.Kubernetes,
+		Total: useOf(u.Total), Kubernetes: u.Kubernetes, Leases: u.Leases,
 		Prefixes: uses(u.Prefixes), Resources: uses(u.Resources), Namespaces: uses(u.Namespaces),
 		Largest: keyUses(u.Largest), MostRevised: keyUses(u.Revised), ReadRevisions: sources.ReadRevisions{First: u.First, Last: u.Last},
 	}
@@ -168,6 +170,9 @@ func (v usageView) simple(w io.Writer, limit int) {
 	section("by namespace", v.Namespaces)
 	header, rows := output.DefaultColumns(w, usageHeader("name"), rows, "size", "revisions")
 	output.Columns(w, header, rows, "keys", "history")
+	if v.Leases != nil && *v.Leases > 0 {
+		fmt.Fprintf(w, "\n%s, not included in these sizes\n", output.Count(*v.Leases, "lease"))
+	}
 	keyLines(w, "largest keys", v.Largest)
 	keyLines(w, "most revised keys", v.MostRevised)
 }

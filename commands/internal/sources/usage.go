@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/keyspace/usage"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
@@ -28,11 +29,16 @@ func (d *Database) Measure(ctx context.Context, source string, o usage.Options) 
 	} else {
 		err = d.With(ctx, source, func(f *dbfile.File, update progress.Func) (err error) {
 			size.Bytes = f.Size
-			u, err = usage.Measure(ctx, f.Keyspace(update), o)
+			keys := f.Keyspace(update)
+			u, err = usage.Measure(ctx, keys, o)
 			if err != nil {
-				err = fmt.Errorf("%s: %w", f.Path, err)
+				return fmt.Errorf("%s: %w", f.Path, err)
 			}
-			return err
+			if o.Leases {
+				leases, err := keys.DB.LeaseTTLs(ctx)
+				d.setLeases(u, len(leases), err)
+			}
+			return nil
 		})
 	}
 	if err != nil {
@@ -73,7 +79,30 @@ func (d *Database) measureCluster(ctx context.Context, o usage.Options) (u *usag
 		return nil
 	}
 	u, err = usage.MeasureLive(ctx, keys.Live, o)
+	if err == nil && o.Leases {
+		count, err := countLeases(ctx, d.App, keys.Live.Client)
+		d.setLeases(u, count, err)
+	}
 	return u, size, err
+}
+
+func countLeases(ctx context.Context, a *app.App, client *clientv3.Client) (int, error) {
+	ctx, cancel := a.Timeout(ctx)
+	defer cancel()
+	list, err := client.Leases(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return len(list.Leases), nil
+}
+
+// setLeases adds the number of leases to a result. The sizes of the keys are useful without it, so a failure is only a note.
+func (d *Database) setLeases(u *usage.Usage, count int, err error) {
+	if err != nil {
+		d.App.Note("the leases were not counted: %s", output.Printable(err.Error()))
+		return
+	}
+	u.Leases = &count
 }
 
 // sizeOf returns the size of the largest database of the members behind the endpoints,

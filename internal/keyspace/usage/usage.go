@@ -21,6 +21,8 @@ type Options struct {
 	// Kubernetes lists the etcd prefixes of Kubernetes. If it is nil, Measure detects
 	// them, and needs all keys for that.
 	Kubernetes []string
+	// Leases asks for Usage.Leases. They are not in the keyspace, so the code that has opened the source counts them.
+	Leases bool
 	// Writer, if set, returns the field manager that wrote a stored object last, and the
 	// size of its managed fields. key has no name. Several goroutines call it at the same time.
 	Writer func(key kube.Key, etcdKey, value []byte) (manager []byte, managedFields int)
@@ -44,6 +46,7 @@ type Usage struct {
 	// First and Last are the revisions of a live cluster that were read. They differ if it was
 	// compacted meanwhile.
 	First, Last int64
+	Leases      *int // the number of all leases; nil if they were not counted
 
 	// Each list begins with the group or key that uses the most.
 	Prefixes   []Use
