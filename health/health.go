@@ -70,6 +70,9 @@ const (
 	KindHash    Kind = "hash"
 	KindMembers Kind = "members"
 
+	kindResources Kind = "resources"
+	kindNetwork   Kind = "network"
+
 	kindFsync Kind = "fsync" // only of gaps; requiring the metrics does not require writes
 )
 
@@ -324,7 +327,9 @@ type Reads struct {
 	Count         int     `json:"count"` // successful reads
 	MinSeconds    float64 `json:"minSeconds"`
 	MedianSeconds float64 `json:"medianSeconds"`
+	MaxSeconds    float64 `json:"maxSeconds"`
 	Error         string  `json:"error,omitempty"` // of the read that failed
+	Denied        bool    `json:"-"`               // the last read was confirmed, but has returned no result to the caller
 
 	byLearner bool  // the read failed because the member is a learner
 	revision  int64 // at the last read; 0 if it is unknown

@@ -100,10 +100,12 @@ func Judge(facts Facts, opts Options) Report {
 	for _, m := range facts.Members {
 		j.member(m)
 	}
+	j.roundTrips()
 	j.compaction()
 	j.revisions()
 	j.hash()
 	j.tolerance()
+	j.evenVoters()
 	j.downgrade()
 	j.deferRestarts()
 	SortProblems(j.problems)
@@ -270,6 +272,21 @@ func (j *judge) tolerance() {
 		}
 	}
 	j.find(Info, "", KindQuorum, next, "2 voters tolerate 0 failures: a quorum of 2 needs both")
+}
+
+// evenVoters reports a voter that adds no tolerance. Two voters have a note of their own, and a replacement passes
+// through an even number.
+func (j *judge) evenVoters() {
+	v := VotingOf(j.facts.Members)
+	isEven := v.Voters > 2 && v.Voters%2 == 0
+	isChanging := len(j.facts.Cluster.Replacing) > 0 || j.facts.Cluster.Learners > 0
+	if !isEven || isChanging {
+		return
+	}
+	if v.Alive == v.Voters { // otherwise a removal could cost the quorum
+		j.find(Info, "", KindQuorum, "add or remove a member, so that the number of voters is odd",
+			"%d voters tolerate %s, like %d, but each write waits for one more", v.Voters, output.Count(v.CanLose(), "failure"), v.Voters-1)
+	}
 }
 
 // downgrade reports an enabled downgrade. Until it is cancelled, the cluster accepts members of

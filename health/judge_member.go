@@ -30,6 +30,7 @@ func (j *judge) member(m Member) {
 	j.reads(m)
 	j.certs(m)
 	j.metrics(m)
+	j.openFiles(m)
 	j.membership(m)
 }
 

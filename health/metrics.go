@@ -32,6 +32,9 @@ const (
 	metricServerID  = "etcd_server_id"
 	metricQuota     = "etcd_server_quota_backend_bytes"
 	MetricDefrag    = "etcd_disk_defrag_inflight"
+	metricMemory    = "process_resident_memory_bytes"
+	metricOpenFiles = "process_open_fds"
+	metricFileLimit = "process_max_fds"
 	metricStarted   = "grpc_server_started_total"
 	metricHandled   = "grpc_server_handled_total"
 )
@@ -154,6 +157,9 @@ type Metrics struct {
 	QuotaBytes      int64   `json:"quotaBytes"` // 0 if unknown
 	Defragmenting   bool    `json:"defragmenting"`
 	Snapshots       int     `json:"snapshotsServed"` // open streams
+	MemoryBytes     int64   `json:"memoryBytes"`     // resident, with the mapped part of the database; 0 if unknown
+	OpenFiles       int64   `json:"openFiles"`       // file descriptors, including connections; 0 if unknown
+	OpenFilesLimit  int64   `json:"openFilesLimit"`  // 0 if unknown
 
 	First  Samples   `json:"-"` // the page at the beginning of the sample
 	Last   Samples   `json:"-"` // the page at its end
@@ -262,9 +268,13 @@ func measure(first, second Samples, apart time.Duration) *Metrics {
 		QuotaBytes:      int64(second.Value(metricQuota)),
 		Defragmenting:   second.Defragmenting(),
 		Snapshots:       second.Snapshots(),
+		MemoryBytes:     int64(second.Value(metricMemory)),
+		OpenFiles:       int64(second.Value(metricOpenFiles)),
+		OpenFilesLimit:  int64(min(second.Value(metricFileLimit), math.MaxInt32)), // "unlimited" is 2^64-1
 	}
 	if shared := len(second.ByLabel("etcd_server_id", "server_id")); shared > 1 { // in a playground, each member adds to one counter
 		m.LeaderChanges.Sample = math.Ceil(m.LeaderChanges.Sample / float64(shared))
+		m.LeaderChanges.Total = math.Ceil(m.LeaderChanges.Total / float64(shared))
 	}
 	for _, peer := range second.peers() {
 		if t := timing(first.histogram(metricPeerRTT, peer), second.histogram(metricPeerRTT, peer)); t != nil {

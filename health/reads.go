@@ -46,11 +46,14 @@ func (p *probe) read(ctx context.Context, opts Options) *Reads {
 	if len(took) == 0 {
 		return reads
 	}
-	if reads.revision == 0 && p.Listed {
+	reads.Denied = reads.revision == 0
+	if reads.Denied && p.Listed {
 		reads.revision = p.revisionAfterRead(ctx, opts.timeout())
 	}
 	slices.Sort(took)
-	reads.MinSeconds, reads.MedianSeconds = took[0].Seconds(), took[len(took)/2].Seconds()
+	reads.MinSeconds = took[0].Seconds()
+	reads.MedianSeconds = took[len(took)/2].Seconds()
+	reads.MaxSeconds = took[len(took)-1].Seconds()
 	return reads
 }
 

@@ -1,0 +1,121 @@
+package health
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+const (
+	// reservedFiles is the part of its limit of open files that etcd keeps from its clients (reservedInternalFDNum in
+	// its package embed). A further client waits without an error.
+	reservedFiles = 150
+	// mostFiles is the used share of the remaining files from which a member is about to stop accepting clients.
+	mostFiles = 0.8
+)
+
+// openFiles reports a member that will soon accept no further connection.
+func (j *judge) openFiles(m Member) {
+	if m.Metrics == nil || m.Metrics.OpenFilesLimit <= reservedFiles {
+		return
+	}
+	forClients := m.Metrics.OpenFilesLimit - reservedFiles
+	if float64(m.Metrics.OpenFiles) < mostFiles*float64(forClients) {
+		return
+	}
+	const next = "on its host, find the client with the most connections (ss -tn), and restart it\n" +
+		"if the clients need them, raise etcd's limit of open files (LimitNOFILE)"
+	j.find(Warning, m.Label(), kindResources, next, "etcd has %d open files of %d, and accepts only %d client connections",
+		m.Metrics.OpenFiles, m.Metrics.OpenFilesLimit, forClients)
+}
+
+// fewestTrips is the number of measured round trips that a median needs. etcd adds two every 30 seconds.
+const fewestTrips = 6
+
+// raftTimers are the settings of etcd that must fit the network.
+type raftTimers struct {
+	heartbeat, election time.Duration
+	areKnown            bool // otherwise they are etcd's defaults
+}
+
+// longestTrip returns the longest round trip that etcd's tuning guide allows: the heartbeat interval is at least half
+// of it, and the election timeout at least ten times as long.
+func (t raftTimers) longestTrip() time.Duration { return min(2*t.heartbeat, t.election/10) }
+
+// timers returns the settings of the member on this node. All members of a cluster should have the same.
+func (f Facts) timers() raftTimers {
+	timers := raftTimers{heartbeat: 100 * time.Millisecond, election: time.Second}
+	flags := f.local.Node.EtcdFlags
+	if flags == nil || !slices.ContainsFunc(f.Members, f.local.serves) {
+		return timers
+	}
+	timers.areKnown = true
+	for name, timer := range map[string]*time.Duration{"heartbeat-interval": &timers.heartbeat, "election-timeout": &timers.election} {
+		value, isSet := flags[name]
+		if !isSet {
+			continue
+		}
+		if ms, err := strconv.Atoi(value); err == nil {
+			*timer = time.Duration(ms) * time.Millisecond
+		} else { // a shell replaces it
+			timers.areKnown = false
+		}
+	}
+	return timers
+}
+
+// roundTrips reports the two members that are furthest apart, if they are too far for the timers. Without the
+// settings of the cluster, that is only a note.
+func (j *judge) roundTrips() {
+	timers := j.facts.timers()
+	longest := timers.longestTrip().Seconds()
+	var from, to string
+	for _, m := range j.facts.Members {
+		for _, peer := range j.facts.Members {
+			if trip := lastingTrip(m, peer); trip > longest {
+				longest = trip
+				from = m.Label()
+				to = peer.Label()
+			}
+		}
+	}
+	if from == "" {
+		return
+	}
+	severity := Warning
+	whose := "its"
+	if !timers.areKnown {
+		severity = Info
+		whose = "etcd's default"
+	}
+	const next = "check the network between the two; if they are that far apart, set --heartbeat-interval of all members " +
+		"to about the round trip, and --election-timeout to ten times that"
+	j.find(severity, from, kindNetwork, next, "round trips to %s take about %s, too long for %s heartbeat interval of %s and election timeout of %s",
+		to, output.Seconds(longest), whose, output.Duration(timers.heartbeat), output.Duration(timers.election))
+}
+
+// lastingTrip returns the usual round trip between two members in seconds, as far as this check confirms it, or 0.
+//
+// etcd's own measurements cover the time since its start, and an outage raises them for minutes. A linearizable read
+// through a follower needs a round trip to the leader. So if the reads through both members are fast now, their
+// long round trips are over.
+func lastingTrip(m, peer Member) float64 {
+	if m.Metrics == nil {
+		return 0
+	}
+	trips := m.Metrics.Last.histogram(metricPeerRTT, strconv.FormatUint(peer.ID, 16))
+	if trips.GetSampleCount() < fewestTrips {
+		return 0
+	}
+	return min(median(trips), max(m.Reads.fastest(), peer.Reads.fastest()))
+}
+
+// fastest returns the seconds of the fastest read, or 0.
+func (r *Reads) fastest() float64 {
+	if r == nil {
+		return 0
+	}
+	return r.MinSeconds
+}
