@@ -50,7 +50,27 @@ func (d Data) memberFacts(i int) []fact {
 			fact{"fsync p99", courseText(load.Fsync)}, fact{"commit p99", courseText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(i), ", ")},
 			fact{"requests/s", requestsText(load.Requests)}, fact{"watchers", watchesText(load.Watches)})
 	}
+	if m.Metrics != nil {
+		facts = append(facts, fact{"elections", electionsText(m.Metrics)}, fact{"process", processText(m.Metrics)})
+	}
 	return facts
+}
+
+// electionsText returns how often a member has seen a new leader, or "" if it has seen none. etcd also counts the
+// leader that the member finds at its start.
+func electionsText(m *health.Metrics) string {
+	if m.LeaderChanges.Total == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%.0f since its start, including transfers", m.LeaderChanges.Total-1)
+}
+
+// processText returns what the process of a member uses, or "" if its system does not tell.
+func processText(m *health.Metrics) string {
+	if m.MemoryBytes == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s of memory, %d of %d open files", output.Bytes(m.MemoryBytes), m.OpenFiles, m.OpenFilesLimit)
 }
 
 // operationFacts returns what the member with this index has done since the last update.

@@ -34,8 +34,11 @@ func cluster() Data {
 		return health.Member{
 			Name: name, ID: number, IDHex: id, Endpoint: "https://10.0.0." + id[15:] + ":2379", Listed: true, Reachable: true,
 			PeerURLs: []string{"https://10.0.0." + id[15:] + ":2380"}, Reads: &health.Reads{Count: 3},
-			Status:  &health.Status{Version: "3.6.16", LeaderID: 0xa1, Index: 90210, Applied: applied, Revision: 48123, SizeBytes: 220 << 20, InUseBytes: 96 << 20, QuotaBytes: 2 << 30},
-			Metrics: &health.Metrics{SampleSeconds: 2, PeerRoundTrips: trips(peers...)},
+			Status: &health.Status{Version: "3.6.16", LeaderID: 0xa1, Index: 90210, Applied: applied, Revision: 48123, SizeBytes: 220 << 20, InUseBytes: 96 << 20, QuotaBytes: 2 << 30},
+			Metrics: &health.Metrics{
+				SampleSeconds: 2, PeerRoundTrips: trips(peers...),
+				LeaderChanges: health.Count{Total: 3}, MemoryBytes: 310 << 20, OpenFiles: 58, OpenFilesLimit: 65536,
+			},
 		}
 	}
 	down := health.Member{Name: "control-2", ID: 0xa2, IDHex: "00000000000000a2", Endpoint: "https://10.0.0.2:2379", PeerURLs: []string{"https://10.0.0.2:2380"}, Listed: true, Error: "connection refused"}
@@ -227,7 +230,7 @@ func TestSortingComesBackToTheFirstOrder(t *testing.T) {
 	t.Parallel()
 	for keys, want := range map[string]string{
 		"s": "Members  sorted by MEMBER", "sss": "Members  sorted by LAG", "sS": "", "S": "Members  sorted by VERSION", "ss\x1b": "",
-		"2s": "sorted by MEMBER", "2sS": "", "2ss\x1b": "", strings.Repeat("s", 12): "",
+		"2s": "sorted by MEMBER", "2sS": "", "2ss\x1b": "", strings.Repeat("s", 13): "",
 	} {
 		lines, _ := Draw(cluster(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		screen := strings.Join(lines, "\n")

@@ -68,6 +68,7 @@ func memberColumns() []column {
 		numberColumn("READS/S", 6), numberColumn("WRITES/S", 5), numberColumn("ROUND TRIP", 7),
 		{title: "DB SIZE", right: true, rank: 4, least: len("1000 MiB")},
 		{title: "IN USE", right: true, rank: 8, least: len("1000 MiB")},
+		{title: "MEMORY", right: true, rank: 10, least: len("1000 MiB")},
 		{title: "VERSION", rank: 9},
 	}
 }
@@ -100,10 +101,17 @@ func (d Data) memberTable(s Screen, bars int) table {
 			state,
 			lag,
 			timingCell(load.Fsync, load.Measured, bars, fsyncLimit, s), timingCell(load.Commit, load.Measured, bars, commitLimit, s),
-			reads, writes, longest, size, inUse, version,
+			reads, writes, longest, size, inUse, memoryCell(m), version,
 		}))
 	}
 	return t
+}
+
+func memoryCell(m health.Member) cell {
+	if m.Metrics == nil || m.Metrics.MemoryBytes == 0 {
+		return textCell("-")
+	}
+	return bytesCell(m.Metrics.MemoryBytes)
 }
 
 // memberRow returns a row about the member with this index.
