@@ -90,9 +90,9 @@ linters:
           files: ["${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/snapshot, desc: "domain packages do not import each other: commands combine them" }]
         not-health:
-          files: ["${base-path}/snapshot/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**", "!${base-path}/internal/node/**", "!${base-path}/internal/diagnosis/**"]
+          files: ["${base-path}/snapshot/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**", "!${base-path}/internal/node/**", "!${base-path}/internal/diagnosis/**", "!${base-path}/internal/lookback/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/health, desc: "domain packages do not import each other: commands combine them" }]
-        # node and diagnosis are domains that build on health.
+        # node, diagnosis and lookback are domains that build on health.
         not-node:
           files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!$test"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/internal/node$, desc: "only commands import node" }]

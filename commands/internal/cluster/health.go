@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/lookback"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -84,6 +85,10 @@ members. The checks cover reachability, leader, quorum, read latency, raft lag,
 versions, database size and quota, alarms, certificates, and disk and network
 latency. A wide terminal or -o wide adds the endpoint, lag and disk latency of
 each member.
+
+It also reports elections, stalls and restarts that are over. --wait and
+--upgrade-to judge only the present. Without --strict, --wait accepts the mixed
+versions of a rolling upgrade.
 
 If reachability, leader, quota or alarms cannot be checked, the verdict is
 UNKNOWN. Other missing evidence is listed, and changes the verdict only with
@@ -233,6 +238,7 @@ func checkFromNode(ctx context.Context, a *app.App, doors health.Doors, endpoint
 func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts healthOptions) (health.Report, error) {
 	answered := a.Waiting(opts.Sample+2*time.Second, "all members to answer")
 	defer answered()
+	before := lookback.ReadProcess(a.Global.NodeRoot(), a.Global.Found)
 	report, err := checkFromNode(ctx, a, doors, endpoints, opts.Options)
 	answered()
 	if ctx.Err() != nil {
@@ -249,6 +255,7 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 		err = a.AdviseCertificates(err)
 	}
 	err = askNode(ctx, a, &report, opts, err)
+	err = lookBack(ctx, a, &report, opts, before, err)
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		if upgradeErr := opts.upgrade.judge(ctx, a, &report); upgradeErr != nil {
 			err = upgradeErr

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/lookback"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -29,14 +30,14 @@ func healthView(r health.Report, contextName string) output.Result {
 		for i, m := range members {
 			rows[i] = []string{
 				m.Label(), m.Endpoint, worstOf(r, m), version(m), role(r, m),
-				size(m), inUse(m), quotaUsed(m), reads(m), lag(m), fsync(m), commit(m),
+				size(m), inUse(m), quotaUsed(m), reads(m), slowestRead(m), lag(m), fsync(m), commit(m),
 			}
 		}
-		return []string{"member", "endpoint", "status", "version", "role", "db size", "in use", "quota used", "reads", "lag", "fsync p99", "commit p99"}, rows
+		return []string{"member", "endpoint", "status", "version", "role", "db size", "in use", "quota used", "reads", "slowest", "lag", "fsync p99", "commit p99"}, rows
 	}
 	view.WideOnly = []string{"endpoint", "lag", "fsync p99", "commit p99"}
 	view.Widens = true
-	view.Optional = []string{"in use", "version", "quota used", "reads", "db size"}
+	view.Optional = []string{"slowest", "in use", "version", "quota used", "reads", "db size"}
 	view.Shared = map[string]string{"version": "etcd"}
 	return view
 }
@@ -201,7 +202,7 @@ func worstOf(r health.Report, m health.Member) string {
 		return "no answer"
 	}
 	for _, p := range r.Problems {
-		if p.Member == m.Label() {
+		if p.Member == m.Label() && !lookback.IsNote(p) {
 			return string(p.Severity)
 		}
 	}
@@ -282,6 +283,13 @@ func reads(m health.Member) string {
 	default:
 		return output.Seconds(m.Reads.MedianSeconds)
 	}
+}
+
+func slowestRead(m health.Member) string {
+	if m.Reads == nil || m.Reads.Count == 0 {
+		return "-"
+	}
+	return output.Seconds(m.Reads.MaxSeconds)
 }
 
 func lag(m health.Member) string {

@@ -36,7 +36,7 @@ func healthyCluster() health.Report {
 		r.Members = append(r.Members, health.Member{
 			Name: name, Endpoint: "https://10.0.0." + name[1:] + ":2379", Listed: true, Reachable: true,
 			Status:  &health.Status{Version: "3.7.3", LeaderID: 1, Index: 4200, Applied: 4200 - uint64(i), SizeBytes: 48 << 20, InUseBytes: 31 << 20, QuotaBytes: 2 << 30},
-			Reads:   &health.Reads{Count: 5, MedianSeconds: 0.0012 * float64(i+1)},
+			Reads:   &health.Reads{Count: 5, MedianSeconds: 0.0012 * float64(i+1), MaxSeconds: 0.0093},
 			Metrics: &health.Metrics{WALFsync: timing, BackendCommit: timing},
 		})
 	}

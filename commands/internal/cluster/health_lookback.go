@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/lookback"
+)
+
+// judgesOnlyPresent reports whether the caller decides about a next step, which must not be held up by trouble that is over.
+func (o healthOptions) judgesOnlyPresent() bool { return o.wait > 0 || o.upgrade.to != "" }
+
+// lookBack adds the findings of package lookback to a report, and returns the new verdict. before is the process of
+// this node's etcd at the beginning of the check.
+func lookBack(ctx context.Context, a *app.App, report *health.Report, opts healthOptions, before lookback.Process, verdict error) error {
+	known, own := knownOf(a, *report, opts)
+	var found []health.Problem
+	var after lookback.Process
+	if own != "" {
+		after = lookback.ReadProcess(a.Global.NodeRoot(), known.Node)
+		found = lookback.Limits(own, before, after)
+	}
+	if !opts.judgesOnlyPresent() {
+		if known.State == diagnosis.Answers { // otherwise askNode has explained its silence
+			found = append(found, recentTrouble(ctx, a, report, known.Node, own)...)
+		}
+		found = slices.Concat(found, lookback.Throttled(own, after), lookback.Counters(*report))
+	}
+	if own != "" {
+		found = append(found, lookback.NoFsync(own, known.Node.EtcdFlags)...)
+	}
+	if isAnonymous(a) {
+		found = append(found, lookback.OpenAccess(*report, own, known.Node.EtcdFlags)...)
+	}
+	if hasOutage(*report) { // its report has to fit on a screen
+		found = slices.DeleteFunc(found, lookback.IsNote)
+	}
+	report.Problems = append(report.Problems, found...)
+	health.SortProblems(report.Problems)
+	warns := slices.ContainsFunc(found, func(p health.Problem) bool { return p.Severity == health.Warning })
+	if !warns || report.Verdict != health.Healthy {
+		return verdict
+	}
+	report.Verdict = health.Degraded
+	return cmp.Or(report.Err(opts.Strict), verdict)
+}
+
+// recentTrouble returns what the messages of this node's etcd show. If they cannot be read, it adds a gap to the report.
+func recentTrouble(ctx context.Context, a *app.App, report *health.Report, node distro.Node, own string) []health.Problem {
+	recent := lookback.ReadRecent(ctx, a.Global.NodeRoot(), node, a.Now())
+	if recent.Unread != "" {
+		report.Gaps = append(report.Gaps, health.Gap{Member: own, Check: lookback.KindHistory, Reason: recent.Unread})
+	}
+	return recent.Problems(own, a.Now())
+}
+
+// isAnonymous reports whether the check has shown no credentials.
+func isAnonymous(a *app.App) bool {
+	conn, _ := a.Connection() // the check has used it
+	return conn.Auth == etcd.Auth{} && conn.TLS.Cert == ""
+}
+
+// hasOutage reports whether the verdict is bad, or a member that was asked is down.
+func hasOutage(r health.Report) bool {
+	if r.Verdict == health.Unhealthy || r.Verdict == health.Unknown {
+		return true
+	}
+	return slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Asked() && !m.Life().Alive })
+}

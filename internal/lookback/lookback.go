@@ -1,0 +1,32 @@
+// Package lookback adds to a health report what the one second of a check cannot show: what has happened before it,
+// how close the etcd of this node is to the limits of its cgroup, and which settings etcd's guides warn of.
+//
+// Each part reads its evidence in one function, and judges it in a pure one. No finding is critical. They are kept out
+// of health.Judge, so that the guards of maintenance cannot be held up by the trouble that they repair.
+package lookback
+
+import (
+	"fmt"
+
+	"github.com/etcdkit/etcdkit/health"
+)
+
+// The checks of this package.
+const (
+	KindHistory   health.Kind = "history"
+	KindResources health.Kind = "resources"
+	KindSettings  health.Kind = "settings"
+)
+
+// IsNote reports whether a problem is a note of this package, which says nothing about the present state of its member.
+func IsNote(p health.Problem) bool {
+	isOwn := p.Check == KindHistory || p.Check == KindResources || p.Check == KindSettings
+	return isOwn && p.Severity == health.Info
+}
+
+func find(s health.Severity, member string, check health.Kind, next, evidence string, args ...any) []health.Problem {
+	return []health.Problem{{Severity: s, Member: member, Check: check, Evidence: fmt.Sprintf(evidence, args...), Next: next}}
+}
+
+// often is the number of events from which they are no accident.
+const often = 4

@@ -1,0 +1,112 @@
+package lookback
+
+import (
+	"fmt"
+	"io/fs"
+	"slices"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/slowlog"
+)
+
+type events = []slowlog.Event
+
+// everyMinute repeats events once a minute. The last round is a minute before noon.
+func everyMinute(times int, round ...slowlog.Event) (all events) {
+	for i := times; i > 0; i-- {
+		for _, e := range round {
+			e.Time = noon.Add(-time.Duration(i) * time.Minute)
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+func TestRecent(t *testing.T) {
+	t.Parallel()
+	var (
+		other    = slowlog.Event{Kind: slowlog.Other}
+		start    = slowlog.Event{Kind: slowlog.Start}
+		ready    = slowlog.Event{Kind: slowlog.Ready}
+		stop     = slowlog.Event{Kind: slowlog.Stop}
+		election = slowlog.Event{Kind: slowlog.Election}
+		sync     = slowlog.Event{Kind: slowlog.SlowSync, Took: 1500 * time.Millisecond}
+	)
+	apply := func(r slowlog.Request) slowlog.Event {
+		return slowlog.Event{Kind: slowlog.SlowApply, Took: 2 * time.Second, Request: r}
+	}
+	write := apply(slowlog.Request{IsWrite: true})
+	const (
+		when    = " in the last 15 minutes, most recently 1 min ago"
+		stalled = "warning m1: etcd has stalled 4 times" + when + ", for up to 2 s"
+		crashed = when + ", after it had ended without a signal to stop"
+		stopped = when + ", after a signal had stopped it soon after its start"
+	)
+	for name, tc := range map[string]struct {
+		events      events
+		podRestarts int
+		want        string
+	}{
+		"three elections": {events: everyMinute(3, election), want: "info m1: an election has changed the leader 3 times" + when},
+		"four elections":  {events: everyMinute(4, election), want: "warning m1: an election has changed the leader 4 times" + when},
+		"transfers":       {events: everyMinute(9, slowlog.Event{Kind: slowlog.Transfer}, slowlog.Event{Kind: slowlog.Join})},
+
+		"one stall has many messages": {events: everyMinute(4, sync, write, write), want: stalled},
+		"small reads have waited":     {events: everyMinute(4, apply(slowlog.Request{Bytes: 5})), want: stalled},
+		"late heartbeats":             {events: everyMinute(4, slowlog.Event{Kind: slowlog.LateHeartbeat, Took: 2 * time.Second}), want: stalled},
+		"short delays":                {events: everyMinute(9, slowlog.Event{Kind: slowlog.LateHeartbeat, Took: 999 * time.Millisecond})},
+		"large reads":                 {events: everyMinute(9, apply(slowlog.Request{IsRange: true, Bytes: 13 << 20}))},
+		"reads without quorum":        {events: everyMinute(9, apply(slowlog.Request{}))},
+		"defragmentations":            {events: everyMinute(9, slowlog.Event{Kind: slowlog.Defrag, Took: time.Second}, write)},
+		"catching up after a start":   {events: everyMinute(1, start, write, ready)},
+
+		"the first start":          {events: everyMinute(1, other, start, ready)},
+		"a rolling restart":        {events: slices.Concat(everyMinute(9, other), everyMinute(1, stop, start, ready)), podRestarts: 7},
+		"starts that have failed":  {events: slices.Concat(everyMinute(9, other, start), everyMinute(1, ready))},
+		"an operator who restarts": {events: everyMinute(9, start, ready, stop)},
+		"a crash after a long run": {events: slices.Concat(everyMinute(9, other), everyMinute(1, start, ready)), want: "info m1: etcd has restarted once" + crashed},
+		"crashes":                  {events: everyMinute(5, start, ready), want: "warning m1: etcd has restarted 4 times" + crashed},
+		"the kubelet stops it":     {events: everyMinute(5, start, ready, stop), podRestarts: 4, want: "warning m1: etcd has restarted 4 times" + stopped},
+		"the kubelet has kept only two runs": {
+			events: everyMinute(2, start, ready, stop), podRestarts: 42,
+			want: "info m1: etcd has restarted once" + stopped + "; the kubelet has restarted its pod 42 times in all",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := Recent{podRestarts: tc.podRestarts}
+			for _, e := range tc.events {
+				r.add(e)
+			}
+			wantProblems(t, r.Problems("m1", noon), tc.want)
+		})
+	}
+}
+
+func TestOnlyTheLast15MinutesAreRead(t *testing.T) {
+	t.Parallel()
+	text := ""
+	for _, minutes := range []time.Duration{40, 30, 20, 16, 14} {
+		text += fmt.Sprintf(`{"level":"warn","ts":%q,"msg":"slow fdatasync","took":"2s"}`+"\n", noon.Add(-minutes*time.Minute).Format(time.RFC3339))
+	}
+	root := fstest.MapFS{"etcd.log": {Data: []byte(text), ModTime: noon}}
+	var r Recent
+	for again := true; again; again = r.Unread != "" { // a busy machine can exceed the time limit
+		r = ReadRecent(t.Context(), root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
+	}
+	wantProblems(t, r.Problems("m1", noon), "info m1: etcd has stalled once in the last 15 minutes, most recently 14 min ago, for up to 2 s")
+}
+
+type forbidden struct{}
+
+func (forbidden) Open(string) (fs.File, error) { return nil, fs.ErrPermission }
+
+func TestUnreadableMessagesAreReported(t *testing.T) {
+	t.Parallel()
+	if r := ReadRecent(t.Context(), forbidden{}, distro.Node{}, noon); r.Unread != "only root can read /var/log/pods" {
+		t.Errorf("got %q", r.Unread)
+	}
+}

@@ -1,0 +1,64 @@
+package lookback
+
+import (
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/slowlog"
+)
+
+// runState is how far a process of etcd has come, according to its messages.
+type runState int
+
+const (
+	unknown      runState = iota // the process has started before the messages that were read, or does not exist
+	starting                     // it has not served clients yet
+	serving                      // it has begun to serve in the time that was read
+	stopped                      // by a signal, after a long run or before it served
+	stoppedEarly                 // by a signal, after it was serving
+)
+
+// restarts finds the starts of etcd that nobody has planned.
+//
+// A start that fails is not among them. It is a problem of the present while it lasts, and systemd or the kubelet repeat
+// it many times, which must not count against the member after its repair.
+type restarts struct {
+	crashes    []time.Time // starts after a run that has served, and has ended without a signal
+	earlyStops []time.Time // starts after a run that a signal has ended soon
+
+	state        runState
+	firstMessage time.Time
+}
+
+func (r *restarts) add(e slowlog.Event) {
+	if r.firstMessage.IsZero() {
+		r.firstMessage = e.Time
+	}
+	switch e.Kind {
+	case slowlog.Start:
+		r.start(e.Time)
+	case slowlog.Ready:
+		if r.state == starting || r.state == unknown {
+			r.state = serving
+		}
+	case slowlog.Stop:
+		if r.state == serving {
+			r.state = stoppedEarly
+		} else {
+			r.state = stopped
+		}
+	default:
+	}
+}
+
+func (r *restarts) start(at time.Time) {
+	// A process prints some messages before the one that marks its start, so only older ones prove an earlier run.
+	const longestPrelude = time.Minute
+	hasRunBefore := r.state == unknown && at.Sub(r.firstMessage) > longestPrelude
+	switch {
+	case r.state == serving, hasRunBefore:
+		r.crashes = append(r.crashes, at)
+	case r.state == stoppedEarly:
+		r.earlyStops = append(r.earlyStops, at)
+	}
+	r.state = starting
+}
