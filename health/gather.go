@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -142,9 +143,10 @@ func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options
 	if !opts.Only {
 		given, facts.others = opts.Previous.withoutOtherClusters(given)
 	}
+	given, twinsErr := facts.separateTwins(ctx, given, opts)
 	probes := given
 	defer func() { closeAll(slices.Concat(given, probes)) }()
-	if err := oneCluster(given); err != nil {
+	if err := cmp.Or(oneCluster(given), twinsErr); err != nil {
 		facts.Members = membersOf(given)
 		return facts, err
 	}

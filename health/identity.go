@@ -2,7 +2,6 @@ package health
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,12 +11,13 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // ErrTwoClusters means that the given endpoints belong to more than one cluster.
-var ErrTwoClusters = errors.New("the endpoints belong to more than one cluster")
+var ErrTwoClusters = etcd.ErrTwoClusters
 
 // OtherMemberError means that another member answered. The state of the requested member is
 // unknown.

@@ -76,7 +76,8 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 	defer cancel()
 	answers, err := etcd.Clusters(bounded, c)
 	found := answers.Found
-	if known != nil && len(known.answered) > 0 { // the run stays with its cluster
+	hasCluster := known != nil && len(known.answered) > 0
+	if hasCluster { // the run stays with its cluster
 		maps.DeleteFunc(found, func(_ string, answer etcd.Answer) bool { return answer.ClusterID != known.cluster })
 		if len(found) == 0 {
 			return known, nil
@@ -90,6 +91,12 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 		l.cluster, l.hasLeader, ids[ep] = answer.ClusterID, l.hasLeader || answer.HasLeader, answer.ClusterID
 	}
 	if err := health.CheckOneCluster(ids); err != nil {
+		return nil, cli.Usage(err)
+	}
+	if err := a.twinsAt(ctx, c.At(answers.SharingIDs()...)).Err(); err != nil {
+		if hasCluster {
+			return known, nil
+		}
 		return nil, cli.Usage(err)
 	}
 	if selectsWhatChanges && len(answers.Late) > 0 {
@@ -106,6 +113,12 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 	}
 	a.lists.all[key] = l
 	return l, nil
+}
+
+func (a *App) twinsAt(ctx context.Context, c etcd.Config) etcd.Twins {
+	ctx, cancel := a.Timeout(ctx)
+	defer cancel()
+	return c.Twins(ctx)
 }
 
 // answering returns c with the endpoints that responded, because the others may belong
@@ -141,7 +154,7 @@ func (l *endpointList) admit(ctx context.Context, c etcd.Config, client *clientv
 		cancel()
 		before := len(admitted)
 		for ep, answer := range answers.Found {
-			if l.serves(answer) {
+			if l.serves(answer) && !isTwin(ctx, c, ep, admitted) {
 				admitted = append(admitted, ep)
 			}
 			if l.serves(answer) || answer.ClusterID != l.cluster {
@@ -152,4 +165,11 @@ func (l *endpointList) admit(ctx context.Context, c etcd.Config, client *clientv
 			client.SetEndpoints(admitted...)
 		}
 	}
+}
+
+// isTwin reports whether an endpoint belongs to another cluster than the admitted ones, although it has their ID.
+func isTwin(ctx context.Context, c etcd.Config, endpoint string, admitted []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lateWaitOfChanges)
+	defer cancel()
+	return len(c.At(append([]string{endpoint}, admitted...)...).Twins(ctx)) > 0
 }

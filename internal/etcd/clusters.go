@@ -23,6 +23,7 @@ const (
 // Answer is what an endpoint says about itself.
 type Answer struct {
 	ClusterID uint64
+	MemberID  uint64
 	HasLeader bool // a member without one is cut off, or its cluster has no quorum
 }
 
@@ -31,6 +32,20 @@ type Answers struct {
 	Found map[string]Answer // by endpoint
 	// Late are the endpoints that have neither answered nor refused the connection. They may belong to any cluster.
 	Late []string
+}
+
+// SharingIDs returns the endpoints that have answered as the same member as another one. They may be Twins.
+func (a Answers) SharingIDs() (endpoints []string) {
+	count := map[uint64]int{}
+	for _, answer := range a.Found {
+		count[answer.MemberID]++
+	}
+	for endpoint, answer := range a.Found {
+		if count[answer.MemberID] > 1 {
+			endpoints = append(endpoints, endpoint)
+		}
+	}
+	return endpoints
 }
 
 type lateWaitKey struct{}
@@ -90,36 +105,47 @@ func graceAfter(first Answer) time.Duration {
 	return leaderlessGrace
 }
 
-// answerAt asks the only endpoint of c. It sends a password
+// answerAt asks the only endpoint of c for its status.
+func answerAt(ctx context.Context, c Config) (Answer, error) {
+	return askOnce(ctx, c, func(client *clientv3.Client) (Answer, error) {
+		status, err := client.Status(ctx, c.Endpoints[0])
+		if err != nil {
+			return Answer{}, err
+		}
+		return Answer{status.Header.GetClusterId(), status.Header.GetMemberId(), status.Leader != 0}, nil
+	})
+}
+
+// askOnce sends a request to the only endpoint of c. It sends a password
 // only if the server requires one, because each login writes to the cluster's
 // log.
-func answerAt(ctx context.Context, c Config) (Answer, error) {
+func askOnce[T any](ctx context.Context, c Config, request func(*clientv3.Client) (T, error)) (T, error) {
 	bare := c
 	bare.Auth = Auth{}
-	answer, err := askStatus(ctx, bare)
+	answer, err := connectAndAsk(ctx, bare, request)
 	if err != nil && ctx.Err() == nil && c.Auth != (Auth{}) {
-		return askStatus(ctx, c)
+		return connectAndAsk(ctx, c, request)
 	}
 	return answer, err
 }
 
-func askStatus(ctx context.Context, c Config) (Answer, error) {
+func connectAndAsk[T any](ctx context.Context, c Config, request func(*clientv3.Client) (T, error)) (none T, _ error) {
 	c.FailFast = false
 	cfg, err := c.Client()
 	if err != nil {
-		return Answer{}, err
+		return none, err
 	}
 	f := &failFast{patience: refusedAfter}
 	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(f.unary))
 	cfg.Context = ctx
 	client, err := clientv3.New(cfg)
 	if err != nil {
-		return Answer{}, err
+		return none, err
 	}
 	defer client.Close()
-	status, err := client.Status(ctx, c.Endpoints[0])
+	answer, err := request(client)
 	if err != nil {
-		return Answer{}, errors.Join(err, ctx.Err())
+		return none, errors.Join(err, ctx.Err())
 	}
-	return Answer{status.Header.GetClusterId(), status.Leader != 0}, nil
+	return answer, nil
 }

@@ -1,0 +1,48 @@
+package health
+
+import (
+	"context"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
+)
+
+// findTwins returns the endpoints at which separate clusters answer as the same member. It sends no request unless
+// two endpoints have answered with the same ID.
+func findTwins(ctx context.Context, probes []*probe, opts Options) etcd.Twins {
+	clients := map[string]Client{}
+	var suspects []string
+	for _, p := range probes {
+		hasSameID := func(other *probe) bool { return other != p && other.who == p.who }
+		if p.list != nil && slices.ContainsFunc(probes, hasSameID) {
+			clients[p.Endpoint] = p.client
+			suspects = append(suspects, p.Endpoint)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, opts.timeout())
+	defer cancel()
+	return etcd.FindTwins(ctx, suspects, func(ctx context.Context, endpoint string) (*clientv3.MemberListResponse, error) {
+		return clients[endpoint].MemberList(ctx, clientv3.WithSerializable())
+	})
+}
+
+// separateTwins returns ErrTwoClusters if the probes have reached twins. A repeated check stays with the cluster that
+// it knows instead: it closes and removes the probes of the others, and records them as a problem.
+func (f *Facts) separateTwins(ctx context.Context, probes []*probe, opts Options) ([]*probe, error) {
+	twins := findTwins(ctx, probes, opts)
+	known := slices.IndexFunc(twins, func(t etcd.Twin) bool { return opts.Previous != nil && opts.Previous.hasMemberAt(t.Endpoint) })
+	if known < 0 {
+		return probes, twins.Err()
+	}
+	return slices.DeleteFunc(probes, func(p *probe) bool {
+		isOther := func(t etcd.Twin) bool { return t.Endpoint == p.Endpoint && t.Members != twins[known].Members }
+		if !slices.ContainsFunc(twins, isOther) {
+			return false
+		}
+		f.others = append(f.others, (&OtherMemberError{p.Endpoint, p.who.member, p.who.cluster}).answer())
+		closeAll([]*probe{p})
+		return true
+	}), nil
+}
