@@ -3,13 +3,13 @@ package health
 import (
 	"context"
 	"slices"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // relation is what the cluster at the address of a former peer has to do with this node.
@@ -26,6 +26,9 @@ const (
 type formerPeer struct {
 	sighting
 	relation relation
+	status   *Status // nil if its client port has not returned one
+	// precedesRestore means that this node runs the cluster that it has restored, and the peer runs another one.
+	precedesRestore bool
 }
 
 // findFormerPeers asks the peers that this node has known, and that its cluster does not list. findSecondClusters
@@ -55,9 +58,18 @@ func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberList
 		r := relate(s, list, past, own)
 		isKnownPeer := slices.Contains(past.PeerURLs, s.url) // any host can connect to the peer port
 		if r == leftBehind || (r != sameCluster && isKnownPeer) {
-			found = append(found, formerPeer{s, r})
+			cluster := list.Header.GetClusterId()
+			found = append(found, formerPeer{sighting: s, relation: r, precedesRestore: past.Restored == cluster && s.Cluster != cluster})
 		}
 	}
+	var wg sync.WaitGroup
+	for i, s := range found {
+		mayGetPassword := slices.Contains(past.PeerURLs, s.url)
+		if s.relation != reusedAddress && (mayGetPassword || !doors.LogsIn) {
+			wg.Go(func() { found[i].readStatus(ctx, doors) })
+		}
+	}
+	wg.Wait()
 	return found
 }
 
@@ -83,28 +95,13 @@ func relate(s sighting, list *clientv3.MemberListResponse, past distro.Past, own
 
 // formerPeers reports the other clusters that run on former peers of this node.
 func (j *judge) formerPeers() {
-	var through []string
 	for _, s := range j.facts.former {
-		for _, m := range s.Members {
-			if s.relation != reusedAddress && HasURL(m.PeerURLs, s.url) {
-				through = append(through, m.ClientURLs...)
-			}
-		}
-	}
-	rejoin := "stop it, and replace its member in the other cluster; see:" + hint.Topic("recovery")
-	if j.facts.local.Node.ReplacesMembers() {
-		rejoin = j.rejoinNext("this node", through)
-	}
-	const join = "stop etcd on the other nodes, and let them join this one\n"
-	for _, s := range j.facts.former {
-		cluster := s.describe(j.facts.Cluster.ID)
+		cluster := s.describe(j.facts.Cluster.ID) + j.revisionsBeside(s)
 		switch s.relation {
 		case leftBehind:
-			next := "if you have restored the cluster on this node, " + join + "only if this etcd has started without its data: " + rejoin
-			j.find(Critical, "", KindMembers, next, "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, cluster)
+			j.find(Critical, "", KindMembers, j.chooseNext(), "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, cluster)
 		case knownCluster:
-			next := "if the cluster of this node has the right data, " + join + "only if the other cluster has it: " + rejoin
-			j.find(Critical, "", KindMembers, next, "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", s.url, cluster)
+			j.find(Critical, "", KindMembers, j.chooseNext(), "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", s.url, cluster)
 		default:
 			j.find(Info, "", KindMembers, "nothing, if that address was given to another machine", "an unrelated cluster answers at %s, the address of a former peer: %s", s.url, cluster)
 		}

@@ -11,6 +11,8 @@ type Past struct {
 	PeerURLs   []string // of the other members
 	Names      []string // of all members
 	ClusterIDs []uint64
+	// Restored is the ID of the cluster that the node has made with its last restore or rebuild. It is 0 after a rejoin.
+	Restored uint64
 }
 
 // Recognizes reports whether a cluster has to do with the node that has this past and these peer URLs: it lists the

@@ -34,7 +34,18 @@ func hasAddress(peers []Peer, p Peer) bool {
 
 // PastOf returns what a node has known. It leaves out the files that this user cannot read.
 func PastOf(ctx context.Context, n distro.Node) distro.Past {
-	return (&Machine{Node: n}).knownPeers(ctx, nil).past
+	past := (&Machine{Node: n}).knownPeers(ctx, nil).past
+	past.Restored = restoredCluster(records())
+	return past
+}
+
+// restoredCluster returns the cluster of the newest job that has one, unless that job has only joined it.
+func restoredCluster(newestFirst []*Job) uint64 {
+	i := slices.IndexFunc(newestFirst, func(job *Job) bool { return job.ClusterID != 0 })
+	if i < 0 || newestFirst[i].Procedure == Rejoin {
+		return 0
+	}
+	return newestFirst[i].ClusterID
 }
 
 // knownPeers adds to the current peers those in the data of this node, in the data that it has set aside, in its

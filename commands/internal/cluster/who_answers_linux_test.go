@@ -46,7 +46,8 @@ func TestLongAReplacementStartsItsOwnCluster(t *testing.T) {
 		call, err = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IP{10, 0, 0, 2}}}).Dial("tcp", "10.0.0.1:2380")
 		n.must(err)
 		defer call.Close()
-		n.await(3, onFirst, "this etcd is alone, but ANOTHER CLUSTER at https://10.0.0.2:2380 still lists this node")
+		n.await(3, onFirst, "this etcd is alone, but ANOTHER CLUSTER at https://10.0.0.2:2380 still lists this node",
+			"its revision is 1, and this node's is 1", "next: the others have a quorum")
 
 		n.kill(first)
 		n.must(os.RemoveAll("/tmp/1"))
