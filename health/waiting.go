@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // awaited is what this host finds at the peer URLs that a waiting member knows.
@@ -19,11 +18,21 @@ type awaited struct {
 	own     sighting   // the answer of the member itself
 	silent  []string   // the URLs that do not answer
 	foreign []sighting // the answers of other clusters
+
+	otherScheme []string // the URLs that answer only with https instead of http, or the reverse; they are not silent
 }
 
 // hasMoved reports whether the member answers at an address that is not in its list, and nobody at those that are.
 func (a *awaited) hasMoved() bool {
 	return !a.own.lists([]string{a.own.url}) && len(a.silent) == len(a.own.peerURLs())
+}
+
+// withOtherScheme exchanges http and https in a URL.
+func withOtherScheme(url string) string {
+	if rest, ok := strings.CutPrefix(url, "https://"); ok {
+		return "http://" + rest
+	}
+	return "https://" + strings.TrimPrefix(url, "http://")
 }
 
 // peerURLs returns those of all members that are not Unix sockets.
@@ -75,24 +84,30 @@ func (p *probe) examineWait(ctx context.Context, doors Doors, opts Options) {
 		return
 	}
 	knocks := make([]error, len(urls)) // a peer that refuses the certificate of this host still runs
+	otherKnocks := make([]error, len(urls))
 	var wg sync.WaitGroup
 	for i, u := range urls {
 		wg.Go(func() { knocks[i] = knock(ctx, doors, u) })
+		wg.Go(func() { otherKnocks[i] = knock(ctx, doors, withOtherScheme(u)) })
 	}
 	answers := askPeers(ctx, doors, urls)
 	wg.Wait()
 	p.awaited = &awaited{own: own}
 	for i, s := range answers {
-		if s.err != nil && knocks[i] != nil {
+		isSilent := s.err != nil && knocks[i] != nil
+		switch {
+		case isSilent && otherKnocks[i] == nil:
+			p.awaited.otherScheme = append(p.awaited.otherScheme, s.url)
+		case isSilent:
 			p.awaited.silent = append(p.awaited.silent, s.url)
-		} else if s.err == nil && s.Cluster != own.Cluster {
+		case s.err == nil && s.Cluster != own.Cluster:
 			p.awaited.foreign = append(p.awaited.foreign, s)
 		}
 	}
 }
 
 // findPeerPort looks for the member of an endpoint at the next port, where etcd usually serves its peers. An answer
-// counts only if it lists a member with these two ports.
+// counts if it lists a member with these two ports, or no member with this peer port, as after a move to other ports.
 func (p *probe) findPeerPort(ctx context.Context, doors Doors) []Peer {
 	host, port, _ := net.SplitHostPort(etcd.HostPort(p.Endpoint))
 	number, err := strconv.Atoi(port)
@@ -111,7 +126,8 @@ func (p *probe) findPeerPort(ctx context.Context, doors Doors) []Peer {
 		return hasPort(m.PeerURLs, peerPort) && (len(m.ClientURLs) == 0 || hasPort(m.ClientURLs, port))
 	}
 	for _, s := range askPeers(ctx, doors, urls) {
-		if slices.ContainsFunc(s.Members, fits) {
+		hasMoved := len(s.Members) > 0 && !hasPort(s.peerURLs(), peerPort)
+		if hasMoved || slices.ContainsFunc(s.Members, fits) {
 			return []Peer{{URL: s.url, Answers: true}}
 		}
 	}
@@ -132,36 +148,4 @@ func addressesOf(host string) []string {
 		}
 	}
 	return hosts
-}
-
-// peersNext is the next step if members run, but do not reach each other.
-const peersNext = "check the peer URLs, the peer certificates and the network between the members, and their etcd logs"
-
-// waiting reports a member that waits for its peers since its start.
-func (j *judge) waiting(m Member) {
-	severity, evidence := Warning, "runs, but serves no clients: it waits for its peers since its start"
-	next := peersNext + "; a restart does not help"
-	switch {
-	case j.facts.Cluster.Voters == 0:
-		next = startingNext + "\nif they run, " + peersNext
-	case running(j.facts.Members) < j.facts.Cluster.Quorum:
-		next = startingNext
-	}
-	if a := m.awaited; a != nil {
-		if len(a.silent) > 0 {
-			evidence += "; this host gets no answer at " + oneLine(strings.Join(a.silent, ", "))
-		}
-		switch {
-		case len(a.foreign) > 0 && !m.Listed: // with a member list, that is a problem of the other member
-			severity = Critical
-			evidence += "; ANOTHER CLUSTER answers at " + oneLine(a.foreign[0].url) + ": " + a.foreign[0].describe(a.own.Cluster)
-			next = "at a first start, all members need the same --initial-cluster and --initial-cluster-token, and empty data directories\n" +
-				"otherwise, find out which cluster has the data, and replace the members of the other one; see:" + hint.Topic("recovery")
-		case a.hasMoved():
-			evidence += "; it listens at " + a.own.url + ", which is not in its member list"
-			next = "if the members have moved, give a majority their old addresses back: etcd changes a peer URL only with quorum\n" +
-				"if that is impossible, restore the cluster from a data directory with the new URLs; see \"Quorum is lost\" in:" + hint.Topic("recovery")
-		}
-	}
-	j.find(severity, m.Label(), KindReach, next, "%s", evidence)
 }

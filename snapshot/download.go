@@ -84,6 +84,10 @@ func (d *download) explain(err error) error {
 	if text == rpctypes.ErrPermissionDenied.Error() || text == "auth: permission denied" { // the text of etcd 3.5
 		return hint.With(fmt.Errorf("%w after %d bytes: %s", ErrCut, d.got, text), "use a user with the role root, which a snapshot requires")
 	}
+	if text == rpctypes.ErrUserNotFound.Error() || text == "auth: user not found" {
+		return hint.With(fmt.Errorf("%w after %d bytes: %s", ErrCut, d.got, text),
+			"authentication is enabled, and no user has the common name of the client certificate: add that user with the role root, or set --user")
+	}
 	return hint.With(fmt.Errorf("%w after %d bytes: %s", ErrCut, d.got, text), "the member or the connection to it failed; check the cluster, then save again:\n  etcdkit health")
 }
 

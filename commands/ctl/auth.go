@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -11,6 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -25,15 +29,36 @@ func newAuthEnableCmd(t *tree) *cobra.Command {
 		Use:         "enable", Short: t.text("Enables authentication", "Enable authentication"),
 		Long: t.text("", `Turns authentication on. From then on, every request needs a user. The user root
 must exist ("user add root"). If it lacks the role root, the role is created and
-granted.
+granted. On a control-plane node, the command warns if etcd now refuses the API
+server, which needs a user with the common name of its certificate.
 
   etcdkit auth enable
 
 Exit codes: 0 enabled, 1 failed, 2 wrong usage.`),
 		RunE: t.run(func(ctx context.Context, args []string) error {
-			return t.switchAuth(ctx, args, "enable", "Authentication Enabled", enableAuth)
+			if err := t.switchAuth(ctx, args, "enable", "Authentication Enabled", enableAuth); err != nil {
+				return err
+			}
+			t.warnOfLockout(ctx)
+			return nil
 		}),
 	})
+}
+
+// warnOfLockout warns if the command has gone to the etcd of this node, and that refuses the node's API server.
+func (t *tree) warnOfLockout(ctx context.Context) {
+	if t.upstream() {
+		return
+	}
+	c, _ := t.connection() // the command has used it
+	node := t.Global.Node()
+	own := slices.Concat(node.Endpoints, strings.Split(node.EtcdFlags["advertise-client-urls"], ","), strings.Split(node.APIFlags["etcd-servers"], ","))
+	if !health.SharesURL(c.Endpoints, own) {
+		return
+	}
+	if lockout := diagnosis.FindLockout(ctx, t.Global.NodeRoot(), node); lockout != nil {
+		t.Warn("%s\n%s", lockout.Evidence, lockout.Next)
+	}
 }
 
 func newAuthDisableCmd(t *tree) *cobra.Command {

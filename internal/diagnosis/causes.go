@@ -62,6 +62,28 @@ func Causes() []Cause {
 		{[]string{"has already been bootstrapped"}, "the member has lost its data", "check that its disk is mounted; otherwise, " + replace, Facts.replace},
 		{[]string{"Was the raft log corrupted, truncated, or lost?"}, "the member has lost entries that it had confirmed", replace, Facts.replace},
 		{
+			[]string{"found data inconsistency with peers"},
+			"the member's data differs from that of another member",
+			"compare the data of the others; only if they agree, " + replace, Facts.compareAndReplace,
+		},
+		{
+			[]string{"unmarshal should never fail"},
+			"etcd cannot decode an entry of the WAL, as when 3.7 finds a request of 3.5",
+			"after an upgrade to 3.7, run 3.6 with --snapshot-count=1 until the upgrade check passes; otherwise, " + replace, Facts.thenStart,
+		},
+		{
+			[]string{"disallowed custom content"},
+			"the member has keys of the v2 API", "run etcd 3.5 with --enable-v2 and --snapshot-count=1, delete those keys, and upgrade again", Facts.thenStart,
+		},
+		{
+			[]string{"too many learner members"},
+			"the data lists more learners than this etcd allows", "raise --max-learners, and promote or remove the learners when the member runs", Facts.thenStart,
+		},
+		{
+			[]string{"to match --initial-cluster"},
+			"etcd cannot match its peer URLs with --initial-cluster", "check that their host names resolve on this node, and list each URL once", Facts.edit,
+		},
+		{
 			[]string{"error validating peerURLs"},
 			"--initial-cluster differs from the members of the cluster", "add this member to the cluster, and list exactly its members", Facts.join,
 		},
@@ -74,7 +96,7 @@ func Causes() []Cause {
 			"--initial-cluster lacks this member", "make --name and --initial-advertise-peer-urls agree with --initial-cluster", Facts.edit,
 		},
 		{
-			[]string{"crc mismatch", "wal: file not found", "freepages", "invalid database", "failed to find database snapshot file"},
+			[]string{"crc mismatch", "max entry size", "wal: file not found", "freepages", "invalid database", "failed to find database snapshot file"},
 			"the WAL or the database is damaged", "check the data directory, which shows whether to replace the member or to rescue its data", Facts.inspect,
 		},
 		{[]string{"tls: "}, "a certificate or its key is invalid", "put a certificate and the key that belongs to it in place", Facts.thenStart},
@@ -84,8 +106,8 @@ func Causes() []Cause {
 }
 
 func causeOf(message string) (Cause, bool) {
-	for _, c := range Causes() {
-		if slices.ContainsFunc(c.Messages, func(part string) bool { return strings.Contains(message, part) }) {
+	for _, c := range slices.Concat(unitCauses(), Causes()) {
+		if containsAny(message, c.Messages) {
 			return c, true
 		}
 	}
@@ -186,6 +208,11 @@ func (f Facts) dropRemoved(name string, old removedFlag) distro.Steps {
 
 func (f Facts) replace(next string) distro.Steps {
 	return append(distro.Steps{{Why: next}}, f.rejoin()...)
+}
+
+func (f Facts) compareAndReplace(next string) distro.Steps {
+	compare := distro.Step{Why: next + "; compare them on another node that runs", Command: "etcdkit check consistency"}
+	return append(distro.Steps{compare}, f.rejoin()...)
 }
 
 // rejoin needs an address from the operator if a cluster's first node has lost its data, which alone named the other members.

@@ -28,6 +28,26 @@ down() { kill $pid; wait $pid || :; }
 fail() { $as "$SERVER" "$@" >&3 2>&3 || :; }
 `
 
+// The causes that only some versions of etcd can begin.
+const (
+	tooManyLearners = "the data lists more learners than this etcd allows"
+	hasV2Keys       = "the member has keys of the v2 API"
+	hasOldRequests  = "etcd cannot decode an entry of the WAL, as when 3.7 finds a request of 3.5"
+)
+
+// canHappen reports whether the accidents of a cause can begin with a server.
+func canHappen(what string, server reference.Program) bool {
+	switch what {
+	case newerData().What:
+		return server != reference.Etcd37
+	case tooManyLearners:
+		return server != reference.Etcd35
+	case hasV2Keys, hasOldRequests:
+		return server == reference.Etcd35
+	}
+	return true
+}
+
 // accidents has scripts for each cause.
 var accidents = map[string][]string{
 	"the disk is full":      {`mount -o remount,size=10m "$PWD"; fail $A`},
@@ -44,13 +64,24 @@ var accidents = map[string][]string{
 
 	"--initial-cluster differs from the members of the cluster": {`one; fail $JOIN`},
 
-	"the new member reaches no other member": {`fail $JOIN`},
-	"--initial-cluster lacks this member":    {`fail $B --name c`, `fail $A --initial-cluster a=http://127.0.0.1:9,a=http://localhost:2380`},
-	"the WAL or the database is damaged":     {`one; down; sed -i s/stored-value/broken-value/ a/member/wal/*.wal; fail $A`, `one; down; seq 9999 >a/member/snap/db; fail $A`},
-	"a certificate or its key is invalid":    {`echo >f; fail --listen-peer-urls https://127.0.0.1:2380 --peer-cert-file f --peer-key-file f`},
-	"a file is missing":                      {`fail --config-file f`},
-	"a setting is invalid":                   {`fail --heartbeat-interval 900`, `fail --snapshot-count x`},
-	newerData().What:                         {`SERVER=$NEWEST one; until ctl endpoint status -w json | grep 'storageVersion":"3.7'; do sleep .2; done; down; fail $A`},
+	"the new member reaches no other member":                 {`fail $JOIN`},
+	"--initial-cluster lacks this member":                    {`fail $B --name c`, `fail $A --initial-cluster a=http://127.0.0.1:9,a=http://localhost:2380`},
+	"the WAL or the database is damaged":                     {`one; down; sed -i s/stored-value/broken-value/ a/member/wal/*.wal; fail $A`, `one; down; seq 9999 >a/member/snap/db; fail $A`},
+	"a certificate or its key is invalid":                    {`echo >f; fail --listen-peer-urls https://127.0.0.1:2380 --peer-cert-file f --peer-key-file f`},
+	"a file is missing":                                      {`fail --config-file f`},
+	"a setting is invalid":                                   {`fail --heartbeat-interval 900`, `fail --snapshot-count x`},
+	"etcd cannot match its peer URLs with --initial-cluster": {`fail $A --initial-cluster a=http://localhost:2380,a=http://localhost:2380`},
+	"the member's data differs from that of another member": {`JOIN="$JOIN --snapshot-count 1" # without a raft snapshot, 3.5 knows no peers to ask
+		two; until port=3379 ctl get key --consistency s | grep stored; do sleep .2; done; down
+		sed -i s/stored-value/broken-value/g b/member/snap/db
+		check=--experimental-initial-corrupt-check; "$SERVER" --version | grep -q 'Version: 3.5' || check=--feature-gates=InitialCorruptCheck=true
+		fail $JOIN $check`},
+	tooManyLearners: {`up $A --max-learners 2; for p in 1 2; do ctl member add l$p --learner --peer-urls http://127.0.0.1:$p; done; down; fail $A`},
+	hasV2Keys: {`up $A --enable-v2 --snapshot-count 1; ctl put k v
+		exec 4<>/dev/tcp/127.0.0.1/2379; printf 'PUT /v2/keys/old?value=v HTTP/1.0\r\n\r\n' >&4; cat <&4
+		for i in 1 2 3 4; do ctl put k v; done; down; SERVER=$MIDDLE fail $A`},
+	hasOldRequests:   {`one; down; SERVER=$MIDDLE one; until ctl endpoint status -w json | grep 'storageVersion":"3.6'; do sleep .2; done; down; SERVER=$NEWEST fail $A`},
+	newerData().What: {`SERVER=$NEWEST one; until ctl endpoint status -w json | grep 'storageVersion":"3.7'; do sleep .2; done; down; fail $A`},
 }
 
 func TestCausesOfARealEtcd(t *testing.T) {
@@ -71,7 +102,7 @@ func testCauses(t *testing.T, server reference.Program) {
 		if accidents[want.What] == nil {
 			t.Errorf("no accident for %q", want.What)
 		}
-		if want.What == newerData().What && server == reference.Etcd37 {
+		if !canHappen(want.What, server) {
 			continue
 		}
 		for _, script := range accidents[want.What] {
@@ -100,6 +131,9 @@ func runAlone(t *testing.T, server reference.Program, script string) (lines run)
 	env := []string{
 		"PATH=" + os.Getenv("PATH"), "SERVER=" + reference.Path(t, server),
 		"NEWEST=" + reference.Path(t, reference.Etcd37), "CTL=" + reference.Path(t, reference.Etcdctl),
+	}
+	if strings.Contains(script, "$MIDDLE") { // the first tier builds no older etcd
+		env = append(env, "MIDDLE="+reference.Path(t, reference.Etcd36))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

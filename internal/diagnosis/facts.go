@@ -16,6 +16,9 @@ import (
 	"syscall"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
@@ -38,7 +41,8 @@ type Known struct {
 	State      State
 	InUseBytes int64 // of the member's database
 	Data       Data
-	HasPeers   bool // the check has found other members
+	HasPeers   bool          // the check has found other members
+	Member     health.Member // of this node, as the check has seen it
 
 	CAFile    string        // with which the caller checks the servers
 	Presented []Certificate // by the servers and the caller; they are judged already
@@ -59,6 +63,8 @@ type Facts struct {
 	manifest         string // the text of etcd's manifest, if the kubelet sees one
 	isKubeletStopped bool
 	failure          failure
+	ending           ending
+	handshakes       failedHandshakes
 	disks            []disk
 	oldData          oldData
 	denied           []string // files that etcd's user cannot open
@@ -66,6 +72,9 @@ type Facts struct {
 	certificates []certificateFile
 	apiFault     string // why etcd cannot accept the certificate of the API server
 	isAPIAstray  bool   // nothing listens at the endpoints of the API server
+
+	lockout          *Lockout
+	stoppedOverrides []string
 }
 
 // Gather reads the facts of the node whose files are below root.
@@ -75,14 +84,26 @@ func Gather(ctx context.Context, root fs.FS, known Known) Facts {
 	if known.State == NotAsked {
 		return f
 	}
-	f.failure, f.disks, f.denied = lastFailure(readRuns(ctx, root, known)), disksOf(n), deniedFiles(n)
+	printed, filed := readRuns(ctx, root, known), fileRuns(root, n)
+	f.isStopped = known.State == Silent && refuses(ctx, etcd.HostPort(n.LocalURL)) && len(n.PIDs(root, n.Etcd)) == 0
+	inFile := lastFailure(filed)
+	inFile.isPast = inFile.isPast || !f.isStopped // above the level info, the file does not show a start
+	f.failure = lastFailure(printed).withFile(inFile)
+	f.disks = disksOf(n)
+	f.denied = deniedFiles(n)
 	f.oldData = spareOldData(n)
 	if known.State == Answers {
 		mayWork := func(url string) bool { return !isLoopback(url) || !refuses(ctx, etcd.HostPort(url)) }
 		f.isAPIAstray = !slices.ContainsFunc(apiEndpoints(n), mayWork) && !refuses(ctx, etcd.HostPort(n.LocalURL))
+		f.lockout = FindLockout(ctx, root, n, clientv3.WithSerializable()) // it needs no quorum
+		f.stoppedOverrides = stoppedOverrides(ctx, n)
 		return f
 	}
-	f.isStopped = refuses(ctx, etcd.HostPort(n.LocalURL)) && len(n.PIDs(root, n.Etcd)) == 0
+	f.ending = endingOf(printed, podRestarts(root, known))
+	f.handshakes = failedHandshakesIn(printed, known.Now)
+	if filed != nil {
+		f.handshakes = failedHandshakesIn(filed, known.Now)
+	}
 	if n.Etcd.Manager == distro.Kubelet {
 		text, _ := readEnd(root, n.Etcd.Manifest()) // it is elsewhere after a stop
 		f.manifest, f.isKubeletStopped = string(text), IsKubeletInactive(ctx, root)

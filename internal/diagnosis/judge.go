@@ -31,14 +31,14 @@ type Result struct {
 
 // Judge returns what the facts mean.
 func Judge(f Facts) (r Result) {
-	obstacles := slices.Concat(f.damage(), f.noSpace(), f.access(), f.version(), f.oldFlags())
+	obstacles := slices.Concat(f.damage(), f.noSpace(), f.access(), f.version(), f.oldFlags(), f.sharedName())
 	if f.isDown() {
 		r.Why, r.Next = f.explain(obstacles)
 		r.HasCause = len(obstacles) > 0 || f.hasFailed()
 		obstacles = obstacles[min(1, len(obstacles)):]
 	}
 	r.Findings, r.RenewCA = f.expiry()
-	r.Findings = slices.Concat(r.Findings, obstacles, f.apiServer(), f.littleSpace(), f.restart())
+	r.Findings = slices.Concat(r.Findings, obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.littleSpace(), f.restart())
 	return r
 }
 
@@ -64,12 +64,16 @@ func (f Facts) explain(obstacles []health.Problem) (why, next string) {
 		next = append(f.replace("if it had data, check that its disk is mounted; if the data is lost and its cluster runs, replace the member"),
 			f.startWithoutData()...).String()
 	default:
-		why, next = "etcd is stopped", f.start("on this node, ").String()
+		why = "etcd is stopped"
+		next = append(f.adviseOnEnding(), f.start("on this node, ")...).String()
 	}
 	if f.hasFailed() {
 		why = strings.TrimPrefix(why+"; "+f.failure.String(), "; ")
 	} else if f.lacksRoot {
 		next = "only root can read the messages and the data of etcd: run the command with sudo\n" + next
+	}
+	if ending := f.describeEnding(); ending != "" {
+		why += "; " + ending
 	}
 	return why, next
 }

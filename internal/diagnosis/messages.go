@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -73,25 +74,26 @@ func parseJournal(out []byte) (runs []run) {
 	return runs
 }
 
-// podRuns reads the files in which the kubelet keeps each run of the static pod. Only the ID of a static pod has no dashes.
+// podRuns reads the last two runs of the static pod.
 func podRuns(root fs.FS, k Known) (runs []run) {
-	static := regexp.MustCompile(`/(kube-system|openshift-etcd)_etcd-[^_/]+_[0-9a-f]+/`)
-	names, _ := fs.Glob(root, "var/log/pods/*_etcd-*/etcd/*.log") // the pattern is valid
-	changed := map[string]time.Time{}
-	for _, name := range names {
-		if info, err := fs.Stat(root, name); err == nil && static.MatchString(name) && !strings.Contains(name, "_etcd-events") {
-			changed[name] = info.ModTime()
-		}
-	}
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return changed[name].IsZero() || (k.State == Answers && k.Now.Sub(changed[name]) > recently)
+	logs := slices.DeleteFunc(distro.PodLogs(root), func(l distro.PodLog) bool {
+		isOutdated := k.State == Answers && k.Now.Sub(l.Changed) > recently
+		return l.Rotated != "" || isOutdated
 	})
-	slices.SortStableFunc(names, func(a, b string) int { return changed[a].Compare(changed[b]) })
-	for _, name := range names[max(0, len(names)-2):] {
-		text, _ := readEnd(root, name) // the kubelet may have deleted it
+	for _, l := range logs[max(0, len(logs)-2):] {
+		text, _ := readEnd(root, l.Name) // the kubelet may have deleted it
 		runs = append(runs, parsePodLog(string(text)))
 	}
 	return runs
+}
+
+// podRestarts returns how often the kubelet has restarted the static pod.
+func podRestarts(root fs.FS, k Known) int {
+	logs := distro.PodLogs(root)
+	if len(logs) == 0 || k.Node.Journal != "" {
+		return 0
+	}
+	return logs[len(logs)-1].Restarts
 }
 
 // parsePodLog reads lines "TIME STREAM TAG TEXT", or Docker's JSON. It keeps only the beginning of a line that the
@@ -124,7 +126,7 @@ func parsePodLog(text string) (lines run) {
 func lastFailure(runs []run) failure {
 	for age := range min(2, len(runs)) {
 		for _, l := range runs[len(runs)-1-age] { // later failures follow from the first
-			if text := fatalText(l.text); text != "" {
+			if text := cmp.Or(fatalText(l.text), unitFailure(l.text)); text != "" {
 				return failure{line{l.time, shown(text)}, age > 0}
 			}
 		}
@@ -132,7 +134,20 @@ func lastFailure(runs []run) failure {
 	return failure{}
 }
 
-// fatalText returns the message and the error of a line after which etcd ends, or "". Other fields can contain stored values.
+// entry has the fields of a message of etcd that may be shown. Other fields can contain stored values.
+type entry struct{ TS, Level, Msg, Error, Panic, Signal string }
+
+// parseEntry reads a line in either format of etcd. Other lines have no level.
+func parseEntry(text string) (e entry) {
+	if fields := strings.SplitN(text, "\t", 5); len(fields) >= 4 { // --log-format console
+		e = entry{TS: fields[0], Level: fields[1], Msg: fields[3]}
+		text = fields[len(fields)-1]
+	}
+	_ = json.Unmarshal([]byte(text), &e) // it keeps the fields that it can read
+	return e
+}
+
+// fatalText returns the message and the error of a line after which etcd ends, or "".
 func fatalText(text string) string {
 	for _, beginning := range []string{"panic: ", "fatal error: ", unknownFlag, "invalid value ", "invalid boolean value ", "flag needs an argument", "bad flag syntax"} {
 		if strings.HasPrefix(text, beginning) {
@@ -140,11 +155,7 @@ func fatalText(text string) string {
 			return first
 		}
 	}
-	var entry struct{ Level, Msg, Error string }
-	if fields := strings.SplitN(text, "\t", 5); len(fields) >= 4 { // --log-format console
-		entry.Level, entry.Msg, text = fields[1], fields[3], fields[len(fields)-1]
-	}
-	_ = json.Unmarshal([]byte(text), &entry) // other lines have no level
+	entry := parseEntry(text)
 	// etcd ends after these two warnings.
 	isLast := entry.Msg == invalidFlags || (entry.Msg == "server error" && strings.Contains(entry.Error, removed))
 	switch {
@@ -153,7 +164,7 @@ func fatalText(text string) string {
 	case entry.Msg == "discovery failed" && entry.Error != "": // its words for every failed start
 		return entry.Error
 	}
-	return strings.TrimSuffix(entry.Msg+": "+entry.Error, ": ")
+	return strings.TrimSuffix(entry.Msg+": "+cmp.Or(entry.Error, entry.Panic), ": ")
 }
 
 // shown returns a message as a short line, without the passwords of URLs.
@@ -169,6 +180,8 @@ func shown(text string) string {
 // readMessages returns the step that shows all messages of etcd.
 func readMessages(n distro.Node) distro.Step {
 	switch {
+	case n.LogFile() != "":
+		return distro.Step{Why: "read its messages", Command: hint.ShellLine("tail", "-n", "30", n.LogFile())}
 	case n.Journal != "":
 		return distro.Step{Why: "read its messages", Command: "journalctl -n 50 -u " + n.Journal}
 	case n.Etcd.Manager == distro.Kubelet:

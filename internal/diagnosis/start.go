@@ -82,7 +82,7 @@ func isBinary(program string) bool {
 // FailureSince returns the message with which the etcd of a node has ended after a time, with its cause and the next
 // step. It returns nil if etcd has not ended, or runs again.
 func FailureSince(ctx context.Context, root fs.FS, n distro.Node, since time.Time) error {
-	last := lastFailure(readRuns(ctx, root, Known{Node: n}))
+	last := lastFailure(readRuns(ctx, root, Known{Node: n})).withFile(lastFailure(fileRuns(root, n)))
 	if last.text == "" || last.isPast {
 		return nil
 	}

@@ -120,6 +120,9 @@ func TestEachDistributionWorksWithoutSettings(t *testing.T) {
 			n.certificates(dir+"etcd-ca.crt", dir+"etcd-client", "/mnt/main/pki/server")
 			n.write("/etc/kubernetes/manifests/kube-apiserver.manifest", pod("kube-apiserver", "--etcd-servers=https://127.0.0.1:4001 --etcd-servers-overrides=/events#https://127.0.0.1:4002"))
 			n.etcd("", variables(urls(4001)+" --data-dir=/mnt/main/data/token"+tlsFlags(dir+"etcd-ca.crt", "/mnt/main/pki/server", "/mnt/main/pki/server"))...)
+			events, err := net.Listen("tcp", "127.0.0.1:4002") // the API server needs its second etcd, too
+			n.must(err)
+			n.t.Cleanup(func() { _ = events.Close() })
 		}},
 		"openshift": {prefix: "/kubernetes.io", encrypt: "oc patch apiserver", replace: "oc get machines", restore: "/var/lib/etcd: cluster-restore.sh", start: func(n *node) {
 			const dir = "/etc/kubernetes/static-pod-resources/etcd-certs/"
@@ -290,7 +293,7 @@ func TestLongHealthNamesAWrongPeerCertificate(t *testing.T) {
 				n.etcd(member(3, "/bad"))
 				texts := []string{"DEGRADED", "n3: the peer certificate at https://10.0.0.3:2380 " + want, "!resume", "!n1: the peer", "!member replace"}
 				if want != "lacks the usage" { // without serverAuth, it still connects to the others
-					texts = append(texts, "waits for its peers")
+					texts = append(texts, "serves no clients, although its peers answer", "!other members first")
 				}
 				n.await(0, atFirst, texts...)
 			})

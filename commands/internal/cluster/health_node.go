@@ -34,6 +34,7 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		result.Findings = append(result.Findings, diagnosis.JudgeUpgrade(known.Node, opts.upgrade.to)...)
 		noteUnseenFlags(report, known.Node, own)
+		result.Findings = append(result.Findings, judgeWALs(ctx, report, known, opts.upgrade.to)...)
 	}
 	answers := slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Reachable })
 	for i := range report.Problems {
@@ -76,6 +77,7 @@ func knownOf(a *app.App, report health.Report, opts healthOptions) (known diagno
 			continue
 		}
 		own, known.State = m.Label(), diagnosis.Silent
+		known.Member = m
 		if m.Reachable {
 			known.State = diagnosis.Answers
 		}
@@ -129,4 +131,26 @@ func noteUnseenFlags(report *health.Report, node distro.Node, own string) {
 			})
 		}
 	}
+}
+
+// judgeWALs returns the problems in the WAL of this node's member, and notes in the report whose WAL was not checked.
+func judgeWALs(ctx context.Context, report *health.Report, known diagnosis.Known, to string) (found []health.Problem) {
+	for _, m := range report.Listed() {
+		if !diagnosis.MayHaveOldRequests(m, to) {
+			continue
+		}
+		why := "run this check on each node, as root and without --endpoints"
+		if m.ID == known.Member.ID {
+			var err error
+			found, err = diagnosis.JudgeWAL(ctx, known.Node, m.ID)
+			if err == nil {
+				continue
+			}
+			why = err.Error()
+		}
+		report.Gaps = append(report.Gaps, health.Gap{
+			Member: m.Label(), Check: upgrade.Kind, Reason: "the WAL was not checked for requests of etcd 3.5, on which 3.7 crashes: " + why,
+		})
+	}
+	return found
 }

@@ -28,7 +28,9 @@ func TestLongTheUpgradeGuideLeadsUpAndBack(t *testing.T) {
 	u.restart(first, reference.Etcd35) // the way back while other members have the old version
 	u.replaceMembers(reference.Etcd36, "3.6")
 
-	u.checkReady("3.7")
+	if out := u.checkReady("3.7"); !strings.Contains(out, "the WAL was not checked") { // it runs on no node
+		t.Errorf("the check does not say what it has left out:\n%s", out)
+	}
 	first.Stop()
 	first.Use(reference.Etcd37)
 	first.Launch()
@@ -104,16 +106,18 @@ func (u *upgrader) keepBackup() string {
 	return id[1]
 }
 
-func (u *upgrader) checkReady(version string) {
+func (u *upgrader) checkReady(version string) string {
 	u.t.Helper()
-	if out := u.run(strings.ReplaceAll(u.page.Block("--upgrade-to"), "3.6", version)); !strings.Contains(out, "READY") {
+	out := u.run(strings.ReplaceAll(u.page.Block("--upgrade-to"), "3.6", version))
+	if !strings.Contains(out, "READY") {
 		u.t.Fatalf("want READY:\n%s", out)
 	}
+	return out
 }
 
 func (u *upgrader) makeRaftSnapshot(member *etcdtest.Server) {
 	u.t.Helper()
-	list := strings.ReplaceAll(u.page.Block("ls -l"), "/var/lib/etcd", member.DataDir)
+	list := "ls " + member.DataDir + "/member/snap"
 	if out := u.run(list); strings.Contains(out, ".snap") {
 		u.t.Fatalf("%s already has a raft snapshot:\n%s", member.Name, out)
 	}

@@ -1,0 +1,91 @@
+package health
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// peersNext is the next step if members run, but do not reach each other.
+const peersNext = "check the peer URLs, the peer certificates and the network between the members, and their etcd logs"
+
+// connectionsNext is the next step for an etcd that may have joined its cluster long ago. It accepts only 150 clients
+// fewer than its limit of open files. Further ones hang without a message in its log, while its peers are still served.
+const connectionsNext = "if it has served clients since its start, they may have used up its open files; count their connections on its host:\n" +
+	hint.Indent + "ss -Htn state established | wc -l"
+
+const (
+	servesNoClients = "runs, but serves no clients"
+	waitsForPeers   = "waits for its peers since its start"
+)
+
+// waiting reports a member that serves its peers, but no clients. It blames the peers only if one of them is silent.
+func (j *judge) waiting(m Member) {
+	a := m.awaited
+	if a == nil {
+		j.waitingUnasked(m)
+		return
+	}
+	evidence := servesNoClients
+	if len(a.silent) > 0 {
+		evidence += ": it " + waitsForPeers + "; this host gets no answer at " + oneLine(strings.Join(a.silent, ", "))
+	}
+	report := func(severity Severity, more, next string) {
+		j.find(severity, m.Label(), KindReach, next, "%s", evidence+more)
+	}
+	switch {
+	case len(a.foreign) > 0 && !m.Listed: // with a member list, that is a problem of the other member
+		report(Critical, "; ANOTHER CLUSTER answers at "+oneLine(a.foreign[0].url)+": "+a.foreign[0].describe(a.own.Cluster),
+			"at a first start, all members need the same --initial-cluster and --initial-cluster-token, and empty data directories\n"+
+				"otherwise, find out which cluster has the data, and replace the members of the other one; see:"+hint.Topic("recovery"))
+	case len(a.own.Members) == 1:
+		evidence = servesNoClients
+		report(Warning, ", although it is the only member; the cause is unknown", connectionsNext+"\notherwise, read its etcd log")
+	case len(a.otherScheme) > 0:
+		report(Warning, "; its member list has "+oneLine(strings.Join(a.otherScheme, ", "))+", but the other scheme is served there",
+			"give --listen-peer-urls of each member the scheme that the member list has, keep the certificates, and restart the members\n"+
+				"when the cluster has quorum, change one member at a time: first its peer URL with \"member update\", and then its settings")
+	case a.hasMoved():
+		report(Warning, "; it listens at "+a.own.url+", which is not in its member list",
+			"if the members have moved, give a majority their old addresses back: etcd changes a peer URL only with quorum\n"+
+				"if that is impossible, restore the cluster from a data directory with the new URLs; see \"Quorum is lost\" in:"+hint.Topic("recovery"))
+	case len(a.silent) > 0:
+		report(Warning, "", j.silentPeersNext())
+	default:
+		report(Warning, peersAnswer, peersAnswerNext)
+	}
+}
+
+const (
+	peersAnswer     = ", although its peers answer this host"
+	peersAnswerNext = peersNext + "; on its node, health reads that log\n" + connectionsNext
+)
+
+// waitingUnasked reports a waiting member that has not told this host who its peers are.
+func (j *judge) waitingUnasked(m Member) {
+	isSilentPeer := func(other Member) bool {
+		runs := other.Life().Seen || other.Waiting
+		return other.Asked() && !runs
+	}
+	switch listed := j.facts.Listed(); {
+	case len(listed) == 0:
+		j.find(Warning, m.Label(), KindReach, "if a majority of the members is stopped, "+startingNext+"\nif they run, "+peersNext+"\n"+connectionsNext,
+			"%s: perhaps it %s, but this host cannot ask for its member list", servesNoClients, waitsForPeers)
+	case slices.ContainsFunc(listed, isSilentPeer):
+		j.find(Warning, m.Label(), KindReach, j.silentPeersNext(), "%s: it %s", servesNoClients, waitsForPeers)
+	default:
+		j.find(Warning, m.Label(), KindReach, peersAnswerNext, "%s", servesNoClients+peersAnswer)
+	}
+}
+
+// silentPeersNext returns the next step for a waiting member, of whose peers at least one is silent.
+func (j *judge) silentPeersNext() string {
+	switch {
+	case j.facts.Cluster.Voters == 0:
+		return startingNext + "\nif they run, " + peersNext
+	case running(j.facts.Members) < j.facts.Cluster.Quorum:
+		return startingNext
+	}
+	return peersNext + "; a restart does not help"
+}

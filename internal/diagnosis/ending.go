@@ -1,0 +1,173 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// ending is what systemd or the kubelet has done with the last run of etcd. It tells why etcd is down if etcd had no
+// time for a fatal message, or had no reason for one.
+type ending struct {
+	exit     string // systemd's words, such as "code=killed, status=9/KILL"
+	result   string // systemd's result of a run that has failed, such as "oom-kill"
+	gaveUp   bool   // systemd has reached its limit of starts
+	restarts int
+
+	signal   string    // that etcd has received, such as "terminated"
+	signaled time.Time // when
+	isAgain  bool      // a signal has also ended the run before, shortly before
+}
+
+// stopLoopInterval is the longest time between two signals of one loop. The kubelet waits up to 5 minutes before a start.
+const stopLoopInterval = 15 * time.Minute
+
+// endingOf reads the last runs, the oldest first. restarts is the kubelet's count; systemd's is in the messages.
+func endingOf(runs []run, restarts int) ending {
+	e := ending{restarts: restarts}
+	if len(runs) == 0 {
+		return e
+	}
+	last := runs[len(runs)-1]
+	e.exit = last.ofSystemd(`Main process exited, (code=\w+, status=[\w/]+)`)
+	e.result = last.ofSystemd(`Failed with result '([\w-]+)'`)
+	e.gaveUp = last.ofSystemd(`(Start request repeated too quickly)`) != ""
+	e.signal, e.signaled = last.signal()
+	const counter = `Scheduled restart job, restart counter is at (\d+)`
+	count := last.ofSystemd(counter)
+	if len(runs) > 1 {
+		before := runs[len(runs)-2]
+		earlier, at := before.signal()
+		e.isAgain = earlier != "" && e.signaled.Sub(at).Abs() < stopLoopInterval
+		if count == "" {
+			count = before.ofSystemd(counter)
+		}
+	}
+	if n, err := strconv.Atoi(count); err == nil {
+		e.restarts = n
+	}
+	return e
+}
+
+// ofSystemd returns the group of a pattern in the last message of systemd that begins with the pattern, or "".
+func (r run) ofSystemd(pattern string) string {
+	for _, l := range slices.Backward(r) {
+		if text, ok := systemdText(l.text); ok {
+			if found := submatch("^"+pattern, text); found != "" {
+				return found
+			}
+		}
+	}
+	return ""
+}
+
+// systemdText returns a message of systemd without the name of its unit, and reports whether the line is one.
+func systemdText(line string) (string, bool) {
+	unit, text, ok := strings.Cut(line, ".service: ")
+	return text, ok && !strings.ContainsAny(unit, " \t{\"")
+}
+
+// signal returns the signal after which etcd has shut down, or "".
+func (r run) signal() (name string, at time.Time) {
+	const message = "received signal; shutting down"
+	for _, l := range r {
+		if !strings.Contains(l.text, message) {
+			continue
+		}
+		if entry := parseEntry(l.text); entry.Msg == message {
+			return shown(entry.Signal), l.time
+		}
+	}
+	return "", time.Time{}
+}
+
+// unitFailure returns the message with which systemd says that it could not run etcd at all, or "". systemd uses the
+// exit codes from 200 for the steps before it executes a program.
+func unitFailure(line string) string {
+	text, ok := systemdText(line)
+	if !ok {
+		return ""
+	}
+	return submatch(`^((?:Main|Control) process exited, code=exited, status=2\d\d/[A-Z_]+|Failed to load environment files.*)`, text)
+}
+
+// unitCauses are the reasons for which systemd cannot run etcd.
+func unitCauses() []Cause {
+	const reload = ", and run systemctl daemon-reload"
+	return []Cause{
+		{
+			[]string{"status=200/CHDIR"},
+			"systemd cannot enter the WorkingDirectory of the unit", "check that its disk is mounted; otherwise, correct WorkingDirectory" + reload, Facts.showUnit,
+		},
+		{[]string{"status=203/EXEC"}, "systemd cannot execute the program of the unit", "install the program, or correct its path" + reload, Facts.showUnit},
+		{
+			[]string{"status=217/USER", "status=216/GROUP"},
+			"the user or the group of the unit does not exist", "create it, or correct User and Group" + reload, Facts.showUnit,
+		},
+		{
+			[]string{"Failed to load environment files"},
+			"systemd cannot read an EnvironmentFile of the unit", "put the file back, or correct its path" + reload, Facts.showUnit,
+		},
+	}
+}
+
+func (f Facts) showUnit(next string) distro.Steps {
+	return f.repair(next+"; show the unit", "systemctl cat "+f.Node.Journal)
+}
+
+// isStoppedByKubelet reports whether the kubelet should run etcd, but has just ended it twice in a row. An operator's
+// restarts can look the same, so it also takes several restarts of the same pod.
+func (f Facts) isStoppedByKubelet() bool {
+	const manyRestarts = 3
+	e := f.ending
+	isWanted := f.manifest != "" && !f.isKubeletStopped
+	isRecent := e.signal != "" && f.Now.Sub(e.signaled) < stopLoopInterval
+	repeats := e.isAgain && e.restarts >= manyRestarts
+	return isWanted && isRecent && repeats
+}
+
+// describeEnding returns the evidence on the last run, or "" after an ordinary stop.
+func (f Facts) describeEnding() string {
+	e := f.ending
+	var parts []string
+	switch {
+	case f.isStoppedByKubelet():
+		parts = append(parts, fmt.Sprintf("it is told to stop after each start, last at %s UTC (signal: %s)", e.signaled.UTC().Format(time.DateTime), e.signal))
+	case e.result != "" && e.exit != "" && !strings.Contains(f.failure.text, e.exit):
+		parts = append(parts, "systemd's result is "+e.result+" ("+e.exit+")")
+	case e.result != "":
+		parts = append(parts, "systemd's result is "+e.result)
+	default:
+		return ""
+	}
+	if e.restarts > 0 {
+		parts = append(parts, "it was restarted "+output.Count(e.restarts, "time"))
+	}
+	if e.gaveUp {
+		parts = append(parts, "systemd has stopped trying")
+	}
+	return strings.Join(parts, "; ")
+}
+
+// adviseOnEnding returns what to do before the next start of an etcd that has printed no fatal message.
+func (f Facts) adviseOnEnding() distro.Steps {
+	switch {
+	case f.isStoppedByKubelet():
+		return distro.Steps{{
+			Why:     "the kubelet does that if the liveness probe fails, or if its cgroup driver differs from that of the container runtime; find its reason",
+			Command: "journalctl -u kubelet -n 200 | grep -iE 'etcd|sandbox'",
+		}}
+	case f.ending.result == "oom-kill":
+		return distro.Steps{{Why: "etcd has run out of memory: raise MemoryMax of its unit, or free memory on this node"}}
+	case f.ending.result == "timeout":
+		return distro.Steps{{Why: "if the start has timed out, check that the other members run: etcd reports its start to systemd only when it has quorum"}}
+	case f.ending.result != "":
+		return distro.Steps{readMessages(f.Node)}
+	}
+	return nil
+}
