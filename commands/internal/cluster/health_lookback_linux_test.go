@@ -155,3 +155,26 @@ func TestLongHealthCountsElectionsButNotTransfers(t *testing.T) {
 	n.await(3, "--strict", "DEGRADED", "an election has changed the leader", "slowlog --since 15m")
 	n.await(0, "--strict --wait 1m", "HEALTHY", "!election")
 }
+
+func TestHealthWarnsOfTheMemoryLimitAlsoWhileItWaits(t *testing.T) {
+	t.Parallel()
+	n := newLoggedNode(t, 1)
+	for name, text := range map[string]string{
+		"proc/7/comm":                    "etcd\n",
+		"proc/7/status":                  "Name:\tetcd\nUid:\t0\t0\t0\t0\n",
+		"proc/7/cmdline":                 "etcd\x00--data-dir=/var/lib/etcd\x00--initial-advertise-peer-urls=" + n.servers.Members[0].PeerURL + "\x00",
+		"proc/7/cgroup":                  "0::/etcd\n",
+		"proc/7/ns/pid":                  "",
+		"proc/self/ns/pid":               "",
+		"sys/fs/cgroup/etcd/memory.max":  "104857600\n",
+		"sys/fs/cgroup/etcd/memory.stat": "anon 99614720\nfile 0\n",
+	} {
+		n.write(name, text)
+	}
+	for _, process := range []string{"7", "self"} {
+		if err := os.Symlink("net:[1]", filepath.Join(n.root, "proc", process, "ns/net")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.await(3, "--wait 1ms", "DEGRADED", "95 MiB of its memory limit of 100 MiB")
+}
