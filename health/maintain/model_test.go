@@ -190,7 +190,8 @@ func (w *world) checkSight(seen map[string]int, facts health.Facts) {
 	report := health.Judge(facts, health.Options{})
 	seen[string(report.Verdict)]++
 	for _, p := range report.Problems { // no world has these faults
-		if p.Check == health.KindHash || strings.Contains(p.Evidence, "ANOTHER CLUSTER") || strings.Contains(p.Evidence, "since the start, because") {
+		hasImpossibleCheck := slices.Contains([]health.Kind{health.KindHash, "resources", "network"}, p.Check)
+		if hasImpossibleCheck || strings.Contains(p.Evidence, "ANOTHER CLUSTER") || strings.Contains(p.Evidence, "since the start, because") {
 			w.hurt("false alarm: %+v", p)
 		}
 	}
