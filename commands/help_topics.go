@@ -165,8 +165,8 @@ If etcd reports "database space exceeded", read the plan for the repair:
 If the database grows, find out what fills it and who writes:
   etcdkit kube du
   etcdkit kube writers
-If requests are slow, measure the disk:
-  etcdkit disk check /var/lib/etcd --gentle
+If requests are slow or the leader changes, find out why:
+  etcdkit slowlog
 If members return different values, compare them:
   etcdkit check consistency
 If an object was deleted or changed, read its history:

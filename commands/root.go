@@ -24,6 +24,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/node"
 	"github.com/etcdkit/etcdkit/commands/internal/playground"
 	"github.com/etcdkit/etcdkit/commands/internal/secrets"
+	"github.com/etcdkit/etcdkit/commands/internal/slowlog"
 	"github.com/etcdkit/etcdkit/commands/internal/top"
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -174,6 +175,7 @@ func branches(a *app.App) []app.Branch {
 		{"health", nextstep.Cluster, cluster.NewHealthCmd},
 		{"node", nextstep.Local, node.NewCmd},
 		{"top", nextstep.Cluster, top.NewCmd},
+		{"slowlog", nextstep.Local, slowlog.NewCmd},
 		{"defrag-all", nextstep.Cluster, cluster.NewDefragAllCmd},
 		{"disk", nextstep.Local, disk.NewCmd},
 		{"secrets", nextstep.Local, secrets.NewCmd},

@@ -3,17 +3,18 @@
 package page
 
 import (
-	"embed"
+	_ "embed"
 	"fmt"
 	"html/template"
 	"io"
 
 	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/internal/htmlreport"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 //go:embed page.html
-var files embed.FS
+var pageTemplate string
 
 // pageData is what page.html shows.
 type pageData struct {
@@ -29,23 +30,17 @@ type fact struct{ Name, Value string }
 
 // Write writes a report as an HTML page.
 func Write(w io.Writer, r *disk.Report) error {
-	t, err := template.New("page.html").Funcs(template.FuncMap{
+	funcs := template.FuncMap{
 		"seconds": disk.FormatSeconds,
 		"rate":    func(v float64) string { return disk.WriteRate.Format(v) },
 		"count":   func(v float64) string { return disk.IOPS.Format(v) },
 		"inc":     func(i int) int { return i + 1 },
-	}).ParseFS(files, "page.html")
-	if err != nil {
-		return fmt.Errorf("write report: %w", err)
 	}
 	data := pageData{
 		R: r, Place: placeFacts(r), Numbers: numberFacts(r),
 		Histogram: newHistogramChart(r), Series: newSeriesChart(r), W: chartWidth, H: chartHeight,
 	}
-	if err := t.Execute(w, data); err != nil {
-		return fmt.Errorf("write report: %w", err)
-	}
-	return nil
+	return htmlreport.Write(w, pageTemplate, funcs, data)
 }
 
 func placeFacts(r *disk.Report) []fact {

@@ -14,7 +14,7 @@ import (
 // LogFile returns the file that --log-outputs of the node's etcd names, or "".
 func (n Node) LogFile() string {
 	for target := range strings.SplitSeq(n.EtcdFlags["log-outputs"], ",") {
-		if path.IsAbs(target) && !strings.HasPrefix(target, "/dev/") {
+		if target = strings.TrimSpace(target); path.IsAbs(target) && !strings.HasPrefix(target, "/dev/") {
 			return target
 		}
 	}

@@ -33,6 +33,8 @@ type Event struct {
 	Term uint64        // of the new leader
 	Peer string        // the ID of the new leader, or of the peer in trouble
 
+	IsFirstStart bool // the member starts without data
+
 	Request Request // of a SlowApply, SlowCall or Trace
 	Steps   Steps   // of a Trace
 }

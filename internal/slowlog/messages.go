@@ -20,7 +20,7 @@ func eventOf(m message) Event {
 	case "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk":
 		return Event{Kind: LateHeartbeat, Took: f.duration(`"exceeded-duration":`), Peer: f.raw(`"to":`)}
 	case "starting an etcd server":
-		return Event{Kind: Start}
+		return Event{Kind: Start, IsFirstStart: strings.HasPrefix(f.after(`"member-initialized":`), "false")}
 	case "ready to serve client requests":
 		return Event{Kind: Ready}
 	case "received signal; shutting down":

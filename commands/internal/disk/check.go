@@ -13,7 +13,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
 	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/disk/page"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/htmlreport"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	toolversion "github.com/etcdkit/etcdkit/internal/version"
@@ -98,13 +100,13 @@ func runDiskCheck(ctx context.Context, a *app.App, f diskFlags, args []string) e
 	if err != nil {
 		return cli.Usage(err)
 	}
-	file, err := f.createReport()
+	file, err := htmlreport.Create(f.report)
 	if err != nil {
 		return cli.Usage(err)
 	}
 	report, err := measureDisk(ctx, a, opts)
 	if report == nil {
-		return errors.Join(err, file.discard())
+		return errors.Join(err, file.Discard())
 	}
 	report.Host, _ = os.Hostname()
 	report.Tool = toolversion.String()
@@ -112,7 +114,8 @@ func runDiskCheck(ctx context.Context, a *app.App, f diskFlags, args []string) e
 	if old != nil {
 		report.CompareWith(old)
 	}
-	return errors.Join(a.Print(diskResult(report)), file.write(report), err)
+	writePage := func(w io.Writer) error { return page.Write(w, report) }
+	return errors.Join(a.Print(diskResult(report)), file.Keep(writePage), err)
 }
 
 // measureDisk measures the disk and shows the progress.

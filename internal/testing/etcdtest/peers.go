@@ -20,8 +20,9 @@ import (
 type peerNetwork struct {
 	mu    sync.Mutex
 	cut   map[*peerProxy]bool
-	ids   map[string]*peerProxy // by member id
-	calls map[*peerCall]bool    // that are under way
+	held  map[*peerProxy]chan struct{} // is closed when the traffic flows again
+	ids   map[string]*peerProxy        // by member id
+	calls map[*peerCall]bool           // that are under way
 }
 
 // peerCall is a request from one member to another. A stream of messages is a
@@ -39,7 +40,7 @@ type peerProxy struct {
 }
 
 func newPeerNetwork() *peerNetwork {
-	return &peerNetwork{cut: map[*peerProxy]bool{}, ids: map[string]*peerProxy{}, calls: map[*peerCall]bool{}}
+	return &peerNetwork{cut: map[*peerProxy]bool{}, held: map[*peerProxy]chan struct{}{}, ids: map[string]*peerProxy{}, calls: map[*peerCall]bool{}}
 }
 
 // listen returns a proxy before the peer port of a member, and its URL.
@@ -81,7 +82,9 @@ func (p *peerProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler) // closes the connection
 	}
 	defer p.net.end(call)
-	p.relay.ServeHTTP(w, r.WithContext(ctx))
+	wait := func() { p.net.waitWhileHeld(ctx, call) }
+	wait()
+	p.relay.ServeHTTP(heldWriter{w, wait}, r.WithContext(ctx))
 }
 
 // begin reports whether the request is allowed.

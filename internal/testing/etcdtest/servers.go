@@ -207,6 +207,12 @@ func (m *Server) Log() string {
 	return m.running().Log()
 }
 
+// PID returns the ID of the running process.
+func (m *Server) PID() int {
+	m.t.Helper()
+	return m.running().PID()
+}
+
 // Running reports whether the member was started and not ended by the test.
 func (m *Server) Running() bool { return m.process != nil }
 

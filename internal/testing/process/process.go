@@ -77,6 +77,9 @@ func Start(t testing.TB, c Command) *Process {
 	return p
 }
 
+// PID returns the ID of the process.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
 // Done is closed when the process has ended.
 func (p *Process) Done() <-chan struct{} { return p.done }
 

@@ -1,0 +1,335 @@
+package slowlog_test
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/etcdkit/etcdkit/internal/slowlog"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/process"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
+)
+
+var (
+	seeds     = flag.Int("seeds", 3, "number of times that TestLongCauses brings about each cause; three cover all versions of etcd")
+	firstSeed = flag.Int("first-seed", 0, "seed of the first time")
+	keepLogs  = flag.String("keep-logs", "", "folder in which TestLongCauses keeps the logs of the members")
+)
+
+// TestLongCauses brings about each cause on real servers, and gives the command only their logs.
+// Its cases do not run side by side, because each would be a cause for the others.
+func TestLongCauses(t *testing.T) {
+	need.SecondTier(t)
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+		for _, c := range []struct {
+			want       slowlog.Cause
+			bringAbout func(*incident)
+		}{
+			{slowlog.CauseDisk, (*incident).slowDisk},
+			{slowlog.CauseNetwork, (*incident).partition},
+			{slowlog.CauseProcessor, (*incident).starve},
+			{slowlog.CauseLargeReads, (*incident).readMuch},
+			{slowlog.CauseManyWrites, (*incident).writeMuch},
+			{slowlog.CauseDefrag, (*incident).defragment},
+			{slowlog.CauseSnapshot, (*incident).backUp},
+			{slowlog.CauseRestart, (*incident).crash},
+		} {
+			t.Run(fmt.Sprintf("%s/seed=%d", c.want, seed), func(t *testing.T) {
+				in := newIncident(t, seed)
+				c.bringAbout(in)
+				report, text := in.analyze()
+				if len(report.Periods) == 0 {
+					t.Fatalf("no slow period:\n%s", text)
+				}
+				// A busy machine adds short periods of its own.
+				worst := slices.MaxFunc(report.Periods, func(a, b slowlog.Period) int { return cmp.Compare(a.DelaySeconds, b.DelaySeconds) })
+				got := [...]string{string(worst.Cause), worst.Range, worst.Client}
+				if want := [...]string{string(c.want), in.guiltyRange, in.guiltyClient}; got != want {
+					t.Errorf("got %q, want %q:\n%s", got, want, text)
+				}
+			})
+		}
+	}
+}
+
+// TestLongPlannedChangesAreNoElections reads the log of each member alone, because only two of them report a transfer.
+func TestLongPlannedChangesAreNoElections(t *testing.T) {
+	need.SecondTier(t)
+	for seed := range reference.Servers() {
+		in := newIncident(t, seed)
+		in.start(3, "--heartbeat-interval=500", "--election-timeout=5000")
+		leader := in.leader()
+		leader.Stop() // it hands over first
+		leader.Start()
+		in.leader()
+		for _, m := range in.servers.Members {
+			kinds := map[slowlog.Kind]int{}
+			reader := slowlog.Reader{Visit: func(e slowlog.Event) { kinds[e.Kind]++ }}
+			if err := reader.Read(t.Context(), strings.NewReader(m.Log())); err != nil {
+				t.Fatal(err)
+			}
+			got := [...]int{kinds[slowlog.Election], kinds[slowlog.Transfer], kinds[slowlog.Stop], kinds[slowlog.Start]}
+			want := [...]int{0, 1, 0, 1}
+			if m == leader {
+				want = [...]int{0, 1, 1, 2}
+			}
+			if got != want {
+				t.Errorf("%s, %s: elections, transfers, stops and starts are %v, want %v", in.program, m.Name, got, want)
+			}
+		}
+	}
+}
+
+// incident is a cluster with innocent clients, to which something happens.
+type incident struct {
+	t       *testing.T
+	random  *rand.Rand
+	program reference.Program
+	servers *etcdtest.Servers
+	since   time.Time
+
+	guiltyRange, guiltyClient string
+}
+
+func newIncident(t *testing.T, seed int) *incident {
+	programs := reference.Servers()
+	return &incident{t: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), program: programs[seed%len(programs)]}
+}
+
+func (in *incident) start(members int, flags ...string) {
+	format := []string{"json", "console"}[in.random.IntN(2)]
+	in.servers = etcdtest.StartServers(in.t, etcdtest.ServerOptions{
+		Program: in.program, Members: members, Fsync: true, PeerProxies: true,
+		Flags: append(flags, "--log-level=info", "--log-format="+format),
+	})
+}
+
+// begin ends the preparation, and starts clients that make small requests to each member until the test ends.
+func (in *incident) begin() {
+	in.since = time.Now()
+	var clients sync.WaitGroup
+	for _, m := range in.servers.Members {
+		c := etcdtest.Client(in.t, m.Endpoint)
+		for i := range 4 {
+			key := fmt.Sprintf("/registry/leases/kube-node-lease/%s-%d", m.Name, i)
+			clients.Go(func() {
+				for in.t.Context().Err() == nil {
+					ctx, cancel := context.WithTimeout(in.t.Context(), 3*time.Second)
+					_, _ = c.Put(ctx, key, "renewed") // these are the victims
+					_, _ = c.Get(ctx, key)
+					cancel()
+					time.Sleep(100 * time.Millisecond)
+				}
+			})
+		}
+	}
+	in.t.Cleanup(clients.Wait)
+}
+
+func (in *incident) leader() (leader *etcdtest.Server) {
+	c := etcdtest.Client(in.t, in.servers.Endpoints()...)
+	etcdtest.Until(in.t, "a leader", func(ctx context.Context) bool {
+		for _, m := range in.servers.Members {
+			status, err := c.Status(ctx, m.Endpoint)
+			if err != nil || status.Leader == 0 {
+				return false
+			}
+			if status.Leader == status.Header.MemberId {
+				leader = m
+			}
+		}
+		return leader != nil
+	})
+	return leader
+}
+
+func (in *incident) anyMember() *etcdtest.Server {
+	return in.servers.Members[in.random.IntN(len(in.servers.Members))]
+}
+
+func (in *incident) between(least, most time.Duration) time.Duration {
+	return least + time.Duration(in.random.Int64N(int64(most-least)))
+}
+
+// awaitMessages waits until the member has logged a text this often.
+func (in *incident) awaitMessages(m *etcdtest.Server, text string, count int) {
+	etcdtest.Until(in.t, text, func(context.Context) bool { return strings.Count(m.Log(), text) >= count })
+}
+
+// delaySyncs makes each fdatasync of the member take longer, as a slow disk does.
+func (in *incident) delaySyncs(m *etcdtest.Server, delay time.Duration) (stop func()) {
+	strace := process.Start(in.t, process.Command{
+		Path: need.Program(in.t, "strace"), Log: filepath.Join(in.t.TempDir(), "strace.log"),
+		Args: []string{"-f", "-p", strconv.Itoa(m.PID()), "-e", "trace=fdatasync", "-e", fmt.Sprintf("inject=fdatasync:delay_enter=%d", delay.Microseconds())},
+	})
+	strace.Await(func(context.Context) bool { return strings.Contains(strace.Log(), "attached") })
+	return strace.Stop
+}
+
+// guilty returns a client with an address of its own, and chooses its range.
+func (in *incident) guilty(m *etcdtest.Server) *clientv3.Client {
+	ranges := []string{"/registry/pods/", "/registry/example.com/widgets/", "/app/sessions/"}
+	in.guiltyRange = ranges[in.random.IntN(len(ranges))]
+	in.guiltyClient = fmt.Sprintf("127.0.0.%d", 2+in.random.IntN(250))
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(in.guiltyClient)}}
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		return dialer.DialContext(ctx, "tcp", address)
+	}
+	return etcdtest.ClientOf(in.t, clientv3.Config{Endpoints: []string{m.Endpoint}, DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)}})
+}
+
+// repeat sends a request from many goroutines until stop is called.
+func (in *incident) repeat(goroutines int, request func(ctx context.Context, goroutine int)) (stop func()) {
+	ctx, cancel := context.WithCancel(in.t.Context())
+	var all sync.WaitGroup
+	for i := range goroutines {
+		all.Go(func() {
+			for ctx.Err() == nil {
+				request(ctx, i)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		all.Wait()
+	}
+}
+
+// slowDisk also has a client that reads much. It is a victim.
+func (in *incident) slowDisk() {
+	in.start(3)
+	m := in.anyMember()
+	c := etcdtest.Client(in.t, m.Endpoint)
+	etcdtest.Fill(in.t, c, "/registry/pods/", 1000, 2000)
+	in.begin()
+	defer in.delaySyncs(m, in.between(1100*time.Millisecond, 1800*time.Millisecond))()
+	defer in.repeat(2, func(ctx context.Context, _ int) { _, _ = c.Get(ctx, "/registry/pods/", clientv3.WithPrefix()) })()
+	in.awaitMessages(m, "slow fdatasync", 3)
+}
+
+func (in *incident) partition() {
+	in.start(3)
+	in.begin()
+	m := in.anyMember()
+	defer m.HoldPeers()()
+	in.awaitMessages(m, "i/o timeout", 2)
+	in.awaitMessages(m, "request stats", 4)
+}
+
+// starve gives the leader no processor for seconds, as a hypervisor or a tight limit does.
+func (in *incident) starve() {
+	in.start(3, "--election-timeout=4000")
+	leader := in.leader()
+	in.begin()
+	for range 2 {
+		reported := strings.Count(leader.Log(), "heartbeat on time")
+		leader.Pause()
+		time.Sleep(in.between(1500*time.Millisecond, 2500*time.Millisecond))
+		leader.Resume()
+		in.awaitMessages(leader, "heartbeat on time", reported+1)
+	}
+}
+
+func (in *incident) readMuch() {
+	in.start(1)
+	m := in.anyMember()
+	c := in.guilty(m)
+	etcdtest.Fill(in.t, c, in.guiltyRange+"shop/", 7000+in.random.IntN(3000), 2000)
+	in.begin()
+	defer in.repeat(24, func(ctx context.Context, _ int) { _, _ = c.Get(ctx, in.guiltyRange, clientv3.WithPrefix()) })()
+	in.awaitMessages(m, in.guiltyClient+":", 40)
+}
+
+func (in *incident) writeMuch() {
+	in.start(1)
+	m := in.anyMember()
+	c := in.guilty(m)
+	value := strings.Repeat("v", 8000+in.random.IntN(8000))
+	in.begin()
+	defer in.repeat(4000, func(ctx context.Context, i int) { _, _ = c.Put(ctx, in.guiltyRange+"shop/"+strconv.Itoa(i), value) })()
+	in.awaitMessages(m, in.guiltyClient+":", 4000)
+}
+
+// defragment uses a disk that is slow, but not slow enough to be reported, in the place of a large database.
+func (in *incident) defragment() {
+	in.start(1)
+	m := in.anyMember()
+	c := etcdtest.Client(in.t, m.Endpoint)
+	etcdtest.Fill(in.t, c, "/registry/pods/", 20_000+in.random.IntN(10_000), 500)
+	in.begin()
+	defer in.delaySyncs(m, in.between(150*time.Millisecond, 250*time.Millisecond))()
+	if _, err := c.Defragment(in.t.Context(), m.Endpoint); err != nil {
+		in.t.Fatal(err)
+	}
+	in.awaitMessages(m, "request stats", 5)
+}
+
+// backUp reads a snapshot slowly, and delays the syncs meanwhile, as a backup to the same disk does.
+func (in *incident) backUp() {
+	in.start(1)
+	m := in.anyMember()
+	c := etcdtest.Client(in.t, m.Endpoint)
+	etcdtest.Fill(in.t, c, "/registry/pods/", 5000, 8000)
+	in.begin()
+	snapshot, err := c.Snapshot(in.t.Context())
+	if err != nil {
+		in.t.Fatal(err)
+	}
+	defer snapshot.Close()
+	stop := in.delaySyncs(m, in.between(350*time.Millisecond, 500*time.Millisecond))
+	in.awaitMessages(m, "request stats", 12)
+	stop()
+	for buffer := make([]byte, 1<<20); err == nil; {
+		_, err = snapshot.Read(buffer)
+	}
+	in.awaitMessages(m, "successfully sent database snapshot", 1)
+}
+
+func (in *incident) crash() {
+	in.start(3)
+	leader := in.leader()
+	in.begin()
+	leader.Kill()
+	survivor := in.servers.Members[slices.IndexFunc(in.servers.Members, (*etcdtest.Server).Running)]
+	in.awaitMessages(survivor, "raft.node: ", 3) // the first leader, its loss, and the next one
+	leader.Start()
+}
+
+// analyze runs the command on the logs of all members.
+func (in *incident) analyze() (report slowlog.Report, text string) {
+	dir := in.t.TempDir()
+	if *keepLogs != "" {
+		dir = filepath.Join(*keepLogs, in.t.Name())
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			in.t.Fatal(err)
+		}
+	}
+	args := []string{"slowlog", "--since", in.since.Format(time.RFC3339Nano)}
+	for _, m := range in.servers.Members {
+		args = append(args, writeFile(in.t, dir, m.Name+".log", m.Log()))
+	}
+	_, text, _ = clitest.Kit(in.t, args...)
+	code, out, errs := clitest.Kit(in.t, append(args, "-o", "json")...)
+	if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 {
+		in.t.Fatalf("exit code %d, %v: %s", code, err, errs)
+	}
+	return report, text
+}

@@ -1,0 +1,112 @@
+package slowlog_test
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+)
+
+const slowSync = `{"level":"warn","ts":"2026-03-01T10:00:05.000Z","caller":"wal/wal.go:805","msg":"slow fdatasync","took":"1.5s","expected-duration":"1s"}` + "\n"
+
+// largeRead returns the message about a slow read of a prefix, which must need no escapes.
+func largeRead(prefix string) string {
+	return fmt.Sprintf(`{"level":"warn","ts":"2026-03-01T10:30:00.000Z","msg":"apply request took too long","took":"2s","prefix":"read-only range ",`+
+		`"request":"key:\"%s\" range_end:\"z\" ","response":"range_response_count:7000 size:13000000"}`+"\n", prefix)
+}
+
+func writeFile(t *testing.T, dir, name, content string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestInputs(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	m1 := writeFile(t, dir, "m1.log", slowSync+"a line of another program\n")
+	m2 := writeFile(t, dir, "m2.log", largeRead("/registry/minions/"))
+	other := writeFile(t, dir, "other.log", "one\ntwo\n")
+	var zipped bytes.Buffer
+	w := gzip.NewWriter(&zipped)
+	_, _ = w.Write([]byte(slowSync))
+	_ = w.Close()
+	cut := writeFile(t, dir, "cut.gz", zipped.String()[:zipped.Len()-4])
+	pod := fstest.MapFS{"var/log/pods/kube-system_etcd-cp1_0a1b/etcd/0.log": {
+		Data: []byte("2026-03-01T10:00:05.1Z stderr F " + slowSync), ModTime: time.Date(2026, 3, 1, 10, 1, 0, 0, time.UTC),
+	}}
+	for name, tc := range map[string]struct {
+		args []string
+		root fstest.MapFS
+		code int
+		want string
+	}{
+		"the cause and its member":   {args: []string{m1, m2}, want: "1 slow sync, up to 1.5 s on m1.log"},
+		"the resource":               {args: []string{m2}, want: "/registry/minions/ (nodes)"},
+		"lines of other programs":    {args: []string{m1}, want: "2 lines of m1.log (1 not understood)"},
+		"standard input":             {args: []string{"-"}, want: "Likely cause: disk."},
+		"JSON":                       {args: []string{m2, "-o", "jsonpath={.periods[0].range}"}, want: "/registry/minions/"},
+		"since":                      {args: []string{m1, m2, "--since", "45m"}, want: "Likely cause: large reads."},
+		"nothing since":              {args: []string{m1, "--since", "5m"}, code: 4, want: "an earlier --since"},
+		"an empty since":             {args: []string{m1, "--since", ""}, code: 2, want: "--since"},
+		"nothing understood":         {args: []string{other}, code: 4, want: "no message of etcd in 2 lines"},
+		"one wrong file":             {args: []string{m1, other}, want: "other.log has no message of etcd"},
+		"a file that is cut off":     {args: []string{cut}, want: "cut.gz is cut off"},
+		"a missing file":             {args: []string{filepath.Join(dir, "missing")}, code: 1, want: "missing"},
+		"a file twice":               {args: []string{m1, m1}, code: 2, want: "twice"},
+		"a log in place of the page": {args: []string{"--report", m1, m2}, code: 2, want: "refusing to overwrite"},
+		"a node":                     {root: pod, want: "/var/log/pods/kube-system_etcd-cp1_0a1b/etcd"},
+		"no node":                    {root: fstest.MapFS{}, code: 4, want: "etcdkit slowlog FILE"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var out clitest.LockedBuffer
+			env := &cli.Env{
+				In: strings.NewReader(slowSync), Out: &out, Err: &out, Root: tc.root, Environ: []string{"HOME=" + dir},
+				Now: func() time.Time { return time.Date(2026, 3, 1, 11, 0, 0, 0, time.UTC) },
+			}
+			code := commands.Main(t.Context(), append([]string{"etcdkit", "slowlog"}, tc.args...), env)
+			if code != tc.code || !strings.Contains(out.String(), tc.want) {
+				t.Errorf("exit code %d, want %d and %q:\n%s", code, tc.code, tc.want, out.String())
+			}
+		})
+	}
+}
+
+func TestTheReportKeepsTextAsText(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	log := writeFile(t, dir, "m1.log", slowSync+largeRead(`/<img src=x>\\033[2J/`))
+	page := filepath.Join(dir, "slow.html")
+	for endpoint, verdict := range map[string]string{
+		etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0].Endpoint: "the cluster of m1",
+		"http://" + etcdtest.ReservePort(t):                                    "no cluster was reached",
+	} {
+		code, out, errs := clitest.Kit(t, "slowlog", log, "--report", page, "--endpoints", endpoint)
+		raw, err := os.ReadFile(page)
+		if code != 0 || err != nil {
+			t.Fatalf("exit code %d, %v: %s", code, err, errs)
+		}
+		html := string(raw)
+		for _, want := range []string{verdict, `large reads of /&lt;img src=x&gt;\x1b[2J/`, `<rect class="bar"`, `<rect class="period"`} {
+			if !strings.Contains(html, want) {
+				t.Errorf("the page lacks %q", want)
+			}
+		}
+		if strings.Contains(html, "<img") || strings.Contains(html+out, "\x1b") {
+			t.Error("a key has become markup or a control sequence")
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package slowlog
+
+import (
+	"slices"
+	"time"
+)
+
+// Report says when etcd was slow, why, and whose requests were slow.
+type Report struct {
+	From time.Time `json:"from"` // the first message that was read
+	To   time.Time `json:"to"`   // the last one
+
+	Totals      Counts   `json:"totals"`
+	StepSeconds float64  `json:"stepSeconds"` // length of each step of the time line
+	Timeline    []Step   `json:"timeline"`
+	Periods     []Period `json:"periods"` // the slow periods, the earliest first
+
+	Ranges  []Range  `json:"ranges"`  // the 20 with the most time
+	Clients []Client `json:"clients"` // the 20 with the most time; etcd names a client only above 300 ms
+	Partial bool     `json:"partial"` // there were too many ranges or clients to count all, so their sums are lower bounds
+}
+
+// Counts are the numbers of events on all members.
+type Counts struct {
+	SlowRequests   int64 `json:"slowRequests"`
+	SlowSyncs      int64 `json:"slowSyncs"`
+	LateHeartbeats int64 `json:"lateHeartbeats"` // a leader reports one for each follower
+	Elections      int64 `json:"elections"`      // without transfers of the leadership
+	Restarts       int64 `json:"restarts"`
+}
+
+// Step is a part of the time line.
+type Step struct {
+	From time.Time `json:"from"`
+	Counts
+}
+
+// Period is a time in which etcd was slow for one reason.
+type Period struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+	// defragmentation, disk, restart, large-reads, many-writes, processor, snapshot, network or unknown
+	Cause    Cause  `json:"cause"`
+	Evidence string `json:"evidence"`
+	Range    string `json:"range"`  // prefix of the reads or writes that caused the period, or ""
+	Client   string `json:"client"` // address of the client that caused it, or ""
+	Next     string `json:"next"`   // a command or an instruction
+	Counts
+	LongestSeconds float64 `json:"longestSeconds"` // of the slowest request
+	DelaySeconds   float64 `json:"delaySeconds"`   // sum of the slow requests, or of the slow syncs or late heartbeats if that is larger
+}
+
+// Load is the sum of slow requests.
+type Load struct {
+	Count   int64   `json:"count"`
+	Seconds float64 `json:"seconds"`
+	Bytes   int64   `json:"bytes"` // read or written
+}
+
+// Range is the slow reads or the slow writes below one prefix.
+type Range struct {
+	Prefix   string `json:"prefix"`   // "" for requests without a key, such as those for leases
+	Resource string `json:"resource"` // of Kubernetes, as in the API, or ""
+	Write    bool   `json:"write"`
+	Load
+}
+
+// Client is the slow requests from one address.
+type Client struct {
+	Address   string `json:"address"`
+	APIServer bool   `json:"apiServer"` // it has used keys of Kubernetes
+	Load
+}
+
+// maxListed limits the ranges and the clients of a report.
+const maxListed = 20
+
+// Report returns the result. It returns false if there were no events.
+func (a *Analysis) Report() (Report, bool) {
+	if a.first.IsZero() {
+		return Report{}, false
+	}
+	a.countElections()
+	r := Report{
+		From: a.first, To: a.last, Periods: a.periods(),
+		Ranges: []Range{}, Clients: []Client{}, Partial: a.ranges.isPartial || a.clients.isPartial,
+	}
+	a.addTimeline(&r)
+	ranges := a.ranges.sorted()
+	for _, entry := range ranges[:min(len(ranges), maxListed)] {
+		r.Ranges = append(r.Ranges, Range{Prefix: entry.name, Resource: resourceOf(entry.name), Write: entry.isWrite, Load: loadOf(entry.sum())})
+	}
+	clients := a.clients.sorted()
+	for _, entry := range clients[:min(len(clients), maxListed)] {
+		r.Clients = append(r.Clients, Client{Address: entry.name, APIServer: entry.isKubernetes, Load: loadOf(entry.sum())})
+	}
+	return r, true
+}
+
+func loadOf(m measure) Load { return Load{Count: m.count, Seconds: m.total.Seconds(), Bytes: m.bytes} }
+
+func countsOf(s *slot) Counts {
+	return Counts{
+		SlowRequests: s.requests().count, SlowSyncs: s.signs[syncs].count, LateHeartbeats: s.signs[heartbeats].count,
+		Elections: s.signs[elections].count, Restarts: s.signs[restarts].count,
+	}
+}
+
+func (c *Counts) add(other Counts) {
+	c.SlowRequests += other.SlowRequests
+	c.SlowSyncs += other.SlowSyncs
+	c.LateHeartbeats += other.LateHeartbeats
+	c.Elections += other.Elections
+	c.Restarts += other.Restarts
+}
+
+func (a *Analysis) addTimeline(r *Report) {
+	step := stepSeconds(a.last.Unix()-a.first.Unix(), int64(a.slots.length/time.Second))
+	first := a.first.Unix() / step
+	r.StepSeconds = float64(step)
+	for number := first; number <= a.last.Unix()/step; number++ {
+		r.Timeline = append(r.Timeline, Step{From: time.Unix(number*step, 0).UTC()})
+	}
+	for number, s := range a.slots.byNumber {
+		i := a.slots.start(number).Unix()/step - first
+		r.Timeline[max(0, min(int(i), len(r.Timeline)-1))].add(countsOf(s)) // a slot can begin before the first message
+		r.Totals.add(countsOf(s))
+	}
+}
+
+// stepSeconds returns a round length of at least one slot, with which a time line fits on a screen of 80 columns.
+func stepSeconds(span, slot int64) int64 {
+	const (
+		maxSteps = 50
+		minute   = 60
+		hour     = 60 * minute
+	)
+	least := max(slot, span/(maxSteps-1)+1)
+	round := []int64{10, 20, 30, minute, 2 * minute, 5 * minute, 10 * minute, 15 * minute, 30 * minute, hour, 2 * hour, 3 * hour, 6 * hour, 12 * hour}
+	if i, _ := slices.BinarySearch(round, least); i < len(round) {
+		return round[i]
+	}
+	return (least/(24*hour) + 1) * 24 * hour
+}
