@@ -87,6 +87,8 @@ func (m *member) add(e Event) {
 		}
 	case Stop:
 		m.spread(stops, e, settling)
+	case Isolated:
+		m.spread(isolations, e, settling)
 	case PeerDown:
 		m.spread(downPeers, e, settling)
 	case PeerSilent:

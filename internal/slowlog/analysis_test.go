@@ -74,6 +74,8 @@ func TestCauses(t *testing.T) {
 		"a short defragmentation":       {[][]Event{sync, at(0, 1, Event{Kind: Defrag, Took: 20 * millisecond})}, "disk"},
 		"a snapshot":                    {[][]Event{victims(0), at(20*second, 1, Event{Kind: Snapshot, Took: time.Minute})}, "snapshot"},
 		"a timeout after an election":   {[][]Event{election, at(4*second, 1, Event{Kind: PeerSilent})}, "network"},
+		"a member that is cut off":      {[][]Event{at(0, 1, Event{Kind: Isolated})}, "network"},
+		"the others are down":           {[][]Event{at(0, 1, Event{Kind: Isolated}), at(0, 1, Event{Kind: PeerDown})}, "restart"},
 		"a peer that is long gone":      {[][]Event{gone, victims(0)}, "unknown"},
 		"the leader has ended":          {[][]Event{election, at(0, 1, Event{Kind: PeerDown})}, "restart"},
 		"a transfer that one has seen":  {[][]Event{election, at(0, 1, Event{Kind: Transfer, Term: 5}), election}, ""},

@@ -25,7 +25,7 @@ const (
 
 // isBad reports whether the clients or the other members have noticed a delay.
 func (s *slot) isBad() bool {
-	isBlocked := s.signs[syncs].count > 0 || s.signs[elections].count > 0
+	isBlocked := s.signs[syncs].count > 0 || s.hasLostLeader()
 	isDelayed := s.requests().total >= time.Second || s.signs[heartbeats].total >= time.Second
 	return isBlocked || isDelayed
 }
@@ -48,7 +48,7 @@ func causeOf(s *slot, length time.Duration) Cause {
 		return CauseProcessor
 	case s.signs[snapshots].longest >= time.Second:
 		return CauseSnapshot
-	case s.signs[silentPeers].isNear:
+	case s.signs[silentPeers].isNear || s.signs[isolations].isNear:
 		return CauseNetwork
 	}
 	return CauseUnknown
@@ -60,11 +60,15 @@ func (s *slot) wasBlockedByDefrag() bool {
 	return s.signs[defrags].isNear && s.signs[defrags].longest >= min(delay/2, time.Second)
 }
 
-// hasRestart also recognizes the end of another member, if that was the leader.
+func (s *slot) hasLostLeader() bool {
+	return s.signs[elections].count > 0 || s.signs[isolations].count > 0
+}
+
+// hasRestart also recognizes the end of other members, if it has cost the leader.
 func (s *slot) hasRestart() bool {
-	hasLostLeader := s.signs[downPeers].isNear && s.signs[elections].count > 0
+	hasOthersEnd := s.signs[downPeers].isNear && s.hasLostLeader()
 	hasOwnMessage := s.signs[restarts].isNear || s.signs[stops].isNear
-	return hasOwnMessage || hasLostLeader
+	return hasOwnMessage || hasOthersEnd
 }
 
 // hasLargeReads reports whether large reads have done enough work of their own to explain the delays.
@@ -114,6 +118,9 @@ func evidenceOf(cause Cause, s *slot) string {
 		m := s.signs[snapshots]
 		return fmt.Sprintf("%s transferred a snapshot for %s", m.member, output.Duration(m.longest))
 	case CauseNetwork:
+		if m := s.signs[isolations]; m.isNear {
+			return m.member + " was running, but asked for votes again and again without finding a leader"
+		}
 		return "connections from " + s.signs[silentPeers].member + " to a peer timed out or were overloaded"
 	case CauseUnknown:
 	}

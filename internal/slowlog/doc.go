@@ -5,8 +5,8 @@
 //
 // # How a cause is decided
 //
-// An Analysis adds the events of all members to slots of ten seconds. A slot is bad if it has a slow sync or an
-// election, or if its slow requests or late heartbeats add up to a noticeable delay. One request of 150 ms is not enough.
+// An Analysis adds the events of all members to slots of ten seconds. A slot is bad if it has a slow sync or has
+// lost the leader, or if its slow requests or late heartbeats add up to a noticeable delay. One request of 150 ms is not enough.
 //
 // Most slow requests are victims: whatever blocks etcd delays all of them. So causeOf first looks for events that
 // block everything, and blames clients only if it finds none. The first rule that fits decides:
@@ -19,7 +19,8 @@
 //  6. A leader has stood still for so long that a sync of this length would have been reported, or steps that
 //     need only the processor were slow: the processor. etcd's own message blames the disk for every late heartbeat.
 //  7. A snapshot was sent or received for much of the slot.
-//  8. Connections to a peer have timed out: the network. A peer that is frozen looks the same, unless its log is read, too.
+//  8. Connections to a peer have timed out, or a member has asked for votes in vain: the network. A peer that is
+//     frozen looks the same, unless its log is read, too.
 //
 // Otherwise the cause is unknown, and the report says so. That is the usual result for a disk whose syncs take
 // less than a second, and for a network that is slow without timeouts: etcd reports neither.

@@ -22,6 +22,7 @@ const (
 	Defrag                    // a defragmentation has ended
 	Snapshot                  // the database was sent to a client or a peer, or received
 	PeerSilent                // a connection to a peer has timed out or is overloaded
+	Isolated                  // the member runs, but has asked for votes three times or more without finding a leader
 	PeerDown                  // a peer refuses connections
 )
 

@@ -54,15 +54,20 @@ func cutQuoted(text string) (content, rest string, ok bool) {
 	if !strings.HasPrefix(text, `"`) {
 		return "", "", false
 	}
-	for i := 1; i < len(text); i++ {
-		switch text[i] {
-		case '\\':
-			i++
-		case '"':
-			return text[1:i], text[i+1:], true
+	for end := 1; ; end++ {
+		length := strings.IndexByte(text[end:], '"')
+		if length < 0 {
+			return "", "", false
+		}
+		end += length
+		backslashes := 0
+		for text[end-1-backslashes] == '\\' {
+			backslashes++
+		}
+		if backslashes%2 == 0 {
+			return text[1:end], text[end+1:], true
 		}
 	}
-	return "", "", false
 }
 
 // unescape decodes the content of a JSON string. It decodes the two usual escapes itself, for speed.
@@ -135,7 +140,7 @@ func parseDuration(text string) time.Duration {
 // parseTime reads the time of a message. etcd writes the zone as Z or +0100, and other programs as +01:00.
 func parseTime(text string) (time.Time, bool) {
 	layout := time.RFC3339Nano
-	if sign := len(text) - len("+0100"); sign > 0 && strings.ContainsAny(text[sign:sign+1], "+-") {
+	if sign := len(text) - len("+0100"); sign > 0 && strings.IndexByte("+-", text[sign]) >= 0 {
 		layout = "2006-01-02T15:04:05.999999999Z0700"
 	}
 	t, err := time.Parse(layout, text)

@@ -16,6 +16,7 @@ type leaders struct {
 	term       uint64 // of the last leader
 	isStarting bool   // the member has seen no leader since its start
 	noPreVotes bool
+	campaigns  int // since the last leader
 	preVote    time.Time
 	transfer   time.Time
 }
@@ -24,13 +25,15 @@ func (l *leaders) start(f fields) {
 	*l = leaders{isStarting: true, noPreVotes: strings.HasPrefix(f.after(`"pre-vote":`), "false")}
 }
 
-// observe returns the event for a message that names a new leader, and an event of the kind Other for all others.
+// observe returns the event for a message of raft, and an event of the kind Other for all other messages.
 func (l *leaders) observe(m message) Event {
 	has := func(text string) bool { return strings.Contains(m.text, text) }
 	switch {
 	case !has("term"):
 	case strings.HasPrefix(m.text, "raft.node: ") && !has(" lost leader "):
 		return l.newLeader(m)
+	case has("is starting a new election"):
+		return l.campaign()
 	case has("starts to transfer leadership"), has("received MsgTimeoutNow"):
 		l.transfer = m.time
 	case has("MsgPreVote"):
@@ -56,12 +59,23 @@ func hasMissedVote(text string) bool {
 	return isDirect && !wasLeader
 }
 
+// campaign recognizes a member that is cut off. Recent versions of etcd wait for a silent peer without a timeout,
+// so this can be the only sign. Two attempts are normal, because votes can split.
+func (l *leaders) campaign() Event {
+	l.campaigns++
+	if l.campaigns < 3 || l.isStarting { // the first member to start has to wait for the others
+		return Event{}
+	}
+	return Event{Kind: Isolated}
+}
+
 // newLeader reads "A elected leader B at term 5" or "A changed leader from B to C at term 5".
 func (l *leaders) newLeader(m message) Event {
 	before, term, _ := strings.Cut(m.text, " at term ")
 	e := Event{Kind: Election, Term: uint64(leadingNumber(term)), Peer: before[strings.LastIndexByte(before, ' ')+1:]} //nolint:gosec // it is not negative
 	switch {
 	case e.Term == 0 || e.Term == l.term: // the member has found its leader again
+		l.campaigns = 0
 		return Event{}
 	case l.isStarting:
 		e.Kind = Join

@@ -35,6 +35,8 @@ func eventOf(m message) Event {
 		return peerEvent(f.raw(`"peer-id":`), f.raw(`"error":`))
 	case "lost TCP streaming connection with remote peer", "prober detected unhealthy status":
 		return peerEvent(f.raw(`"remote-peer-id":`), f.raw(`"error":`))
+	case "failed to reach the peer URL":
+		return peerEvent(f.raw(`"remote-member-id":`), f.raw(`"error":`))
 	}
 	switch {
 	case m.text == "trace", strings.HasPrefix(m.text, "trace["):
@@ -53,7 +55,7 @@ func peerEvent(peer, cause string) Event {
 	switch {
 	case has("connection refused"):
 		return Event{Kind: PeerDown, Peer: peer}
-	case has("timeout"), has("timed out"), has("deadline exceeded"), has("no route to host"), has("unreachable"):
+	case has("timeout"), has("Timeout"), has("timed out"), has("deadline exceeded"), has("no route to host"), has("unreachable"):
 		return Event{Kind: PeerSilent, Peer: peer}
 	}
 	return Event{} // an orderly stop closes connections, too

@@ -97,10 +97,11 @@ func TestRequests(t *testing.T) {
 func TestChangesOfTheLeader(t *testing.T) {
 	t.Parallel()
 	const (
-		start   = "starting an etcd server"
-		elected = "raft.node: a elected leader b at term 3"
-		preVote = "a [logterm: 2, index: 9, vote: c] cast MsgPreVote for b [logterm: 2, index: 9] at term 2"
-		vote    = "a [term: 2] received a MsgVote message with higher term from b [term: 3]"
+		start    = "starting an etcd server"
+		elected  = "raft.node: a elected leader b at term 3"
+		campaign = "a is starting a new election at term 2"
+		preVote  = "a [logterm: 2, index: 9, vote: c] cast MsgPreVote for b [logterm: 2, index: 9] at term 2"
+		vote     = "a [term: 2] received a MsgVote message with higher term from b [term: 3]"
 	)
 	for name, tc := range map[string]struct {
 		texts []string
@@ -110,6 +111,8 @@ func TestChangesOfTheLeader(t *testing.T) {
 		"the same leader again": {[]string{elected, "raft.node: a lost leader b at term 3", elected}, []Kind{Election}},
 		"after a start":         {[]string{start, elected, "raft.node: a changed leader from b to c at term 4"}, []Kind{Start, Join, Election}},
 		"the old leader":        {[]string{"a [term 2] starts to transfer leadership to b", elected}, []Kind{Transfer}},
+		"no answer":             {[]string{campaign, campaign, campaign}, []Kind{Isolated}},
+		"the first to start":    {[]string{start, campaign, campaign, campaign}, []Kind{Start}},
 		"a third member":        {[]string{vote, elected}, []Kind{Transfer}},
 	} {
 		var got []Kind

@@ -25,6 +25,7 @@ const (
 	slowSteps    // steps of small requests that need only the processor
 	silentPeers
 	downPeers
+	isolations
 	signCount
 )
 

@@ -115,10 +115,12 @@ func newIncident(t *testing.T, seed int) *incident {
 }
 
 func (in *incident) start(members int, flags ...string) {
-	format := []string{"json", "console"}[in.random.IntN(2)]
+	if in.program != reference.Etcd35 && in.random.IntN(2) == 0 { // 3.5 has only JSON
+		flags = append(flags, "--log-format=console")
+	}
 	in.servers = etcdtest.StartServers(in.t, etcdtest.ServerOptions{
 		Program: in.program, Members: members, Fsync: true, PeerProxies: true,
-		Flags: append(flags, "--log-level=info", "--log-format="+format),
+		Flags: append(flags, "--log-level=info"),
 	})
 }
 
@@ -230,7 +232,8 @@ func (in *incident) partition() {
 	in.begin()
 	m := in.anyMember()
 	defer m.HoldPeers()()
-	in.awaitMessages(m, "i/o timeout", 2)
+	const campaign = "is starting a new election"
+	in.awaitMessages(m, campaign, strings.Count(m.Log(), campaign)+4)
 	in.awaitMessages(m, "request stats", 4)
 }
 
@@ -262,10 +265,10 @@ func (in *incident) writeMuch() {
 	in.start(1)
 	m := in.anyMember()
 	c := in.guilty(m)
-	value := strings.Repeat("v", 8000+in.random.IntN(8000))
+	value := strings.Repeat("v", 30_000+in.random.IntN(20_000))
 	in.begin()
-	defer in.repeat(4000, func(ctx context.Context, i int) { _, _ = c.Put(ctx, in.guiltyRange+"shop/"+strconv.Itoa(i), value) })()
-	in.awaitMessages(m, in.guiltyClient+":", 4000)
+	defer in.repeat(3000, func(ctx context.Context, i int) { _, _ = c.Put(ctx, in.guiltyRange+"shop/"+strconv.Itoa(i), value) })()
+	in.awaitMessages(m, in.guiltyClient+":", 2000)
 }
 
 // defragment uses a disk that is slow, but not slow enough to be reported, in the place of a large database.
