@@ -4,7 +4,7 @@ import "github.com/etcdkit/etcdkit/internal/hint"
 
 // behindAPIServer says how to find the program for which an API server has read. The API server reports each
 // request that takes more than half a second, with these fields.
-const behindAPIServer = `; the client is probably an API server, so look for the program behind it in its audit log, ` +
+const behindAPIServer = `; the client is probably an API server, so look for the program behind it in its audit events, ` +
 	`or in "user-agent" and "client" of the lines with "Trace" in its messages`
 
 // nextStep returns the advice for a period, in the form of package hint.
@@ -35,7 +35,7 @@ func nextStep(p Period) string {
 	case CauseSnapshot:
 		return "take backups at a quiet time, and from a follower; if a member has received the snapshot, find out why it fell behind"
 	case CauseNetwork:
-		return "check the network between the members, and pass the logs of all members, because a frozen peer looks the same; see the round trips with:" + showLatency
+		return "check the network between the members, and pass the messages of all members, because a frozen peer looks the same; see the round trips with:" + showLatency
 	case CauseUnknown:
 	}
 	return "etcd reports neither syncs below 1 s nor a slow network, but its metrics show both:" + showLatency

@@ -16,7 +16,7 @@ import (
 )
 
 // ErrNoLog means that the node has no journal, log file or pod log of etcd.
-var ErrNoLog = errors.New("found no log of etcd on this machine")
+var ErrNoLog = errors.New("found no messages of etcd on this machine")
 
 // leadIn is how much of the log before Since is read, to know whether the first new leader was planned.
 const leadIn = time.Minute

@@ -63,7 +63,7 @@ func (l *logs) readDefault(ctx context.Context) error {
 	err := l.readNode(ctx)
 	switch {
 	case errors.Is(err, slowlog.ErrNoLog) && isPipe:
-		l.app.Note("this machine has no log of etcd; reading standard input")
+		l.app.Note("this machine has no messages of etcd; reading standard input")
 		return l.readFiles(ctx, []string{standardInput})
 	case errors.Is(err, slowlog.ErrNoLog):
 		return cli.CannotTell(hint.With(err, "run the command on a node of the cluster, or pass the messages of its members:%s", hint.Command("etcdkit", "slowlog", "FILE")))
