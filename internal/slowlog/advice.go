@@ -38,5 +38,5 @@ func nextStep(p Period) string {
 		return "check the network between the members, and pass the messages of all members, because a frozen peer looks the same; see the round trips with:" + showLatency
 	case CauseUnknown:
 	}
-	return "etcd reports neither syncs below 1 s nor a slow network, but its metrics show both:" + showLatency
+	return "pass the messages of all members, if some are missing; syncs below 1 s and a slow network show only in the metrics:" + showLatency
 }

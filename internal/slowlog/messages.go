@@ -28,7 +28,7 @@ func eventOf(m message) Event {
 	case "finished defragmenting directory":
 		return Event{Kind: Defrag, Took: f.duration(`"took":`)}
 	case "successfully sent database snapshot to client", "sent merged snapshot":
-		return Event{Kind: Snapshot, Took: f.duration(`"took":`)}
+		return Event{Kind: Snapshot, Took: snapshotDuration(f.raw(`"took":`))}
 	case "received and saved database snapshot":
 		return Event{Kind: Snapshot, Took: f.duration(`"download-took":`)}
 	case "peer became inactive (message send to peer failed)":
@@ -48,6 +48,15 @@ func eventOf(m message) Event {
 		}
 	}
 	return Event{}
+}
+
+// snapshotDuration also reads the words of etcd 3.5, such as "6 seconds ago".
+func snapshotDuration(took string) time.Duration {
+	words := strings.Fields(took)
+	if len(words) == 3 && words[2] == "ago" {
+		return parseDuration(words[0] + words[1][:1]) // s, m or h
+	}
+	return parseDuration(took)
 }
 
 func peerEvent(peer, cause string) Event {

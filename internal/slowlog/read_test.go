@@ -94,6 +94,16 @@ func TestRequests(t *testing.T) {
 	}
 }
 
+func TestTheDurationOfASnapshot(t *testing.T) {
+	t.Parallel()
+	for took, want := range map[string]time.Duration{"6.5s": 6500 * time.Millisecond, "6 seconds ago": 6 * time.Second, "1 minute ago": time.Minute, "now": 0} {
+		events, _ := readAll(t, line(0, "successfully sent database snapshot to client", fmt.Sprintf(`"took":%q`, took)))
+		if events[0].Took != want {
+			t.Errorf("%s: got %s", took, events[0].Took)
+		}
+	}
+}
+
 func TestChangesOfTheLeader(t *testing.T) {
 	t.Parallel()
 	const (
@@ -109,7 +119,7 @@ func TestChangesOfTheLeader(t *testing.T) {
 	}{
 		"an election":           {[]string{preVote, vote, elected}, []Kind{Election}},
 		"the same leader again": {[]string{elected, "raft.node: a lost leader b at term 3", elected}, []Kind{Election}},
-		"after a start":         {[]string{start, elected, "raft.node: a changed leader from b to c at term 4"}, []Kind{Start, Join, Election}},
+		"after a start":         {[]string{start, elected, "raft.node: a changed leader from a to c at term 4"}, []Kind{Start, Join, Election}},
 		"the old leader":        {[]string{"a [term 2] starts to transfer leadership to b", elected}, []Kind{Transfer}},
 		"no answer":             {[]string{campaign, campaign, campaign}, []Kind{Isolated}},
 		"the first to start":    {[]string{start, campaign, campaign, campaign}, []Kind{Start}},

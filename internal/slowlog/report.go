@@ -7,8 +7,8 @@ import (
 
 // Report says when etcd was slow, why, and whose requests were slow.
 type Report struct {
-	From time.Time `json:"from"` // the first message that was read
-	To   time.Time `json:"to"`   // the last one
+	From time.Time `json:"from"` // time of the first message that was read
+	To   time.Time `json:"to"`   // time of the last message
 
 	Totals      Counts   `json:"totals"`
 	StepSeconds float64  `json:"stepSeconds"` // length of each step of the time line
