@@ -77,7 +77,22 @@ func decoded(log io.Reader) (*bufio.Reader, error) {
 		utf16 := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder()
 		in = bufio.NewReaderSize(transform.NewReader(in, utf16), maxLineBytes)
 	}
-	return in, nil
+	return bufio.NewReaderSize(lineFeeds{in}, maxLineBytes), nil
+}
+
+// lineFeeds turns each carriage return into a line feed, so that a log has lines however they end.
+type lineFeeds struct{ io.Reader }
+
+func (l lineFeeds) Read(p []byte) (int, error) {
+	n, err := l.Reader.Read(p)
+	for rest := p[:n]; ; {
+		at := bytes.IndexByte(rest, '\r')
+		if at < 0 {
+			return n, err
+		}
+		rest[at] = '\n'
+		rest = rest[at+1:]
+	}
 }
 
 func (r *Reader) readLine(line string) {

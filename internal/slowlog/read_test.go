@@ -79,6 +79,13 @@ func TestAllFormsOfALineGiveOneEvent(t *testing.T) {
 	}
 }
 
+func TestEveryKindOfLineEnd(t *testing.T) {
+	t.Parallel()
+	if _, lines := readAll(t, jsonLine+"\r"+jsonLine+"\r\n"+jsonLine+"\nother"); lines != (Lines{Understood: 3, Unknown: 1}) {
+		t.Errorf("got %+v", lines)
+	}
+}
+
 func TestRequests(t *testing.T) {
 	t.Parallel()
 	for content, want := range map[string]Request{

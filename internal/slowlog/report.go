@@ -59,7 +59,7 @@ type Load struct {
 
 // Range is the slow reads or the slow writes below one prefix.
 type Range struct {
-	Prefix   string `json:"prefix"`   // "" for requests without a key, such as those for leases
+	Prefix   string `json:"prefix"`   // "" for requests without a key, such as those for leases, and for lines that are cut
 	Resource string `json:"resource"` // of Kubernetes, as in the API, or ""
 	Write    bool   `json:"write"`
 	Load

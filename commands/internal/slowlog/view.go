@@ -232,7 +232,7 @@ func rangeTable(ranges []slowlog.Range) (header []string, rows [][]string) {
 		if r.Write {
 			kind = "write"
 		}
-		name := cmp.Or(r.Prefix, "(no key)")
+		name := cmp.Or(r.Prefix, "(no key in the message)")
 		if !strings.Contains(name, r.Resource) { // as for nodes, which are stored as minions
 			name += " (" + r.Resource + ")"
 		}
@@ -243,7 +243,7 @@ func rangeTable(ranges []slowlog.Range) (header []string, rows [][]string) {
 
 func clientTable(clients []slowlog.Client) (header []string, rows [][]string) {
 	for _, c := range clients {
-		kind := "other"
+		kind := "unknown"
 		if c.APIServer {
 			kind = "API server"
 		}
@@ -265,7 +265,7 @@ func loadNotes(f findings) (notes []string) {
 	case hasCause(slowlog.CauseLargeReads, slowlog.CauseManyWrites):
 		notes = append(notes, "The tables include the requests that only had to wait.")
 	case len(f.Periods) > 0:
-		notes = append(notes, "These requests had to wait. Nothing shows that they caused a slow period.")
+		notes = append(notes, "Nothing shows that these requests caused a slow period: they may only have waited.")
 	}
 	if len(f.Clients) == 0 {
 		notes = append(notes, "No client is known: etcd names it only for requests of more than 300 ms.")
