@@ -35,7 +35,7 @@ const ownTask = "Setup and help"
 
 func tasks() []task {
 	return []task{
-		{"Cluster health and repair", []string{"health", "top", "slowlog", "alarm", "member", "check", "node", "endpoint"}},
+		{"Cluster health and repair", []string{"health", "top", "alarm", "member", "check", "slowlog", "node", "endpoint"}},
 		{"Maintenance", []string{"defrag-all", "defrag", "compaction", "disk", "move-leader", "downgrade", "migrate"}},
 		{"Backup, restore and database files", []string{"snapshot", "db", "hashkv", "make-mirror"}},
 		{"Kubernetes objects", []string{"kube", "secrets"}},

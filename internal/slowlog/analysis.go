@@ -39,8 +39,14 @@ func (a *Analysis) Member(name string) func(Event) {
 type member struct {
 	*Analysis
 	name       string
-	largeReads []Event // the latest of each key, to recognize their traces
+	largeReads [32]largeRead // the latest ones, to recognize their traces
+	nextRead   int           // the index in largeReads that is overwritten next
 	silences   map[string]silence
+}
+
+type largeRead struct {
+	key  string
+	time time.Time
 }
 
 // silence is a time in which a peer has not answered.
@@ -117,7 +123,6 @@ func (m *member) spread(s sign, e Event, margin time.Duration) {
 }
 
 func (m *member) addApply(e Event) {
-	const remembered = 16
 	m.count(applies, e)
 	prefix := prefixOf(e.Request)
 	m.ranges.entry(subject{prefix, e.Request.IsWrite}).applies.add(m.measureOf(e))
@@ -126,8 +131,8 @@ func (m *member) addApply(e Event) {
 	}
 	m.count(largeReads, e)
 	m.slots.at(e.Time).readRanges.add(prefix, int64(e.Took))
-	others := slices.DeleteFunc(m.largeReads, func(old Event) bool { return old.Request.Key == e.Request.Key })
-	m.largeReads = append(others[max(0, len(others)-remembered):], e) //nolint:gocritic // others is the same list
+	m.largeReads[m.nextRead] = largeRead{e.Request.Key, e.Time}
+	m.nextRead = (m.nextRead + 1) % len(m.largeReads)
 }
 
 func (m *member) addCall(e Event) {
@@ -155,11 +160,11 @@ func (m *member) addTrace(e Event) {
 		smallKeys = 100
 		slowStep  = 20 * time.Millisecond // it usually takes microseconds
 	)
-	isItsRead := func(read Event) bool {
-		return read.Request.Key == e.Request.Key && e.Time.Sub(read.Time) < time.Second
+	isItsRead := func(read largeRead) bool {
+		return read.key == e.Request.Key && e.Time.Sub(read.time) < time.Second
 	}
-	if i := slices.IndexFunc(m.largeReads, isItsRead); i >= 0 {
-		m.count(waitingReads, Event{Time: m.largeReads[i].Time, Took: e.Steps.Waiting})
+	if i := slices.IndexFunc(m.largeReads[:], isItsRead); i >= 0 {
+		m.count(waitingReads, Event{Time: m.largeReads[i].time, Took: e.Steps.Waiting})
 	} else if e.Request.Keys < smallKeys && e.Steps.Computing >= slowStep {
 		m.count(slowSteps, Event{Time: e.Time, Took: e.Steps.Computing})
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
 )
@@ -125,6 +126,8 @@ type ranked struct {
 	isKubernetes   bool
 }
 
+func (r *ranked) total() time.Duration { return max(r.calls.total, r.applies.total) }
+
 // sum returns the measure that has seen more of the requests.
 func (r *ranked) sum() measure {
 	if r.calls.total > r.applies.total {
@@ -138,20 +141,30 @@ func (r *ranking) entry(s subject) *ranked {
 		return found
 	}
 	if len(r.entries) >= maxRanked {
-		r.isPartial = true
-		for _, light := range r.sorted()[maxRanked/4:] {
-			delete(r.entries, light.subject)
-		}
+		r.dropLight()
 	}
 	s.name = strings.Clone(s.name)
-	r.entries[s] = &ranked{subject: s}
-	return r.entries[s]
+	added := &ranked{subject: s}
+	r.entries[s] = added
+	return added
+}
+
+// dropLight keeps at most the quarter of the entries with the most time.
+func (r *ranking) dropLight() {
+	r.isPartial = true
+	totals := make([]time.Duration, 0, len(r.entries))
+	for _, entry := range r.entries {
+		totals = append(totals, entry.total())
+	}
+	slices.Sort(totals)
+	limit := totals[len(totals)*3/4]
+	maps.DeleteFunc(r.entries, func(_ subject, entry *ranked) bool { return entry.total() <= limit })
 }
 
 // sorted returns the entries, the one with the most time first.
 func (r *ranking) sorted() []*ranked {
 	return slices.SortedFunc(maps.Values(r.entries), func(a, b *ranked) int {
-		order := cmp.Compare(max(b.calls.total, b.applies.total), max(a.calls.total, a.applies.total))
+		order := cmp.Compare(b.total(), a.total())
 		switch {
 		case order != 0:
 			return order

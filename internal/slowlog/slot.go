@@ -80,7 +80,7 @@ func (s *slot) requests() measure {
 
 const (
 	shortestSlot = 10 * time.Second
-	maxSlots     = 10_000 // more than a day of the shortest ones
+	maxSlots     = 5000 // 14 hours of the shortest ones
 )
 
 // slots has the slots in which something has happened, by their number since 1970.
