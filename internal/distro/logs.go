@@ -14,7 +14,8 @@ import (
 // LogFile returns the file that --log-outputs of the node's etcd names, or "".
 func (n Node) LogFile() string {
 	for target := range strings.SplitSeq(n.EtcdFlags["log-outputs"], ",") {
-		if target = strings.TrimSpace(target); path.IsAbs(target) && !strings.HasPrefix(target, "/dev/") {
+		target = strings.TrimSpace(target)
+		if path.IsAbs(target) && !strings.HasPrefix(target, "/dev/") {
 			return target
 		}
 	}

@@ -54,7 +54,8 @@ func run(ctx context.Context, a *app.App, f flags, files []string) error {
 	var since time.Time
 	if f.hasSince {
 		var err error
-		if since, err = app.ParseMoment(f.since, a.Now()); err != nil {
+		since, err = app.ParseMoment(f.since, a.Now())
+		if err != nil {
 			return cli.Usage(fmt.Errorf("--since: %w", err))
 		}
 	}

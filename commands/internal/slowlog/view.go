@@ -217,7 +217,8 @@ func writeLoad(w io.Writer, f findings) {
 	output.Heading(w, "Who? The slow requests with the most time")
 	header, rows := rangeTable(f.Ranges)
 	output.Columns(w, header, rows[:min(shownRows, len(rows))])
-	if header, rows = clientTable(f.Clients); len(rows) > 0 {
+	header, rows = clientTable(f.Clients)
+	if len(rows) > 0 {
 		fmt.Fprintln(w)
 		output.Columns(w, header, rows[:min(shownRows, len(rows))])
 	}
