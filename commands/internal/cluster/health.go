@@ -87,8 +87,7 @@ latency. A wide terminal or -o wide adds the endpoint, lag and disk latency of
 each member.
 
 It also reports elections, stalls and restarts that are over. --wait and
---upgrade-to judge only the present. Without --strict, --wait accepts the mixed
-versions of a rolling upgrade.
+--upgrade-to judge only the present.
 
 If reachability, leader, quota or alarms cannot be checked, the verdict is
 UNKNOWN. Other missing evidence is listed, and changes the verdict only with

@@ -23,7 +23,7 @@ func awaitHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 	for first := true; ; first = false {
 		report, err := checkHealth(ctx, a, doors, endpoints, opts)
 		if err == nil && opts.wait > 0 {
-			err = stillAwaited(report)
+			err = report.Err(true)
 		}
 		wrongLogin := slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.LoginFailed })
 		left := time.Until(deadline)
@@ -37,16 +37,6 @@ func awaitHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 			return report, err
 		}
 	}
-}
-
-// stillAwaited returns the warning for which --wait continues, or nil. It does not wait for the members to run one
-// version: in a rolling upgrade, the caller upgrades the next member only after the wait.
-func stillAwaited(report health.Report) error {
-	report.Problems = slices.DeleteFunc(slices.Clone(report.Problems), func(p health.Problem) bool {
-		isAboutCluster := p.Member == ""
-		return isAboutCluster && p.Check == health.KindVersion
-	})
-	return report.Err(true)
 }
 
 // isVerdict reports whether an error describes the cluster, so that a later check can end otherwise.
