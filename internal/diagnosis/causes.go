@@ -64,12 +64,12 @@ func Causes() []Cause {
 		{
 			[]string{"found data inconsistency with peers"},
 			"the member's data differs from that of another member",
-			"compare the data of the others; only if they agree, " + replace, Facts.compareAndReplace,
+			"compare the other members with health --hash; only if their data matches, " + replace, Facts.compareAndReplace,
 		},
 		{
 			[]string{"unmarshal should never fail"},
-			"etcd cannot decode an entry of the WAL, as when 3.7 finds a request of 3.5",
-			"after an upgrade to 3.7, run 3.6 with --snapshot-count=1 until the upgrade check passes; otherwise, " + replace, Facts.thenStart,
+			"etcd cannot decode a WAL entry, for example when 3.7 reads an entry that 3.5 wrote",
+			"if you have just upgraded to 3.7, run 3.6 with --snapshot-count=1 until health --upgrade-to 3.7 passes; if you have not upgraded, " + replace, Facts.thenStart,
 		},
 		{
 			[]string{"disallowed custom content"},

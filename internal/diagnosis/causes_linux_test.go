@@ -32,7 +32,7 @@ fail() { $as "$SERVER" "$@" >&3 2>&3 || :; }
 const (
 	tooManyLearners = "the data lists more learners than this etcd allows"
 	hasV2Keys       = "the member has keys of the v2 API"
-	hasOldRequests  = "etcd cannot decode an entry of the WAL, as when 3.7 finds a request of 3.5"
+	hasOldRequests  = "etcd cannot decode a WAL entry, for example when 3.7 reads an entry that 3.5 wrote"
 )
 
 // canHappen reports whether the accidents of a cause can begin with a server.

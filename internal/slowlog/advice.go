@@ -4,8 +4,8 @@ import "github.com/etcdkit/etcdkit/internal/hint"
 
 // behindAPIServer says how to find the program for which an API server has read. The API server reports each
 // request that takes more than half a second, with these fields.
-const behindAPIServer = `; the client is probably an API server, so look for the program behind it in its audit events, ` +
-	`or in "user-agent" and "client" of the lines with "Trace" in its messages`
+const behindAPIServer = `; the client is probably an API server, so find the real client in the API server's audit log, ` +
+	`or search its log for "Trace" and read "user-agent" and "client"`
 
 // nextStep returns the advice for a period, in the form of package hint.
 func nextStep(p Period) string {
@@ -14,12 +14,12 @@ func nextStep(p Period) string {
 	case CauseDefrag:
 		return "defragment at a quiet time, one member after the other and the leader last:" + hint.Command("etcdkit", "defrag-all", "--dry-run")
 	case CauseDisk:
-		return "find out what else uses that member's disk, and measure it there; DIR is etcd's data directory:" +
+		return "find out what else uses that member's disk, and test the disk on that node; DIR is etcd's data directory:" +
 			hint.Command("etcdkit", "disk", "check", "DIR", "--gentle")
 	case CauseRestart:
 		return "if nobody has planned the restart, run this on that member's node:" + hint.Command("etcdkit", "health")
 	case CauseLargeReads:
-		advice := "make the client read less often, in pages, or with a watch"
+		advice := "make the client read less often, paginate its reads, or use a watch instead"
 		if isKubernetes(p.Range) {
 			advice += behindAPIServer
 		}

@@ -214,7 +214,7 @@ func periodTable(periods []slowlog.Period) (header []string, rows [][]string) {
 }
 
 func writeLoad(w io.Writer, f findings) {
-	output.Heading(w, "Who? The slow requests with the most time")
+	output.Heading(w, "Who? Slow requests by total duration")
 	header, rows := rangeTable(f.Ranges)
 	output.Columns(w, header, rows[:min(shownRows, len(rows))])
 	header, rows = clientTable(f.Clients)
@@ -264,7 +264,7 @@ func loadNotes(f findings) (notes []string) {
 	}
 	switch {
 	case hasCause(slowlog.CauseLargeReads, slowlog.CauseManyWrites):
-		notes = append(notes, "The tables include the requests that only had to wait.")
+		notes = append(notes, "The tables include requests that were only held up by something else.")
 	case len(f.Periods) > 0:
 		notes = append(notes, "Nothing shows that these requests caused a slow period: they may only have waited.")
 	}
