@@ -42,6 +42,7 @@ type member struct {
 	largeReads [32]largeRead // the latest ones, to recognize their traces
 	nextRead   int           // the index in largeReads that is overwritten next
 	silences   map[string]silence
+	lastBlock  time.Time // the end of the last slow sync or stall
 }
 
 type largeRead struct {
@@ -78,11 +79,12 @@ func (m *member) add(e Event) {
 	case Trace:
 		m.addTrace(e)
 	case LateHeartbeat:
-		m.count(heartbeats, e)
+		m.addHeartbeat(e)
 	case Election, Transfer:
 		m.addLeader(e)
 	case SlowSync:
 		m.spread(syncs, e, time.Second)
+		m.lastBlock = e.Time
 	case Defrag:
 		m.spread(defrags, e, time.Second)
 	case Snapshot:
@@ -120,6 +122,16 @@ func (m *member) spread(s sign, e Event, margin time.Duration) {
 		m.slots.at(t).signs[s].add(mark)
 	}
 	m.slots.at(end).signs[s].add(mark)
+}
+
+// addHeartbeat also counts a stall, unless a slow sync explains the delay, or the heartbeat to another peer has shown it.
+// The delay of a heartbeat is measured from twice its interval, so the leader was away for longer still.
+func (m *member) addHeartbeat(e Event) {
+	m.count(heartbeats, e)
+	if e.Took >= time.Second && e.Time.Sub(m.lastBlock) > e.Took {
+		m.count(stalls, e)
+		m.lastBlock = e.Time
+	}
 }
 
 func (m *member) addApply(e Event) {

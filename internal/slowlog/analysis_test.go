@@ -47,6 +47,7 @@ func TestCauses(t *testing.T) {
 	write := Event{Kind: SlowCall, Took: second, Request: Request{IsWrite: true, Key: "/app/jobs/1", Client: "10.0.0.8"}}
 	sync := at(0, 1, Event{Kind: SlowSync, Took: 2 * second})
 	stall := at(0, 2, Event{Kind: LateHeartbeat, Took: 1300 * millisecond})
+	laterStall := func(after time.Duration) []Event { return at(after, 2, stall[0]) }
 	election := at(0, 1, Event{Kind: Election, Term: 5})
 	var gone []Event
 	for after := -time.Hour; after <= 0; after += 5 * second {
@@ -68,6 +69,7 @@ func TestCauses(t *testing.T) {
 		"writes that waited":            {[][]Event{at(0, 100, write)}, "unknown"},
 		"a stall":                       {[][]Event{stall}, "processor"},
 		"a stall in a sync":             {[][]Event{stall, sync}, "disk"},
+		"one of three stalls in a sync": {[][]Event{slices.Concat(sync, stall, laterStall(3*second), laterStall(6*second))}, "processor"},
 		"a short stall":                 {[][]Event{at(0, 4, Event{Kind: LateHeartbeat, Took: 400 * millisecond})}, "unknown"},
 		"slow steps":                    {[][]Event{victims(0), at(0, 3, Event{Kind: Trace, Steps: Steps{Computing: 90 * millisecond}})}, "processor"},
 		"a long defragmentation":        {[][]Event{sync, at(50*second, 1, Event{Kind: Defrag, Took: time.Minute})}, "defragmentation"},

@@ -36,7 +36,7 @@ func causeOf(s *slot, length time.Duration) Cause {
 	switch {
 	case s.wasBlockedByDefrag():
 		return CauseDefrag
-	case s.signs[syncs].isNear:
+	case s.hasSlowDisk():
 		return CauseDisk
 	case s.hasRestart():
 		return CauseRestart
@@ -58,6 +58,12 @@ func causeOf(s *slot, length time.Duration) Cause {
 func (s *slot) wasBlockedByDefrag() bool {
 	delay := max(s.requests().longest, s.signs[syncs].longest, s.signs[heartbeats].longest)
 	return s.signs[defrags].isNear && s.signs[defrags].longest >= min(delay/2, time.Second)
+}
+
+// hasSlowDisk reports whether slow syncs are more than chance. If a process is paused again and again, some pauses fall
+// into a sync, which etcd then reports as slow.
+func (s *slot) hasSlowDisk() bool {
+	return s.signs[syncs].isNear && s.signs[stalls].count <= s.signs[syncs].count
 }
 
 func (s *slot) hasLostLeader() bool {
@@ -87,8 +93,7 @@ const manyWrites = 1000
 func writeLoad(count, bytes int64) int64 { return count*20<<10 + bytes }
 
 // hasStall reports whether a leader has stood still for longer than a sync can take without being reported.
-// The delay of a heartbeat is measured from twice its interval, so the leader was away for longer still.
-func (s *slot) hasStall() bool { return s.signs[heartbeats].longest >= time.Second }
+func (s *slot) hasStall() bool { return s.signs[stalls].count > 0 }
 
 // evidenceOf describes what the slots of a period have in favor of their cause.
 func evidenceOf(cause Cause, s *slot) string {
@@ -111,7 +116,7 @@ func evidenceOf(cause Cause, s *slot) string {
 		return fmt.Sprintf("%s with %s, and no sync of more than 1 s", output.Count(int(m.count), "slow write"), output.Bytes(m.bytes))
 	case CauseProcessor:
 		if s.hasStall() {
-			return describe(s.signs[heartbeats], "late heartbeat") + ", but no sync of more than 1 s"
+			return describe(s.signs[stalls], "stall") + ", in which the leader sent no heartbeats although no sync was slow"
 		}
 		return describe(s.signs[slowSteps], "slow step") + ", in work that needs only the processor"
 	case CauseSnapshot:
@@ -130,13 +135,13 @@ func evidenceOf(cause Cause, s *slot) string {
 func restartEvidence(s *slot) string {
 	switch {
 	case s.signs[stops].isNear:
-		return s.signs[stops].member + " received a signal to stop"
+		return "etcd received a signal to stop (" + s.signs[stops].member + ")"
 	case s.signs[restarts].isNear:
-		return s.signs[restarts].member + " started again"
+		return "etcd restarted (" + s.signs[restarts].member + ")"
 	}
 	return "a peer of " + s.signs[downPeers].member + " refused connections"
 }
 
 func describe(m measure, noun string) string {
-	return fmt.Sprintf("%s, up to %s on %s", output.Count(int(max(1, m.count)), noun), output.Duration(m.longest), m.member)
+	return fmt.Sprintf("%s, up to %s (%s)", output.Count(int(max(1, m.count)), noun), output.Duration(m.longest), m.member)
 }

@@ -14,6 +14,7 @@ const (
 	calls
 	syncs
 	heartbeats
+	stalls // a leader has stood still for a second, and not in a sync
 	elections
 	restarts
 	stops

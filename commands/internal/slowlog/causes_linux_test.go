@@ -237,12 +237,14 @@ func (in *incident) partition() {
 	in.awaitMessages(m, "request stats", 4)
 }
 
-// starve gives the leader no processor for seconds, as a hypervisor or a tight limit does.
+// starve gives the leader no processor for seconds, again and again, as a hypervisor or a tight limit does.
+// A single pause would not do: if it falls into a sync, the log is the same as with a slow disk.
 func (in *incident) starve() {
 	in.start(3, "--election-timeout=4000")
 	leader := in.leader()
 	in.begin()
-	for range 2 {
+	for range 6 {
+		time.Sleep(in.between(300*time.Millisecond, 600*time.Millisecond)) // a hypervisor does not wait for a sync
 		reported := strings.Count(leader.Log(), "heartbeat on time")
 		leader.Pause()
 		time.Sleep(in.between(1500*time.Millisecond, 2500*time.Millisecond))

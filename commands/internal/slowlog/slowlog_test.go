@@ -54,7 +54,7 @@ func TestInputs(t *testing.T) {
 		code int
 		want string
 	}{
-		"the cause and its member":   {args: []string{m1, m2}, want: "1 slow sync, up to 1.5 s on m1.log"},
+		"the cause and its member":   {args: []string{m1, m2}, want: "1 slow sync, up to 1.5 s (m1.log)"},
 		"the resource":               {args: []string{m2}, want: "/registry/minions/ (nodes)"},
 		"lines of other programs":    {args: []string{m1}, want: "2 lines of m1.log (1 not understood)"},
 		"standard input":             {args: []string{"-"}, want: "Likely cause: disk."},
@@ -91,7 +91,7 @@ func TestTheReportKeepsTextAsText(t *testing.T) {
 	log := writeFile(t, dir, "m1.log", slowSync+largeRead(`/<img src=x>\\033[2J/`))
 	page := filepath.Join(dir, "slow.html")
 	for endpoint, verdict := range map[string]string{
-		etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0].Endpoint: "the cluster of m1",
+		etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0].Endpoint: "the cluster with the members m1",
 		"http://" + etcdtest.ReservePort(t):                                    "no cluster was reached",
 	} {
 		code, out, errs := clitest.Kit(t, "slowlog", log, "--report", page, "--endpoints", endpoint)
