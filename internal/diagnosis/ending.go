@@ -137,7 +137,7 @@ func (f Facts) describeEnding() string {
 	var parts []string
 	switch {
 	case f.isStoppedByKubelet():
-		parts = append(parts, fmt.Sprintf("it is told to stop after each start, last at %s UTC (signal: %s)", e.signaled.UTC().Format(time.DateTime), e.signal))
+		parts = append(parts, fmt.Sprintf("a signal stops it after each start, last at %s UTC (signal: %s)", e.signaled.UTC().Format(time.DateTime), e.signal))
 	case e.result != "" && e.exit != "" && !strings.Contains(f.failure.text, e.exit):
 		parts = append(parts, "systemd's result is "+e.result+" ("+e.exit+")")
 	case e.result != "":

@@ -17,7 +17,7 @@ func nextStep(p Period) string {
 		return "find out what else uses that member's disk, and test the disk on that node; DIR is etcd's data directory:" +
 			hint.Command("etcdkit", "disk", "check", "DIR", "--gentle")
 	case CauseRestart:
-		return "if nobody has planned the restart, run this on that member's node:" + hint.Command("etcdkit", "health")
+		return "if the restart was not planned, run this on that member's node:" + hint.Command("etcdkit", "health")
 	case CauseLargeReads:
 		advice := "make the client read less often, paginate its reads, or use a watch instead"
 		if isKubernetes(p.Range) {
