@@ -42,6 +42,8 @@ type member struct {
 	largeReads [32]largeRead // the latest ones, to recognize their traces
 	nextRead   int           // the index in largeReads that is overwritten next
 	silences   map[string]silence
+	hasRun     bool      // the log has shown a running etcd
+	hasStopped bool      // a signal has stopped the last run
 	lastBlock  time.Time // the end of the last slow sync or stall
 }
 
@@ -90,11 +92,12 @@ func (m *member) add(e Event) {
 	case Snapshot:
 		m.spread(snapshots, e, 0)
 	case Start:
-		if !e.IsFirstStart {
-			m.spread(restarts, e, settling)
-		}
+		m.addStart(e)
 	case Stop:
-		m.spread(stops, e, settling)
+		m.spreadAfter(stops, e)
+		m.hasStopped = true
+	case PeerClosed:
+		m.spreadAfter(closedPeers, e)
 	case Isolated:
 		m.spread(isolations, e, settling)
 	case PeerDown:
@@ -105,6 +108,28 @@ func (m *member) add(e Event) {
 		}
 	case Other, Join, Ready:
 	}
+	m.hasRun = m.hasRun || e.Kind != Other
+}
+
+// addStart lets a restart explain the time before it only if that time is unknown: etcd has then been down since a crash.
+func (m *member) addStart(e Event) {
+	switch {
+	case e.IsFirstStart:
+	case m.hasStopped:
+		m.spreadAfter(restarts, e)
+	default:
+		m.spread(restarts, e, settling)
+		if m.hasRun {
+			m.spread(crashes, e, settling)
+		}
+	}
+	m.hasStopped = false
+}
+
+// spreadAfter counts an event that cannot have disturbed the time before it, and marks the time after it.
+func (m *member) spreadAfter(s sign, e Event) {
+	m.count(s, e)
+	m.slots.at(e.Time.Add(settling)).signs[s].add(measure{member: m.name, isNear: true})
 }
 
 func (m *member) measureOf(e Event) measure {

@@ -57,30 +57,34 @@ func TestCauses(t *testing.T) {
 		events [][]Event
 		want   string
 	}{
-		"one slow request":              {[][]Event{at(0, 1, Event{Kind: SlowApply, Took: 150 * millisecond})}, ""},
-		"maintenance without victims":   {[][]Event{at(0, 1, Event{Kind: Defrag, Took: 3 * second})}, ""},
-		"only victims":                  {[][]Event{victims(0)}, "unknown"},
-		"large reads":                   {[][]Event{victims(0), reads(0)}, "large-reads /registry/pods/ 10.0.0.7"},
-		"large reads that waited":       {[][]Event{victims(0), reads(900 * millisecond)}, "unknown"},
-		"large reads during slow syncs": {[][]Event{sync, reads(0)}, "disk"},
-		"the queue drains":              {[][]Event{sync, victims(15 * second)}, "disk"},
-		"a sync explains no later time": {[][]Event{sync, victims(40 * second)}, "disk, unknown"},
-		"many writes":                   {[][]Event{at(0, 2000, write)}, "many-writes /app/jobs/ 10.0.0.8"},
-		"writes that waited":            {[][]Event{at(0, 100, write)}, "unknown"},
-		"a stall":                       {[][]Event{stall}, "processor"},
-		"a stall in a sync":             {[][]Event{stall, sync}, "disk"},
-		"one of three stalls in a sync": {[][]Event{slices.Concat(sync, stall, laterStall(3*second), laterStall(6*second))}, "processor"},
-		"a short stall":                 {[][]Event{at(0, 4, Event{Kind: LateHeartbeat, Took: 400 * millisecond})}, "unknown"},
-		"slow steps":                    {[][]Event{victims(0), at(0, 3, Event{Kind: Trace, Steps: Steps{Computing: 90 * millisecond}})}, "processor"},
-		"a long defragmentation":        {[][]Event{sync, at(50*second, 1, Event{Kind: Defrag, Took: time.Minute})}, "defragmentation"},
-		"a short defragmentation":       {[][]Event{sync, at(0, 1, Event{Kind: Defrag, Took: 20 * millisecond})}, "disk"},
-		"a snapshot":                    {[][]Event{victims(0), at(20*second, 1, Event{Kind: Snapshot, Took: time.Minute})}, "snapshot"},
-		"a timeout after an election":   {[][]Event{election, at(4*second, 1, Event{Kind: PeerSilent})}, "network"},
-		"a member that is cut off":      {[][]Event{at(0, 1, Event{Kind: Isolated})}, "network"},
-		"the others are down":           {[][]Event{at(0, 1, Event{Kind: Isolated}), at(0, 1, Event{Kind: PeerDown})}, "restart"},
-		"a peer that is long gone":      {[][]Event{gone, victims(0)}, "unknown"},
-		"the leader has ended":          {[][]Event{election, at(0, 1, Event{Kind: PeerDown})}, "restart"},
-		"a transfer that one has seen":  {[][]Event{election, at(0, 1, Event{Kind: Transfer, Term: 5}), election}, ""},
+		"one slow request":                           {[][]Event{at(0, 1, Event{Kind: SlowApply, Took: 150 * millisecond})}, ""},
+		"maintenance without victims":                {[][]Event{at(0, 1, Event{Kind: Defrag, Took: 3 * second})}, ""},
+		"only victims":                               {[][]Event{victims(0)}, "unknown"},
+		"large reads":                                {[][]Event{victims(0), reads(0)}, "large-reads /registry/pods/ 10.0.0.7"},
+		"large reads that waited":                    {[][]Event{victims(0), reads(900 * millisecond)}, "unknown"},
+		"large reads during slow syncs":              {[][]Event{sync, reads(0)}, "disk"},
+		"the queue drains":                           {[][]Event{sync, victims(15 * second)}, "disk"},
+		"a sync explains no later time":              {[][]Event{sync, victims(40 * second)}, "disk, unknown"},
+		"many writes":                                {[][]Event{at(0, 2000, write)}, "many-writes /app/jobs/ 10.0.0.8"},
+		"writes that waited":                         {[][]Event{at(0, 100, write)}, "unknown"},
+		"a stall":                                    {[][]Event{stall}, "processor"},
+		"a stall in a sync":                          {[][]Event{stall, sync}, "disk"},
+		"one of three stalls in a sync":              {[][]Event{slices.Concat(sync, stall, laterStall(3*second), laterStall(6*second))}, "processor"},
+		"a short stall":                              {[][]Event{at(0, 4, Event{Kind: LateHeartbeat, Took: 400 * millisecond})}, "unknown"},
+		"slow steps":                                 {[][]Event{victims(0), at(0, 3, Event{Kind: Trace, Steps: Steps{Computing: 90 * millisecond}})}, "processor"},
+		"a long defragmentation":                     {[][]Event{sync, at(50*second, 1, Event{Kind: Defrag, Took: time.Minute})}, "defragmentation"},
+		"a short defragmentation":                    {[][]Event{sync, at(0, 1, Event{Kind: Defrag, Took: 20 * millisecond})}, "disk"},
+		"a snapshot":                                 {[][]Event{victims(0), at(20*second, 1, Event{Kind: Snapshot, Took: time.Minute})}, "snapshot"},
+		"a timeout after an election":                {[][]Event{election, at(4*second, 1, Event{Kind: PeerSilent})}, "network"},
+		"a member that is cut off":                   {[][]Event{at(0, 1, Event{Kind: Isolated})}, "network"},
+		"the others are down":                        {[][]Event{at(0, 1, Event{Kind: Isolated}), at(0, 1, Event{Kind: PeerDown})}, "restart"},
+		"a peer that is long gone":                   {[][]Event{gone, victims(0)}, "unknown"},
+		"the leader has ended":                       {[][]Event{election, at(0, 1, Event{Kind: PeerDown})}, "restart"},
+		"an election after a short defragmentation":  {[][]Event{election, at(0, 1, Event{Kind: Defrag, Took: 7 * millisecond})}, "unknown"},
+		"a restart after large reads":                {[][]Event{slices.Concat(reads(0), at(5*second, 1, Event{Kind: Stop}))}, "large-reads /registry/pods/ 10.0.0.7"},
+		"a planned restart explains no earlier time": {[][]Event{slices.Concat(stall, at(15*second, 1, Event{Kind: Stop}), at(16*second, 1, Event{Kind: Start}))}, "processor"},
+		"the leader is back at once":                 {[][]Event{election, at(0, 1, Event{Kind: PeerClosed})}, "restart"},
+		"a transfer that one has seen":               {[][]Event{election, at(0, 1, Event{Kind: Transfer, Term: 5}), election}, ""},
 	} {
 		var got []string
 		for _, p := range reportOf(tc.events...).Periods {
@@ -89,6 +93,11 @@ func TestCauses(t *testing.T) {
 		if strings.Join(got, ", ") != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
+	}
+	planned := slices.Concat(at(0, 1, Event{Kind: Stop}), at(second, 1, Event{Kind: Start}))
+	killed := slices.Concat(election, at(2*second, 1, Event{Kind: Start}))
+	if got := reportOf(planned, killed).Periods[0].Evidence; !strings.Contains(got, "without a signal to stop (m2)") {
+		t.Errorf("a planned restart hides a crash: %s", got)
 	}
 	if got := reportOf(election, election, election).Totals.Elections; got != 1 {
 		t.Errorf("one election on three members counts as %d", got)

@@ -14,8 +14,8 @@ type Cause string
 const (
 	CauseDefrag     Cause = "defragmentation"
 	CauseDisk       Cause = "disk"
-	CauseRestart    Cause = "restart"
 	CauseLargeReads Cause = "large-reads"
+	CauseRestart    Cause = "restart"
 	CauseManyWrites Cause = "many-writes"
 	CauseProcessor  Cause = "processor"
 	CauseSnapshot   Cause = "snapshot"
@@ -38,10 +38,10 @@ func causeOf(s *slot, length time.Duration) Cause {
 		return CauseDefrag
 	case s.hasSlowDisk():
 		return CauseDisk
-	case s.hasRestart():
-		return CauseRestart
 	case s.hasLargeReads(scale):
 		return CauseLargeReads
+	case s.hasRestart():
+		return CauseRestart
 	case writeLoad(s.signs[writes].count, s.signs[writes].bytes) >= scale*writeLoad(manyWrites, 0):
 		return CauseManyWrites
 	case s.hasStall() || s.signs[slowSteps].count >= 3*scale:
@@ -50,6 +50,8 @@ func causeOf(s *slot, length time.Duration) Cause {
 		return CauseSnapshot
 	case s.signs[silentPeers].isNear || s.signs[isolations].isNear:
 		return CauseNetwork
+	case s.signs[closedPeers].isNear && s.hasLostLeader():
+		return CauseRestart
 	}
 	return CauseUnknown
 }
@@ -57,6 +59,9 @@ func causeOf(s *slot, length time.Duration) Cause {
 // wasBlockedByDefrag ignores a defragmentation that is too short to explain the delays.
 func (s *slot) wasBlockedByDefrag() bool {
 	delay := max(s.requests().longest, s.signs[syncs].longest, s.signs[heartbeats].longest)
+	if s.hasLostLeader() {
+		delay = max(delay, time.Second) // the default election timeout
+	}
 	return s.signs[defrags].isNear && s.signs[defrags].longest >= min(delay/2, time.Second)
 }
 
@@ -134,12 +139,16 @@ func evidenceOf(cause Cause, s *slot) string {
 
 func restartEvidence(s *slot) string {
 	switch {
+	case s.signs[crashes].isNear:
+		return "etcd restarted after it had ended without a signal to stop (" + s.signs[crashes].member + ")"
 	case s.signs[stops].isNear:
 		return "etcd received a signal to stop (" + s.signs[stops].member + ")"
 	case s.signs[restarts].isNear:
 		return "etcd restarted (" + s.signs[restarts].member + ")"
+	case s.signs[downPeers].isNear:
+		return "a peer of " + s.signs[downPeers].member + " refused connections"
 	}
-	return "a peer of " + s.signs[downPeers].member + " refused connections"
+	return "the connections to a peer broke off without a timeout, as when its process ends (" + s.signs[closedPeers].member + ")"
 }
 
 func describe(m measure, noun string) string {

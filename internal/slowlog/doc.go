@@ -14,14 +14,16 @@
 //  1. A defragmentation has run. It blocks the member, and also loads the disk.
 //  2. A sync of the WAL has taken more than a second: the disk, unless the leader has more often stood still
 //     outside a sync.
-//  3. A member has stopped or started.
-//  4. Reads with large answers have spent their time on their own work, and not waiting for the other members.
+//  3. Reads with large answers have spent their time on their own work, and not waiting for the other members.
+//  4. A member has stopped or started. Operators often restart etcd because of such reads, so this rule comes second.
 //  5. The slow writes are too many or too large to be only the usual writes that had to wait.
 //  6. A leader has stood still for so long that a sync of this length would have been reported, or steps that
 //     need only the processor were slow: the processor. etcd's own message blames the disk for every late heartbeat.
 //  7. A snapshot was sent or received for much of the slot.
 //  8. Connections to a peer have timed out, or a member has asked for votes in vain: the network. A peer that is
 //     frozen looks the same, unless its log is read, too.
+//  9. The leader was lost after connections to a peer had broken off: a restart. A network can break them too, so this
+//     rule is the last one.
 //
 // Otherwise the cause is unknown, and the report says so. That is the usual result for a disk whose syncs take
 // less than a second, and for a network that is slow without timeouts: etcd reports neither.

@@ -24,6 +24,7 @@ const (
 	PeerSilent                // a connection to a peer has timed out or is overloaded
 	Isolated                  // the member runs, but has asked for votes three times or more without finding a leader
 	PeerDown                  // a peer refuses connections
+	PeerClosed                // a connection to a peer has broken off, as when its process is killed
 )
 
 // Event is one message of etcd. Its strings share the memory of the line, so clone those that you keep.

@@ -66,6 +66,8 @@ func peerEvent(peer, cause string) Event {
 		return Event{Kind: PeerDown, Peer: peer}
 	case has("timeout"), has("Timeout"), has("timed out"), has("deadline exceeded"), has("no route to host"), has("unreachable"):
 		return Event{Kind: PeerSilent, Peer: peer}
+	case has("unexpected EOF"), has("connection reset"):
+		return Event{Kind: PeerClosed, Peer: peer}
 	}
 	return Event{} // an orderly stop closes connections, too
 }

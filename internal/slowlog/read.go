@@ -32,8 +32,10 @@ type Reader struct {
 	Visit func(Event) // is called for each message of etcd, in the order of the log
 	Lines Lines
 
-	leaders leaders
-	isRest  bool // the next line continues one that the container runtime has split
+	leaders  leaders
+	previous time.Time // of the last message
+	lead     int64     // how many more messages were newer than the one before them than were older
+	isRest   bool      // the next line continues one that the container runtime has split
 }
 
 // Read reads a log to its end. The log can be compressed with gzip, and in UTF-8 or UTF-16.
@@ -57,6 +59,12 @@ func (r *Reader) Read(ctx context.Context, log io.Reader) error {
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// IsReversed reports whether the log has its newest messages first. Its elections and restarts are then misread.
+func (r *Reader) IsReversed() bool {
+	const chance = 3 // the messages of two goroutines can overtake each other
+	return r.lead < -chance
 }
 
 // decoded returns the text of a log in UTF-8.
@@ -111,6 +119,10 @@ func (r *Reader) readLine(line string) {
 		return
 	}
 	r.Lines.Understood++
+	if !r.previous.IsZero() {
+		r.lead += int64(m.time.Compare(r.previous))
+	}
+	r.previous = m.time
 	e := eventOf(m)
 	if e.Kind == Start {
 		r.leaders.start(m.fields)

@@ -18,6 +18,7 @@ const (
 	elections
 	restarts
 	stops
+	crashes // restarts without a stop before them
 	defrags
 	snapshots
 	largeReads   // from the messages of SlowApply
@@ -26,6 +27,7 @@ const (
 	slowSteps    // steps of small requests that need only the processor
 	silentPeers
 	downPeers
+	closedPeers
 	isolations
 	signCount
 )

@@ -148,6 +148,9 @@ func (l *logs) readFiles(ctx context.Context, files []string) error {
 		} else if err != nil {
 			return err
 		}
+		if reader.IsReversed() {
+			return cli.Usage(hint.With(fmt.Errorf("%s has its newest messages first", name), "run journalctl without -r, or reverse the lines with tac"))
+		}
 		l.sources = append(l.sources, sourceOf(name, reader.Lines))
 	}
 	return l.checkUnderstood()

@@ -55,8 +55,11 @@ func run(ctx context.Context, a *app.App, f flags, files []string) error {
 	if f.hasSince {
 		var err error
 		since, err = app.ParseMoment(f.since, a.Now())
-		if err != nil {
+		if errors.Is(err, app.ErrNoZone) {
 			return cli.Usage(fmt.Errorf("--since: %w", err))
+		}
+		if err != nil { // its hint is for backups
+			return cli.Usagef("--since: %s", err.Error())
 		}
 	}
 	file, err := createReport(f.report)

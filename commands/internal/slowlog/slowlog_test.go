@@ -40,6 +40,11 @@ func TestInputs(t *testing.T) {
 	m1 := writeFile(t, dir, "m1.log", slowSync+"a line of another program\n")
 	m2 := writeFile(t, dir, "m2.log", largeRead("/registry/minions/"))
 	other := writeFile(t, dir, "other.log", "one\ntwo\n")
+	var newestFirst strings.Builder
+	for _, minute := range "654321" {
+		newestFirst.WriteString(strings.Replace(slowSync, "T10:00", "T10:0"+string(minute), 1))
+	}
+	reversed := writeFile(t, dir, "reversed.log", newestFirst.String())
 	var zipped bytes.Buffer
 	w := gzip.NewWriter(&zipped)
 	_, _ = w.Write([]byte(slowSync))
@@ -66,6 +71,7 @@ func TestInputs(t *testing.T) {
 		"one wrong file":             {args: []string{m1, other}, want: "other.log has no message of etcd"},
 		"a file that is cut off":     {args: []string{cut}, want: "cut.gz is cut off"},
 		"a missing file":             {args: []string{filepath.Join(dir, "missing")}, code: 1, want: "missing"},
+		"the newest line first":      {args: []string{reversed}, code: 2, want: "journalctl without -r"},
 		"a file twice":               {args: []string{m1, m1}, code: 2, want: "twice"},
 		"a log in place of the page": {args: []string{"--report", m1, m2}, code: 2, want: "refusing to overwrite"},
 		"a node":                     {root: pod, want: "/var/log/pods/kube-system_etcd-cp1_0a1b/etcd"},
