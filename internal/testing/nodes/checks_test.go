@@ -41,8 +41,16 @@ func (s *site) wantOneCluster(mark string) {
 	mark = s.mark()
 	for _, n := range s.nodes {
 		n.wantMark(mark)
-		n.await("etcdkit health | tee /dev/fd/2 | grep -c '3 of 3 voters alive'")
+		n.awaitRecovered()
 	}
+}
+
+// awaitRecovered waits for three voters, and logs the verdict with its warnings. The scenarios share their cluster and two
+// processors, so a warning of elections or stalls can be true.
+func (m *machine) awaitRecovered() {
+	m.t.Helper()
+	out := m.await(`out=$(etcdkit health --sample 0 --max-latency 1m); grep '3 of 3 voters alive' <<<$out; grep -A1 ^warning <<<$out || :`)
+	m.t.Logf("health on %s: %s", m.name, out)
 }
 
 // containers returns the processes of the shop, when it has so many.

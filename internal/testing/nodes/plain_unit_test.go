@@ -35,7 +35,7 @@ func TestRejoinWithAPlainUnit(t *testing.T) {
 	r.run(m1, "etcdkit node rejoin")
 	m1.run("etcdkit get mark", "saved")
 	m1.run("etcdkit member list", m1.run("cat /etc/machine-id"))
-	m1.await("etcdkit health | tee /dev/fd/2 | grep -c '3 of 3 voters alive'")
+	m1.awaitRecovered()
 
 	// The setting outlasts an upgrade of the package and a reboot.
 	m1.run("install -m 644 etcd.service /lib/systemd/system/")

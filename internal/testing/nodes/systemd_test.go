@@ -42,7 +42,7 @@ func TestRestoreUnderSystemd(t *testing.T) {
 	m3.reboot()
 	m1.await("etcdkit put marked again")
 	for _, m := range members {
-		m.await("etcdkit health | tee /dev/fd/2 | grep -c '3 of 3 voters alive'")
+		m.awaitRecovered()
 		if got := m.await("etcdkit get mark --prefix --print-value-only 2>/dev/null"); got != "saved\nagain" {
 			t.Errorf("%s has %q", m.name, got)
 		}
