@@ -22,6 +22,10 @@ const (
 
 // waiting reports a member that serves its peers, but no clients. It blames the peers only if one of them is silent.
 func (j *judge) waiting(m Member) {
+	if peer, hasMoved := m.movedPeer(); hasMoved {
+		j.find(Warning, m.Label(), KindReach, j.peerURLNext(m, peer), "%s: %s", servesNoClients, peer.failure())
+		return
+	}
 	a := m.awaited
 	if a == nil {
 		j.waitingUnasked(m)
@@ -43,9 +47,7 @@ func (j *judge) waiting(m Member) {
 		evidence = servesNoClients
 		report(Warning, ", although it is the only member; the cause is unknown", connectionsNext+"\notherwise, read its etcd log")
 	case len(a.otherScheme) > 0:
-		report(Warning, "; its member list has "+oneLine(strings.Join(a.otherScheme, ", "))+", but the other scheme is served there",
-			"give --listen-peer-urls of each member the scheme that the member list has, keep the certificates, and restart the members\n"+
-				"when the cluster has quorum, change one member at a time: first its peer URL with \"member update\", and then its settings")
+		report(Warning, "; its member list has "+oneLine(strings.Join(a.otherScheme, ", "))+", but the other scheme is served there", listedURLsNext)
 	case a.hasMoved():
 		report(Warning, "; it listens at "+a.own.url+", which is not in its member list",
 			"if the members have moved, give a majority their old addresses back: etcd changes a peer URL only with quorum\n"+

@@ -2,6 +2,7 @@ package health
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -101,17 +102,22 @@ func (p *probe) peers(ctx context.Context, doors Doors, tried map[string]error) 
 			continue
 		}
 		peer := Peer{URL: u, Answers: err == nil, refused: errors.Is(err, syscall.ECONNREFUSED)}
-		if !peer.Answers && p.Reachable {
-			peer.MovedTo = p.newPeerURL(ctx, doors, u)
+		mayRun := p.Reachable || (p.Listed && p.hangs())
+		if !peer.Answers && mayRun {
+			peer.MovedTo = p.newPeerURL(ctx, doors, u, err)
 		}
 		all = append(all, peer)
 	}
 	return all
 }
 
-// newPeerURL looks for the peer port of a member whose address has changed. A member publishes its
-// client URLs at every start, but its peer URLs stay until somebody updates them.
-func (p *probe) newPeerURL(ctx context.Context, doors Doors, old string) string {
+// newPeerURL looks for the peer port of a member whose scheme or address has changed. A member publishes its
+// client URLs at every start, but its peer URLs stay until somebody updates them. failure is the result at the old URL.
+func (p *probe) newPeerURL(ctx context.Context, doors Doors, old string, failure error) string {
+	mayBeOtherProtocol := !errors.Is(failure, syscall.ECONNREFUSED) && !isTimeout(failure)
+	if other := withOtherScheme(old); mayBeOtherProtocol && knock(ctx, doors, other) == nil {
+		return other
+	}
 	var candidates []string
 	if doors.Local.serves(p.Member) {
 		candidates = slices.Clone(doors.Local.PeerURLs)
@@ -164,27 +170,49 @@ func (j *judge) peerURLs(m Member) {
 		return
 	}
 	peer, isLocal := m.Peers[0], j.facts.local.serves(m)
-	to := peer.MovedTo
-	if to == "" {
-		to = "URL"
-	}
-	next := "if its address has changed, update it in the cluster:" + hint.Command("etcdkit", "member", "update", m.IDHex, "--peer-urls", to) +
-		"\notherwise, check its --listen-peer-urls and the firewall between the members"
-	evidence := fmt.Sprintf("its peer URL %s does not answer", peer.URL)
-	if peer.MovedTo != "" {
-		evidence += ", but " + peer.MovedTo + " does"
-	}
+	evidence := peer.failure()
+	next := j.peerURLNext(m, peer)
+	hasNewAddress := peer.MovedTo != "" && peer.MovedTo != withOtherScheme(peer.URL)
 	// Through a tunnel or from outside a container, the peer URL means something else.
 	isDirect := isLocal || (HasURL(m.ClientURLs, m.Endpoint) && peer.URL != "http://localhost:2380")
 	isDead := peer.MovedTo != "" || (peer.refused && isDirect)
 	switch {
 	case j.isCutOff(m):
 		j.find(Warning, m.Label(), KindMembers, next, "%s; the other members cannot connect to it", evidence)
-	case isDead && !m.Life().Alive, isLocal && peer.MovedTo != "":
+	case isDead && !m.Life().Alive, isLocal && hasNewAddress:
 		j.find(Warning, m.Label(), KindMembers, next, "%s", evidence)
 	case isDead && len(j.facts.Listed()) == 1:
 		j.find(Info, m.Label(), KindMembers, next, "%s; no other member could join", evidence)
 	}
+}
+
+// failure describes a peer URL that does not answer.
+func (p Peer) failure() string {
+	text := fmt.Sprintf("its peer URL %s does not answer", p.URL)
+	if p.MovedTo != "" {
+		text += ", but " + p.MovedTo + " does"
+	}
+	return text
+}
+
+// peerURLNext returns the next step for a member that does not answer at a peer URL.
+func (j *judge) peerURLNext(m Member, peer Peer) string {
+	const firewall = "check its --listen-peer-urls and the firewall between the members"
+	switch {
+	case !j.mayLackQuorum():
+		return "if its address has changed, update it in the cluster:" + updateCommand(m, cmp.Or(peer.MovedTo, "URL")) + "\notherwise, " + firewall
+	case peer.MovedTo != "":
+		return listedURLsNext
+	}
+	return firewall + "; if its address has changed, give it the old one back, because etcd changes a peer URL only with quorum"
+}
+
+// listedURLsNext is the next step without quorum, if members serve their peers at other URLs than the listed ones.
+const listedURLsNext = "on each member, give --listen-peer-urls the scheme and the address that the member list has, keep the certificates, and restart etcd\n" +
+	"when the cluster has quorum, change one member at a time: first its peer URL with \"member update\", and then its settings"
+
+func updateCommand(m Member, peerURL string) string {
+	return hint.Command("etcdkit", "member", "update", m.IDHex, "--peer-urls", peerURL)
 }
 
 // peerCerts judges whether the other members can accept the peer certificate of a member. Flags

@@ -129,15 +129,24 @@ func LostQuorum(facts Facts) (why, next string) {
 		if missing := v.Quorum() - answering - len(waiting); missing > 0 {
 			return why, action + " etcd on " + neededVoters(silent, missing) + restoreNext(facts)
 		}
-		return why, "etcd runs on " + neededVoters(waiting, len(waiting)) + ", but cannot join: " + peersNext
+		return why, "etcd runs on " + neededVoters(waiting, len(waiting)) + ", but cannot join: " + joinNext(facts, peersNext)
 	case LeaderID(facts.Members) == 0:
-		next := "check the network between the members (peer URLs), and their etcd logs"
+		next := joinNext(facts, "check the network between the members (peer URLs), and their etcd logs")
 		if len(silent) > 0 { // one more voter may be enough
 			next = action + " etcd on " + neededVoters(silent, 1) + "; if that does not help, " + next
 		}
 		return fmt.Sprintf("the cluster has no leader: %d of %d voters %s, but cannot elect one", answering, v.Voters, verb), next
 	}
 	return "", ""
+}
+
+// joinNext returns the next step for voters that run, but form no quorum: the repair of their peer URLs if that is
+// the cause, and otherwise the general one.
+func joinNext(facts Facts, general string) string {
+	if slices.ContainsFunc(facts.Members, func(m Member) bool { return !m.Learner && m.hasMovedPeer() }) {
+		return listedURLsNext
+	}
+	return general
 }
 
 // Stalled describes a cluster in which enough voters answer but too few serve reads, as during an

@@ -48,20 +48,38 @@ func (m Member) servesPeers() bool {
 	return slices.ContainsFunc(m.Peers, func(peer Peer) bool { return peer.Answers })
 }
 
+// movedPeer returns a peer URL that the member serves elsewhere, if it answers at none of its own.
+func (m Member) movedPeer() (Peer, bool) {
+	i := slices.IndexFunc(m.Peers, func(peer Peer) bool { return peer.MovedTo != "" })
+	if i < 0 || m.servesPeers() {
+		return Peer{}, false
+	}
+	return m.Peers[i], true
+}
+
+func (m Member) hasMovedPeer() bool {
+	_, hasMoved := m.movedPeer()
+	return hasMoved
+}
+
+func isTimeout(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+}
+
 // isWaiting reports whether a silent member has not joined a quorum since its start. Until then,
 // etcd serves its peers, and only listens on its client port. A paused process serves neither, and
 // a busy one returns its version on both.
 func (p *probe) isWaiting(ctx context.Context, doors Doors) bool {
 	isDirect := !p.Listed || HasURL(p.ClientURLs, p.Endpoint) || doors.Local.serves(p.Member)
-	if !p.servesPeers() || !isDirect || !p.hangs() {
+	runs := p.servesPeers() || p.hasMovedPeer()
+	if !runs || !isDirect || !p.hangs() {
 		return false
 	}
 	target := p.Endpoint
 	if i := slices.IndexFunc(p.ClientURLs, func(u string) bool { return HasURL([]string{u}, target) }); i >= 0 {
 		target = p.ClientURLs[i] // with its scheme
 	}
-	err := knock(ctx, doors, target)
-	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+	return isTimeout(knock(ctx, doors, target))
 }
 
 // examineWait finds out whom a silent member waits for.
@@ -74,7 +92,7 @@ func (p *probe) examineWait(ctx context.Context, doors Doors, opts Options) {
 		p.Peers = append(p.Peers, p.findPeerPort(ctx, doors)...)
 		p.Waiting = p.isWaiting(ctx, doors)
 	}
-	if !p.Waiting {
+	if !p.Waiting || p.hasMovedPeer() { // that is the cause
 		return
 	}
 	at := p.Peers[slices.IndexFunc(p.Peers, func(peer Peer) bool { return peer.Answers })].URL

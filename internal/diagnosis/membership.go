@@ -58,8 +58,12 @@ func (f Facts) changedScheme() []health.Problem {
 	if !f.HasPeers { // nobody uses the URL
 		severity = health.Info
 	}
-	next := "while the cluster has quorum, and all members have peer certificates, update the member list:" +
-		hint.Command("etcdkit", "member", "update", f.Member.IDHex, "--peer-urls", served)
+	next := "etcd changes a peer URL only with quorum, so put " + shown(stored.Scheme) + " back in --listen-peer-urls" + inSettings(f.Node) +
+		", keep the certificates, and restart the member"
+	if f.HasQuorum {
+		next = "if all members have peer certificates, update the member list:" +
+			hint.Command("etcdkit", "member", "update", f.Member.IDHex, "--peer-urls", served)
+	}
 	return find(severity, next, "it listens for its peers with %s, but the member list has %s", shown(listeners[0].Scheme), shown(stored.String()))
 }
 

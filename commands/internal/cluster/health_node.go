@@ -68,6 +68,7 @@ func knownOf(a *app.App, report health.Report, opts healthOptions) (known diagno
 	node := a.Global.Found
 	conn, _ := a.Connection() // the check has used it
 	known = diagnosis.Known{Now: a.Now(), CertExpiry: opts.Limits.CertExpiry, CAFile: conn.TLS.CACert, HasPeers: len(report.Members) > 1}
+	known.HasQuorum = health.ReadsServed(report.Facts)
 	for _, m := range report.Members {
 		for _, c := range m.Certs {
 			known.Presented = append(known.Presented, diagnosis.Certificate{Subject: c.Subject, Issuer: c.Issuer, NotAfter: c.NotAfter})
