@@ -20,6 +20,7 @@ const (
 	reusedAddress          // nothing
 	knownCluster           // it has a member name or an ID that this node has known, or lists this node
 	leftBehind             // it lists this node, whose own member list names nobody else
+	twin                   // like the cluster of this node, it has begun with etcd's defaults
 )
 
 // A formerPeer answers at an address that is not in the member list.
@@ -57,7 +58,8 @@ func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberList
 	for _, s := range askPeers(ctx, doors, urls) {
 		r := relate(s, list, past, own)
 		isKnownPeer := slices.Contains(past.PeerURLs, s.url) // any host can connect to the peer port
-		if r == leftBehind || (r != sameCluster && isKnownPeer) {
+		concernsThisNode := r == leftBehind || r == twin
+		if concernsThisNode || (r != sameCluster && isKnownPeer) {
 			cluster := list.Header.GetClusterId()
 			found = append(found, formerPeer{sighting: s, relation: r, precedesRestore: past.Restored == cluster && s.Cluster != cluster})
 		}
@@ -85,6 +87,8 @@ func relate(s sighting, list *clientv3.MemberListResponse, past distro.Past, own
 		return sameCluster
 	case isAloneOnlyHere && s.lists(own):
 		return leftBehind
+	case s.isTwinOf(list.Members):
+		return twin
 	case s.Cluster == list.Header.GetClusterId() && sharesMember:
 		return sameCluster
 	case past.Recognizes(s.Roster, own):
@@ -98,6 +102,7 @@ func (j *judge) formerPeers() {
 	for _, s := range j.facts.former {
 		cluster := s.describe(j.facts.Cluster.ID) + j.revisionsBeside(s)
 		switch s.relation {
+		case twin: // see ownCluster
 		case leftBehind:
 			j.find(Critical, "", KindMembers, j.chooseNext(), "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, cluster)
 		case knownCluster:

@@ -85,6 +85,7 @@ func Judge(facts Facts, opts Options) Report {
 	j.facts.Gaps = slices.Clone(facts.Gaps)
 	j.sameCluster()
 	j.formerPeers()
+	j.ownCluster()
 	if why, next := LostQuorum(facts); why != "" {
 		j.lost = true
 		j.find(Critical, "", KindQuorum, next, "%s", why)

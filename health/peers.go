@@ -169,12 +169,15 @@ func (j *judge) peerURLs(m Member) {
 	if !m.Listed || !m.Reachable || len(m.Peers) == 0 || m.servesPeers() {
 		return
 	}
+	if j.facts.whyAlone(m) != "" { // an update on each node would only hide that
+		return
+	}
 	peer, isLocal := m.Peers[0], j.facts.local.serves(m)
 	evidence := peer.failure()
 	next := j.peerURLNext(m, peer)
 	hasNewAddress := peer.MovedTo != "" && peer.MovedTo != withOtherScheme(peer.URL)
 	// Through a tunnel or from outside a container, the peer URL means something else.
-	isDirect := isLocal || (HasURL(m.ClientURLs, m.Endpoint) && peer.URL != "http://localhost:2380")
+	isDirect := isLocal || (HasURL(m.ClientURLs, m.Endpoint) && peer.URL != defaultPeerURL)
 	isDead := peer.MovedTo != "" || (peer.refused && isDirect)
 	switch {
 	case j.isCutOff(m):

@@ -16,22 +16,7 @@ func (f Facts) membership() []health.Problem {
 	if !f.Member.Listed || f.Node.EtcdFlags == nil {
 		return nil
 	}
-	return slices.Concat(f.startedWithDefaults(), f.changedScheme(), f.peerPortForClients())
-}
-
-// startedWithDefaults reports a member that was configured for a cluster only after its first start.
-func (f Facts) startedWithDefaults() []health.Problem {
-	const defaultPeerURL = "http://localhost:2380"
-	isAloneByDefault := !f.HasPeers && slices.Equal(f.Member.PeerURLs, []string{defaultPeerURL})
-	peers := f.Node.ConfiguredPeers()
-	isMeantForCluster := len(peers) > 0 && !strings.Contains(f.Node.InitialCluster, defaultPeerURL)
-	if !isAloneByDefault || !isMeantForCluster {
-		return nil
-	}
-	return find(health.Warning,
-		"check the other nodes, which may each run a cluster of their own; keep the one with the right data, and add the others to it with empty data directories",
-		"this etcd is a cluster of its own: it first started with the default peer URL %s, so it ignores --initial-cluster, which names %s",
-		defaultPeerURL, shown(strings.Join(peers, ", ")))
+	return slices.Concat(f.changedScheme(), f.peerPortForClients())
 }
 
 // changedScheme reports a member that serves its peers at the stored port, but only with the other scheme.
@@ -47,7 +32,8 @@ func (f Facts) changedScheme() []health.Problem {
 		return nil
 	}
 	stored, err := url.Parse(f.Member.PeerURLs[0])
-	if err != nil {
+	isClusterOfItsOwn := !f.HasPeers && isLoopback(f.Member.PeerURLs[0]) && len(f.Node.ConfiguredPeers()) > 0 // package health has the steps
+	if err != nil || isClusterOfItsOwn {
 		return nil
 	}
 	listeners = slices.DeleteFunc(listeners, func(l *url.URL) bool { return l.Port() == "" || l.Port() != stored.Port() })

@@ -1,0 +1,60 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+)
+
+func TestAClusterOfItsOwn(t *testing.T) {
+	t.Parallel()
+	const (
+		byDefault       = 0x8e9e05c52164694d
+		local, atA, atB = "http://localhost:2380", "http://a:2380", "http://b:2380"
+	)
+	for name, tc := range map[string]struct {
+		id             uint64
+		stored, listed string // the peer URL of that ID here, and according to the etcd at b, which is silent without one
+		want           string // in the next step of the only problem; "" for no problem
+	}{
+		"the default peer URL":             {byDefault, local, "", "only on the chosen node, correct the peer URL:\n  etcdkit member update"},
+		"updated on each node":             {byDefault, atA, atB, "choose the ONE node"},
+		"updated only here":                {byDefault, atA, local, "choose the ONE node"},
+		"shrunk to this member":            {byDefault, atA, "", ""},
+		"restored as one member":           {5, atA, "", ""},
+		"b is another address of this one": {byDefault, atA, atA, ""},
+	} {
+		f := sound()
+		f.Cluster.Voters = 1
+		f.Members = f.Members[:1]
+		m := &f.Members[0]
+		m.ID = tc.id
+		m.Status.LeaderID = tc.id
+		m.PeerURLs = []string{tc.stored}
+		node := distro.Node{PeerURLs: []string{atA}, InitialCluster: "a=" + atA + ",b=" + atB}
+		f.local = Local{Endpoint: m.Endpoint, PeerURLs: node.PeerURLs, Node: node}
+		gatherPeers(t, &f, atA)
+		if tc.listed != "" {
+			s := sighting{url: atB}
+			s.Cluster = 7
+			s.Members = []etcd.RosterMember{{ID: tc.id, PeerURLs: []string{tc.listed}}}
+			list := &clientv3.MemberListResponse{Header: &pb.ResponseHeader{ClusterId: 7}, Members: []*pb.Member{{ID: tc.id, PeerURLs: m.PeerURLs}}}
+			if r := relate(s, list, distro.Past{}, node.PeerURLs); r != sameCluster {
+				f.former = []formerPeer{{sighting: s, relation: r}}
+			}
+		}
+		got := Judge(f, Options{}).Problems
+		switch {
+		case tc.want == "" && len(got) == 0:
+		case tc.want == "", len(got) != 1:
+			t.Errorf("%s: got %+v", name, got)
+		case !strings.Contains(got[0].Evidence, "a cluster of its own"), !strings.Contains(got[0].Next, tc.want):
+			t.Errorf("%s: got %+v, want %q", name, got, tc.want)
+		}
+	}
+}
