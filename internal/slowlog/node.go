@@ -1,11 +1,13 @@
 package slowlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"os/exec"
 	"path"
 	"slices"
@@ -129,10 +131,27 @@ func (r *Reader) readJournal(ctx context.Context, unit string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+	before := r.Lines
 	readErr := r.Read(ctx, out)
 	_ = out.Close() // this ends a journalctl that has more to write
-	if err := cmd.Wait(); err != nil && readErr == nil {
+	err = cmd.Wait()
+	switch {
+	case readErr != nil:
+		return readErr
+	case r.Lines == before && isJournalHidden(ctx):
+		return cmp.Or(context.Cause(ctx), fs.ErrPermission)
+	case err != nil:
 		return fmt.Errorf("journalctl: %w: %s", err, strings.TrimSpace(complaint.String()))
 	}
-	return readErr
+	return nil
+}
+
+// isJournalHidden reports whether this user sees no message of the system at all. journalctl shows a user only
+// the files that it can open, so a unit without messages looks the same as a lack of permission.
+func isJournalHidden(ctx context.Context) bool {
+	if os.Geteuid() <= 0 {
+		return false
+	}
+	last, _ := exec.CommandContext(ctx, "journalctl", "--system", "--lines", "1", "--quiet", "--no-pager").Output() // it fails if it can open no file
+	return len(last) == 0
 }
