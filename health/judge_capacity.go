@@ -31,7 +31,7 @@ func (j *judge) openFiles(m Member) {
 		m.Metrics.OpenFiles, m.Metrics.OpenFilesLimit, forClients)
 }
 
-// fewestTrips is the number of measured round trips that a median needs. etcd adds two every 30 seconds.
+// fewestTrips is the number of measured round trips that a judgement needs. etcd adds two every 30 seconds.
 const fewestTrips = 6
 
 // raftTimers are the settings of etcd that must fit the network.
@@ -92,24 +92,43 @@ func (j *judge) roundTrips() {
 	}
 	const next = "check the network between the two; if they are that far apart, set --heartbeat-interval of all members " +
 		"to about the round trip, and --election-timeout to ten times that"
-	j.find(severity, from, kindNetwork, next, "round trips to %s take about %s, too long for %s heartbeat interval of %s and election timeout of %s",
+	j.find(severity, from, kindNetwork, next, "round trips to %s take at least %s, too long for %s heartbeat interval of %s and election timeout of %s",
 		to, output.Seconds(longest), whose, output.Duration(timers.heartbeat), output.Duration(timers.election))
 }
 
-// lastingTrip returns the usual round trip between two members in seconds, as far as this check confirms it, or 0.
+// lastingTrip returns how many seconds a round trip between two members takes at least, or 0.
 //
-// etcd's own measurements cover the time since its start, and an outage raises them for minutes. A linearizable read
-// through a follower needs a round trip to the leader. So if the reads through both members are fast now, their
-// long round trips are over.
+// Distance delays every message, in both directions. So all evidence must agree: the measurements of each of the two
+// that has metrics, and the reads of this check. A linearizable read through a follower needs a round trip to the
+// leader, so if the reads through both members are fast now, their long round trips are over.
 func lastingTrip(m, peer Member) float64 {
 	if m.Metrics == nil {
 		return 0
 	}
-	trips := m.Metrics.Last.histogram(metricPeerRTT, strconv.FormatUint(peer.ID, 16))
+	trip := min(m.Metrics.shortTrip(peer.ID), max(m.Reads.fastest(), peer.Reads.fastest()))
+	if peer.Metrics != nil {
+		trip = min(trip, peer.Metrics.shortTrip(m.ID))
+	}
+	return trip
+}
+
+// shortTrip returns the seconds that more than nine tenths of the measurements to a peer exceed, or 0.
+//
+// etcd does not record single round trips, but a moving average of HTTP requests. That includes the waits of both
+// processes for a processor, and one slow request raises it for a minute. While the peer is down, etcd records the
+// last average again, six times as often. All this only adds time, so the short measurements are closest to the network.
+// The result is the lower bound of their bucket, because each bucket is as wide as all before it.
+func (m *Metrics) shortTrip(peer uint64) (seconds float64) {
+	trips := m.Last.histogram(metricPeerRTT, strconv.FormatUint(peer, 16))
 	if trips.GetSampleCount() < fewestTrips {
 		return 0
 	}
-	return min(median(trips), max(m.Reads.fastest(), peer.Reads.fastest()))
+	for bound, within := range cumulative(trips) {
+		if 10*within < trips.GetSampleCount() {
+			seconds = max(seconds, bound)
+		}
+	}
+	return seconds
 }
 
 // fastest returns the seconds of the fastest read, or 0.

@@ -58,6 +58,21 @@ M_count{To="2"} %[1]d
 		"a timer is a variable":      {change: far(20, 0.3, distro.Settings{"election-timeout": "${TIMEOUT}"}), want: Healthy, checks: network},
 		"the network has recovered":  {change: far(20, 0.002, distro.Settings{}), want: Healthy},
 		"too few measurements":       {change: far(2, 0.3, distro.Settings{}), want: Healthy},
+		"a third of the measurements are short": {
+			change: func(f *Facts) {
+				far(20, 0.3, distro.Settings{})(f)
+				f.Members[0].Metrics.Last.histogram(metricPeerRTT, "2").Bucket[0].CumulativeCount = new(uint64(7))
+			},
+			want: Healthy,
+		},
+		"the other member has no such measurements": {
+			change: func(f *Facts) {
+				withPage(t, f, "process_open_fds 1\n")
+				f.Members[1].Metrics = f.Members[0].Metrics
+				far(20, 0.3, distro.Settings{})(f)
+			},
+			want: Healthy,
+		},
 		"the settings are those of another cluster": {
 			change: func(f *Facts) {
 				far(20, 0.3, distro.Settings{})(f)
