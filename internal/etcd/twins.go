@@ -41,7 +41,8 @@ func (twins Twins) Err() error {
 	}
 	return hint.With(fmt.Errorf("%w: they have the same IDs, but different members: %s", ErrTwoClusters, strings.Join(lists, "; ")),
 		"each etcd has begun a cluster of its own, as when a package starts it before it is configured; pass only one endpoint with --endpoints\n"+
-			"to make one cluster of them, keep the one with the right data, and add the others to it with empty data directories")
+			"to make one cluster of them, keep the one with the right data, and add the others to it with empty data directories; see:%s",
+		hint.Topic("troubleshooting"))
 }
 
 // memberView is the member list according to one member. The zero value is a missing answer.
@@ -103,7 +104,11 @@ func viewsAt(ctx context.Context, endpoints []string, list Lister) map[string]me
 func viewOf(resp *clientv3.MemberListResponse) memberView {
 	var members []string
 	for _, m := range resp.Members {
-		members = append(members, fmt.Sprintf("%q (%s)", m.GetName(), strings.Join(m.GetClientURLs(), ",")))
+		text := fmt.Sprintf("%q (%s)", m.GetName(), strings.Join(m.GetClientURLs(), ","))
+		if m.GetName() == "" && len(m.GetClientURLs()) == 0 {
+			text = fmt.Sprintf("an unstarted member (%s)", strings.Join(m.GetPeerURLs(), ","))
+		}
+		members = append(members, text)
 	}
 	slices.Sort(members)
 	return memberView{resp.Header.GetClusterId(), resp.Header.GetMemberId(), strings.Join(members, ", ")}

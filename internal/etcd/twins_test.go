@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 func TestFindTwins(t *testing.T) {
@@ -57,5 +58,16 @@ func TestFindTwins(t *testing.T) {
 		if !slices.Equal(got, tc.want) || errors.Is(twins.Err(), etcd.ErrTwoClusters) != (tc.want != nil) {
 			t.Errorf("%s: got %q and %v, want %q", name, got, twins.Err(), tc.want)
 		}
+	}
+}
+
+func TestTwinsNameAnUnstartedMemberAndTheSteps(t *testing.T) {
+	t.Parallel()
+	err := etcd.FindTwins(t.Context(), []string{"a", "b"}, func(_ context.Context, endpoint string) (*clientv3.MemberListResponse, error) {
+		members := []*pb.Member{{Name: endpoint}, {PeerURLs: []string{"http://c:2380"}}}
+		return &clientv3.MemberListResponse{Header: &pb.ResponseHeader{MemberId: 1}, Members: members}, nil
+	}).Err()
+	if !strings.Contains(err.Error(), "an unstarted member (http://c:2380)") || !strings.Contains(hint.Of(err), "etcdkit help troubleshooting") {
+		t.Errorf("got %q and %q", err, hint.Of(err))
 	}
 }

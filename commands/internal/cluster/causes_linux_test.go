@@ -33,6 +33,7 @@ func TestClustersWithTheSameIDsAreSeparate(t *testing.T) {
 		for _, command := range []string{lenient, "put key both", "get key", "snapshot save /s.db", "defrag-all --all"} {
 			n.await(2, command+both, "the same IDs", `10.0.0.2:2379 lists "n2"`)
 		}
+		n.await(2, lenient+both, " leader ", "!follower", "! ok ")
 		n.want(0, "get key --print-value-only --endpoints 10.0.0.1:2379,10.0.0.1:3379", "1", "!both")
 		n.await(0, lenient+" --endpoints 10.0.0.1:2379,10.0.0.1:3379", "HEALTHY: ", "1 of 1")
 
@@ -42,6 +43,7 @@ func TestClustersWithTheSameIDsAreSeparate(t *testing.T) {
 
 		// These are the steps of troubleshooting.md.
 		n.want(0, "member update n1 --yes --peer-urls http://10.0.0.1:2380")
+		n.await(0, lenient, "DEGRADED", "a cluster of its own", "another etcd with the same IDs", "!member update")
 		n.kill(last)
 		n.must(os.Rename("/tmp/2/member", "/tmp/old"))
 		n.await(0, "member add n2 --peer-urls http://10.0.0.2:2380")
@@ -122,6 +124,14 @@ func TestLongThePeersChangeFromHTTPToHTTPS(t *testing.T) {
 		n.await(0, lenient, "HEALTHY: ", "3 of 3")
 		restart(1, "https")
 		n.await(0, lenient, "DEGRADED", "with https, but the member list has http://10.0.0.1:2380", "--peer-urls https://10.0.0.1:2380")
+		n.kill(servers[3]) // otherwise n2 could join through it
+		delete(servers, 3)
+		restart(2, "https")
+		restart(3, "https")
+		n.await(3, lenient, "quorum is lost", "etcd runs on n2 and n3", "that the member list has", "!--peer-urls", "!resume")
+
+		restartAll("http")
+		n.await(0, lenient, "HEALTHY: ", "3 of 3")
 		for i := 1; i <= 3; i++ {
 			n.await(0, fmt.Sprintf("member update n%d --yes --peer-urls https://10.0.0.%[1]d:2380", i))
 			restart(i, "https")

@@ -207,7 +207,7 @@ func worstOf(r health.Report, m health.Member) string {
 		}
 	}
 	switch {
-	case m.Status == nil:
+	case m.Status == nil, r.Verdict == health.Unknown && r.Cluster.Voters == 0:
 		return "unknown"
 	case !m.Learner && isLost(r):
 		return string(health.Critical)
@@ -238,6 +238,8 @@ func role(r health.Report, m health.Member) string {
 		return "leader"
 	case m.Status == nil: // it refused to return it
 		return "unknown"
+	case !m.Listed && m.Status.LeaderID == m.ID: // as for the endpoints of separate clusters
+		return "leader"
 	default:
 		return "follower"
 	}
