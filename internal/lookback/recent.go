@@ -31,11 +31,23 @@ type Recent struct {
 	podRestarts int
 }
 
-// ReadRecent reads the messages of the etcd of the node below root. It gives up after a second, which is enough for
-// hundreds of megabytes.
+// StartRecent runs ReadRecent beside a check, until ctx ends. The result waits for it for at most another second, which
+// is enough for hundreds of megabytes on an idle machine.
+func StartRecent(ctx context.Context, root fs.FS, n distro.Node, now time.Time) (result func() Recent) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan Recent, 1)
+	go func() {
+		defer cancel()
+		done <- ReadRecent(ctx, root, n, now)
+	}()
+	return func() Recent {
+		defer time.AfterFunc(time.Second, cancel).Stop()
+		return <-done
+	}
+}
+
+// ReadRecent reads the messages of the etcd of the node below root.
 func ReadRecent(ctx context.Context, root fs.FS, n distro.Node, now time.Time) Recent {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
 	var r Recent
 	reader := slowlog.Reader{Since: now.Add(-window), Visit: r.add}
 	source, err := reader.ReadNode(ctx, root, n)

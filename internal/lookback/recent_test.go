@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -93,11 +94,32 @@ func TestOnlyTheLast15MinutesAreRead(t *testing.T) {
 		text += fmt.Sprintf(`{"level":"warn","ts":%q,"msg":"slow fdatasync","took":"2s"}`+"\n", noon.Add(-minutes*time.Minute).Format(time.RFC3339))
 	}
 	root := fstest.MapFS{"etcd.log": {Data: []byte(text), ModTime: noon}}
-	var r Recent
-	for again := true; again; again = r.Unread != "" { // a busy machine can exceed the time limit
-		r = ReadRecent(t.Context(), root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
-	}
+	r := ReadRecent(t.Context(), root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
 	wantProblems(t, r.Problems("m1", noon), "info m1: etcd has stalled once in the last 15 minutes, most recently 14 min ago, for up to 2 s")
+}
+
+// slowDisk takes its time to open etcd.log.
+type slowDisk struct{ fstest.MapFS }
+
+func (d slowDisk) Open(name string) (fs.File, error) {
+	if name == "etcd.log" {
+		time.Sleep(1500 * time.Millisecond)
+	}
+	return d.MapFS.Open(name)
+}
+
+func TestTheReadHasTheTimeOfTheCheckAndASecond(t *testing.T) {
+	t.Parallel()
+	for check, want := range map[time.Duration]string{time.Second: "", 0: "reading /etcd.log has taken too long"} {
+		synctest.Test(t, func(t *testing.T) {
+			root := slowDisk{fstest.MapFS{"etcd.log": {ModTime: noon}}}
+			result := StartRecent(t.Context(), root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
+			time.Sleep(check)
+			if got := result().Unread; got != want {
+				t.Errorf("after a check of %v: got %q, want %q", check, got, want)
+			}
+		})
+	}
 }
 
 type forbidden struct{}

@@ -19,7 +19,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/lookback"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -237,7 +236,9 @@ func checkFromNode(ctx context.Context, a *app.App, doors health.Doors, endpoint
 func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts healthOptions) (health.Report, error) {
 	answered := a.Waiting(opts.Sample+2*time.Second, "all members to answer")
 	defer answered()
-	before := lookback.ReadProcess(a.Global.NodeRoot(), a.Global.Found)
+	reading, stopReading := context.WithCancel(ctx)
+	defer stopReading()
+	before := beginLookBack(reading, a, opts)
 	report, err := checkFromNode(ctx, a, doors, endpoints, opts.Options)
 	answered()
 	if ctx.Err() != nil {
@@ -254,7 +255,7 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 		err = a.AdviseCertificates(err)
 	}
 	err = askNode(ctx, a, &report, opts, err)
-	err = lookBack(ctx, a, &report, opts, before, err)
+	err = lookBack(a, &report, opts, before, err)
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		if upgradeErr := opts.upgrade.judge(ctx, a, &report); upgradeErr != nil {
 			err = upgradeErr

@@ -8,7 +8,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/lookback"
 )
@@ -16,19 +15,34 @@ import (
 // judgesOnlyPresent reports whether the caller decides about a next step, which must not be held up by trouble that is over.
 func (o healthOptions) judgesOnlyPresent() bool { return o.wait > 0 || o.upgrade.to != "" }
 
-// lookBack adds the findings of package lookback to a report, and returns the new verdict. before is the process of
-// this node's etcd at the beginning of the check.
-func lookBack(ctx context.Context, a *app.App, report *health.Report, opts healthOptions, before lookback.Process, verdict error) error {
+// nodeEvidence is what lookBack needs from the beginning of a check.
+type nodeEvidence struct {
+	process lookback.Process
+	recent  func() lookback.Recent // nil if the messages of this node's etcd do not count
+}
+
+// beginLookBack reads the process of this node's etcd, and starts to read its messages, until ctx ends.
+func beginLookBack(ctx context.Context, a *app.App, opts healthOptions) nodeEvidence {
+	root, node := a.Global.NodeRoot(), a.Global.Found
+	evidence := nodeEvidence{process: lookback.ReadProcess(root, node)}
+	if node.LocalURL != "" && !opts.judgesOnlyPresent() {
+		evidence.recent = lookback.StartRecent(ctx, root, node, a.Now())
+	}
+	return evidence
+}
+
+// lookBack adds the findings of package lookback to a report, and returns the new verdict.
+func lookBack(a *app.App, report *health.Report, opts healthOptions, before nodeEvidence, verdict error) error {
 	known, own := knownOf(a, *report, opts)
 	var found []health.Problem
 	var after lookback.Process
 	if own != "" {
 		after = lookback.ReadProcess(a.Global.NodeRoot(), known.Node)
-		found = lookback.Limits(own, before, after)
+		found = lookback.Limits(own, before.process, after)
 	}
 	if !opts.judgesOnlyPresent() {
-		if known.State == diagnosis.Answers { // otherwise askNode has explained its silence
-			found = append(found, recentTrouble(ctx, a, report, known.Node, own)...)
+		if known.State == diagnosis.Answers && before.recent != nil { // otherwise askNode has explained its silence
+			found = append(found, recentTrouble(a, report, before.recent(), own)...)
 		}
 		found = slices.Concat(found, lookback.Throttled(own, after), lookback.Counters(*report))
 	}
@@ -52,8 +66,7 @@ func lookBack(ctx context.Context, a *app.App, report *health.Report, opts healt
 }
 
 // recentTrouble returns what the messages of this node's etcd show. If they cannot be read, it adds a gap to the report.
-func recentTrouble(ctx context.Context, a *app.App, report *health.Report, node distro.Node, own string) []health.Problem {
-	recent := lookback.ReadRecent(ctx, a.Global.NodeRoot(), node, a.Now())
+func recentTrouble(a *app.App, report *health.Report, recent lookback.Recent, own string) []health.Problem {
 	if recent.Unread != "" {
 		report.Gaps = append(report.Gaps, health.Gap{Member: own, Check: lookback.KindHistory, Reason: recent.Unread})
 	}
