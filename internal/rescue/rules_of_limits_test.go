@@ -20,7 +20,7 @@ func TestAFreeLeafOfABackupRemovesNoKey(t *testing.T) {
 	backup := fileWith(t, withRightSum(s.files.withFreePages(s.files.file(s.db), old)))
 	s.create("/7", "/8", "/9", "/10", "/11", "/12", "/13")
 	dir := withoutWAL(s.directory(withLostRoot(s.files.file(s.db))))
-	if o := s.rescuesExactly(rescue.Partial, dir, backup); o.keys["/10"] == nil {
+	if o := s.salvages(dir, backup); o.keys["/10"] == nil {
 		t.Errorf("/10 is missing: %s", o)
 	}
 }
@@ -42,7 +42,7 @@ func TestABackupShowsThatOneLostEntryHasDeletedManyKeys(t *testing.T) {
 	backup := s.files.backup(s.db)
 	s.loseEntry()
 	s.create("/later")
-	if o := s.rescuesExactly(rescue.Partial, s.directory(outdated), backup); o.keys["/deleted/old"] != nil {
+	if o := s.salvages(s.directory(outdated), backup); o.keys["/deleted/old"] != nil {
 		t.Errorf("/deleted/old is back: %s", o)
 	}
 }
@@ -61,7 +61,7 @@ func TestFalseAnchorsDisproveNoRecordOfABackup(t *testing.T) {
 	backup := s.files.backup(s.db)
 	s.loseEntry()
 	s.create("/later")
-	if o := s.rescuesExactly(rescue.Partial, s.directory(nil), backup); o.keys["/between"] == nil {
+	if o := s.salvages(s.directory(nil), backup); o.keys["/between"] == nil {
 		t.Errorf("/between is missing: %s", o)
 	}
 }
@@ -85,7 +85,7 @@ func TestRepeatedValuesDisproveNoRecord(t *testing.T) {
 		}
 		s.loseEntry()
 		s.create("/later")
-		if o := s.rescuesExactly(rescue.Partial, s.directory(file)); o.keys["/between"] == nil {
+		if o := s.salvages(s.directory(file)); o.keys["/between"] == nil {
 			t.Errorf("/between is missing: %s", o)
 		}
 	}

@@ -145,12 +145,12 @@ func (s *sketch) withFreeRoot(file []byte, free tables) []byte {
 	return file
 }
 
-// rescuesExactly requires a result. It prefers the newest writes, so a backup does not prevent a partial one.
-func (s *sketch) rescuesExactly(want rescue.Result, paths ...string) outcome {
+// salvages requires a partial result. It prefers the newest writes, so a backup does not prevent that.
+func (s *sketch) salvages(paths ...string) outcome {
 	s.t.Helper()
 	o := judge{t: s.t}.run(rescue.Options{Newest: true}, paths...)
-	if o.Result != want || len(o.Unused) > 0 {
-		s.t.Errorf("want %s from all sources: %s", want, o)
+	if o.Result != rescue.Partial || len(o.Unused) > 0 {
+		s.t.Errorf("want a partial result from all sources: %s", o)
 	}
 	return o
 }

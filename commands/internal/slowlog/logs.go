@@ -160,7 +160,7 @@ func (l *logs) readFile(ctx context.Context, reader *slowlog.Reader, name string
 	if name == standardInput {
 		return reader.Read(ctx, l.app.Input())
 	}
-	file, err := os.Open(name) //nolint:gosec // the user names the file, which can be the pipe of <(kubectl logs)
+	file, err := os.Open(name) //nolint:gosec,forbidigo // the user names the file, which can be the pipe of <(kubectl logs)
 	if err != nil {
 		return err
 	}
