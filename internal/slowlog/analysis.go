@@ -42,9 +42,10 @@ type member struct {
 	largeReads [32]largeRead // the latest ones, to recognize their traces
 	nextRead   int           // the index in largeReads that is overwritten next
 	silences   map[string]silence
-	hasRun     bool      // the log has shown a running etcd
-	hasStopped bool      // a signal has stopped the last run
-	lastBlock  time.Time // the end of the last slow sync or stall
+	awake      [2]time.Time // of the last two messages that are more than awakeMargin apart
+	hasRun     bool         // the log has shown a running etcd
+	hasStopped bool         // a signal has stopped the last run
+	lastBlock  time.Time    // the end of the last slow sync or stall
 }
 
 type largeRead struct {
@@ -85,8 +86,7 @@ func (m *member) add(e Event) {
 	case Election, Transfer:
 		m.addLeader(e)
 	case SlowSync:
-		m.spread(syncs, e, time.Second)
-		m.lastBlock = e.Time
+		m.addSync(e)
 	case Defrag:
 		m.spread(defrags, e, time.Second)
 	case Snapshot:
@@ -107,6 +107,9 @@ func (m *member) add(e Event) {
 			m.spread(silentPeers, e, settling)
 		}
 	case Other, Join, Ready:
+	}
+	if e.Time.Sub(m.awake[1]) > awakeMargin {
+		m.awake = [2]time.Time{m.awake[1], e.Time}
 	}
 	m.hasRun = m.hasRun || e.Kind != Other
 }
@@ -149,12 +152,27 @@ func (m *member) spread(s sign, e Event, margin time.Duration) {
 	m.slots.at(end).signs[s].add(mark)
 }
 
+// awakeMargin is how close to the ends of a sync a paused process can log. The sync itself takes some time, too.
+const awakeMargin = 300 * time.Millisecond
+
+func (m *member) addSync(e Event) {
+	m.spread(syncs, e, time.Second)
+	m.lastBlock = e.Time
+	isDuringSync := func(t time.Time) bool {
+		beforeEnd := e.Time.Sub(t)
+		return awakeMargin < beforeEnd && beforeEnd < e.Took-awakeMargin
+	}
+	if slices.ContainsFunc(m.awake[:], isDuringSync) {
+		m.spread(awakeSyncs, e, settling)
+	}
+}
+
 // addHeartbeat also counts a stall, unless a slow sync explains the delay, or the heartbeat to another peer has shown it.
 // The delay of a heartbeat is measured from twice its interval, so the leader was away for longer still.
 func (m *member) addHeartbeat(e Event) {
 	m.count(heartbeats, e)
 	if e.Took >= time.Second && e.Time.Sub(m.lastBlock) > e.Took {
-		m.count(stalls, e)
+		m.spread(stalls, Event{Time: e.Time, Took: e.Took}, settling)
 		m.lastBlock = e.Time
 	}
 }

@@ -69,6 +69,8 @@ func TestCauses(t *testing.T) {
 		"writes that waited":                         {[][]Event{at(0, 100, write)}, "unknown"},
 		"a stall":                                    {[][]Event{stall}, "processor"},
 		"a stall in a sync":                          {[][]Event{stall, sync}, "disk"},
+		"two of three stalls in a sync":              {[][]Event{slices.Concat(sync, stall, at(3*second, 1, sync[0]), laterStall(3*second), laterStall(6*second))}, "processor"},
+		"a stall after a sync during which etcd ran": {[][]Event{slices.Concat(at(-second, 1, Event{}), sync, stall, laterStall(3*second))}, "disk"},
 		"one of three stalls in a sync":              {[][]Event{slices.Concat(sync, stall, laterStall(3*second), laterStall(6*second))}, "processor"},
 		"a short stall":                              {[][]Event{at(0, 4, Event{Kind: LateHeartbeat, Took: 400 * millisecond})}, "unknown"},
 		"slow steps":                                 {[][]Event{victims(0), at(0, 3, Event{Kind: Trace, Steps: Steps{Computing: 90 * millisecond}})}, "processor"},

@@ -36,7 +36,7 @@ func causeOf(s *slot, length time.Duration) Cause {
 	switch {
 	case s.wasBlockedByDefrag():
 		return CauseDefrag
-	case s.hasSlowDisk():
+	case s.signs[syncs].isNear && !s.hasPausedSync():
 		return CauseDisk
 	case s.hasLargeReads(scale):
 		return CauseLargeReads
@@ -65,10 +65,12 @@ func (s *slot) wasBlockedByDefrag() bool {
 	return s.signs[defrags].isNear && s.signs[defrags].longest >= min(delay/2, time.Second)
 }
 
-// hasSlowDisk reports whether slow syncs are more than chance. If a process is paused again and again, some pauses fall
-// into a sync, which etcd then reports as slow.
-func (s *slot) hasSlowDisk() bool {
-	return s.signs[syncs].isNear && s.signs[stalls].count <= s.signs[syncs].count
+// hasPausedSync reports whether the slow syncs are probably pauses of the whole process: that member has logged nothing
+// during them, and it has also stood still outside a sync.
+func (s *slot) hasPausedSync() bool {
+	hasBoth := s.signs[syncs].isNear && s.signs[stalls].isNear
+	isSameMember := s.signs[syncs].member == s.signs[stalls].member
+	return hasBoth && isSameMember && !s.signs[awakeSyncs].isNear
 }
 
 func (s *slot) hasLostLeader() bool {
@@ -98,7 +100,7 @@ const manyWrites = 1000
 func writeLoad(count, bytes int64) int64 { return count*20<<10 + bytes }
 
 // hasStall reports whether a leader has stood still for longer than a sync can take without being reported.
-func (s *slot) hasStall() bool { return s.signs[stalls].count > 0 }
+func (s *slot) hasStall() bool { return s.signs[stalls].count > 0 || s.hasPausedSync() }
 
 // evidenceOf describes what the slots of a period have in favor of their cause.
 func evidenceOf(cause Cause, s *slot) string {

@@ -13,6 +13,7 @@ const (
 	applies sign = iota
 	calls
 	syncs
+	awakeSyncs // slow syncs during which the process has logged something, so that it was not paused
 	heartbeats
 	stalls // a leader has stood still for a second, and not in a sync
 	elections
