@@ -70,7 +70,9 @@ const (
 	KindHash    Kind = "hash"
 	KindMembers Kind = "members"
 
-	kindResources Kind = "resources"
+	KindResources Kind = "resources"
+	KindHistory   Kind = "history"
+	KindSettings  Kind = "settings"
 	kindNetwork   Kind = "network"
 
 	kindFsync Kind = "fsync" // only of gaps; requiring the metrics does not require writes

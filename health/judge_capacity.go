@@ -27,7 +27,7 @@ func (j *judge) openFiles(m Member) {
 	}
 	const next = "on its host, find the client with the most connections (ss -tn), and restart it\n" +
 		"if the clients need them, raise etcd's limit of open files (LimitNOFILE)"
-	j.find(Warning, m.Label(), kindResources, next, "etcd has %d open files of %d, and accepts only %d client connections",
+	j.find(Warning, m.Label(), KindResources, next, "etcd has %d open files of %d, and accepts only %d client connections",
 		m.Metrics.OpenFiles, m.Metrics.OpenFilesLimit, forClients)
 }
 

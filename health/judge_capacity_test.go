@@ -27,8 +27,8 @@ func TestVerdictsOnOpenFiles(t *testing.T) {
 	}
 	checkVerdicts(t, map[string]verdictCase{
 		"few":                            {change: files(699, "1024"), want: Healthy},
-		"most of those that clients get": {change: files(700, "1024"), want: Degraded, checks: []Kind{kindResources}},
-		"far below the limit, but not of clients": {change: files(250, "400"), want: Degraded, checks: []Kind{kindResources}},
+		"most of those that clients get": {change: files(700, "1024"), want: Degraded, checks: []Kind{KindResources}},
+		"far below the limit, but not of clients": {change: files(250, "400"), want: Degraded, checks: []Kind{KindResources}},
 		"no limit":                 {change: files(90000, "1.8446744073709552e+19"), want: Healthy},
 		"the system does not tell": {change: files(0, "0"), want: Healthy},
 	})

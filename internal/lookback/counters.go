@@ -81,5 +81,5 @@ func (c counter) note(what string) []health.Problem {
 	if c.uptime >= time.Second {
 		since += " " + output.Roughly(c.uptime) + " ago"
 	}
-	return find(health.Info, c.member, KindHistory, countersNext, "%s, %s", since, what)
+	return find(health.Info, c.member, health.KindHistory, countersNext, "%s, %s", since, what)
 }

@@ -11,16 +11,9 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 )
 
-// The checks of this package.
-const (
-	KindHistory   health.Kind = "history"
-	KindResources health.Kind = "resources"
-	KindSettings  health.Kind = "settings"
-)
-
 // IsNote reports whether a problem is a note of this package, which says nothing about the present state of its member.
 func IsNote(p health.Problem) bool {
-	isOwn := p.Check == KindHistory || p.Check == KindResources || p.Check == KindSettings
+	isOwn := p.Check == health.KindHistory || p.Check == health.KindResources || p.Check == health.KindSettings
 	return isOwn && p.Severity == health.Info
 }
 

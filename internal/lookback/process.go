@@ -103,7 +103,7 @@ func memoryLimit(member string, p Process) []health.Problem {
 	}
 	const next = "raise the limit (resources.limits.memory of a pod, MemoryMax of a service), or the kernel may kill etcd\n" +
 		"if the memory has grown, look for many watchers or large reads:\n  etcdkit top"
-	return find(health.Warning, member, KindResources, next, "etcd uses %s of its memory limit of %s, without the page cache",
+	return find(health.Warning, member, health.KindResources, next, "etcd uses %s of its memory limit of %s, without the page cache",
 		output.Bytes(p.memory), output.Bytes(p.memoryLimit))
 }
 
@@ -119,7 +119,7 @@ func cpuLimit(member string, before, after Process) []health.Problem {
 	if before.pid != after.pid || !isHeldUp {
 		return nil
 	}
-	return find(health.Warning, member, KindResources, cpuLimitNext, "the CPU limit has throttled etcd in %d of %d periods during this check", throttled, periods)
+	return find(health.Warning, member, health.KindResources, cpuLimitNext, "the CPU limit has throttled etcd in %d of %d periods during this check", throttled, periods)
 }
 
 // Throttled returns a note if the CPU limit has held etcd up in a quarter of the periods since its start. The start
@@ -129,5 +129,5 @@ func Throttled(member string, p Process) []health.Problem {
 	if p.periods < fewestPeriods || 4*p.throttled < p.periods {
 		return nil
 	}
-	return find(health.Info, member, KindResources, cpuLimitNext, "since its start, the CPU limit has throttled etcd in %d of %d periods", p.throttled, p.periods)
+	return find(health.Info, member, health.KindResources, cpuLimitNext, "since its start, the CPU limit has throttled etcd in %d of %d periods", p.throttled, p.periods)
 }

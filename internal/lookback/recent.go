@@ -87,7 +87,7 @@ func (r Recent) Problems(member string, now time.Time) (all []health.Problem) {
 		if age := now.Sub(slices.MaxFunc(times, time.Time.Compare)); age >= time.Second {
 			last = output.Roughly(age) + " ago"
 		}
-		all = append(all, find(severity, member, KindHistory, next, "%s %s in the last 15 minutes, most recently %s%s", what, output.Times(len(times)), last, more)...)
+		all = append(all, find(severity, member, health.KindHistory, next, "%s %s in the last 15 minutes, most recently %s%s", what, output.Times(len(times)), last, more)...)
 	}
 	report(r.elections, "an election has changed the leader", "", slowlogNext)
 

@@ -68,7 +68,7 @@ func lookBack(a *app.App, report *health.Report, opts healthOptions, before node
 // recentTrouble returns what the messages of this node's etcd show. If they cannot be read, it adds a gap to the report.
 func recentTrouble(a *app.App, report *health.Report, recent lookback.Recent, own string) []health.Problem {
 	if recent.Unread != "" {
-		report.Gaps = append(report.Gaps, health.Gap{Member: own, Check: lookback.KindHistory, Reason: recent.Unread})
+		report.Gaps = append(report.Gaps, health.Gap{Member: own, Check: health.KindHistory, Reason: recent.Unread})
 	}
 	return recent.Problems(own, a.Now())
 }
