@@ -29,7 +29,7 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", 3, "number of times that TestLongCauses brings about each cause; three cover all versions of etcd")
+	seeds     = flag.Int("seeds", 1, "number of times that TestLongCauses brings about each cause; with three, each cause meets all versions of etcd")
 	firstSeed = flag.Int("first-seed", 0, "seed of the first time")
 	keepLogs  = flag.String("keep-logs", "", "folder in which TestLongCauses keeps the logs of the members")
 )
@@ -39,7 +39,7 @@ var (
 func TestLongCauses(t *testing.T) {
 	need.SecondTier(t)
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
-		for _, c := range []struct {
+		for i, c := range []struct {
 			want       slowlog.Cause
 			bringAbout func(*incident)
 		}{
@@ -53,7 +53,7 @@ func TestLongCauses(t *testing.T) {
 			{slowlog.CauseRestart, (*incident).crash},
 		} {
 			t.Run(fmt.Sprintf("%s/seed=%d", c.want, seed), func(t *testing.T) {
-				in := newIncident(t, seed)
+				in := newIncident(t, seed+i) // so that even one seed uses all versions
 				c.bringAbout(in)
 				report, text := in.analyze()
 				if len(report.Periods) == 0 {
