@@ -207,7 +207,7 @@ func (j *judge) peerURLNext(m Member, peer Peer) string {
 	case peer.MovedTo != "":
 		return listedURLsNext
 	}
-	return firewall + "; if its address has changed, give it the old one back, because etcd changes a peer URL only with quorum"
+	return firewall + "; if its address has changed, move it back to the old address, because etcd changes a peer URL only with quorum"
 }
 
 // listedURLsNext is the next step without quorum, if members serve their peers at other URLs than the listed ones.
