@@ -6,7 +6,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
+	"syscall"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/scratch"
@@ -68,7 +70,14 @@ func reserveLocked(dir *dirfd.Dir) (*Port, error) {
 }
 
 // isUnused reports whether the port is unused.
+//
+// A child process has a copy of each socket until it has loaded its program, and would keep the port busy after this
+// check. So no child may start meanwhile. On other systems than Linux, package net takes the same lock, and could deadlock.
 func isUnused(port int) bool {
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
 	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	if err != nil {
 		return false
