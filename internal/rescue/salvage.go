@@ -109,7 +109,8 @@ func (r *rescue) newSalvage(ctx context.Context, bases []*base, refuted []*file)
 			s.compacted = unbounded
 		}
 	}
-	if s.certainFrom, err = s.firstCertainAnchor(); err != nil {
+	s.certainFrom, err = s.firstCertainAnchor()
+	if err != nil {
 		return nil, err
 	}
 	s.coverage, err = s.findCoverage(ctx, refuted)
