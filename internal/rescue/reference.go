@@ -64,6 +64,12 @@ func (r *reference) tieToLog(f *file) (t tie, why string, err error) {
 		return sameLog, "", nil
 	}
 	equal, isContradicted := r.compareRecords(f)
+	if len(r.history.steps) == 0 && !isContradicted {
+		isContradicted, err = r.lacksOldKeys(f)
+		if err != nil {
+			return foreign, "", err
+		}
+	}
 	isContinued := last != nil || r.history.at(index+1) != nil
 	switch {
 	case isContradicted, slices.ContainsFunc(r.files, f.isUndoneIn):
@@ -170,6 +176,36 @@ func (r *reference) compareRecords(f *file) (equal int, isContradicted bool) {
 		}
 	}
 	return equal, isContradicted
+}
+
+// lacksOldKeys reports whether a backup lacks most keys that, according to later records of the members, it must have.
+// Each record says at which revision its key was created. Without a WAL, this is the only evidence against a backup of
+// another cluster, if one page of that cluster has got into the database.
+func (r *reference) lacksOldKeys(f *file) (bool, error) {
+	if !f.isSummed() {
+		return false, nil
+	}
+	live := liveRecords(f)
+	isOld := map[uint64]bool{}
+	for _, member := range r.files {
+		_, later := divide(member.records, f.newest)
+		for i := range later {
+			stored, err := later[i].load()
+			if err != nil {
+				return false, err
+			}
+			if 0 < stored.CreateRevision && stored.CreateRevision <= f.newest {
+				isOld[later[i].key] = true
+			}
+		}
+	}
+	lacking := 0
+	for key := range isOld {
+		if live[key] == nil {
+			lacking++
+		}
+	}
+	return 2*lacking > len(isOld), nil
 }
 
 // isUndoneIn reports whether a backup has a lower revision than the file of a member, and yet is not an earlier state of it.

@@ -231,6 +231,18 @@ func TestRulesOfTies(t *testing.T) {
 			s.first = 0 // the WAL continues index 0, which only means that the index is lost
 			s.usesOnlyFirst(s.directory(s.file(s.tables())), fileWith(s.test, s.file(old.foreign("/first").withEmpty("meta"))))
 		}},
+		// lacksOldKeys
+		{"the WAL is lost, and a backup of another cluster shares only a foreign leaf with the database", func(s *stage) {
+			s.put("/a", "/b")
+			own := s.tables()
+			value := strings.Repeat("foreign", 200) // so that the keys get a leaf of their own
+			other := own.withEmpty("key").withRecordAt(s.now().revision-1, 0, "/x", value).withRecordAt(s.now().revision, 0, "/y", value)
+			s.update("/a", "/b")
+			s.compact()
+			dir := withoutWAL(s.directory(s.withFreePages(s.file(s.tables().justKeys("/a", "/b")), other)))
+			s.usesOnlyFirst(dir, s.backup(other))
+			s.usesAllOf(withoutWAL(s.directory(s.file(s.tables()))), s.backup(own))
+		}},
 		// the exemptions of compareRecords
 		{"an old backup beside a member with a foreign free page, or with a damaged value", func(s *stage) {
 			long, short := strings.Repeat("long", 2000), strings.Repeat("short", 300)
