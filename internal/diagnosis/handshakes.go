@@ -52,7 +52,7 @@ const (
 	minProbes = 3
 )
 
-// failedHandshakesIn reads the latest run. Errors that only mean that a peer is silent are no fault here.
+// failedHandshakesIn reads the latest run. It ignores errors that only mean that a peer is silent.
 func failedHandshakesIn(runs []run, now time.Time) failedHandshakes {
 	if len(runs) == 0 {
 		return failedHandshakes{}

@@ -27,7 +27,7 @@ func (f Facts) changedScheme() []health.Problem {
 			listeners = append(listeners, u)
 		}
 	}
-	// The settings may have been edited for the next restart, so a peer URL that still answers is no problem yet.
+	// The settings may have been edited for the next restart, so a peer URL that still answers is not reported.
 	if slices.ContainsFunc(f.Member.Peers, func(p health.Peer) bool { return p.Answers }) || len(f.Member.PeerURLs) != 1 {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (f Facts) changedScheme() []health.Problem {
 		return nil
 	}
 	severity, served := health.Warning, listeners[0].Scheme+"://"+stored.Host
-	if !f.HasPeers { // nobody uses the URL
+	if !f.HasPeers { // no other member uses the URL
 		severity = health.Info
 	}
 	next := "etcd changes a peer URL only with quorum, so put " + shown(stored.Scheme) + " back in --listen-peer-urls" + inSettings(f.Node) +

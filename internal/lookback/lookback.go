@@ -21,5 +21,5 @@ func find(s health.Severity, member string, check health.Kind, next, evidence st
 	return []health.Problem{{Severity: s, Member: member, Check: check, Evidence: fmt.Sprintf(evidence, args...), Next: next}}
 }
 
-// often is the number of events from which they are no accident.
+// often is the number of events from which chance is an unlikely explanation.
 const often = 4

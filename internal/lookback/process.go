@@ -46,7 +46,7 @@ func readCgroup(root fs.FS, pid int) Process {
 		p.memoryLimit = limit
 	} else {
 		p.memory = memory["anon"]
-		p.memoryLimit, _ = strconv.ParseInt(strings.TrimSpace(readText(root, dir+"/memory.max")), 10, 64) // "max" is no limit
+		p.memoryLimit, _ = strconv.ParseInt(strings.TrimSpace(readText(root, dir+"/memory.max")), 10, 64) // "max" means unlimited
 	}
 
 	cpu := readNumbers(root, cgroupFolder(groups, "cpu")+"/cpu.stat")
@@ -75,7 +75,7 @@ func cgroupFolder(groups, controller string) (folder string) {
 }
 
 func readText(root fs.FS, name string) string {
-	text, _ := fs.ReadFile(root, name) // a missing file is no evidence
+	text, _ := fs.ReadFile(root, name) // a missing file proves nothing
 	return string(text)
 }
 
@@ -110,7 +110,7 @@ func memoryLimit(member string, p Process) []health.Problem {
 const cpuLimitNext = "raise or remove the limit (resources.limits.cpu of a pod, CPUQuota of a service)"
 
 // cpuLimit warns if etcd was held up in half of the periods of the check. A period is usually 100 ms, and the
-// connections of the check itself can use up one or two, so fewer than five are no evidence.
+// connections of the check itself can use up one or two, so at least five are required.
 func cpuLimit(member string, before, after Process) []health.Problem {
 	const fewest = 5
 	periods := after.periods - before.periods

@@ -17,7 +17,7 @@ const (
 	stoppedEarly                 // by a signal, after it was serving
 )
 
-// restarts finds the starts of etcd that nobody has planned.
+// restarts finds the unplanned starts of etcd.
 //
 // A start that fails is not among them. It is a problem of the present while it lasts, and systemd or the kubelet repeat
 // it many times, which must not count against the member after its repair.
