@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -396,8 +397,9 @@ func TestRulesOfRestoredHistories(t *testing.T) {
 }
 
 // The members that share no record in wasRestored. etcd 3.7 refuses to start then.
-func TestRulesOfARestoredMemberThatHasStartedEmpty(t *testing.T) {
+func TestLongRulesOfARestoredMemberThatHasStartedEmpty(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	performWithVersion(t, reference.Path(t, reference.Etcd35), []rule{
 		{"snap was deleted, etcd has started, and the restored backup is at hand", func(s *stage) {
 			s.put("/a", "/b", "/c")

@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -172,8 +173,9 @@ func TestRulesOfBelonging(t *testing.T) {
 }
 
 // checkRestoredKeys. etcd 3.7 refuses to start then.
-func TestRuleOfARestoredMember(t *testing.T) {
+func TestLongRuleOfARestoredMember(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	perform(t, reference.Path(t, reference.Etcd35), []rule{
 		{"snap was deleted after a restore, and etcd has started", func(s *stage) {
 			s.restore(s.tables())
