@@ -39,7 +39,7 @@ type track struct {
 
 	named     int64 // the highest revision that a request has expected of the key, and has probably replaced
 	isCertain bool  // the records and the readable entries allow no other version
-	hasRival  bool  // another readable value may be the last one
+	hasRival  bool  // another value may be the last one
 	isTorn    bool  // the newest value is torn, so version has an older one
 }
 
@@ -173,6 +173,7 @@ func (s *salvage) trackAfter(old *track, rec *record, stored *mvccdb.Record) *tr
 	k.isRemoved = isLacking && !isLackingOnlyInLeaf && !s.isLasting[rec.hash]
 	k.hasRival = isLacking && !k.isRemoved
 	k.mayBeTorn = (rec.isLong || rec.isTorn) && !s.hasChecksum(rec)
+	k.hasRival = k.hasRival || (k.mayBeTorn && rec.isPadded)
 	if k.mayBeTorn && rec.isTorn {
 		k.isTorn = true
 		k.record = old.record

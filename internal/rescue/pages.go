@@ -95,6 +95,11 @@ func (f *file) readRecords(ctx context.Context) (failed error) {
 		if rec.isLong {
 			rec.blanks = uint16(min(bytes.Count(stored.Value, blank), math.MaxUint16))
 		}
+		if rec.isLong && f.hasIncompleteWAL() {
+			isPadded, err := f.HasPadding(stored)
+			failed = cmp.Or(failed, err)
+			rec.isPadded = isPadded
+		}
 		if !rec.isTorn {
 			isZeroed, err := zeros.hasZeroedPage(stored, f.ZerosIn)
 			failed = cmp.Or(failed, err)

@@ -1,9 +1,11 @@
 package rescue_test
 
 import (
+	"bytes"
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -103,6 +105,30 @@ func TestRulesOfTrees(t *testing.T) {
 			for _, file := range [][]byte{s.withLostLeaf(db), s.file(db.without("/e"), unusable), s.file(db.torn("/a"), unusable)} {
 				s.salvages("/deleted", s.directory(s.withFreePages(file, free)))
 			}
+		}},
+		// padding
+		{"a value continues on the last page of another leaf, and its entry is lost", func(s *stage) {
+			s.put("/a")
+			before := s.lastIndex()
+			s.do(longPutOf("/long", "long"))
+			file := s.file(s.tables())
+			for _, page := range []int{1, 2} {
+				torn := slices.Clone(file)
+				end := (bytes.Index(torn, []byte(longValueOf("long")))/pageSize + page + 1) * pageSize
+				clear(torn[end-pageSize+100 : end])
+				s.doubtsKey("/long", withEditedWAL(s.directory(torn), endingAt(before)))
+			}
+		}},
+		{"no damage to the database: a client pads its values", func(s *stage) {
+			padded := longValueOf("long") + strings.Repeat("\x00", 100)
+			s.do(clientv3.OpPut("/old", padded))
+			s.purge()
+			s.put("/a")
+			s.accepts(s.file(s.tables()))
+			s.do(clientv3.OpPut("/new", padded))
+			before := s.lastIndex()
+			s.put("/b")
+			s.rescues(rescue.Earlier, withEditedWAL(s.directory(s.file(s.tables())), endingAt(before)))
 		}},
 		// concernsKeys in verdictOnPages
 		{"a leaf lacks a revision from before the WAL that no compaction has removed", func(s *stage) {
