@@ -106,6 +106,19 @@ func TestCauses(t *testing.T) {
 	}
 }
 
+func TestASilentSyncMayBeAPause(t *testing.T) {
+	t.Parallel()
+	sync := at(0, 1, Event{Kind: SlowSync, Took: 2 * second})
+	const doubt = "a paused process"
+	if got := reportOf(sync).Periods[0].Evidence; !strings.Contains(got, doubt) {
+		t.Errorf("the log cannot show the cause, but the evidence is %q", got)
+	}
+	awake := slices.Concat(at(-second, 1, Event{}), sync)
+	if got := reportOf(awake).Periods[0].Evidence; strings.Contains(got, doubt) {
+		t.Errorf("etcd has run during the sync, but the evidence is %q", got)
+	}
+}
+
 func TestPrefixes(t *testing.T) {
 	t.Parallel()
 	for key, want := range map[string]string{

@@ -112,6 +112,9 @@ func evidenceOf(cause Cause, s *slot) string {
 		if s.signs[snapshots].longest >= time.Second {
 			evidence += ", during the transfer of a snapshot"
 		}
+		if !s.signs[awakeSyncs].isNear {
+			evidence += "; etcd logged nothing meanwhile, so a paused process or virtual machine would look the same"
+		}
 		return evidence
 	case CauseRestart:
 		return restartEvidence(s)
@@ -120,10 +123,10 @@ func evidenceOf(cause Cause, s *slot) string {
 		return fmt.Sprintf("%s returned %s and %s", output.Count(int(m.count), "slow read"), output.Count(int(m.keys), "key"), output.Bytes(m.bytes))
 	case CauseManyWrites:
 		m := s.signs[writes]
-		return fmt.Sprintf("%s with %s, and no sync of more than 1 s", output.Count(int(m.count), "slow write"), output.Bytes(m.bytes))
+		return fmt.Sprintf("%s with %s, and no sign of a slow disk", output.Count(int(m.count), "slow write"), output.Bytes(m.bytes))
 	case CauseProcessor:
 		if s.hasStall() {
-			return describe(s.signs[stalls], "stall") + ", in which the leader sent no heartbeats although no sync was slow"
+			return describe(s.signs[stalls], "stall") + ", in which the leader sent no heartbeats and waited for no slow sync"
 		}
 		return describe(s.signs[slowSteps], "slow step") + ", in work that needs only the processor"
 	case CauseSnapshot:

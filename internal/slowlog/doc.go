@@ -12,7 +12,8 @@
 // block everything, and blames clients only if it finds none. The first rule that fits decides:
 //
 //  1. A defragmentation has run. It blocks the member, and also loads the disk.
-//  2. A sync of the WAL has taken more than a second: the disk, unless the whole process was probably paused.
+//  2. A sync of the WAL has taken more than a second: the disk, unless the whole process was probably paused. If the
+//     member has logged nothing during the sync, the log cannot rule out a pause, and the evidence says so.
 //  3. Reads with large answers have spent their time on their own work, and not waiting for the other members.
 //  4. A member has stopped or started. Operators often restart etcd because of such reads, so this rule comes second.
 //  5. The slow writes are too many or too large to be only the usual writes that had to wait.

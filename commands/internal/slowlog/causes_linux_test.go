@@ -40,19 +40,21 @@ func TestLongCauses(t *testing.T) {
 	need.SecondTier(t)
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		for i, c := range []struct {
+			name       string
 			want       slowlog.Cause
 			bringAbout func(*incident)
 		}{
-			{slowlog.CauseDisk, (*incident).slowDisk},
-			{slowlog.CauseNetwork, (*incident).partition},
-			{slowlog.CauseProcessor, (*incident).starve},
-			{slowlog.CauseLargeReads, (*incident).readMuch},
-			{slowlog.CauseManyWrites, (*incident).writeMuch},
-			{slowlog.CauseDefrag, (*incident).defragment},
-			{slowlog.CauseSnapshot, (*incident).backUp},
-			{slowlog.CauseRestart, (*incident).crash},
+			{"slow disk", slowlog.CauseDisk, (*incident).slowDisk},
+			{"partition", slowlog.CauseNetwork, (*incident).partition},
+			{"six pauses", slowlog.CauseProcessor, func(in *incident) { in.starve(6) }},
+			{"large reads", slowlog.CauseLargeReads, (*incident).readMuch},
+			{"many writes", slowlog.CauseManyWrites, (*incident).writeMuch},
+			{"defragmentation", slowlog.CauseDefrag, (*incident).defragment},
+			{"backup", slowlog.CauseSnapshot, (*incident).backUp},
+			{"crash", slowlog.CauseRestart, (*incident).crash},
+			{"two pauses", slowlog.CauseProcessor, func(in *incident) { in.starve(2) }},
 		} {
-			t.Run(fmt.Sprintf("%s/seed=%d", c.want, seed), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s/seed=%d", c.name, seed), func(t *testing.T) {
 				in := newIncident(t, seed+i) // so that even one seed uses all versions
 				c.bringAbout(in)
 				report, text := in.analyze()
@@ -61,6 +63,10 @@ func TestLongCauses(t *testing.T) {
 				}
 				// A busy machine adds short periods of its own.
 				worst := slices.MaxFunc(report.Periods, func(a, b slowlog.Period) int { return cmp.Compare(a.DelaySeconds, b.DelaySeconds) })
+				if in.wasPausedOnlyInSyncs && strings.Contains(worst.Evidence, "a paused process") {
+					t.Log("each pause fell into a sync, and the report says that the log cannot show the cause")
+					return
+				}
 				got := [...]string{string(worst.Cause), worst.Range, worst.Client}
 				if want := [...]string{string(c.want), in.guiltyRange, in.guiltyClient}; got != want {
 					t.Errorf("got %q, want %q:\n%s", got, want, text)
@@ -107,6 +113,7 @@ type incident struct {
 	since   time.Time
 
 	guiltyRange, guiltyClient string
+	wasPausedOnlyInSyncs      bool
 }
 
 func newIncident(t *testing.T, seed int) *incident {
@@ -238,12 +245,14 @@ func (in *incident) partition() {
 }
 
 // starve gives the leader no processor for seconds, again and again, as a hypervisor or a tight limit does.
-// A single pause would not do: if it falls into a sync, the log is the same as with a slow disk.
-func (in *incident) starve() {
+// If a pause falls into a sync, etcd reports that sync as slow, just as with a slow disk.
+func (in *incident) starve(pauses int) {
 	in.start(3, "--election-timeout=4000")
 	leader := in.leader()
 	in.begin()
-	for range 6 {
+	slowSyncs := func() int { return strings.Count(leader.Log(), "slow fdatasync") }
+	before := slowSyncs()
+	for range pauses {
 		time.Sleep(in.between(300*time.Millisecond, 600*time.Millisecond)) // a hypervisor does not wait for a sync
 		reported := strings.Count(leader.Log(), "heartbeat on time")
 		leader.Pause()
@@ -251,6 +260,7 @@ func (in *incident) starve() {
 		leader.Resume()
 		in.awaitMessages(leader, "heartbeat on time", reported+1)
 	}
+	in.wasPausedOnlyInSyncs = slowSyncs()-before >= pauses
 }
 
 func (in *incident) readMuch() {
