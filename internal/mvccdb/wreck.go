@@ -266,9 +266,6 @@ func (w *Wreck) IsBlank(id uint64) (bool, error) {
 // ZerosIn is DB.ZerosIn for a record of any leaf.
 func (w *Wreck) ZerosIn(r *Record) (Zeros, error) { return w.pages.ZerosIn(r) }
 
-// HasPadding is DB.HasPadding for a record of any leaf.
-func (w *Wreck) HasPadding(r *Record) (bool, error) { return w.pages.HasPadding(r) }
-
 // IntactState is like DB.State, but damage of one bucket does not hide the others. It is added to State.Damage.
 func IntactState(ctx context.Context, db *DB) (*State, error) {
 	s := &State{ScheduledCompact: NeverCompacted, FinishedCompact: NeverCompacted}
@@ -330,18 +327,18 @@ func (db *DB) ZerosIn(r *Record) (Zeros, error) {
 	return OwnZeros, nil
 }
 
-// HasPadding reports whether the first zeros in a value lie on an overflow page that the value enters, and whether the
-// value ends with zeros on that page. The last page of another leaf looks like this, because bbolt pads it with zeros.
-func (db *DB) HasPadding(r *Record) (bool, error) {
+// HasPadding reports whether the first zeros in a value lie on an overflow page that the value enters, and whether its
+// part on that page ends with zeros. The last page of another leaf looks like this, because bbolt pads it with zeros.
+func (w *Wreck) HasPadding(r *Record) (bool, error) {
 	zeros := []byte{0, 0, 0, 0}
 	if !bytes.Contains(r.Value, zeros) {
 		return false, nil
 	}
-	begin, err := db.valueOffset(r)
+	begin, err := w.pages.valueOffset(r)
 	if err != nil {
 		return false, err
 	}
-	size := int64(db.meta.pageSize)
+	size := int64(w.pages.PageSize())
 	first := begin + int64(bytes.Index(r.RawValue, zeros))
 	pageBegin := first - first%size
 	onPage := r.RawValue[:min(pageBegin+size-begin, int64(len(r.RawValue)))]

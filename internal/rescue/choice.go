@@ -94,17 +94,18 @@ func (r *rescue) buildRivals(ctx context.Context, bases []*base) (rivals []*riva
 			r.discard(o)
 			continue
 		}
-		fault, later, err := r.compareWithRecords(ctx, o)
+		found, err := r.compareWithRecords(ctx, o)
 		if err != nil {
 			return nil, nil, err
 		}
-		if fault != "" {
-			r.reject(b, fault)
+		if found.fault != "" {
+			r.reject(b, found.fault)
 			r.discard(o)
 			refuted = append(refuted, b)
 			continue
 		}
-		o.later = later
+		o.later = found.later
+		o.doubt = cmp.Or(o.doubt, found.doubt)
 		rivals = append(rivals, &rival{o, []*base{b}})
 	}
 	return rivals, refuted, nil

@@ -20,10 +20,9 @@ type content struct {
 
 	lastWithValue map[uint64]int64 // the last revision in recent with a hash
 
-	inUse   mvccdb.PageSet // the pages of the tree
-	zeros   zeroCount
-	zeroed  []*mvccdb.Damage
-	padding padding
+	inUse  mvccdb.PageSet // the pages of the tree
+	zeros  zeroCount
+	zeroed []*mvccdb.Damage
 }
 
 // change is a record with the fields of its value.
@@ -52,39 +51,13 @@ func (c *content) collect(b *mvccdb.Batch) func() error {
 			zeroed = append(zeroed, &mvccdb.Damage{Page: r.Page, Offset: r.Offset, Bucket: mvccdb.KeyBucket, What: "a page or sector inside a value contains only zeros"})
 		}
 	}
-	padded, err := c.paddingIn(b.Records)
-	failed = cmp.Or(failed, err)
 	return func() error {
-		c.padding.suspects = append(c.padding.suspects, padded.suspects...)
-		c.padding.isRequested = c.padding.isRequested || padded.isRequested
 		c.zeroed = append(c.zeroed, zeroed...)
 		for _, each := range changes {
 			c.add(each)
 		}
 		return failed
 	}
-}
-
-// paddingIn looks at some records of the tree; see padding.
-func (c *content) paddingIn(records []mvccdb.Record) (p padding, err error) {
-	if !c.file.hasIncompleteWAL() {
-		return p, nil
-	}
-	for i := range records {
-		r := &records[i]
-		isPadded, err := c.tree.HasPadding(r)
-		if err != nil {
-			return p, err
-		}
-		if isPadded {
-			rec := recordOf(r)
-			p.isRequested = p.isRequested || c.written.hasPut(&rec)
-			p.suspects = append(p.suspects, &mvccdb.Damage{
-				Page: r.Page, Offset: r.Offset, Bucket: mvccdb.KeyBucket, What: "a page inside a value ends with zeros, so it is probably from another time",
-			})
-		}
-	}
-	return p, nil
 }
 
 func (c *content) isNamed(key uint64) bool { return c.written.lastPut[key]+c.written.deleted[key] > 0 }

@@ -56,7 +56,7 @@ are lost, a search of the file finds trees of any age, and one of those needs a 
 
 3. Outcomes (outcome.go, proof.go). The WAL confirms only the recent part of a tree. So each outcome is compared with
 every readable record of every source, also the loose ones. One record that a true state would have, and that the
-outcome lacks, refutes it.
+outcome lacks, refutes it. An outcome is also not called true if one of its values is probably torn (padding.go).
 
 4. Choice (choice.go, divergence.go). Outcomes that reach the same entry must be equal. If they are not, a checksum or a
 majority decides. If nothing decides, or if members have stored different writes at one revision, no outcome is called

@@ -97,7 +97,6 @@ func verdictOnPages(report *mvccdb.Report, c *content) verdict {
 	if c.zeros.showsDamage(len(c.zeroed)) {
 		damage = append(damage, c.zeroed...)
 	}
-	damage = append(damage, c.padding.damage()...)
 	var faults []string
 	for _, d := range damage {
 		faults = append(faults, d.Error())

@@ -19,17 +19,24 @@ type proof struct {
 	last    map[uint64]*record // the last one of each key
 }
 
-// compareWithRecords returns the first contradiction between an outcome and the evidence, or else the records that are
-// newer than the outcome. Every outcome passes here before it is called complete or earlier.
-func (r *rescue) compareWithRecords(ctx context.Context, o *outcome) (fault string, later []record, err error) {
+// findings is what the records say about an outcome.
+type findings struct {
+	fault string   // the first contradiction; the other fields are then empty
+	doubt string   // why the outcome may not be a true state
+	later []record // the records that are newer than the outcome
+}
+
+// compareWithRecords compares an outcome with the evidence. Every outcome passes here before it is called complete or earlier.
+func (r *rescue) compareWithRecords(ctx context.Context, o *outcome) (findings, error) {
 	r.step("comparing the result of %s with all records", o.base.name)
 	p := &proof{rescue: r, outcome: o, base: o.base, own: make([]record, 0, o.report.Revisions)}
-	p.earlier, later = divide(r.records, o.report.Revision)
+	earlier, later := divide(r.records, o.report.Revision)
+	p.earlier = earlier
 	if o.base.isSummed && len(r.refuted) > 0 { // checksums are better evidence than a file that contradicts the WAL
 		p.earlier = slices.DeleteFunc(slices.Clone(p.earlier), func(rec record) bool { return slices.Contains(r.refuted, rec.file) })
 	}
 	if err := r.eachRecord(ctx, o, func(rec *mvccdb.Record) { p.own = append(p.own, recordOf(rec)) }); err != nil {
-		return "", nil, err
+		return findings{}, err
 	}
 	p.last = make(map[uint64]*record, o.report.LiveKeys)
 	for i := range p.own {
@@ -37,13 +44,13 @@ func (r *rescue) compareWithRecords(ctx context.Context, o *outcome) (fault stri
 	}
 	for _, check := range []func() (string, error){p.checkKeys, p.checkRevisions, p.checkAnchors} {
 		if fault, err := check(); fault != "" || err != nil {
-			return fault, nil, err
+			return findings{fault: fault}, err
 		}
 	}
 	if p.hasPagesOfOldCluster() {
 		later = slices.DeleteFunc(slices.Clone(later), func(rec record) bool { return rec.isLoose })
 	}
-	return "", later, nil
+	return findings{doubt: p.doubtOfPadding(), later: later}, nil
 }
 
 // checkKeys finds a tree that lacks older keys than its window shows. The outcome must have each key that is known to

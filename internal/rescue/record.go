@@ -32,7 +32,7 @@ type record struct {
 	isLoose    bool // the tree of its file does not contain its page
 	isLong     bool // it ends on an overflow page, which has no header and may be from another commit
 	isTorn     bool // its value is known to be wrong
-	isPadded   bool // its value is probably wrong; see padding
+	isPadded   bool // its value is probably wrong; see padding.go
 }
 
 func recordOf(r *mvccdb.Record) record {

@@ -106,7 +106,7 @@ func TestRulesOfTrees(t *testing.T) {
 				s.salvages("/deleted", s.directory(s.withFreePages(file, free)))
 			}
 		}},
-		// padding
+		// doubtOfPadding, and isPadded in trackAfter
 		{"a value continues on the last page of another leaf, and its entry is lost", func(s *stage) {
 			s.put("/a")
 			before := s.lastIndex()

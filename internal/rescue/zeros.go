@@ -32,25 +32,3 @@ func (c *zeroCount) hasZeroedPage(r *mvccdb.Record, zerosIn func(*mvccdb.Record)
 func (c *zeroCount) showsDamage(values int) bool {
 	return int64(values)*ownZerosPerChance > c.own.Load()
 }
-
-// padding finds values that continue on the last page of another leaf, because the disk has lost the write of their own
-// page. Such a value has the zeros with which bbolt pads that page. But a client may pad its values too. So these zeros
-// count only on a disk that has also lost a part of its WAL, and only if no entry puts such a value.
-type padding struct {
-	suspects    []*mvccdb.Damage
-	isRequested bool // an entry puts one of the suspects
-}
-
-// damage returns the values that are probably torn.
-func (p *padding) damage() []*mvccdb.Damage {
-	if p.isRequested {
-		return nil
-	}
-	return p.suspects
-}
-
-// hasIncompleteWAL reports whether the WAL beside a database is damaged, or ends before the last entry of that database.
-func (f *file) hasIncompleteWAL() bool {
-	l := f.source.log
-	return l != nil && (len(l.Faults) > 0 || l.Last.Index < f.state.ConsistentIndex)
-}
