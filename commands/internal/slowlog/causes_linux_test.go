@@ -52,7 +52,7 @@ func TestLongCauses(t *testing.T) {
 			{"defragmentation", slowlog.CauseDefrag, (*incident).defragment},
 			{"backup", slowlog.CauseSnapshot, (*incident).backUp},
 			{"crash", slowlog.CauseRestart, (*incident).crash},
-			{"two pauses", slowlog.CauseProcessor, func(in *incident) { in.starve(2) }},
+			{"two pauses", slowlog.CauseProcessor, func(in *incident) { in.wasPausedOnlyInSyncs = in.starve(2) == 2 }},
 		} {
 			t.Run(fmt.Sprintf("%s/seed=%d", c.name, seed), func(t *testing.T) {
 				in := newIncident(t, seed+i) // so that even one seed uses all versions
@@ -246,21 +246,24 @@ func (in *incident) partition() {
 
 // starve gives the leader no processor for seconds, again and again, as a hypervisor or a tight limit does.
 // If a pause falls into a sync, etcd reports that sync as slow, just as with a slow disk.
-func (in *incident) starve(pauses int) {
+func (in *incident) starve(pauses int) (inSyncs int) {
 	in.start(3, "--election-timeout=4000")
 	leader := in.leader()
 	in.begin()
 	slowSyncs := func() int { return strings.Count(leader.Log(), "slow fdatasync") }
-	before := slowSyncs()
 	for range pauses {
 		time.Sleep(in.between(300*time.Millisecond, 600*time.Millisecond)) // a hypervisor does not wait for a sync
 		reported := strings.Count(leader.Log(), "heartbeat on time")
+		before := slowSyncs()
 		leader.Pause()
 		time.Sleep(in.between(1500*time.Millisecond, 2500*time.Millisecond))
 		leader.Resume()
 		in.awaitMessages(leader, "heartbeat on time", reported+1)
+		if slowSyncs() > before {
+			inSyncs++
+		}
 	}
-	in.wasPausedOnlyInSyncs = slowSyncs()-before >= pauses
+	return inSyncs
 }
 
 func (in *incident) readMuch() {
