@@ -139,6 +139,9 @@ func requestOf(content string) Request {
 }
 
 // traceEvent reads steps of the form 'NAME' FIELDS (duration: 1.5s).
+//
+// The duration of a step is the time since the previous one. So no step of a write counts as computing: whichever comes
+// first also contains the wait for a commit of the database.
 func traceEvent(f fields) Event {
 	e := Event{Kind: Trace, Took: f.duration(`"duration":`)}
 	detail := f.raw(`"detail":`)
@@ -158,7 +161,7 @@ func traceEvent(f fields) Event {
 		switch name {
 		case "agreement among raft nodes before linearized reading", "process raft request":
 			e.Steps.Waiting += parseDuration(took)
-		case "filter and sort the key-value pairs", "assemble the response", "marshal mvccpb.KeyValue":
+		case "filter and sort the key-value pairs", "assemble the response":
 			e.Steps.Computing += parseDuration(took)
 		}
 	}

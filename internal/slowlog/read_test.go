@@ -194,3 +194,13 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestAWriteThatWaitsForACommitIsNotComputing(t *testing.T) {
+	t.Parallel()
+	for step, want := range map[string]time.Duration{"marshal mvccpb.KeyValue": 0, "assemble the response": 864 * time.Millisecond} {
+		events, _ := readAll(t, line(0, "trace[1] put", `"duration":"868ms","steps":["trace[1] '`+step+`'  (duration: 864ms)"]`))
+		if got := events[0].Steps.Computing; got != want {
+			t.Errorf("%s counts as %s of computing, want %s", step, got, want)
+		}
+	}
+}
