@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strconv"
 	"syscall"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/scratch"
@@ -71,18 +72,23 @@ func reserveLocked(dir *dirfd.Dir) (*Port, error) {
 
 // isUnused reports whether the port is unused.
 //
-// A child process has a copy of each socket until it has loaded its program, and would keep the port busy after this
-// check. So no child may start meanwhile. On other systems than Linux, package net takes the same lock, and could deadlock.
+// A child process that starts during this check has a copy of the socket until it has loaded its program, and keeps the
+// port busy for so long. So the port must also refuse a connection afterwards. Windows gives a child no such copy, and
+// takes seconds to refuse.
 func isUnused(port int) bool {
-	if runtime.GOOS == "linux" {
-		syscall.ForkLock.RLock()
-		defer syscall.ForkLock.RUnlock()
-	}
-	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-	if err != nil {
+	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+	l, err := net.Listen("tcp", address)
+	if err != nil || l.Close() != nil {
 		return false
 	}
-	return l.Close() == nil
+	if runtime.GOOS == "windows" {
+		return true
+	}
+	conn, err := net.DialTimeout("tcp", address, time.Second)
+	if err == nil {
+		_ = conn.Close() // nothing was written
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // Addr returns the port with the loopback address, as host:port.
