@@ -173,11 +173,14 @@ func (s *salvage) trackAfter(old *track, rec *record, stored *mvccdb.Record) *tr
 	k.isRemoved = isLacking && !isLackingOnlyInLeaf && !s.isLasting[rec.hash]
 	k.hasRival = isLacking && !k.isRemoved
 	k.mayBeTorn = (rec.isLong || rec.isTorn) && !s.hasChecksum(rec)
-	k.hasRival = k.hasRival || (k.mayBeTorn && rec.isPadded)
-	if k.mayBeTorn && rec.isTorn {
+	switch {
+	case !k.mayBeTorn:
+	case rec.isTorn:
 		k.isTorn = true
 		k.record = old.record
 		k.hash = old.hash
+	case rec.isPadded:
+		k.hasRival = true
 	}
 	// If etcd starts with a tree that hides a key, a request succeeds that had failed. Its record does not continue the
 	// versions of the key, and no request deletes the key in between.
