@@ -297,6 +297,9 @@ func (r *replacement) checkSteps(facts health.Facts, plan []Action) error {
 		return hint.With(fmt.Errorf("%w: this host cannot see %s, which may be alive: %s", ErrRefused, r.old.Named(), r.old.Life().Evidence),
 			"run this command on a host that can reach the advertised URLs of the members, or map these URLs to other addresses with --resolve; if the member is certainly dead, use --force")
 	}
+	if err := r.checkLoopback(facts); err != nil {
+		return err
+	}
 	voting, promoted := health.VotingOf(facts.Members), false
 	for _, a := range plan {
 		before := voting
@@ -324,6 +327,27 @@ func (r *replacement) checkSteps(facts health.Facts, plan []Action) error {
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// checkLoopback returns an error if this host could not finish the replacement, because members advertise only loopback.
+func (r *replacement) checkLoopback(facts health.Facts) error {
+	if r.old == nil || !r.old.Life().Alive {
+		return nil
+	}
+	moveLeader := hint.Command("etcdkit", "move-leader", "--to-any")
+	if r.old.LoopbackOnly {
+		if r.old.ID != health.LeaderID(facts.Members) {
+			return nil
+		}
+		return hint.With(fmt.Errorf("%w: %s is the leader, and advertises only loopback", ErrRefused, r.old.Named()),
+			"run this on its node, and then repeat the replacement here:%s", moveLeader)
+	}
+	isHiddenByOld := func(m health.Member) bool { return m.LoopbackOnly && health.SharesURL(m.ClientURLs, r.old.ClientURLs) }
+	if r.removesOldFirst() && slices.ContainsFunc(facts.Members, isHiddenByOld) {
+		return hint.With(fmt.Errorf("%w: the other members advertise only loopback, so this host loses them when %s is removed", ErrRefused, r.old.Named()),
+			"run this command on the node of another member")
 	}
 	return nil
 }
