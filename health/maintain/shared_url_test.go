@@ -25,7 +25,8 @@ func TestMembersThatAdvertiseOneURL(t *testing.T) {
 			cfg.AdvertiseClientUrls[0].Host = strings.TrimPrefix(listen[0], "http://")
 		}
 	})
-	opts := health.Options{Hash: true, Timeout: 2 * time.Second, Limits: healthtest.Lenient()}
+	// The page of metrics covers all servers of this process, and can be slow under the race detector.
+	opts := health.Options{Hash: true, Timeout: 10 * time.Second, Limits: healthtest.Lenient()}
 	healthtest.Poll(t, "three members at their own addresses", func() (bool, any) {
 		got, err := health.Check(t.Context(), healthtest.Doors(), listen, opts)
 		return err == nil && got.Cluster.Alive == 3 && got.Cluster.Hash.Result == health.HashesEqual && got.Verdict == health.Degraded, got
