@@ -22,7 +22,7 @@ func (f *file) hasIncompleteWAL() bool {
 }
 
 // doubtOfPadding returns a doubt if the outcome has a padded value of its base, or "". If a checksum covers any padded
-// value, a client writes such values, and there is no doubt.
+// value, then a client pads its values, and the zeros prove nothing.
 func (p *proof) doubtOfPadding() string {
 	if slices.ContainsFunc(p.records, func(rec record) bool { return rec.isPadded && p.hasChecksum(&rec) }) {
 		return ""

@@ -72,9 +72,9 @@ func reserveLocked(dir *dirfd.Dir) (*Port, error) {
 
 // isUnused reports whether the port is unused.
 //
-// A child process that starts during this check has a copy of the socket until it has loaded its program, and keeps the
-// port busy for so long. So the port must also refuse a connection afterwards. Windows gives a child no such copy, and
-// takes seconds to refuse.
+// A child process that starts during this check has a copy of the socket until it has loaded its program. The port stays
+// busy until then, so it must also refuse a connection afterwards. On Windows, a child does not inherit the socket, and a
+// refusal takes seconds.
 func isUnused(port int) bool {
 	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	l, err := net.Listen("tcp", address)
