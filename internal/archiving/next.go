@@ -224,9 +224,13 @@ func (GapPassed) apply(s *State) Action {
 	return Action{}
 }
 
+// BaseSaved leaves a gap open if its base has no log yet, and the new log closes it. Any other gap was found after the base was
+// saved. It may be the loss of that very base, so it needs another one.
 func (o LogBegun) apply(s *State) Action {
-	s.Need &^= EndsLog
-	s.closeGap(o.Revision)
+	if s.Need.Has(EndsLog) {
+		s.Need &^= EndsLog
+		s.closeGap(o.Revision)
+	}
 	s.enter(AtBase)
 	return Action{}
 }

@@ -134,6 +134,15 @@ func TestALossDuringABaseRequiresAtMostOneMore(t *testing.T) {
 	}
 }
 
+// The check of the archive runs beside a base, so it can find the loss of that base before the log has moved to it.
+func TestALossAfterABaseRequiresAnotherOne(t *testing.T) {
+	t.Parallel()
+	s := after(in(CatchingUp, StrayBase), BaseStarted{}, BaseSaved{For: CatchUp, Revision: 10}, Found{Gap}, GapPassed{}, LogBegun{Revision: 10})
+	if _, a := Next(s, Tick{HasBase: true}); a.Do != SaveBeside || a.Why != Gap {
+		t.Errorf("got %+v in %+v, want a base for the gap", a, s)
+	}
+}
+
 func TestABaseForABacklogRequiresNoOtherOne(t *testing.T) {
 	t.Parallel()
 	if s := after(in(CatchingUp, 0), BaseSaved{For: CatchUp, Name: "b"}, WatchFailed{}, latest("l", 500, true)); s.Need != 0 {
