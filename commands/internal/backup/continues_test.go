@@ -233,6 +233,7 @@ func TestTheOldClusterStaysForASecondTryAndThenFollowsTheRules(t *testing.T) {
 			t.Fatalf("%s: the old cluster has %d backups, want %d:\n%s", when, len(got), len(want), plan)
 		}
 	}
+	awaitNextSecond(t) // by its name alone, a backup of the same second would seem older than those of the old cluster
 	next.save("new", "--keep-last", "1")
 	for _, target := range []string{repo, place} {
 		expectRun(t, 0, "snapshot", "prune", target, "--keep-last", "1", "--force")
