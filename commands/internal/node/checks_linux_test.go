@@ -26,6 +26,9 @@ func (m *machine) reinstall() {
 	m.write(m.settings(), regexp.MustCompile(`--initial-cluster=.*`).ReplaceAllString(m.read(m.settings()), alone))
 	m.reboot()
 	m.await("put --yes " + strings.Replace(namespace, "8f0a", "123"+m.name[len("cp"):], 1))
+
+	// A restore reads the keys of the node from the database file, which etcd writes up to 100 ms after it has answered.
+	m.await("db keys /var/lib/etcd/member/snap/db", "/registry/namespaces/default")
 }
 
 func (m *machine) clusterID() string {
