@@ -21,8 +21,15 @@ type Failure struct {
 // and panics of a logger.
 func NewFailure() *Failure { return &Failure{done: make(chan struct{})} }
 
+// askedAfterRemoval is the panic of a member that is asked for its status in the second between its removal and its
+// stop. That member ends anyway, and the others are sound, so only the request is lost.
+const askedAfterRemoval = "failed to find local ID in cluster members"
+
 // OnWrite runs after a line of level fatal or panic was logged.
 func (f *Failure) OnWrite(line *zapcore.CheckedEntry, fields []zapcore.Field) {
+	if line.Message == askedAfterRemoval {
+		runtime.Goexit()
+	}
 	f.once.Do(func() {
 		f.err = fmt.Errorf("etcd: %s", line.Message)
 		for _, field := range fields {

@@ -2,6 +2,7 @@ package embedded_test
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
 // A request that arrives while a member stops must not end the process. Without the
@@ -33,6 +35,32 @@ func TestRequestsWhileAMemberStops(t *testing.T) {
 		if err := member.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// A member that has applied its own removal serves for another second. A request in that time must not end the others.
+// The test removes the leader, because a follower can be cut off before it learns of its removal.
+func TestLongRequestsWhileAMemberIsRemoved(t *testing.T) {
+	need.SecondTier(t)
+	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
+	leader := -1
+	etcdtest.Until(t, "a leader", func(context.Context) bool {
+		leader = slices.IndexFunc(cluster.Members, (*embedded.Member).IsLeader)
+		return leader >= 0
+	})
+	removed := cluster.Members[leader]
+	client := etcdtest.Client(t, removed.Endpoint())
+	var asking sync.WaitGroup
+	asking.Go(func() { askUntil(t.Context(), client, removed.Endpoint()) })
+	t.Cleanup(asking.Wait)
+
+	etcdtest.Until(t, "the member to stop after its removal", func(ctx context.Context) bool {
+		_, _ = client.MemberRemove(ctx, removed.ID()) // a young cluster refuses it
+		return cluster.Err() != nil || removed.WasRemoved(nil)
+	})
+
+	if err := cluster.Err(); err != nil {
+		t.Fatal(err)
 	}
 }
 
