@@ -18,7 +18,7 @@ func TestTheGoAPIStaysCompatible(t *testing.T) {
 }
 
 // newestRelease is the release to which testdata/additions.txt refers.
-const newestRelease = "b58bb226"
+const newestRelease = "dc4653d8"
 
 func TestTheGoAPIGrowsOnlyWithAReason(t *testing.T) {
 	t.Parallel()
