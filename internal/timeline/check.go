@@ -126,7 +126,7 @@ func cutSpans(all []Span, before int64) (left []Span) {
 
 // misplaced returns the originals of the backups that have joined the history of a later backup, although they had another one.
 func (r remains) misplaced() (all []*Backup) {
-	for _, l := range r.lineages {
+	for _, l := range r.groups {
 		joined := l.next != nil && l.next.History() == l.history
 		if joined && r.original[l.next].History() != r.original[l.last].History() {
 			all = append(all, r.original[l.last])

@@ -25,7 +25,8 @@
 //   - The fingerprint of a backup, [Keys], describes its oldest keys. Such a key is lasting unless it is deleted already, or
 //     nobody would miss it.
 //   - A lineage is a random name that backups share if a writer has proven that they belong together. A writer without proof
-//     begins a new lineage. A later one may prove that two lineages are one, and records them as joined.
+//     begins a new lineage. A later one may prove that two lineages are one, and records them as joined. A group is a
+//     lineage together with all that are joined with it.
 //   - Two backups contradict each other if no cluster can have had both states: the revision went back, the raft log is too
 //     short, or the fingerprints of their oldest keys do not fit. A writer that finds this calls the other lineage apart.
 //   - A history is a series of lineages without a contradiction. So a lineage needs proof, and a history only the absence of

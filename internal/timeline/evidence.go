@@ -65,7 +65,7 @@ func (n *planner) findEvidence(more []func(*planner)) {
 // keepContradictions keeps the backups that tell histories apart, and those that say that one was replaced on purpose.
 func (n *planner) keepContradictions() {
 	t := n.History.t
-	for _, l := range t.lineages {
+	for _, l := range t.groups {
 		if c := l.separation(); c != nil && !n.isRecorded(l, l.next.History()) {
 			n.spare(Evidence, c.older, c.newer)
 		}
@@ -78,7 +78,7 @@ func (n *planner) keepContradictions() {
 }
 
 // separation returns the contradiction because of which a lineage does not belong to the history of its successor, or nil.
-func (l *lineage) separation() *conflict {
+func (l *lineageGroup) separation() *conflict {
 	if l.next == nil || l.next.History() == l.history {
 		return nil
 	}
@@ -86,7 +86,7 @@ func (l *lineage) separation() *conflict {
 }
 
 // isRecorded reports whether a kept manifest of a history calls a lineage apart.
-func (n *planner) isRecorded(l *lineage, h *History) bool {
+func (n *planner) isRecorded(l *lineageGroup, h *History) bool {
 	return slices.ContainsFunc(h.Backups, func(b *Backup) bool { return n.stays(b) && slices.Contains(b.Apart, l.last.Lineage) })
 }
 

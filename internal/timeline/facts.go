@@ -56,7 +56,7 @@ type Backup struct {
 	Arrived            time.Time // by the clock of the store, zero if it is unknown
 	DataArrived        time.Time // the same for its data
 
-	lineage *lineage
+	group *lineageGroup // its Lineage and the lineages joined with it; nil without a valid manifest
 }
 
 // IsUsable reports whether a backup can be restored. One without quorum only counts with anyQuorum.

@@ -15,10 +15,10 @@ type Timeline struct {
 	Backups   []*Backup  // oldest first
 	Histories []*History // the current one first: it has the last backup with quorum
 
-	facts    Facts
-	lineages []*lineage // by their last backup with quorum, the newest first
-	byName   map[string]*lineage
-	logs     map[string]*Log // by lineage
+	facts  Facts
+	groups []*lineageGroup // by their last backup with quorum, the newest first
+	byName map[string]*lineageGroup
+	logs   map[string]*Log // by lineage
 }
 
 // History is a series of backups without a contradiction.
@@ -30,14 +30,14 @@ type History struct {
 	withCensus []*Backup // see counted
 }
 
-// lineage is a series of backups that are proven to have one history.
-type lineage struct {
+// lineageGroup is a lineage and all lineages that are joined with it. Its backups are proven to have one history.
+type lineageGroup struct {
 	last      *Backup // the last one with quorum, else the last one
 	next      *Backup // with whose history it was compared; nil if there is none
 	apart     []mention
 	conflicts []conflict
 	history   *History
-	// doubtful means that an unreadable backup lies between the lineage and the end of its history. It may contradict both.
+	// doubtful means that an unreadable backup lies between the group and the end of its history. It may contradict both.
 	doubtful bool
 }
 
@@ -53,12 +53,12 @@ type conflict struct {
 	recorded     bool // by the manifest of newer
 }
 
-// other returns the lineage on the other side.
-func (c conflict) other(own *lineage) *lineage {
-	if c.older.lineage == own {
-		return c.newer.lineage
+// other returns the group on the other side.
+func (c conflict) other(own *lineageGroup) *lineageGroup {
+	if c.older.group == own {
+		return c.newer.group
 	}
-	return c.older.lineage
+	return c.older.group
 }
 
 // New finds the histories. The backups then belong to the result.
@@ -74,7 +74,7 @@ func New(facts Facts) *Timeline {
 
 // Lineages returns the names of the lineages with quorum, the newest first. Joined ones have the name of the newest.
 func Lineages(backups []*Backup) (names []string) {
-	for _, l := range newLineages(Facts{Backups: backups}).lineages {
+	for _, l := range newLineages(Facts{Backups: backups}).groups {
 		if l.last.Quorum && l.last.Lineage != "" {
 			names = append(names, l.last.Lineage)
 		}
@@ -84,7 +84,7 @@ func Lineages(backups []*Backup) (names []string) {
 
 // newLineages returns a timeline without histories.
 func newLineages(facts Facts) *Timeline {
-	t := &Timeline{Backups: slices.Clone(facts.Backups), facts: facts, byName: map[string]*lineage{}, logs: map[string]*Log{}}
+	t := &Timeline{Backups: slices.Clone(facts.Backups), facts: facts, byName: map[string]*lineageGroup{}, logs: map[string]*Log{}}
 	slices.SortStableFunc(t.Backups, func(a, b *Backup) int {
 		return cmp.Or(a.Order.Compare(b.Order), a.Created.Compare(b.Created))
 	})
@@ -119,10 +119,10 @@ func (t *Timeline) LogOf(lineage string) *Log {
 func (t *Timeline) addToLineage(b *Backup) {
 	l := t.byName[b.Lineage]
 	if l == nil {
-		l = &lineage{last: b}
-		t.lineages = append(t.lineages, l)
+		l = &lineageGroup{last: b}
+		t.groups = append(t.groups, l)
 	}
-	b.lineage = l
+	b.group = l
 	if b.Lineage != "" { // backups without a lineage are not proven to belong together
 		t.byName[b.Lineage] = l
 	}
@@ -138,18 +138,18 @@ func (t *Timeline) addToLineage(b *Backup) {
 	}
 }
 
-func (l *lineage) isApartFrom(name string) bool {
+func (l *lineageGroup) isApartFrom(name string) bool {
 	return slices.ContainsFunc(l.apart, func(m mention) bool { return m.lineage == name })
 }
 
 func (c conflict) add() {
-	c.older.lineage.conflicts = append(c.older.lineage.conflicts, c)
-	c.newer.lineage.conflicts = append(c.newer.lineage.conflicts, c)
+	c.older.group.conflicts = append(c.older.group.conflicts, c)
+	c.newer.group.conflicts = append(c.newer.group.conflicts, c)
 }
 
 // findRecordedConflicts adds the contradictions that writers have found.
 func (t *Timeline) findRecordedConflicts() {
-	for _, l := range t.lineages {
+	for _, l := range t.groups {
 		for _, m := range l.apart {
 			if other := t.byName[m.lineage]; other != nil && other != l {
 				conflict{other.last, m.by, true}.add()
@@ -176,7 +176,7 @@ func (t *Timeline) findConflictsOfNeighbors() {
 			if !next.Known || !eitherHasQuorum {
 				continue
 			}
-			if next.lineage != b.lineage && contradict(b, next) {
+			if next.group != b.group && contradict(b, next) {
 				conflict{b, next, false}.add()
 			}
 			if next.Quorum {
@@ -240,7 +240,7 @@ func (t *Timeline) findConflictsWithLogs() {
 		pause := s.pause()
 		isConfirmed := pause > 0 && !s.log.Stored.After(s.backup.Arrived)
 		if pause > LogSkew || isConfirmed {
-			conflict{s.lineage.last, s.backup, false}.add()
+			conflict{s.group.last, s.backup, false}.add()
 		}
 	}
 }
@@ -248,9 +248,9 @@ func (t *Timeline) findConflictsWithLogs() {
 // suspect is a backup that may follow a rollback: it comes after a backup of another lineage, and has a lower revision than the
 // log of that lineage. The revision has only decreased if that log had ended before the backup, see findConflictsWithLogs.
 type suspect struct {
-	backup  *Backup
-	log     *Log
-	lineage *lineage // which has the log
+	backup *Backup
+	log    *Log
+	group  *lineageGroup // which has the log
 }
 
 // pause returns the time between the end of the log and the backup.
@@ -265,7 +265,7 @@ func (t *Timeline) suspects() (all []suspect) {
 		passed := false // the first backup of the lineage
 		for _, b := range t.Backups {
 			passed = passed || b.Lineage == name
-			isUnrelated := b.Known && b.lineage != own && !b.lineage.isApartFrom(name)
+			isUnrelated := b.Known && b.group != own && !b.group.isApartFrom(name)
 			if passed && isUnrelated && b.isBelow(log.Last) {
 				all = append(all, suspect{b, log, own})
 			}
@@ -284,14 +284,14 @@ func (t *Timeline) logged() []string { return slices.Sorted(maps.Keys(t.logs)) }
 // a second one, the first and the third history may fit each other, but nothing shows that one continues the other.
 func (t *Timeline) joinLineages() {
 	beforeUnread := t.findNextBackups()
-	for i, l := range t.lineages {
+	for i, l := range t.groups {
 		// Except for the newest one, only a lineage without quorum can lack a next backup. It is compared with the current history.
 		if l.next == nil && i > 0 {
-			l.next = t.lineages[0].last
+			l.next = t.groups[0].last
 		}
-		if l.next != nil && l.conflictWith(l.next.lineage.history) == nil {
-			l.history = l.next.lineage.history
-			l.doubtful = beforeUnread[l] || l.next.lineage.doubtful
+		if l.next != nil && l.conflictWith(l.next.group.history) == nil {
+			l.history = l.next.group.history
+			l.doubtful = beforeUnread[l] || l.next.group.doubtful
 			continue
 		}
 		l.history = &History{t: t, last: l.last}
@@ -305,16 +305,16 @@ func (t *Timeline) joinLineages() {
 }
 
 // findNextBackups sets the next backup of each lineage. It returns the lineages that an unreadable backup separates from it.
-func (t *Timeline) findNextBackups() map[*lineage]bool {
+func (t *Timeline) findNextBackups() map[*lineageGroup]bool {
 	var next *Backup // with quorum
-	beforeUnread := map[*lineage]bool{}
+	beforeUnread := map[*lineageGroup]bool{}
 	unread := false
 	for _, b := range slices.Backward(t.Backups) {
 		if !b.Known {
 			unread = unread || b.causesDoubt()
 			continue
 		}
-		if l := b.lineage; l.last == b {
+		if l := b.group; l.last == b {
 			l.next = next
 			beforeUnread[l] = unread
 		}
@@ -328,7 +328,7 @@ func (t *Timeline) findNextBackups() map[*lineage]bool {
 
 // conflictWith returns a contradiction between a lineage and a history, a recorded one if there is any, or nil. New adds
 // the recorded ones first.
-func (l *lineage) conflictWith(h *History) *conflict {
+func (l *lineageGroup) conflictWith(h *History) *conflict {
 	if i := slices.IndexFunc(l.conflicts, func(c conflict) bool { return c.other(l).history == h }); i >= 0 {
 		return &l.conflicts[i]
 	}
@@ -337,10 +337,10 @@ func (l *lineage) conflictWith(h *History) *conflict {
 
 // History returns the history of a backup, or nil if its manifest is unusable. b can be nil.
 func (b *Backup) History() *History {
-	if b == nil || b.lineage == nil {
+	if b == nil || b.group == nil {
 		return nil
 	}
-	return b.lineage.history
+	return b.group.history
 }
 
 // Current returns the history of the last backup with quorum. It is nil if no manifest is usable.
@@ -369,7 +369,7 @@ func (h *History) callsApart(tag string) bool {
 
 // apart returns the lineages that the backups of the history call apart.
 func (h *History) apart() (names []string) {
-	for _, l := range h.t.lineages {
+	for _, l := range h.t.groups {
 		for _, m := range l.apart {
 			if l.history == h && !slices.Contains(names, m.lineage) {
 				names = append(names, m.lineage)

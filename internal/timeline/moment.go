@@ -233,7 +233,7 @@ func (t *Timeline) Around(at time.Time, anyQuorum bool) (before, after *Backup) 
 		return nil, nil
 	}
 	before = t.lastSaved(func(b *Backup) bool { return !b.Completed.After(at) && b.IsUsable(anyQuorum) && b.IsArchived() })
-	if before == nil || last.lineage.isApartFrom(before.Lineage) {
+	if before == nil || last.group.isApartFrom(before.Lineage) {
 		before = last
 	}
 	for _, b := range t.Backups {

@@ -126,7 +126,7 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 	}
 	// Nothing points to another history. If the oldest backup is proven to have the same lineage, no samples are needed.
 	if len(t.Histories) == 1 && !lacksRival {
-		if oldest := t.Unread(t.facts.Listed[0]); len(oldest) > 0 || len(t.lineages) == 1 {
+		if oldest := t.Unread(t.facts.Listed[0]); len(oldest) > 0 || len(t.groups) == 1 {
 			return Need{Backups: oldest, Optional: true}
 		}
 	}
@@ -179,10 +179,10 @@ func (t *Timeline) needBoundary() (n Need) {
 // IsProven reports whether all that was read belongs to one lineage, except what its manifests call apart. The other backups
 // and logs can then be judged by their names.
 func (t *Timeline) IsProven() bool {
-	if len(t.lineages) == 0 {
+	if len(t.groups) == 0 {
 		return false
 	}
-	own := t.lineages[0]
+	own := t.groups[0]
 	isOther := func(name string) bool { return name != own.last.Lineage && !own.isApartFrom(name) }
 	return len(own.history.unknownLogs(0)) == 0 && !slices.ContainsFunc(t.logged(), isOther) &&
 		!slices.ContainsFunc(t.Backups, func(b *Backup) bool { return b.Known && isOther(b.Lineage) })

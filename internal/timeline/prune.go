@@ -169,9 +169,9 @@ func (n *planner) keepDoubtful() {
 			unread = unread || b.causesDoubt()
 			continue
 		}
-		isOtherLineage := before == nil || before.lineage != b.lineage
+		isOtherLineage := before == nil || before.group != b.group
 		mayShowContradiction := unread && isOtherLineage
-		if b.lineage.doubtful || mayShowContradiction {
+		if b.group.doubtful || mayShowContradiction {
 			n.spare(InDoubt, b)
 		}
 		before = b
@@ -477,13 +477,13 @@ func (n *planner) keepBeforeRollback() {
 		last := all[i-1]
 		b := all[i]
 		beginsOtherHistory := b.History() != n.History && b.History().Backups[0] == b
-		areJoined := last.lineage == b.lineage && last.Lineage != b.Lineage
+		areJoined := last.group == b.group && last.Lineage != b.Lineage
 		switch {
 		case beginsOtherHistory && b.Latest < last.Earliest:
 			n.spare(Evidence, last)
 		case areJoined && last.wentBackTo(b):
 			n.spare(Evidence, last, b)
-		case last.lineage == b.lineage && n.mayHideRollback(last, b):
+		case last.group == b.group && n.mayHideRollback(last, b):
 			n.spare(InDoubt, last, b)
 		}
 	}

@@ -13,7 +13,7 @@ func (t *Timeline) UndisputedSince() (since string) {
 		if !b.Known || b.Unread {
 			return true
 		}
-		isContradicted := len(b.Apart) > 0 || len(b.lineage.conflicts) > 0
+		isContradicted := len(b.Apart) > 0 || len(b.group.conflicts) > 0
 		showsWrongClock := !b.Order.Equal(b.Created) // the names then do not show which backups are neighbors
 		return isContradicted || showsWrongClock
 	}
