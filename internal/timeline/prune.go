@@ -469,22 +469,25 @@ func (w *windowBases) hasSubstitute(kept []*Backup, b *Backup) bool {
 }
 
 // keepBeforeRollback keeps the last backup before a rollback that the log has not seen. The lineage then continues from the end
-// of its log, so this backup does not end a history, although no later one has its data. If a later writer has joined
-// both sides, only the backup after it shows the rollback, so that one stays, too.
+// of its log, so this backup does not end a history, although no later one has its data.
 func (n *planner) keepBeforeRollback() {
-	all := slices.DeleteFunc(slices.Clone(n.History.t.Backups), func(b *Backup) bool { return !b.isGood() })
-	for i := 1; i < len(all); i++ {
-		last := all[i-1]
-		b := all[i]
-		beginsOtherHistory := b.History() != n.History && b.History().Backups[0] == b
-		areJoined := last.group == b.group && last.Lineage != b.Lineage
+	good := slices.DeleteFunc(slices.Clone(n.History.t.Backups), func(b *Backup) bool { return !b.isGood() })
+	for i := 1; i < len(good); i++ {
+		before, after := good[i-1], good[i]
+		beginsOtherHistory := after.History() != n.History && after.History().Backups[0] == after
+		hasLowerRevision := after.Latest < before.Earliest
+		isSameGroup := before.group == after.group
+		areJoined := isSameGroup && before.Lineage != after.Lineage
 		switch {
-		case beginsOtherHistory && b.Latest < last.Earliest:
-			n.spare(Evidence, last)
-		case areJoined && last.wentBackTo(b):
-			n.spare(Evidence, last, b)
-		case last.group == b.group && n.mayHideRollback(last, b):
-			n.spare(InDoubt, last, b)
+		case beginsOtherHistory && hasLowerRevision:
+			// The backup after the rollback needs no protection, because a prune deletes only backups of its own history.
+			n.spare(Evidence, before)
+		case areJoined && before.wentBackTo(after):
+			// A later writer has joined both sides. Only this pair still shows the rollback, so both backups stay.
+			n.spare(Evidence, before, after)
+		case isSameGroup && n.mayHideRollback(before, after):
+			// An unreadable backup between the two may form such a pair with either of them.
+			n.spare(InDoubt, before, after)
 		}
 	}
 }
