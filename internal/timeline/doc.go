@@ -46,6 +46,9 @@
 //   - A window is a span of revisions that can all be restored. It begins with a base. A gap is what is missing before a window.
 //   - A fork is a span of revisions that was archived twice, with different changes.
 //   - A mark says when the cluster had a revision. Marks translate a time into a revision.
+//   - A joint is the place where one part follows another. It is linked if the later part continues the earlier one. Otherwise
+//     the log begins anew there, although the names show no gap.
+//   - The [Tail] of a part comes from its manifest. It has the last mark, and the revision after which all joints are linked.
 //   - An idle record says that the cluster has stayed at the last revision of the log. A quiet cluster writes no segment, so
 //     without it a complete log would look like one whose archiver has died.
 //   - A [Tip] is a lineage and a revision at which a log ends, for an archiver that resumes. [End.Tip] is the backup that the

@@ -24,9 +24,10 @@ type Log struct {
 	// Spans are the revisions through which the log leads, sorted. Join derives them from the fields above.
 	Spans []Span
 
-	// What has been read, see Detail.
-	Compared, Scanned bool
-	Joints            []Span
+	// These fields say what has been read, see Detail.
+	Compared bool   // the parts that overlap have been compared
+	Scanned  bool   // Parts comes from the manifests, and no longer from the names
+	Joints   []Span // the spans whose joints have been checked for Restarts
 
 	Ending
 }

@@ -64,24 +64,40 @@ func (h *History) NeedForWindowAtEnd(anyQuorum bool) Need {
 	return n
 }
 
-// lacks returns the next detail that a window depends on.
+// lacks returns the next detail that must be read for a window, and false if nothing is missing.
 func (w *Window) lacks(depth Depth) (Detail, bool) {
-	switch {
-	case w.log.Last == 0:
+	if w.log.Last == 0 { // the lineage has no log
 		return Detail{}, false
-	case depth == Restorable && !w.log.Compared:
+	}
+	// Parts that overlap may be a fork, which ends a restorable window.
+	if depth == Restorable && !w.log.Compared {
 		return Detail{Kind: Overlaps}, true
-	case w.Logged > 0 && w.tail == nil:
+	}
+	// The tail of the last part says when the window ends, and which joints need no check.
+	hasParts := w.Logged > 0
+	if hasParts && w.tail == nil {
 		return Detail{Kind: LastPart, Span: Span{w.First, w.Logged}}, true
-	case depth == Restorable && w.Logged > 0 && w.tail.Linked > w.First:
-		// The tail only vouches for the parts after Linked. The log may begin anew between any two parts before that.
-		unlinked := Span{w.First, min(w.Last, w.tail.Linked+1)}
-		if !slices.ContainsFunc(w.log.Joints, func(s Span) bool { return s.Has(unlinked.First) && s.Has(unlinked.Last) }) {
-			return Detail{Kind: Joints, Span: unlinked}, true
+	}
+	if hasParts && depth == Restorable {
+		if span, found := w.uncheckedJoints(); found {
+			return Detail{Kind: Joints, Span: span}, true
 		}
 	}
-	// Both listings may lack a manifest whose data they have.
-	return Detail{Kind: Manifests}, w.BrokenUpTo > 0 && w.log.storedAfter(w.Last) > 0 && !w.log.Scanned
+	// The names may show a gap that does not exist: even a repeated listing of the store can have the data of a part, and miss
+	// its manifest. So all manifests are read before the log counts as broken after the window.
+	seemsBroken := w.BrokenUpTo > 0 && w.log.storedAfter(w.Last) > 0
+	return Detail{Kind: Manifests}, seemsBroken && !w.log.Scanned
+}
+
+// uncheckedJoints returns the span of a window whose joints must still be checked, and whether there is such a span. The tail
+// must have been read. It vouches only for the joints after its revision Linked, so the log may begin anew at any earlier one.
+func (w *Window) uncheckedJoints() (Span, bool) {
+	if w.tail.Linked <= w.First {
+		return Span{}, false
+	}
+	unlinked := Span{w.First, min(w.Last, w.tail.Linked+1)}
+	covers := func(checked Span) bool { return checked.Has(unlinked.First) && checked.Has(unlinked.Last) }
+	return unlinked, !slices.ContainsFunc(w.log.Joints, covers)
 }
 
 // NeedForOrphans asks for the facts of Orphans. One is only reported after all backups were read.
