@@ -23,7 +23,8 @@ const (
 	LostRevision                 // the end of a history, or a revision within KeepLog
 )
 
-// Check returns the first thing that the rules promise and a plan would delete, or nil. It does not depend on how the plan was made.
+// Check returns the first loss that a plan would cause, or nil. It does not depend on how the plan was made, and covers only a
+// part of what a plan must keep. The package comment says which part.
 func (p Pruning) Check(plan *Plan) *Loss {
 	t := p.History.t
 	for _, b := range t.Backups {

@@ -91,8 +91,17 @@
 // last step builds the timeline of what would remain, and keeps more backups until that has the same histories and the same
 // alert. Steps 1 to 4 therefore hold for the next prune, too.
 //
-// [Pruning.Check] does not rely on these steps. It compares what can be restored before and after the plan, and the caller
-// deletes nothing if it finds a loss.
+// [Pruning.Check] verifies a part of this argument. It compares the timelines before and after the plan, and the caller deletes
+// nothing if it finds a loss. It checks that:
+//
+//   - The plan deletes only backups of this history that the rules have doomed.
+//   - Each history keeps its latest backup, and its last revision stays restorable.
+//   - Each moment of a window within KeepLog stays restorable.
+//   - No remaining backup joins another history.
+//
+// The rest depends on the plan alone. Check does not look for the backups that steps 2 and 4 keep, or compare the alert of step 5.
+// It never asks the Prober, so it also omits these conditions of step 3: intact data, the same users and roles, and the same
+// encryption and signing keys.
 //
 // Package retention deletes more than a plan in two cases, each with guards of its own: an orphan that the operator names, and an
 // old cluster of which the rules keep nothing, because its successor has all that it had.
