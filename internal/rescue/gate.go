@@ -36,6 +36,9 @@ func chanceOf(holds, isCertain bool) chance {
 	return unlikely
 }
 
+// probably returns the chance of a guess: likely if it holds, and unlikely otherwise.
+func probably(holds bool) chance { return chanceOf(holds, false) }
+
 // not returns the chance of the opposite.
 func (c chance) not() chance { return yes - c }
 

@@ -208,47 +208,71 @@ func (f *follower) hasLeftNoRecord(e entry) bool {
 
 // applyEffect applies one change that an entry may have made, and returns the chance that it has made a revision.
 //
-// Unless the change precedes the newest record, or the sound files show that it has failed, its chance decides:
-//
-//	chance    version   isCertain  hasRival
-//	no        stays     stays      stays
-//	unlikely  stays     false      set by a put that can be the last version
-//	likely    replaced  false      set if the old version can have stayed, and can be the last one
-//	yes       replaced  true       false
+// It decides whether the change counts for its key. A change does not count if the newest record already accounts for
+// it, or if it has failed. applyByChance and deleteMissingKey apply the changes that count.
 func (f *follower) applyEffect(e entry, change effect) chance {
 	k := f.keys[change.key]
-	if f.disputedFrom > 0 && e.Index >= f.disputedFrom {
+	if f.disputedFrom > 0 && e.Index >= f.disputedFrom { // a disputed entry leaves its key in doubt, whatever its result
 		defer func() { k.hasRival = true }()
 	}
-	if k.repair(e, change) {
+	if k.repair(e, change) { // the entry has probably made the newest record
 		return likely
 	}
 	start := k.startRevision()
-	if k.index == 0 && e.at.first <= start && change.expected < start {
-		// The entry may precede the newest record. If it expects an older revision, it changes nothing either way: it is
-		// replaced by that record, or it fails after it. For the clock, it has probably succeeded unless an earlier request
-		// has used up its revision. A write without a revision probably follows the record if it follows the record's file.
-		isOutdated := change.expected > 0 && change.expected <= k.named
+	mayPrecedeRecord := k.index == 0 && e.at.first <= start && change.expected < start
+	if mayPrecedeRecord {
+		precedesRecord := e.at.last <= start
+		expectsOlderRevision := change.expected > 0 // either the record replaces the change, or the change fails after it
+		isOutdated := expectsOlderRevision && change.expected <= k.named
 		k.named = max(k.named, min(change.expected, start-1))
-		if e.at.last <= start || change.expected > 0 || k.isResultOf(change) {
-			return chanceOf(!isOutdated, false)
+		if precedesRecord || expectsOlderRevision || k.isResultOf(change) {
+			// The version stays. The request has probably succeeded, unless an earlier one has used up its expected revision.
+			return probably(!isOutdated)
 		}
-		change.overall = min(change.overall, chanceOf(e.Index > f.indexOf(k.start.file), false))
+		// The order is unknown. The change probably follows the record if it follows the file that has the record.
+		change.overall = min(change.overall, probably(e.Index > f.indexOf(k.start.file)))
 	}
 	if change.overall == no {
 		return no
 	}
-	isRemoved := f.hasLeftNoRecord(e)
-	isStillInTree := k.index == 0 && k.tree != nil && !k.tree.isMixed && k.tree.covered.contain(e.at)
-	// A successful request would have a record, unless it was compacted. And then the older record would be gone too.
-	if isRemoved && (e.at.first > f.compacted || isStillInTree) {
+	lacksRecord := f.hasLeftNoRecord(e)
+	if lacksRecord && f.wouldKeepRecord(e, k) { // the sound files show that the request has failed
 		return unlikely
 	}
-	if change.put == nil && !k.exists() { // it makes a revision only if we are wrong about the key
-		k.hasRival = k.hasRival && change.overall != yes
-		k.isCertain = k.isCertain || change.overall == yes
-		return min(change.overall, chanceOf(false, f.isCurrent(k)))
+	if change.put == nil && !k.exists() {
+		return f.deleteMissingKey(k, change)
 	}
+	return f.applyByChance(e, k, change, lacksRecord)
+}
+
+// wouldKeepRecord reports whether a change of a key by an entry would still have its record. Only a compaction removes
+// records, and it would have removed the older record of the key too.
+func (f *follower) wouldKeepRecord(e entry, k *track) bool {
+	isStillInTree := k.index == 0 && k.tree != nil && !k.tree.isMixed && k.tree.covered.contain(e.at)
+	return e.at.first > f.compacted || isStillInTree
+}
+
+// deleteMissingKey applies a possible deletion of a key that does not seem to exist. It returns the chance that the
+// deletion has made a revision, which happens only if the track is wrong about the key.
+func (f *follower) deleteMissingKey(k *track, change effect) chance {
+	if change.overall == yes {
+		k.hasRival = false
+		k.isCertain = true
+	}
+	if f.isCurrent(k) {
+		return no
+	}
+	return unlikely
+}
+
+// applyByChance applies a change that counts, and returns its chance. isRemoved means that a compaction has removed any
+// record that the change has made.
+//
+//	chance    version   isCertain  hasRival
+//	unlikely  stays     false      set by a put that can be the last version
+//	likely    replaced  false      set if the old version can have stayed, and can be the last one
+//	yes       replaced  true       false
+func (f *follower) applyByChance(e entry, k *track, change effect, isRemoved bool) chance {
 	if change.overall == unlikely {
 		k.isCertain = false
 		k.hasRival = k.hasRival || (change.put != nil && !isRemoved)

@@ -59,7 +59,7 @@ func TestRulesOfExpectedRevisions(t *testing.T) {
 			s.put("/a")
 			s.salvage().guesses("/b", "/c").knows("/a")
 		}},
-		// hasRevision: a revision within the range, and one that is used up; the revision of a version in applyEffect
+		// hasRevision: a revision within the range, and one that is used up; the revision of a version in applyByChance
 		{"two updates expect a revision that is not known exactly", func(s *ruin) {
 			s.withoutRecords(func() {
 				s.putIf(holdsUnseen(), "/b")
@@ -199,7 +199,7 @@ func TestRulesOfTransactions(t *testing.T) {
 			s.salvage().doubts("/a").knows("/b")
 		}},
 
-		// the table of applyEffect
+		// the table of applyByChance
 		{"requests follow writes that are unlikely", func(s *ruin) {
 			s.put("/a", "/b")
 			read := s.revisionOf("/b")
@@ -214,7 +214,7 @@ func TestRulesOfTransactions(t *testing.T) {
 			})
 			s.salvage().doubts("/a", "/b", "/e").knows("/c", "/d")
 		}},
-		// the lack of a record in applyEffect, with isStillInTree
+		// the lack of a record in applyEffect, with isStillInTree in wouldKeepRecord
 		{"writes have failed where the tree is intact", func(s *ruin) {
 			s.putIf(failsUnseen(), "/first")
 			s.putIf(failsUnseen(), "/a")
@@ -342,7 +342,7 @@ func TestRulesOfTheClock(t *testing.T) {
 			probe(s)
 			s.salvage().guesses("/probe")
 		}},
-		// the deletion of a key that does not exist in applyEffect; namesItsKey
+		// deleteMissingKey; namesItsKey
 		{"a deletion finds no key", func(s *ruin) {
 			s.remove("/none")
 			probe(s)
