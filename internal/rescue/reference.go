@@ -12,6 +12,9 @@ import (
 // date about a key, and it can send an old request again.
 const enough = 3
 
+// otherHistory ends the reason for a file that contradicts the history.
+const otherHistory = ", so it has another history"
+
 // reference is the members with which a database file is compared to find its tie.
 type reference struct {
 	path    string // names the first member in messages
@@ -43,10 +46,9 @@ func (r *reference) tieOf(ctx context.Context, f *file) (t tie, why string, err 
 // tieToLog decides whether a member of the history has written a file.
 //
 // Common records are not enough for that, because a restore keeps the records and begins a new WAL. So a file that claims
-// to contain puts of the WAL must have one of them. Only a file that is older than all these puts is judged by its records.
+// to contain puts of the WAL must have one of them. A file that is older than all these puts, or newer than the whole
+// WAL, is left to tieByRecords.
 func (r *reference) tieToLog(f *file) (t tie, why string, err error) {
-	const otherHistory = ", so it has another history"
-	unknown := "nothing shows that it has the history of " + r.path + "; to use it anyway, restore it"
 	if isShared, err := r.sharesMember(f.state); err != nil || !isShared {
 		return foreign, "it is from another cluster than " + r.path + ", or from before a restore", err
 	}
@@ -63,6 +65,13 @@ func (r *reference) tieToLog(f *file) (t tie, why string, err error) {
 		}
 		return sameLog, "", nil
 	}
+	return r.tieByRecords(f, isNewerThanWAL)
+}
+
+// tieByRecords decides the tie of a file that the puts of the WAL cannot decide alone. Its members and its term have
+// passed tieToLog. A contradiction rejects the file. Otherwise it needs one sign that it belongs to the history.
+func (r *reference) tieByRecords(f *file, isNewerThanWAL bool) (t tie, why string, err error) {
+	unknown := "nothing shows that it has the history of " + r.path + "; to use it anyway, restore it"
 	equal, isContradicted := r.compareRecords(f)
 	if len(r.history.steps) == 0 && !isContradicted {
 		isContradicted, err = r.lacksOldKeys(f)
@@ -70,7 +79,9 @@ func (r *reference) tieToLog(f *file) (t tie, why string, err error) {
 			return foreign, "", err
 		}
 	}
-	isContinued := last != nil || r.history.at(index+1) != nil
+	index := f.state.ConsistentIndex
+	hasIndex := index > 0 // 0 means that the index is lost, and not that the file precedes entry 1
+	isContinued := r.history.at(index) != nil || r.history.at(index+1) != nil
 	switch {
 	case isContradicted, slices.ContainsFunc(r.files, f.isUndoneIn):
 		return foreign, "its records differ from those in " + r.path + otherHistory, nil
@@ -78,7 +89,10 @@ func (r *reference) tieToLog(f *file) (t tie, why string, err error) {
 		return foreign, unknown, nil
 	case isNewerThanWAL, equal > 0, r.isReadByClients(f):
 		return sameLog, "", nil
-	case isContinued && index > 0:
+	case hasIndex && isContinued:
+		// This is the weakest sign: the WAL goes on where the file ends, and nothing contradicts the file. A true backup from
+		// before the first put of the WAL may have no other sign if the database is lost, so it is accepted. A backup of
+		// another cluster with the same member IDs can pass too. docs/rescue.md lists this limit.
 		return sameLog, "", nil
 	case !hasRecords(r.files):
 		return unchecked, "", nil

@@ -196,7 +196,7 @@ func TestRulesOfTies(t *testing.T) {
 			s.put("/a")
 			s.usesAllOf(s.directory(nil), fileWith(s.test, s.file(s.tables().withEmpty("members"))))
 		}},
-		// a newer file in tieToLog; showsOldCopies
+		// a newer file in tieByRecords; showsOldCopies
 		{"the directory is an old copy, and a backup is newer", func(s *stage) {
 			s.put("/a")
 			dir := s.directory(nil)
@@ -205,7 +205,7 @@ func TestRulesOfTies(t *testing.T) {
 			s.put("/c")
 			s.rescues(rescue.Earlier, dir, backup)
 		}},
-		// isContinued in tieToLog
+		// isContinued in tieByRecords
 		{"a lost database, and a backup from before the first put of the WAL", func(s *stage) {
 			backup := s.backup(s.tables())
 			s.put("/a")
@@ -219,7 +219,7 @@ func TestRulesOfTies(t *testing.T) {
 			s.put("/a")
 			s.rescues(rescue.Complete, s.directory(nil), backup)
 		}},
-		// the equal records, the tie unchecked, and the last case in tieToLog
+		// the equal records, the tie unchecked, and the last case in tieByRecords
 		{"a backup that the WAL does not reach", func(s *stage) {
 			old := s.tables()
 			s.askForAlarms(1)

@@ -62,7 +62,7 @@ func TestRulesOfBelonging(t *testing.T) {
 			s.do(renew)
 			s.salvages("/undone", s.directory(nil), s.backup(undone.at(s.tables())))
 		}},
-		// tieToLog for a file that is newer than the WAL; the tie unchecked; compareRecords; wasRestored without evidence
+		// tieByRecords for a file that is newer than the WAL; the tie unchecked; compareRecords; wasRestored without evidence
 		{"an undone backup whose index is outside the WAL", func(s *stage) {
 			s.putOld(unreadable)
 			kept := s.tables()
