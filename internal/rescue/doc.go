@@ -40,13 +40,23 @@ Four steps find the evidence for these two conditions. Each step uses only what 
 1. Belonging (history.go, belonging.go). Each source is of this history, or it is not used for anything. Equal IDs are
 not enough, because a cluster that is restored or created with the same flags has the same IDs.
 
-2. Bases (base.go, confirm.go). A tree is a base if all its pages are valid, and if its window confirms it in three ways:
+2. Bases (base.go, confirm.go, hidden.go). A tree is a base if all its pages are valid, and if it passes nine checks.
+Each check explains its own exceptions. Three compare the keys with the window:
 
-  - The tree has each write of the window that cannot have failed.
-  - The newest records of the tree are writes of the window.
-  - The tree has the keys that clients have read. A transaction shows such a read, because it names the revision that
-    it expects of its key.
+  - The tree has each write of the window that cannot have failed (checkCertainWrites).
+  - The newest records of the tree are writes of the window (checkRecentPuts).
+  - The tree has the keys that clients have read (checkReads). A transaction shows such a read, because it names the
+    revision that it expects of its key. A client can be out of date, so one or two missing keys refute nothing.
 
+The other six find damage that these three cannot see:
+
+  - The last entry of the tree has the same term in the WAL, if that entry is committed (checkTerm).
+  - If the WAL begins with a restore, the tree has something from the restored backup (checkRestoredKeys).
+  - The leases fit the grants and revocations in the WAL (checkLeases), and are not from a later commit (checkLaterLeases).
+  - The free pages do not show that a part of the tree has replaced its root, and hides the newest records (checkEnd) or
+    the oldest ones (checkBeginning).
+
+A tree that passes is confirmed if an entry of its window may have put its last value. Otherwise it is only unrefuted.
 A backup also has a checksum, which covers every byte.
 
 The window of a quiet cluster has no write, so it confirms nothing. A whole tree that nothing refutes is then enough.
@@ -55,12 +65,30 @@ only for a request, which would be in the WAL. This holds for the two commits th
 are lost, a search of the file finds trees of any age, and one of those needs a write of the window.
 
 3. Outcomes (outcome.go, proof.go). The WAL confirms only the recent part of a tree. So each outcome is compared with
-every readable record of every source, also the loose ones. One record that a true state would have, and that the
-outcome lacks, refutes it. An outcome is also not called true if one of its values is probably torn (padding.go).
+the readable records of every source, also the loose ones. One record that the outcome should have, and lacks, can
+refute it. But a record can itself be damaged, or be from before a restore, so the evidence is weighed:
 
-4. Choice (choice.go, divergence.go). Outcomes that reach the same entry must be equal. If they are not, a checksum or a
-majority decides. If nothing decides, or if members have stored different writes at one revision, no outcome is called
-true.
+  - If the outcome has another record at the same revision, the one with the better evidence stands (contradicts). The
+    WAL, a checksum, a confirmed base or two members that agree can support the outcome. A torn or loose record weighs less.
+  - A missing revision is excused if a compaction can have removed it, or if its record seems to be from another cluster
+    (checkRevisions).
+  - A missing key is excused if an entry may have deleted it, even one from before the WAL. A hole can hide any deletion.
+    So behind a hole, only the lack of most keys counts, and only if a WAL is damaged and the base is not summed (checkKeys).
+  - The records of a file that step 2 has refuted do not count against a summed base.
+
+An outcome is also in doubt if one of its values is probably torn (padding.go). An outcome in doubt is not called true.
+
+4. Choice (choice.go, divergence.go). Outcomes that reach the same entry must be equal. If they are not, the first of these
+rules that separates them decides (compareSupport, isStale):
+
+  - An outcome wins if no record is newer than it.
+  - An outcome wins if it has a summed base.
+  - The outcome on which more disks agree wins. These disks need not be a majority of the members.
+  - The previous commit of a file wins over the last one if only a stale page explains their difference.
+
+A summed base, or two disks that agree, also remove a doubt that the earlier steps have left about the winner. The winner
+is in doubt if no rule decides. It is also in doubt if it reaches a revision at which members have stored different writes,
+unless its base is summed and a refuted tree explains the difference. The choice then goes on to bases that reach less far.
 
 The result is complete if the chosen outcome reaches the last entry of which any source knows, no record is newer, and
 the WALs of a majority of the voters were read to their ends. Raft acknowledges a write only when a majority has it, so
