@@ -90,7 +90,7 @@ linters:
           files: ["${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/snapshot, desc: "domain packages do not import each other: commands combine them" }]
         not-health:
-          files: ["${base-path}/snapshot/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**", "!${base-path}/internal/node/**", "!${base-path}/internal/diagnosis/**", "!${base-path}/internal/lookback/**"]
+          files: ["${base-path}/snapshot/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**", "!${base-path}/internal/node/**", "!${base-path}/internal/diagnosis/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/health, desc: "domain packages do not import each other: commands combine them" }]
         # node, diagnosis and lookback are domains that build on health.
         not-node:

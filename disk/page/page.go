@@ -9,8 +9,8 @@ import (
 	"io"
 
 	"github.com/etcdkit/etcdkit/disk"
-	"github.com/etcdkit/etcdkit/internal/htmlreport"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/output/htmlreport"
 )
 
 //go:embed page.html

@@ -8,9 +8,9 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/upgrade"
 	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // MayHaveOldRequests reports whether JudgeWAL applies to a member before an upgrade. A member that runs 3.5 is not ready

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/apiserver"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/node/apiserver"
 )
 
 // knockAtAPIServer is knock for the port of an API server, which a load balancer may have. That accepts connections

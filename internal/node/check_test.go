@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/apiserver"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/node/apiserver"
 )
 
 // wantOutcome compares what a check has decided with some texts. Those that begin with "!" must be absent.

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/apiserver"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/node/apiserver"
 )
 
 // Contents is what the checks before a restore know about its source.

@@ -12,11 +12,11 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/owner"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // asideInfix is in the name of old data, as after "snapshot restore --move-aside".

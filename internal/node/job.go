@@ -15,7 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/kubeadm"
+	"github.com/etcdkit/etcdkit/internal/node/kubeadm"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 )

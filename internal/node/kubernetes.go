@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/apiserver"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/node/apiserver"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // memberLog is what the raft snapshots and the WAL of a member say about the members of its cluster.

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/kubeadm"
+	"github.com/etcdkit/etcdkit/internal/node/kubeadm"
 )
 
 // IsRebuilding reports whether a rebuild is unfinished. Until it has written the manifests, discovery finds no node.

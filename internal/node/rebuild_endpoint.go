@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/kubeadm"
+	"github.com/etcdkit/etcdkit/internal/node/kubeadm"
 )
 
 // refuseTakenEndpoint returns an error if the API server of another machine answers at the endpoint of the control

@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/etcdlock"
+	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )

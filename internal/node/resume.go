@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/apiserver"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/node/apiserver"
 )
 
 // Begin returns the unfinished job of the same command, or a new one. It changes nothing.

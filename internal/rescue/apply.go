@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/raftlog"
-	"github.com/etcdkit/etcdkit/internal/raftlog/replay"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog/replay"
 )
 
 // probe finds a stale leaf that has lost a write of any form. It executes the entries after the last change of a base

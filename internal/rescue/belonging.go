@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 )
 
 // related is the sources that are of the history of the first one. No later step sees any other source.

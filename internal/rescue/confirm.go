@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/etcdkit/etcdkit/internal/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 )
 
 // comparison compares a tree whose pages are valid with its window: the last entries that it claims to contain. Each

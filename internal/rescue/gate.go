@@ -9,8 +9,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // chance says whether something has happened. Only yes and no are certain. The chance of several conditions together is

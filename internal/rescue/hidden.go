@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // If a part of a tree has replaced its root, the tree is valid and has no hole, and the records that it hides look

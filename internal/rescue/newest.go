@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // version is one change of a key.

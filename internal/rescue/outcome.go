@@ -18,10 +18,10 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog/replay"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
-	"github.com/etcdkit/etcdkit/internal/raftlog/replay"
 )
 
 // outcome is a database that was built from a base and the history.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // proof compares an outcome with the records of all sources. Each check returns the contradiction that it finds, or "".

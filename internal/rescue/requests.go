@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // revokedTTL is the time to live of a lease that an entry has revoked.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 )
 
 // wasRestored reports whether the history begins with a restore of this backup. Its IDs and its index are those

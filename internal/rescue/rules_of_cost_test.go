@@ -5,8 +5,8 @@ import (
 	"io"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // These rules bound the time and the memory that a tree costs. No result shows that, so their tests are inside the package.

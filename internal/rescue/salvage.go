@@ -13,11 +13,11 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog/replay"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
-	"github.com/etcdkit/etcdkit/internal/raftlog/replay"
 )
 
 // lostLeaseTTL is the time to live in seconds of a lease whose record is lost. A client has time to renew it.

@@ -12,10 +12,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // Source is a data directory, a database file or a snapshot.

@@ -9,7 +9,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/etcdkit/etcdkit/internal/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 )
 
 // written is an index of what entries request. It does not say whether etcd has carried them out. Keys are IDs.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -17,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/etcdkit/etcdkit/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 

@@ -10,7 +10,7 @@
 //
 // # Phases
 //
-// The pure function Next of internal/archiving decides what a run does, and its type Reason lists why a base is taken. One
+// The pure function Next of snapshot/internal/archiving decides what a run does, and its type Reason lists why a base is taken. One
 // goroutine owns the state. The others send it what they observe, carry out the action that it returns, and read a published
 // copy. internal/timeline says where the log ends.
 //

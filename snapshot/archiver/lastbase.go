@@ -6,8 +6,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
 )
 
 // dueBaseContext returns the context for a base beside a running log. If that log cannot be restored, only this base has the

@@ -9,11 +9,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/archiving"
-	"github.com/etcdkit/etcdkit/internal/etcdlock"
+	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
 )
 
 // LockKey is the prefix of the lock in etcd. It is outside the prefix of Kubernetes. The key of each

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
 )
 
 // outage is the time from a failure until archiving works again.

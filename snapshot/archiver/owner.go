@@ -3,7 +3,7 @@ package archiver
 import (
 	"sync/atomic"
 
-	"github.com/etcdkit/etcdkit/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
 )
 
 // owner is the goroutine that owns the state of a run. The others send it messages, and read the copy that it publishes. It

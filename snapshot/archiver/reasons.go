@@ -3,8 +3,8 @@ package archiver
 import (
 	"fmt"
 
-	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
 )
 
 // describe words the reason for a base.

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 

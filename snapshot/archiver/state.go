@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 

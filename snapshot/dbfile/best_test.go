@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // member returns a candidate whose log has one entry of each of these terms. Its

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 

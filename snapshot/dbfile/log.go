@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/etcdkit/etcdkit/internal/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 )
 
 // LogState describes a write-ahead log, and how much of it the database contains.

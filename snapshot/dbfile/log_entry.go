@@ -4,7 +4,7 @@ import (
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/etcdkit/etcdkit/internal/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 )
 
 // ClusterVersionOf returns the cluster version that an entry sets, or nil if it

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/etcdkit/etcdkit/internal/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 )
 
 // KeyRequest is a request in a write-ahead log that writes or deletes a key. The log does

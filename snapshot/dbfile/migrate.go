@@ -18,9 +18,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // ParseTarget parses the version to which a data directory is migrated. Its

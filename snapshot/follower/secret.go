@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/etcdlock"
+	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/internal/raftlog/replay"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog/replay"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 

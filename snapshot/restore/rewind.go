@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/etcdkit/etcdkit/internal/etcdlock"
+	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"

@@ -8,7 +8,7 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/etcdkit/etcdkit/internal/etcdlock"
+	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 

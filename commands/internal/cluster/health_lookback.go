@@ -8,8 +8,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/lookback"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/lookback"
 )
 
 // judgesOnlyPresent reports whether the caller decides about a next step, which must not be held up by trouble that is over.

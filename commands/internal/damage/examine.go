@@ -10,11 +10,11 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/rescue"
 )
 

@@ -12,11 +12,11 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )

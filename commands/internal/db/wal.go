@@ -17,9 +17,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/stream"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/disk/page"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/htmlreport"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/output/htmlreport"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	toolversion "github.com/etcdkit/etcdkit/internal/version"
 )

@@ -13,11 +13,11 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/cluster"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/htmlreport"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/slowlog"
+	"github.com/etcdkit/etcdkit/internal/output/htmlreport"
 	"github.com/etcdkit/etcdkit/internal/version"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/slowlog"
 )
 
 // findings is the result of slowlog.

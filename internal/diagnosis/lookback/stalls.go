@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/slowlog"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 )
 
 // shortestStall is etcd's default election timeout, and the time from which it reports a slow sync.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/slowlog"
 )
 
 type events = []slowlog.Event

@@ -9,7 +9,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/apiserver"
+	"github.com/etcdkit/etcdkit/internal/node/apiserver"
 )
 
 // adminClient returns the administrator's client of this node's API server. It does not use the load balancer.

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/apiserver"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/node/apiserver"
 )
 
 // encryptionFile returns the path of the API server's encryption configuration on the node, or "".

@@ -29,9 +29,9 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // Settings of etcd's packages.

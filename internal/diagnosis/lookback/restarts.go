@@ -3,7 +3,7 @@ package lookback
 import (
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/slowlog"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 )
 
 // runState is how far a process of etcd has come, according to its messages.
