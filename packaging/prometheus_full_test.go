@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"github.com/etcdkit/etcdkit/internal/kube/sample"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/genkube"
 )
 
 // promtool runs the tool that comes with Prometheus. To build it takes minutes the first time.
@@ -40,10 +40,10 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 func writeMetrics(t *testing.T) string {
 	t.Helper()
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	objects, err := sample.Objects(200, 1)
+	objects, err := genkube.Objects(200, 1)
 	fail(t, err)
 	client := etcdtest.Client(t, cluster.Endpoints()...)
-	fail(t, sample.Fill(t.Context(), client, objects))
+	fail(t, genkube.Fill(t.Context(), client, objects))
 	token := "glpat" + "-" + "aB3dE6gH9jK2mN5pQ8sT"
 	_, err = client.Put(t.Context(), "/registry/configmaps/shop/app", `{"kind":"ConfigMap","apiVersion":"v1","data":{"token":"`+token+`"}}`)
 	fail(t, err)

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/kube/sample"
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/genkube"
 )
 
 // The main job on a cluster that asks for a client certificate and a password.
@@ -19,11 +19,11 @@ func TestTheMainJobWithCertificatesAndAPassword(t *testing.T) {
 	pair := ca.Client(t, "nobody")
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{CA: ca, ClientCerts: true})
 	client := etcdtest.ClientTLS(t, ca, []certs.Pair{pair}, cluster.Endpoints()...)
-	objects, err := sample.Objects(300, 1)
+	objects, err := genkube.Objects(300, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := sample.Fill(t.Context(), client, objects); err != nil {
+	if err := genkube.Fill(t.Context(), client, objects); err != nil {
 		t.Fatal(err)
 	}
 	etcdtest.EnableAuth(t, client, "hunter2")

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube/sample"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/gendb"
+	"github.com/etcdkit/etcdkit/internal/testing/genkube"
 )
 
 // etcdkit returns the program that make bench builds.
@@ -185,7 +186,7 @@ func BenchmarkKubeWriters(b *testing.B) {
 	objects := realObjects(b, "")
 	endpoint := etcdtest.StartServers(b, etcdtest.ServerOptions{}).Members[0].Endpoint
 	client := etcdtest.Client(b, endpoint)
-	if err := sample.Fill(b.Context(), client, objects); err != nil {
+	if err := genkube.Fill(b.Context(), client, objects); err != nil {
 		b.Fatal(err)
 	}
 	for range b.N {

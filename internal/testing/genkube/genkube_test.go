@@ -1,4 +1,4 @@
-package sample_test
+package genkube_test
 
 import (
 	"bytes"
@@ -11,11 +11,12 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/kube/sample"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/genkube"
 )
 
 func objects(t *testing.T, n int) []sample.Object {
 	t.Helper()
-	all, err := sample.Objects(n, 1)
+	all, err := genkube.Objects(n, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +70,7 @@ func TestFillWritesAllKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if err := sample.Fill(t.Context(), client, objects(t, 1050)); err != nil {
+	if err := genkube.Fill(t.Context(), client, objects(t, 1050)); err != nil {
 		t.Fatal(err)
 	}
 	prefixes, _, err := kube.Discover(t.Context(), client)

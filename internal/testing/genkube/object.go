@@ -1,4 +1,4 @@
-package sample
+package genkube
 
 import (
 	"encoding/json"
@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/etcdkit/etcdkit/internal/kube/sample"
 )
 
 // namespaces is the number of namespaces.
@@ -17,7 +19,7 @@ const firstCreation = 1767225600 // 2026-01-01
 
 type generator struct {
 	rand *rand.Rand
-	keys []Key
+	keys []sample.Key
 }
 
 // meta is the metadata of an object.
@@ -26,18 +28,18 @@ type meta struct {
 	created              int64 // Unix time in seconds
 }
 
-func (g *generator) object(k kind, i int) (Object, error) {
+func (g *generator) object(k kind, i int) (sample.Object, error) {
 	m := meta{
 		name:    fmt.Sprintf("%s-%d-%s", k.path[len(k.path)-4:], i, g.word(5)),
 		uid:     g.uid(),
 		created: firstCreation + int64(g.rand.IntN(300*86400)),
 	}
-	key := Prefix + "/" + k.path + "/"
+	key := sample.Prefix + "/" + k.path + "/"
 	if k.namespaced {
 		m.namespace = fmt.Sprintf("team-%d", g.rand.IntN(namespaces))
 		key += m.namespace + "/"
 	}
-	o := Object{Key: key + m.name}
+	o := sample.Object{Key: key + m.name}
 	switch {
 	case k.json:
 		value, err := g.customResource(k, m)
@@ -52,7 +54,7 @@ func (g *generator) object(k kind, i int) (Object, error) {
 
 // secret returns a Secret. One in three is in clear text; the others use the keys
 // in turn.
-func (g *generator) secret(o Object, k kind, m meta, i int) (Object, error) {
+func (g *generator) secret(o sample.Object, k kind, m meta, i int) (sample.Object, error) {
 	var entry []byte
 	entry = appendString(entry, 1, "password")
 	entry = appendString(entry, 2, g.word(24))
