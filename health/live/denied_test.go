@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -88,7 +89,7 @@ func TestLongALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
 func TestLongAGRPCProxyIsNoMember(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers, address, dir := etcdtest.StartServers(t, etcdtest.ServerOptions{}), etcdtest.ReservePort(t), t.TempDir()
+	servers, address, dir := etcdtest.StartServers(t, etcdtest.ServerOptions{}), porttest.Reserve(t), t.TempDir()
 	proxy := process.Start(t, process.Command{Path: reference.Path(t, reference.Etcd36), Log: filepath.Join(dir, "log"), Args: []string{
 		"grpc-proxy", "start", "--endpoints", servers.Endpoints()[0], "--listen-addr", address, "--advertise-client-url", address, "--data-dir", dir,
 	}})

@@ -14,9 +14,9 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // While alarm CORRUPT is armed, etcd refuses to write the lock and the note. The member can still
@@ -105,7 +105,7 @@ func TestConsistencyIgnoresLearners(t *testing.T) {
 	t.Parallel()
 	cluster := healthtest.Start(t, 3, nil)
 	client := healthtest.Connect(t, cluster.Endpoints()...)
-	peer := "http://" + etcdtest.ReservePort(t)
+	peer := "http://" + porttest.Reserve(t)
 	var added *clientv3.MemberAddResponse
 	err := maintain.Patiently(t.Context(), func(ctx context.Context) (err error) {
 		added, err = client.MemberAddAsLearner(ctx, []string{peer})

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // followed remembers the last endpoints of a lock.
@@ -44,7 +45,7 @@ func TestLongReplaceThroughTheMemberThatLeaves(t *testing.T) {
 			given := []string{old.Endpoint}
 			peer := old.PeerURL
 			if !tc.sameURL {
-				peer = "http://" + etcdtest.ReservePort(t)
+				peer = "http://" + porttest.Reserve(t)
 			}
 			tools := toolsFor(t, nil)
 			lock := &followed{}

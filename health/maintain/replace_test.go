@@ -18,9 +18,9 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // join starts a member with the settings of a start command. It stops at the end of the test.
@@ -35,7 +35,7 @@ func join(t *testing.T, name, peerURL, command string) {
 		}
 	}
 	peer, _ := url.Parse(peerURL)
-	client, _ := url.Parse("http://" + etcdtest.ReservePort(t))
+	client, _ := url.Parse("http://" + porttest.Reserve(t))
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{*peer}, []url.URL{*peer}
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{*client}, []url.URL{*client}
 	cfg.UnsafeNoFsync, cfg.ZapLoggerBuilder = true, embed.NewZapLoggerBuilder(zap.NewNop())
@@ -83,7 +83,7 @@ func (tc replaceCase) check(t *testing.T) {
 	}
 	peer := cluster.Members[0].PeerURL()
 	if !tc.sameURL {
-		peer = "http://" + etcdtest.ReservePort(t)
+		peer = "http://" + porttest.Reserve(t)
 	}
 	out, err := maintain.Replace(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), maintain.ReplaceOptions{
 		Old: "m1", Name: tc.newName, PeerURLs: []string{peer}, Deadline: time.Minute,
@@ -179,7 +179,7 @@ func TestLongReplaceResumesAfterAnInterruption(t *testing.T) {
 	cluster := healthtest.Start(t, 3, nil)
 	cluster.Members[0].Stop()
 	healthtest.Leader(t, cluster)
-	peer := "http://" + etcdtest.ReservePort(t)
+	peer := "http://" + porttest.Reserve(t)
 	hangup := errors.New("hung up")
 	started := false
 	var all []string
@@ -259,7 +259,7 @@ func TestPromoteGivesUpAtItsDeadline(t *testing.T) {
 	t.Parallel()
 	cluster := healthtest.Start(t, 1, nil)
 	client := healthtest.Connect(t, cluster.Endpoints()...)
-	added, err := client.MemberAddAsLearner(t.Context(), []string{"http://" + etcdtest.ReservePort(t)})
+	added, err := client.MemberAddAsLearner(t.Context(), []string{"http://" + porttest.Reserve(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -275,7 +275,7 @@ func TestPromoteWaitsThroughAnOutage(t *testing.T) {
 	t.Parallel()
 	cluster := healthtest.Start(t, 1, nil)
 	client := healthtest.Connect(t, cluster.Endpoints()...)
-	added, err := client.MemberAddAsLearner(t.Context(), []string{"http://" + etcdtest.ReservePort(t)})
+	added, err := client.MemberAddAsLearner(t.Context(), []string{"http://" + porttest.Reserve(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
@@ -66,7 +66,7 @@ func newCluster(t *testing.T, k kind, seed int) *film {
 	c := &cluster{kind: k, t: t, dir: t.TempDir(), random: rand.New(rand.NewPCG(uint64(seed), uint64(short(k.name)[0])))}
 	c.running, c.root = make([]*process.Process, k.members), make([]*clientv3.Client, k.members)
 	for range k.members {
-		c.clients, c.peers = append(c.clients, etcdtest.ReservePort(t)), append(c.peers, "http://"+etcdtest.ReservePort(t))
+		c.clients, c.peers = append(c.clients, porttest.Reserve(t)), append(c.peers, "http://"+porttest.Reserve(t))
 	}
 	for i := range k.members {
 		c.start(i)

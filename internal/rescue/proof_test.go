@@ -17,8 +17,8 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -332,7 +332,7 @@ func (c *trial) compare(r rescue.Report, got state) string {
 
 // boot restores a snapshot with upstream's etcdutl, and returns what upstream's etcd serves.
 func boot(t *testing.T, program, snapshot string) state {
-	dir, client, peer := t.TempDir(), etcdtest.ReservePort(t), "http://"+etcdtest.ReservePort(t)
+	dir, client, peer := t.TempDir(), porttest.Reserve(t), "http://"+porttest.Reserve(t)
 	flags := []string{"--data-dir", filepath.Join(dir, "data"), "--initial-cluster", "default=" + peer, "--initial-advertise-peer-urls", peer}
 	etcdutlRestore(t, snapshot, flags...)
 	p := startEtcd(t, program, dir, client, peer, append(flags, "--heartbeat-interval", "2", "--election-timeout", "10"))

@@ -22,7 +22,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 var filmsIn = flag.String("rescue.films", "", "folder in which TestLongAccidents records its clusters, and what each start of etcd "+
@@ -207,7 +207,7 @@ func (f *film) tryToStart(t *testing.T, member int, dataDir string) {
 			defer standIn(t, url).Close()
 		}
 	}
-	p := startEtcd(t, f.etcd, t.TempDir(), etcdtest.ReservePort(t), "http://"+etcdtest.ReservePort(t), flags)
+	p := startEtcd(t, f.etcd, t.TempDir(), porttest.Reserve(t), "http://"+porttest.Reserve(t), flags)
 	defer p.Kill()
 	hasRun := regexp.MustCompile(`starting a new election|became leader`)
 	for rounds := 100; rounds > 0; rounds-- {

@@ -9,7 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
@@ -138,7 +138,7 @@ func (f *film) diverge() (first, others *film) {
 // sequel starts a single member from the directory that prepare writes. Its ledger begins with the part of f that the member has kept.
 func (f *film) sequel(bump int64, prepare func(*cluster)) *film {
 	t := f.t
-	c := &cluster{kind: f.kind, t: t, dir: t.TempDir(), random: f.random, clients: []string{etcdtest.ReservePort(t)}, peers: f.peers}
+	c := &cluster{kind: f.kind, t: t, dir: t.TempDir(), random: f.random, clients: []string{porttest.Reserve(t)}, peers: f.peers}
 	c.members = 1
 	c.running, c.root = make([]*process.Process, 1), make([]*clientv3.Client, 1)
 	prepare(c)

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
@@ -48,7 +48,7 @@ type rule struct {
 func perform(t *testing.T, etcd string, rules []rule) {
 	s := &stage{cluster: &cluster{
 		kind: kind{etcd: etcd, members: 1}, t: t, dir: t.TempDir(),
-		clients: []string{etcdtest.ReservePort(t)}, peers: []string{"http://" + etcdtest.ReservePort(t)},
+		clients: []string{porttest.Reserve(t)}, peers: []string{"http://" + porttest.Reserve(t)},
 		flags:   []string{"--snapshot-count", "100000"}, // so it can start with any older database
 		running: make([]*process.Process, 1), root: make([]*clientv3.Client, 1),
 	}}

@@ -21,6 +21,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -154,7 +155,7 @@ type cluster struct {
 func newTwin(t *testing.T, k kind, requests int) *twin {
 	c := &cluster{kind: k, t: t, dir: t.TempDir(), random: rand.New(rand.NewPCG(uint64(requests), uint64(short(k.name)[0])))}
 	for range k.members {
-		c.clients, c.peers = append(c.clients, etcdtest.ReservePort(t)), append(c.peers, "http://"+etcdtest.ReservePort(t))
+		c.clients, c.peers = append(c.clients, porttest.Reserve(t)), append(c.peers, "http://"+porttest.Reserve(t))
 	}
 	c.live(requests/2, nil)
 	w := &twin{kind: k, other: c.moments[len(c.moments)-1], otherBackups: c.backups}

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -26,7 +27,7 @@ func TestLongAGRPCProxyIsRefused(t *testing.T) {
 	need.SecondTier(t)
 	for _, program := range archivedVersions() {
 		r := newRigOf(t, etcdtest.ServerOptions{Program: program})
-		address, dir := etcdtest.ReservePort(t), t.TempDir()
+		address, dir := porttest.Reserve(t), t.TempDir()
 		proxy := process.Start(t, process.Command{Path: reference.Path(t, program), Log: filepath.Join(dir, "log"), Args: []string{
 			"grpc-proxy", "start", "--endpoints", r.servers.Endpoints()[0], "--listen-addr", address, "--advertise-client-url", address, "--data-dir", dir,
 		}})

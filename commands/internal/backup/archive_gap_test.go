@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // Who did not read the warning of the run that found a gap finds it in the list and in the verification.
@@ -211,7 +212,7 @@ func TestTheSpoolOfALostClusterIsUploaded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	code, _, errs := clitest.Kit(t, append(archive, etcdtest.ReservePort(t))...)
+	code, _, errs := clitest.Kit(t, append(archive, porttest.Reserve(t))...)
 	if _, err := os.Stat(segment[0]); code != 1 || err != nil {
 		t.Errorf("exit code %d, %v; want 1, and the segment in the repository\n%s", code, err, errs)
 	}

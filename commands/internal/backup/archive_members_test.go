@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
 
@@ -51,7 +52,7 @@ func TestLongAnArchiveOutlivesItsOnlyEndpoint(t *testing.T) {
 
 func TestARunningArchiveRefusesADateForItsLocks(t *testing.T) {
 	t.Parallel()
-	code, _, errs := clitest.Kit(t, "snapshot", "archive", "s3://b/", "--lock-until", "2999-01-01", "--endpoints", etcdtest.ReservePort(t))
+	code, _, errs := clitest.Kit(t, "snapshot", "archive", "s3://b/", "--lock-until", "2999-01-01", "--endpoints", porttest.Reserve(t))
 	if code != 2 || !strings.Contains(errs, "use a duration") {
 		t.Errorf("exit code %d, want 2 and a next step:\n%s", code, errs)
 	}

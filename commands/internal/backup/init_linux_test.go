@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
@@ -90,7 +91,7 @@ func TestANewShellUsesTheSecretsOfTheJob(t *testing.T) {
 func startNewerEtcd(t *testing.T) string {
 	need.FirstTier(t)
 	cfg := embed.NewConfig()
-	client, peer := []url.URL{{Scheme: "http", Host: etcdtest.ReservePort(t)}}, []url.URL{{Scheme: "http", Host: etcdtest.ReservePort(t)}}
+	client, peer := []url.URL{{Scheme: "http", Host: porttest.Reserve(t)}}, []url.URL{{Scheme: "http", Host: porttest.Reserve(t)}}
 	cfg.Dir = t.TempDir()
 	cfg.LogOutputs = []string{filepath.Join(cfg.Dir, "log")}
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = client, client

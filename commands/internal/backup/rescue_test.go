@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/guide"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 )
 
@@ -194,7 +195,7 @@ func TestRescue(t *testing.T) {
 		kit(t, 0, "snapshot rescue "+dir+" "+c.repository+" --to "+out+"/r.db", "^COMPLETE")
 	})
 	t.Run("health on a node whose etcd is down", func(t *testing.T) {
-		dir, root, url := c.damaged(t, tearLastCommit), t.TempDir(), "http://"+etcdtest.ReservePort(t)
+		dir, root, url := c.damaged(t, tearLastCommit), t.TempDir(), "http://"+porttest.Reserve(t)
 		settings := "ETCD_DATA_DIR=" + dir + "\nETCD_LISTEN_CLIENT_URLS=" + url + "\nETCD_ADVERTISE_CLIENT_URLS=" + url + "\n"
 		if os.MkdirAll(root+"/etc/default", 0o700) != nil || os.WriteFile(root+"/etc/default/etcd", []byte(settings), 0o600) != nil {
 			t.Fatal("cannot write the settings")
@@ -211,7 +212,7 @@ func TestRescue(t *testing.T) {
 		dir, own := c.damaged(t, tearLastCommit), t.TempDir()
 		for peerURL, want := range map[string]string{c.peerURL: own, "http://127.0.0.1:1": dir} { // the second node is of another cluster
 			root := t.TempDir()
-			settings := "ETCD_DATA_DIR=" + own + "\nETCD_LISTEN_CLIENT_URLS=http://" + etcdtest.ReservePort(t) + "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + peerURL + "\n"
+			settings := "ETCD_DATA_DIR=" + own + "\nETCD_LISTEN_CLIENT_URLS=http://" + porttest.Reserve(t) + "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + peerURL + "\n"
 			if os.MkdirAll(root+"/etc/default", 0o700) != nil || os.WriteFile(root+"/etc/default/etcd", []byte(settings), 0o600) != nil {
 				t.Fatal("cannot write the settings")
 			}

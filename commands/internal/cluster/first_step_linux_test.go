@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -123,7 +124,7 @@ func TestLongTheFirstStepWorksForVersions(t *testing.T) {
 func TestLongTheFirstStepWorksForMembers(t *testing.T) {
 	need.SecondTier(t)
 	p := newPatient(t)
-	p.add(p.client.MemberAdd, "http://"+etcdtest.ReservePort(t))
+	p.add(p.client.MemberAdd, "http://"+porttest.Reserve(t))
 	p.run(0, p.firstStep("", "never started", "!ANOTHER")+" --yes", "emoved")
 
 	learner := p.Join(t)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // replace runs the step that replaces a stopped member without data, and starts the member when it has been added.
@@ -81,7 +82,7 @@ func TestLongTheFirstStepWorksForMembersThatThisHostCannotReach(t *testing.T) {
 	p.finds("", "DEGRADED", "this host sees only", "pass the endpoints of the other members", "!member replace")
 	p.finds("--endpoints "+startBalancer(t, p.Endpoints()), "DEGRADED", "is a load balancer", "pass the address of each member", "!member replace")
 	all := "--endpoints " + strings.Join(p.Endpoints(), ",")
-	p.finds(all+","+etcdtest.ReservePort(t), "DEGRADED", "belongs to no known member")
+	p.finds(all+","+porttest.Reserve(t), "DEGRADED", "belongs to no known member")
 	p.finds(all, "HEALTHY: ", "!UNHEALTHY", "3 of 3")
 }
 
@@ -104,7 +105,7 @@ func TestLongTheFirstStepWorksForAnOnlyMemberThatHasMoved(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{})
-	m, moved := p.Members[0], "http://"+etcdtest.ReservePort(t)
+	m, moved := p.Members[0], "http://"+porttest.Reserve(t)
 	m.Stop()
 	m.AddFlags("--listen-peer-urls", moved, "--initial-advertise-peer-urls", moved)
 	m.Start()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -23,7 +24,7 @@ func TestUpgradeReadinessOnAnAffectedPatch(t *testing.T) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd3515})
 	s := &clitest.Session{T: t, Endpoint: servers.Endpoints()[0]}
 	m1 := servers.Members[0]
-	client, peer, dir := "http://"+etcdtest.ReservePort(t), "http://"+etcdtest.ReservePort(t), t.TempDir()
+	client, peer, dir := "http://"+porttest.Reserve(t), "http://"+porttest.Reserve(t), t.TempDir()
 	if got := s.Run("member", "add", "m2", "--peer-urls", peer); got.Code != 0 {
 		t.Fatalf("%+v", got)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // A learner serves no linearizable read and is not defragmented. That is neither
@@ -21,7 +22,7 @@ func TestALearnerIsNoFailure(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.Start(t, embedded.Options{Members: 1})
 	s := &clitest.Session{T: t, Endpoint: cluster.Endpoints()[0], Client: etcdtest.Client(t, cluster.Endpoints()...)}
-	peer, learner := "http://"+etcdtest.ReservePort(t), "http://"+etcdtest.ReservePort(t)
+	peer, learner := "http://"+porttest.Reserve(t), "http://"+porttest.Reserve(t)
 	if got := s.Run("member", "add", "m2", "--peer-urls", peer); got.Code != 0 {
 		t.Fatal(got)
 	}

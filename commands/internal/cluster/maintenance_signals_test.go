@@ -21,6 +21,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // An end is a way in which a command line ends early.
@@ -167,7 +168,7 @@ func TestMemberReplaceGoesOnAfterAnEndAtEachStep(t *testing.T) {
 				} else {
 					follow(t, servers.Members[0].Endpoint, servers.Endpoints()) // no step hands leadership on
 				}
-				peer, clients := "http://"+etcdtest.ReservePort(t), "http://"+etcdtest.ReservePort(t)
+				peer, clients := "http://"+porttest.Reserve(t), "http://"+porttest.Reserve(t)
 				started := false
 				r := &interrupted{etcdkit: clitest.Installed(t, t.TempDir()), state: t.TempDir(), end: end, steps: []string{"remove", "add", "promote"}}
 				r.onLine = func(line string) {

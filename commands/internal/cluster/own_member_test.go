@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 func TestTheOtherMembersAreAskedIfThatOfTheNodeIsDown(t *testing.T) {
@@ -45,7 +46,7 @@ func TestTheOtherMembersAreAskedIfThatOfTheNodeIsDown(t *testing.T) {
 	run(3, "health --sample 0", servers.Members[2].Name)
 	run(4, "health --only-endpoints", "no endpoint answered")
 
-	describe("http://" + etcdtest.ReservePort(t)) // the others do not know this node
+	describe("http://" + porttest.Reserve(t)) // the others do not know this node
 	run(1, "snapshot save x.db --cluster", "connection refused")
 	run(4, "health", "no endpoint answered")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 func TestMemberPromoteWaitsForAName(t *testing.T) {
@@ -16,7 +17,7 @@ func TestMemberPromoteWaitsForAName(t *testing.T) {
 	for name, want := range map[string]int{"m2": 0, "other": 2} {
 		servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 		client := etcdtest.Client(t, servers.Endpoints()...)
-		peer, clients := "http://"+etcdtest.ReservePort(t), "http://"+etcdtest.ReservePort(t)
+		peer, clients := "http://"+porttest.Reserve(t), "http://"+porttest.Reserve(t)
 		if _, err := client.MemberAddAsLearner(t.Context(), []string{peer}); err != nil {
 			t.Fatal(err)
 		}

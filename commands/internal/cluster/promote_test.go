@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // etcd-io/etcd#15107: a learner is promoted by one command, which waits
@@ -40,7 +41,7 @@ func TestMemberPromoteWaits(t *testing.T) {
 		return cmd.ProcessState.ExitCode(), lines
 	}
 	nothing := func(string) {}
-	peer, clients := "http://"+etcdtest.ReservePort(t), "http://"+etcdtest.ReservePort(t)
+	peer, clients := "http://"+porttest.Reserve(t), "http://"+porttest.Reserve(t)
 	if code, lines := run(nothing, "member", "add", "m2", "--peer-urls", peer); code != 0 {
 		t.Fatalf("member add: %d, %q", code, lines)
 	}

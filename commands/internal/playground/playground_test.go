@@ -9,12 +9,13 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 func TestAPlaygroundListensOnTheGivenPort(t *testing.T) {
 	t.Parallel()
 	need.FirstTier(t)
-	_, port, err := net.SplitHostPort(etcdtest.ReservePort(t))
+	_, port, err := net.SplitHostPort(porttest.Reserve(t))
 	if err != nil {
 		t.Fatal(err)
 	}

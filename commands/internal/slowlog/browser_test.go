@@ -9,7 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/browser"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // TestABrowserShowsThePage has a key that would hide the page, if it were taken as markup.
@@ -17,7 +17,7 @@ func TestABrowserShowsThePage(t *testing.T) {
 	dir := t.TempDir()
 	log := writeFile(t, dir, "m1.log", slowSync+largeRead("/<body hidden>/"))
 	page := filepath.Join(dir, "slow.html")
-	if code, _, errs := clitest.Kit(t, "slowlog", log, "--report", page, "--endpoints", etcdtest.ReservePort(t)); code != 0 {
+	if code, _, errs := clitest.Kit(t, "slowlog", log, "--report", page, "--endpoints", porttest.Reserve(t)); code != 0 {
 		t.Fatalf("exit code %d: %s", code, errs)
 	}
 	bar := color.RGBA{0x3f, 0x7f, 0xbf, 255}

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 const slowSync = `{"level":"warn","ts":"2026-03-01T10:00:05.000Z","caller":"wal/wal.go:805","msg":"slow fdatasync","took":"1.5s","expected-duration":"1s"}` + "\n"
@@ -98,7 +99,7 @@ func TestTheReportKeepsTextAsText(t *testing.T) {
 	page := filepath.Join(dir, "slow.html")
 	for endpoint, verdict := range map[string]string{
 		etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0].Endpoint: "the cluster with the members m1",
-		"http://" + etcdtest.ReservePort(t):                                    "no cluster was reached",
+		"http://" + porttest.Reserve(t):                                        "no cluster was reached",
 	} {
 		code, out, errs := clitest.Kit(t, "slowlog", log, "--report", page, "--endpoints", endpoint)
 		raw, err := os.ReadFile(page)

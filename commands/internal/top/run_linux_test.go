@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
 
@@ -44,7 +45,7 @@ func TestTopRunsCommandsOnTheClusterThatItShows(t *testing.T) {
 	term.Wait("Password")
 	term.Type("hunter2\n")
 	clitest.Shows(t, term, "1 of 1 voter")
-	selects(etcdtest.ReservePort(t))
+	selects(porttest.Reserve(t))
 	confirm(t, term, "B")
 	clitest.Shows(t, term, "Command  done in")
 	confirm(t, term, "\r\x1b[HD")

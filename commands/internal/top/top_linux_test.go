@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
 
@@ -233,7 +234,7 @@ func TestAPasswordStaysHiddenAfterCtrlZ(t *testing.T) {
 	// bash and zsh turn the echo on while a job is stopped.
 	shell := exec.CommandContext(t.Context(), "sh", "-c", `set -m; "$0" get a --user u; stty echo
 		(until stty -a </dev/tty | grep -q ' -echo '; do sleep 0.05; done; printf 'hid%s' den) & fg %1`, clitest.Installed(t, t.TempDir()))
-	shell.Env = append(clitest.Program(t, "etcdkit", etcdtest.ReservePort(t), "").Env, "PATH=/usr/bin:/bin")
+	shell.Env = append(clitest.Program(t, "etcdkit", porttest.Reserve(t), "").Env, "PATH=/usr/bin:/bin")
 	term := pty.Start(t, 80, shell)
 	term.Wait("assword")
 	term.Type("\x1a")
@@ -307,7 +308,7 @@ func TestTopSwitchesTheContext(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The typed endpoint does not answer, and must not apply to the contexts. Neither must its password.
-	cmd := clitest.Program(t, "etcdkit", "", "top --config "+file+" --user root --endpoints "+etcdtest.ReservePort(t))
+	cmd := clitest.Program(t, "etcdkit", "", "top --config "+file+" --user root --endpoints "+porttest.Reserve(t))
 	cmd.Env = append(cmd.Env, "ETCDCTL_PASSWORD=first")
 	term := pty.Start(t, 100, cmd)
 	for _, step := range [][2]string{

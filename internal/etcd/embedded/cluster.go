@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/etcdkit/etcdkit/internal/etcd/ports"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/latemetrics"
 	"github.com/etcdkit/etcdkit/internal/scratch"
@@ -69,7 +70,7 @@ type Cluster struct {
 	failed   *Failure
 	dir      *dirfd.Dir // parent of the data directories, held as long as members run
 	scratch  *scratch.Folder
-	reserved []*Port
+	reserved []*ports.Port
 }
 
 // Start builds a new cluster on free loopback ports and waits until every
@@ -178,7 +179,7 @@ func (c *Cluster) configure(opts Options) error {
 
 // reserve finds a free loopback port and keeps it for this cluster.
 func (c *Cluster) reserve() (url.URL, error) {
-	r, err := ReservePort()
+	r, err := ports.Reserve()
 	if err != nil {
 		return url.URL{}, fmt.Errorf("start cluster: %w", err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
@@ -36,7 +36,7 @@ func Start(t testing.TB) *Server {
 	if err != nil {
 		t.Skip("azurite-blob is not in PATH; CONTRIBUTING.md says how to install it")
 	}
-	dir, addr := t.TempDir(), etcdtest.ReservePort(t)
+	dir, addr := t.TempDir(), porttest.Reserve(t)
 	host, port, _ := strings.Cut(addr, ":")
 	s := &Server{URL: "http://" + addr + "/" + Account, Key: base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
 	key, err := azblob.NewSharedKeyCredential(Account, s.Key)

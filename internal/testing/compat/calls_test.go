@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // In calls.txt, each command line is followed by indented facts about its result. New facts may be added.
@@ -63,7 +63,7 @@ func prepareCalls(t *testing.T, b build, release string) shell {
 func (s shell) facts(call string) (facts []string, stderr string) {
 	s.t.Helper()
 	metrics := filepath.Join(s.dir, "out.prom")
-	code, stdout, stderr := s.run(strings.NewReplacer("{dead}", etcdtest.ReservePort(s.t), "{live}", s.endpoint).Replace(call) + " -w json")
+	code, stdout, stderr := s.run(strings.NewReplacer("{dead}", porttest.Reserve(s.t), "{live}", s.endpoint).Replace(call) + " -w json")
 	for decoder := json.NewDecoder(strings.NewReader(stdout)); ; {
 		var document any
 		if decoder.Decode(&document) != nil {

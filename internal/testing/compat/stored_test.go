@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
 // A repository is a folder in stored.tar.gz. The file repositories.json describes them all.
@@ -127,7 +128,7 @@ func (r repository) checkRestore(sh shell, cluster *clientv3.Client, what string
 	t.Helper()
 	dir := t.TempDir()
 	sh.must("etcdkit snapshot restore %s%s %s --name m1 --initial-cluster m1=%s --initial-advertise-peer-urls %[4]s --data-dir %s/m1.etcd",
-		r.Folder, what, r.Read, "http://"+etcdtest.ReservePort(t), dir)
+		r.Folder, what, r.Read, "http://"+porttest.Reserve(t), dir)
 	restored := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{Dir: dir}).Endpoints()...)
 	if diff := cmp.Diff(keysAt(t, cluster, revision), keysAt(t, restored, 0)); diff != "" {
 		t.Errorf("%s%s differs from revision %d (-cluster +restored):\n%s", r.Folder, what, revision, diff)

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -113,8 +113,8 @@ func (s *Servers) describe(t testing.TB) *Server {
 	name := fmt.Sprintf("m%d", len(s.Members)+1)
 	m := &Server{
 		Name:     name,
-		Endpoint: scheme(s.opts.CA != nil) + ReservePort(t),
-		PeerURL:  scheme(s.opts.PeerTLS) + ReservePort(t),
+		Endpoint: scheme(s.opts.CA != nil) + porttest.Reserve(t),
+		PeerURL:  scheme(s.opts.PeerTLS) + porttest.Reserve(t),
 		DataDir:  filepath.Join(s.dir, name+".etcd"),
 		t:        t, cluster: s, path: reference.Path(t, s.opts.Program), logFile: filepath.Join(s.dir, name+".log"),
 	}
@@ -294,17 +294,6 @@ func scheme(secure bool) string {
 		return "https://"
 	}
 	return "http://"
-}
-
-// ReservePort keeps a free loopback port for the test and returns its address.
-func ReservePort(t testing.TB) string {
-	t.Helper()
-	p, err := embedded.ReservePort()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(p.Release)
-	return p.Addr()
 }
 
 func probe(t testing.TB, ca *certs.CA) *http.Client {

@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -48,7 +49,7 @@ func Start(t testing.TB, flags ...string) *ControlPlane {
 	c := &ControlPlane{dir: t.TempDir(), kubectl: reference.Path(t, reference.Kubectl)}
 	server, controllers := reference.Path(t, reference.KubeAPIServer), reference.Path(t, reference.KubeControllerManager)
 	c.Etcd = etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	c.address = etcdtest.ReservePort(t)
+	c.address = porttest.Reserve(t)
 	c.writeFiles(t)
 	host, port, err := net.SplitHostPort(c.address)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
@@ -44,10 +44,10 @@ type member struct {
 // come out right. They end with the test.
 func startCluster(t testing.TB, etcd, dir string, sc Scenario) *cluster {
 	t.Helper()
-	c := &cluster{dead: "http://" + etcdtest.ReservePort(t)}
+	c := &cluster{dead: "http://" + porttest.Reserve(t)}
 	scheme, flags, ours := transport(t, sc)
 	for i := range sc.Members {
-		c.members = append(c.members, &member{name: fmt.Sprintf("m%d", i+1), client: scheme + etcdtest.ReservePort(t), peer: "http://" + etcdtest.ReservePort(t), tls: ours})
+		c.members = append(c.members, &member{name: fmt.Sprintf("m%d", i+1), client: scheme + porttest.Reserve(t), peer: "http://" + porttest.Reserve(t), tls: ours})
 	}
 	if sc.Members == 0 {
 		return c

@@ -14,7 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
@@ -34,7 +34,7 @@ type launch struct {
 
 func newLaunch(t testing.TB) *launch {
 	t.Helper()
-	addr := etcdtest.ReservePort(t)
+	addr := porttest.Reserve(t)
 	dir, err := os.MkdirTemp("", "s3") // short enough for sockets
 	if err != nil {
 		t.Fatal(err)
@@ -122,7 +122,7 @@ func startSeaweedFS(t testing.TB) *Server {
 		"-filer.localSocket=" + filepath.Join(l.dir, "filer.sock"), "-s3.localSocket=" + filepath.Join(l.dir, "s3.sock"),
 	}
 	for _, flag := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc"} {
-		args = append(args, "-"+flag+"="+port(etcdtest.ReservePort(t)))
+		args = append(args, "-"+flag+"="+port(porttest.Reserve(t)))
 	}
 	l.start("weed", args...)
 	return l.await()
@@ -158,7 +158,7 @@ rgw frontends = beast endpoint=GATEWAY
 func startCeph(t testing.TB) *Server {
 	t.Helper()
 	const fsid = "6e7c1f0a-3b52-4d0e-9a41-5c2d8f7b9e10"
-	l, monitor := newLaunch(t), etcdtest.ReservePort(t)
+	l, monitor := newLaunch(t), porttest.Reserve(t)
 	config := strings.NewReplacer("FSID", fsid, "MONITOR", monitor, "DIR", l.dir, "GATEWAY", l.addr).Replace(cephConfig)
 	l.env = append(l.env, "CEPH_CONF="+l.write("ceph.conf", config))
 	if err := os.Mkdir(filepath.Join(l.dir, "osd"), 0o700); err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -49,7 +49,7 @@ type Server struct {
 // Start starts a server over an empty folder and waits until it answers.
 func Start(t testing.TB, opts Options) *Server {
 	t.Helper()
-	dir, port := t.TempDir(), etcdtest.ReservePort(t)
+	dir, port := t.TempDir(), porttest.Reserve(t)
 	s := &Server{
 		URL: "http://" + port, Dir: filepath.Join(dir, "buckets"),
 		AccessKey: account().key, SecretKey: account().secret,

@@ -1,11 +1,11 @@
-package embedded_test
+package ports_test
 
 import (
 	"net"
 	"path/filepath"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/etcd/ports"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
@@ -13,7 +13,7 @@ import (
 func TestAPortNeedsNoTemporaryFolder(t *testing.T) {
 	need.FirstTier(t)
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
-	port, err := embedded.ReservePort()
+	port, err := ports.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}

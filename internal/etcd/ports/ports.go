@@ -1,4 +1,5 @@
-package embedded
+// Package ports reserves loopback ports for throwaway servers.
+package ports
 
 import (
 	"errors"
@@ -33,8 +34,8 @@ type Port struct {
 	dir  *dirfd.Dir    // of the lock
 }
 
-// ReservePort finds a free loopback port and keeps it until Release.
-func ReservePort() (*Port, error) {
+// Reserve finds a free loopback port and keeps it until Release.
+func Reserve() (*Port, error) {
 	if dir, err := dirfd.Open(os.TempDir()); err == nil {
 		if p, err := reserveLocked(dir); err == nil {
 			return p, nil

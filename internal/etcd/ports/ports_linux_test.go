@@ -1,4 +1,4 @@
-package embedded
+package ports
 
 import (
 	"context"
@@ -24,7 +24,7 @@ func TestAReservedPortIsFreeWhileProgramsStart(t *testing.T) {
 		})
 	}
 	for range 500 {
-		port, err := ReservePort()
+		port, err := Reserve()
 		if err != nil {
 			t.Fatal(err)
 		}
