@@ -289,7 +289,7 @@ func TestLongVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
 }
 
 func loseTheVoter(t *testing.T, killing func(health.Client, func()) health.Client) {
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true})
 	voter, learner := servers.Members[0], servers.Join(t)
 	if _, err := etcdtest.Client(t, voter.Endpoint).MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {
 		t.Fatal(err)
@@ -361,7 +361,7 @@ func (c redirectedClient) Status(ctx context.Context, _ string) (*clientv3.Statu
 
 func TestAMemberThatWasRemovedIsNoProblem(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true})
 	client, learner := etcdtest.Client(t, servers.Endpoints()...), servers.Join(t)
 	added, err := client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL})
 	if err != nil {

@@ -66,7 +66,7 @@ func TestALossIsNoticedAfterAStartWithoutQuorum(t *testing.T) {
 func TestLongALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd36})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true, Program: reference.Etcd36})
 	client, learner := etcdtest.Client(t, servers.Members[0].Endpoint), servers.Join(t)
 	if _, err := client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {
 		t.Fatal(err)

@@ -19,7 +19,7 @@ func TestLongTheDataShowsAMemberThatWasRemoved(t *testing.T) {
 	for _, program := range append(reference.OlderServers(), reference.Etcd37) {
 		t.Run(string(program)+" in the WAL", func(t *testing.T) {
 			t.Parallel()
-			first, removed := afterARemoval(t, etcdtest.ServerOptions{Program: program})
+			first, removed := afterARemoval(t, etcdtest.ServerOptions{Grows: true, Program: program})
 			if snapshots, _ := datadir.At(first.DataDir).RaftSnapshots(); len(snapshots) > 0 {
 				t.Fatalf("a young cluster has raft snapshots: %v", snapshots)
 			}
@@ -27,7 +27,7 @@ func TestLongTheDataShowsAMemberThatWasRemoved(t *testing.T) {
 		})
 		t.Run(string(program)+" in a raft snapshot", func(t *testing.T) {
 			t.Parallel()
-			first, removed := afterARemoval(t, etcdtest.ServerOptions{Program: program, Flags: []string{"--snapshot-count", "20"}})
+			first, removed := afterARemoval(t, etcdtest.ServerOptions{Grows: true, Program: program, Flags: []string{"--snapshot-count", "20"}})
 			noWAL := filepath.Join(t.TempDir(), "wal")
 			wantInPast(t, distro.Node{DataDir: first.DataDir, WALDir: noWAL, PeerURLs: []string{first.PeerURL}}, removed)
 		})

@@ -78,7 +78,7 @@ func (r *rig) join(add func(context.Context, []string) (*clientv3.MemberAddRespo
 func TestLongAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	r := newRig(t, 1)
+	r := newRigOf(t, etcdtest.ServerOptions{Grows: true})
 	first := r.servers.Members[0]
 	active, stopActive := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -107,7 +107,7 @@ func TestLongAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 // A failure that another base cannot mend never causes one.
 func TestALearnerProvidesNoBase(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 1)
+	r := newRigOf(t, etcdtest.ServerOptions{Grows: true})
 	r.Source.Endpoints = append(r.Source.Endpoints, r.join(r.client.MemberAddAsLearner).Endpoint)
 	r.once()
 	learner, opts := r.Source, r.Save // a member can also lose its quorum right after the survey

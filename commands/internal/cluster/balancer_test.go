@@ -212,7 +212,7 @@ func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
 // A learner returns no member list, and refuses logins. The status and the list use different connections.
 func TestALearnerBehindALoadBalancerDoesNotHideTheCluster(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true})
 	voter := servers.Endpoints()[0]
 	client, learner := etcdtest.Client(t, voter), servers.Join(t)
 	if _, err := client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {

@@ -12,7 +12,7 @@ import (
 // A learner refuses logins, but it is alive.
 func TestALearnerIsPromotedWithAPassword(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true})
 	endpoint := servers.Endpoints()[0]
 	client, learner := etcdtest.Client(t, endpoint), servers.Join(t)
 	added, err := client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL})

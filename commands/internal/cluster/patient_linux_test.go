@@ -33,6 +33,7 @@ func newPatient(t *testing.T) *patient {
 
 func patientOf(t *testing.T, opts etcdtest.ServerOptions) *patient {
 	t.Helper()
+	opts.Grows = true // the advice can add members
 	servers := etcdtest.StartServers(t, opts)
 	return &patient{servers, t, etcdtest.Client(t, servers.Members[0].Endpoint), t.TempDir()}
 }

@@ -27,6 +27,8 @@ import (
 type ServerOptions struct {
 	Program reference.Program // "" means reference.Etcd37
 	Members int               // 0 means 1
+	// Grows says that others will join a single member. It then keeps etcd's default timers.
+	Grows bool
 
 	CA          *certs.CA // if set, clients are served over TLS
 	ClientCerts bool      // and must show a certificate of CA
@@ -41,6 +43,10 @@ type ServerOptions struct {
 	// needs. It does not go together with PeerTLS.
 	PeerProxies bool
 }
+
+// staysAlone reports whether the only election is the one at the start. Short timers then save most
+// of a second, while in a larger cluster they would cause elections on a busy machine.
+func (o ServerOptions) staysAlone() bool { return o.Members <= 1 && !o.Grows }
 
 // Servers is a cluster of processes that ends with the test.
 type Servers struct {
@@ -101,6 +107,9 @@ func NewServers(t testing.TB, opts ServerOptions) *Servers {
 // was added to the cluster with its PeerURL.
 func (s *Servers) Join(t testing.TB) *Server {
 	t.Helper()
+	if s.opts.staysAlone() {
+		t.Fatal("a single member that others join needs ServerOptions.Grows")
+	}
 	m := s.describe(t)
 	s.Members = append(s.Members, m)
 	m.args = append(s.argsOf(t, m), "--initial-cluster-state", "existing")
@@ -268,6 +277,9 @@ func (s *Servers) argsOf(t testing.TB, m *Server) []string {
 	}
 	if i := slices.Index(s.Members, m); i < len(s.opts.Advertise) {
 		args = append(args, "--advertise-client-urls", s.opts.Advertise[i])
+	}
+	if s.opts.staysAlone() { // the flags of the test come later, and win
+		args = append(args, "--heartbeat-interval=10", "--election-timeout=100")
 	}
 	if m.WALDir != "" {
 		args = append(args, "--wal-dir", m.WALDir)
