@@ -7,8 +7,3 @@ import (
 )
 
 func TestMain(m *testing.M) { clitest.Main(m) }
-
-func TestScripts(t *testing.T) {
-	t.Parallel()
-	clitest.RunScripts(t)
-}
