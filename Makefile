@@ -59,6 +59,10 @@ picture: reference ## draw docs/top.svg from a running cluster
 reference: ## build the upstream programs that tests compare with
 	@$(GO) run ./internal/testing/reference/build >/dev/null
 
+.PHONY: newest-reference
+newest-reference:
+	@$(GO) run ./internal/testing/reference/build -newest >/dev/null
+
 # Most tests wait for servers, so more of them run at the same time than there are processors.
 # Without debug information, the test programs are linked faster. make lint runs vet.
 TEST = $(GO) test -vet=off -ldflags=-w -p 4 -parallel 6
@@ -76,10 +80,33 @@ WITH_LONG_TESTS = $(filter $(shell $(GO) list $(PKG)),$(patsubst ./%/,$(MODULE)/
 test-short: ## run the tests that start no server and build no program
 	$(TEST) -short $(PKG)
 
+# Linking a test program takes up to five seconds, so make test selects by package. It runs the packages of WHOLE,
+# the tests of DECIDING that start no server, and the recoveries that use each node command.
+WHOLE = ./commands/internal/tour ./internal/testing/parity
+DECIDING = ./disk ./health ./health/maintain ./health/upgrade ./secrets ./snapshot/retention ./snapshot/repository \
+	./snapshot/internal/archiving ./internal/codec ./internal/config ./internal/diagnosis/slowlog ./internal/mvccdb \
+	./internal/node ./internal/timeline
+RECOVERIES = ^Test(RestoreOfThreeNodes|StopAndStartOfAllNodes|ARebuildFinishesAfterARebootAtEachStep)$$
+
+# If PASSED is the absolute path of a folder, make test lists its passed tests there, and make test-all leaves them out.
 .PHONY: test
-test: ## run the first tier of tests, which covers every command
-	@$(GO) run ./internal/testing/reference/build -newest >/dev/null
-	$(TEST) -json -timeout 30m -skip '$(LONG)' $(PKG) | $(SUMMARY)
+ifeq ($(origin PKG),file)
+test: newest-reference ## show that the product works: every command, against real servers and upstream's programs
+	@( failed=0; \
+	  $(TEST) -json -skip '$(LONG)' $(WHOLE) || failed=1; \
+	  $(TEST) -json -run '$(RECOVERIES)' ./commands/internal/node || failed=1; \
+	  $(TEST) -json -short $(DECIDING) || failed=1; \
+	  exit $$failed ) | $(SUMMARY) $(if $(PASSED),-passed '$(PASSED)')
+	@echo 'To run the tests of all packages: make test-all'
+else
+test: test-all
+endif
+
+WITHOUT_PASSED = -exec '"$(CURDIR)/internal/testing/summary/skip-passed" "$(PASSED)" "$(LONG)"'
+
+.PHONY: test-all
+test-all: newest-reference ## run the first tier of tests in all packages
+	$(TEST) -json -timeout 30m -skip '$(LONG)' $(if $(PASSED),$(WITHOUT_PASSED)) $(PKG) | $(SUMMARY)
 
 .PHONY: test-long
 test-long: reference ## run the second tier of tests: repetitions, long waits and older versions of etcd
@@ -115,10 +142,18 @@ test-race: reference ## run both tiers under the race detector (needs a C compil
 SHARING = $(shell $(GO) list ./commands/top ./disk/... ./health/... ./secrets/... ./snapshot/... ./internal/... | \
 	grep -Ev '/(gen(/.*)?|hint|repack|snapshot/dbfile|testing/(mutate|parity))$$')
 
-# The check of unsafe pointers finds no races, but slows down bbolt. The model tests only repeat what others do.
+# The check of unsafe pointers finds no races, but slows down bbolt.
+NO_CHECKPTR = -gcflags=all=-d=checkptr=0
+
+# The model tests only repeat what others do.
 .PHONY: test-race-sharing
 test-race-sharing: ## run the first tier with -race for packages whose goroutines share data
-	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='-gcflags=all=-d=checkptr=0 -skip "$(LONG)|^TestModel"'
+	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='$(NO_CHECKPTR) -skip "$(LONG)|^TestModel"'
+
+# CI compiles for test-race-sharing while other tests wait.
+.PHONY: race-build
+race-build:
+	@CGO_ENABLED=1 $(GO) list -race $(NO_CHECKPTR) -export -test $(SHARING) >/dev/null
 
 .PHONY: compat
 compat: ## check that programs and data of earlier releases still work
@@ -189,10 +224,13 @@ gen-check: ## fail if generated docs or completions are out of date
 	$(GO) run ./internal/tools/gen -check
 
 .PHONY: cross
-cross: ## vet and build for other operating systems
+cross: cross-windows ## vet and build for other operating systems
 	GOOS=darwin $(GO) vet ./...
-	GOOS=windows $(GO) vet ./...
 	GOOS=linux GOARCH=s390x $(GO) build -o /dev/null ./cmd/etcdkit
+
+.PHONY: cross-windows
+cross-windows: ## vet for the system that differs most
+	GOOS=windows $(GO) vet ./...
 
 .PHONY: vuln
 vuln: ## check the dependencies for known vulnerabilities
@@ -207,7 +245,7 @@ image: ## build the container image as an OCI layout, without a container engine
 	internal/tools/image/build $(IMAGE) $(VERSION) $(PLATFORMS)
 
 .PHONY: check
-check: lint fmt-check gen-check compat test ## run everything that a change must pass
+check: lint fmt-check gen-check compat test-all ## run everything that a change must pass
 
 .PHONY: clean
 clean: ## remove build results

@@ -48,7 +48,7 @@ jobs:
           go-version-file: go.mod
           cache: false
       - run: sudo cp -r . /root/etcdkit
-      - run: sudo -H env PATH="$PATH" make -k -C /root/etcdkit test test-long compat PRIVILEGED=1
+      - run: sudo -H env PATH="$PATH" make -k -C /root/etcdkit test-all test-long compat PRIVILEGED=1
 
   other-systems:
     name: build and try (${{ matrix.runner }})

@@ -50,6 +50,18 @@ jobs:
           go-version-file: go.mod
       - run: make test-race
 
+  cross:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
+        with:
+          go-version-file: go.mod
+      - run: make cross
+
   seeds: # each night has other seeds; the output says how to repeat them
     runs-on: ubuntu-24.04
     timeout-minutes: 180

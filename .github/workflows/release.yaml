@@ -31,7 +31,7 @@ jobs:
         run: |
           latest=$(internal/tools/is-latest "$GITHUB_REF_NAME")
           echo "latest=$latest" >>"$GITHUB_OUTPUT"
-      - run: make test test-long compat vuln # CI does not run for tags
+      - run: make test-all test-long compat cross vuln # CI does not run for tags
       # Without root, the checks that need namespaces are skipped.
       - run: sudo cp -r . /root/etcdkit
       - run: sudo -H env PATH="$PATH" make -C /root/etcdkit release-check

@@ -5,6 +5,9 @@
 // Each program has a module file of its own, mod/<program>.mod with its .sum,
 // whose tool line names the package to build. So no program's dependencies
 // move another's, or this module's. The programs of Kubernetes share one.
+//
+// The programs of the first tier use this module's versions of the libraries that both need, so that Go
+// compiles those only once. The price is that they do not have exactly the libraries of upstream's release.
 package reference
 
 import (

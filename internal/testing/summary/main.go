@@ -1,7 +1,7 @@
 // Command summary turns the output of "go test -json" into a report for people. It prints a line for each package and
 // the output of failed tests, and ends with the number of skipped tests and their reasons.
 //
-//	go test -json ./... | go run ./internal/testing/summary [-privileged] [-slowest N]
+//	go test -json ./... | go run ./internal/testing/summary [-privileged] [-slowest N] [-passed FOLDER]
 //
 // It exits with 1 if a test or a build has failed, or if it has seen no package.
 package main
@@ -16,6 +16,7 @@ func main() {
 	var opts options
 	flag.BoolVar(&opts.isPrivileged, "privileged", false, "fail if a test is skipped for lack of root, namespaces or mounts")
 	flag.IntVar(&opts.slowest, "slowest", 0, "list this many of the slowest tests")
+	flag.StringVar(&opts.passedDir, "passed", "", "list the passed tests in this folder, for the script skip-passed")
 	flag.Parse()
 	if err := summarize(os.Stdin, os.Stdout, opts); err != nil {
 		fmt.Fprintln(os.Stderr, "FAIL:", err)

@@ -20,6 +20,7 @@ const module = "github.com/etcdkit/etcdkit/"
 type options struct {
 	isPrivileged bool // the run is meant to have all privileges
 	slowest      int
+	passedDir    string
 }
 
 // An event is one line of "go test -json"; see "go doc test2json".
@@ -64,7 +65,7 @@ func summarize(in io.Reader, out io.Writer, opts options) error {
 	}
 	r.printSlowest(opts.slowest)
 	r.printTotals()
-	return errors.Join(lines.Err(), r.verdict(opts))
+	return errors.Join(lines.Err(), r.listPassed(opts.passedDir), r.verdict(opts))
 }
 
 func (r *report) add(e event) {
