@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// The table of docs/architecture.md has every folder with code, or one above
-// it, and no folder that is not there.
+// The tables of docs/architecture.md have every folder with code, and no folder that is not there.
 func TestTheArchitectureIsTheTreeItself(t *testing.T) {
 	t.Parallel()
 	raw, err := os.ReadFile("../../../docs/architecture.md")
@@ -21,9 +20,11 @@ func TestTheArchitectureIsTheTreeItself(t *testing.T) {
 	told := map[string]bool{}
 	for _, row := range regexp.MustCompile("(?m)^\\| (`.*?`) \\|").FindAllStringSubmatch(string(raw), -1) {
 		for _, name := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(row[1], -1) {
-			told[name[1]] = true
-			if _, err := fs.Stat(repository, name[1]); err != nil {
-				t.Errorf("it has %s: %v", name[1], err)
+			for _, folder := range expandBraces(name[1]) {
+				told[folder] = true
+				if _, err := fs.Stat(repository, folder); err != nil {
+					t.Errorf("it has %s: %v", folder, err)
+				}
 			}
 		}
 	}
@@ -36,15 +37,22 @@ func TestTheArchitectureIsTheTreeItself(t *testing.T) {
 		case path.Ext(name) != ".go":
 			return nil
 		}
-		for dir := path.Dir(name); !told[dir]; dir = path.Dir(dir) {
-			if dir == "." {
-				t.Errorf("it does not have %s", path.Dir(name))
-				break
-			}
+		if dir := path.Dir(name); !told[dir] {
+			t.Errorf("it does not have %s", dir)
+			told[dir] = true // one error for each folder
 		}
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// expandBraces turns "a/{b,c}" into "a/b" and "a/c".
+func expandBraces(name string) (folders []string) {
+	parent, children, _ := strings.Cut(strings.TrimSuffix(name, "}"), "{")
+	for child := range strings.SplitSeq(children, ",") {
+		folders = append(folders, parent+child)
+	}
+	return folders
 }
