@@ -62,6 +62,7 @@ func openAzure(ctx context.Context, l Location, opts Options) (Store, error) {
 		return nil, err
 	}
 	s.reason, s.endpoint, s.endpointFlag = s.explainResponse, account.endpoint, "--azure-endpoint"
+	s.origin = account.origin(opts)
 	client := &container.ClientOptions{ClientOptions: azcore.ClientOptions{
 		Transport:       azureTransport{s.transport},
 		Retry:           policy.RetryOptions{MaxRetries: -1}, // retry repeats requests, with a time limit

@@ -54,10 +54,11 @@ func readAzureAccount(opts Options) (*azureAccount, error) {
 	} else {
 		a.name = cmp.Or(a.getenv("AZURE_STORAGE_ACCOUNT"), a.getenv("AZURE_STORAGE_ACCOUNT_NAME"))
 		a.key, a.sas = cmp.Or(a.getenv("AZURE_STORAGE_KEY"), a.getenv("AZURE_STORAGE_ACCOUNT_KEY")), a.getenv("AZURE_STORAGE_SAS_TOKEN")
-		if a.key != "" {
-			a.source = "AZURE_STORAGE_KEY"
-		} else if a.sas != "" {
-			a.source = "AZURE_STORAGE_SAS_TOKEN"
+		for _, name := range []string{"AZURE_STORAGE_KEY", "AZURE_STORAGE_ACCOUNT_KEY", "AZURE_STORAGE_SAS_TOKEN"} {
+			if a.getenv(name) != "" {
+				a.source = name
+				break
+			}
 		}
 	}
 	switch {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 
@@ -18,13 +19,22 @@ func (o Options) withFallback() Options {
 	own, fallback := o.getenv, o.Fallback
 	o.Getenv = func(name string) string { return cmp.Or(own(name), fallback[name]) }
 	o.usesFallback = true
-	o.Endpoint = cmp.Or(o.Endpoint, fallback["AWS_ENDPOINT_URL_S3"], fallback["AWS_ENDPOINT_URL"])
-	o.Region = cmp.Or(o.Region, fallback["AWS_REGION"], fallback["AWS_DEFAULT_REGION"])
 	o.CAFile = cmp.Or(o.CAFile, own("AWS_CA_BUNDLE"), fallback["AWS_CA_BUNDLE"], fallback["SSL_CERT_FILE"])
 	o.MetadataEndpoint = cmp.Or(o.MetadataEndpoint, fallback["AWS_EC2_METADATA_SERVICE_ENDPOINT"])
 	o.MetadataDisabled = o.MetadataDisabled || strings.EqualFold(fallback["AWS_EC2_METADATA_DISABLED"], "true")
 	if !o.fallbackKeys().HasKeys() {
 		o.Profile = cmp.Or(o.Profile, fallback["AWS_PROFILE"])
+	}
+	return o
+}
+
+// atFallbackServer returns options that reach the S3 server of Fallback, whatever the credentials are.
+func (o Options) atFallbackServer() Options {
+	o.Endpoint = cmp.Or(o.Endpoint, o.Fallback["AWS_ENDPOINT_URL_S3"], o.Fallback["AWS_ENDPOINT_URL"])
+	o.Region = cmp.Or(o.Region, o.Fallback["AWS_REGION"], o.Fallback["AWS_DEFAULT_REGION"])
+	authority := cmp.Or(o.Fallback["AWS_CA_BUNDLE"], o.Fallback["SSL_CERT_FILE"])
+	if _, err := os.Stat(authority); err == nil { // a machine with a copy of the variables may trust the server in another way
+		o.CAFile = cmp.Or(o.CAFile, o.getenv("AWS_CA_BUNDLE"), authority)
 	}
 	return o
 }
@@ -48,16 +58,17 @@ func (o Options) hasAny(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return o.getenv(name) != "" })
 }
 
-// loadAWSOrFallback is loadAWS, and uses Fallback unless a variable, a profile or a credentials file applies. Only the role
-// of the machine ranks lower, because many machines have one for other purposes.
+// loadAWSOrFallback is loadAWS, and uses the credentials of Fallback unless a variable, a profile or a credentials file has some.
+// Only the role of the machine ranks lower, because many machines have one for other purposes.
 func loadAWSOrFallback(ctx context.Context, opts Options) (*awsAccount, error) {
+	opts = opts.atFallbackServer()
 	a, err := loadAWS(ctx, opts)
 	if err != nil || len(opts.Fallback) == 0 {
 		return a, err
 	}
 	isChosen := a.named != "" || opts.hasAny("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_WEB_IDENTITY_TOKEN_FILE",
 		"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI")
-	// A fallback without credentials only adds the endpoint and the like to those of the default profile.
+	// A fallback without credentials only adds the proxy and the like to those of the default profile.
 	hasOwnCredentials := opts.fallbackKeys().HasKeys() || opts.Fallback["AWS_PROFILE"] != ""
 	if isChosen || a.hasVariables() || (a.profileHasSource() && hasOwnCredentials) {
 		return a, nil
@@ -65,11 +76,23 @@ func loadAWSOrFallback(ctx context.Context, opts Options) (*awsAccount, error) {
 	return loadAWS(ctx, opts.withFallback())
 }
 
-// orAzureFallback uses Fallback unless a variable names an account or credentials.
+// orAzureFallback uses Fallback unless a variable names an account or credentials. Other credentials still get the
+// account and the endpoint of Fallback, unless they name their own.
 func (o Options) orAzureFallback() Options {
-	if len(o.Fallback) == 0 || o.hasAny("AZURE_STORAGE_CONNECTION_STRING", "AZURE_STORAGE_ACCOUNT", "AZURE_STORAGE_ACCOUNT_NAME",
-		"AZURE_STORAGE_KEY", "AZURE_STORAGE_ACCOUNT_KEY", "AZURE_STORAGE_SAS_TOKEN", "AZURE_CLIENT_ID") {
+	if len(o.Fallback) == 0 {
 		return o
 	}
-	return o.withFallback()
+	if !o.hasAny("AZURE_STORAGE_CONNECTION_STRING", "AZURE_STORAGE_ACCOUNT", "AZURE_STORAGE_ACCOUNT_NAME",
+		"AZURE_STORAGE_KEY", "AZURE_STORAGE_ACCOUNT_KEY", "AZURE_STORAGE_SAS_TOKEN", "AZURE_CLIENT_ID") {
+		return o.withFallback()
+	}
+	own, fields := o.getenv, parseConnectionString(o.getenv("AZURE_STORAGE_CONNECTION_STRING"))
+	account := cmp.Or(fields["accountname"], own("AZURE_STORAGE_ACCOUNT"), own("AZURE_STORAGE_ACCOUNT_NAME"))
+	fallback, err := readAzureAccount(Options{Getenv: func(name string) string { return o.Fallback[name] }})
+	if err != nil || fields["blobendpoint"] != "" || (account != "" && account != fallback.name) {
+		return o
+	}
+	place := map[string]string{"AZURE_STORAGE_ACCOUNT": fallback.name, "AZURE_STORAGE_SERVICE_ENDPOINT": fallback.endpoint.String()}
+	o.Getenv = func(name string) string { return cmp.Or(own(name), place[name]) }
+	return o
 }

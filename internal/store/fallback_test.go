@@ -30,9 +30,9 @@ func TestOnlyTheRoleOfTheMachineRanksBelowTheFallback(t *testing.T) {
 	for name, tc := range map[string]struct{ env, config, fallback, key, region string }{
 		"nothing else":               {"", "", ofJob, "JOB", "job-1"},
 		"a profile without keys":     {"", "[default]\nregion = eu-1\n", ofJob, "JOB", "job-1"},
-		"variables":                  {"AWS_ACCESS_KEY_ID=ENV AWS_SECRET_ACCESS_KEY=s", "", ofJob, "ENV", "us-east-1"},
-		"a named profile":            {"AWS_PROFILE=own", "[profile own]\n" + inFile, ofJob, "FILE", "us-east-1"},
-		"the default profile":        {"", "[default]\n" + inFile, ofJob, "FILE", "us-east-1"},
+		"variables":                  {"AWS_ACCESS_KEY_ID=ENV AWS_SECRET_ACCESS_KEY=s", "", ofJob, "ENV", "job-1"},
+		"a named profile":            {"AWS_PROFILE=own", "[profile own]\n" + inFile, ofJob, "FILE", "job-1"},
+		"the default profile":        {"", "[default]\n" + inFile, ofJob, "FILE", "job-1"},
 		"a fallback with a profile":  {"", "[profile job]\n" + inFile, "AWS_PROFILE=job", "FILE", "us-east-1"},
 		"a fallback without keys":    {"", "[default]\n" + inFile, "AWS_REGION=job-1", "FILE", "job-1"},
 		"a fallback that has a role": {"", "", "AWS_REGION=job-1", "MACHINE", "job-1"},

@@ -52,8 +52,11 @@ type Options struct {
 	Retrying func(err error)
 	// FlagPrefix is put before the flag names in hints, such as "to-".
 	FlagPrefix string
-	// Fallback has variables for this store alone. They apply unless a variable, a profile or a credentials file does.
+	// Fallback has variables for this store alone. Its credentials apply unless a variable, a profile or a credentials
+	// file has some. Its endpoint and region apply in any case, unless the options have their own.
 	Fallback map[string]string
+	// FallbackFile is where Fallback comes from, for messages.
+	FallbackFile string
 
 	usesFallback bool
 }
@@ -99,11 +102,13 @@ type remote struct {
 	transport    *transport
 	endpoint     *url.URL
 	endpointFlag string
+	origin       Origin
 	// reason explains a response of the store. It returns nil for any other error.
 	reason func(what string, req request, err error) error
 	// adapt, if set, reports whether it has changed the client so that a failed request may succeed at once.
-	adapt       func(err error) bool
-	failedJumps atomic.Int32 // requests in a row for a part of an object
+	adapt        func(err error) bool
+	failedJumps  atomic.Int32 // requests in a row for a part of an object
+	hasSucceeded atomic.Bool  // the store has accepted a request
 }
 
 func newRemote(l Location, opts Options) (*remote, error) {
@@ -146,6 +151,9 @@ func (s *remote) retry(ctx context.Context, req request, fn func(context.Context
 			err = fn(ctx)
 		}
 		if err == nil {
+			if req.right != "" { // else it went to a token service
+				s.hasSucceeded.Store(true)
+			}
 			return nil
 		}
 		if ctx.Err() != nil {
@@ -186,14 +194,19 @@ type request struct {
 	key   string
 }
 
-// explain returns an error that names the request and the cause, with a hint that
-// names the flags of this store.
+// explain returns an error that names the request, the cause, the endpoint and the origin of the
+// credentials, with a hint that names the flags of this store.
 func (s *remote) explain(req request, err error) error {
 	what := fmt.Sprintf("%s %s", req.verb, s.URL()+req.key)
-	if explained := s.reason(what, req, err); explained != nil {
-		return s.opts.withFlagPrefix(explained)
+	explained := s.reason(what, req, err)
+	if explained == nil {
+		explained = s.explainNetwork(what, err)
 	}
-	return s.opts.withFlagPrefix(s.explainNetwork(what, err))
+	isAboutObject := errors.Is(explained, ErrNotExist) || errors.Is(explained, ErrArchived) || errors.Is(explained, ErrProtected)
+	if !isAboutObject {
+		explained = fmt.Errorf("%w; endpoint %s://%s, credentials from %s", explained, s.endpoint.Scheme, s.server(), s.origin.Name)
+	}
+	return s.opts.withFlagPrefix(explained)
 }
 
 // withFlagPrefix corrects the names of flags in the hint of an error.

@@ -43,6 +43,8 @@ type S3 struct {
 	checker   atomic.Int32 // a checksum; auto mode moves it on when the store refuses
 	locks     bucketLocks
 	noBatches atomic.Bool // the store has refused to delete several objects at once
+	// hasFixedToken means that a variable or a file has a session token, which nothing renews.
+	hasFixedToken bool
 }
 
 // regionalClient signs requests for one region, or for the one that AWS names if that is "".
@@ -75,6 +77,7 @@ func newS3(ctx context.Context, bucket, prefix string, opts Options) (*S3, error
 		return nil, err
 	}
 	s.reason, s.endpointFlag = s.explainResponse, "--s3-endpoint"
+	s.origin, s.hasFixedToken = account.origin(), account.hasFixedToken()
 	if !isRegionChosen {
 		s.adapt = s.followRegion
 	}

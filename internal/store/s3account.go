@@ -45,8 +45,9 @@ type awsAccount struct {
 	config  aws.Config
 	env     config.EnvConfig
 	profile config.SharedConfig
-	named   string // the profile that must have the credentials, or ""
-	unread  string // the errors of files that this user may not read, each after a semicolon
+	named   string   // the profile that must have the credentials, or ""
+	unread  string   // the errors of files that this user may not read, each after a semicolon
+	files   []string // that were read
 	loaded  time.Time
 	last    credentials.Value
 }
@@ -90,6 +91,14 @@ func loadAWS(ctx context.Context, opts Options) (*awsAccount, error) {
 
 // hasVariables reports whether the keys come from the environment.
 func (a *awsAccount) hasVariables() bool { return a.named == "" && a.env.Credentials.HasKeys() }
+
+// hasFixedToken reports whether the keys come with a session token from a variable or a file.
+func (a *awsAccount) hasFixedToken() bool {
+	if a.hasVariables() {
+		return a.env.Credentials.SessionToken != ""
+	}
+	return a.profile.Credentials.SessionToken != ""
+}
 
 func (a *awsAccount) load(ctx context.Context, client *http.Client, settingsFile, keysFile string) error {
 	settings, closeSettings, err := a.checkFile(settingsFile)
@@ -165,7 +174,9 @@ func (a *awsAccount) checkFile(name string) (names []string, done func(), err er
 		return []string{}, func() {}, nil
 	case err != nil:
 		return nil, nil, err
-	case !hasMark:
+	}
+	a.files = append(a.files, name)
+	if !hasMark {
 		return []string{name}, func() {}, nil
 	}
 	r, w, err := os.Pipe()

@@ -158,8 +158,8 @@ func (s *S3) explainResponse(what string, req request, err error) error {
 	case minio.NoSuchKey, minio.NoSuchUpload, "NotFound":
 		return say(ErrNotExist)
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "AuthorizationHeaderMalformed", "InvalidToken", "InvalidSecurity", "XMinioInvalidIAMCredentials",
-		"XAdminUserNotFound":
-		return hint.With(say(ErrDenied), "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (or the keys of --s3-profile), and --s3-region%s", regionHint(resp))
+		"XAdminUserNotFound", "InvalidTokenId":
+		return hint.With(say(ErrDenied), "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (or the keys of --s3-profile), and --s3-region%s%s", regionHint(resp), s.signatureHints())
 	case "ExpiredToken", "ExpiredTokenException":
 		return hint.With(say(ErrDenied), "the session token has expired: get new credentials")
 	case "RequestTimeTooSkewed", "RequestExpired":
@@ -171,7 +171,7 @@ func (s *S3) explainResponse(what string, req request, err error) error {
 	case "QuotaExceeded":
 		return hint.With(fmt.Errorf("%s: %w", what, resp), "the store's quota is exhausted: raise it, or delete objects that you no longer need")
 	case minio.AccessDenied, "AllAccessDisabled", "Forbidden":
-		return hint.With(say(ErrDenied), "the credentials need %s on bucket %q", req.right, s.bucket)
+		return hint.With(say(ErrDenied), "%s", s.deniedHint(req))
 	case "PermanentRedirect", "TemporaryRedirect", "MovedPermanently", "IllegalLocationConstraintException":
 		return hint.With(fmt.Errorf("%s: %w", what, resp), "the bucket is in another region: set --s3-region%s", regionHint(resp))
 	case "EntityTooLarge":
@@ -187,7 +187,7 @@ func (s *S3) explainStatus(what string, req request, resp minio.ErrorResponse) e
 	case http.StatusRequestEntityTooLarge:
 		return hint.With(err, "a proxy in front of the store limits the size of requests: raise its limit, or choose a smaller --part-size")
 	case http.StatusForbidden, http.StatusUnauthorized:
-		return hint.With(fmt.Errorf("%s: %w (%w)", what, ErrDenied, resp), "the credentials need %s on bucket %q", req.right, s.bucket)
+		return hint.With(fmt.Errorf("%s: %w (%w)", what, ErrDenied, resp), "%s", s.deniedHint(req))
 	case http.StatusNotFound:
 		return fmt.Errorf("%s: %w (%w)", what, ErrNotExist, resp)
 	case http.StatusInsufficientStorage:

@@ -2,10 +2,8 @@ package backup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -19,7 +17,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -40,7 +37,8 @@ Each folder has a job of its own, so a second cluster needs a second folder.
 The defaults are --compress zstd, --node-files on a node, and for a repository
 without backups --keep-within 24h --keep-hourly 48 --keep-daily 14
 --keep-weekly 8 --keep-log 7d. If there is a recipient, no key is created, and
-the drill runs only with its identity.
+the drill runs only with its identity. If memory or disk space is short, the
+backup is verified without a drill.
 
 Exit codes: 0 set up; 1 a step failed; 2 wrong usage or configuration; 3 the
 store lacks a permission, or the backup is damaged; 4 no quorum, or the drill
@@ -53,6 +51,7 @@ type initFlags struct {
 	sources.RepoFlags
 	schedule string
 	dryRun   bool
+	noPrune  bool
 	all      *cobra.Command // has the global flags, too
 }
 
@@ -62,7 +61,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 		Annotations: app.AddsContexts().Takes(app.ArgFolder).
 			CommonFlags("schedule dry-run s3-endpoint encrypt-to").
 			FlagGroup("Setting up", "schedule dry-run").
-			FlagGroup("Which backups to keep", sources.KeepFlagNames).
+			FlagGroup("Which backups to keep", "no-prune "+sources.KeepFlagNames).
 			FlagGroup("What to save", "node-files include compress").
 			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
 		Use:   "init [URL]",
@@ -91,6 +90,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	}
 	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, an interval such as 6h, or off")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
+	fs.BoolVar(&f.noPrune, "no-prune", false, "set no retention rules, and accept credentials that cannot delete or can only write")
 	config.Filled(fs, "schedule")
 	app.DeclareValues(cmd, "schedule", "hourly", "daily", "6h", "off")
 	return cmd
@@ -101,17 +101,8 @@ func (s *setup) apply(ctx context.Context) error {
 	if s.keepsSettings { // a job must end even if the cluster or the store is gone
 		return s.applyJob(ctx)
 	}
-	checks, err := repository.CheckStore(ctx, s.store, s.a.Now)
-	if errors.Is(err, repository.ErrStoreLacks) {
-		return s.refuseStore(checks, err)
-	}
-	if err != nil {
-		return sources.StoreKind(err)
-	}
-	for _, c := range checks {
-		if c.Result != repository.ResultOK {
-			s.a.Note("%s: %s", c.Name, c.Detail)
-		}
+	if err := s.checkStore(ctx); err != nil {
+		return err
 	}
 	if err := s.write(ctx); err != nil {
 		return err
@@ -120,20 +111,6 @@ func (s *setup) apply(ctx context.Context) error {
 		return hint.Append(err, s.adviseRepeating())
 	}
 	return s.applyJob(ctx)
-}
-
-// refuseStore reports a failed check of the store. If the first write has failed, the other steps only show its consequences.
-func (s *setup) refuseStore(checks []repository.Check, err error) error {
-	url, put := s.store.URL(), checks[0]
-	if put.Result != repository.ResultBad || s.a.Format != output.Simple {
-		return errors.Join(s.a.Print(checkStoreResult(url, checks)), cli.Verdict(err))
-	}
-	_, cause, _ := strings.Cut(put.Detail, ": ") // after the name of the test object
-	err = fmt.Errorf("cannot write to %s: %s", url, cmp.Or(cause, put.Detail))
-	if !store.IsRemote(url) && os.Geteuid() > 0 {
-		err = hint.With(err, "if only root may write there, run the command with sudo")
-	}
-	return cli.Verdict(err)
 }
 
 func (s *setup) adviseRepeating() string {
@@ -157,25 +134,6 @@ func (s *setup) write(ctx context.Context) error {
 	}
 	_, _, err := sources.EditConfigAt(ctx, s.a, s.file.Path, s.edit)
 	return err
-}
-
-func (s *setup) saveAndDrill(ctx context.Context) error {
-	flags := &saveFlags{isFirst: true}
-	save := func(a *app.App) *cobra.Command { return newSnapshotSaveCmd(a, flags) }
-	if err := s.asJob(ctx, s.file.Path, save, mainRepository, "--cluster", "--require-quorum", backupjob.NoPrune); err != nil {
-		return fmt.Errorf("take the first backup: %w", err)
-	}
-	s.backup = repository.ShortID(flags.savedName)
-	if s.key == "" {
-		return nil
-	}
-	drill := &verifyFlags{}
-	verify := func(a *app.App) *cobra.Command { return newVerifyCmdWith(a, drill) }
-	if err := s.asJob(ctx, s.file.Path, verify, mainRepository, flags.savedName, "--drill"); err != nil {
-		return fmt.Errorf("restore the first backup: %w", err)
-	}
-	s.drill = drill.results[0]
-	return nil
 }
 
 // asJob runs a command as the job would: with its variables, a configuration file, and nobody to ask. Its result

@@ -54,6 +54,11 @@ type setup struct {
 	listing *repository.Listing
 	backup  string                   // the ID of the first one
 	drill   *repository.Verification // of that backup; nil without the key
+
+	cannotRead   bool // the credentials may not list or not read the backups
+	cannotDelete bool
+	lacksRoom    bool // for a drill
+	unproven     []string
 }
 
 // planSetup decides all settings, and changes nothing. So a mistyped one is not stored.
@@ -170,7 +175,7 @@ func (s *setup) planRepository(args []string) error {
 			"omit them; for a second cluster, name a file in another folder with --config; or change them first:%s", hint.Command(change...)))
 	}
 	maps.Copy(s.repository.Settings, stored.Settings)
-	return nil
+	return s.checkNoPrune(from.Path)
 }
 
 // differing returns the stored settings for which other values are given.
@@ -284,7 +289,7 @@ func (s *setup) newReachCmd(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		s.listing, err = repository.ReadListing(ctx, s.store, "")
+		err = s.listStore(ctx)
 		if err == nil && s.job.needsLastBackup() {
 			s.job.findLastBackup(ctx, s.listing)
 		}
@@ -296,10 +301,6 @@ func (s *setup) newReachCmd(a *app.App) *cobra.Command {
 
 func (s *setup) has(setting string) bool { return s.repository.Settings[setting].Values != nil }
 
-func (s *setup) hasRules() bool {
-	return slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), s.has)
-}
-
 func (s *setup) setDefault(setting, value string) {
 	if !s.has(setting) {
 		s.repository.Settings[setting] = config.FileSetting{Values: []string{value}}
@@ -308,13 +309,8 @@ func (s *setup) setDefault(setting, value string) {
 
 func (s *setup) planDefaults() {
 	s.setDefault("compress", "zstd")
-	if !s.hasRules() && len(s.listing.Clusters()) == 0 {
-		s.setDefault("keep-within", "24h") // else a save after a mistake displaces the backup from before it
-		s.setDefault("keep-hourly", "48")
-		s.setDefault("keep-daily", "14")
-		s.setDefault("keep-weekly", "8")
-		s.setDefault("keep-log", "7d") // else one backup with --keep holds the change log for ever
-	}
+	s.pinStore()
+	s.planRetention()
 	if s.isInPlayground() { // the files of this node belong to another cluster
 		return
 	}

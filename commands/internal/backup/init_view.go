@@ -33,6 +33,9 @@ type setupReport struct {
 	Schedule   string            `json:"schedule,omitempty"` // hourly, daily, or an interval such as 6h; missing without a job, or if its times are uneven
 	Job        *jobReport        `json:"job,omitempty"`      // missing without a job
 	CheckLines []string          `json:"checkLines"`         // for cron on the machine that checks the backups
+
+	RestoreNeeds []string `json:"restoreNeeds,omitempty"` // in words: what a restore needs, and the directory of the settings lacks
+	Unproven     []string `json:"unproven,omitempty"`     // in words: what this run could not prove for lack of permissions, memory or disk space
 }
 
 // jobReport is the job of this machine.
@@ -50,7 +53,8 @@ func (s *setup) result() output.Result {
 		DryRun: s.flags.dryRun, URL: s.repository.URL, Settings: config.Context(s.repository.Settings).Shown(), Context: s.context,
 		Files: append([]string{s.file.Path, s.variables.Path}, s.job.files...), Variables: slices.Sorted(maps.Keys(s.variables.Values)),
 		Key: s.key, NewKey: s.createsKey, Backup: s.backup, Drilled: s.drill != nil && s.drill.Level == repository.LevelRestored,
-		CheckLines: backupjob.CheckLines(s.file.Path, s.limit()),
+		CheckLines:   backupjob.CheckLines(s.file.Path, s.limit()),
+		RestoreNeeds: s.restoreNeeds(), Unproven: s.unproven,
 	}
 	if schedule := cmp.Or(s.job.wanted, s.job.after.Schedule); schedule != backupjob.Off {
 		r.Schedule = schedule.String()
@@ -96,7 +100,9 @@ func (s *setup) rows(r setupReport) (rows [][]string) {
 		settings = append(settings, name+"="+r.Settings[name])
 	}
 	add("settings", strings.Join(settings, " "))
-	if !s.hasRules() {
+	if s.flags.noPrune || s.cannotDelete {
+		add("retention", "none; another machine must prune")
+	} else if !s.hasRules() {
 		add("retention", "none; to prune, add --keep-* rules")
 	}
 	add("context", r.Context)
@@ -107,7 +113,13 @@ func (s *setup) rows(r setupReport) (rows [][]string) {
 		add("files", s.file.Path+" "+s.variables.Path)
 	}
 	add("key", s.describeKey())
+	if len(r.RestoreNeeds) > 0 {
+		add("restore", "also needs what "+s.folder+" lacks: "+strings.Join(r.RestoreNeeds, "; "))
+	}
 	add("backup", s.describeBackup())
+	for _, claim := range r.Unproven {
+		add("unproven", claim)
+	}
 	add("schedule", s.describeSchedule(r.Job))
 	if r.Job == nil {
 		return rows
@@ -137,6 +149,10 @@ func (s *setup) describeBackup() string {
 	switch {
 	case s.backup == "":
 		return ""
+	case s.cannotRead:
+		return s.backup + ", NOT verified; run the drill with credentials that may read"
+	case s.lacksRoom:
+		return fmt.Sprintf("%s, verified without starting a server (level: %s); run the drill on another machine", s.backup, s.drill.Level)
 	case s.drill == nil:
 		return s.backup + "; without the key, the drill is skipped"
 	}
@@ -195,6 +211,9 @@ func (s *setup) writeReport(w io.Writer, r setupReport) {
 	}
 	if !r.DryRun {
 		fmt.Fprintln(w)
+		if s.flags.noPrune || s.cannotDelete {
+			output.Advice(w, "prune: ", s.advisePruning())
+		}
 		output.Advice(w, "next: ", s.nextStep(r))
 	}
 }

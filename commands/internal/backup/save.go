@@ -51,8 +51,8 @@ type saveFlags struct {
 	destination destination     // set if the target is a repository
 	ownFlags    func() []string // the typed ones, for a hint
 
-	isFirst   bool // snapshot init saves: a new repository is expected
-	savedName string
+	isFirst bool // snapshot init saves: a new repository is expected
+	saved   *snapshot.Saved
 }
 
 const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
@@ -161,7 +161,7 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err != nil {
 		return sources.StoreKind(err)
 	}
-	done.target, done.lockedUntil, f.savedName = target, opts.Lock.Until, done.saved.Manifest.Name
+	done.target, done.lockedUntil, f.saved = target, opts.Lock.Until, done.saved
 	if isFileInBucket(f.Target) && done.saved.NewRepository {
 		f.adviseOneRepository(a, target.Path)
 	} else if target.Kind == sources.Repository {

@@ -26,7 +26,7 @@ import (
 // for an upgrade.
 type upgradeFlags struct {
 	to, snapshot, repository string
-	repo                     sources.RepoFlags
+	repo                     *sources.RepoFlags // shared by all copies, because @NAME sets its fields through the flags
 }
 
 func (u *upgradeFlags) bind(cmd *cobra.Command) {
@@ -35,6 +35,7 @@ func (u *upgradeFlags) bind(cmd *cobra.Command) {
 	f.StringVar(&u.to, "upgrade-to", "", "check whether the cluster is ready for an upgrade to "+steps)
 	f.StringVar(&u.snapshot, "snapshot", "", "with --upgrade-to: new snapshot file; its members are compared with the member list")
 	f.StringVar(&u.repository, "repository", "", "with --upgrade-to: repository (folder, URL or @NAME) that must hold a backup less than one day old")
+	u.repo = &sources.RepoFlags{}
 	u.repo.BindS3(cmd, "")
 	u.repo.BindTrust()
 	app.DeclareValues(cmd, "upgrade-to", upgrade.Targets()...)
@@ -82,15 +83,13 @@ func (u *upgradeFlags) judge(ctx context.Context, a *app.App, report *health.Rep
 // v2Keys lists the top folder of the v2 API, through the first member that serves it.
 func v2Keys(ctx context.Context, a *app.App, members []health.Member) upgrade.V2Keys {
 	for _, m := range members {
-		var top struct {
-			Action string
-			Node   struct{ Nodes []struct{} }
+		if !m.Reachable {
+			continue
 		}
-		switch {
-		case !m.Reachable || a.GetJSON(ctx, m.Endpoint, "/v2/keys", &top) != nil || top.Action != "get":
-		case len(top.Node.Nodes) > 0:
+		switch has, isKnown := sources.HasV2Keys(ctx, a, m.Endpoint); {
+		case has:
 			return upgrade.V2Present
-		default:
+		case isKnown:
 			return upgrade.V2Absent
 		}
 	}

@@ -2,6 +2,7 @@ package sources
 
 import (
 	"cmp"
+	"path/filepath"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -23,6 +24,12 @@ func jobAt(a *app.App, location string) (config.Repository, map[string]string, e
 	}
 	variables, err := backupjob.VariablesOf(file.Path)
 	return r, variables, err
+}
+
+// jobVariablesFile returns the file that jobAt reads.
+func jobVariablesFile(a *app.App) string {
+	file := a.Global.File.FileOfRepository(backupjob.Repository, a.Env)
+	return filepath.Join(filepath.Dir(file.Path), backupjob.VariablesFile)
 }
 
 // JobLimit returns the age that the checks of the backup job allow, if location is its repository. Otherwise it returns "".

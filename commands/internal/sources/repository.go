@@ -193,6 +193,9 @@ func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) 
 	}
 	var err, jobErr error
 	opts.Fallback, jobErr = f.jobAccess(a, location)
+	if opts.Fallback != nil {
+		opts.FallbackFile = jobVariablesFile(a)
+	}
 	opts.Proxy, err = proxyURL(opts.Proxy, a.Env, opts.Fallback)
 	if err != nil {
 		return nil, cli.Usage(fmt.Errorf("--s3-proxy: %w", err))
