@@ -57,7 +57,7 @@ func resultTitles() map[string][]string {
 		"internal/node/view.go":                 {"node"},
 		"internal/kube/writers.go":              {"kube writers"},
 		"internal/secrets/scan.go":              {"secrets scan", undocumented},
-		"internal/diagnosis/slowlog/view.go":    {"slowlog"},
+		"internal/slowlog/view.go":              {"slowlog"},
 		"internal/top/top.go":                   {"top"},
 		"utl/defrag.go":                         {"defrag --data-dir"},
 		"utl/etcdctl35.go":                      {undocumented},
