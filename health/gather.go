@@ -93,6 +93,14 @@ type Options struct {
 	Limits  Limits
 	NoSpace bool // an armed NOSPACE alarm and a used-up quota are expected
 
+	// SlowSyncs is the severity of a sample that has fewer WAL fsyncs than Limits.SampleCount, of which at least three took
+	// more than twice Limits.Fsync. With "", such a sample is not judged.
+	SlowSyncs Severity
+	// MaxSample is the time up to which such a sample continues if it has only one or two slow fsyncs.
+	MaxSample time.Duration
+	// SpreadReads reads through each voter at least twice a second, for the whole Sample. Reads is then the minimum.
+	SpreadReads bool
+
 	// Shown is the command that repeats the check and shows its result: "health", "top", or "" if it runs once. The
 	// next steps do not suggest this command.
 	Shown string

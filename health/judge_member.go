@@ -66,6 +66,9 @@ func (j *judge) slowNext() string {
 	if j.opts.Shown == "top" {
 		return "if its FSYNC P99 is high, check its disk, otherwise the network: panel 2 shows the round trips"
 	}
+	if i := slices.IndexFunc(j.facts.Members, j.hasSlowSyncs); i >= 0 {
+		return "the slow disk of " + oneLine(j.facts.Members[i].Label()) + " may be the cause; check it on its host:" + hint.Command("etcdkit", "disk", "check", "--gentle")
+	}
 	return slowNext
 }
 
@@ -157,7 +160,7 @@ func (j *judge) metrics(m Member) {
 		return
 	}
 	j.timing(m, "WAL fsync", m.Metrics.WALFsync, j.limits.Fsync, diskNext)
-	j.quietDisk(m)
+	j.fewSyncs(m)
 	j.timing(m, "backend commit", m.Metrics.BackendCommit, j.limits.Commit, diskNext)
 	if n := m.Metrics.LeaderChanges.Sample; n > 0 {
 		j.find(Warning, m.Label(), KindMetrics, j.slowNext(),
@@ -186,23 +189,24 @@ func (j *judge) timing(m Member, what string, t *Timing, limit time.Duration, ne
 	}
 }
 
-// quietDisk judges the syncs since the start of a member whose sample has too few. It uses the median, because
-// the 99th percentile would keep one bad hour for weeks.
-func (j *judge) quietDisk(m Member) {
-	t := m.Metrics.WALFsync
-	if t == nil || t.SampleCount >= j.limits.SampleCount {
+// fewSyncs judges the disk of a member whose sample has too few syncs for a percentile. Of the syncs since the start it uses
+// the median, because the 99th percentile would keep one bad hour for weeks.
+func (j *judge) fewSyncs(m Member) {
+	if !m.Metrics.hasFewSyncs(j.limits) {
 		return
 	}
-	if t.TotalCount < j.limits.SampleCount {
+	total, typical := m.Metrics.WALFsync.TotalCount, median(m.Metrics.Last.histogram(metricFsync, ""))
+	switch {
+	case total >= j.limits.SampleCount && typical > j.limits.Fsync.Seconds():
+		j.find(Warning, m.Label(), KindMetrics, diskNext, "WAL fsyncs take about %s, above the limit of %s (the median of %d since the start, because the sample has too few)",
+			output.Seconds(typical), output.Duration(j.limits.Fsync), total)
+	case j.hasSlowSyncs(m):
+		j.reportSlowSyncs(m)
+	case total < j.limits.SampleCount:
 		// top shows each measurement, and the report of an outage has to fit on a screen.
 		if v := VotingOf(j.facts.Members); j.opts.Shown != "top" && (v.Alive == v.Voters || !j.askedAll()) {
 			j.gap(m.Label(), kindFsync, fmt.Sprintf("fewer than %d syncs since the start", j.limits.SampleCount))
 		}
-		return
-	}
-	if typical := median(m.Metrics.Last.histogram(metricFsync, "")); typical > j.limits.Fsync.Seconds() {
-		j.find(Warning, m.Label(), KindMetrics, diskNext, "WAL fsyncs take about %s, above the limit of %s (the median of %d since the start, because the sample has too few)",
-			output.Seconds(typical), output.Duration(j.limits.Fsync), t.TotalCount)
 	}
 }
 

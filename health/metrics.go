@@ -193,32 +193,22 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 	if doors.Scrape == nil {
 		return nil, errors.New("no access to the metrics is configured")
 	}
-	var end time.Time
-	once := func() (Samples, error) {
-		ctx, cancel := context.WithTimeout(ctx, opts.timeout())
-		defer cancel()
-		asked := time.Now()
-		page, err := p.readPage(ctx, doors, opts)
-		end = asked.Add(time.Since(asked) / 2) // the member wrote the page at some time in between
-		return page, err
-	}
 	first, start := opts.Previous.page(p.ID)
 	again := first != nil || opts.Sample > 0
 	if first == nil {
 		var err error
-		first, err = once()
+		first, start, err = p.readDatedPage(ctx, doors, opts)
 		if err != nil {
 			return nil, err
 		}
-		start = end
 		if err := sleep.For(ctx, opts.Sample); err != nil {
 			return nil, err
 		}
 	}
-	second := first
+	second, end := first, start
 	if again {
 		var err error
-		second, err = once()
+		second, end, err = p.readDatedPage(ctx, doors, opts)
 		if err != nil {
 			return nil, err
 		}
@@ -231,7 +221,16 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 	if m.WALFsync == nil {
 		return m, errors.New("the page does not contain " + metricFsync + ", so it is not from an etcd server")
 	}
-	return m, nil
+	return p.extendSample(ctx, doors, opts, m), nil
+}
+
+// readDatedPage reads the metrics within the timeout, and estimates when the member wrote the page.
+func (p *probe) readDatedPage(ctx context.Context, doors Doors, opts Options) (Samples, time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, opts.timeout())
+	defer cancel()
+	asked := time.Now()
+	page, err := p.readPage(ctx, doors, opts)
+	return page, asked.Add(time.Since(asked) / 2), err
 }
 
 // readPage reads the metrics once. Behind a load balancer, the request can reach a member that hangs, so it is repeated.

@@ -12,22 +12,47 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // ProbeKey is the key of test reads. It does not have to exist: etcd confirms a read with the
 // other members before it looks for the key.
 const ProbeKey = "health"
 
+// readInterval is the longest time between two reads with Options.SpreadReads.
+const readInterval = 500 * time.Millisecond
+
+// readTurns yields whenever a read is due. Slow reads do not prolong the sample, unless there are too few of them.
+func readTurns(ctx context.Context, opts Options) func(yield func() bool) {
+	least := opts.Reads
+	if least <= 0 {
+		least = DefaultReads
+	}
+	var period time.Duration
+	if opts.SpreadReads {
+		period = opts.Sample
+	}
+	interval := min(readInterval, period/time.Duration(least))
+	return func(yield func() bool) {
+		end := time.Now().Add(period)
+		for done := 0; done < least || time.Now().Before(end); done++ {
+			next := time.Now().Add(interval)
+			if !yield() {
+				return
+			}
+			_ = sleep.For(ctx, min(time.Until(next), time.Until(end))) // the next read reports a cancellation
+		}
+	}
+}
+
 // read measures linearizable reads through the member.
 func (p *probe) read(ctx context.Context, opts Options) *Reads {
-	defer progress.Waiting(ctx, allMembers)()
-	n := opts.Reads
-	if n <= 0 {
-		n = DefaultReads
+	if !opts.SpreadReads { // otherwise the reads take their time in a healthy cluster, too
+		defer progress.Waiting(ctx, allMembers)()
 	}
 	var took []time.Duration
 	reads := &Reads{}
-	for range n {
+	for range readTurns(ctx, opts) {
 		start := time.Now()
 		revision, err := p.readOnce(ctx, opts.timeout())
 		other, isOther := errors.AsType[*OtherMemberError](err)
@@ -73,7 +98,7 @@ func (p *probe) confirmReads(ctx context.Context, opts Options) {
 	if !p.Reads.served() {
 		return
 	}
-	opts.Reads = 1
+	opts.Reads, opts.SpreadReads = 1, false
 	if again := p.read(ctx, opts); again.Error != "" {
 		p.Reads = again
 		return

@@ -187,11 +187,12 @@ func (w *world) String() string {
 
 // checkSight compares the gathered facts with the real state.
 func (w *world) checkSight(seen map[string]int, facts health.Facts) {
-	report := health.Judge(facts, health.Options{})
+	report := health.Judge(facts, health.Options{SlowSyncs: health.Warning})
 	seen[string(report.Verdict)]++
 	for _, p := range report.Problems { // no world has these faults
 		hasImpossibleCheck := slices.Contains([]health.Kind{health.KindHash, "resources", "network"}, p.Check)
-		if hasImpossibleCheck || strings.Contains(p.Evidence, "ANOTHER CLUSTER") || strings.Contains(p.Evidence, "since the start, because") {
+		blamesDisk := strings.Contains(p.Evidence, "since the start, because") || strings.Contains(p.Evidence, "the disk is slow")
+		if hasImpossibleCheck || blamesDisk || strings.Contains(p.Evidence, "ANOTHER CLUSTER") {
 			w.hurt("false alarm: %+v", p)
 		}
 	}

@@ -82,8 +82,8 @@ func NewHealthCmd(a *app.App) *cobra.Command {
 the next step, and one verdict at the end. One reachable endpoint is enough to find all
 members. The checks cover reachability, leader, quorum, read latency, raft lag,
 versions, database size and quota, alarms, certificates, and disk and network
-latency. A wide terminal or -o wide adds the endpoint, lag and disk latency of
-each member.
+latency. A wide terminal or -o wide adds the endpoint, lag, disk latency and
+round trips of each member.
 
 It also reports elections, stalls and restarts that are over. --wait and
 --upgrade-to judge only the present.
@@ -105,8 +105,8 @@ node is down; 4 required evidence is missing, or no endpoint answered.`,
 	f.BoolVar(&opts.Only, "only-endpoints", false, "check only the given endpoints, not the other members")
 	f.StringSliceVar(&opts.require, "require", nil, "evidence without which the verdict is UNKNOWN: reads, metrics, certs, hash, version, members")
 	f.StringSliceVar(&opts.metricsURLs, "metrics-urls", nil, "URLs of the members' metrics, matched by host, or HOST:PORT=URL for one client URL (default /metrics at each client URL)")
-	f.DurationVar(&opts.Sample, "sample", time.Second, "time between two readings of the metrics; 0 to read them only if they are the only source of the quota")
-	f.IntVar(&opts.Reads, "reads", health.DefaultReads, "number of linearizable reads through each member")
+	f.DurationVar(&opts.Sample, "sample", defaultSample, "time between two readings of the metrics, which grows to 5s after a slow fsync unless you set it; 0 to read them only if they are the only source of the quota")
+	f.IntVar(&opts.Reads, "reads", health.DefaultReads, "number of linearizable reads through each member; with only --sample, two per second")
 	f.Int64Var(&opts.Quota, "quota-backend-bytes", 0, "quota in bytes of members that do not report one (etcd 3.5 without metrics)")
 	f.DurationVar(&opts.watch, "watch", 0, "repeat the check at this interval until Ctrl-C; without a value, every 5s; on a terminal, it opens top")
 	f.Lookup("watch").NoOptDefVal = "5s"
@@ -133,7 +133,7 @@ func (o *healthOptions) bindLimits(f *pflag.FlagSet) {
 	f.Var((*flagvalue.Duration)(&l.CertExpiry), "cert-expiry", "warn if a certificate expires within this time, such as 14d")
 	f.DurationVar(&l.Fsync, "max-fsync", l.Fsync, "warn if the 99th percentile of WAL fsyncs is longer than this")
 	f.DurationVar(&l.Commit, "max-commit", l.Commit, "warn if the 99th percentile of backend commits is longer than this")
-	f.Uint64Var(&l.SampleCount, "min-events", l.SampleCount, "minimum number of events for judging a percentile")
+	f.Uint64Var(&l.SampleCount, "min-events", l.SampleCount, "minimum number of events for judging a percentile; unless you set it, three slow fsyncs are a warning, too")
 }
 
 // watchInterval accepts the interval of --watch after a space. A flag whose value is optional leaves it

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
@@ -14,6 +13,7 @@ func CheckHealth(ctx context.Context, a *app.App) (health.Report, error) {
 	if err != nil {
 		return health.Report{}, err
 	}
-	opts := health.Options{Limits: health.DefaultLimits(), Reads: health.DefaultReads, Sample: time.Second, Timeout: a.Global.CommandTimeout}
-	return checkHealth(ctx, a, doors, endpoints, healthOptions{Options: opts})
+	opts := healthOptions{Options: health.Options{Limits: health.DefaultLimits(), Reads: health.DefaultReads, Sample: defaultSample, Timeout: a.Global.CommandTimeout}}
+	opts.planSample(func(string) bool { return false })
+	return checkHealth(ctx, a, doors, endpoints, opts)
 }

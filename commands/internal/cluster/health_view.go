@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -30,12 +31,12 @@ func healthView(r health.Report, contextName string) output.Result {
 		for i, m := range members {
 			rows[i] = []string{
 				m.Label(), m.Endpoint, worstOf(r, m), version(m), role(r, m),
-				size(m), inUse(m), quotaUsed(m), reads(m), slowestRead(m), lag(m), fsync(m), commit(m),
+				size(m), inUse(m), quotaUsed(m), reads(m), slowestRead(m), lag(m), fsync(m), commit(m), roundTrip(r, m),
 			}
 		}
-		return []string{"member", "endpoint", "status", "version", "role", "db size", "in use", "quota used", "reads", "slowest", "lag", "fsync p99", "commit p99"}, rows
+		return []string{"member", "endpoint", "status", "version", "role", "db size", "in use", "quota used", "reads", "slowest", "lag", "fsync p99", "commit p99", "round trip"}, rows
 	}
-	view.WideOnly = []string{"endpoint", "lag", "fsync p99", "commit p99"}
+	view.WideOnly = []string{"endpoint", "lag", "fsync p99", "commit p99", "round trip"}
 	view.Widens = true
 	view.Optional = []string{"slowest", "in use", "version", "quota used", "reads", "db size"}
 	view.Shared = map[string]string{"version": "etcd"}
@@ -319,17 +320,38 @@ func commit(m health.Member) string {
 // --min-events.
 const fewEvents = 50
 
-// percentile shows the 99th percentile of the sample. JSON also has the number of events, and
+// percentile shows the 99th percentile of the sample, with the number of events if they are few. Without any, it shows
 // the percentile since the server started.
 func percentile(t *health.Timing) string {
 	switch {
 	case t == nil || t.TotalP99Seconds == nil:
 		return "-"
-	case t.SampleP99Seconds == nil, t.SampleCount < fewEvents:
-		return "-"
+	case t.SampleP99Seconds == nil:
+		return output.Seconds(*t.TotalP99Seconds) + " (since start)"
+	case t.SampleCount < fewEvents:
+		return fmt.Sprintf("%s (of %d)", output.Seconds(*t.SampleP99Seconds), t.SampleCount)
 	default:
 		return output.Seconds(*t.SampleP99Seconds)
 	}
+}
+
+// roundTrip shows the 99th percentile of the round trips to the slowest peer. It counts from the start of the server, because
+// etcd measures them only every 30 seconds.
+func roundTrip(r health.Report, m health.Member) string {
+	if m.Metrics == nil {
+		return "-"
+	}
+	var seconds []float64
+	for _, trip := range m.Metrics.PeerRoundTrips {
+		isMember := slices.ContainsFunc(r.Members, func(peer health.Member) bool { return strconv.FormatUint(peer.ID, 16) == trip.To })
+		if isMember && trip.TotalP99Seconds != nil { // etcd keeps the metrics of removed members
+			seconds = append(seconds, *trip.TotalP99Seconds)
+		}
+	}
+	if len(seconds) == 0 {
+		return "-"
+	}
+	return output.Seconds(slices.Max(seconds))
 }
 
 // healthMetrics are the gauges of a report.

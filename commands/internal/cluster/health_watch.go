@@ -46,6 +46,7 @@ func runHealthOrTop(ctx context.Context, a *app.App, cmd *cobra.Command, opts he
 			return err
 		}
 	}
+	opts.planSample(cmd.Flags().Changed)
 	return runHealth(ctx, a, opts)
 }
 
