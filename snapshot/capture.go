@@ -43,7 +43,7 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closeAll(usable)) }()
-	saved = &Saved{target: opts.Target, supersede: opts.Supersede}
+	saved = &Saved{target: opts.Target, supersede: opts.Supersede, queue: opts.Queue}
 	for _, c := range failed {
 		saved.Failed = append(saved.Failed, s.memberError(ctx, c.endpoint, c.err))
 	}

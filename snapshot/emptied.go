@@ -46,17 +46,28 @@ func (s *Saved) judgeKeys(e earlier, accepted []string) (warned bool) {
 	m := s.Manifest
 	isCounted := m.Fingerprint != nil && m.Fingerprint.Census != nil
 	if !isCounted || !m.Quorum || e.keyHistory == nil {
-		s.warnOfUnused(accepted, "this backup has no quorum, or its keys were not counted")
+		const why = "this backup has no quorum, or its keys were not counted"
+		s.warnOfUnused(accepted, why)
+		if s.queue != nil {
+			s.Warnings = append(s.Warnings, "--queue has no effect: "+why)
+		}
 		return false
 	}
 	census := m.Fingerprint.Census
 	h := e.keyHistory(m)
+	census.Queue = h.WasQueue(m.Name)
+	if s.queue != nil {
+		census.Queue = *s.queue
+	}
 	if h == nil {
 		census.Accepted = len(accepted) > 0
 		census.Judged = census.Accepted
 		return false
 	}
 	found, previous := h.Emptying(), h.LastJudgement()
+	if census.Queue {
+		census.DrainedAfter = h.DrainedAfter()
+	}
 	census.Compared = h.Compared()
 	census.Judged = true
 	if found != nil && slices.Contains(accepted, repository.ShortID(found.After)) {
@@ -78,7 +89,7 @@ func (s *Saved) judgeKeys(e earlier, accepted []string) (warned bool) {
 	if !isNew {
 		return false
 	}
-	s.Warnings = append(s.Warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s, and the cluster has %s instead of %d; "+
+	s.Warnings = append(s.Warnings, fmt.Sprintf("most of the oldest keys have vanished after backup %s, and the cluster has %s instead of %d; "+
 		"that backup stays, and snapshot age fails, until the keys are back. If that was a mistake, restore it:%s",
 		repository.NameBeforeEmptying(found), output.Count(int(found.KeysNow), "key"), found.KeysBefore,
 		hint.Command("etcdkit", "snapshot", "restore", source+repository.ShortID(found.After), "--dry-run")))

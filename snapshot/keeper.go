@@ -173,6 +173,13 @@ func (k *keeper) serves(b *repository.Backup) bool {
 			return false
 		}
 	}
+	if k.opts.Queue != nil {
+		keys := b.Facts().Keys
+		isQueue := keys != nil && keys.Census != nil && keys.Census.Queue
+		if isQueue != *k.opts.Queue {
+			return false
+		}
+	}
 	lacksKeep := k.opts.Keep && !b.Keep
 	lacksSignature := repository.IsSigning(k.repo) && !b.IsSigned()
 	return !lacksKeep && !lacksSignature && slices.Equal(b.Recipients, k.opts.RecipientNames())

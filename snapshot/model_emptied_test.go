@@ -12,6 +12,9 @@ import (
 
 // This file has the checks of TestModel for the alert about an emptied cluster.
 
+// handful is the number of keys whose deletion raises no alert.
+const handful = 5
+
 // emptiedTruth follows all saves of an ordinary cluster, also those that are pruned later.
 type emptiedTruth struct {
 	after      string // the last backup before the cluster was emptied; "" if it is not
@@ -28,7 +31,7 @@ func (e *emptiedTruth) add(name string, now *state, supersede []string) {
 		if isBack || slices.Contains(supersede, repository.ShortID(e.after)) {
 			e.after = ""
 		}
-	case e.state != nil && e.born != now.born && 2*now.keys() < e.keys():
+	case e.state != nil && e.born != now.born && e.keys() > handful && 2*now.keys() < e.keys():
 		e.after = e.previous
 		e.keysBefore = e.keys()
 	}
@@ -41,7 +44,7 @@ func (e *emptiedTruth) explains(err error) bool {
 	if err == nil || e.after == "" {
 		return err == nil && e.after == ""
 	}
-	return strings.Contains(err.Error(), "emptied: the oldest keys have all vanished after backup "+repository.ShortID(e.after))
+	return strings.Contains(err.Error(), "emptied: most of the oldest keys have vanished after backup "+repository.ShortID(e.after))
 }
 
 func (s *simulation) ageError() error {
@@ -84,6 +87,9 @@ func (s *simulation) acceptEmptying() {
 // the keys must outlast that, and the pruning of all histories. A restore of that backup, or the advice, must then end the alert.
 func (s *simulation) checkAlertAfterRestores() {
 	s.write()
+	for s.now.keys() <= handful {
+		s.write()
+	}
 	s.saveByAnyWriter()
 	s.deleteKeys()
 	s.saveByAnyWriter()

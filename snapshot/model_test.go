@@ -274,6 +274,7 @@ func (s *simulation) checkReaders() {
 		return
 	}
 	s.checkListed(r)
+	s.checkPeaks()
 	s.checkEnd(r, latest, end)
 	for _, text := range said {
 		s.checkAdvice(text)

@@ -72,6 +72,9 @@ func TestTenTimesTheBackupsNeedNoMoreRequests(t *testing.T) {
 	server := s3test.Start(t, s3test.Options{})
 	server.Setenv(t)
 	few, many := requestsAmong(t, server, n), requestsAmong(t, server, 10*n)
+	if sent := many["restore latest"]; len(sent) > 20 { // leaves room for the later pages of listings
+		t.Errorf("restore latest sends\n%s", strings.Join(sent, "\n"))
+	}
 	for command := range many {
 		if len(many[command]) > len(few[command]) {
 			t.Errorf("%s sends\n%s\ninstead of\n%s", command, strings.Join(many[command], "\n"), strings.Join(few[command], "\n"))
@@ -106,6 +109,7 @@ func requestsAmong(t *testing.T, server *s3test.Server, n int) map[string][]stri
 			o, err := repository.OpenBackup(t.Context(), repo, "", "latest", repository.OpenOptions{})
 			if err == nil {
 				defer o.Close()
+				_, err = repository.ReadPeaks(t.Context(), repo) // for the bump
 			}
 			return err
 		}},

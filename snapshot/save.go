@@ -73,6 +73,8 @@ type SaveOptions struct {
 	// Supersede are earlier lineages that the cluster replaces on purpose, see repository.Manifest, and the short IDs of backups
 	// whose keys were deleted on purpose.
 	Supersede []string
+	// Queue, if set, says whether the cluster is only a queue, for which it is normal to be emptied. Later saves inherit that.
+	Queue *bool
 	// Apart, if set, is called after Continues. It returns a lineage whose log the cluster is known not to continue, or "".
 	Apart func() string
 	// Continues, if set, is called after the snapshot. It returns a lineage whose log the cluster is proven to
@@ -144,6 +146,7 @@ type Saved struct {
 	ForeignRepository bool // it had only backups of other clusters, which this one does not seem to replace
 
 	target    string              // see SaveOptions
+	queue     *bool               // see SaveOptions
 	after     position            // of the cluster, after the snapshot
 	replaced  bool                // see candidate
 	before    *repository.Listing // from before the snapshot; nil if it is unknown

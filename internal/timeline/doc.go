@@ -36,8 +36,8 @@
 //     back, and the two lineages contradict each other. If it was saved before, the cluster had not got that far yet, and there
 //     is no contradiction. (Suspect clocks, in package retention, are unrelated.)
 //   - A setback is an earlier history that got further than the current one, until an operator supersedes it.
-//   - A vanishing is a backup whose lasting keys are all missing in the next one. An emptying is a vanishing that also
-//     takes most keys.
+//   - A vanishing is a backup whose lasting keys are all missing in the next one. An emptying takes most of the oldest
+//     keys, and most of all keys. In a cluster that the operator calls a queue, it is a drain, and raises no alert.
 //
 // About the change log, which is "the log" in this package:
 //

@@ -19,12 +19,16 @@ type Census struct {
 	Compared []string `json:"compared,omitempty"`
 	// Accepted means that the writer could not read, and that the operator has given up the lost keys of any cluster.
 	Accepted bool `json:"accepted,omitempty"`
+	// Queue means that the operator has disabled the alert for an emptied cluster.
+	Queue bool `json:"queue,omitempty"`
+	// DrainedAfter is the name of the backup before the queue was last emptied.
+	DrainedAfter string `json:"drainedAfter,omitempty"`
 }
 
 // hasMostOf reports whether the backup has at least half of a number of keys.
 func (c *Census) hasMostOf(keys int64) bool { return 2*c.Keys >= keys }
 
-// Emptying says that a cluster has lost its oldest keys and most of the others between two backups, and that no later backup has
+// Emptying says that a cluster has lost most of its oldest keys, and of all keys, between two backups, and that no later backup has
 // half as many keys again. It compares numbers, not names: a deployment may replace all keys, and keys that were put back have
 // new revisions. It ends only in this way, or when an operator accepts it, and never with time.
 //
@@ -62,8 +66,31 @@ func (b *Backup) losesMostIn(next *Backup) bool {
 	return isBeyondChance && !after.hasMostOf(before.Keys)
 }
 
-// isEmptiedSince reports whether a backup has lost most keys of the last of the earlier ones, and the oldest keys, too. If all of
-// the oldest keys are transient, the numbers decide alone.
+const (
+	// handful is the number of keys that somebody may have written for a test. Their loss is at most a Vanishing.
+	handful = 5
+	// oldestKeys is the number of keys that count as the oldest. A fingerprint has at most as many entries.
+	oldestKeys = 64
+)
+
+// losesOldestIn reports whether b has more than a handful of keys, and the next backup lacks most of the oldest ones.
+//
+// An entry of a fingerprint stands for all keys of one transaction, and transient keys take up entries, too. So the entries can
+// understate a loss. But if very few keys are left at all, most of the oldest ones cannot be among them.
+func (b *Backup) losesOldestIn(next *Backup) bool {
+	before, after := b.Keys.Census, next.Keys.Census
+	switch {
+	case before.Keys <= handful:
+		return false
+	case after.Step == 1 && !after.hasMostOf(min(before.Keys, oldestKeys)):
+		return true
+	case !b.Keys.hasLasting(): // nothing is known about the oldest live keys, so the totals decide alone
+		return true
+	}
+	return 2*b.Keys.countLastingIn(next.Keys) < b.Keys.countLastingIn(b.Keys)
+}
+
+// isEmptiedSince reports whether a backup has lost most keys of the last of the earlier ones, and most of the oldest keys, too.
 //
 // Another history may also have few keys because an older backup was restored. If it begins with a Setback, that is its alert.
 func (b *Backup) isEmptiedSince(earlier []*Backup) bool {
@@ -75,7 +102,7 @@ func (b *Backup) isEmptiedSince(earlier []*Backup) bool {
 	case !last.losesMostIn(b):
 		return false
 	case last.History() == b.History():
-		return !last.Keys.lastsIn(b.Keys)
+		return last.losesOldestIn(b)
 	}
 	isSetback := last.Cluster == b.Cluster && b.Latest < last.Earliest
 	return !isSetback && !slices.ContainsFunc(earlier, b.looksRestoredFrom)
@@ -167,22 +194,29 @@ func (s SuccessionFacts) passedOn(b *Backup) *Emptying {
 	return &Emptying{After: c.EmptiedAfter, Cluster: cmp.Or(c.EmptiedIn, b.Cluster), KeysBefore: c.KeysBefore}
 }
 
-// ends reports whether a backup has most of the keys again, or has the word of a writer who knew of their loss.
+// ends reports whether a backup has most of the keys again, is that of a queue, or has the word of a writer who knew of the loss.
 func (b *Backup) ends(e *Emptying) bool {
 	c := b.Keys.Census
 	wasKnown := e.Cluster == b.Cluster || c.Accepted || slices.Contains(c.Compared, e.Cluster)
-	return c.hasMostOf(e.KeysBefore) || (c.Judged && wasKnown)
+	return c.hasMostOf(e.KeysBefore) || c.Queue || (c.Judged && wasKnown)
 }
 
-// findEmptying goes through some counted backups, oldest first, and returns the Emptying that has not ended with the last one, or nil.
+// followKeys goes through some counted backups, oldest first, and returns the Emptying that has not ended with the last one, or nil.
+// It also returns the newest drain of a queue, see lastDrain.
 //
 // The record of a writer counts more than a comparison of neighbors, because the writer has seen backups that may be pruned now.
 // While one Emptying lasts, no second one begins, so the alert keeps naming the backup from before the first loss.
-func (s SuccessionFacts) findEmptying(counted []*Backup) (found *Emptying) {
+func (s SuccessionFacts) followKeys(counted []*Backup) (found *Emptying, drain Emptying) {
 	for i, b := range counted {
 		if found == nil && b.isEmptiedSince(counted[:i]) {
 			last := counted[i-1]
 			found = &Emptying{After: last.Name, Cluster: last.Cluster, KeysBefore: last.Keys.Census.Keys, First: b}
+		}
+		switch c := b.Keys.Census; {
+		case c.knowsEarlier():
+			drain = Emptying{After: c.DrainedAfter}
+		case c.Queue && found != nil:
+			drain = *found
 		}
 		if recorded := s.passedOn(b); recorded != nil {
 			found = recorded
@@ -190,6 +224,12 @@ func (s SuccessionFacts) findEmptying(counted []*Backup) (found *Emptying) {
 			found = nil
 		}
 	}
+	return found, drain
+}
+
+// findEmptying returns the Emptying of followKeys with all its fields, or nil.
+func (s SuccessionFacts) findEmptying(counted []*Backup) *Emptying {
+	found, _ := s.followKeys(counted)
 	if found == nil {
 		return nil
 	}
@@ -209,7 +249,7 @@ func (t *Timeline) IsInDoubt() bool {
 }
 
 // NeedForEmptying asks for the backups since the last judged one, and for the last one before an Emptying. Without a judged one,
-// it begins with the oldest backup. As long as the oldest keys last, it asks for none in between. h can be nil.
+// it begins with the oldest backup. As long as enough of the oldest keys last, it asks for none in between. h can be nil.
 func (h *History) NeedForEmptying() Need {
 	latest := h.Latest(false)
 	if latest == nil || latest.Keys == nil || len(h.t.facts.Listed) == 0 {
@@ -255,13 +295,17 @@ func (h *History) needSinceJudged(latest *Backup) Need {
 }
 
 // staysFullUntil reports whether the cluster was not emptied in b, and cannot have been emptied between it and a later backup.
-// An Emptying takes all lasting keys, so one that is still there rules it out.
+// Keys that last from the one to the other are among the oldest of each backup in between. If they fill half of a fingerprint,
+// none of these backups can have lost most of its oldest keys.
 func (b *Backup) staysFullUntil(later *Backup) bool {
 	if b.Keys == nil {
 		return false
 	}
 	isEmptied := b.Keys.Census != nil && b.Keys.Census.EmptiedAfter != ""
-	return !isEmptied && b.Keys.lastsIn(later.Keys)
+	if later.Keys.Census == nil { // its writer does not count keys, so reading its other backups would show nothing
+		return !isEmptied && b.Keys.lastsIn(later.Keys)
+	}
+	return !isEmptied && 2*b.Keys.countLastingIn(later.Keys) >= oldestKeys
 }
 
 // keepBeforeEmptying keeps the last backup with the keys of an emptied cluster, in whichever history it is.

@@ -53,15 +53,23 @@ func (k *Keys) hasLasting() bool { return k.lastsIn(k) }
 
 // lastsIn reports whether a later fingerprint still has any key that is not transient.
 func (k *Keys) lastsIn(later *Keys) bool {
-	return slices.ContainsFunc(k.oldest, func(h unique.Handle[Key]) bool {
-		key := h.Value()
-		there, found := later.find(key.Created)
-		if !found {
-			return false
+	return slices.ContainsFunc(k.oldest, func(h unique.Handle[Key]) bool { return k.keyLastsIn(h.Value(), later) })
+}
+
+// countLastingIn returns how many keys that are not transient a later fingerprint still has.
+func (k *Keys) countLastingIn(later *Keys) (n int) {
+	for _, h := range k.oldest {
+		if k.keyLastsIn(h.Value(), later) {
+			n++
 		}
-		isSame := there.Name == key.Name || key.Name == NoMark || there.Name == NoMark
-		return isSame && k.isLasting(key) && later.isLasting(there)
-	})
+	}
+	return n
+}
+
+func (k *Keys) keyLastsIn(key Key, later *Keys) bool {
+	there, found := later.find(key.Created)
+	isSame := there.Name == key.Name || key.Name == NoMark || there.Name == NoMark
+	return found && isSame && k.isLasting(key) && later.isLasting(there)
 }
 
 // withoutNames returns the fingerprint for a comparison with one of another cluster, whose marks differ.

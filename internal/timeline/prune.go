@@ -54,6 +54,7 @@ const (
 	Emptied                      // see Emptying
 	ShowsKeys                    // without it, the other backups would show another Emptying
 	ShowsClock                   // see Pruning.Witnesses
+	Drained                      // see History.DrainedAfter
 )
 
 // Plan says what a prune does.
@@ -87,7 +88,8 @@ func (p Pruning) newPlanner() *planner {
 // stepsWithoutLog returns the steps of a plan whose backups keep no log. They come last, after the log was cut.
 func stepsWithoutLog() []func(*planner) {
 	return []func(*planner){
-		(*planner).keepBeforeEmptying, (*planner).keepBeforeVanishedKeys, (*planner).keepFiles, (*planner).keepBeforeRollback,
+		(*planner).keepBeforeEmptying, (*planner).keepBeforeDrain, (*planner).keepBeforeVanishedKeys,
+		(*planner).keepFiles, (*planner).keepBeforeRollback,
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 type emptiedError struct{ *timeline.Emptying }
 
 func (e emptiedError) Error() string {
-	return fmt.Sprintf("the cluster was emptied: the oldest keys have all vanished after backup %s, and it has %s instead of %d",
+	return fmt.Sprintf("the cluster was emptied: most of the oldest keys have vanished after backup %s, and it has %s instead of %d",
 		NameBeforeEmptying(e.Emptying), output.Count(int(e.KeysNow), "key"), e.KeysBefore)
 }
 
@@ -38,7 +38,8 @@ func (e emptiedError) Advice(location string) string {
 		target = strings.TrimSuffix(repo, "/")
 	}
 	accept := "if you deleted the keys on purpose, run this on a machine that saves the cluster:" +
-		hint.Command("etcdkit", "snapshot", "save", target, "--supersede", ShortID(e.After))
+		hint.Command("etcdkit", "snapshot", "save", target, "--supersede", ShortID(e.After)) +
+		"\nif the cluster is only a queue, save it once with --queue to disable this alert"
 	if e.Last == nil {
 		return "the repository has no good backup that is known to have these keys; look for another copy\n" + accept
 	}

@@ -173,7 +173,11 @@ func protections(v *repository.View, doomed []*repository.Backup) (lines []strin
 		}
 	}
 	emptying := v.Timeline.Current().Emptying()
+	drainedAfter := v.Timeline.Current().DrainedAfter()
 	for _, b := range doomed {
+		if b.Name == drainedAfter {
+			reasons[b] = "the last backup before the queue was emptied"
+		}
 		if emptying.Needs(v.Facts(b)) {
 			reasons[b] = "the last backup before the cluster was emptied"
 		}

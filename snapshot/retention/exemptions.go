@@ -114,6 +114,7 @@ func describeStay(s timeline.Stay, b *repository.Backup) Exemption {
 		timeline.HasKeysOfLog:   {Reason: "the last base with the keys of the change log", Until: untilReplaced},
 		timeline.Evidence:       {Reason: "needed to distinguish the histories of the cluster", Until: untilNoHistory},
 		timeline.Emptied:        {Reason: "last before the cluster was emptied", Until: "the keys are back"},
+		timeline.Drained:        {Reason: "last before the queue was emptied", Until: "that happens again"},
 		timeline.ShowsKeys:      {Reason: "shows whether the cluster was emptied", Until: "the earlier backups are gone"},
 		timeline.ShowsClock:     {Reason: "shows that the clock of a later backup was behind", Until: "that backup is gone"},
 		timeline.KeysVanished:   {Reason: "last before the oldest keys vanished"},

@@ -164,7 +164,9 @@ func (d *decider) isOutlived() bool {
 	if len(d.joint) == 0 || len(d.inside) != len(d.Manifests) || d.now.Sub(d.ended) < d.Log {
 		return false
 	}
-	if d.view.Timeline.Current().Emptying() != nil {
+	drainedAfter := d.view.Timeline.Current().DrainedAfter()
+	precedesDrain := func(b *repository.Backup) bool { return b.Name == drainedAfter }
+	if d.view.Timeline.Current().Emptying() != nil || slices.ContainsFunc(d.inside, precedesDrain) {
 		return false
 	}
 	isVerified := func(b *repository.Backup) bool { return b.Good() && b.VerifiedDeep() }

@@ -46,6 +46,7 @@ type saveFlags struct {
 	quorum    bool // required
 	noCreate  bool
 	noPrune   bool
+	queue     bool
 	continues []string
 
 	destination destination     // set if the target is a repository
@@ -73,7 +74,7 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 		Annotations: app.ChangesNothing().Takes(app.ArgTarget).
 			CommonFlags("compress encrypt-to node-files keep-last keep-daily require-quorum keep-hourly metrics-file").
 			FlagGroup("What to save", "cluster node-files include require-quorum no-create skip-unchanged compress label overwrite continues").
-			FlagGroup("Which backups to keep", "keep no-prune "+sources.KeepFlagNames).
+			FlagGroup("Which backups to keep", "keep no-prune queue "+sources.KeepFlagNames).
 			FlagGroup("Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until legal-hold").
 			FlagGroup("Monitoring", "metrics-file ping-url").
 			FlagGroup("Speed and time limits", "stage limit-upload hold-stream parallel part-size max-duration stall-timeout"),
@@ -106,6 +107,7 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 	fs.StringArrayVar(&f.labels, "label", nil, "label KEY=VALUE to add to the manifest; may be repeated")
 	fs.BoolVar(&f.Keep, "keep", false, "exempt this backup from pruning; --keep-* rules do not count it")
 	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier history or backup whose data the cluster lacks on purpose, as age prints it when it reports lost data")
+	fs.BoolVar(&f.queue, "queue", false, "the cluster is only a queue: raise no alert if it is emptied; later saves inherit this until --queue=false")
 	flagvalue.BindContinues(fs, &f.continues)
 	fs.BoolVar(&f.Overwrite, "overwrite", false, "replace the file TARGET even if it is not an older snapshot of the same cluster")
 	fs.BoolVar(&f.SkipUnchanged, "skip-unchanged", false, "store only a small record if the cluster has not changed since the last backup, and no files are included")
@@ -130,6 +132,9 @@ const garbagePercent = 40
 
 func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []string) (err error) {
 	start := a.Now()
+	if f.FlagSet.Changed("queue") {
+		f.Queue = &f.queue
+	}
 	if a.GCPercent != nil {
 		a.GCPercent(garbagePercent)
 	}
@@ -402,7 +407,7 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 
 // checkTarget rejects flags that the target does not support, before anything is stored.
 func (f *saveFlags) checkTarget(target sources.Target, opts snapshot.SaveOptions) error {
-	needsRepository := !f.Retention.Rules().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate || len(f.Supersede) > 0
+	needsRepository := !f.Retention.Rules().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate || len(f.Supersede) > 0 || f.Queue != nil
 	switch {
 	case f.Parallel < 0:
 		return fmt.Errorf("invalid --parallel %d: it cannot be negative", f.Parallel)
@@ -413,7 +418,7 @@ func (f *saveFlags) checkTarget(target sources.Target, opts snapshot.SaveOptions
 	case opts.Lock != (store.Lock{}) && !store.TraitsAt(target.Path).Locks:
 		return hint.With(errors.New("--lock-until and --legal-hold require an S3 bucket with object lock"), "omit them; other stores can protect backups with a policy of their own")
 	case needsRepository && target.Kind != sources.Repository:
-		return hint.With(errors.New("--no-create, --keep, --keep-*, --supersede and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
+		return hint.With(errors.New("--no-create, --keep, --keep-*, --queue, --supersede and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
 	case len(f.continues) > 0 && target.Kind != sources.Repository:
 		return hint.With(errors.New("--continues requires a folder or bucket, not a single file or a pipe"), "name the repository of the old cluster")
 	case opts.Signing.Key != nil && target.Kind == sources.Pipe:

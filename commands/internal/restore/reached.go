@@ -48,17 +48,15 @@ func (s *source) readReached(ctx context.Context, a *app.App) *reached {
 		r.own.revision = max(r.own.revision, s.later.last)
 	}
 	r.all = r.own
-	found, err := repository.ReadContents(ctx, s.from.Store, "")
-	if found != nil {
-		err = errors.Join(err, r.add(ctx, s, found))
-	}
+	found, err := repository.ReadPeaks(ctx, s.from.Store)
+	err = errors.Join(err, r.add(ctx, s, found))
 	if err != nil && ctx.Err() == nil {
 		a.Warn("the repository may have higher revisions than those that could be read: %v", err)
 	}
 	return r
 }
 
-// add adds the revisions of all backups and change logs. If the claims are unreadable, no cluster counts as a successor.
+// add adds the revisions of the backups and change logs. If the claims are unreadable, no cluster counts as a successor.
 func (r *reached) add(ctx context.Context, s *source, found *repository.Contents) error {
 	m := s.opened.Manifest
 	linked, err := linkedClusters(ctx, s, found)

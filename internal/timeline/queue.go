@@ -1,0 +1,35 @@
+package timeline
+
+// A queue is emptied whenever its consumers catch up, so an operator can declare that a cluster is one. An Emptying then ends
+// with the backup that shows it, and is called a drain. The backup before the newest drain stays, in case that one was a mistake.
+
+// WasQueue reports whether a new backup follows those of a queue. A writer that cannot read may have saved in between.
+// h can be nil.
+func (h *History) WasQueue(own string) (isQueue bool) {
+	for _, b := range h.countedInSuccession() {
+		if c := b.Keys.Census; b.Name != own && (c.Queue || c.knowsEarlier()) {
+			isQueue = c.Queue
+		}
+	}
+	return isQueue
+}
+
+// knowsEarlier reports whether the writer has read the earlier backups, and has passed on what they say.
+func (c *Census) knowsEarlier() bool { return c.Judged && !c.Accepted }
+
+// lastDrain returns the newest drain. Only its fields After and First count, and both are empty without one. h can be nil.
+func (h *History) lastDrain() Emptying {
+	_, drain := h.succession().followKeys(h.countedInSuccession())
+	return drain
+}
+
+// DrainedAfter returns the name of the backup before the newest drain, or "". h can be nil.
+func (h *History) DrainedAfter() string { return h.lastDrain().After }
+
+// keepBeforeDrain keeps the backup before the newest drain. Unless a writer has recorded the drain, only the next backup shows it.
+func (n *planner) keepBeforeDrain() {
+	t := n.History.t
+	drain := t.Current().lastDrain()
+	n.spare(Drained, t.backupsByName()[drain.After])
+	n.spare(ShowsKeys, drain.First)
+}
