@@ -28,7 +28,7 @@ func TestTheFlagsDecideAboutAFewSlowSyncs(t *testing.T) {
 	}))
 	defer metrics.Close()
 	for flags, texts := range map[string][]string{
-		"":                               {"DEGRADED", "took 200 ms on average", "disk check", "255 ms (of 5)", "ROUND TRIP"},
+		"":                               {"DEGRADED", "took 200 ms on average", "disk check", "254.7 ms (of 5)", "ROUND TRIP"},
 		"--sample 1ms --max-latency 1ns": {"DEGRADED", "the slow disk of"},
 		"--sample 1ms --min-events 50":   {"HEALTHY"},
 		"--sample 1ms --wait 1m":         {"HEALTHY", "the disk is slow"},
