@@ -125,6 +125,7 @@ test-seeds: reference ## run the generated tests with the seeds of today, or fro
 	$(TEST) -timeout 90m -run '^TestLongModel(OfClocks|OfRollbacks)?$$' ./snapshot -first-seed $(SEED) -seeds 5000
 	$(TEST) -timeout 90m -run '^TestLongRandomOperator$$' ./commands/internal/node -first-seed $(SEED) -seeds 100
 	$(TEST) -timeout 90m -run '^TestLong(Accidents|RescueNeverClaimsMoreThanIsTrue)$$' ./internal/rescue -rescue.seed $(SEED)
+	$(TEST) -timeout 90m -run '^TestLongRandomJobs$$' ./commands/internal/job -first-seed $(SEED) -seeds 200
 	$(TEST) -timeout 90m -run '^TestLongCauses$$' ./commands/internal/slowlog -first-seed $(SEED) -seeds 20
 	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./internal/testing/parity
 

@@ -2,13 +2,16 @@ package commands
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/job"
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/secrets"
@@ -41,6 +44,7 @@ func kindCompleter(kind app.ArgKind, place int) completer {
 		app.ArgDiskLimits:         offerList(offerWords(affixed("", disk.MetricNames(), "=")...)),
 		app.ArgFile:               offerFiles,
 		app.ArgFolder:             offerFolders,
+		app.ArgJob:                offerJobs,
 		app.ArgKey:                offerKeys,
 		app.ArgLearner:            offerLive(completions.Learners),
 		app.ArgLease:              offerLive(completions.Leases),
@@ -202,4 +206,15 @@ func offerConditions(ctx context.Context, p *prompt) []string {
 		return affixed(state+"@", offerWords(secrets.Places()...)(ctx, p), "")
 	}
 	return offerWords(secrets.Conditions()...)(ctx, p)
+}
+
+// offerJobs offers the jobs in jobs.yaml. job set also gets the kinds, which are the usual names of new jobs.
+func offerJobs(_ context.Context, p *prompt) (names []string) {
+	if directory, err := job.DirectoryOf(p.App); err == nil {
+		names = directory.Names()
+	}
+	if p.cmd.Name() == "set" {
+		names = append(slices.DeleteFunc(names, backupjob.IsKind), backupjob.Kinds()...)
+	}
+	return names
 }

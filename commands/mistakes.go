@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/kube"
 	"github.com/etcdkit/etcdkit/commands/internal/playground"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -26,12 +27,25 @@ func explainMistakes(a *app.App, root *cobra.Command, line []string) {
 		switch {
 		case cmd.HasSubCommands():
 			cmd.Args = onlySubcommands
+		case cmd.Name() == "status" && cmd.Parent().Name() == "snapshot":
+			cmd.Args = suggestJobList(app.ExplainArguments(cmd.Args))
 		case cmd.Args != nil:
 			cmd.Args = a.SuggestContext(app.ExplainArguments(cmd.Args))
 		case cmd.Name() == "defrag":
 			cmd.Args = refuseDefragAll
 		}
 	})
+}
+
+// suggestJobList explains "snapshot status" without a file, which people type to see whether their backups run.
+func suggestJobList(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		err := check(cmd, args)
+		if err == nil || len(args) > 0 {
+			return err
+		}
+		return hint.Append(err, "to see the status of the scheduled backups:"+hint.Command("etcdkit", "job", "list"))
+	}
 }
 
 // refuseDefragAll explains "defrag all". The command checks all other arguments itself.
@@ -234,6 +248,9 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	}
 	if habit := kube.KubectlFlagHint(name); habit != "" && app.IsLikeKubectl(cmd) {
 		return hint.With(err, "%s", habit)
+	}
+	if app.PathOf(cmd) == "job set" && config.Nearest(name, jobfile.Keys()) == "" {
+		return hint.With(err, "the flags of the job's command follow after --, for example:%s", hint.Command("etcdkit", "job", "set", "defrag", "--", "--compact"))
 	}
 	typed := cmp.Or(unknown.GetSpecifiedShortnames(), name)
 	if synonym := synonymOf(typed); cmd.Flags().Lookup(synonym) != nil {

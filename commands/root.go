@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/config"
 	"github.com/etcdkit/etcdkit/commands/internal/db"
 	"github.com/etcdkit/etcdkit/commands/internal/disk"
+	"github.com/etcdkit/etcdkit/commands/internal/job"
 	"github.com/etcdkit/etcdkit/commands/internal/kube"
 	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/commands/internal/node"
@@ -172,6 +173,7 @@ func branches(a *app.App) []app.Branch {
 		{"migrate", nextstep.Local, utl.NativeMigrate},
 		{"db", nextstep.Local, db.NewCmd},
 		{"snapshot", nextstep.Local, backup.NewCmd},
+		{"job", nextstep.Local, job.NewCmd},
 		{"health", nextstep.Cluster, cluster.NewHealthCmd},
 		{"node", nextstep.Local, node.NewCmd},
 		{"top", nextstep.Cluster, top.NewCmd},

@@ -36,7 +36,7 @@ const ownTask = "Setup and help"
 func tasks() []task {
 	return []task{
 		{"Cluster health and repair", []string{"health", "top", "alarm", "member", "check", "slowlog", "node", "endpoint"}},
-		{"Maintenance", []string{"defrag-all", "defrag", "compaction", "disk", "move-leader", "downgrade", "migrate"}},
+		{"Maintenance", []string{"defrag-all", "job", "defrag", "compaction", "disk", "move-leader", "downgrade", "migrate"}},
 		{"Backup, restore and database files", []string{"snapshot", "db", "hashkv", "make-mirror"}},
 		{"Kubernetes objects", []string{"kube", "secrets"}},
 		{"Keys, leases and locks", []string{"get", "put", "del", "watch", "txn", "lease", "lock", "elect"}},

@@ -102,8 +102,8 @@ func TestJobsHaveNoMoreRightsThanTheyNeed(t *testing.T) {
 			checked += checkJob(t, path, m)
 		}
 	}
-	if checked != 9 {
-		t.Errorf("checked %d jobs, want 9", checked)
+	if checked != 10 {
+		t.Errorf("checked %d jobs, want 10", checked)
 	}
 }
 
@@ -117,7 +117,7 @@ func overlays() []string {
 }
 
 // withArchive copies the folders of manifests. As the guide says, it sets a version, and adds
-// the archive to a copy of each distribution.
+// the archive and the defragmentation to a copy of each distribution.
 func withArchive(t *testing.T) string {
 	t.Helper()
 	folders := t.TempDir()
@@ -128,7 +128,7 @@ func withArchive(t *testing.T) string {
 		if distribution, ok := strings.CutSuffix(name, "-archive"); ok {
 			fail(t, os.CopyFS(filepath.Join(folders, name), os.DirFS("kubernetes/"+distribution)))
 			file := filepath.Join(folders, name, "kustomization.yaml")
-			fail(t, os.WriteFile(file, []byte(read(t, file)+"components: [../archive]\n"), 0o644))
+			fail(t, os.WriteFile(file, []byte(read(t, file)+"components: [../archive, ../defrag]\n"), 0o644))
 		}
 	}
 	return folders
@@ -182,6 +182,11 @@ func TestLongJobsRunWhereTheirDistributionHasEtcd(t *testing.T) {
 				!strings.Contains(read(t, "prometheus/rules.yaml"), "?"+strings.Replace(filepath.Base(args[i+1]), ".", "[.]", 1)) {
 				t.Errorf("%s: the alerts do not know that %s moves between nodes", name, args[i+1])
 			}
+		}
+		scan, defrag := pods["etcd-secrets-scan"], pods["etcd-defrag"]
+		defrag.Containers[0].Args = scan.Containers[0].Args
+		if !reflect.DeepEqual(defrag, scan) {
+			t.Errorf("%s: the pods of the defragmentation and the scan differ:\n%+v\n%+v", name, defrag, scan)
 		}
 		backup, archive := pods["etcd-backup"], pods["etcd-archive"]
 		archive.Containers[0].Args = backup.Containers[0].Args

@@ -83,7 +83,7 @@ func TestAlertsAreTestedAndDocumented(t *testing.T) {
 }
 
 // metric matches the metrics of etcdkit, and pages of the reference.
-var metric = regexp.MustCompile(`\betcdkit_(?:archive|backup|health|secrets)_[a-z_]+(?:\.md)?`)
+var metric = regexp.MustCompile(`\betcdkit_(?:archive|backup|health|job|secrets)_[a-z_]+(?:\.md)?`)
 
 func metricsIn(text string) []string {
 	names := slices.DeleteFunc(metric.FindAllString(text, -1), func(name string) bool { return strings.HasSuffix(name, ".md") })

@@ -12,7 +12,8 @@ remove | deconfigure | 0)
 	if [ -d /run/systemd/system ]; then
 		systemctl disable --now etcdkit-backup.timer etcdkit-verify.timer etcdkit-age.timer etcdkit-health.timer etcdkit-scan.timer \
 			etcdkit-archive.service || true
-		for timer in /etc/systemd/system/etcdkit-backup-*.timer; do # snapshot init has written them for further clusters
+		for timer in /etc/systemd/system/etcdkit-backup-*.timer /etc/systemd/system/etcdkit-job-*.timer \
+			/etc/systemd/system/etcdkit-defrag.timer; do # snapshot init and job set have written them
 			[ ! -e "$timer" ] || systemctl disable --now "${timer##*/}" || true
 		done
 	fi

@@ -10,4 +10,14 @@ import (
 var backupUnits embed.FS
 
 // BackupUnits returns the files that the timer for backups needs, as they stand in a folder of units.
+// It is released API; etcdkit itself uses Unit.
 func BackupUnits() (fs.FS, error) { return fs.Sub(backupUnits, "systemd") }
+
+//go:embed systemd/*.service systemd/*.timer systemd/etcdkit-.service.d
+var allUnits embed.FS
+
+// Unit returns a shipped unit or drop-in by its path in a directory of units, or "" if there is none.
+func Unit(name string) string {
+	content, _ := allUnits.ReadFile("systemd/" + name)
+	return string(content)
+}

@@ -36,6 +36,7 @@ const (
 	ArgSourceOrLive
 	ArgTarget
 	ArgUser
+	ArgJob
 )
 
 // Each byte of these annotations is an ArgKind.

@@ -70,7 +70,25 @@ type Outcome struct {
 // outcome is complete even with an error.
 func Defrag(ctx context.Context, tools Tools, endpoints []string, opts DefragOptions) (*Outcome, error) {
 	r := newMaintenance(tools, endpoints, opts)
-	err := r.execute(ctx)
+	return r.finishDefrag(ctx, r.execute(ctx))
+}
+
+// DefragInTurn is Defrag for a run that several nodes may start at once. It plans only when it holds the lock, so it
+// does not repeat what another run has just done.
+func DefragInTurn(ctx context.Context, tools Tools, endpoints []string, opts DefragOptions) (*Outcome, error) {
+	r := newMaintenance(tools, endpoints, opts)
+	facts, err := r.gather(ctx)
+	if err == nil && health.VotingOf(facts.Members).Serves() { // otherwise the plan explains why nothing can be done
+		err = r.takeLock(ctx, facts)
+	}
+	if err == nil {
+		err = r.execute(ctx)
+	}
+	return r.finishDefrag(ctx, err)
+}
+
+// finishDefrag releases the lock, and says how to resume an interrupted run.
+func (r *maintenance) finishDefrag(ctx context.Context, err error) (*Outcome, error) {
 	if ctx.Err() != nil && len(r.out.Leftover) > 0 {
 		var left []string
 		for _, label := range r.out.Leftover {

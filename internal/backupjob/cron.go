@@ -23,13 +23,14 @@ const cronFile = "/etc/cron.d/etcdkit"
 // offMark turns the line of an ended job into a comment, so that the flags of the operator return with the next schedule.
 const offMark = "#off# "
 
-// cronTable is a file in /etc/cron.d, or the crontab of a user. Only the times of the job's line are ever changed, so
-// the flags of the operator and all other lines stay.
+// cronTable is a file in /etc/cron.d, or the crontab of a user. What the operator has added to
+// the job's line stays, and so do all other lines.
 type cronTable struct {
 	machine Machine
 	job     Job
 	path    string // "" for a crontab, whose lines name no user
 	lines   []string
+	timer   string // that also runs the job, or ""
 }
 
 func (m Machine) systemTable(ctx context.Context, j Job) (*cronTable, error) {
@@ -98,29 +99,56 @@ func (e cronEntry) String() string {
 	return e.times + " " + e.user + " " + e.command
 }
 
-// saveIn returns the entry of a line that saves to the repository. It is the zero value for any other line.
-func (t *cronTable) saveIn(line string) cronEntry {
+// entryIn returns the entry of a line that runs a command. It is the zero value for any other line.
+func (t *cronTable) entryIn(line string) cronEntry {
 	user := `()`
 	if t.path != "" {
 		user = `(\S+)\s+`
 	}
-	parts := regexp.MustCompile(`^\s*(@\w+|[\d*]\S*(?:\s+\S+){4})\s+` + user + `(.*` + saveCommand + `(?:\s.*)?)$`).FindStringSubmatch(line)
+	parts := regexp.MustCompile(`^\s*(@\w+|[\d*]\S*(?:\s+\S+){4})\s+` + user + `(.+)$`).FindStringSubmatch(line)
 	if parts == nil {
 		return cronEntry{}
 	}
 	return cronEntry{times: parts[1], user: parts[2], command: parts[3]}
 }
 
-// saves reports whether the table has the job of any cluster.
-func (t *cronTable) saves() bool {
-	return slices.ContainsFunc(t.lines, func(line string) bool { return t.saveIn(line).command != "" })
+// hasWords reports whether a command contains whole words.
+func hasWords(command, words string) bool {
+	return regexp.MustCompile(`(^|[\s/])` + regexp.QuoteMeta(words) + `($|[\s;])`).MatchString(command)
+}
+
+// isInUse reports whether the table has any job of etcdkit, so that this one belongs there too.
+func (t *cronTable) isInUse() bool {
+	return slices.ContainsFunc(t.lines, func(line string) bool {
+		command := t.entryIn(line).command
+		return hasWords(command, saveCommand) || hasWords(command, "job run") || t.isRival(line)
+	})
+}
+
+// isDirect reports whether a command is that of the job, as an earlier release has installed it.
+func (t *cronTable) isDirect(command string) bool {
+	return t.job.Name == Main && hasWords(command, saveCommand) && strings.Contains(command, " "+escapeForCron(hint.ShellLine(t.job.Variables())))
 }
 
 // isOwn reports whether a line is that of the job.
 func (t *cronTable) isOwn(line string) bool {
-	entry := t.saveIn(line)
+	entry := t.entryIn(line)
 	isOfThisUser := entry.user == "" || entry.user == "root"
-	return isOfThisUser && strings.Contains(entry.command, " "+escapeForCron(hint.ShellLine(t.job.Variables)))
+	isManaged := hasWords(entry.command, t.job.runCommand()) && hasWords(entry.command, t.configFlag())
+	return isOfThisUser && (isManaged || t.isDirect(entry.command))
+}
+
+// isRival reports whether somebody else has written a line that does the work of the job, with the same settings.
+func (t *cronTable) isRival(line string) bool {
+	command, kind := t.entryIn(line).command, Kind(t.job.Name)
+	work := "etcdkit " + kind.Command()
+	if kind.UsesRepository() {
+		work = kind.Command() + " @" + Repository
+	}
+	doesWork := hasWords(command, t.job.runCommand()) || (IsKind(t.job.Name) && hasWords(command, work))
+	namesSettings := strings.Contains(command, VariablesFile) || strings.Contains(command, "--config")
+	namesDirectory := strings.Contains(strings.ReplaceAll(command, "=", " "), " "+t.job.Directory()+"/")
+	return doesWork && !t.isOwn(line) && (!namesSettings || namesDirectory)
 }
 
 // isEnded reports whether a line is that of the job, with the offMark.
@@ -129,19 +157,41 @@ func (t *cronTable) isEnded(line string) bool {
 	return isMarked && t.isOwn(rest)
 }
 
+func (t *cronTable) configFlag() string {
+	return escapeForCron(hint.ShellLine("--config", t.job.Config))
+}
+
+func (t *cronTable) usualArguments() string {
+	return " " + t.job.runCommand() + " " + t.configFlag() + " --quiet"
+}
+
 // usualCommand returns the command of a new job.
 func (t *cronTable) usualCommand() string {
-	return escapeForCron(fmt.Sprintf("set -a; . %s; %s %s --quiet", hint.ShellLine(t.job.Variables), hint.ShellLine(t.job.Program), saveLine))
+	return escapeForCron(hint.ShellLine(t.job.Program)) + t.usualArguments()
+}
+
+// isUnedited reports whether a command is as some release wrote it, with any path of the binary.
+func (t *cronTable) isUnedited(command string) bool {
+	return t.isUneditedSave(command) || regexp.MustCompile(`^(\S+|'[^']+')`+regexp.QuoteMeta(t.usualArguments())+`$`).MatchString(command)
+}
+
+// entryAs is entry with the command of a form.
+func (t *cronTable) entryAs(f Form) (cronEntry, int) {
+	entry, i := t.entry()
+	if f == Managed && t.isUnedited(entry.command) {
+		entry.command = t.usualCommand()
+	}
+	return entry, i
 }
 
 // entry returns the job's line, and its index. Without such a line, it returns one without times: that of the ended job, or a new
 // one for the end of the table.
 func (t *cronTable) entry() (cronEntry, int) {
 	if i := slices.IndexFunc(t.lines, t.isOwn); i >= 0 {
-		return t.saveIn(t.lines[i]), i
+		return t.entryIn(t.lines[i]), i
 	}
 	if i := slices.IndexFunc(t.lines, t.isEnded); i >= 0 {
-		entry := t.saveIn(strings.TrimPrefix(t.lines[i], offMark))
+		entry := t.entryIn(strings.TrimPrefix(t.lines[i], offMark))
 		entry.times = ""
 		return entry, i
 	}
@@ -166,14 +216,21 @@ func (t *cronTable) Name() string {
 // Status implements Scheduler.
 func (t *cronTable) Status(_ context.Context, now time.Time) (Status, error) {
 	entry, _ := t.entry()
-	if entry.times == "" {
-		return Status{Schedule: Off}, nil
-	}
 	runs := parseCronTimes(entry.times)
-	if t.machine.lacksCronProcess() {
-		return Status{Schedule: runs.schedule(), Times: entry.times, Problem: "cron is not running"}, nil
+	status := runs.status()
+	status.Times, status.Twice = entry.times, t.timer
+	if t.isDirect(entry.command) {
+		status.Form = Direct
 	}
-	return Status{Schedule: runs.schedule(), Times: entry.times, Next: runs.next(now)}, nil
+	switch {
+	case entry.times == "":
+		status.Schedule = Off
+	case t.machine.lacksCronProcess():
+		status.Problem = "cron is not running"
+	default:
+		status.Next = runs.next(now)
+	}
+	return status, nil
 }
 
 // lacksCronProcess reports whether it is certain that no cron runs. Whoever sees the first process sees those of root.
@@ -188,49 +245,56 @@ func (m Machine) lacksCronProcess() bool {
 }
 
 // Plan implements Scheduler. It refuses to add a second job beside a line that somebody else has written for the same settings.
-func (t *cronTable) Plan(s Schedule) ([]string, error) {
-	for _, line := range t.lines {
-		command := t.saveIn(line).command
-		if command == "" || t.isOwn(line) {
-			continue
-		}
-		namesSettings := strings.Contains(command, VariablesFile) || strings.Contains(command, "--config")
-		if !namesSettings || strings.Contains(command, " "+filepath.Dir(t.job.Variables)+"/") {
-			return nil, hint.With(fmt.Errorf("%w: %s has another line that saves to @%s", ErrOtherJob, t.Name(), Repository), "omit --schedule, or delete that line first")
-		}
+func (t *cronTable) Plan(_ context.Context, s Schedule, f Form) ([]string, error) {
+	if slices.ContainsFunc(t.lines, t.isRival) {
+		return nil, hint.With(fmt.Errorf("%w: %s has another line that does the same", ErrOtherJob, t.Name()), "delete that line first, or go on using it")
 	}
-	if t.path == "" || slices.Equal(t.scheduled(s), t.lines) {
+	if f == Managed && t.timer != "" {
+		return nil, hint.With(fmt.Errorf("%w: both %s and %s run it", ErrOtherJob, t.Name(), t.timer), "delete the cron line, or disable the timer")
+	}
+	if err := t.checkTakeover(); f == Managed && err != nil {
+		return nil, err
+	}
+	if t.path == "" || slices.Equal(t.scheduled(s, f), t.lines) {
 		return nil, nil
 	}
 	return []string{t.path}, nil
 }
 
 // scheduled returns the lines with the job. A line that already has this schedule keeps its time of day.
-func (t *cronTable) scheduled(s Schedule) []string {
-	entry, i := t.entry()
-	if parseCronTimes(entry.times).schedule() == s {
+func (t *cronTable) scheduled(s Schedule, f Form) []string {
+	entry, i := t.entryAs(f)
+	if !parseCronTimes(entry.times).status().Has(s) {
+		// The nodes of a cluster, and the jobs of a node, seldom get the same minute.
+		entry.times = s.cronTimes(int(crc32.ChecksumIEEE([]byte(t.job.Host + strings.TrimPrefix(t.job.Name, Main))) % 60))
+	}
+	if before, _ := t.entry(); entry == before {
 		return t.lines
 	}
-	entry.times = s.cronTimes(int(crc32.ChecksumIEEE([]byte(t.job.Host)) % 60))
 	return slices.Replace(slices.Clone(t.lines), i, min(i+1, len(t.lines)), entry.String())
 }
 
 // Install implements Scheduler.
-func (t *cronTable) Install(ctx context.Context, s Schedule, prove func(context.Context) error) error {
+func (t *cronTable) Install(ctx context.Context, s Schedule, f Form, prove func(context.Context) error) error {
 	if err := prove(ctx); err != nil {
 		return err
 	}
-	return t.edit(ctx, func() []string { return t.scheduled(s) })
+	return t.edit(ctx, func() []string { return t.scheduled(s, f) })
 }
 
 // Remove implements Scheduler. A line that the operator has changed stays as a comment.
 func (t *cronTable) Remove(ctx context.Context) error {
+	if t.timer != "" {
+		if err := t.machine.timer(t.job).Remove(ctx); err != nil {
+			return err
+		}
+	}
 	return t.edit(ctx, func() (lines []string) {
 		for _, line := range t.lines {
 			switch {
 			case !t.isOwn(line):
 				lines = append(lines, line)
-			case t.saveIn(line).command != t.usualCommand():
+			case !t.isUnedited(t.entryIn(line).command):
 				lines = append(lines, offMark+line)
 			}
 		}
@@ -239,9 +303,9 @@ func (t *cronTable) Remove(ctx context.Context) error {
 }
 
 // Try implements Scheduler. As under cron, the command has only a few variables, and those that the table sets above its line.
-func (t *cronTable) Try(ctx context.Context) (string, error) {
-	entry, i := t.entry()
-	command, err := withoutPruning(entry.command)
+func (t *cronTable) Try(ctx context.Context, f Form) (string, error) {
+	entry, i := t.entryAs(f)
+	command, err := t.job.asTest(entry.command, f)
 	if err != nil {
 		return "", err
 	}

@@ -1,6 +1,7 @@
 package backupjob
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -8,20 +9,26 @@ import (
 	"time"
 )
 
-const minutesPerDay = 24 * 60
+const (
+	minutesPerDay  = 24 * 60
+	minutesPerWeek = 7 * minutesPerDay
+)
 
-// dailyRuns are the minutes of each day in which a job runs, in ascending order.
-type dailyRuns []int
+// weeklyRuns are the minutes of each week in which a job runs, counted from Sunday, in ascending order.
+type weeklyRuns []int
 
-// parseCronTimes reads the times of a line that runs on every day. It returns nil for any other line.
-func parseCronTimes(times string) (runs dailyRuns) {
-	fields := strings.Fields(strings.NewReplacer("@hourly", "0 * * * *", "@daily", "0 0 * * *").Replace(times))
-	if len(fields) != 5 || strings.Join(fields[2:], "") != "***" {
+// parseCronTimes reads the times of a line that are the same in every week. It returns nil for any other line.
+func parseCronTimes(times string) (runs weeklyRuns) {
+	fields := strings.Fields(strings.NewReplacer("@hourly", "0 * * * *", "@daily", "0 0 * * *", "@weekly", "0 0 * * 0").Replace(times))
+	if len(fields) != 5 || fields[2] != "*" || fields[3] != "*" {
 		return nil
 	}
-	for _, hour := range parseCronField(fields[1], 23) {
-		for _, minute := range parseCronField(fields[0], 59) {
-			runs = append(runs, hour*60+minute)
+	hours, minutes := parseCronField(fields[1], 23), parseCronField(fields[0], 59)
+	for _, day := range parseCronField(fields[4], 7) {
+		for _, hour := range hours {
+			for _, minute := range minutes {
+				runs = append(runs, day%7*minutesPerDay+hour*60+minute)
+			}
 		}
 	}
 	slices.Sort(runs)
@@ -50,25 +57,39 @@ func parseCronField(field string, highest int) (selected []int) {
 	return selected
 }
 
-// schedule returns the time between the runs, or zero if it varies.
-func (runs dailyRuns) schedule() Schedule {
-	if len(runs) == 0 || minutesPerDay%len(runs) != 0 {
-		return 0
+// schedule returns the time between the runs, or "" if it varies.
+func (runs weeklyRuns) schedule() Schedule {
+	if len(runs) == 0 || minutesPerWeek%len(runs) != 0 {
+		return ""
 	}
-	interval := minutesPerDay / len(runs)
+	interval := minutesPerWeek / len(runs)
 	for i, minute := range runs {
 		if minute != runs[0]+i*interval {
-			return 0
+			return ""
 		}
 	}
-	return Schedule(time.Duration(interval) * time.Minute)
+	return every(time.Duration(interval) * time.Minute)
+}
+
+// status returns the schedule of the runs, also with its time of day.
+func (runs weeklyRuns) status() Status {
+	s := Status{Schedule: runs.schedule()}
+	if s.Schedule != Daily && s.Schedule != Weekly {
+		return s
+	}
+	day := "daily"
+	if s.Schedule == Weekly {
+		day = strings.ToLower(time.Weekday(runs[0] / minutesPerDay).String())
+	}
+	s.exact = parseDayAndTime(fmt.Sprintf("%s %d:%02d", day, runs[0]%minutesPerDay/60, runs[0]%60))
+	return s
 }
 
 // next returns the first run after now, in the time zone of now. It is zero without runs.
-func (runs dailyRuns) next(now time.Time) time.Time {
-	for days := range 2 {
+func (runs weeklyRuns) next(now time.Time) time.Time {
+	for weeks := range 2 {
 		for _, minute := range runs {
-			if at := time.Date(now.Year(), now.Month(), now.Day()+days, 0, minute, 0, 0, now.Location()); at.After(now) {
+			if at := time.Date(now.Year(), now.Month(), now.Day()-int(now.Weekday())+7*weeks, 0, minute, 0, 0, now.Location()); at.After(now) {
 				return at
 			}
 		}

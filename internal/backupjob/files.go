@@ -24,8 +24,8 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// replaceFile writes a file atomically. It follows a link, and keeps the owner.
-func replaceFile(path, content string, mode fs.FileMode) error {
+// ReplaceFile writes a file atomically. It follows a link, and keeps the owner.
+func ReplaceFile(path, content string, mode fs.FileMode) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
@@ -86,7 +86,7 @@ func (c contents) write() error {
 		if info, err := os.Stat(path); err == nil { // other lines for cron can contain secrets
 			mode = info.Mode().Perm()
 		}
-		if err := replaceFile(path, c[path], mode); err != nil {
+		if err := ReplaceFile(path, c[path], mode); err != nil {
 			return err
 		}
 	}

@@ -1,8 +1,7 @@
-// Package backupjob describes the scheduled job that takes backups: its variables, and its timer or cron line.
+// Package backupjob installs the scheduled jobs of a machine, as timers or cron lines, and reads their variables.
 //
-// The path of its file of variables identifies a job, so a machine can have one for each folder with settings.
-// Machine.Scheduler finds the timer or cron line that names this file, or else the place for a new one. Before a job
-// is scheduled, it runs once as its scheduler would run it, but with NoPrune.
+// The name and the configuration directory identify a job. Machine.Scheduler finds its timer or cron line, or else the
+// place for a new one. Before a job is scheduled or changed, it is tested as its scheduler would run it.
 package backupjob
 
 import (
@@ -22,6 +21,7 @@ const (
 	SystemFolder  = "/etc/etcdkit"
 	ConfigFile    = "config.yaml"
 	VariablesFile = "backup.env"
+	JobsFile      = "jobs.yaml"
 	KeyFile       = "backup.key"
 	Repository    = "main"
 	// ConfigVariable and ContextVariable select the configuration file of the job, and its cluster.
@@ -29,7 +29,7 @@ const (
 	ContextVariable = "ETCDKIT_CONTEXT"
 	// MaxAgeVariable is the limit of etcdkit-age.service.
 	MaxAgeVariable = "BACKUP_MAX_AGE"
-	// FlagsVariable has more flags for etcdkit-backup.service.
+	// FlagsVariable has more flags for the main backup job.
 	FlagsVariable = "BACKUP_FLAGS"
 	// NoCreate makes a job fail if the repository is gone, as with an unmounted disk.
 	NoCreate = "--no-create"
@@ -37,22 +37,36 @@ const (
 	NoPrune = "--no-prune"
 )
 
-const (
-	saveCommand = "snapshot save @" + Repository
-	saveCluster = saveCommand + " --cluster --require-quorum"
-	saveLine    = saveCluster + " " + NoCreate
-)
-
 // ErrOtherJob means that the machine has a job that somebody else has written.
-var ErrOtherJob = errors.New("refusing to change the backup job that exists")
+var ErrOtherJob = errors.New("refusing to change the job that exists")
 
-// Job takes the backups of one cluster on one machine.
+// Job is one job on one machine.
 type Job struct {
-	Host      string // selects the minute, so that the nodes of a cluster seldom save at once
-	Program   string // its absolute path
-	Variables string // the path of the VariablesFile
-	Folder    string // of the repository; "" for a remote one
+	Name    string
+	Kind    Kind     // only an installation needs it
+	Config  string   // the absolute path of its configuration file
+	Host    string   // selects the minute, so that the nodes of a cluster seldom run it at once
+	Program string   // its absolute path
+	Writes  []string // the directories in which it writes
 }
+
+// Directory returns the directory with the settings of the job.
+func (j Job) Directory() string { return filepath.Dir(j.Config) }
+
+// Variables returns the path of the job's VariablesFile.
+func (j Job) Variables() string { return filepath.Join(j.Directory(), VariablesFile) }
+
+func (j Job) runCommand() string { return "job run " + j.Name }
+
+// Form is how a scheduler starts a job.
+type Form int
+
+const (
+	// Managed is a job that calls job run, and has its settings in the JobsFile.
+	Managed Form = iota
+	// Direct is a job that calls the command of its kind. An earlier release has installed it, or it is a shipped timer.
+	Direct
+)
 
 // Scheduler runs one job.
 type Scheduler interface {
@@ -61,19 +75,23 @@ type Scheduler interface {
 	// Status says whether and when the job runs.
 	Status(ctx context.Context, now time.Time) (Status, error)
 	// Plan returns the files that Install would write, or why it would refuse. It changes nothing.
-	Plan(s Schedule) ([]string, error)
-	// Install schedules the job, or changes its schedule. It calls prove before the job is scheduled. If that fails,
-	// the scheduler stays as it was.
-	Install(ctx context.Context, s Schedule, prove func(context.Context) error) error
-	// Try runs the job once with NoPrune, and returns what it has printed. It works in prove, and for a scheduled job.
-	Try(ctx context.Context) (output string, err error)
+	Plan(ctx context.Context, s Schedule, f Form) ([]string, error)
+	// Install schedules the job, or changes its schedule or form. It calls prove first. Until that has succeeded, the
+	// job runs as before, even if this process is killed.
+	Install(ctx context.Context, s Schedule, f Form, prove func(context.Context) error) error
+	// Try makes a test run of the job in a form, and returns what it has printed. A managed job reads the draft of
+	// the JobsFile. Try works in prove, and for a scheduled job.
+	Try(ctx context.Context, f Form) (output string, err error)
 	// Remove ends the job. It does nothing if there is none.
 	Remove(ctx context.Context) error
 }
 
 // Status is what a scheduler knows about a job.
 type Status struct {
-	Schedule Schedule  // Off without a job; zero if somebody has given it other times
+	Schedule Schedule // Off without a job; "" if somebody has given it other times
+	exact    Schedule // with the time of day
+	Form     Form
+	Twice    string    // another scheduler that also runs the job, or ""
 	Times    string    // in the words of the scheduler
 	Next     time.Time // zero if it is unknown
 	Problem  string    // why the scheduler will not run the job, or ""
@@ -83,12 +101,28 @@ type Status struct {
 	LastResult  string    // "" if it is unknown
 }
 
-// withoutPruning adds NoPrune to the save in a command line or a unit. A build that lacks the flag fails, and so does not prune either.
-func withoutPruning(text string) (string, error) {
-	if !strings.Contains(text, saveCommand) {
-		return "", fmt.Errorf("the job does not run %s", saveCommand)
+// The values of Status.LastResult.
+const (
+	Succeeded    = "succeeded"
+	StillRunning = "still running"
+	FailedPrefix = "FAILED; " // the cause follows
+)
+
+// Has reports whether the scheduler runs the job on a schedule.
+func (s Status) Has(schedule Schedule) bool {
+	return schedule != "" && (schedule == s.Schedule || schedule == s.exact)
+}
+
+// asTest turns the job in a command line or a unit into a test run. A build that lacks the flags fails, and so does not prune either.
+func (j Job) asTest(text string, f Form) (string, error) {
+	command, flags := j.runCommand(), " --test --draft"
+	if f == Direct {
+		command, flags = saveCommand, " "+NoPrune
 	}
-	return strings.ReplaceAll(text, saveCommand, saveCommand+" "+NoPrune), nil
+	if !strings.Contains(text, command) {
+		return "", fmt.Errorf("the job does not run %s", command)
+	}
+	return strings.ReplaceAll(text, command, command+flags), nil
 }
 
 // CheckLines returns the lines of /etc/cron.d for the machine that checks the backups.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -20,7 +21,7 @@ type Machine struct {
 }
 
 // ErrNoScheduler means that the machine cannot run a job for this user.
-var ErrNoScheduler = errors.New("cannot schedule backups")
+var ErrNoScheduler = errors.New("cannot schedule a job")
 
 // Scheduler returns the scheduler that has the job, or else the one that should get it. It changes nothing.
 func (m Machine) Scheduler(ctx context.Context, j Job) (Scheduler, error) {
@@ -29,8 +30,8 @@ func (m Machine) Scheduler(ctx context.Context, j Job) (Scheduler, error) {
 	if m.IsRoot {
 		table, err := m.systemTable(ctx, j)
 		switch {
-		case hasSystemd && (err != nil || !table.saves()):
-			return m.systemTimer(j), nil
+		case hasSystemd && (err != nil || !table.keepsJob()):
+			return m.timer(j), nil
 		case hasCron && m.has("/etc/cron.d"):
 			return table, err
 		}
@@ -39,19 +40,29 @@ func (m Machine) Scheduler(ctx context.Context, j Job) (Scheduler, error) {
 	lingers := mayUseTimer && m.User != "" && m.has("/var/lib/systemd/linger/"+m.User)
 	if _, err := exec.LookPath("crontab"); err == nil {
 		table, err := m.userTable(ctx, j)
-		usesCron := err == nil && table.saves()
-		if usesCron || !lingers {
+		usesCron := err == nil && table.keepsJob()
+		if usesCron || (!lingers && !m.timer(j).hasJob()) {
 			return table, err
 		}
 	}
 	switch {
-	case lingers:
-		return m.userTimer(j), nil
+	case lingers, m.timer(j).hasJob():
+		return m.timer(j), nil
 	case mayUseTimer:
 		return nil, hint.With(fmt.Errorf("%w: there is no cron, and your timers stop when you log out", ErrNoScheduler),
 			"keep them running:%s", hint.Command("loginctl", "enable-linger"))
 	}
-	return nil, hint.With(fmt.Errorf("%w: found neither systemd nor cron", ErrNoScheduler), "install cron, or omit --schedule")
+	return nil, hint.With(fmt.Errorf("%w: found neither systemd nor cron", ErrNoScheduler), "install cron")
+}
+
+// keepsJob reports whether the job belongs in the table, although the machine may have timers.
+func (t *cronTable) keepsJob() bool {
+	timer := t.machine.timer(t.job)
+	if !timer.hasJob() {
+		return t.isInUse()
+	}
+	t.timer = timer.Name()
+	return slices.ContainsFunc(t.lines, t.isOwn)
 }
 
 func (m Machine) has(path string) bool { return exists(m.Root + path) }

@@ -12,7 +12,8 @@ func TestSchedulesAndTheirLimits(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"hourly": "hourly 3h", "1h": "hourly 3h", "Daily": "daily 26h", "1d": "daily 26h", "6h": "6h 8h", "30m": "30m 2h30m",
-		"weekly": "", "5h": "", "90m": "", "2d": "", "1m": "", "0": "", "-1ns": "", "6": "",
+		"weekly": "weekly 170h", "3:30": "daily 03:30 26h", "weekly Sunday 03:30": "sun 03:30 170h", "weekly 03:30": "mon 03:30 170h",
+		"24:00": "", "hourly 03:30": "", "5m30s": "", "5h": "", "90m": "", "2d": "", "1m": "", "0": "", "-1ns": "", "6": "",
 	} {
 		s, err := ParseSchedule(text)
 		if got := s.String() + " " + s.MaxAge(); (err != nil) != (want == "") || (err == nil && got != want) {
@@ -36,13 +37,13 @@ func TestEveryIntervalIsEvenUnderCron(t *testing.T) {
 func TestSystemdKeepsTheFormOfEveryInterval(t *testing.T) {
 	t.Parallel()
 	analyze := need.Program(t, "systemd-analyze")
-	forms := map[string]Schedule{"hourly": Hourly, "daily": Daily}
+	forms := map[string]Schedule{"hourly": Hourly, "daily": Daily, "weekly": Weekly}
 	for _, s := range Intervals() {
 		forms[s.calendar()] = s
 	}
 	for form, s := range forms {
-		out, err := run(t.Context(), "", analyze, "calendar", "--base-time=2026-01-01 00:00:00", form)
-		next := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(s)).Format(time.DateTime)
+		out, err := run(t.Context(), "", analyze, "calendar", "--base-time=2026-01-05 00:00:00", form)
+		next := time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC).Add(s.Interval()).Format(time.DateTime)
 		if err != nil || !strings.Contains(out, "Normalized form: "+s.calendar()+"\n") || !strings.Contains(out, next) {
 			t.Errorf("%s: %v\n%s", s, err, out)
 		}
@@ -60,7 +61,9 @@ func TestTheTimesOfACronLine(t *testing.T) {
 		"@daily":        "daily Feb 1 00:00",
 		"0 8-18 * * *":  " Feb 1 08:00",
 		"0 */5 * * *":   " Feb 1 00:00",
-		"0 3 * * 1-5":   " Jan 1 00:00", // unknown
+		"0 3 * * 1-5":   " Feb 2 03:00",
+		"30 3 * * 6":    "weekly Feb 7 03:30",
+		"0 3 1 * *":     " Jan 1 00:00", // unknown
 		"0-9/0 * * * *": " Jan 1 00:00",
 		"@reboot":       " Jan 1 00:00",
 	} {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -47,9 +48,11 @@ func schedulerOf(t *testing.T, m Machine, j Job) Scheduler {
 func install(t *testing.T, m Machine, j Job, schedule Schedule) string {
 	t.Helper()
 	s := schedulerOf(t, m, j)
-	_, err := s.Plan(schedule)
+	status, err := s.Status(t.Context(), time.Now())
 	must(t, err)
-	must(t, s.Install(t.Context(), schedule, func(context.Context) error { return nil }))
+	_, err = s.Plan(t.Context(), schedule, status.Form)
+	must(t, err)
+	must(t, s.Install(t.Context(), schedule, status.Form, func(context.Context) error { return nil }))
 	return s.Name()
 }
 
@@ -63,27 +66,27 @@ func wantIn(t *testing.T, path string, texts ...string) {
 }
 
 func TestAJobIsInstalledOnceChangedAndEnded(t *testing.T) {
-	const sixHours = 6 * Hourly
+	const sixHours = "6h"
 	for name, c := range map[string]struct {
 		isRoot             bool
 		has                string
 		file, daily, other string
 	}{
-		"timer":         {true, withSystemd, unitFolder + "etcdkit-backup.timer" + dropIn, "=*-*-* 00:00:00", "=*-*-* 00/6:00:00"},
-		"cron":          {true, cronFile + " /usr/sbin/cron", cronFile, "# mine\n0 0 * * * root set -a", "# mine\n0 */6 * * * root set -a"},
-		"cron stays":    {false, withSystemd + " /table", "/table", "# mine\n0 0 * * * set -a", "# mine\n0 */6 * * * set -a"},
-		"first crontab": {false, "", "/table", "0 0 * * * set -a; . /e/backup.env; /opt/etcdkit snapshot save @main", "0 */6 * * * set"},
-		"user's timer":  {false, withSystemd + " /var/lib/systemd/linger/ada", "/home/systemd/user/etcdkit-backup.timer", "=*-*-* 00:00:00", "=*-*-* 00/6:00:00"},
+		"timer":         {true, withSystemd, unitFolder + "etcdkit-backup.timer" + timesDropIn, "=*-*-* 00:00:00", "=*-*-* 00/6:00:00"},
+		"cron":          {true, cronFile + " /usr/sbin/cron", cronFile, "# mine\n0 0 * * * root /opt/etcdkit", "# mine\n0 */6 * * * root /opt/etcdkit"},
+		"cron stays":    {false, withSystemd + " /table", "/table", "# mine\n0 0 * * * /opt/etcdkit", "# mine\n0 */6 * * * /opt/etcdkit"},
+		"first crontab": {false, "", "/table", "0 0 * * * /opt/etcdkit job run backup --config /e/config.yaml --quiet", "0 */6 * * * /opt"},
+		"user's timer":  {false, withSystemd + " /var/lib/systemd/linger/ada", "/home/systemd/user/etcdkit-backup.timer" + timesDropIn, "=*-*-* 00:00:00", "=*-*-* 00/6:00:00"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m, job := newMachine(t, strings.Fields(c.has)...), Job{Program: "/opt/etcdkit", Variables: "/e/backup.env"}
+			m, job := newMachine(t, strings.Fields(c.has)...), Job{Program: "/opt/etcdkit", Name: Main, Config: "/e/config.yaml"}
 			m.IsRoot = c.isRoot
 			install(t, m, job, Daily)
 			install(t, m, job, Daily)
 			wantIn(t, m.Root+c.file, c.daily)
 			install(t, m, job, sixHours)
 			wantIn(t, m.Root+c.file, c.other)
-			if got := readText(m.Root + c.file); strings.Contains(got, c.daily) || strings.Count(got, saveLine) > 1 {
+			if got := readText(m.Root + c.file); strings.Contains(got, c.daily) || strings.Count(got, "job run") > 1 {
 				t.Errorf("the old schedule is still there:\n%s", got)
 			}
 			must(t, schedulerOf(t, m, job).Remove(t.Context()))
@@ -95,10 +98,12 @@ func TestAJobIsInstalledOnceChangedAndEnded(t *testing.T) {
 }
 
 func TestEachFolderHasUnitsOfItsOwn(t *testing.T) {
+	shipped, err := filepath.Abs("../../packaging/systemd/etcdkit-backup.service")
+	must(t, err)
 	m := newMachine(t, withSystemd, SystemFolder+"/"+VariablesFile)
 	units := m.Root + unitFolder
 	jobIn := func(folder string) Job {
-		return Job{Program: m.Root + "/usr/bin/etcdkit", Variables: m.Root + folder + "/backup.env"}
+		return Job{Program: m.Root + "/usr/bin/etcdkit", Name: Main, Config: m.Root + folder + "/config.yaml"}
 	}
 	names := map[string]bool{}
 	for range 2 {
@@ -106,10 +111,22 @@ func TestEachFolderHasUnitsOfItsOwn(t *testing.T) {
 			names[install(t, m, jobIn(folder), Hourly)] = true
 		}
 	}
-	if len(names) != 3 || !names["etcdkit-backup.timer"] || exists(units+"etcdkit-backup.service"+dropIn) {
+	if len(names) != 3 || !names["etcdkit-backup.timer"] || readText(units+"etcdkit-backup.service") != readText(shipped) {
 		t.Errorf("want three timers, and the shipped one as it is: %v", names)
 	}
-	wantIn(t, units+"etcdkit-backup-two.service"+dropIn, "EnvironmentFile=\nEnvironmentFile="+m.Root+"/etc/etcdkit-two/backup.env", "/backup-two.prom")
+	wantIn(t, units+"etcdkit-backup-two.service"+dropIn, m.Root+"/etc/etcdkit-two/config.yaml")
+	if path := m.MetricsFile(jobIn("/etc/etcdkit-two")); filepath.Base(path) != "backup-two.prom" {
+		t.Errorf("the second cluster writes %s", path)
+	}
+	for _, name := range []string{"backup-two", "defrag", "age"} {
+		for _, folder := range []string{"/etc/etcdkit-two", SystemFolder, "/srv/two"} {
+			unit := install(t, m, Job{Name: name, Config: jobIn(folder).Config}, Daily)
+			if names[unit] {
+				t.Errorf("two jobs have %s", unit)
+			}
+			names[unit] = true
+		}
+	}
 	wantIn(t, units+"etcdkit-.service.d/sandbox.conf", "ProtectSystem=strict")
 
 	must(t, schedulerOf(t, m, jobIn("/etc/etcdkit-two")).Remove(t.Context()))
@@ -124,10 +141,10 @@ func TestEachFolderHasUnitsOfItsOwn(t *testing.T) {
 func TestTheShippedUnitsStayWithTheJobThatHasThem(t *testing.T) {
 	m := newMachine(t, withSystemd, SystemFolder+"/"+VariablesFile)
 	write(t, m.Root+unitFolder+"etcdkit-backup.service"+dropIn, "[Service]\nEnvironmentFile=\nEnvironmentFile=/etc/100%%/backup.env\n")
-	if name := install(t, m, Job{Variables: "/etc/100%/backup.env"}, Daily); name != "etcdkit-backup.timer" {
+	if name := install(t, m, Job{Name: Main, Config: "/etc/100%/config.yaml"}, Daily); name != "etcdkit-backup.timer" {
 		t.Errorf("the job has moved to %s", name)
 	}
-	if name := install(t, m, Job{Variables: m.systemVariables()}, Daily); name == "etcdkit-backup.timer" {
+	if name := install(t, m, Job{Name: Main, Config: m.Root + "/etc/etcdkit/config.yaml"}, Daily); name == "etcdkit-backup.timer" {
 		t.Error("another job has taken the units")
 	}
 }
@@ -135,26 +152,26 @@ func TestTheShippedUnitsStayWithTheJobThatHasThem(t *testing.T) {
 func TestTheServiceMayWriteBehindALink(t *testing.T) {
 	m := newMachine(t, withSystemd, "/mnt/disk/file", "/var/backups/file")
 	must(t, os.Symlink(m.Root+"/mnt/disk", "var/backups/link"))
-	install(t, m, Job{Variables: m.systemVariables(), Folder: m.Root + "/var/backups/link/etcd/"}, Hourly)
+	install(t, m, Job{Name: Main, Config: m.Root + "/etc/etcdkit/config.yaml", Writes: []string{m.Root + "/var/backups/link/etcd/"}}, Hourly)
 	wantIn(t, m.Root+unitFolder+"etcdkit-backup.service"+dropIn, `ReadWritePaths="-`+m.Root+`/mnt/disk/etcd"`)
 }
 
 func TestAFailedTestRunChangesNoUnit(t *testing.T) {
-	m, job := newMachine(t, withSystemd), Job{Program: "/opt/good", Variables: "/e/backup.env"}
+	m, job := newMachine(t, withSystemd), Job{Program: "/opt/good", Name: Main, Config: "/e/config.yaml"}
 	install(t, m, job, Daily)
 	job.Program = "/opt/bad"
 	s, failure := schedulerOf(t, m, job), errors.New("failed")
-	err := s.Install(t.Context(), Hourly, func(ctx context.Context) error {
-		wantIn(t, m.Root+unitFolder+"etcdkit-backup.service"+dropIn, "/opt/bad")
-		_, err := s.Try(ctx)
+	err := s.Install(t.Context(), Hourly, Managed, func(ctx context.Context) error {
+		wantIn(t, m.Root+unitFolder+"etcdkit-backup.service"+dropIn, "/opt/good")
+		_, err := s.Try(ctx, Managed)
 		return errors.Join(err, failure)
 	})
 	if !errors.Is(err, failure) {
 		t.Errorf("got %v", err)
 	}
 	wantIn(t, m.Root+unitFolder+"etcdkit-backup.service"+dropIn, "/opt/good")
-	wantIn(t, m.Root+unitFolder+"etcdkit-backup.timer"+dropIn, "00:00:00")
-	wantIn(t, "started", "ExecStart=etcdkit snapshot save @main --no-prune --cluster")
+	wantIn(t, m.Root+unitFolder+"etcdkit-backup.timer"+timesDropIn, "00:00:00")
+	wantIn(t, "started", `ExecStart="/opt/bad" job run backup --test --draft`)
 	if strings.Contains(readText("started"), "OnFailure") || exists("run/systemd/system/test-etcdkit-backup.service") {
 		t.Error("the test run raises an alert, or its unit stays")
 	}
@@ -162,7 +179,7 @@ func TestAFailedTestRunChangesNoUnit(t *testing.T) {
 
 func TestTheDropInRunsTheShippedCommand(t *testing.T) {
 	t.Parallel()
-	_, args, found := strings.Cut((&timer{unit: shippedUnit, job: Job{Program: "/opt/etcdkit"}}).serviceDropIn(), `"/opt/etcdkit"`)
+	_, args, found := strings.Cut((&timer{machine: Machine{IsRoot: true}, unit: shippedUnit, job: Job{Program: "/opt/etcdkit"}}).serviceDropIn(Direct), `"/opt/etcdkit"`)
 	if !found || !strings.Contains(readText("../../packaging/systemd/etcdkit-backup.service"), "ExecStart=etcdkit"+args) {
 		t.Errorf("the shipped service lacks %q", args)
 	}
@@ -170,15 +187,15 @@ func TestTheDropInRunsTheShippedCommand(t *testing.T) {
 
 func TestAnEditedCronLineKeepsItsEdits(t *testing.T) {
 	m := newMachine(t, "/usr/sbin/cron")
-	job := Job{Program: "/opt/other", Variables: m.Root + "/100%/backup.env"}
-	write(t, job.Variables, "OF_FILE=1\n")
+	job := Job{Program: "/opt/other", Name: Main, Config: m.Root + "/100%/config.yaml"}
+	write(t, job.Variables(), "OF_FILE=1\n")
 	write(t, "bin/etcdkit", "#!/bin/sh\necho $OF_FILE $ABOVE $BELOW $OF_SHELL $*\n")
 	t.Setenv("OF_SHELL", "4")
 	above := "PATH=" + m.Root + "/bin\nABOVE = '2'\n#0 * * * * root etcdkit snapshot save @main\n"
-	command := " * * * root set -a; . " + escapeForCron(hint.ShellLine(job.Variables)) + "; etcdkit snapshot save @main --keep # mine\nBELOW=3\n"
+	command := " * * * root set -a; . " + escapeForCron(hint.ShellLine(job.Variables())) + "; etcdkit snapshot save @main --keep # mine\nBELOW=3\n"
 	write(t, m.Root+cronFile, above+"5 3"+command)
 
-	if out, err := schedulerOf(t, m, job).Try(t.Context()); err != nil || out != "1 2 snapshot save @main --no-prune --keep\n" {
+	if out, err := schedulerOf(t, m, job).Try(t.Context(), Direct); err != nil || out != "1 2 snapshot save @main --no-prune --keep\n" {
 		t.Errorf("the test run prints %q: %v", out, err)
 	}
 	install(t, m, job, Daily)
@@ -206,14 +223,14 @@ func TestTheCronLineOfSomebodyElseIsNotDoubled(t *testing.T) {
 		"root etcdkit snapshot save @mainframe":                                false,
 	} {
 		write(t, m.Root+cronFile, "0 * * * * "+line+"\n")
-		if _, err := schedulerOf(t, m, Job{Variables: "/e/backup.env"}).Plan(Hourly); errors.Is(err, ErrOtherJob) != isRefused {
+		if _, err := schedulerOf(t, m, Job{Name: Main, Config: "/e/config.yaml"}).Plan(t.Context(), Hourly, Managed); errors.Is(err, ErrOtherJob) != isRefused {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
 }
 
 func TestCronMustAlsoRunForAUser(t *testing.T) {
-	m, job := newMachine(t, "/proc/1/comm"), Job{Variables: "/e/backup.env"}
+	m, job := newMachine(t, "/proc/1/comm"), Job{Name: Main, Config: "/e/config.yaml"}
 	m.IsRoot = false
 	install(t, m, job, Hourly)
 	if status, err := schedulerOf(t, m, job).Status(t.Context(), time.Now()); err != nil || status.Problem != "cron is not running" {
@@ -222,7 +239,7 @@ func TestCronMustAlsoRunForAUser(t *testing.T) {
 }
 
 func TestCronMustRun(t *testing.T) {
-	m, job := newMachine(t, "/usr/sbin/cron", cronFile, "/proc/1/comm"), Job{Variables: "/e/backup.env"}
+	m, job := newMachine(t, "/usr/sbin/cron", cronFile, "/proc/1/comm"), Job{Name: Main, Config: "/e/config.yaml"}
 	install(t, m, job, Hourly)
 	for _, want := range []string{"cron is not running", ""} {
 		status, err := schedulerOf(t, m, job).Status(t.Context(), time.Now())

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/packaging"
 )
 
 // timer is a timer of systemd, with the service that it starts.
@@ -21,15 +21,18 @@ type timer struct {
 	unit    string // the name of both units, without its ending
 }
 
-func (m Machine) systemTimer(j Job) *timer {
-	t := &timer{machine: m, job: j, folder: m.Root + unitFolder, scratch: m.Root + "/run/systemd/system/"}
-	t.unit = t.chooseUnit()
-	return t
+func (m Machine) unitDirectory() string {
+	if m.IsRoot {
+		return m.Root + unitFolder
+	}
+	return m.ConfigHome + "/systemd/user/"
 }
 
-func (m Machine) userTimer(j Job) *timer {
-	folder := m.ConfigHome + "/systemd/user/"
-	t := &timer{machine: m, job: j, folder: folder, scratch: folder}
+func (m Machine) timer(j Job) *timer {
+	t := &timer{machine: m, job: j, folder: m.unitDirectory(), scratch: m.unitDirectory()}
+	if m.IsRoot {
+		t.scratch = m.Root + "/run/systemd/system/"
+	}
 	t.unit = t.chooseUnit()
 	return t
 }
@@ -44,7 +47,17 @@ func (t *timer) isEnabled(unit string) bool {
 }
 
 // isOwn reports whether the units have the job, and are not merely free for it.
-func (t *timer) isOwn() bool { return t.variablesOf(t.unit) == t.job.Variables }
+func (t *timer) isOwn() bool {
+	if t.job.Name != Main {
+		return t.isInstalled(t.Name()) || t.isInstalled(t.service())
+	}
+	return t.variablesOf(t.unit) == t.job.Variables()
+}
+
+// hasJob reports whether the timer is enabled for the job.
+func (t *timer) hasJob() bool {
+	return t.machine.has("/run/systemd/system") && t.isOwn() && t.isEnabled(t.unit)
+}
 
 // command returns a command line of systemctl or journalctl, for the systemd that has the timer.
 func (t *timer) command(program string, args ...string) []string {
@@ -81,7 +94,7 @@ func (t *timer) Status(ctx context.Context, _ time.Time) (Status, error) {
 	}
 	isActive := ofTimer["ActiveState"] == "active"
 	if !isActive && !t.isEnabled(t.unit) {
-		return Status{Schedule: Off}, nil
+		return t.statusWhenOff(ctx), nil
 	}
 	status := Status{Next: parseTimestamp(ofTimer["NextElapseUSecRealtime"]), RecordsRuns: true, Last: parseTimestamp(ofTimer["LastTriggerUSec"])}
 	var calendars []string
@@ -89,8 +102,9 @@ func (t *timer) Status(ctx context.Context, _ time.Time) (Status, error) {
 		calendars = append(calendars, found[1])
 	}
 	status.Times = strings.Join(calendars, " and ")
-	if i := slices.IndexFunc(Intervals(), func(s Schedule) bool { return s.calendar() == status.Times }); i >= 0 {
-		status.Schedule = Intervals()[i]
+	status.Schedule, status.exact = parseCalendar(status.Times)
+	if !t.callsJobRun() {
+		status.Form = Direct
 	}
 	if !isActive {
 		status.Problem = t.Name() + " is stopped"
@@ -103,14 +117,22 @@ func (t *timer) Status(ctx context.Context, _ time.Time) (Status, error) {
 	return status, err
 }
 
+// statusWhenOff keeps the form of a disabled job that the operator has edited, so that the edits apply again with the next schedule.
+func (t *timer) statusWhenOff(ctx context.Context) Status {
+	if file, _ := t.editedFile(ctx); file != "" && !t.callsJobRun() { // Plan reports an error
+		return Status{Schedule: Off, Form: Direct}
+	}
+	return Status{Schedule: Off}
+}
+
 func (t *timer) resultOf(service map[string]string) string {
 	switch {
 	case service["ActiveState"] == "activating":
-		return "still running"
+		return StillRunning
 	case service["Result"] == "success":
-		return "succeeded"
+		return Succeeded
 	}
-	return "FAILED; see " + hint.ShellLine(t.command("journalctl", "-u", t.service())...)
+	return FailedPrefix + "see " + hint.ShellLine(t.command("journalctl", "-u", t.service())...)
 }
 
 // parseTimestamp returns the zero time for a property without a value.
@@ -119,43 +141,35 @@ func parseTimestamp(text string) time.Time {
 	return at
 }
 
-// changes returns the files that differ from those of a schedule.
-func (t *timer) changes(s Schedule) (contents, error) {
-	if !t.machine.IsRoot {
-		return t.userUnits(s).changed(), nil
-	}
-	files, err := t.systemUnits(s)
-	return files.changed(), err
-}
-
 // Plan implements Scheduler.
-func (t *timer) Plan(s Schedule) ([]string, error) {
-	files, err := t.changes(s)
-	return files.written(), err
-}
-
-// Install implements Scheduler. The timer gets its new times only after the service has worked.
-func (t *timer) Install(ctx context.Context, s Schedule, prove func(context.Context) error) error {
-	ofService, err := t.changes(s)
-	if err != nil {
-		return err
+func (t *timer) Plan(ctx context.Context, s Schedule, f Form) ([]string, error) {
+	if err := t.checkSandbox(); err != nil {
+		return nil, err
 	}
-	ofTimer := contents{}
-	for path, content := range ofService {
-		if strings.HasPrefix(path, t.folder+t.Name()) {
-			ofTimer[path] = content
-			delete(ofService, path)
+	if f == Managed {
+		file, err := t.editedFile(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if file != "" {
+			return nil, refuseEdited(t.job, file)
 		}
 	}
-	before := ofService.onDisk()
-	err = t.load(ctx, ofService)
+	return append(t.missingUnits(f).written(), t.settings(s, f).changed().written()...), nil
+}
+
+// Install implements Scheduler. The units that the test run needs do nothing until the timer is enabled.
+func (t *timer) Install(ctx context.Context, s Schedule, f Form, prove func(context.Context) error) error {
+	missing := t.missingUnits(f)
+	before := missing.onDisk()
+	err := t.load(ctx, missing)
 	if err == nil {
 		err = prove(ctx)
 	}
 	if err != nil {
 		return errors.Join(err, t.load(context.WithoutCancel(ctx), before))
 	}
-	if err := t.load(ctx, ofTimer); err != nil {
+	if err := t.load(ctx, t.settings(s, f).changed()); err != nil {
 		return err
 	}
 	return t.systemctl(ctx, "enable", "--now", t.Name())
@@ -181,8 +195,8 @@ func (t *timer) Remove(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	files := contents{t.folder + t.Name() + dropIn: "", t.folder + t.service() + dropIn: ""}
-	if !t.machine.IsRoot || t.unit != shippedUnit {
+	files := contents{t.folder + t.Name() + dropIn: "", t.folder + t.service() + dropIn: "", t.folder + t.Name() + timesDropIn: ""}
+	if !t.machine.IsRoot || packaging.Unit(t.service()) == "" {
 		files[t.folder+t.Name()] = ""
 		files[t.folder+t.service()] = ""
 	}
@@ -193,12 +207,18 @@ func (t *timer) Remove(ctx context.Context) error {
 //
 // The service itself is not changed, so it still prunes if this process is killed. The copy does not report a
 // failure, and its name does not begin with etcdkit-, because systemd would apply sandbox.conf again, after the other drop-ins.
-func (t *timer) Try(ctx context.Context) (output string, err error) {
+func (t *timer) Try(ctx context.Context, f Form) (output string, err error) {
 	definition, err := run(ctx, "", t.command("systemctl", "cat", t.service())...)
 	if err != nil {
 		return "", err
 	}
-	definition, err = withoutPruning(regexp.MustCompile(`(?m)^OnFailure=.*$`).ReplaceAllString(definition, ""))
+	if planned := t.serviceDropIn(f); planned != readText(t.folder+t.service()+dropIn) {
+		definition += "\n" + planned
+	}
+	if f == Managed { // these commands may ping, or clean up below a real run
+		definition = regexp.MustCompile(`(?m)^(OnSuccess|ExecStartPost)=.*$|^ExecStopPost=-find .*$`).ReplaceAllString(definition, "")
+	}
+	definition, err = t.job.asTest(regexp.MustCompile(`(?m)^OnFailure=.*$`).ReplaceAllString(definition, ""), f)
 	if err != nil {
 		return "", err
 	}
@@ -212,14 +232,12 @@ func (t *timer) Try(ctx context.Context) (output string, err error) {
 	if err := t.load(ctx, contents{t.scratch + trial: definition}); err != nil {
 		return "", err
 	}
-	since := fmt.Sprintf("@%d", time.Now().Unix())
-	if err := t.systemctl(ctx, "start", trial); err != nil {
-		_, _ = run(ctx, "", "journalctl", "--sync") // only root may
-		journal, _ := run(ctx, "", t.command("journalctl", "--unit", trial, "--since", since, "--output", "cat", "--quiet")...)
-		if journal != "" { // the error of systemctl only points to the journal of a unit that is about to be deleted
-			return journal, errors.New("the service has failed")
-		}
-		return "", err
+	since := fmt.Sprintf("@%.3f", float64(time.Now().UnixMilli())/1000)
+	err = t.systemctl(ctx, "start", trial)
+	_, _ = run(ctx, "", "journalctl", "--sync") // only root may
+	journal, _ := run(ctx, "", t.command("journalctl", "--unit", trial, "--since", since, "--output", "cat", "--quiet")...)
+	if err != nil && journal != "" { // the error of systemctl only points to the journal of a unit that is about to be deleted
+		err = errors.New("the service has failed")
 	}
-	return "", nil
+	return journal, err
 }

@@ -1,34 +1,36 @@
 package backupjob
 
 import (
+	"cmp"
 	"fmt"
-	"hash/crc32"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/packaging"
 )
 
 const (
 	shippedUnit = "etcdkit-backup"
 	dropIn      = ".d/snapshot-init.conf" // systemd applies it after sandbox.conf
+	timesDropIn = ".d/00-etcdkit.conf"    // systemd applies it before those of the operator, which therefore win
+	sandboxFile = "etcdkit-.service.d/sandbox.conf"
 	unitFolder  = "/etc/systemd/system/"
 )
 
-// chooseUnit returns the name of the units that have the job, or else a free one. The first job of a machine gets the
+// chooseUnit returns the name of the units that have the job, or else a free one. The first main job of a machine gets the
 // shipped name, and each further one that of its folder.
 func (t *timer) chooseUnit() string {
-	folder := filepath.Dir(t.job.Variables)
-	word := regexp.MustCompile(`[^A-Za-z0-9_]+`).ReplaceAllString(strings.TrimPrefix(filepath.Base(folder), "etcdkit-"), "_")
-	names := []string{shippedUnit, shippedUnit + "-" + word, fmt.Sprintf("%s-%s-%08x", shippedUnit, word, crc32.ChecksumIEEE([]byte(folder)))}
-	for _, wanted := range []string{t.job.Variables, ""} {
+	if t.job.Name != Main {
+		return unitPrefix + t.machine.ID(t.job)
+	}
+	word, sum := t.job.directoryWords()
+	names := []string{shippedUnit, shippedUnit + "-" + word, shippedUnit + "-" + word + "-" + sum}
+	for _, wanted := range []string{t.job.Variables(), ""} {
 		if i := slices.IndexFunc(names, func(name string) bool { return t.variablesOf(name) == wanted }); i >= 0 {
 			return names[i]
 		}
@@ -42,7 +44,7 @@ func (t *timer) variablesOf(name string) string {
 	if t.machine.IsRoot {
 		service += dropIn
 	}
-	if line := regexp.MustCompile(`(?m)^EnvironmentFile=(.+)$`).FindStringSubmatch(readText(service)); line != nil {
+	if line := regexp.MustCompile(`(?m)^EnvironmentFile=-?(.+)$`).FindStringSubmatch(readText(service)); line != nil {
 		return strings.ReplaceAll(line[1], "%%", "%")
 	}
 	isShipped := t.machine.IsRoot && name == shippedUnit
@@ -55,87 +57,124 @@ func (t *timer) variablesOf(name string) string {
 // systemVariables returns the file that the shipped units read.
 func (m Machine) systemVariables() string { return filepath.Join(m.Root+SystemFolder, VariablesFile) }
 
-// systemUnits returns the shipped units that the machine lacks, and drop-ins with what differs from them.
-func (t *timer) systemUnits(s Schedule) (contents, error) {
-	if err := t.checkSandbox(); err != nil {
-		return nil, err
-	}
-	files := contents{t.folder + t.Name() + dropIn: "", t.folder + t.service() + dropIn: t.serviceDropIn()}
-	if s != Hourly {
-		files[t.folder+t.Name()+dropIn] = fmt.Sprintf("[Unit]\nDescription=Back up etcd %s\n\n[Timer]\nOnCalendar=\n%s", s.Phrase(), timerLines(s))
-	}
-	units, err := packaging.BackupUnits()
-	if err != nil {
-		return nil, err
-	}
-	folders := []string{unitFolder, "/usr/local/lib/systemd/system/", "/usr/lib/systemd/system/", "/lib/systemd/system/"}
-	return files, fs.WalkDir(units, ".", func(shipped string, entry fs.DirEntry, err error) error {
-		name := strings.Replace(shipped, shippedUnit, t.unit, 1)
-		isInstalled := slices.ContainsFunc(folders, func(folder string) bool { return t.machine.has(folder + name) })
-		if err != nil || entry.IsDir() || isInstalled {
-			return err
-		}
-		content, err := fs.ReadFile(units, shipped)
-		files[t.folder+name] = string(content)
-		return err
-	})
+// isInstalled reports whether the machine has a unit or a drop-in.
+func (t *timer) isInstalled(name string) bool {
+	ofPackages := []string{"/usr/local/lib/systemd/system/", "/usr/lib/systemd/system/", "/lib/systemd/system/"}
+	hasIt := func(directory string) bool { return t.machine.has(directory + name) }
+	return exists(t.folder+name) || (t.machine.IsRoot && slices.ContainsFunc(ofPackages, hasIt))
 }
 
-// timerLines returns the times of a timer. The usual random delay, which keeps the nodes of a cluster from saving at once,
-// is too long for a short interval.
+// missingUnits returns the units that the machine lacks. Only root gets the shipped ones, because their sandbox needs root.
+func (t *timer) missingUnits(f Form) contents {
+	units := map[string]string{t.service(): t.plainService(f), t.Name(): t.plainTimer(Hourly)}
+	if t.machine.IsRoot {
+		shipped := t.unit
+		if t.job.Name == Main {
+			shipped = shippedUnit
+		}
+		for _, name := range []string{t.service(), t.Name()} {
+			units[name] = cmp.Or(packaging.Unit(shipped+filepath.Ext(name)), units[name])
+		}
+		for _, name := range []string{sandboxFile, "etcdkit-failed@.service"} {
+			units[name] = packaging.Unit(name)
+		}
+	}
+	files := contents{}
+	for name, content := range units {
+		if !t.isInstalled(name) {
+			files[t.folder+name] = content
+		}
+	}
+	return files
+}
+
+func (t *timer) unitSection() string {
+	return "[Unit]\nDescription=Job " + t.job.Name + " of etcdkit\n"
+}
+
+// plainService returns the service of a job for which none is shipped.
+func (t *timer) plainService(f Form) string {
+	head := t.unitSection()
+	if t.machine.IsRoot {
+		head += "Wants=network-online.target\nAfter=network-online.target\nOnFailure=etcdkit-failed@%n.service\n"
+	}
+	head += "\n[Service]\nType=oneshot\n"
+	if f == Managed {
+		return head + t.managedSettings()
+	}
+	return head + fmt.Sprintf("EnvironmentFile=%s\nExecStart=%s %s\nTimeoutStartSec=2h\n", withoutSpecifiers(t.job.Variables()), unitWord(t.job.Program), saveLine)
+}
+
+func (t *timer) plainTimer(s Schedule) string {
+	return t.unitSection() + "\n[Timer]\nRandomizedDelaySec=10min\n" + timerLines(s) + "Persistent=yes\n\n[Install]\nWantedBy=timers.target\n"
+}
+
+// settings returns the files that give the units their command and their times.
+func (t *timer) settings(s Schedule, f Form) contents {
+	timer := t.folder + t.Name()
+	files := contents{t.folder + t.service() + dropIn: t.serviceDropIn(f), timer + dropIn: ""}
+	switch {
+	case f == Managed:
+		files[timer+timesDropIn] = t.unitSection() + "\n[Timer]\nOnCalendar=\nRandomizedDelaySec=10min\n" + timerLines(s)
+		if t.job.Kind == Defrag { // a missed run must not block a member right after a reboot, at any time of day
+			files[timer+timesDropIn] += "Persistent=no\n"
+		}
+	case !t.machine.IsRoot:
+		files[timer] = t.plainTimer(s)
+	case s != Hourly:
+		files[timer+dropIn] = fmt.Sprintf("[Unit]\nDescription=Back up etcd %s\n\n[Timer]\nOnCalendar=\n%s", s.Phrase(), timerLines(s))
+	}
+	return files
+}
+
+// timerLines returns the times of a timer. The usual random delay, which keeps the nodes of a cluster from running at once,
+// is too long for a short interval and for a time of day.
 func timerLines(s Schedule) string {
 	lines := "OnCalendar=" + s.calendar() + "\n"
-	if s < Hourly {
+	if _, _, hasTime := s.start(); hasTime || s.Interval() < time.Hour {
 		lines += "RandomizedDelaySec=1min\n"
 	}
 	return lines
 }
 
-// checkSandbox returns an error for known reasons why a job works in a shell of root, but not as a service. The test
-// run would find them too, but only after the settings are stored.
+// checkSandbox refuses paths in the temporary directories, of which a service of root has its own. A test run could
+// succeed there, and its backup would be lost.
 func (t *timer) checkSandbox() error {
-	j, root := t.job, t.machine.Root
-	for _, path := range []string{j.Program, j.Variables, j.Folder} {
-		if path != "" && isBelow(resolveLinks(path), root+"/tmp", root+"/var/tmp") {
-			return hint.With(fmt.Errorf("cannot schedule backups: the service cannot see %s", path), "move it out of the temporary folder")
+	root := t.machine.Root
+	for _, path := range append([]string{t.job.Program, t.job.Variables()}, t.job.Writes...) {
+		if t.machine.IsRoot && isBelow(resolveLinks(path), root+"/tmp", root+"/var/tmp") {
+			return hint.With(fmt.Errorf("cannot schedule the job: the service cannot see %s", path), "move it out of the temporary directory")
 		}
-	}
-	if ids := owner.Of(j.Folder); j.Folder != "" && ids != nil && ids.UID != os.Geteuid() {
-		return hint.With(fmt.Errorf("cannot schedule backups: %s belongs to another user", j.Folder), "choose a folder of root, or run the command as that user")
 	}
 	return nil
 }
 
-func (t *timer) serviceDropIn() (lines string) {
-	j, root := t.job, t.machine.Root
-	hasOwnUnits := t.unit != shippedUnit
-	if hasOwnUnits || j.Variables != t.machine.systemVariables() {
-		lines += "EnvironmentFile=\nEnvironmentFile=" + withoutSpecifiers(j.Variables) + "\n"
+func (t *timer) serviceDropIn(f Form) string {
+	switch {
+	case f == Managed:
+		return "[Service]\nEnvironmentFile=\nExecStart=\n" + t.managedSettings() + t.writablePaths()
+	case t.machine.IsRoot && t.directSettings() != "":
+		return "[Service]\n" + t.directSettings()
 	}
-	if folder := resolveLinks(j.Folder); j.Folder != "" && !isBelow(folder, root+"/var/backups") {
-		lines += "ReadWritePaths=" + unitWord("-"+folder) + "\n"
-	}
-	isUsualProgram := j.Program == root+"/usr/local/bin/etcdkit" || j.Program == root+"/usr/bin/etcdkit"
-	if hasOwnUnits || !isUsualProgram {
-		lines += fmt.Sprintf("ExecStart=\nExecStart=%s %s $%s --metrics-file /var/lib/etcdkit/%s.prom\n",
-			unitWord(j.Program), saveCluster, FlagsVariable, strings.TrimPrefix(t.unit, "etcdkit-"))
-	}
-	if lines == "" {
-		return ""
-	}
-	return "[Service]\n" + lines
+	return ""
 }
 
-// userUnits returns units of their own, because the sandbox of the shipped ones needs root. A service that exists
-// stays, because its flags are the user's to edit.
-func (t *timer) userUnits(s Schedule) contents {
-	const head = "[Unit]\nDescription=Back up etcd\n\n"
-	files := contents{t.folder + t.Name(): head + "[Timer]\nRandomizedDelaySec=10min\n" + timerLines(s) + "Persistent=yes\n\n[Install]\nWantedBy=timers.target\n"}
-	if !exists(t.folder + t.service()) {
-		files[t.folder+t.service()] = fmt.Sprintf(head+"[Service]\nType=oneshot\nEnvironmentFile=%s\nExecStart=%s %s\nTimeoutStartSec=2h\n",
-			withoutSpecifiers(t.job.Variables), unitWord(t.job.Program), saveLine)
+// managedSettings returns the lines that call job run, which has a time limit of its own. It also reads its variables
+// itself; their file is named because it shows whose units these are.
+func (t *timer) managedSettings() string {
+	j := t.job
+	return fmt.Sprintf("EnvironmentFile=-%s\nExecStart=%s %s --config %s\nTimeoutStartSec=infinity\n",
+		withoutSpecifiers(j.Variables()), unitWord(j.Program), j.runCommand(), unitWord(strings.ReplaceAll(j.Config, "$", "$$")))
+}
+
+// writablePaths returns the lines that open the sandbox for the directories of the job.
+func (t *timer) writablePaths() (lines string) {
+	for _, directory := range slices.Compact(slices.Sorted(slices.Values(t.job.Writes))) {
+		if resolved := resolveLinks(directory); t.machine.IsRoot && !isBelow(resolved, t.machine.Root+"/var/backups", t.machine.Root+"/var/cache/etcdkit") {
+			lines += "ReadWritePaths=" + unitWord("-"+resolved) + "\n"
+		}
 	}
-	return files
+	return lines
 }
 
 func withoutSpecifiers(text string) string { return strings.ReplaceAll(text, "%", "%%") }

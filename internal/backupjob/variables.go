@@ -19,42 +19,43 @@ import (
 
 const maxFileSize = 1 << 20
 
-// Variables is a file with lines NAME=VALUE, which both a shell and systemd read.
+// Variables is a file with lines NAME=VALUE, in the forms that systemd accepts.
 type Variables struct {
 	Path    string
 	Values  map[string]string
 	Changed []string // the names whose values are not written yet
 
-	lines []string
+	lines []string // a value that spans lines is one item
+	raw   string
 }
 
-// ReadVariables reads the file of a job that is to run. The file may be missing. It refuses a line that a shell and
-// systemd could read differently.
+// ReadVariables reads the file of a job. The file may be missing.
 func ReadVariables(path string) (*Variables, error) {
 	raw, err := regular.ReadFile(path, maxFileSize)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if decoded := text.Decode(raw); len(decoded) != len(raw) {
-		return nil, hint.With(fmt.Errorf("%s: a shell cannot read a file with a byte order mark, or in UTF-16", path), "save it as plain UTF-8")
+	return parseVariables(path, raw)
+}
+
+// CheckPortable refuses a file that a shell and systemd could read differently. A direct job leaves the reading to them.
+func (v *Variables) CheckPortable() error {
+	if len(text.Decode([]byte(v.raw))) != len(v.raw) {
+		return hint.With(fmt.Errorf("%s: a shell cannot read a file with a byte order mark, or in UTF-16", v.Path), "save it as plain UTF-8")
 	}
-	v, err := parseVariables(path, string(raw))
-	if err != nil {
-		return nil, err
-	}
-	for i, line := range v.lines {
+	for i, line := range strings.Split(v.raw, "\n") {
 		if problem := whyNotPortable(line); problem != "" {
-			return nil, hint.With(fmt.Errorf("%s: line %d %s", path, i+1, problem), lineHint)
+			return hint.With(fmt.Errorf("%s: line %d %s", v.Path, i+1, problem), lineHint)
 		}
 	}
-	return v, nil
+	return nil
 }
 
 // VariablesOf returns the variables of the job that uses a configuration file, for a command outside that job. They
 // are empty if there is no such job.
 //
 // Whoever can change either file could send the credentials to a server of their own. So it is an error if anybody but
-// this user and root can. The file may be a copy from a password manager, so more forms are accepted than in ReadVariables.
+// this user and root can.
 func VariablesOf(configFile string) (map[string]string, error) {
 	if configFile == "" {
 		return nil, nil
@@ -72,7 +73,7 @@ func VariablesOf(configFile string) (map[string]string, error) {
 			return nil, fmt.Errorf("%s: %s", file, who)
 		}
 	}
-	v, err := parseVariables(path, strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text.Decode(raw))))
+	v, err := parseVariables(path, raw)
 	if err != nil {
 		return nil, err
 	}
@@ -96,31 +97,53 @@ const (
 	valuePattern = `(?:'([^']*)'|"((?:[^"\\$\x60]|\\["\\$\x60])*)"|([^\s'"\\$\x60;&|<>()]*))`
 )
 
-func isComment(line string) bool {
-	line = strings.TrimSpace(line)
-	return line == "" || line[0] == '#'
-}
-
-// parseVariables never quotes a line in its error, because the line can contain a secret.
-func parseVariables(path, content string) (*Variables, error) {
-	v := &Variables{Path: path, Values: map[string]string{}}
-	pattern, escape := assignment(), regexp.MustCompile(`\\(.)`)
-	for line := range strings.Lines(content) {
-		line = strings.TrimSuffix(line, "\n")
+// parseVariables also accepts the habits of a shell: export, and a comment after a value. Like systemd, it expands nothing,
+// and ignores a line that sets no variable. It never quotes a line in its error, because the line can contain a secret.
+func parseVariables(path string, raw []byte) (*Variables, error) {
+	v := &Variables{Path: path, Values: map[string]string{}, raw: string(raw)}
+	content := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text.Decode(raw)))
+	simple, start := assignment(), regexp.MustCompile(`^\s*(?:export\s+)?`+namePattern+`\s*=`)
+	for rest := content; rest != ""; {
+		line, _, _ := strings.Cut(rest, "\n")
+		if parts := simple.FindStringSubmatch(line); parts != nil {
+			v.Values[parts[1]] = parts[2] + unescapeQuoted(parts[3]) + parts[4]
+		} else if parts := start.FindStringSubmatch(line); parts != nil {
+			value, after, isClosed := cutValue(rest[len(parts[0]):])
+			if !isClosed {
+				number := 1 + strings.Count(strings.TrimSuffix(content, rest), "\n")
+				return nil, hint.With(fmt.Errorf("%s: line %d: the closing quote is missing", path, number), lineHint)
+			}
+			v.Values[parts[1]] = value
+			line = strings.TrimSuffix(rest, after)
+		}
 		v.lines = append(v.lines, line)
-		if isComment(line) {
-			continue
-		}
-		parts := pattern.FindStringSubmatch(line)
-		if parts == nil {
-			return nil, hint.With(fmt.Errorf("%s: line %d: want a variable with a literal value", path, len(v.lines)), lineHint)
-		}
-		v.Values[parts[1]] = parts[2] + escape.ReplaceAllString(parts[3], "$1") + parts[4]
+		rest = strings.TrimPrefix(rest[len(line):], "\n")
 	}
 	return v, nil
 }
 
-// whyNotPortable names what a shell and systemd read differently in a valid line, or returns "".
+// cutValue reads a value as systemd does: any quoted parts, and then the rest of the line, in which quotes are plain characters.
+func cutValue(content string) (value, rest string, isClosed bool) {
+	quoted := regexp.MustCompile(`(?s)^(?:'([^']*)'|"((?:[^"\\]|\\.)*)")[ \t]*`)
+	rest = strings.TrimLeft(content, " \t")
+	for strings.IndexAny(rest, `'"`) == 0 {
+		parts := quoted.FindStringSubmatch(rest)
+		if parts == nil {
+			return "", "", false
+		}
+		value += parts[1] + unescapeQuoted(parts[2])
+		rest = rest[len(parts[0]):]
+	}
+	plain := regexp.MustCompile(`(?s)^((?:[ \t]*(?:[^\\ \t\n]|\\.))*)[ \t\\]*`).FindStringSubmatch(rest)
+	return value + regexp.MustCompile(`\\\n|\\(.)`).ReplaceAllString(plain[1], "$1"), rest[len(plain[0]):], true
+}
+
+// unescapeQuoted returns the meaning of a text in double quotes.
+func unescapeQuoted(quoted string) string {
+	return regexp.MustCompile(`\\\n|\\(["\\$\x60])`).ReplaceAllString(quoted, "$1")
+}
+
+// whyNotPortable names what a shell and systemd read differently in a line, or returns "".
 func whyNotPortable(line string) string {
 	line = strings.Trim(line, " \t")
 	switch {
@@ -131,7 +154,7 @@ func whyNotPortable(line string) string {
 	case strings.HasPrefix(line, "export "):
 		return `begins with "export", so systemd would ignore it`
 	case !regexp.MustCompile(`^` + namePattern + `=` + valuePattern + `$`).MatchString(line):
-		return "has a comment, or a space around the =, which a shell and systemd read differently"
+		return "has a comment, a space or a special character outside quotes, which a shell and systemd read differently"
 	}
 	return ""
 }
@@ -170,7 +193,7 @@ func (v *Variables) Set(name, value string) {
 		return
 	}
 	for i, line := range v.lines {
-		if strings.HasPrefix(strings.TrimSpace(line), name+"=") {
+		if regexp.MustCompile(`^\s*(export\s+)?` + regexp.QuoteMeta(name) + `\s*=`).MatchString(line) {
 			v.lines[i] = name + "=" + value
 		}
 	}
@@ -191,7 +214,7 @@ func (v *Variables) Write() error {
 	if len(v.Changed) == 0 {
 		return nil
 	}
-	if err := replaceFile(v.Path, strings.Join(v.lines, "\n")+"\n", 0o600); err != nil {
+	if err := ReplaceFile(v.Path, strings.Join(v.lines, "\n")+"\n", 0o600); err != nil {
 		return err
 	}
 	v.Changed = nil

@@ -54,8 +54,24 @@ func TestAmbiguousLinesAreRefusedWithoutTheirValue(t *testing.T) {
 	path := filepath.Join(t.TempDir(), VariablesFile)
 	for _, line := range []string{"export A=hidden", "A=hidden\r", "A=hidden;b", "A=$hidden", "A=hidden # why", "A = hidden"} {
 		write(t, path, "\n"+line+"\n")
-		if _, err := ReadVariables(path); err == nil || !strings.Contains(err.Error(), "line 2") || strings.Contains(err.Error(), "hidden") {
+		v, err := ReadVariables(path)
+		must(t, err)
+		if err := v.CheckPortable(); err == nil || !strings.Contains(err.Error(), "line 2") || strings.Contains(err.Error(), "hidden") {
 			t.Errorf("%q: %v", line, err)
+		}
+	}
+}
+
+func TestValuesAreReadAsSystemdReadsThem(t *testing.T) {
+	t.Parallel()
+	for written, want := range map[string]string{
+		`--a 'b c'  `: `--a 'b c'`, `$(id);x&y`: `$(id);x&y`, `"$a \n \""`: `$a \n "`, `'a' "b"c`: "abc",
+		"a \\\n b": "a  b", "'a\nB=c'": "a\nB=c", `a\ b\\`: `a b\`,
+	} {
+		v, err := parseVariables("", []byte("; it's\nwords\nA="+written+"\r\nZ=1"))
+		must(t, err)
+		if !maps.Equal(v.Values, map[string]string{"A": want, "Z": "1"}) {
+			t.Errorf("%q: got %q", written, v.Values)
 		}
 	}
 }
@@ -103,7 +119,7 @@ func TestTheFileIsReadOnlyIfItIsTrusted(t *testing.T) {
 		"in a writable folder":   {"chmod 777 .", "its folder can be written"},
 		"writable configuration": {"chmod 666 config.yaml", "config.yaml: it can be written"},
 		"of another user":        {"chown 1234 backup.env", "belongs to user 1234"},
-		"a command":              {"echo 'B=$(touch ran)' >>backup.env", "line 2"},
+		"an open quote":          {`echo 'B="a' >>backup.env`, "line 2"},
 		"of another file":        {"echo ETCDKIT_CONFIG=$PWD/other.yaml >>backup.env", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

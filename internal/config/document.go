@@ -247,3 +247,15 @@ func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, "
 
 // indented returns the spaces before a key.
 func indented(key *yaml.Node) string { return strings.Repeat(" ", key.Column-1) }
+
+// EditYAML sets the entry at a path of any YAML text, or removes it if there are no values. The other lines stay as they
+// are. The caller must check the result.
+func EditYAML(content string, values []string, path ...string) string {
+	var c change
+	if values != nil {
+		c.value = FileSetting{Values: values, List: len(values) != 1}.node()
+	}
+	d := newDocument(content)
+	d.change(c, path...)
+	return d.String()
+}

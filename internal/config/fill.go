@@ -42,6 +42,9 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	if err != nil {
 		return err
 	}
+	if f.IgnoreCurrent {
+		file.Current = ""
+	}
 	f.File, f.Context = file, file.ContextName(f.Context)
 	if err := f.selectSeveral(file); err != nil || f.Several != nil {
 		return errors.Join(err, f.fillShared(fs, env))
@@ -165,6 +168,14 @@ func setFlag(flag *pflag.Flag, value FileSetting) error {
 		err = fmt.Errorf("invalid value %q: %w", value.Values[0], explainValue(flag, err))
 	}
 	return redact(flag, err)
+}
+
+// CheckedValue sets a flag to a value from a file, and returns that value as it is typed on a command line.
+func CheckedValue(flag *pflag.Flag, value string) (string, error) {
+	if err := RefuseKey(value); err != nil {
+		return "", err
+	}
+	return inDecimal(flag.Value, value), setFlag(flag, FileSetting{Values: []string{value}})
 }
 
 // setFromFile is set for a value that may be a reference to a secret.

@@ -43,6 +43,7 @@ type Flags struct {
 	Color           string
 
 	IgnoreContext bool // Fill takes no settings from a context
+	IgnoreCurrent bool // Fill ignores the current context of the file, as a job must
 	CreatesFile   bool // Fill accepts that the file of --config is missing
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool

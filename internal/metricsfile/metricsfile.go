@@ -86,6 +86,39 @@ func keptGauges(old []byte, gauges []Gauge, keep []string) []*dto.MetricFamily {
 	return kept
 }
 
+// Read returns the gauges of a file that Write has written, or nil if it is missing or damaged.
+func Read(path string) (gauges []Gauge) {
+	raw, readErr := regular.ReadFile(path, maxSize)
+	families, err := Parse(bytes.NewReader(raw))
+	if readErr != nil || err != nil {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(families)) {
+		g := Gauge{Name: name, Help: families[name].GetHelp()}
+		for _, m := range families[name].Metric {
+			sample := Sample{Labels: map[string]string{}, Value: m.GetGauge().GetValue()}
+			for _, label := range m.Label {
+				sample.Labels[label.GetName()] = label.GetValue()
+			}
+			g.Samples = append(g.Samples, sample)
+		}
+		gauges = append(gauges, g)
+	}
+	return gauges
+}
+
+// Label gives all samples a label.
+func Label(gauges []Gauge, name, value string) {
+	for _, g := range gauges {
+		for i := range g.Samples {
+			if g.Samples[i].Labels == nil {
+				g.Samples[i].Labels = map[string]string{}
+			}
+			g.Samples[i].Labels[name] = value
+		}
+	}
+}
+
 // Fetch requests the page of a server. The caller must close it.
 func Fetch(ctx context.Context, client *http.Client, page string) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, http.NoBody)

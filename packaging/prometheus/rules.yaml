@@ -55,7 +55,9 @@ groups:
 
       # Fires if the last successful backup is more than 26 hours old.
       - alert: EtcdBackupTooOld
-        expr: time() - etcdkit:backup:last_success > 26 * 3600 unless on (cluster, instance) etcdkit:backup:left_behind
+        expr: >- # EtcdJobNotRun watches a further job with a longer interval
+          time() - etcdkit:backup:last_success > 26 * 3600 unless on (cluster, instance) etcdkit:backup:left_behind
+          unless on (cluster, instance, job_name) etcdkit_job_interval_seconds >= 26 * 3600
         labels: {severity: critical}
         annotations:
           summary: The last successful backup of etcd on {{ $labels.instance }} is {{ $value | humanizeDuration }} old
@@ -65,7 +67,9 @@ groups:
 
       # Fires if no run has written its metrics for 3 hours, for example because a flag is invalid.
       - alert: EtcdBackupNotRun
-        expr: time() - etcdkit_backup_last_run_timestamp_seconds > 3 * 3600 unless on (cluster, instance) etcdkit:backup:left_behind
+        expr: >- # EtcdJobNotRun watches a further job with a longer interval
+          time() - etcdkit_backup_last_run_timestamp_seconds > 3 * 3600 unless on (cluster, instance) etcdkit:backup:left_behind
+          unless on (cluster, instance, job_name) etcdkit_job_interval_seconds >= 3 * 3600
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has not tried a backup of etcd for {{ $value | humanizeDuration }}'
@@ -377,3 +381,37 @@ groups:
           description: |-
             Check that the timer is active (systemctl list-timers 'etcdkit-*'), then run the scan:
               etcdkit secrets scan
+
+  - name: etcdkit-jobs
+    rules:
+      # Fires if the last run of a defrag job failed or was refused.
+      - alert: EtcdDefragFailed
+        expr: etcdkit_job_success{kind="defrag"} == 0
+        labels: {severity: warning}
+        annotations:
+          summary: The last scheduled defragmentation of etcd on {{ $labels.instance }} failed
+          description: |-
+            The database files may keep growing. Show the error, and what is left to do:
+              etcdkit job list
+              etcdkit defrag-all --dry-run
+
+      # Fires if the last run of another job failed, also because of its settings or its time limit.
+      - alert: EtcdJobFailed
+        expr: etcdkit_job_success{kind!="defrag"} == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The job {{ $labels.job_name }} of etcdkit on {{ $labels.instance }} failed
+          description: |-
+            Show the error:
+              etcdkit job list
+
+      # Fires if a job is more than 5 hours overdue.
+      - alert: EtcdJobNotRun
+        expr: time() - etcdkit_job_last_run_timestamp_seconds > etcdkit_job_interval_seconds + 5 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: The job {{ $labels.job_name }} of etcdkit on {{ $labels.instance }} has not finished for {{ $value | humanizeDuration }}
+          description: |-
+            Its scheduler is stopped, or its runs are killed. Show which:
+              etcdkit job list

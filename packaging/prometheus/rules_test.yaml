@@ -450,3 +450,22 @@ tests:
           - {labels: '{alertname="EtcdSecretsInClearText"}', value: 1}
           - {labels: '{alertname="EtcdSecretsNotDecryptable"}', value: 1}
       - {expr: 'ALERTS{severity="critical"}', eval_time: 2h, exp_samples: []}
+
+  - name: each job has its own alerts, and its own interval
+    interval: 5m
+    input_series:
+      - {series: 'etcdkit_job_success{instance="cp1", job_name="defrag", kind="defrag"}', values: '0x60'}
+      - {series: 'etcdkit_job_success{instance="cp1", job_name="verify", kind="verify"}', values: '0x60'}
+      - {series: 'etcdkit_job_success{instance="cp1", job_name="local", kind="backup"}', values: '1x400'}
+      - {series: 'etcdkit_job_interval_seconds{instance="cp1", job_name="local", kind="backup"}', values: '86400x400'}
+      - {series: 'etcdkit_job_last_run_timestamp_seconds{instance="cp1", job_name="local", kind="backup"}', values: '0x400'}
+      - {series: 'etcdkit_backup_last_run_timestamp_seconds{instance="cp1", job_name="local"}', values: '0x400'}
+    promql_expr_test:
+      - expr: 'count by (alertname, job_name) (ALERTS{alertstate="firing", job_name!=""})'
+        eval_time: 4h
+        exp_samples:
+          - {labels: '{alertname="EtcdDefragFailed", job_name="defrag"}', value: 1}
+          - {labels: '{alertname="EtcdJobFailed", job_name="verify"}', value: 1}
+      - expr: 'count by (alertname, job_name) (ALERTS{alertstate="firing", job_name!=""})'
+        eval_time: 30h
+        exp_samples: [{labels: '{alertname="EtcdJobNotRun", job_name="local"}', value: 1}]

@@ -26,8 +26,8 @@ backup, and proves that it can be restored. It then runs the job once as its
 scheduler will, and fails if that fails. It never prunes, overwrites no key and
 no setting, and can be repeated, then also without URL.
 
-On a machine that is set up, --schedule changes or ends the job, and --dry-run
-only shows it: its schedule, its last and next run, and whether the key is here.
+On a machine that is set up, --schedule changes or disables the job. Its name
+is backup: job list shows it, and job set changes its other settings.
 
 The key, the repository @main, the connection, and the store's variables in this
 shell, such as AWS_SECRET_ACCESS_KEY, go to /etc/etcdkit. For another user than
@@ -88,7 +88,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	for _, name := range config.RepositorySettings() {
 		fs.AddFlag(f.FlagSet.Lookup(name))
 	}
-	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, an interval such as 6h, or off")
+	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, weekly, an interval such as 6h, 'daily 03:30', or off")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
 	fs.BoolVar(&f.noPrune, "no-prune", false, "set no retention rules, and accept credentials that cannot delete or can only write")
 	config.Filled(fs, "schedule")

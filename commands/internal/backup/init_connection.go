@@ -68,7 +68,7 @@ func (s *setup) checkConnection() error {
 
 // isOfThisNode reports whether a job would find this connection by itself. Without a context, the folder fits every node.
 func (s *setup) isOfThisNode(given config.Context) bool {
-	node, root := s.a.Global.Node(), s.machine.Root
+	node, root := s.a.Global.Node(), s.directory.Machine.Root
 	found := map[string][]string{"endpoints": node.Endpoints, "cacert": {root + node.TLS.CACert}, "cert": {root + node.TLS.Cert}, "key": {root + node.TLS.Key}}
 	for name, setting := range given {
 		if !strings.HasSuffix(name, "-timeout") && !slices.Equal(setting.Values, found[name]) {

@@ -5,102 +5,77 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"os/user"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/job"
 	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // setupJob is the part of snapshot init that concerns the scheduler.
 type setupJob struct {
-	wanted    backupjob.Schedule  // zero if the job is to stay as it is
-	scheduler backupjob.Scheduler // nil if this machine has none
-	files     []string            // that the scheduler gets
+	*job.Installation
+	files []string // that the job gets
 
-	before, after backupjob.Status
-	lastBackup    time.Time // from this machine, before this run; it stands for the last run of cron
-	isTested      bool
-	limitChanged  bool
+	lastRun    *job.Run  // nil if none is recorded
+	lastBackup time.Time // from this machine, before this run; it stands for an unrecorded run of cron
 }
 
-// installs reports whether this run schedules the job.
-func (j *setupJob) installs() bool { return j.wanted != 0 && j.wanted != backupjob.Off }
-
-func (j *setupJob) existed() bool { return j.before.Schedule != backupjob.Off }
-
-func machineOf(a *app.App) backupjob.Machine {
-	m := backupjob.Machine{Root: a.RootDir, ConfigHome: a.Getenv("XDG_CONFIG_HOME"), Home: a.Getenv("HOME")}
-	m.IsRoot = os.Geteuid() == 0 || m.Root != "" // whoever has a root folder of their own is root in it
-	if m.ConfigHome == "" && m.Home != "" {
-		m.ConfigHome = filepath.Join(m.Home, ".config")
+// planJob finds the job of these settings, and checks that it can get a schedule. "" means that the job stays as it is.
+func (s *setup) planJob(ctx context.Context, schedule backupjob.Schedule) (err error) {
+	var writes []string
+	if !store.IsRemote(s.repository.URL) {
+		writes = []string{s.repository.URL}
 	}
-	if u, err := user.Current(); err == nil {
-		m.User = u.Username
-		m.Home = m.Root + u.HomeDir
-	}
-	return m
-}
-
-// planJob finds the job of these settings, and checks that it can get the wanted schedule.
-func (s *setup) planJob(ctx context.Context) error {
 	j := &s.job
-	j.before = backupjob.Status{Schedule: backupjob.Off}
-	err := s.findJob(ctx)
-	j.after = j.before
+	j.Installation, err = s.directory.Installation(ctx, backupjob.Main, writes...)
+	j.Schedule = schedule
 	switch {
-	case errors.Is(err, backupjob.ErrNoScheduler) && !j.installs():
+	case errors.Is(err, backupjob.ErrNoScheduler) && !j.Installs():
 		return nil
-	case err != nil && j.wanted == 0: // the rest works without a scheduler
+	case errors.Is(err, backupjob.ErrNoScheduler):
+		return hint.Append(err, "or omit --schedule")
+	case err != nil && schedule == "": // the rest works without a scheduler
 		s.a.Warn("cannot check whether a job is scheduled: %v", err)
 		return nil
-	case err != nil || !j.installs():
+	case err != nil:
 		return err
 	}
-	j.files, err = j.scheduler.Plan(j.wanted)
-	if errors.Is(err, backupjob.ErrOtherJob) {
-		return cli.Guard(err)
+	if err := s.variables.CheckPortable(); err != nil && j.Form == backupjob.Direct && j.isToRun() && !j.Before.RecordsRuns {
+		return cli.Usage(err) // a shell reads the file for this job
+	}
+	j.lastRun = s.directory.LastRun(backupjob.Main, j.Before)
+	s.planJobSettings()
+	if j.Installs() {
+		j.files, err = j.Plan(ctx)
 	}
 	return err
 }
 
-func (s *setup) findJob(ctx context.Context) (err error) {
-	job := backupjob.Job{Variables: s.variables.Path}
-	job.Host, _ = os.Hostname()
-	if !store.IsRemote(s.repository.URL) {
-		job.Folder = s.repository.URL
+// isToRun reports whether the machine has a job after this run.
+func (j *setupJob) isToRun() bool { return j.Installs() || (j.Existed() && j.Schedule == "") }
+
+// planJobSettings decides the changes of jobs.yaml. The other settings of the job are the operator's.
+func (s *setup) planJobSettings() {
+	j := &s.job
+	isInFile := slices.Contains(s.directory.Names(), backupjob.Main)
+	if j.Installs() && !isInFile {
+		j.Changes[jobfile.KeyKind] = []string{string(backupjob.Backup)}
 	}
-	job.Program, err = exec.LookPath("etcdkit") // unlike the target of a link, this path outlasts an upgrade
-	if err != nil {
-		job.Program, err = os.Executable()
+	if j.Installs() || (j.Schedule == backupjob.Off && isInFile) {
+		j.Changes[jobfile.KeySchedule] = []string{j.Schedule.String()}
 	}
-	if err != nil {
-		return err
-	}
-	scheduler, err := s.machine.Scheduler(ctx, job)
-	if err != nil {
-		return err
-	}
-	status, err := scheduler.Status(ctx, s.a.Now())
-	if err != nil {
-		return err
-	}
-	s.job.scheduler = scheduler
-	s.job.before = status
-	return nil
 }
 
 // needsLastBackup reports whether only the repository can show when the job has run.
-func (j *setupJob) needsLastBackup() bool { return j.existed() && !j.before.RecordsRuns }
+func (j *setupJob) needsLastBackup() bool {
+	return j.Existed() && !j.Before.RecordsRuns && j.lastRun == nil
+}
 
 // findLastBackup looks for the newest backup from this machine among the newest backups of a repository.
 func (j *setupJob) findLastBackup(ctx context.Context, listing *repository.Listing) {
@@ -120,74 +95,43 @@ func (j *setupJob) findLastBackup(ctx context.Context, listing *repository.Listi
 // applyJob gives the job the wanted schedule. A job that is to stay is tested, too.
 func (s *setup) applyJob(ctx context.Context) (err error) {
 	j := &s.job
-	switch {
-	case j.scheduler == nil:
+	if j.Scheduler == nil {
 		return nil
-	case j.wanted == backupjob.Off:
-		err = j.scheduler.Remove(ctx)
-	case j.installs():
-		err = j.scheduler.Install(ctx, j.wanted, s.testJob)
-	case j.existed():
-		err = s.testJob(ctx)
 	}
-	if err != nil {
+	if j.isToRun() && s.cannotRead {
+		s.addUnproven("that the test run of the job has stored a backup, because these credentials cannot read; it has ended without an error")
+	} else if j.isToRun() { // the exit code is not enough, because the operator's own additions can hide a failure
+		before, err := repository.ReadListing(ctx, s.store, "")
+		if err != nil {
+			return err
+		}
+		j.Confirm = func(ctx context.Context) error { return s.requireNewObject(ctx, before) }
+	}
+	if err := j.Apply(ctx); err != nil {
 		return hint.Append(err, s.adviseAfterJobFailure())
 	}
-	j.after, err = j.scheduler.Status(ctx, s.a.Now())
-	if err != nil {
-		return err
+	if j.Installs() && j.Form == backupjob.Managed && !j.After.Has(j.Schedule) {
+		s.a.Warn("your own drop-in for %s overrides the schedule %s", j.Scheduler.Name(), j.Schedule)
+		j.Schedule = "" // the report shows the times of the timer
 	}
-	if j.wanted != 0 && j.after.Schedule != j.wanted {
-		return hint.With(fmt.Errorf("the schedule of %s is %q, and not %s", j.scheduler.Name(), j.after.Times, j.wanted),
-			"remove your own setting from the timer:%s", hint.Command("systemctl", "cat", j.scheduler.Name()))
+	if j.Schedule != "" && !j.After.Has(j.Schedule) {
+		return hint.With(fmt.Errorf("the schedule of %s is %q, and not %s", j.Scheduler.Name(), j.After.Times, j.Schedule),
+			"remove your own setting from the timer:%s", hint.Command("systemctl", "cat", j.Scheduler.Name()))
 	}
-	if j.after.Problem != "" {
-		s.a.Warn("the job will not run, because %s", j.after.Problem)
+	if j.After.Problem != "" {
+		s.a.Warn("the job will not run, because %s", j.After.Problem)
 	}
-	return s.writeLimit()
+	s.variables, err = backupjob.ReadVariables(s.variables.Path) // with the limit of the age check
+	return err
 }
 
 // adviseAfterJobFailure says what a failed run has left behind.
 func (s *setup) adviseAfterJobFailure() string {
-	if !s.job.existed() {
+	if !s.job.Existed() {
 		return s.adviseRepeating()
 	}
 	return "the schedule is unchanged. Correct the settings in " + s.folder + ", or install the job anew: " +
-		"repeat this command with --schedule off, delete your own changes from " + s.job.scheduler.Name() + " if any are left, and repeat it with a schedule"
-}
-
-// writeLimit fits the limit of the age check to a new schedule. Otherwise a limit that the operator has set stays.
-func (s *setup) writeLimit() error {
-	j, limit := &s.job, s.variables.Values[backupjob.MaxAgeVariable]
-	if !j.installs() || (limit != "" && j.wanted == j.before.Schedule) {
-		return nil
-	}
-	j.limitChanged = limit != "" && limit != j.wanted.MaxAge()
-	s.variables.Set(backupjob.MaxAgeVariable, j.wanted.MaxAge())
-	return s.variables.Write()
-}
-
-// testJob runs the job as its scheduler will. Its exit code is not enough, because the operator's own additions can hide a failure.
-func (s *setup) testJob(ctx context.Context) error {
-	before, err := repository.ReadListing(ctx, s.store, "")
-	if err != nil {
-		return err
-	}
-	done := s.a.Waiting(2*time.Second, "a test run of the job")
-	printed, err := s.job.scheduler.Try(ctx)
-	done()
-	if err == nil {
-		err = s.requireNewObject(ctx, before)
-	}
-	printed = strings.TrimSpace(printed)
-	if err != nil && printed != "" {
-		err = hint.Replace(err, "the job has printed:\n> %s", strings.ReplaceAll(output.PrintableLines(printed), "\n", "\n> "))
-	}
-	if err != nil {
-		return fmt.Errorf("the job fails as %s runs it: %w", s.job.scheduler.Name(), err)
-	}
-	s.job.isTested = true
-	return nil
+		"repeat this command with --schedule off, delete your own changes from " + s.job.Scheduler.Name() + " if any are left, and repeat it with a schedule"
 }
 
 // requireNewObject returns an error unless the repository has a backup, or a record of an unchanged cluster, that it lacked before.

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/job"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -30,9 +31,9 @@ import (
 
 // setup is one run of snapshot init.
 type setup struct {
-	a       *app.App
-	flags   *initFlags
-	machine backupjob.Machine
+	a         *app.App
+	flags     *initFlags
+	directory job.Directory
 
 	folder    string
 	file      *config.File // as it was before
@@ -63,10 +64,14 @@ type setup struct {
 
 // planSetup decides all settings, and changes nothing. So a mistyped one is not stored.
 func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*setup, error) {
-	s := &setup{a: a, flags: f, machine: machineOf(a)}
+	directory, err := job.DirectoryOf(a)
+	if err != nil {
+		return nil, err
+	}
+	s := &setup{a: a, flags: f, directory: directory}
+	var schedule backupjob.Schedule
 	if f.schedule != "" {
-		var err error
-		s.job.wanted, err = backupjob.ParseSchedule(f.schedule)
+		schedule, err = backupjob.ParseSchedule(f.schedule)
 		if err != nil {
 			return nil, cli.Usagef("invalid --schedule %v", err)
 		}
@@ -74,7 +79,7 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 	if err := s.read(); err != nil {
 		return nil, cli.Usage(err)
 	}
-	if s.isInPlayground() && s.job.installs() {
+	if s.isInPlayground() && schedule != "" && schedule != backupjob.Off {
 		return nil, cli.Guard(hint.With(errors.New("refusing to schedule backups of a playground: the job would stay when the playground ends"),
 			"omit --schedule, and take further backups yourself:%s", hint.Command("etcdkit", "snapshot", "save", mainRepository)))
 	}
@@ -87,7 +92,7 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 	if err := s.planVariables(); err != nil {
 		return nil, err
 	}
-	if err := s.planJob(ctx); err != nil {
+	if err := s.planJob(ctx, schedule); err != nil {
 		return nil, err
 	}
 	draft, err := s.draft()
@@ -95,7 +100,7 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 		return nil, err
 	}
 	isSetUp := bytes.Equal(draft, s.content) && s.has("encrypt-to") && s.wasSetUp
-	s.keepsSettings = isSetUp && (f.dryRun || s.job.wanted == backupjob.Off)
+	s.keepsSettings = isSetUp && (f.dryRun || s.job.Schedule == backupjob.Off)
 	if s.keepsSettings {
 		s.lookForLastBackup(ctx)
 		return s, s.planKey()
@@ -109,20 +114,7 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 
 // read reads the files of an earlier run.
 func (s *setup) read() error {
-	if err := s.a.Global.File.CheckEnabled(); err != nil {
-		return err
-	}
-	path := s.a.Global.ConfigFile
-	switch {
-	case path != "":
-	case s.machine.IsRoot:
-		path = filepath.Join(s.machine.Root+backupjob.SystemFolder, backupjob.ConfigFile)
-	case s.machine.ConfigHome != "":
-		path = filepath.Join(s.machine.ConfigHome, "etcdkit", backupjob.ConfigFile)
-	default:
-		return hint.With(errors.New("HOME is not set"), "name the configuration file with --config")
-	}
-	path = repository.Absolute(path)
+	path := s.directory.Config
 	content, err := regular.ReadFile(path, config.MaxFileSize)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -198,9 +190,6 @@ func (s *setup) planVariables() error {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite %s in %s", strings.Join(other, ", "), s.variables.Path),
 			"that job has another context or configuration file; to change it, delete the line first; for a second cluster, name a file in another folder with --config"))
 	}
-	if s.job.installs() {
-		s.variables.Add(map[string]string{backupjob.FlagsVariable: backupjob.NoCreate}) // flags of the operator stay
-	}
 	access := backupjob.StoreVariables(s.a.Environ, s.repository.URL)
 	for _, settings := range []config.Context{s.connection, s.repository.Settings} {
 		for flag, setting := range settings {
@@ -249,7 +238,7 @@ func (s *setup) draft() ([]byte, error) {
 // lookForLastBackup asks the store for the last run of a cron job. The job is shown even if the store does not answer.
 func (s *setup) lookForLastBackup(ctx context.Context) {
 	const patience = 30 * time.Second
-	if !s.job.needsLastBackup() || s.job.wanted == backupjob.Off {
+	if !s.job.needsLastBackup() || s.job.Schedule == backupjob.Off {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)

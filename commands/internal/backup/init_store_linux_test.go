@@ -36,7 +36,7 @@ func TestInitAcceptsLimitedCredentialsIfAsked(t *testing.T) {
 			withKeys := "env " + hint.ShellLine(s3.Environ()...) + " "
 			setUp := withKeys + "etcdkit snapshot init s3://" + s3.Bucket(t) + "/etcd/ --s3-endpoint " + proxy.URL + " --endpoints " + endpoint
 			run(tc.code, setUp, "add --no-prune")
-			out := run(0, setUp+" --no-prune", tc.want)
+			out := run(0, setUp+" --no-prune --schedule hourly", tc.want, "a test run has succeeded")
 			run(0, "etcdkit snapshot init; etcdkit snapshot save @main", "another machine must prune")
 
 			_, advice, _ := strings.Cut(out, "may read and delete:\n")

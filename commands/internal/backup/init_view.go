@@ -30,7 +30,7 @@ type setupReport struct {
 	NewKey     bool              `json:"newKey"`             // this run creates the key
 	Backup     string            `json:"backup,omitempty"`   // the ID of the backup that was taken
 	Drilled    bool              `json:"drilled"`            // an etcd has started from that backup
-	Schedule   string            `json:"schedule,omitempty"` // hourly, daily, or an interval such as 6h; missing without a job, or if its times are uneven
+	Schedule   string            `json:"schedule,omitempty"` // as --schedule takes it; missing without a job, or if its times are uneven
 	Job        *jobReport        `json:"job,omitempty"`      // missing without a job
 	CheckLines []string          `json:"checkLines"`         // for cron on the machine that checks the backups
 
@@ -42,8 +42,8 @@ type setupReport struct {
 type jobReport struct {
 	Scheduler  string    `json:"scheduler"`            // the timer, or the place with the cron line
 	Tested     bool      `json:"tested"`               // this run has started the job as the scheduler will, and it has stored a backup
-	LastRun    time.Time `json:"lastRun,omitzero"`     // before this run; for cron, the time of the newest backup from this machine
-	LastResult string    `json:"lastResult,omitempty"` // in words; only systemd knows it, until a reboot
+	LastRun    time.Time `json:"lastRun,omitzero"`     // before this run; if cron has no record of it, the time of the newest backup from this machine
+	LastResult string    `json:"lastResult,omitempty"` // in words; missing if it is unknown
 	NextRun    time.Time `json:"nextRun,omitzero"`
 	Problem    string    `json:"problem,omitempty"` // why the job will not run
 }
@@ -56,7 +56,7 @@ func (s *setup) result() output.Result {
 		CheckLines:   backupjob.CheckLines(s.file.Path, s.limit()),
 		RestoreNeeds: s.restoreNeeds(), Unproven: s.unproven,
 	}
-	if schedule := cmp.Or(s.job.wanted, s.job.after.Schedule); schedule != backupjob.Off {
+	if schedule := cmp.Or(s.job.Schedule, s.job.After.Schedule); schedule != backupjob.Off {
 		r.Schedule = schedule.String()
 		r.Job = s.job.report(s.flags.dryRun)
 	}
@@ -69,25 +69,28 @@ func (s *setup) result() output.Result {
 
 // limit returns the age that the checks should allow.
 func (s *setup) limit() string {
-	if s.flags.dryRun && s.job.installs() {
-		return s.job.wanted.MaxAge()
+	if s.flags.dryRun && s.job.Installs() {
+		return s.job.Schedule.MaxAge()
 	}
 	return cmp.Or(s.variables.Values[backupjob.MaxAgeVariable], backupjob.Hourly.MaxAge())
 }
 
 func (j *setupJob) report(isDryRun bool) *jobReport {
-	r := &jobReport{Scheduler: j.scheduler.Name(), Tested: j.isTested, LastRun: j.before.Last, LastResult: j.before.LastResult, Problem: j.after.Problem}
+	r := &jobReport{Scheduler: j.Scheduler.Name(), Tested: j.IsTested, LastRun: j.Before.Last, LastResult: j.Before.LastResult, Problem: j.After.Problem}
+	if j.lastRun != nil && j.Form == backupjob.Managed {
+		r.LastRun, r.LastResult = j.lastRun.Start, j.lastRun.Sentence()
+	}
 	if j.needsLastBackup() {
 		r.LastRun = j.lastBackup
 	}
-	if wouldChange := isDryRun && j.installs() && j.wanted != j.before.Schedule; !wouldChange {
-		r.NextRun = j.after.Next.UTC()
+	if wouldChange := isDryRun && j.Installs() && !j.Before.Has(j.Schedule); !wouldChange {
+		r.NextRun = j.After.Next.UTC()
 	}
 	return r
 }
 
 // showsOnly reports whether this run only shows a machine that is set up.
-func (s *setup) showsOnly() bool { return s.keepsSettings && s.flags.dryRun && s.job.wanted == 0 }
+func (s *setup) showsOnly() bool { return s.keepsSettings && s.flags.dryRun && s.job.Schedule == "" }
 
 func (s *setup) rows(r setupReport) (rows [][]string) {
 	add := func(name, value string) {
@@ -124,7 +127,7 @@ func (s *setup) rows(r setupReport) (rows [][]string) {
 	if r.Job == nil {
 		return rows
 	}
-	if s.job.existed() {
+	if s.job.Existed() {
 		add("last run", s.describeLastRun(r.Job))
 	}
 	if r.Job.Problem != "" {
@@ -164,8 +167,8 @@ func (s *setup) describeSchedule(job *jobReport) string {
 	if job == nil {
 		return "off"
 	}
-	when := s.job.after.Times
-	if schedule := cmp.Or(s.job.wanted, s.job.after.Schedule); schedule != 0 {
+	when := s.job.After.Times
+	if schedule := cmp.Or(s.job.Schedule, s.job.After.Schedule); schedule != "" {
 		when = schedule.Phrase()
 	}
 	if job.Tested {
@@ -188,10 +191,10 @@ func (s *setup) describeLastRun(job *jobReport) string {
 
 func (s *setup) writeReport(w io.Writer, r setupReport) {
 	place := mainRepository + " at " + r.URL
-	switch endsJob := s.keepsSettings && s.job.wanted == backupjob.Off; {
+	switch endsJob := s.keepsSettings && s.job.Schedule == backupjob.Off; {
 	case s.showsOnly():
 		output.Text(w, 2, place+" is set up")
-	case endsJob && !s.job.existed():
+	case endsJob && !s.job.Existed():
 		output.Text(w, 2, place+" has no job on this machine")
 	case endsJob && r.DryRun:
 		output.Text(w, 2, "Would end the job of "+place)
@@ -234,7 +237,7 @@ func (s *setup) nextStep(r setupReport) string {
 		return "no job on this machine takes these backups. To schedule one:" + hint.Command(again...)
 	case r.Job.Problem != "":
 		return "start " + s.job.starterName() + ", or no backup is taken"
-	case s.job.limitChanged:
+	case s.job.NewLimit != "":
 		return fmt.Sprintf("on the machine that checks the backups, set %s=%s in %s, or --max %[2]s in its cron line",
 			backupjob.MaxAgeVariable, s.limit(), backupjob.VariablesFile)
 	case r.Key != "":
@@ -249,13 +252,15 @@ func (s *setup) nextStep(r setupReport) string {
 
 // starterName returns what has to run for the job to start.
 func (j *setupJob) starterName() string {
-	if j.after.RecordsRuns {
-		return j.scheduler.Name()
+	if j.After.RecordsRuns {
+		return j.Scheduler.Name()
 	}
 	return "cron"
 }
 
-func (s *setup) isSystemFolder() bool { return s.folder == s.machine.Root+backupjob.SystemFolder }
+func (s *setup) isSystemFolder() bool {
+	return s.folder == s.directory.Machine.Root+backupjob.SystemFolder
+}
 
 // moveKey returns the step that only the operator can take. Its mkdir fails if the copy could replace another key.
 func (s *setup) moveKey() string {

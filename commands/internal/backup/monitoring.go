@@ -3,25 +3,17 @@ package backup
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"net/http"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/job"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
-
-// pingTimeout bounds the ping of a monitoring service.
-const pingTimeout = 10 * time.Second
 
 // monitoring reports the outcome of a run to a monitoring system.
 type monitoring struct {
@@ -45,24 +37,15 @@ type outcome struct {
 	unusual     string // see destination.check
 }
 
-// Metrics of the last successful run, which a failed run keeps.
-const (
-	metricLastSuccess = "etcdkit_backup_last_success_timestamp_seconds"
-	metricSize        = "etcdkit_backup_size_bytes"
-	metricStored      = "etcdkit_backup_stored_bytes"
-	metricRevision    = "etcdkit_backup_revision"
-	metricQuorum      = "etcdkit_backup_quorum"
-)
-
 // report writes the metrics file and calls the ping URL. Both report success only if the result, and so the exit code,
 // does. It joins an error of the metrics file to err, and prints an error of the ping as a warning.
 func (t *monitoring) report(ctx context.Context, a *app.App, o outcome, start time.Time, err error) error {
 	if t.metricsFile != "" {
 		gauges := backupMetrics(o, start, a.Now(), err == nil)
-		err = errors.Join(err, metricsfile.Write(t.metricsFile, gauges, metricLastSuccess, metricSize, metricStored, metricRevision, metricQuorum))
+		err = errors.Join(err, metricsfile.Write(t.metricsFile, gauges, job.BackupMetricsToKeep()...))
 	}
 	if t.pingURL != "" {
-		if pingErr := t.ping(ctx, a, err == nil); pingErr != nil {
+		if pingErr := job.Ping(ctx, a.Env, t.pingURL, err == nil); pingErr != nil {
 			a.Warn("ping failed: %v", pingErr)
 		}
 	}
@@ -86,47 +69,13 @@ func backupMetrics(o outcome, start, end time.Time, ok bool) []metricsfile.Gauge
 	if m.Quorum {
 		quorum = 1
 	}
-	gauges = append(gauges, metricsfile.One(metricQuorum, "1 if the last backup was taken from a member with quorum, else 0.", quorum))
+	gauges = append(gauges, metricsfile.One("etcdkit_backup_quorum", "1 if the last backup was taken from a member with quorum, else 0.", quorum))
 	if !ok {
 		return gauges
 	}
 	return append(gauges,
-		metricsfile.One(metricLastSuccess, "Time at which the last successful run ended.", float64(end.Unix())),
-		metricsfile.One(metricSize, "Size of the last backup before compression.", float64(m.SnapshotBytes)),
-		metricsfile.One(metricStored, "Size of the last backup in storage.", float64(m.StoredBytes)),
-		metricsfile.One(metricRevision, "Lowest revision that the last backup can have.", float64(max(m.Revision, m.RevisionBefore))))
-}
-
-// ping calls the ping URL, which is secret and must not appear in errors.
-func (t *monitoring) ping(ctx context.Context, a *app.App, ok bool) error {
-	target, err := config.Reference(t.pingURL, a.Env)
-	if err != nil {
-		return err
-	}
-	u, err := url.Parse(strings.TrimSpace(target))
-	if err != nil {
-		return errors.New("invalid URL")
-	}
-	if !ok {
-		u = u.JoinPath("fail")
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), http.NoBody)
-	if err != nil {
-		return errors.New("invalid URL")
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if failed, isURL := errors.AsType[*url.Error](err); isURL {
-		return failed.Err
-	}
-	if err != nil {
-		return err
-	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 1<<16))
-	err = resp.Body.Close()
-	if resp.StatusCode >= http.StatusBadRequest {
-		return fmt.Errorf("the server answered %s", resp.Status)
-	}
-	return err
+		metricsfile.One("etcdkit_backup_last_success_timestamp_seconds", "Time at which the last successful run ended.", float64(end.Unix())),
+		metricsfile.One("etcdkit_backup_size_bytes", "Size of the last backup before compression.", float64(m.SnapshotBytes)),
+		metricsfile.One("etcdkit_backup_stored_bytes", "Size of the last backup in storage.", float64(m.StoredBytes)),
+		metricsfile.One("etcdkit_backup_revision", "Lowest revision that the last backup can have.", float64(max(m.Revision, m.RevisionBefore))))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +22,7 @@ type defragOptions struct {
 	diskFree    []string
 	dataDirs    []string
 	dryRun      bool
+	lockWait    time.Duration
 	metricsURLs []string
 }
 
@@ -31,7 +33,7 @@ func NewDefragAllCmd(a *app.App) *cobra.Command {
 		Annotations: app.Changes(0, app.Guarded).FlagTakes("data-dir", app.ArgMemberFolder).
 			CommonFlags("dry-run all members compact min-fragmentation").
 			FlagGroup("Which members", "all members skip-leader min-fragmentation min-free min-quota-used").
-			FlagGroup("What to do", "dry-run compact keep continue-on-error pause gate-timeout stall-timeout").
+			FlagGroup("What to do", "dry-run compact keep continue-on-error pause wait-for-lock gate-timeout stall-timeout").
 			FlagGroup("Free disk space", "data-dir disk-free"),
 		Use:   "defrag-all",
 		Short: "Free unused space, one member at a time, the leader last",
@@ -65,6 +67,7 @@ another maintenance command is running; 129, 130, 131, 143 ended by a signal.`,
 	f.BoolVar(&opts.Compact, "compact", false, "compact old revisions first, to free their space too")
 	f.Int64Var(&opts.Keep, "keep", maintain.DefaultKeep, "number of revisions that --compact keeps")
 	f.DurationVar(&opts.Pause, "pause", 0, "pause between two members")
+	f.DurationVar(&opts.lockWait, "wait-for-lock", 0, "wait up to this long for another maintenance command to finish, and plan only then")
 	f.DurationVar(&opts.GateTimeout, "gate-timeout", maintain.DefaultGateTimeout, "how long to wait for the cluster to become healthy between steps")
 	f.DurationVar(&opts.StallTimeout, "stall-timeout", maintain.DefaultStallTimeout, "give up on a member that has shown no sign of life for this long")
 	f.BoolVar(&opts.ContinueOnError, "continue-on-error", false, "continue with the next member after a failure")
@@ -103,6 +106,10 @@ func runDefragAll(ctx context.Context, a *app.App, opts defragOptions) error {
 			return err
 		}
 	}
+	turn := lockQueue{a: a, limit: opts.lockWait, since: time.Now()}
+	if _, err := turn.wait(ctx); err != nil {
+		return app.Judged(err)
+	}
 	tools, endpoints, err := a.Tools(ctx, opts.metricsURLs)
 	if err != nil {
 		return err
@@ -112,11 +119,18 @@ func runDefragAll(ctx context.Context, a *app.App, opts defragOptions) error {
 	report.dryRun, report.defrags = opts.dryRun, true
 	report.follow(&tools)
 	run := maintain.Defrag
+	if opts.lockWait > 0 {
+		run = maintain.DefragInTurn
+	}
 	if opts.dryRun {
 		run = maintain.DefragDryRun
 	}
 	out, err := run(ctx, tools, endpoints, opts.DefragOptions)
-	if a.LockExpired(ctx, out, err) {
+	for turn.comesAgain(ctx, out, err) {
+		report.plans, report.steps = 0, 0
+		out, err = run(ctx, tools, endpoints, opts.DefragOptions)
+	}
+	if opts.lockWait == 0 && a.LockExpired(ctx, out, err) {
 		report.plans, report.steps = 0, 0
 		out, err = run(ctx, tools, endpoints, opts.DefragOptions)
 	}

@@ -134,7 +134,7 @@ func (j *journey) setUpBackups(store journeyStore) {
 	}
 	first.run(j.backups.Block("ssh "))
 	wantPrinted("systemctl enable", second.run(j.backups.Block("root@cp1")+"test ! -e /etc/etcdkit/backup.key")) // make test-nodes runs it
-	if out := second.run(j.backups.Block("--schedule 6h") + j.backups.Block("init --dry-run")); strings.Count(out, "every 6h") != 2 {
+	if out := second.run(j.backups.Block("--schedule 6h") + j.backups.Block("job list")); !strings.Contains(out, "every 6h") || !strings.Contains(out, "schedule:  6h") {
 		j.t.Errorf("want a changed schedule:\n%s", out)
 	}
 	for _, n := range []*machine{first, second} {

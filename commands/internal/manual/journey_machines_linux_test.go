@@ -39,7 +39,13 @@ type machine struct {
 const etcdkitScript = `#!/bin/sh
 pki=%[1]s/etc/kubernetes/pki/etcd
 [ -e $pki/healthcheck-client.key ] && export ETCDKIT_ENDPOINTS=%[2]s ETCDKIT_CACERT=$pki/ca.crt ETCDKIT_CERT=$pki/healthcheck-client.crt ETCDKIT_KEY=$pki/healthcheck-client.key
-AWS_EC2_METADATA_DISABLED=true ETCDKIT_COMMAND_TIMEOUT=%[3]s %[4]s=%[1]s exec %[5]s "$@"
+export AWS_EC2_METADATA_DISABLED=true ETCDKIT_COMMAND_TIMEOUT=%[3]s %[4]s=%[1]s
+[ "$1 $2" = "job run" ] || exec %[5]s "$@"
+# A job ignores the variables of its caller, so its file has them while it runs.
+own='^ETCDKIT_(ENDPOINTS|CACERT|CERT|KEY)=' file=%[1]s/etc/etcdkit/backup.env
+env | grep -E "$own" >>$file
+trap 'sed -i -E "/$own/d" $file' EXIT
+%[5]s "$@"
 `
 
 // scpScript stands for scp -rp FROM TO/etc/. It adapts the paths in the copy to the root folder of the other machine.

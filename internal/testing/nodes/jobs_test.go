@@ -35,8 +35,20 @@ func TestBackupJobs(t *testing.T) {
 	}
 	s.cp2.run(second + "--schedule off")
 	s.cp2.run("etcdkit snapshot init --dry-run", "hourly, by etcdkit-backup.timer", ", succeeded", "not on this machine")
+	s.cp2.defragJob()
 	s.cp2.run("etcdkit snapshot init --schedule off; rm -r /etc/etcdkit /etc/etcdkit-two /srv/disk /var/backups/etcd")
 	s.cp2.wantNoBackupUnits()
+}
+
+// defragJob installs that job, and runs it in the sandbox of its service: once with success, and once with a mistake in the file.
+func (m *machine) defragJob() {
+	m.run(block(m.t, "jobs.md", "set defrag"), "etcdkit-defrag.timer", "sun 03:30", "cannot check the free disk space")
+	m.run("etcdkit job set defrag -- --members " + m.name)
+	m.job("defrag")
+	m.run("etcdkit job list defrag; journalctl --sync; journalctl -o cat -u etcdkit-defrag", ", succeeded", "ok     defrag "+m.name)
+	m.wantExit(1, "sed -i s/members:/membres:/ /etc/etcdkit/jobs.yaml; systemctl start etcdkit-defrag")
+	m.run("etcdkit job list; cat /var/lib/etcdkit/defrag.prom", "FAILED", `etcdkit_job_success{job_name="defrag",kind="defrag"} 0`)
+	m.run("systemctl reset-failed etcdkit-defrag; etcdkit job remove defrag; ! systemctl cat etcdkit-defrag.timer")
 }
 
 func TestBackupJobWithAPassword(t *testing.T) {
@@ -66,7 +78,7 @@ func TestBackupJobWithAPassword(t *testing.T) {
 	node.run(`systemctl stop etcdkit-backup.timer; touch -d yesterday /var/lib/systemd/timers/stamp-etcdkit-backup.timer
 		mkdir /run/systemd/system/etcdkit-backup.timer.d; printf '[Timer]\nRandomizedDelaySec=0\nAccuracySec=1s\n' >/run/systemd/system/etcdkit-backup.timer.d/now.conf
 		systemctl daemon-reload; systemctl start etcdkit-backup.timer`)
-	node.await(strings.TrimSpace(block(t, "backups.md", "init --dry-run")) + " | grep 'last run:.*succeeded'")
+	node.await(strings.TrimSpace(block(t, "backups.md", "job list")) + " | grep 'last run:.*succeeded'")
 	if node.run(list) == before {
 		t.Error("the scheduled run has stored no backup")
 	}

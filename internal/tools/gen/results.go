@@ -47,6 +47,8 @@ func resultTitles() map[string][]string {
 		"internal/db/put_back.go":               {"db put-back"},
 		"internal/db/rank.go":                   {"db rank"},
 		"internal/db/wal.go":                    {"db wal"},
+		"internal/job/list_view.go":             {"job list", "job list NAME, job set"},
+		"internal/job/remove.go":                {"job remove"},
 		"internal/disk/check.go":                {"disk check"},
 		"internal/histories/view.go":            {"kube history"},
 		"internal/kube/decode.go":               {undocumented, undocumented},

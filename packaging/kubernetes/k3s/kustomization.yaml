@@ -4,7 +4,7 @@ kind: Kustomization
 resources:
   - ../base
 patches:
-  - target: {kind: CronJob, name: etcd-backup|etcd-secrets-scan}
+  - target: {kind: CronJob, name: etcd-backup|etcd-secrets-scan|etcd-defrag}
     patch: |-
       apiVersion: batch/v1
       kind: CronJob

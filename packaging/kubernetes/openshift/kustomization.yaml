@@ -5,7 +5,7 @@ resources:
   - ../base
   - scc.yaml
 patches:
-  - target: {kind: CronJob, name: etcd-backup|etcd-secrets-scan}
+  - target: {kind: CronJob, name: etcd-backup|etcd-secrets-scan|etcd-defrag}
     patch: |-
       apiVersion: batch/v1
       kind: CronJob

@@ -1,0 +1,158 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/config/jobfile"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// draftFile has the settings of a job during its test run, so that the scheduled job does not get them before.
+const draftFile = ".jobs-draft.yaml"
+
+// Directory is a configuration directory with its jobs.
+type Directory struct {
+	Machine backupjob.Machine
+	Config  string // the absolute path of its configuration file, which may be missing
+
+	a *app.App
+}
+
+// DirectoryOf returns the directory that a command line selects.
+func DirectoryOf(a *app.App) (Directory, error) {
+	d := Directory{Machine: machineOf(a), Config: cmp.Or(a.Global.ConfigFile, a.Getenv(backupjob.ConfigVariable)), a: a}
+	if file := a.Global.File; file != nil && file.CheckEnabled() != nil {
+		return d, cli.Usage(file.CheckEnabled())
+	}
+	switch {
+	case d.Config != "":
+	case d.Machine.IsRoot:
+		d.Config = filepath.Join(d.Machine.Root+backupjob.SystemFolder, backupjob.ConfigFile)
+	case d.Machine.ConfigHome != "":
+		d.Config = filepath.Join(d.Machine.ConfigHome, "etcdkit", backupjob.ConfigFile)
+	default:
+		return d, cli.Usage(hint.With(errors.New("HOME is not set"), "name the configuration file with --config"))
+	}
+	d.Config = repository.Absolute(d.Config)
+	return d, nil
+}
+
+func machineOf(a *app.App) backupjob.Machine {
+	m := backupjob.Machine{Root: a.RootDir, ConfigHome: a.Getenv("XDG_CONFIG_HOME"), Home: a.Getenv("HOME")}
+	m.IsRoot = os.Geteuid() == 0 || m.Root != "" // whoever has a root directory of their own is root in it
+	if m.ConfigHome == "" && m.Home != "" {
+		m.ConfigHome = filepath.Join(m.Home, ".config")
+	}
+	if u, err := user.Current(); err == nil {
+		m.User = u.Username
+		m.Home = m.Root + u.HomeDir
+	}
+	return m
+}
+
+// inDirectory adapts a command that works on the selected directory to App.Run.
+func inDirectory(a *app.App, command func(ctx context.Context, d Directory, args []string) error) func(context.Context, []string) error {
+	return func(ctx context.Context, args []string) error {
+		d, err := DirectoryOf(a)
+		if err != nil {
+			return err
+		}
+		return command(ctx, d, args)
+	}
+}
+
+func (d Directory) path(file string) string { return filepath.Join(filepath.Dir(d.Config), file) }
+
+func (d Directory) readJobs() (*jobfile.File, error) {
+	file, err := jobfile.Read(d.path(backupjob.JobsFile))
+	if err != nil {
+		return nil, cli.Usage(err)
+	}
+	return file, nil
+}
+
+// Names returns the jobs in the file, for completion.
+func (d Directory) Names() []string {
+	file, err := d.readJobs()
+	if err != nil {
+		return nil
+	}
+	return file.Names()
+}
+
+// readVariables returns the variables of the jobs.
+func (d Directory) readVariables() (*backupjob.Variables, error) {
+	path := d.path(backupjob.VariablesFile)
+	if err := cmp.Or(jobfile.CheckTrusted(path), jobfile.CheckTrusted(d.Config)); err != nil {
+		return nil, err
+	}
+	variables, err := backupjob.ReadVariables(path)
+	if err != nil {
+		return nil, err
+	}
+	// Only the names are compared, because the directory may be a copy in another place.
+	if own := variables.Values[backupjob.ConfigVariable]; own != "" && filepath.Base(own) != filepath.Base(d.Config) {
+		return nil, hint.With(fmt.Errorf("the jobs of this directory use %s, and not %s", own, d.Config), "name that file with --config")
+	}
+	return variables, nil
+}
+
+// configValue returns the value of --config for the command of a job. A node needs no file to check its own etcd.
+func (d Directory) configValue() string {
+	if _, err := os.Lstat(d.Config); errors.Is(err, os.ErrNotExist) {
+		return config.NoFile
+	}
+	return d.Config
+}
+
+func (d Directory) readConfig() (*config.File, error) { return config.Load(d.configValue(), d.a.Env) }
+
+func (d Directory) job(name string) backupjob.Job { return backupjob.Job{Name: name, Config: d.Config} }
+
+// locate returns the scheduler that has a job or would get it, and what it knows. After an error, the schedule is off.
+func (d Directory) locate(ctx context.Context, j backupjob.Job) (backupjob.Scheduler, backupjob.Status, error) {
+	off := backupjob.Status{Schedule: backupjob.Off}
+	var err error
+	j.Host, _ = os.Hostname()
+	j.Program, err = exec.LookPath("etcdkit") // unlike the target of a link, this path outlasts an upgrade
+	if err != nil {
+		j.Program, err = os.Executable()
+	}
+	if err != nil {
+		return nil, off, err
+	}
+	scheduler, err := d.Machine.Scheduler(ctx, j)
+	if err != nil {
+		return nil, off, err
+	}
+	status, err := scheduler.Status(ctx, d.a.Now())
+	if err != nil {
+		return nil, off, err
+	}
+	return scheduler, status, nil
+}
+
+// command returns a job command for this directory, as a next step.
+func (d Directory) command(args ...string) string {
+	words := append([]string{"etcdkit", "job"}, args...)
+	if d.a.Global.ConfigFile != "" {
+		words = append(words, "--config", d.Config)
+	}
+	return hint.Command(words...)
+}
+
+func (d Directory) unknownJob(name string) error {
+	return cli.Usage(hint.With(fmt.Errorf("job %q is not in %s", name, d.path(backupjob.JobsFile)), "show the jobs:%s", d.command("list")))
+}

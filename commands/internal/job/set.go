@@ -1,0 +1,248 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/config/jobfile"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+const setHelp = `Adds or changes a job, tests it as its scheduler will run it, and installs it.
+If the test fails, the job stays as it was. A test run does not prune,
+defragment or ping, and a check that finds a problem has passed the test.
+Without flags, it installs the job as jobs.yaml has it.
+
+The kinds are backup (snapshot save), verify (snapshot verify --drill), age
+(snapshot age), health, scan (secrets scan) and defrag (defrag-all). Flags for
+that command follow after --. Connection flags, such as --context, are stored
+too. Settings that you do not name stay.
+
+A job of an earlier release is taken over, unless its command or its
+environment was edited.
+
+Exit codes: 0 installed; 1 the test or the installation failed; 2 wrong usage
+or settings; 5 an edited job or another cron line exists.`
+
+func newSetCmd(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Annotations: app.AddsContexts().Takes(app.ArgJob, app.ArgText, app.ArgMore).FlagTakes("unset", app.ArgText),
+		Use:         "set NAME [-- FLAG...]",
+		Short:       "Add or change a job, test it, and install it",
+		Long:        setHelp,
+		Example: "  etcdkit job set backup --ping-url file:/etc/etcdkit/ping-url\n" +
+			"  etcdkit job set defrag --schedule 'sun 03:30' -- --compact\n" +
+			"  etcdkit job set local --kind backup --repository /var/backups/copy/ \\\n      -- --keep-last 6",
+		Args: app.Named(cobra.MinimumNArgs(1)),
+	}
+	fs := cmd.Flags()
+	cmd.RunE = a.Run(inDirectory(a, func(ctx context.Context, d Directory, args []string) error {
+		return d.set(ctx, args[0], fs, args[1:])
+	}))
+	fs.String(jobfile.KeyKind, "", "what the job does: "+strings.Join(backupjob.Kinds(), ", ")+" (default NAME)")
+	fs.String(jobfile.KeySchedule, "", "when the job runs: hourly, daily, weekly, an interval such as 6h, 'daily 03:30', 'sun 03:30', or off")
+	fs.String(jobfile.KeyRepository, "", "directory, bucket or @NAME of a backup, verify or age job (default @main)")
+	fs.String(jobfile.KeyPingURL, "", "URL to call after success, or with /fail appended after failure; may be env:NAME or file:PATH")
+	fs.String(jobfile.KeyMetricsFile, "", "write the metrics of each run also to this file")
+	fs.String(jobfile.KeyTimeLimit, "", "end a run after this time, such as 30m (default depends on the kind)")
+	fs.StringSlice("unset", nil, "settings or flags to remove from the job, such as ping-url")
+	config.Filled(fs, append(jobfile.Keys(), "unset")...)
+	app.DeclareValues(cmd, jobfile.KeyKind, backupjob.Kinds()...)
+	app.DeclareValues(cmd, jobfile.KeySchedule, "hourly", "daily", "weekly", "6h", "off")
+	app.DeclareValues(cmd, jobfile.KeyTimeLimit, "10m", "2h")
+	return cmd
+}
+
+func (d Directory) set(ctx context.Context, name string, fs *pflag.FlagSet, words []string) error {
+	if config.IsOfPlayground(d.Config) {
+		return cli.Guard(errors.New("refusing to schedule a job for a playground: the job would stay when the playground ends"))
+	}
+	file, err := d.readJobs()
+	if err != nil {
+		return err
+	}
+	typed, err := d.typedSettings(file, name, fs, words)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	in, s, err := d.planSet(ctx, file, name, typed)
+	if err != nil {
+		return err
+	}
+	d.warnOfOtherCluster(s)
+	if err := d.createDirectories(in, s); err != nil {
+		return err
+	}
+	if err := in.Apply(ctx); err != nil {
+		return err
+	}
+	d.warnAfterSet(in, s)
+	return d.show(ctx, name, in.IsTested)
+}
+
+// typedSettings returns the changes on a command line.
+func (d Directory) typedSettings(file *jobfile.File, name string, fs *pflag.FlagSet, words []string) (jobfile.Values, error) {
+	if err := jobfile.CheckName(name); err != nil {
+		return nil, err
+	}
+	typed := typedConnection(fs)
+	for _, key := range jobfile.Keys() {
+		if fs.Changed(key) {
+			typed[key] = []string{strings.TrimSpace(fs.Lookup(key).Value.String())}
+		}
+	}
+	own, mistake := file.Settings(name, nil, typed)
+	if mistake != nil {
+		return nil, hint.Append(mistake, "correct the file in an editor")
+	}
+	kind, err := kindOf(name, own)
+	if err != nil {
+		return nil, fmt.Errorf("job %s: %w", name, err)
+	}
+	flags, err := parseFlags(d.a, kind, words)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(typed, flags)
+	for _, key := range fs.Lookup("unset").Value.(pflag.SliceValue).GetSlice() {
+		switch known := flagsOf(d.a, kind); {
+		case typed[key] != nil:
+			return nil, fmt.Errorf("--%[1]s cannot be used with --unset %[1]s", key)
+		case own[key] == nil && known.Lookup(key) == nil && !slices.Contains(jobfile.Keys(), key):
+			return nil, unknownFlag(known, key)
+		}
+		typed[key] = nil
+	}
+	return typed, d.makeAbsolute(typed)
+}
+
+// makeAbsolute changes typed paths, because a job runs in another directory.
+func (d Directory) makeAbsolute(typed jobfile.Values) (err error) {
+	paths := "metrics-file cacert cert key password-file identity sign-with sign-password-file s3-ca-file include stage scratch encryption-config"
+	for flag := range strings.FieldsSeq(paths) {
+		for i, path := range typed[flag] {
+			typed[flag][i] = repository.Absolute(path)
+		}
+	}
+	if path, ok := strings.CutPrefix(typed.First(jobfile.KeyPingURL), "file:"); ok {
+		typed[jobfile.KeyPingURL][0] = "file:" + repository.Absolute(path)
+	}
+	if location := typed.First(jobfile.KeyRepository); location != "" && location[0] != '@' {
+		typed[jobfile.KeyRepository][0], err = sources.StorableURL(d.a, location)
+	}
+	return err
+}
+
+// planSet decides the settings, and checks that the scheduler can take the job. It changes nothing.
+func (d Directory) planSet(ctx context.Context, file *jobfile.File, name string, typed jobfile.Values) (*Installation, settings, error) {
+	s, err := d.resolve(file, name, typed)
+	if err != nil {
+		return nil, s, cli.Usage(err)
+	}
+	j := d.job(name)
+	j.Kind, j.Writes = s.kind, s.writes()
+	in, err := d.installationOf(ctx, j)
+	if err != nil && (s.schedule != backupjob.Off || !errors.Is(err, backupjob.ErrNoScheduler)) {
+		return nil, s, err
+	}
+	in.Form, in.Changes = backupjob.Managed, typed
+	if err := in.complete(file, s); err != nil {
+		return nil, s, cli.Usage(err)
+	}
+	s, err = d.resolve(file, name, in.Changes)
+	if err != nil {
+		return nil, s, cli.Usage(err)
+	}
+	in.Schedule = s.schedule
+	// The missing repository of a job that has worked may be an unmounted disk.
+	before, _ := d.resolve(file, name, nil)
+	isFromInit := s.repository() == mainRepository && s.variables[backupjob.ConfigVariable] != ""
+	in.creates = s.kind == backupjob.Backup && !isFromInit && (!in.Existed() || before.repository() != s.repository())
+	if in.Installs() {
+		_, err = in.Plan(ctx)
+	}
+	return in, s, err
+}
+
+// complete adds what a job needs in the file to stay the same: its kind, its schedule and its context.
+func (in *Installation) complete(file *jobfile.File, s settings) error {
+	takesOver := in.Existed() && in.Before.Form == backupjob.Direct
+	if file.Has(s.name) && !takesOver {
+		return nil
+	}
+	in.Changes[jobfile.KeyKind] = []string{string(s.kind)}
+	if own, _ := file.Settings(s.name, nil, in.Changes); own[jobfile.KeySchedule] == nil {
+		schedule := s.schedule
+		if in.Existed() {
+			schedule = in.Before.Schedule
+		}
+		if schedule == "" {
+			return hint.With(fmt.Errorf("%s runs the job at %q, which a schedule cannot express", in.Scheduler.Name(), in.Before.Times), "add --schedule")
+		}
+		in.Changes[jobfile.KeySchedule] = []string{schedule.String()}
+	}
+	if !s.kind.UsesCluster() || s.cluster() != "" {
+		return nil
+	}
+	var context string
+	switch {
+	case takesOver: // it has followed the current context so far
+		context = s.config.Current
+	case s.variables[backupjob.ConfigVariable] == "": // else snapshot init has chosen the etcd of this node
+		context = cmp.Or(in.d.a.Global.Context, s.config.Current)
+	}
+	if context != "" {
+		in.Changes["context"] = []string{context}
+	}
+	return nil
+}
+
+// createDirectories creates what a job cannot create in its sandbox.
+func (d Directory) createDirectories(in *Installation, s settings) error {
+	err := os.MkdirAll(filepath.Dir(d.Config), 0o700)
+	switch {
+	case err != nil || !in.Installs():
+		return err
+	case in.creates && s.localRepository() != "":
+		return os.MkdirAll(s.localRepository(), 0o700)
+	case s.kind == backupjob.Verify:
+		return os.MkdirAll(d.Machine.ScratchDirectory(d.job(s.name)), 0o700)
+	}
+	return nil
+}
+
+func (d Directory) warnOfOtherCluster(s settings) {
+	selected := cmp.Or(d.a.Global.Variable("endpoints"), d.a.Global.SelectedContext())
+	if s.kind.UsesCluster() && s.cluster() == "" && selected != "" {
+		d.a.Warn("the job uses the etcd of this machine, and not the cluster that your shell selects (%s); to change that, add --context or --endpoints", selected)
+	}
+}
+
+func (d Directory) warnAfterSet(in *Installation, s settings) {
+	for _, warning := range in.Warnings {
+		d.a.Warn("%s", warning)
+	}
+	isSet := func(flag string) bool { return s.values[flag] != nil || s.configured().Settings[flag].Values != nil }
+	if in.creates && !isSet("no-prune") && !slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), isSet) {
+		d.a.Warn("the job has no retention rules, and never deletes a backup; to add one, append: -- --keep-last 24")
+	}
+	if in.NewLimit != "" {
+		d.a.Note("if another machine checks the age of the backups, set %s=%s in its %s", backupjob.MaxAgeVariable, in.NewLimit, backupjob.VariablesFile)
+	}
+}

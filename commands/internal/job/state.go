@@ -1,0 +1,173 @@
+package job
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/backupjob"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/wholefile"
+	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/internal/sleep"
+)
+
+// record is the last run of a job.
+type record struct {
+	Kind     backupjob.Kind     `json:"kind"`
+	Schedule backupjob.Schedule `json:"schedule"`
+	Start    time.Time          `json:"start"`
+	End      time.Time          `json:"end,omitzero"` // zero while it runs, and if it was killed
+	Error    string             `json:"error,omitempty"`
+}
+
+func (r record) exists() bool { return !r.Start.IsZero() }
+
+func (r *record) finish(now time.Time, err error) {
+	r.End = now.UTC()
+	if err != nil {
+		r.Error = err.Error()
+	}
+}
+
+// state is the common beginning of the paths of a job's private files.
+type state string
+
+func (d Directory) stateOf(name string) state {
+	return state(filepath.Join(d.Machine.StateDirectory(), "jobs", d.Machine.ID(d.job(name))))
+}
+
+func (s state) recordFile() string { return string(s) + ".json" }
+
+// commandMetrics returns the file in which the command of the job leaves its metrics.
+func (s state) commandMetrics() string { return string(s) + ".metrics" }
+
+// metricsFlag returns the flag that names that file, if the command has metrics.
+func (s state) metricsFlag(kind backupjob.Kind) []string {
+	if kind == backupjob.Verify || kind == backupjob.Defrag {
+		return nil
+	}
+	return []string{"--metrics-file=" + s.commandMetrics()}
+}
+
+// read returns the zero record if there is no readable one.
+func (s state) read() (r record) {
+	raw, err := regular.ReadFile(s.recordFile(), config.MaxFileSize)
+	if err != nil || json.Unmarshal(raw, &r) != nil {
+		return record{}
+	}
+	return r
+}
+
+func (s state) write(r record) error {
+	raw, err := json.Marshal(r)
+	if err == nil {
+		err = wholefile.Write(s.recordFile(), raw, 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("record the run: %w", err)
+	}
+	return nil
+}
+
+// begin records that a run has started.
+func (s state) begin(r record) error { return errors.Join(removeFiles(s.commandMetrics()), s.write(r)) }
+
+// lock keeps other runs of the job away. It tries for a moment, because job list also takes the lock briefly.
+func (s state) lock(ctx context.Context) (unlock func(), err error) {
+	const tries, pause = 10, 100 * time.Millisecond
+	if err := os.MkdirAll(filepath.Dir(string(s)), 0o755); err != nil { // the node exporter reads the directory above
+		return func() {}, fmt.Errorf("record the run: %w", err)
+	}
+	for range tries {
+		unlock, err = s.tryLock()
+		if !errors.Is(err, scratch.ErrLocked) || sleep.For(ctx, pause) != nil {
+			break
+		}
+	}
+	return unlock, err
+}
+
+func (s state) tryLock() (unlock func(), err error) {
+	directory, err := dirfd.Open(filepath.Dir(string(s)))
+	if err != nil {
+		return func() {}, err
+	}
+	lock, err := scratch.OpenOrCreate(directory, filepath.Base(string(s))+".lock")
+	if err != nil {
+		return func() {}, errors.Join(err, directory.Close())
+	}
+	return func() { _ = errors.Join(lock.Close(), directory.Close()) }, nil
+}
+
+// Result is how a run has ended.
+type Result string
+
+const (
+	succeeded Result = "succeeded"
+	failed    Result = "failed"
+	running   Result = "running"
+	killed    Result = "killed"
+)
+
+// Run is the last run of a job.
+type Run struct {
+	Start  time.Time `json:"start"`
+	Result Result    `json:"result,omitempty"` // succeeded, failed, running or killed; missing if it is unknown
+	Error  string    `json:"error,omitempty"`
+}
+
+// recorded returns the last run of job run, or nil.
+func (s state) recorded() *Run {
+	r := s.read()
+	if r.exists() && r.End.IsZero() {
+		unlock, err := s.tryLock()
+		defer unlock()
+		if errors.Is(err, scratch.ErrLocked) {
+			return &Run{Start: r.Start, Result: running}
+		}
+		r = s.read() // it may just have ended
+	}
+	switch {
+	case !r.exists():
+		return nil
+	case r.End.IsZero():
+		return &Run{Start: r.Start, Result: killed, Error: "the run did not finish: it was killed, or the machine has stopped"}
+	case r.Error != "":
+		return &Run{Start: r.Start, Result: failed, Error: r.Error}
+	}
+	return &Run{Start: r.Start, Result: succeeded}
+}
+
+// LastRun returns the last run of a job, or nil. Only systemd knows of a direct job, or of a service that could not start.
+func (d Directory) LastRun(name string, status backupjob.Status) *Run {
+	own := d.stateOf(name).recorded()
+	isOwnNewer := own != nil && (own.Result == running || !status.Last.After(own.Start))
+	switch {
+	case isOwnNewer || status.Last.IsZero():
+		return own
+	case status.LastResult == "":
+		return &Run{Start: status.Last}
+	case status.LastResult == backupjob.Succeeded:
+		return &Run{Start: status.Last, Result: succeeded}
+	case status.LastResult == backupjob.StillRunning:
+		return &Run{Start: status.Last, Result: running}
+	}
+	return &Run{Start: status.Last, Result: failed, Error: strings.TrimPrefix(status.LastResult, backupjob.FailedPrefix)}
+}
+
+func removeFiles(paths ...string) error {
+	for _, path := range paths {
+		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
