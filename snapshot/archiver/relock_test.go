@@ -148,11 +148,17 @@ func TestSegmentsWaitWhileTheFolderIsNotMounted(t *testing.T) {
 			unmount.Do(func() { _ = os.Rename(folder, away) }) // the test fails without it
 		}
 	}
+	var hasNewBase atomic.Bool
+	r.Saved = func(*snapshot.Saved) { hasNewBase.Store(true) }
 	start(t, r.Options)
 	r.awaitReport("is missing: mount its disk")
 	fail(t, os.Rename(away, folder))
 	r.awaitArchived(end)
 	r.checkComplete(r.bases()[0].Revision, end)
+	// The check at the start of a run may have missed the base. The run then rightly fails if it is stopped without a new one.
+	etcdtest.Until(t, "the base that the check has asked for", func(context.Context) bool {
+		return hasNewBase.Load() || !r.reported("cannot be restored")
+	})
 }
 
 func TestASingleRunBeginsAgainOnANewDisk(t *testing.T) {
