@@ -84,7 +84,7 @@ test-short: ## run the tests that start no server and build no program
 # the tests of DECIDING that start no server, and the recoveries that use each node command.
 WHOLE = ./commands/internal/tour ./internal/testing/parity
 DECIDING = ./disk ./health ./health/maintain ./health/upgrade ./secrets ./snapshot/retention ./snapshot/repository \
-	./snapshot/internal/archiving ./internal/codec ./internal/config ./internal/diagnosis/slowlog ./internal/mvccdb \
+	./snapshot/internal/archiving ./internal/codec ./internal/config ./internal/diagnosis/etcdlog ./internal/diagnosis/slowlog ./internal/mvccdb \
 	./internal/node ./internal/timeline
 RECOVERIES = ^Test(RestoreOfThreeNodes|StopAndStartOfAllNodes|ARebuildFinishesAfterARebootAtEachStep)$$
 
@@ -126,7 +126,7 @@ test-seeds: reference ## run the generated tests with the seeds of today, or fro
 	$(TEST) -timeout 90m -run '^TestLongRandomOperator$$' ./commands/internal/node -first-seed $(SEED) -seeds 100
 	$(TEST) -timeout 90m -run '^TestLong(Accidents|RescueNeverClaimsMoreThanIsTrue)$$' ./internal/rescue -rescue.seed $(SEED)
 	$(TEST) -timeout 90m -run '^TestLongRandomJobs$$' ./commands/internal/job -first-seed $(SEED) -seeds 200
-	$(TEST) -timeout 90m -run '^TestLongCauses$$' ./commands/internal/slowlog -first-seed $(SEED) -seeds 20
+	$(TEST) -timeout 90m -run '^TestLongCauses$$' ./commands/internal/slowlog -first-seed $(SEED) -seeds 6 -matrix
 	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./internal/testing/parity
 
 # RUN selects scenarios. If RIG names a folder, the cluster is kept there for the next run.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -79,8 +80,8 @@ func (r run) signal() (name string, at time.Time) {
 		if !strings.Contains(l.text, message) {
 			continue
 		}
-		if entry := parseEntry(l.text); entry.Msg == message {
-			return shown(entry.Signal), l.time
+		if entry := etcdlog.Parse(l.text); entry.Text == message {
+			return shown(entry.Field("signal")), l.time
 		}
 	}
 	return "", time.Time{}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -63,14 +64,14 @@ func failedHandshakesIn(runs []run, now time.Time) failedHandshakes {
 		if now.Sub(l.time) > handshakeWindow {
 			continue
 		}
-		entry := parseEntry(l.text)
-		i := slices.IndexFunc(faults, func(f handshakeFault) bool { return containsAny(entry.Error, f.errors) })
+		entry := etcdlog.Parse(l.text)
+		i := slices.IndexFunc(faults, func(f handshakeFault) bool { return containsAny(entry.Field("error"), f.errors) })
 		switch {
 		case i < 0:
-		case entry.Msg == "rejected connection on peer endpoint":
-			rejections[i] = failedHandshakes{faults[i], rejections[i].count + 1, entry.Error}
-		case entry.Msg == "prober detected unhealthy status":
-			probes[i] = failedHandshakes{faults[i], probes[i].count + 1, entry.Error}
+		case entry.Text == "rejected connection on peer endpoint":
+			rejections[i] = failedHandshakes{faults[i], rejections[i].count + 1, entry.Field("error")}
+		case entry.Text == "prober detected unhealthy status":
+			probes[i] = failedHandshakes{faults[i], probes[i].count + 1, entry.Field("error")}
 		}
 	}
 	// The order of the faults decides: a member that refuses a certificate knows why, while its peer only sees the refusal.

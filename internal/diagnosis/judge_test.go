@@ -13,11 +13,11 @@ const stamp = "2026-01-02T03:04:05.6Z stderr "
 var podLogs = map[string]string{
 	stamp + `F {"level":"panic","msg":"failed to apply","request":"hunter2","error":"bad\u001b[2J"}` + "\n": `failed to apply: bad\x1b[2J`,
 
-	stamp + "F panic: first\n" + stamp + "F hunter2\n":                                         "panic: first",
-	stamp + `P {"level":"warn","request":"` + "\n" + stamp + "F panic: hunter2\n":              "",
-	stamp + `F {"level":"warn","msg":"slow","request":"panic: hunter2"}` + "\n":                "",
-	stamp + "F 2026\tfatal\tetcd.go:1\tfailed\t" + `{"error":"at https://u:hunter2@h"}` + "\n": "failed: at https://h",
-	`{"log":"panic: in Docker\n","stream":"stderr","time":"2026-01-02T03:04:05Z"}` + "\n":      "panic: in Docker",
+	stamp + "F panic: first\n" + stamp + "F hunter2\n":                                                         "panic: first",
+	stamp + `P {"level":"warn","request":"` + "\n" + stamp + "F panic: hunter2\n":                              "",
+	stamp + `F {"level":"warn","msg":"slow","request":"panic: hunter2"}` + "\n":                                "",
+	stamp + "F 2026-01-02T03:04:05Z\tfatal\tetcd.go:1\tfailed\t" + `{"error":"at https://u:hunter2@h"}` + "\n": "failed: at https://h",
+	`{"log":"panic: in Docker\n","stream":"stderr","time":"2026-01-02T03:04:05Z"}` + "\n":                      "panic: in Docker",
 }
 
 func TestOnlyTheMessageAndTheErrorAreShown(t *testing.T) {

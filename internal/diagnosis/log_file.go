@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
@@ -21,13 +22,13 @@ func fileRuns(root fs.FS, n distro.Node) (runs []run) {
 	text, _ := readEnd(root, name) // then nothing is known
 	var failed time.Time           // when the latest run has failed
 	for raw := range strings.Lines(string(text)) {
-		entry := parseEntry(raw)
-		at, isMessage := entry.time()
-		if !isMessage { // the beginning of the part that was read can be inside a stored value
+		entry := etcdlog.Parse(raw)
+		at := entry.Time
+		if at.IsZero() { // the beginning of the part that was read can be inside a stored value
 			continue
 		}
 		followsCrash := !failed.IsZero() && at.Sub(failed) > sameCrash // the first message has the level info, which may be off
-		if beginsRun := entry.Msg == firstMessage || followsCrash; beginsRun || runs == nil {
+		if beginsRun := entry.Text == firstMessage || followsCrash; beginsRun || runs == nil {
 			runs = append(runs, nil)
 			failed = time.Time{}
 		}
@@ -37,16 +38,6 @@ func fileRuns(root fs.FS, n distro.Node) (runs []run) {
 		runs[len(runs)-1] = append(runs[len(runs)-1], line{at, raw})
 	}
 	return runs
-}
-
-// time returns when etcd has written the entry, and reports whether it says so.
-func (e entry) time() (time.Time, bool) {
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} { // etcd writes the zone without a colon
-		if at, err := time.Parse(layout, e.TS); err == nil {
-			return at, true
-		}
-	}
-	return time.Time{}, false
 }
 
 // withFile returns the failure of an etcd that also has a log file. Its logger writes there, while a wrong flag, the Go

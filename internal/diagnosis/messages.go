@@ -1,10 +1,8 @@
 package diagnosis
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os/exec"
@@ -13,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -56,20 +55,15 @@ func readRuns(ctx context.Context, root fs.FS, k Known) []run {
 
 func parseJournal(out []byte) (runs []run) {
 	current := ""
-	for text := range bytes.Lines(out) {
-		var entry struct {
-			Message   string `json:"MESSAGE"`
-			Micros    int64  `json:"__REALTIME_TIMESTAMP,string"`
-			OfProcess string `json:"_SYSTEMD_INVOCATION_ID"`
-			OfSystemd string `json:"INVOCATION_ID"`
-		}
-		if json.Unmarshal(text, &entry) != nil { // the message is binary
+	for text := range strings.Lines(string(out)) {
+		record, ok := etcdlog.Unwrap(text)
+		if !ok {
 			continue
 		}
-		if id := cmp.Or(entry.OfSystemd, entry.OfProcess, current); id != current || runs == nil {
+		if id := cmp.Or(record.Run, current); id != current || runs == nil {
 			current, runs = id, append(runs, nil)
 		}
-		runs[len(runs)-1] = append(runs[len(runs)-1], line{time.UnixMicro(entry.Micros), entry.Message})
+		runs[len(runs)-1] = append(runs[len(runs)-1], line{record.Time, record.Text})
 	}
 	return runs
 }
@@ -96,28 +90,19 @@ func podRestarts(root fs.FS, k Known) int {
 	return logs[len(logs)-1].Restarts
 }
 
-// parsePodLog reads lines "TIME STREAM TAG TEXT", or Docker's JSON. It keeps only the beginning of a line that the
+// parsePodLog reads the file of a container. It keeps only the beginning of a line that the
 // runtime has split, because the rest can begin inside a stored value.
 func parsePodLog(text string) (lines run) {
 	isRest := len(text) >= maxFileBytes
 	for raw := range strings.Lines(text) {
-		var entry struct {
-			Log  string
-			Time time.Time
-		}
-		if fields := strings.SplitN(raw, " ", 4); len(fields) == 4 && entry.Time.UnmarshalText([]byte(fields[0])) == nil {
-			entry.Log = fields[3]
-			if fields[2] == "P" {
-				entry.Log = strings.TrimSuffix(entry.Log, "\n")
-			}
-		} else if json.Unmarshal([]byte(raw), &entry) != nil {
+		record, ok := etcdlog.Unwrap(raw)
+		if !ok {
 			continue
 		}
-		part, ends := strings.CutSuffix(entry.Log, "\n")
 		if !isRest {
-			lines = append(lines, line{entry.Time, part})
+			lines = append(lines, line{record.Time, record.Text})
 		}
-		isRest = !ends
+		isRest = record.IsPart
 	}
 	return lines
 }
@@ -134,20 +119,8 @@ func lastFailure(runs []run) failure {
 	return failure{}
 }
 
-// entry has the fields of a message of etcd that may be shown. Other fields can contain stored values.
-type entry struct{ TS, Level, Msg, Error, Panic, Signal string }
-
-// parseEntry reads a line in either format of etcd. Other lines have no level.
-func parseEntry(text string) (e entry) {
-	if fields := strings.SplitN(text, "\t", 5); len(fields) >= 4 { // --log-format console
-		e = entry{TS: fields[0], Level: fields[1], Msg: fields[3]}
-		text = fields[len(fields)-1]
-	}
-	_ = json.Unmarshal([]byte(text), &e) // it keeps the fields that it can read
-	return e
-}
-
-// fatalText returns the message and the error of a line after which etcd ends, or "".
+// fatalText returns the message and the error of a line after which etcd ends, or "". Other fields can contain
+// stored values.
 func fatalText(text string) string {
 	for _, beginning := range []string{"panic: ", "fatal error: ", unknownFlag, "invalid value ", "invalid boolean value ", "flag needs an argument", "bad flag syntax"} {
 		if strings.HasPrefix(text, beginning) {
@@ -155,16 +128,16 @@ func fatalText(text string) string {
 			return first
 		}
 	}
-	entry := parseEntry(text)
+	entry := etcdlog.Parse(text)
 	// etcd ends after these two warnings.
-	isLast := entry.Msg == invalidFlags || (entry.Msg == "server error" && strings.Contains(entry.Error, removed))
+	isLast := entry.Text == invalidFlags || (entry.Text == "server error" && strings.Contains(entry.Field("error"), removed))
 	switch {
 	case entry.Level != "fatal" && entry.Level != "panic" && !isLast:
 		return ""
-	case entry.Msg == "discovery failed" && entry.Error != "": // its words for every failed start
-		return entry.Error
+	case entry.Text == "discovery failed" && entry.Field("error") != "": // its words for every failed start
+		return entry.Field("error")
 	}
-	return strings.TrimSuffix(entry.Msg+": "+cmp.Or(entry.Error, entry.Panic), ": ")
+	return strings.TrimSuffix(entry.Text+": "+cmp.Or(entry.Field("error"), entry.Field("panic")), ": ")
 }
 
 // shown returns a message as a short line, without the passwords of URLs.

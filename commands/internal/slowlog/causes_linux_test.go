@@ -15,11 +15,15 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/etcdkit/etcdkit/commands"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -29,35 +33,46 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", 1, "number of times that TestLongCauses brings about each cause; with three, each cause meets all versions of etcd")
-	firstSeed = flag.Int("first-seed", 0, "seed of the first time")
-	keepLogs  = flag.String("keep-logs", "", "folder in which TestLongCauses keeps the logs of the members")
+	seeds      = flag.Int("seeds", 1, "number of times that TestLongCauses brings about each cause; with three, each cause meets all versions of etcd")
+	firstSeed  = flag.Int("first-seed", 0, "seed of the first time")
+	withMatrix = flag.Bool("matrix", false, "TestLongCauses also brings about the common causes at three strengths; this needs an idle machine")
+	keepLogs   = flag.String("keep-logs", "", "folder in which TestLongCauses keeps the logs of the members")
 )
+
+type scenario struct {
+	name       string
+	want       slowlog.Cause
+	bringAbout func(*incident)
+}
 
 // TestLongCauses brings about each cause on real servers, and gives the command only their logs.
 // Its cases do not run side by side, because each would be a cause for the others.
 func TestLongCauses(t *testing.T) {
 	need.SecondTier(t)
+	scenarios := []scenario{
+		{"slow disk", slowlog.CauseDisk, (*incident).slowDisk},
+		{"partition", slowlog.CauseNetwork, (*incident).partition},
+		{"six pauses", slowlog.CauseProcessor, func(in *incident) { in.starve(6) }},
+		{"large reads", slowlog.CauseLargeReads, (*incident).readMuch},
+		{"many writes", slowlog.CauseManyWrites, (*incident).writeMuch},
+		{"defragmentation", slowlog.CauseDefrag, (*incident).defragment},
+		{"backup", slowlog.CauseSnapshot, (*incident).backUp},
+		{"crash", slowlog.CauseRestart, (*incident).crash},
+		{"syncs of 400 ms", slowlog.CauseDisk, (*incident).mildDisk},
+	}
+	if *withMatrix {
+		scenarios = append(scenarios, scenario{"two pauses", slowlog.CauseProcessor, func(in *incident) { in.wasPausedOnlyInSyncs = in.starve(2) == 2 }})
+		scenarios = append(scenarios, matrix()...)
+	}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
-		for i, c := range []struct {
-			name       string
-			want       slowlog.Cause
-			bringAbout func(*incident)
-		}{
-			{"slow disk", slowlog.CauseDisk, (*incident).slowDisk},
-			{"partition", slowlog.CauseNetwork, (*incident).partition},
-			{"six pauses", slowlog.CauseProcessor, func(in *incident) { in.starve(6) }},
-			{"large reads", slowlog.CauseLargeReads, (*incident).readMuch},
-			{"many writes", slowlog.CauseManyWrites, (*incident).writeMuch},
-			{"defragmentation", slowlog.CauseDefrag, (*incident).defragment},
-			{"backup", slowlog.CauseSnapshot, (*incident).backUp},
-			{"crash", slowlog.CauseRestart, (*incident).crash},
-			{"two pauses", slowlog.CauseProcessor, func(in *incident) { in.wasPausedOnlyInSyncs = in.starve(2) == 2 }},
-		} {
+		for i, c := range scenarios {
 			t.Run(fmt.Sprintf("%s/seed=%d", c.name, seed), func(t *testing.T) {
 				in := newIncident(t, seed+i) // so that even one seed uses all versions
 				c.bringAbout(in)
 				report, text := in.analyze()
+				if in.mayBeUnnoticed && report.Totals.SlowRequests == 0 {
+					t.Skip("etcd has logged no slow request")
+				}
 				if len(report.Periods) == 0 {
 					t.Fatalf("no slow period:\n%s", text)
 				}
@@ -66,6 +81,12 @@ func TestLongCauses(t *testing.T) {
 				if in.wasPausedOnlyInSyncs && strings.Contains(worst.Evidence, "a paused process") {
 					t.Log("each pause fell into a sync, and the report says that the log cannot show the cause")
 					return
+				}
+				t.Logf("%s: named %s for %d slow requests", in.program, worst.Cause, worst.SlowRequests)
+				for _, p := range report.Periods {
+					if !slices.Contains([]string{"", in.guiltyRange}, p.Range) || !slices.Contains([]string{"", in.guiltyClient}, p.Client) {
+						t.Errorf("a harmless client is blamed:\n%s", text)
+					}
 				}
 				got := [...]string{string(worst.Cause), worst.Range, worst.Client}
 				if want := [...]string{string(c.want), in.guiltyRange, in.guiltyClient}; got != want {
@@ -87,12 +108,12 @@ func TestLongPlannedChangesAreNoElections(t *testing.T) {
 		leader.Start()
 		in.leader()
 		for _, m := range in.servers.Members {
-			kinds := map[slowlog.Kind]int{}
-			reader := slowlog.Reader{Visit: func(e slowlog.Event) { kinds[e.Kind]++ }}
+			kinds := map[etcdlog.Kind]int{}
+			reader := etcdlog.Reader{Visit: func(e etcdlog.Event) { kinds[e.Kind]++ }}
 			if err := reader.Read(t.Context(), strings.NewReader(m.Log())); err != nil {
 				t.Fatal(err)
 			}
-			got := [...]int{kinds[slowlog.Election], kinds[slowlog.Transfer], kinds[slowlog.Stop], kinds[slowlog.Start]}
+			got := [...]int{kinds[etcdlog.Election], kinds[etcdlog.Transfer], kinds[etcdlog.Stop], kinds[etcdlog.Start]}
 			want := [...]int{0, 1, 0, 1}
 			if m == leader {
 				want = [...]int{0, 1, 1, 2}
@@ -114,6 +135,8 @@ type incident struct {
 
 	guiltyRange, guiltyClient string
 	wasPausedOnlyInSyncs      bool
+	mayBeUnnoticed            bool
+	peerDelay                 time.Duration
 }
 
 func newIncident(t *testing.T, seed int) *incident {
@@ -126,7 +149,7 @@ func (in *incident) start(members int, flags ...string) {
 		flags = append(flags, "--log-format=console")
 	}
 	in.servers = etcdtest.StartServers(in.t, etcdtest.ServerOptions{
-		Program: in.program, Members: members, Fsync: true, PeerProxies: true,
+		Program: in.program, Members: members, Fsync: true, PeerProxies: true, PeerDelay: in.peerDelay,
 		Flags: append(flags, "--log-level=info"),
 	})
 }
@@ -142,10 +165,13 @@ func (in *incident) begin() {
 			clients.Go(func() {
 				for in.t.Context().Err() == nil {
 					ctx, cancel := context.WithTimeout(in.t.Context(), 3*time.Second)
-					_, _ = c.Put(ctx, key, "renewed") // these are the victims
-					_, _ = c.Get(ctx, key)
+					if rand.IntN(2) == 0 { // these are the victims
+						_, _ = c.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), ">", -1)).Then(clientv3.OpPut(key, "renewed")).Commit()
+					} else {
+						_, _ = c.Get(ctx, key)
+					}
 					cancel()
-					time.Sleep(100 * time.Millisecond)
+					time.Sleep(rand.N(300 * time.Millisecond))
 				}
 			})
 		}
@@ -185,9 +211,13 @@ func (in *incident) awaitMessages(m *etcdtest.Server, text string, count int) {
 
 // delaySyncs makes each fdatasync of the member take longer, as a slow disk does.
 func (in *incident) delaySyncs(m *etcdtest.Server, delay time.Duration) (stop func()) {
+	return in.delayNthSync(m, delay, 1)
+}
+
+func (in *incident) delayNthSync(m *etcdtest.Server, delay time.Duration, nth int) (stop func()) {
 	strace := process.Start(in.t, process.Command{
 		Path: need.Program(in.t, "strace"), Log: filepath.Join(in.t.TempDir(), "strace.log"),
-		Args: []string{"-f", "-p", strconv.Itoa(m.PID()), "-e", "trace=fdatasync", "-e", fmt.Sprintf("inject=fdatasync:delay_enter=%d", delay.Microseconds())},
+		Args: []string{"-f", "-p", strconv.Itoa(m.PID()), "-e", "trace=fdatasync", "-e", fmt.Sprintf("inject=fdatasync:delay_enter=%d:when=1+%d", delay.Microseconds(), nth)},
 	})
 	strace.Await(func(context.Context) bool { return strings.Contains(strace.Log(), "attached") })
 	return strace.Stop
@@ -232,6 +262,27 @@ func (in *incident) slowDisk() {
 	defer in.delaySyncs(m, in.between(1100*time.Millisecond, 1800*time.Millisecond))()
 	defer in.repeat(2, func(ctx context.Context, _ int) { _, _ = c.Get(ctx, "/registry/pods/", clientv3.WithPrefix()) })()
 	in.awaitMessages(m, "slow fdatasync", 3)
+}
+
+// mildDisk stays below the second from which etcd reports a sync. It also checks the histograms that a node shows.
+func (in *incident) mildDisk() {
+	in.start(1)
+	m := in.anyMember()
+	in.beginWithLists(m)
+	defer in.delaySyncs(m, 400*time.Millisecond)()
+	const slowWrite = `"header:`
+	in.awaitMessages(m, slowWrite, strings.Count(m.Log(), slowWrite)+4)
+
+	var out clitest.LockedBuffer
+	node := fstest.MapFS{
+		"etc/etcd/etcd.conf": {Data: []byte("ETCD_NAME=m1\nETCD_LOG_OUTPUTS=/etcd.log\nETCD_LISTEN_CLIENT_URLS=" + m.Endpoint + "\n")},
+		"etcd.log":           {Data: []byte(m.Log()), ModTime: time.Now()},
+	}
+	env := &cli.Env{Out: &out, Err: &out, Root: node, Environ: []string{"HOME=" + in.t.TempDir()}, Now: time.Now}
+	commands.Main(in.t.Context(), []string{"etcdkit", "slowlog", "--discover", "etcd.conf"}, env)
+	if want := "commits took more than 32 ms, which points to the disk"; !strings.Contains(out.String(), want) {
+		in.t.Errorf("the result on the node lacks %q:\n%s", want, out.String())
+	}
 }
 
 func (in *incident) partition() {
@@ -340,6 +391,7 @@ func (in *incident) analyze() (report slowlog.Report, text string) {
 			in.t.Fatal(err)
 		}
 	}
+	writeFile(in.t, dir, "since", in.since.Format(time.RFC3339Nano))
 	args := []string{"slowlog", "--since", in.since.Format(time.RFC3339Nano)}
 	for _, m := range in.servers.Members {
 		args = append(args, writeFile(in.t, dir, m.Name+".log", m.Log()))

@@ -18,6 +18,7 @@ const (
 type chart struct {
 	Rows    []chartRow
 	Periods []box
+	Labels  []tick // of the periods, where there is room
 	Ticks   []tick
 }
 
@@ -54,7 +55,15 @@ func chartOf(f findings) (c chart) {
 	xOf := func(t time.Time) float64 {
 		return max(0, min(chartWidth, t.Sub(f.Timeline[0].From).Seconds()/f.StepSeconds*stepWidth))
 	}
+	const letterWidth = 8
+	free := 0.0
 	for _, p := range f.Periods {
+		name := causeName(p.Cause)
+		length := float64(letterWidth * (len(name) + 1))
+		if x := min(xOf(p.From), chartWidth-length); x >= free {
+			c.Labels = append(c.Labels, tick{X: x, Label: name})
+			free = x + length
+		}
 		width := max(2, xOf(p.To)-xOf(p.From))
 		c.Periods = append(c.Periods, box{X: xOf(p.From), W: width, H: rowHeight * float64(len(c.Rows)), Title: output.Printable(culprit(p))})
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -24,10 +25,11 @@ const standardInput = "-"
 
 // logs reads the logs of the members into one analysis.
 type logs struct {
-	app      *app.App
-	since    time.Time
-	analysis *slowlog.Analysis
-	sources  []source
+	app        *app.App
+	since      time.Time
+	analysis   *slowlog.Analysis
+	sources    []source
+	histograms []slowlog.Histogram
 }
 
 // analyze reads the files, or else the log of this node.
@@ -49,7 +51,7 @@ func analyze(ctx context.Context, a *app.App, files []string, since time.Time) (
 	if !hasEvents {
 		return findings{}, cli.CannotTell(hint.With(fmt.Errorf("found no message of etcd since %s", output.Time(l.since)), "pass an earlier --since"))
 	}
-	return findings{Sources: l.sources, Report: report}, nil
+	return findings{Sources: l.sources, Report: report, Histograms: append([]slowlog.Histogram{}, l.histograms...)}, nil
 }
 
 // readDefault reads the log of this node, or standard input. On a node, it does not read a pipe: ssh gives every
@@ -62,10 +64,10 @@ func (l *logs) readDefault(ctx context.Context) error {
 	isPipe := input&fs.ModeNamedPipe != 0
 	err := l.readNode(ctx)
 	switch {
-	case errors.Is(err, slowlog.ErrNoLog) && isPipe:
+	case errors.Is(err, etcdlog.ErrNoLog) && isPipe:
 		l.app.Note("this machine has no messages of etcd; reading standard input")
 		return l.readFiles(ctx, []string{standardInput})
-	case errors.Is(err, slowlog.ErrNoLog):
+	case errors.Is(err, etcdlog.ErrNoLog):
 		return cli.CannotTell(hint.With(err, "run the command on a node of the cluster, or pass the messages of its members:%s", hint.Command("etcdkit", "slowlog", "FILE")))
 	case isPipe:
 		l.app.Note("standard input was not read; to read it, pass - as the FILE")
@@ -92,7 +94,7 @@ func (l *logs) findNode() (distro.Node, error) {
 	layout := global.Discover
 	switch layout {
 	case "none":
-		return distro.Node{}, slowlog.ErrNoLog
+		return distro.Node{}, etcdlog.ErrNoLog
 	case "auto":
 		layout = ""
 	}
@@ -112,10 +114,10 @@ func (l *logs) readNode(ctx context.Context) error {
 	if since.IsZero() {
 		since = l.app.Now().Add(-24 * time.Hour)
 	}
-	reader := slowlog.Reader{Since: since, Visit: l.analysis.Member(cmp.Or(node.MemberName, "this node"))}
+	reader := etcdlog.Reader{Since: since, Visit: l.analysis.Member(cmp.Or(node.MemberName, "this node"))}
 	place, err := reader.ReadNode(ctx, l.app.Global.NodeRoot(), node)
 	switch {
-	case errors.Is(err, slowlog.ErrNoLog):
+	case errors.Is(err, etcdlog.ErrNoLog):
 		return err
 	case errors.Is(err, fs.ErrPermission):
 		return hint.With(fmt.Errorf("read %s: %w", place, err), "run etcdkit as root")
@@ -124,6 +126,10 @@ func (l *logs) readNode(ctx context.Context) error {
 	case reader.Lines.Understood == 0:
 		err = fmt.Errorf("found no message of etcd in %s since %s", place, output.Time(since))
 		return cli.CannotTell(hint.With(err, "pass an earlier --since, and run etcdkit as root"))
+	}
+	l.histograms, err = readHistograms(ctx, node)
+	if err != nil && ctx.Err() == nil {
+		l.app.Note("the metrics of this member were not read: %v", err)
 	}
 	l.since = since
 	l.sources = append(l.sources, sourceOf(place, reader.Lines))
@@ -141,7 +147,7 @@ func (l *logs) readFiles(ctx context.Context, files []string) error {
 	}
 	for _, file := range files {
 		name := memberName(file, files)
-		reader := slowlog.Reader{Since: l.since, Visit: l.analysis.Member(name)}
+		reader := etcdlog.Reader{Since: l.since, Visit: l.analysis.Member(name)}
 		err := l.readFile(ctx, &reader, file)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			l.app.Warn("%s is cut off; only its beginning was read", name)
@@ -149,14 +155,14 @@ func (l *logs) readFiles(ctx context.Context, files []string) error {
 			return err
 		}
 		if reader.IsReversed() {
-			return cli.Usage(hint.With(fmt.Errorf("%s has its newest messages first", name), "run journalctl without -r, or reverse the lines with tac"))
+			return cli.Usage(hint.With(fmt.Errorf("%s has its newest messages first", name), "run journalctl without -r or logcli with --forward, or reverse the lines with tac"))
 		}
 		l.sources = append(l.sources, sourceOf(name, reader.Lines))
 	}
 	return l.checkUnderstood()
 }
 
-func (l *logs) readFile(ctx context.Context, reader *slowlog.Reader, name string) error {
+func (l *logs) readFile(ctx context.Context, reader *etcdlog.Reader, name string) error {
 	if name == standardInput {
 		return reader.Read(ctx, l.app.Input())
 	}
@@ -196,5 +202,6 @@ func (l *logs) checkUnderstood() error {
 		return nil
 	}
 	err := fmt.Errorf("found no message of etcd in %s of %s", output.Count(int(totalLines(l.sources).Unknown), "line"), sourceNames(l.sources))
-	return cli.CannotTell(hint.With(err, "pass the messages of etcd 3.5 or later, as plain text or compressed with gzip; etcd 3.4 needs --logger=zap"))
+	return cli.CannotTell(hint.With(err, "pass the messages of an etcd server of 3.5 or later, as text or JSON (not CSV), plain or compressed with gzip; "+
+		"join indented messages with jq -c; etcd 3.4 needs --logger=zap"))
 }

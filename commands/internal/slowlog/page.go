@@ -58,6 +58,8 @@ type pageData struct {
 	Periods           []slowlog.Period
 	AllPeriods        int
 	Tables            []table
+	Histograms        []string
+	HistogramsTitle   string
 	Notes             []string
 	Health            *health.Report
 	Version           string
@@ -74,6 +76,7 @@ func writePage(w io.Writer, f findings, present *health.Report, now time.Time) e
 	data := pageData{
 		Summary: summary(f), Coverage: coverage(f), Chart: chartOf(f),
 		Periods: selectPeriods(f.Periods, maxPeriods), AllPeriods: len(f.Periods),
+		Histograms: histogramLines(f.Histograms), HistogramsTitle: histogramsTitle,
 		Health: present, Version: version.String(), Now: now,
 	}
 	if header, rows := rangeTable(f.Ranges); len(rows) > 0 {
@@ -88,6 +91,8 @@ func writePage(w io.Writer, f findings, present *health.Report, now time.Time) e
 		"time":      output.Time,
 		"length":    func(p slowlog.Period) string { return output.Elapsed(p.To.Sub(p.From)) },
 		"culprit":   culprit,
+		"shares":    sharesOf,
+		"members":   memberLines,
 		"effect":    effectOf,
 		"upper":     func(v health.Verdict) string { return strings.ToUpper(string(v)) },
 	}, data)

@@ -30,10 +30,10 @@ func NewCmd(a *app.App) *cobra.Command {
 		Long: `Reads the messages of etcd, and shows when it was slow, the likely cause of each
 slow period, and the ranges and clients of the slow requests. It prints no values.
 
-Without a FILE, it reads the journal or the pod's files on this node. Each FILE
-has the messages of one member, and - is standard input. A file can come from
-etcd, kubectl logs, journalctl or a container runtime, and can be compressed
-with gzip.
+Without a FILE, it reads the journal or the pod's files on this node, and the
+metrics of its member. Each FILE has the messages of one member, and - is
+standard input. A file can come from etcd, kubectl logs, journalctl, a container
+runtime or a log collector, and can be compressed with gzip.
 
 Exit codes: 0 the messages were read, whether or not etcd was slow; 1 a file
 cannot be read; 2 wrong usage; 4 no message of etcd was found.`,

@@ -40,6 +40,8 @@ func TestInputs(t *testing.T) {
 	dir := t.TempDir()
 	m1 := writeFile(t, dir, "m1.log", slowSync+"a line of another program\n")
 	m2 := writeFile(t, dir, "m2.log", largeRead("/registry/minions/"))
+	waits := writeFile(t, dir, "waits.log", strings.Repeat(`{"level":"info","ts":"2026-03-01T10:00:00Z","msg":"trace","duration":"4s",`+
+		`"steps":["'process raft request'  (duration: 1s)","'compare'  (duration: 3s)"]}`+"\n", 100))
 	other := writeFile(t, dir, "other.log", "one\ntwo\n")
 	var newestFirst strings.Builder
 	for _, minute := range "654321" {
@@ -75,6 +77,9 @@ func TestInputs(t *testing.T) {
 		"the newest line first":      {args: []string{reversed}, code: 2, want: "journalctl without -r"},
 		"a file twice":               {args: []string{m1, m1}, code: 2, want: "twice"},
 		"a log in place of the page": {args: []string{"--report", m1, m2}, code: 2, want: "refusing to overwrite"},
+		"the shares":                 {args: []string{waits, m2}, want: "time: 25% raft, 75% commit or lock"},
+		"each member":                {args: []string{waits, m2}, want: "m2.log: no traces"},
+		"a sampled log":              {args: []string{waits}, want: "at least 100 slow requests"},
 		"a node":                     {root: pod, want: "/var/log/pods/kube-system_etcd-cp1_0a1b/etcd"},
 		"no node":                    {root: fstest.MapFS{}, code: 4, want: "etcdkit slowlog FILE"},
 	} {

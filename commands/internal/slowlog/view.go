@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -17,6 +18,7 @@ import (
 type findings struct {
 	Sources []source `json:"sources"`
 	slowlog.Report
+	Histograms []slowlog.Histogram `json:"histograms"` // of the member of this node, since its start; empty for files
 }
 
 // source is the log of one member.
@@ -26,11 +28,11 @@ type source struct {
 	Unknown    int64  `json:"unknownLines"`    // other lines, such as those of other programs
 }
 
-func sourceOf(name string, lines slowlog.Lines) source {
+func sourceOf(name string, lines etcdlog.Lines) source {
 	return source{Name: name, Understood: lines.Understood, Unknown: lines.Unknown}
 }
 
-func totalLines(sources []source) (sum slowlog.Lines) {
+func totalLines(sources []source) (sum etcdlog.Lines) {
 	for _, s := range sources {
 		sum.Understood += s.Understood
 		sum.Unknown += s.Unknown
@@ -71,6 +73,13 @@ func writeText(w io.Writer, f findings) {
 		fmt.Fprintln(w)
 		writePeriods(w, f.Periods)
 	}
+	if len(f.Histograms) > 0 {
+		fmt.Fprintln(w)
+		output.Heading(w, histogramsTitle)
+		for _, line := range histogramLines(f.Histograms) {
+			output.Text(w, 4, "  "+line)
+		}
+	}
 	if len(f.Ranges) > 0 {
 		fmt.Fprintln(w)
 		writeLoad(w, f)
@@ -83,9 +92,11 @@ func summary(f findings) string {
 		return "No slow period was found."
 	}
 	var causes []string
+	var named []slowlog.Cause
 	for _, p := range worstFirst(f.Periods) {
-		if !slices.Contains(causes, causeName(p.Cause)) {
-			causes = append(causes, causeName(p.Cause))
+		if !slices.Contains(named, p.Cause) {
+			named = append(named, p.Cause)
+			causes = append(causes, causeName(p.Cause)+alternativeOf(p))
 		}
 	}
 	periods := output.Count(len(f.Periods), "slow period")
@@ -98,7 +109,19 @@ func summary(f findings) string {
 	return periods + ". Likely cause: " + causes[0] + "."
 }
 
-func causeName(c slowlog.Cause) string { return strings.ReplaceAll(string(c), "-", " ") }
+func causeName(c slowlog.Cause) string {
+	if c == slowlog.CauseProcessor {
+		return "CPU"
+	}
+	return strings.ReplaceAll(string(c), "-", " ")
+}
+
+func alternativeOf(p slowlog.Period) string {
+	if p.Alternative == "" {
+		return ""
+	}
+	return " (or " + causeName(p.Alternative) + ")"
+}
 
 func coverage(f findings) string {
 	lines := totalLines(f.Sources)
@@ -170,6 +193,12 @@ func writePeriods(w io.Writer, periods []slowlog.Period) {
 	for _, p := range selected {
 		output.Text(w, 4, fmt.Sprintf("  %s, for %s: %s", output.Time(p.From), output.Elapsed(p.To.Sub(p.From)), culprit(p)))
 		output.Advice(w, "    evidence: ", output.Printable(p.Evidence))
+		if p.Shares != nil {
+			output.Advice(w, "    time: ", describeShares(p.Shares))
+		}
+		for _, line := range memberLines(p) {
+			output.Text(w, 8, "      "+line)
+		}
 		if effect := effectOf(p); effect != "" {
 			output.Advice(w, "    effect: ", effect)
 		}
@@ -189,7 +218,7 @@ func culprit(p slowlog.Period) string {
 	if p.Client != "" {
 		text += " by " + p.Client
 	}
-	return text
+	return text + alternativeOf(p)
 }
 
 func effectOf(p slowlog.Period) string {
@@ -202,6 +231,9 @@ func effectOf(p slowlog.Period) string {
 	}
 	if p.Elections > 0 {
 		effects = append(effects, output.Count(int(p.Elections), "election"))
+	}
+	if p.Sampled {
+		return "at least " + strings.Join(effects, ", ")
 	}
 	return strings.Join(effects, ", ")
 }
@@ -229,7 +261,7 @@ func writeLoad(w io.Writer, f findings) {
 
 func rangeTable(ranges []slowlog.Range) (header []string, rows [][]string) {
 	for _, r := range ranges {
-		kind := "read"
+		kind := cmp.Or(r.Call, "read")
 		if r.Write {
 			kind = "write"
 		}
@@ -270,6 +302,12 @@ func loadNotes(f findings) (notes []string) {
 	}
 	if len(f.Clients) == 0 {
 		notes = append(notes, "No client is known: etcd names it only for requests of more than 300 ms.")
+	}
+	if slices.ContainsFunc(f.Periods, func(p slowlog.Period) bool { return p.Client == "127.0.0.1" || p.Client == "::1" }) {
+		notes = append(notes, "Requests through etcd's HTTP gateway also have a local address, wherever they come from.")
+	}
+	if f.Sampled {
+		notes = append(notes, "etcd drops most messages beyond 100 of a kind per second, so the counts are lower bounds.")
 	}
 	if f.Partial {
 		notes = append(notes, "There were too many ranges or clients to count all, so the sums are lower bounds.")

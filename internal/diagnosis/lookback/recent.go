@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -49,7 +49,7 @@ func StartRecent(ctx context.Context, root fs.FS, n distro.Node, now time.Time) 
 // ReadRecent reads the messages of the etcd of the node below root.
 func ReadRecent(ctx context.Context, root fs.FS, n distro.Node, now time.Time) Recent {
 	var r Recent
-	reader := slowlog.Reader{Since: now.Add(-window), Visit: r.add}
+	reader := etcdlog.Reader{Since: now.Add(-window), Visit: r.add, VisitEarlier: r.restarts.addEarlier}
 	source, err := reader.ReadNode(ctx, root, n)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
@@ -63,9 +63,9 @@ func ReadRecent(ctx context.Context, root fs.FS, n distro.Node, now time.Time) R
 	return r
 }
 
-func (r *Recent) add(e slowlog.Event) {
+func (r *Recent) add(e etcdlog.Event) {
 	r.restarts.add(e)
-	if e.Kind == slowlog.Election {
+	if e.Kind == etcdlog.Election {
 		r.elections = append(r.elections, e.Time)
 	}
 	if r.restarts.state != starting { // a member that starts has to catch up

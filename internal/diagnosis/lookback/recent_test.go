@@ -9,14 +9,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
-type events = []slowlog.Event
+type events = []etcdlog.Event
 
 // everyMinute repeats events once a minute. The last round is a minute before noon.
-func everyMinute(times int, round ...slowlog.Event) (all events) {
+func everyMinute(times int, round ...etcdlog.Event) (all events) {
 	for i := times; i > 0; i-- {
 		for _, e := range round {
 			e.Time = noon.Add(-time.Duration(i) * time.Minute)
@@ -29,17 +29,17 @@ func everyMinute(times int, round ...slowlog.Event) (all events) {
 func TestRecent(t *testing.T) {
 	t.Parallel()
 	var (
-		other    = slowlog.Event{Kind: slowlog.Other}
-		start    = slowlog.Event{Kind: slowlog.Start}
-		ready    = slowlog.Event{Kind: slowlog.Ready}
-		stop     = slowlog.Event{Kind: slowlog.Stop}
-		election = slowlog.Event{Kind: slowlog.Election}
-		sync     = slowlog.Event{Kind: slowlog.SlowSync, Took: 1500 * time.Millisecond}
+		other    = etcdlog.Event{Kind: etcdlog.Other}
+		start    = etcdlog.Event{Kind: etcdlog.Start}
+		ready    = etcdlog.Event{Kind: etcdlog.Ready}
+		stop     = etcdlog.Event{Kind: etcdlog.Stop}
+		election = etcdlog.Event{Kind: etcdlog.Election}
+		sync     = etcdlog.Event{Kind: etcdlog.SlowSync, Took: 1500 * time.Millisecond}
 	)
-	apply := func(r slowlog.Request) slowlog.Event {
-		return slowlog.Event{Kind: slowlog.SlowApply, Took: 2 * time.Second, Request: r}
+	apply := func(r etcdlog.Request) etcdlog.Event {
+		return etcdlog.Event{Kind: etcdlog.SlowApply, Took: 2 * time.Second, Request: r}
 	}
-	write := apply(slowlog.Request{IsWrite: true})
+	write := apply(etcdlog.Request{IsWrite: true})
 	const (
 		when    = " in the last 15 minutes, most recently 1 min ago"
 		stalled = "warning m1: etcd has stalled 4 times" + when + ", for up to 2 s"
@@ -53,15 +53,15 @@ func TestRecent(t *testing.T) {
 	}{
 		"three elections": {events: everyMinute(3, election), want: "info m1: an election has changed the leader 3 times" + when},
 		"four elections":  {events: everyMinute(4, election), want: "warning m1: an election has changed the leader 4 times" + when},
-		"transfers":       {events: everyMinute(9, slowlog.Event{Kind: slowlog.Transfer}, slowlog.Event{Kind: slowlog.Join})},
+		"transfers":       {events: everyMinute(9, etcdlog.Event{Kind: etcdlog.Transfer}, etcdlog.Event{Kind: etcdlog.Join})},
 
 		"one stall has many messages": {events: everyMinute(4, sync, write, write), want: stalled},
-		"small reads have waited":     {events: everyMinute(4, apply(slowlog.Request{Bytes: 5})), want: stalled},
-		"late heartbeats":             {events: everyMinute(4, slowlog.Event{Kind: slowlog.LateHeartbeat, Took: 2 * time.Second}), want: stalled},
-		"short delays":                {events: everyMinute(9, slowlog.Event{Kind: slowlog.LateHeartbeat, Took: 999 * time.Millisecond})},
-		"large reads":                 {events: everyMinute(9, apply(slowlog.Request{IsRange: true, Bytes: 13 << 20}))},
-		"reads without quorum":        {events: everyMinute(9, apply(slowlog.Request{}))},
-		"defragmentations":            {events: everyMinute(9, slowlog.Event{Kind: slowlog.Defrag, Took: time.Second}, write)},
+		"small reads have waited":     {events: everyMinute(4, apply(etcdlog.Request{Bytes: 5})), want: stalled},
+		"late heartbeats":             {events: everyMinute(4, etcdlog.Event{Kind: etcdlog.LateHeartbeat, Took: 2 * time.Second}), want: stalled},
+		"short delays":                {events: everyMinute(9, etcdlog.Event{Kind: etcdlog.LateHeartbeat, Took: 999 * time.Millisecond})},
+		"large reads":                 {events: everyMinute(9, apply(etcdlog.Request{IsRange: true, Bytes: 13 << 20}))},
+		"reads without quorum":        {events: everyMinute(9, apply(etcdlog.Request{}))},
+		"defragmentations":            {events: everyMinute(9, etcdlog.Event{Kind: etcdlog.Defrag, Took: time.Second}, write)},
 		"catching up after a start":   {events: everyMinute(1, start, write, ready)},
 
 		"the first start":          {events: everyMinute(1, other, start, ready)},
@@ -96,6 +96,22 @@ func TestOnlyTheLast15MinutesAreRead(t *testing.T) {
 	root := fstest.MapFS{"etcd.log": {Data: []byte(text), ModTime: noon}}
 	r := ReadRecent(t.Context(), root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
 	wantProblems(t, r.Problems("m1", noon), "info m1: etcd has stalled once in the last 15 minutes, most recently 14 min ago, for up to 2 s")
+}
+
+func TestTheEndOfAQuietRunIsRead(t *testing.T) {
+	t.Parallel()
+	log := func(age time.Duration, text string) *fstest.MapFile {
+		at := noon.Add(-age)
+		return &fstest.MapFile{ModTime: at, Data: fmt.Appendf(nil, `{"level":"info","ts":%q,"msg":%q}`, at.Format(time.RFC3339), text)}
+	}
+	const pod = "var/log/pods/kube-system_etcd-cp1_0a1b/etcd/"
+	for last, want := range map[string]string{
+		"closed etcd server":             "",
+		"ready to serve client requests": "info m1: etcd has restarted once in the last 15 minutes, most recently 1 min ago, after it had ended without a signal to stop",
+	} {
+		root := fstest.MapFS{pod + "0.log": log(time.Hour, last), pod + "1.log": log(time.Minute, "starting an etcd server")}
+		wantProblems(t, ReadRecent(t.Context(), root, distro.Node{}, noon).Problems("m1", noon), want)
+	}
 }
 
 // slowDisk takes its time to open etcd.log.

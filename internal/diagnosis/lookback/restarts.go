@@ -3,7 +3,7 @@ package lookback
 import (
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 )
 
 // runState is how far a process of etcd has come, according to its messages.
@@ -13,8 +13,8 @@ const (
 	unknown      runState = iota // the process has started before the messages that were read, or does not exist
 	starting                     // it has not served clients yet
 	serving                      // it has begun to serve in the time that was read
-	stopped                      // by a signal, after a long run or before it served
-	stoppedEarly                 // by a signal, after it was serving
+	stopped                      // in order, after a long run or before it served
+	stoppedEarly                 // in order, after it was serving
 )
 
 // restarts finds the unplanned starts of etcd.
@@ -29,24 +29,33 @@ type restarts struct {
 	firstMessage time.Time
 }
 
-func (r *restarts) add(e slowlog.Event) {
+func (r *restarts) add(e etcdlog.Event) {
 	if r.firstMessage.IsZero() {
 		r.firstMessage = e.Time
 	}
 	switch e.Kind {
-	case slowlog.Start:
+	case etcdlog.Start:
 		r.start(e.Time)
-	case slowlog.Ready:
+	case etcdlog.Ready:
 		if r.state == starting || r.state == unknown {
 			r.state = serving
 		}
-	case slowlog.Stop:
+	case etcdlog.Stop:
 		if r.state == serving {
 			r.state = stoppedEarly
 		} else {
 			r.state = stopped
 		}
 	default:
+	}
+}
+
+// addEarlier finds the state at the beginning of the window. A quiet etcd can run for hours without a message.
+func (r *restarts) addEarlier(e etcdlog.Event) {
+	r.add(e)
+	r.crashes, r.earlyStops = nil, nil
+	if r.state == serving {
+		r.state = unknown
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 )
 
 // shortestStall is etcd's default election timeout, and the time from which it reports a slow sync.
@@ -25,10 +25,10 @@ type stalls struct {
 	defrags []period
 }
 
-func (s *stalls) add(e slowlog.Event) {
+func (s *stalls) add(e etcdlog.Event) {
 	p := period{from: e.Time.Add(-e.Took), to: e.Time}
 	switch {
-	case e.Kind == slowlog.Defrag:
+	case e.Kind == etcdlog.Defrag:
 		s.defrags = append(s.defrags, p)
 	case showsStall(e):
 		for len(s.periods) > 0 && s.periods[len(s.periods)-1].touches(p) {
@@ -46,15 +46,15 @@ func (s *stalls) add(e slowlog.Event) {
 //
 // A large read is slow by itself, and delays only its client. A read without an answer has failed, as all do while the
 // quorum is lost: that is one outage, and not many stalls.
-func showsStall(e slowlog.Event) bool {
+func showsStall(e etcdlog.Event) bool {
 	if e.Took < shortestStall {
 		return false
 	}
-	if e.Kind == slowlog.SlowApply {
+	if e.Kind == etcdlog.SlowApply {
 		hasReadOneKey := !e.Request.IsRange && e.Request.Bytes > 0
 		return e.Request.IsWrite || hasReadOneKey
 	}
-	return e.Kind == slowlog.SlowSync || e.Kind == slowlog.LateHeartbeat
+	return e.Kind == etcdlog.SlowSync || e.Kind == etcdlog.LateHeartbeat
 }
 
 // unplanned returns the ends of the stalls that no defragmentation has caused, and the length of the longest.

@@ -9,7 +9,10 @@ const behindAPIServer = `; the client is probably an API server, so find the rea
 
 // nextStep returns the advice for a period, in the form of package hint.
 func nextStep(p Period) string {
-	showLatency := hint.Command("etcdkit", "health", "-o", "wide")
+	showLatency := hint.Command("etcdkit", "health", "-o", "wide", "--sample", "30s")
+	if p.Alternative != "" {
+		return signOf(p.Cause) + "; " + signOf(p.Alternative) + "; to tell them apart, run this on that member's node while etcd is slow:" + showLatency
+	}
 	switch p.Cause {
 	case CauseDefrag:
 		return "defragment at a quiet time, one member after the other and the leader last:" + hint.Command("etcdkit", "defrag-all", "--dry-run")
@@ -19,7 +22,7 @@ func nextStep(p Period) string {
 	case CauseRestart:
 		return "if the restart was not planned, run this on that member's node:" + hint.Command("etcdkit", "health")
 	case CauseLargeReads:
-		advice := "make the client read less often, paginate its reads, or use a watch instead"
+		advice := "make the client list less often, read a smaller range, or use a watch instead"
 		if isKubernetes(p.Range) {
 			advice += behindAPIServer
 		}
@@ -36,7 +39,25 @@ func nextStep(p Period) string {
 		return "take backups at a quiet time, and from a follower; if a member has received the snapshot, find out why it fell behind"
 	case CauseNetwork:
 		return "check the network between the members, and pass the messages of all members, because a frozen peer looks the same; see the round trips with:" + showLatency
-	case CauseUnknown:
+	case CauseCompaction, CauseUnknown: // a compaction always has an alternative
 	}
-	return "pass the messages of all members, if some are missing; syncs below 1 s and a slow network show only in the metrics:" + showLatency
+	return "pass the messages of all members, with those of the level info; or measure the disk and the network while etcd is slow:" + showLatency
+}
+
+// signOf says how one of two possible causes shows in the result of health.
+func signOf(cause Cause) string {
+	switch cause {
+	case CauseDisk:
+		return "slow syncs mean the disk"
+	case CauseNetwork:
+		return "long round trips mean the network"
+	case CauseProcessor:
+		return "throttling or a busy host means the CPU"
+	case CauseCompaction:
+		return "if syncs are fast, compact more often or in smaller batches"
+	case CauseManyWrites:
+		return "if syncs are fast, make the client write less"
+	default:
+		return "if the node is well, make the client list less often"
+	}
 }

@@ -4,14 +4,17 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 )
 
 // An Analysis adds up the events of the members of one cluster, in limited memory.
 type Analysis struct {
 	first, last     time.Time
+	members         []*member
 	slots           slots
 	ranges, clients ranking
-	terms           map[term]Event // all members report the same new leader
+	terms           map[term]etcdlog.Event // all members report the same new leader
 }
 
 type term struct {
@@ -25,49 +28,36 @@ func NewAnalysis() *Analysis {
 		slots:   slots{length: shortestSlot, byNumber: map[int64]*slot{}},
 		ranges:  ranking{entries: map[subject]*ranked{}},
 		clients: ranking{entries: map[subject]*ranked{}},
-		terms:   map[term]Event{},
+		terms:   map[term]etcdlog.Event{},
 	}
 }
 
 // Member returns the function that accepts the events of one member, in the order of its log.
-func (a *Analysis) Member(name string) func(Event) {
+func (a *Analysis) Member(name string) func(etcdlog.Event) {
 	m := &member{Analysis: a, name: name, silences: map[string]silence{}}
-	return m.add
+	a.members = append(a.members, m)
+	return func(e etcdlog.Event) { m.add(&e) }
 }
 
 // member has what is needed to connect the events of one log.
 type member struct {
 	*Analysis
+	requestState
 	name       string
-	largeReads [32]largeRead // the latest ones, to recognize their traces
-	nextRead   int           // the index in largeReads that is overwritten next
 	silences   map[string]silence
 	awake      [2]time.Time // of the last two messages that are more than awakeMargin apart
 	hasRun     bool         // the log has shown a running etcd
-	hasStopped bool         // a signal has stopped the last run
+	hasStopped bool         // the last run has stopped in order
 	lastBlock  time.Time    // the end of the last slow sync or stall
-}
-
-type largeRead struct {
-	key  string
-	time time.Time
 }
 
 // silence is a time in which a peer has not answered.
 type silence struct{ from, to time.Time }
 
-const (
-	// An answer is large from either of these sizes.
-	largeBytes = 1 << 20
-	largeKeys  = 5000
+// settling is how long before and after its message a restart or a timeout can disturb the cluster.
+const settling = 10 * time.Second
 
-	// settling is how long before and after its message a restart or a timeout can disturb the cluster.
-	settling = 10 * time.Second
-)
-
-func isLarge(r Request) bool { return r.Bytes >= largeBytes || r.Keys >= largeKeys }
-
-func (m *member) add(e Event) {
+func (m *member) add(e *etcdlog.Event) {
 	if m.first.IsZero() || e.Time.Before(m.first) {
 		m.first = e.Time
 	}
@@ -75,47 +65,54 @@ func (m *member) add(e Event) {
 		m.last = e.Time
 	}
 	switch e.Kind {
-	case SlowApply:
+	case etcdlog.SlowApply:
 		m.addApply(e)
-	case SlowCall:
+	case etcdlog.SlowCall:
 		m.addCall(e)
-	case Trace:
+	case etcdlog.Trace:
 		m.addTrace(e)
-	case LateHeartbeat:
+	case etcdlog.LateHeartbeat:
 		m.addHeartbeat(e)
-	case Election, Transfer:
+	case etcdlog.Election, etcdlog.Transfer:
 		m.addLeader(e)
-	case SlowSync:
+	case etcdlog.SlowSync:
 		m.addSync(e)
-	case Defrag:
+	case etcdlog.Backlog:
+		m.slots.at(e.Time).accountOf(m.name).book(backlog, e.Took)
+	case etcdlog.Compacting:
+		m.compactsUntil = e.Time.Add(10 * time.Minute) // in case its end is missing
+	case etcdlog.Compaction:
+		m.spread(compactions, e, time.Second)
+		m.compactsUntil = e.Time.Add(500 * time.Millisecond) // its last batch is committed later
+	case etcdlog.Defrag:
 		m.spread(defrags, e, time.Second)
-	case Snapshot:
+	case etcdlog.Snapshot:
 		m.spread(snapshots, e, 0)
-	case Start:
+	case etcdlog.Start:
 		m.addStart(e)
-	case Stop:
+	case etcdlog.Stop:
 		m.spreadAfter(stops, e)
 		m.hasStopped = true
-	case PeerClosed:
+	case etcdlog.PeerClosed:
 		m.spreadAfter(closedPeers, e)
-	case Isolated:
+	case etcdlog.Isolated:
 		m.spread(isolations, e, settling)
-	case PeerDown:
+	case etcdlog.PeerDown:
 		m.spread(downPeers, e, settling)
-	case PeerSilent:
+	case etcdlog.PeerSilent:
 		if m.silenceMatters(e) {
 			m.spread(silentPeers, e, settling)
 		}
-	case Other, Join, Ready:
+	case etcdlog.Other, etcdlog.Join, etcdlog.Ready:
 	}
 	if e.Time.Sub(m.awake[1]) > awakeMargin {
 		m.awake = [2]time.Time{m.awake[1], e.Time}
 	}
-	m.hasRun = m.hasRun || e.Kind != Other
+	m.hasRun = m.hasRun || e.Kind != etcdlog.Other
 }
 
 // addStart lets a restart explain the time before it only if that time is unknown: etcd has then been down since a crash.
-func (m *member) addStart(e Event) {
+func (m *member) addStart(e *etcdlog.Event) {
 	switch {
 	case e.IsFirstStart:
 	case m.hasStopped:
@@ -127,22 +124,23 @@ func (m *member) addStart(e Event) {
 		}
 	}
 	m.hasStopped = false
+	m.compactsUntil = time.Time{}
 }
 
 // spreadAfter counts an event that cannot have disturbed the time before it, and marks the time after it.
-func (m *member) spreadAfter(s sign, e Event) {
+func (m *member) spreadAfter(s sign, e *etcdlog.Event) {
 	m.count(s, e)
 	m.slots.at(e.Time.Add(settling)).signs[s].add(measure{member: m.name, isNear: true})
 }
 
-func (m *member) measureOf(e Event) measure {
+func (m *member) measureOf(e *etcdlog.Event) measure {
 	return measure{count: 1, bytes: e.Request.Bytes, keys: e.Request.Keys, total: e.Took, longest: e.Took, member: m.name, isNear: true}
 }
 
-func (m *member) count(s sign, e Event) { m.slots.at(e.Time).signs[s].add(m.measureOf(e)) }
+func (m *member) count(s sign, e *etcdlog.Event) { m.slots.at(e.Time).signs[s].add(m.measureOf(e)) }
 
 // spread counts an event, and marks the slots from its beginning to its end, with a margin on both sides.
-func (m *member) spread(s sign, e Event, margin time.Duration) {
+func (m *member) spread(s sign, e *etcdlog.Event, margin time.Duration) {
 	m.count(s, e)
 	mark := measure{longest: e.Took, member: m.name, isNear: true}
 	end := e.Time.Add(margin)
@@ -155,8 +153,9 @@ func (m *member) spread(s sign, e Event, margin time.Duration) {
 // awakeMargin is how close to the ends of a sync a paused process can log. The sync itself takes some time, too.
 const awakeMargin = 300 * time.Millisecond
 
-func (m *member) addSync(e Event) {
+func (m *member) addSync(e *etcdlog.Event) {
 	m.spread(syncs, e, time.Second)
+	m.slots.at(e.Time).accountOf(m.name).book(slowSyncs, e.Took)
 	m.lastBlock = e.Time
 	isDuringSync := func(t time.Time) bool {
 		beforeEnd := e.Time.Sub(t)
@@ -169,78 +168,30 @@ func (m *member) addSync(e Event) {
 
 // addHeartbeat also counts a stall, unless a slow sync explains the delay, or the heartbeat to another peer has shown it.
 // The delay of a heartbeat is measured from twice its interval, so the leader was away for longer still.
-func (m *member) addHeartbeat(e Event) {
-	m.count(heartbeats, e)
+func (m *member) addHeartbeat(e *etcdlog.Event) {
+	m.countDelay(heartbeats, e)
 	if e.Took >= time.Second && e.Time.Sub(m.lastBlock) > e.Took {
-		m.spread(stalls, Event{Time: e.Time, Took: e.Took}, settling)
+		m.spread(stalls, &etcdlog.Event{Time: e.Time, Took: e.Took}, settling)
 		m.lastBlock = e.Time
 	}
 }
 
-func (m *member) addApply(e Event) {
-	m.count(applies, e)
-	prefix := prefixOf(e.Request)
-	m.ranges.entry(subject{prefix, e.Request.IsWrite}).applies.add(m.measureOf(e))
-	if e.Request.IsWrite || !isLarge(e.Request) {
-		return
-	}
-	m.count(largeReads, e)
-	m.slots.at(e.Time).readRanges.add(prefix, int64(e.Took))
-	m.largeReads[m.nextRead] = largeRead{e.Request.Key, e.Time}
-	m.nextRead = (m.nextRead + 1) % len(m.largeReads)
-}
-
-func (m *member) addCall(e Event) {
-	r := e.Request
-	m.count(calls, e)
-	prefix := prefixOf(r)
-	m.ranges.entry(subject{prefix, r.IsWrite}).calls.add(m.measureOf(e))
-	if r.Client != "" {
-		client := m.clients.entry(subject{name: r.Client})
-		client.calls.add(m.measureOf(e))
-		client.isKubernetes = client.isKubernetes || isKubernetes(r.Key)
-	}
-	switch s := m.slots.at(e.Time); {
-	case r.IsWrite:
-		s.signs[writes].add(m.measureOf(e))
-		s.writeRanges.add(prefix, writeLoad(1, r.Bytes))
-		s.writeClients.add(r.Client, writeLoad(1, r.Bytes))
-	case isLarge(r):
-		s.readClients.add(r.Client, int64(e.Took))
-	}
-}
-
-func (m *member) addTrace(e Event) {
-	const (
-		smallKeys = 100
-		slowStep  = 20 * time.Millisecond // it usually takes microseconds
-	)
-	isItsRead := func(read largeRead) bool {
-		return read.key == e.Request.Key && e.Time.Sub(read.time) < time.Second
-	}
-	if i := slices.IndexFunc(m.largeReads[:], isItsRead); i >= 0 {
-		m.count(waitingReads, Event{Time: m.largeReads[i].time, Took: e.Steps.Waiting})
-	} else if e.Request.Keys < smallKeys && e.Steps.Computing >= slowStep {
-		m.count(slowSteps, Event{Time: e.Time, Took: e.Steps.Computing})
-	}
-}
-
 // addLeader remembers each term once. If any member knows that the change was planned, it was.
-func (m *member) addLeader(e Event) {
+func (m *member) addLeader(e *etcdlog.Event) {
 	const maxTerms = 10_000
 	if len(m.terms) >= maxTerms {
 		m.countElections()
 	}
 	t := term{e.Term, strings.Clone(e.Peer)}
-	if _, isKnown := m.terms[t]; !isKnown || e.Kind == Transfer {
-		m.terms[t] = Event{Kind: e.Kind, Time: e.Time}
+	if _, isKnown := m.terms[t]; !isKnown || e.Kind == etcdlog.Transfer {
+		m.terms[t] = etcdlog.Event{Kind: e.Kind, Time: e.Time}
 	}
 }
 
 // countElections moves the remembered terms into the slots.
 func (a *Analysis) countElections() {
 	for _, e := range a.terms {
-		if e.Kind == Election {
+		if e.Kind == etcdlog.Election {
 			a.slots.at(e.Time).signs[elections].add(measure{count: 1, isNear: true})
 		}
 	}
@@ -249,7 +200,7 @@ func (a *Analysis) countElections() {
 
 // silenceMatters reports whether a timeout can explain a delay. A single peer that has been gone for a minute
 // cannot: etcd goes on reporting it, but works without it.
-func (m *member) silenceMatters(e Event) bool {
+func (m *member) silenceMatters(e *etcdlog.Event) bool {
 	const (
 		maxPeers = 64
 		maxPause = 30 * time.Second // etcd probes a failing peer every 5 s

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 )
 
 const (
@@ -14,13 +16,20 @@ const (
 	millisecond = time.Millisecond
 )
 
-// at returns an event that is repeated at a time after noon.
-func at(after time.Duration, count int, e Event) []Event {
-	e.Time = noon.Add(after)
-	return slices.Repeat([]Event{e}, count)
+var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+
+// line returns a message of etcd at a time after noon.
+func line(after time.Duration, text, fields string) string {
+	return fmt.Sprintf(`{"level":"warn","ts":%q,"msg":%q,%s}`+"\n", noon.Add(after).Format(time.RFC3339Nano), text, fields)
 }
 
-func reportOf(members ...[]Event) Report {
+// at returns an event that is repeated at a time after noon.
+func at(after time.Duration, count int, e etcdlog.Event) []etcdlog.Event {
+	e.Time = noon.Add(after)
+	return slices.Repeat([]etcdlog.Event{e}, count)
+}
+
+func reportOf(members ...[]etcdlog.Event) Report {
 	a := NewAnalysis()
 	for i, events := range members {
 		visit := a.Member(fmt.Sprintf("m%d", i+1))
@@ -34,59 +43,59 @@ func reportOf(members ...[]Event) Report {
 
 func TestCauses(t *testing.T) {
 	t.Parallel()
-	victims := func(after time.Duration) []Event {
-		return at(after, 20, Event{Kind: SlowApply, Took: 900 * millisecond, Request: Request{Key: "/registry/leases/a"}})
+	victims := func(after time.Duration) []etcdlog.Event {
+		return at(after, 20, etcdlog.Event{Kind: etcdlog.SlowApply, Took: 900 * millisecond, Request: etcdlog.Request{Key: "/registry/leases/a"}})
 	}
-	list := Request{Key: "/registry/pods/shop/", IsRange: true, Keys: 7000, Bytes: 13 << 20, Client: "10.0.0.7"}
-	reads := func(waiting time.Duration) []Event {
+	list := etcdlog.Request{Key: "/registry/pods/shop/", IsRange: true, Keys: 7000, Bytes: 13 << 20, Client: "10.0.0.7"}
+	reads := func(waiting time.Duration) []etcdlog.Event {
 		return slices.Repeat(slices.Concat(
-			at(0, 1, Event{Kind: SlowApply, Took: second, Request: list}),
-			at(0, 1, Event{Kind: Trace, Took: second, Request: Request{Key: list.Key}, Steps: Steps{Waiting: waiting}}),
-			at(0, 1, Event{Kind: SlowCall, Took: second, Request: list})), 10)
+			at(0, 1, etcdlog.Event{Kind: etcdlog.SlowApply, Took: second, Request: list}),
+			at(0, 1, etcdlog.Event{Kind: etcdlog.Trace, Took: second, Request: etcdlog.Request{Key: list.Key}, Steps: etcdlog.Steps{Raft: waiting, Values: second - waiting}}),
+			at(0, 1, etcdlog.Event{Kind: etcdlog.SlowCall, Took: second, Request: list})), 10)
 	}
-	write := Event{Kind: SlowCall, Took: second, Request: Request{IsWrite: true, Key: "/app/jobs/1", Client: "10.0.0.8"}}
-	sync := at(0, 1, Event{Kind: SlowSync, Took: 2 * second})
-	stall := at(0, 2, Event{Kind: LateHeartbeat, Took: 1300 * millisecond})
-	laterStall := func(after time.Duration) []Event { return at(after, 2, stall[0]) }
-	election := at(0, 1, Event{Kind: Election, Term: 5})
-	var gone []Event
+	write := etcdlog.Event{Kind: etcdlog.SlowCall, Took: second, Request: etcdlog.Request{IsWrite: true, Key: "/app/jobs/1", Client: "10.0.0.8"}}
+	sync := at(0, 1, etcdlog.Event{Kind: etcdlog.SlowSync, Took: 2 * second})
+	stall := at(0, 2, etcdlog.Event{Kind: etcdlog.LateHeartbeat, Took: 1300 * millisecond})
+	laterStall := func(after time.Duration) []etcdlog.Event { return at(after, 2, stall[0]) }
+	election := at(0, 1, etcdlog.Event{Kind: etcdlog.Election, Term: 5})
+	var gone []etcdlog.Event
 	for after := -time.Hour; after <= 0; after += 5 * second {
-		gone = append(gone, at(after, 1, Event{Kind: PeerSilent, Peer: "b"})...)
+		gone = append(gone, at(after, 1, etcdlog.Event{Kind: etcdlog.PeerSilent, Peer: "b"})...)
 	}
 	for name, tc := range map[string]struct {
-		events [][]Event
+		events [][]etcdlog.Event
 		want   string
 	}{
-		"one slow request":                           {[][]Event{at(0, 1, Event{Kind: SlowApply, Took: 150 * millisecond})}, ""},
-		"maintenance without victims":                {[][]Event{at(0, 1, Event{Kind: Defrag, Took: 3 * second})}, ""},
-		"only victims":                               {[][]Event{victims(0)}, "unknown"},
-		"large reads":                                {[][]Event{victims(0), reads(0)}, "large-reads /registry/pods/ 10.0.0.7"},
-		"large reads that waited":                    {[][]Event{victims(0), reads(900 * millisecond)}, "unknown"},
-		"large reads during slow syncs":              {[][]Event{sync, reads(0)}, "disk"},
-		"the queue drains":                           {[][]Event{sync, victims(15 * second)}, "disk"},
-		"a sync explains no later time":              {[][]Event{sync, victims(40 * second)}, "disk, unknown"},
-		"many writes":                                {[][]Event{at(0, 2000, write)}, "many-writes /app/jobs/ 10.0.0.8"},
-		"writes that waited":                         {[][]Event{at(0, 100, write)}, "unknown"},
-		"a stall":                                    {[][]Event{stall}, "processor"},
-		"a stall in a sync":                          {[][]Event{stall, sync}, "disk"},
-		"two of three stalls in a sync":              {[][]Event{slices.Concat(sync, stall, at(3*second, 1, sync[0]), laterStall(3*second), laterStall(6*second))}, "processor"},
-		"a stall after a sync during which etcd ran": {[][]Event{slices.Concat(at(-second, 1, Event{}), sync, stall, laterStall(3*second))}, "disk"},
-		"one of three stalls in a sync":              {[][]Event{slices.Concat(sync, stall, laterStall(3*second), laterStall(6*second))}, "processor"},
-		"a short stall":                              {[][]Event{at(0, 4, Event{Kind: LateHeartbeat, Took: 400 * millisecond})}, "unknown"},
-		"slow steps":                                 {[][]Event{victims(0), at(0, 3, Event{Kind: Trace, Steps: Steps{Computing: 90 * millisecond}})}, "processor"},
-		"a long defragmentation":                     {[][]Event{sync, at(50*second, 1, Event{Kind: Defrag, Took: time.Minute})}, "defragmentation"},
-		"a short defragmentation":                    {[][]Event{sync, at(0, 1, Event{Kind: Defrag, Took: 20 * millisecond})}, "disk"},
-		"a snapshot":                                 {[][]Event{victims(0), at(20*second, 1, Event{Kind: Snapshot, Took: time.Minute})}, "snapshot"},
-		"a timeout after an election":                {[][]Event{election, at(4*second, 1, Event{Kind: PeerSilent})}, "network"},
-		"a member that is cut off":                   {[][]Event{at(0, 1, Event{Kind: Isolated})}, "network"},
-		"the others are down":                        {[][]Event{at(0, 1, Event{Kind: Isolated}), at(0, 1, Event{Kind: PeerDown})}, "restart"},
-		"a peer that is long gone":                   {[][]Event{gone, victims(0)}, "unknown"},
-		"the leader has ended":                       {[][]Event{election, at(0, 1, Event{Kind: PeerDown})}, "restart"},
-		"an election after a short defragmentation":  {[][]Event{election, at(0, 1, Event{Kind: Defrag, Took: 7 * millisecond})}, "unknown"},
-		"a restart after large reads":                {[][]Event{slices.Concat(reads(0), at(5*second, 1, Event{Kind: Stop}))}, "large-reads /registry/pods/ 10.0.0.7"},
-		"a planned restart explains no earlier time": {[][]Event{slices.Concat(stall, at(15*second, 1, Event{Kind: Stop}), at(16*second, 1, Event{Kind: Start}))}, "processor"},
-		"the leader is back at once":                 {[][]Event{election, at(0, 1, Event{Kind: PeerClosed})}, "restart"},
-		"a transfer that one has seen":               {[][]Event{election, at(0, 1, Event{Kind: Transfer, Term: 5}), election}, ""},
+		"one slow request":                           {[][]etcdlog.Event{at(0, 1, etcdlog.Event{Kind: etcdlog.SlowApply, Took: 150 * millisecond})}, ""},
+		"maintenance without victims":                {[][]etcdlog.Event{at(0, 1, etcdlog.Event{Kind: etcdlog.Defrag, Took: 3 * second})}, ""},
+		"only victims":                               {[][]etcdlog.Event{victims(0)}, "unknown"},
+		"large reads":                                {[][]etcdlog.Event{victims(0), reads(0)}, "large-reads /registry/pods/ 10.0.0.7"},
+		"large reads that waited":                    {[][]etcdlog.Event{victims(0), reads(900 * millisecond)}, "disk"},
+		"large reads during slow syncs":              {[][]etcdlog.Event{sync, reads(0)}, "disk"},
+		"the queue drains":                           {[][]etcdlog.Event{sync, victims(15 * second)}, "disk"},
+		"a sync explains no later time":              {[][]etcdlog.Event{sync, victims(40 * second)}, "disk, unknown"},
+		"many writes":                                {[][]etcdlog.Event{at(0, 2000, write), at(0, 2, etcdlog.Event{Kind: etcdlog.Backlog, Took: second})}, "many-writes /app/jobs/ 10.0.0.8"},
+		"writes that waited":                         {[][]etcdlog.Event{at(0, 100, write)}, "unknown"},
+		"a stall":                                    {[][]etcdlog.Event{stall}, "processor"},
+		"a stall in a sync":                          {[][]etcdlog.Event{stall, sync}, "disk"},
+		"two of three stalls in a sync":              {[][]etcdlog.Event{slices.Concat(sync, stall, at(3*second, 1, sync[0]), laterStall(3*second), laterStall(6*second))}, "processor"},
+		"a stall after a sync during which etcd ran": {[][]etcdlog.Event{slices.Concat(at(-second, 1, etcdlog.Event{}), sync, stall, laterStall(3*second))}, "disk"},
+		"one of three stalls in a sync":              {[][]etcdlog.Event{slices.Concat(sync, stall, laterStall(3*second), laterStall(6*second))}, "processor"},
+		"a short stall":                              {[][]etcdlog.Event{at(0, 4, etcdlog.Event{Kind: etcdlog.LateHeartbeat, Took: 400 * millisecond})}, "disk"},
+		"slow steps":                                 {[][]etcdlog.Event{victims(0), at(0, 3, etcdlog.Event{Kind: etcdlog.Trace, Steps: etcdlog.Steps{Computing: 90 * millisecond}})}, "processor"},
+		"a long defragmentation":                     {[][]etcdlog.Event{sync, at(50*second, 1, etcdlog.Event{Kind: etcdlog.Defrag, Took: time.Minute})}, "defragmentation"},
+		"a short defragmentation":                    {[][]etcdlog.Event{sync, at(0, 1, etcdlog.Event{Kind: etcdlog.Defrag, Took: 20 * millisecond})}, "disk"},
+		"a snapshot":                                 {[][]etcdlog.Event{victims(0), at(20*second, 1, etcdlog.Event{Kind: etcdlog.Snapshot, Took: time.Minute})}, "snapshot"},
+		"a timeout after an election":                {[][]etcdlog.Event{election, at(4*second, 1, etcdlog.Event{Kind: etcdlog.PeerSilent})}, "network"},
+		"a member that is cut off":                   {[][]etcdlog.Event{at(0, 1, etcdlog.Event{Kind: etcdlog.Isolated})}, "network"},
+		"the others are down":                        {[][]etcdlog.Event{at(0, 1, etcdlog.Event{Kind: etcdlog.Isolated}), at(0, 1, etcdlog.Event{Kind: etcdlog.PeerDown})}, "restart"},
+		"a peer that is long gone":                   {[][]etcdlog.Event{gone, victims(0)}, "unknown"},
+		"the leader has ended":                       {[][]etcdlog.Event{election, at(0, 1, etcdlog.Event{Kind: etcdlog.PeerDown})}, "restart"},
+		"an election after a short defragmentation":  {[][]etcdlog.Event{election, at(0, 1, etcdlog.Event{Kind: etcdlog.Defrag, Took: 7 * millisecond})}, "unknown"},
+		"a restart after large reads":                {[][]etcdlog.Event{slices.Concat(reads(0), at(5*second, 1, etcdlog.Event{Kind: etcdlog.Stop}))}, "large-reads /registry/pods/ 10.0.0.7"},
+		"a planned restart explains no earlier time": {[][]etcdlog.Event{slices.Concat(stall, at(15*second, 1, etcdlog.Event{Kind: etcdlog.Stop}), at(16*second, 1, etcdlog.Event{Kind: etcdlog.Start}))}, "processor"},
+		"the leader is back at once":                 {[][]etcdlog.Event{election, at(0, 1, etcdlog.Event{Kind: etcdlog.PeerClosed})}, "restart"},
+		"a transfer that one has seen":               {[][]etcdlog.Event{election, at(0, 1, etcdlog.Event{Kind: etcdlog.Transfer, Term: 5}), election}, ""},
 	} {
 		var got []string
 		for _, p := range reportOf(tc.events...).Periods {
@@ -96,8 +105,8 @@ func TestCauses(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
-	planned := slices.Concat(at(0, 1, Event{Kind: Stop}), at(second, 1, Event{Kind: Start}))
-	killed := slices.Concat(election, at(2*second, 1, Event{Kind: Start}))
+	planned := slices.Concat(at(0, 1, etcdlog.Event{Kind: etcdlog.Stop}), at(second, 1, etcdlog.Event{Kind: etcdlog.Start}))
+	killed := slices.Concat(election, at(2*second, 1, etcdlog.Event{Kind: etcdlog.Start}))
 	if got := reportOf(planned, killed).Periods[0].Evidence; !strings.Contains(got, "without a signal to stop (m2)") {
 		t.Errorf("a planned restart hides a crash: %s", got)
 	}
@@ -108,12 +117,12 @@ func TestCauses(t *testing.T) {
 
 func TestASilentSyncMayBeAPause(t *testing.T) {
 	t.Parallel()
-	sync := at(0, 1, Event{Kind: SlowSync, Took: 2 * second})
+	sync := at(0, 1, etcdlog.Event{Kind: etcdlog.SlowSync, Took: 2 * second})
 	const doubt = "a paused process"
 	if got := reportOf(sync).Periods[0].Evidence; !strings.Contains(got, doubt) {
 		t.Errorf("the log cannot show the cause, but the evidence is %q", got)
 	}
-	awake := slices.Concat(at(-second, 1, Event{}), sync)
+	awake := slices.Concat(at(-second, 1, etcdlog.Event{}), sync)
 	if got := reportOf(awake).Periods[0].Evidence; strings.Contains(got, doubt) {
 		t.Errorf("etcd has run during the sync, but the evidence is %q", got)
 	}
@@ -124,18 +133,19 @@ func TestPrefixes(t *testing.T) {
 	for key, want := range map[string]string{
 		"/registry/pods/shop/web":               "/registry/pods/",
 		"/registry/example.com/widgets/shop/a":  "/registry/example.com/widgets/",
+		"/registry/health":                      "/registry/health",
 		"/app/job1":                             "/app/",
 		"app/jobs/1/2":                          "app/jobs/",
 		"compact_rev_key":                       "compact_rev_key",
 		"/openshift.io/oauth/accesstokens/T0K3": "/openshift.io/oauth/",
 		"":                                      "",
 	} {
-		if got := prefixOf(Request{Key: key}); got != want {
+		if got := prefixOf(etcdlog.Request{Key: key}); got != want {
 			t.Errorf("%q: got %q, want %q", key, got, want)
 		}
 	}
 	for key, want := range map[string]string{"\x00": allKeys, "/registry/pods": "/registry/pods", "/oauthaccesstokens/T0K3": "/oauthaccesstokens/<4 bytes>"} {
-		if got := prefixOf(Request{Key: key, IsRange: true}); got != want {
+		if got := prefixOf(etcdlog.Request{Key: key, IsRange: true}); got != want {
 			t.Errorf("range %q: got %q, want %q", key, got, want)
 		}
 	}
@@ -151,7 +161,7 @@ func TestALongLogWithManyKeysKeepsItsSumsAndItsCulprit(t *testing.T) {
 		if i%10 == 0 {
 			key = "/heavy/"
 		}
-		visit(Event{Kind: SlowCall, Time: noon.Add(time.Duration(i) * shortestSlot), Took: second, Request: Request{Key: key, Client: key}})
+		visit(etcdlog.Event{Kind: etcdlog.SlowCall, Time: noon.Add(time.Duration(i) * shortestSlot), Took: second, Request: etcdlog.Request{Key: key, Client: key}})
 	}
 	if len(a.slots.byNumber) > maxSlots || max(len(a.ranges.entries), len(a.clients.entries)) > maxRanked {
 		t.Errorf("%d slots, %d ranges, %d clients", len(a.slots.byNumber), len(a.ranges.entries), len(a.clients.entries))
@@ -183,10 +193,24 @@ func BenchmarkAnalysis(b *testing.B) {
 	b.SetBytes(int64(log.Len()))
 	for b.Loop() {
 		a := NewAnalysis()
-		r := Reader{Visit: a.Member("m1")}
+		r := etcdlog.Reader{Visit: a.Member("m1")}
 		if err := r.Read(b.Context(), bytes.NewReader(log.Bytes())); err != nil {
 			b.Fatal(err)
 		}
 		a.Report()
 	}
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add(`[{"log":"2026-03-01T13:00:00.000+0100\twarn\ta.go:9\tslow fdatasync\t{\"took\": \"2s\"}"},{"line":{}}]`)
+	f.Add(line(0, "trace", `"detail":"{range_begin:/a; range_end:; }","steps":["'assemble the response' (duration: 1s)"]`))
+	f.Add(line(0, "slow fdatasync", `"took":"23h"`) + `{"level":"warn","ts":"0001-01-01T00:00:01Z","msg":"slow fdatasync"}`)
+	f.Fuzz(func(t *testing.T, log string) {
+		a := NewAnalysis()
+		r := etcdlog.Reader{Visit: a.Member("m1")}
+		_ = r.Read(t.Context(), strings.NewReader(log)) // it may look like gzip
+		if report, ok := a.Report(); ok && len(report.Timeline) > 50 {
+			t.Errorf("the time line has %d steps", len(report.Timeline))
+		}
+	})
 }

@@ -1,16 +1,11 @@
 package slowlog
 
-import (
-	"fmt"
-	"time"
-
-	"github.com/etcdkit/etcdkit/internal/output"
-)
+import "time"
 
 // Cause is the likely reason for a slow period.
 type Cause string
 
-// The causes, in the order in which they are tried.
+// The causes.
 const (
 	CauseDefrag     Cause = "defragmentation"
 	CauseDisk       Cause = "disk"
@@ -19,32 +14,37 @@ const (
 	CauseManyWrites Cause = "many-writes"
 	CauseProcessor  Cause = "processor"
 	CauseSnapshot   Cause = "snapshot"
+	CauseCompaction Cause = "compaction"
 	CauseNetwork    Cause = "network"
 	CauseUnknown    Cause = "unknown"
 )
 
-// isBad reports whether the clients or the other members have noticed a delay.
-func (s *slot) isBad() bool {
+// noticeable is the sum of the delays from which ten seconds are slow.
+const noticeable = time.Second
+
+// isBad reports whether the clients or the other members have noticed a delay in a slot of this length.
+func (s *slot) isBad(length time.Duration) bool {
 	isBlocked := s.signs[syncs].count > 0 || s.hasLostLeader()
-	isDelayed := s.requests().total >= time.Second || s.signs[heartbeats].total >= time.Second
-	return isBlocked || isDelayed
+	delay := max(s.requests().total, s.signs[heartbeats].total)
+	return isBlocked || s.isDelayed || delay >= noticeable*(length/shortestSlot)
 }
 
-// causeOf applies the rules of the package comment to a bad slot of this length.
-func causeOf(s *slot, length time.Duration) Cause {
+// causeOf returns what etcd's warnings or the work of clients show about a bad slot of this length, or "". around
+// includes its neighbors.
+func causeOf(s, around *slot, length time.Duration) Cause {
 	scale := int64(length / shortestSlot) // the limits for amounts are those for the shortest slot
 	switch {
 	case s.wasBlockedByDefrag():
 		return CauseDefrag
-	case s.signs[syncs].isNear && !s.hasPausedSync():
+	case s.signs[syncs].isNear && !s.hasPausedSync() && !around.has((*account).isThrottled):
 		return CauseDisk
 	case s.hasLargeReads(scale):
 		return CauseLargeReads
 	case s.hasRestart():
 		return CauseRestart
-	case writeLoad(s.signs[writes].count, s.signs[writes].bytes) >= scale*writeLoad(manyWrites, 0):
+	case s.hasManyWrites(scale):
 		return CauseManyWrites
-	case s.hasStall() || s.signs[slowSteps].count >= 3*scale:
+	case s.hasStall(), s.hasManyLogins():
 		return CauseProcessor
 	case s.signs[snapshots].longest >= time.Second:
 		return CauseSnapshot
@@ -53,7 +53,73 @@ func causeOf(s *slot, length time.Duration) Cause {
 	case s.signs[closedPeers].isNear && s.hasLostLeader():
 		return CauseRestart
 	}
-	return CauseUnknown
+	return ""
+}
+
+// localCause returns what has held up the requests within a member, or "".
+func (s *slot) localCause() Cause {
+	isLocked := s.has((*account).waitsForCommits) || s.sum(indexWaits).count > 0
+	switch {
+	case isLocked && s.duringCompaction > s.signs[applies].total*2/3:
+		return CauseCompaction
+	case s.has((*account).lacksCPU):
+		return CauseProcessor
+	case s.has((*account).waitsForCommits):
+		return CauseDisk
+	}
+	return ""
+}
+
+// raftCause returns the more likely reason why requests have only waited for raft. A disk that is slow for long also
+// delays commits, while one short stall can hit only the WAL. A slow network delays no heartbeats of the leader.
+func (s *slot) raftCause() Cause {
+	const lasting = 8
+	switch {
+	case s.hasLateHeartbeats():
+		return CauseDisk
+	case s.sum(raftWaits).count == 0 && !s.hasUnexplainedScans():
+		return CauseUnknown
+	case !s.hasUnexplainedScans() && s.has(func(a *account) bool { return !a.isAlone && a.rhythm.beats >= lasting }):
+		return CauseNetwork
+	}
+	return CauseDisk
+}
+
+// hasLateHeartbeats ignores heartbeats that are too little late to explain the slow requests.
+func (s *slot) hasLateHeartbeats() bool { return s.signs[heartbeats].total > s.requests().total/50 }
+
+// hasUnexplainedScans reports whether the time went to ranges of which the log does not say if they worked or waited.
+func (s *slot) hasUnexplainedScans() bool {
+	return s.sum(otherScans).total+s.sum(listScans).total+s.sum(listValues).total > s.sum(raftWaits).total
+}
+
+// alternativeTo returns another cause that fits the evidence of a period, or "".
+func (s *slot) alternativeTo(cause Cause) Cause {
+	switch {
+	case cause == CauseDisk && !s.signs[syncs].isNear:
+		return s.alternativeToDisk()
+	case cause == CauseCompaction,
+		cause == CauseNetwork && !s.signs[silentPeers].isNear && !s.signs[isolations].isNear,
+		cause == CauseManyWrites && s.has((*account).waitsForCommits):
+		return CauseDisk
+	case cause == CauseLargeReads && s.has((*account).isThrottled):
+		return CauseProcessor
+	}
+	return ""
+}
+
+func (s *slot) alternativeToDisk() Cause {
+	switch {
+	case s.has(func(a *account) bool { return a.waitsForCommits() && a.withoutCPU().total < a.commits().total/2 }):
+		return ""
+	case s.has((*account).waitsForCommits), s.hasLateHeartbeats():
+		return CauseProcessor
+	case s.hasUnexplainedScans():
+		return CauseLargeReads
+	case s.has(func(a *account) bool { return a.isAlone }):
+		return CauseProcessor
+	}
+	return CauseNetwork
 }
 
 // wasBlockedByDefrag ignores a defragmentation that is too short to explain the delays.
@@ -84,12 +150,38 @@ func (s *slot) hasRestart() bool {
 	return hasOwnMessage || hasOthersEnd
 }
 
-// hasLargeReads reports whether large reads have done enough work of their own to explain the delays.
+// hasLargeReads reports whether lists have done enough work of their own to explain the delays. A few small lists are
+// slow only on a server that has other trouble.
 func (s *slot) hasLargeReads(scale int64) bool {
-	reads := s.signs[largeReads]
-	isMuch := reads.bytes >= 10*largeBytes*scale || reads.keys >= 10*largeKeys*scale
-	work := reads.total - s.signs[waitingReads].total
-	return isMuch && work >= max(s.requests().longest, reads.total/2)/2
+	returned, counted := s.signs[lists], s.signs[listCalls]
+	isEachHuge := returned.bytes > 10*listBytes*returned.count
+	isMuch := isEachHuge || returned.bytes >= 50*listBytes*scale || max(returned.keys, counted.keys) >= 50_000*scale
+	return s.has(func(a *account) bool {
+		// etcd says how many keys a page has counted only if it took 300 ms.
+		hasManyPages := a.items[listScans].count >= 15*scale && a.scanning(listScans) > a.items[listScans].total/2
+		enough := max(a.commits().total, a.items[slowLists].total/4, s.requests().longest/2, s.requests().total/10)
+		return (isMuch || hasManyPages) && a.listWork() > enough
+	})
+}
+
+// readLoad weighs the keys and the size of reads together.
+func readLoad(keys, bytes int64) int64 { return keys*100 + bytes }
+
+// hasManyWrites reports whether writes were large, or have queued for much longer than commits explain. Their number
+// alone proves nothing: a slow disk or network delays every write.
+func (s *slot) hasManyWrites(scale int64) bool {
+	w := s.signs[writes]
+	limit := scale * writeLoad(manyWrites, 0)
+	hasQueued := s.has(func(a *account) bool {
+		return a.items[backlog].total >= noticeable && a.items[backlog].mean() > 4*a.commits().mean()
+	})
+	return w.bytes >= limit || (hasQueued && writeLoad(w.count, w.bytes) >= limit)
+}
+
+// hasManyLogins reports whether most of the time went to logins, which were also much slower than other requests.
+func (s *slot) hasManyLogins() bool {
+	m := s.signs[logins]
+	return m.count >= 10 && m.total > s.requests().total/2 && m.total/time.Duration(m.count) > 3*s.sum(traced).mean()
 }
 
 // manyWrites is more slow writes in ten seconds than a short block leaves behind, because each client waits for its
@@ -101,61 +193,3 @@ func writeLoad(count, bytes int64) int64 { return count*20<<10 + bytes }
 
 // hasStall reports whether a leader has stood still for longer than a sync can take without being reported.
 func (s *slot) hasStall() bool { return s.signs[stalls].count > 0 || s.hasPausedSync() }
-
-// evidenceOf describes what the slots of a period have in favor of their cause.
-func evidenceOf(cause Cause, s *slot) string {
-	switch cause {
-	case CauseDefrag:
-		return fmt.Sprintf("a defragmentation blocked %s for %s", s.signs[defrags].member, output.Duration(s.signs[defrags].longest))
-	case CauseDisk:
-		evidence := describe(s.signs[syncs], "slow sync")
-		if s.signs[snapshots].longest >= time.Second {
-			evidence += ", during the transfer of a snapshot"
-		}
-		if !s.signs[awakeSyncs].isNear {
-			evidence += "; etcd logged nothing meanwhile, so a paused process or virtual machine would look the same"
-		}
-		return evidence
-	case CauseRestart:
-		return restartEvidence(s)
-	case CauseLargeReads:
-		m := s.signs[largeReads]
-		return fmt.Sprintf("%s returned %s and %s", output.Count(int(m.count), "slow read"), output.Count(int(m.keys), "key"), output.Bytes(m.bytes))
-	case CauseManyWrites:
-		m := s.signs[writes]
-		return fmt.Sprintf("%s with %s, and no sign of a slow disk", output.Count(int(m.count), "slow write"), output.Bytes(m.bytes))
-	case CauseProcessor:
-		if s.hasStall() {
-			return describe(s.signs[stalls], "stall") + ", in which the leader sent no heartbeats and waited for no slow sync"
-		}
-		return describe(s.signs[slowSteps], "slow step") + ", in work that needs only the processor"
-	case CauseSnapshot:
-		m := s.signs[snapshots]
-		return fmt.Sprintf("%s transferred a snapshot for %s", m.member, output.Duration(m.longest))
-	case CauseNetwork:
-		if m := s.signs[isolations]; m.isNear {
-			return m.member + " was running, but asked for votes again and again without finding a leader"
-		}
-		return "connections from " + s.signs[silentPeers].member + " to a peer timed out or were overloaded"
-	case CauseUnknown:
-	}
-	return "no sync of more than 1 s, and no large reads, maintenance or timeouts that explain it"
-}
-
-func restartEvidence(s *slot) string {
-	switch {
-	case s.signs[crashes].isNear:
-		return "etcd restarted after it had ended without a signal to stop (" + s.signs[crashes].member + ")"
-	case s.signs[stops].isNear:
-		return "etcd received a signal to stop (" + s.signs[stops].member + ")"
-	case s.signs[restarts].isNear:
-		return "etcd restarted (" + s.signs[restarts].member + ")"
-	case s.signs[downPeers].isNear:
-		return "a peer of " + s.signs[downPeers].member + " refused connections"
-	}
-	return "the connections to a peer broke off without a timeout, as when its process ends (" + s.signs[closedPeers].member + ")"
-}
-
-func describe(m measure, noun string) string {
-	return fmt.Sprintf("%s, up to %s (%s)", output.Count(int(max(1, m.count)), noun), output.Duration(m.longest), m.member)
-}

@@ -8,20 +8,26 @@ import (
 // maxPause is the longest calm time within one period.
 const maxPause = time.Minute
 
+// causes returns the cause of each bad slot.
+func (s *slots) causes() map[int64]Cause {
+	type verdict struct{ reported, likely Cause }
+	own := map[int64]verdict{}
+	for number, one := range s.byNumber {
+		if one.isBad(s.length) {
+			around := s.around(number) // ten seconds can have too few traces
+			own[number] = verdict{causeOf(one, &around, s.length), cmp.Or(around.localCause(), around.raftCause())}
+		}
+	}
+	causes := map[int64]Cause{}
+	for number, v := range own {
+		causes[number] = cmp.Or(v.reported, own[number-1].reported, own[number+1].reported, v.likely)
+	}
+	return causes
+}
+
 // periods joins the bad slots. The periods of different causes can overlap.
 func (a *Analysis) periods() []Period {
-	own := map[int64]Cause{} // "" for a slot that is not bad
-	for number, s := range a.slots.byNumber {
-		if s.isBad() {
-			own[number] = causeOf(s, a.slots.length)
-		}
-	}
-	known := func(number int64) Cause {
-		if own[number] == CauseUnknown {
-			return ""
-		}
-		return own[number]
-	}
+	causes := a.slots.causes()
 	type run struct {
 		cause    Cause
 		from, to time.Time
@@ -30,10 +36,10 @@ func (a *Analysis) periods() []Period {
 	var runs []*run
 	latest := map[Cause]*run{}
 	for _, number := range a.slots.numbers() {
-		if own[number] == "" {
+		cause, isBad := causes[number]
+		if !isBad {
 			continue
 		}
-		cause := cmp.Or(known(number), known(number-1), known(number+1), CauseUnknown)
 		start := a.slots.start(number)
 		if r := latest[cause]; r == nil || start.Sub(r.to) > maxPause {
 			latest[cause] = &run{cause: cause, from: start}
@@ -44,18 +50,28 @@ func (a *Analysis) periods() []Period {
 	}
 	periods := make([]Period, len(runs))
 	for i, r := range runs {
-		periods[i] = periodOf(r.cause, &r.sum)
+		periods[i] = a.periodOf(r.cause, &r.sum)
 		periods[i].From = r.from
 		periods[i].To = r.to
 	}
 	return periods
 }
 
-func periodOf(cause Cause, sum *slot) Period {
+func (a *Analysis) periodOf(cause Cause, sum *slot) Period {
 	p := Period{Cause: cause, Evidence: evidenceOf(cause, sum), Counts: countsOf(sum), LongestSeconds: sum.requests().longest.Seconds()}
 	p.DelaySeconds = max(sum.requests().total, sum.signs[syncs].total, sum.signs[heartbeats].total).Seconds()
+	p.Alternative = sum.alternativeTo(cause)
+	p.Shares = sharesOf(sum.accounts...)
+	p.Sampled = sum.isSampled
+	for _, m := range a.members {
+		own := sum.accountOf(m.name)
+		p.Members = append(p.Members, MemberEvidence{Name: m.name, Shares: sharesOf(own), CommitWaits: own.commits().count, SlowSyncs: own.items[slowSyncs].count})
+	}
+	if cause == CauseDisk && sum.isEveryDiskSlow() {
+		p.Evidence += "; the same stall on all members suggests shared storage"
+	}
 	if cause == CauseLargeReads {
-		total := int64(sum.signs[largeReads].total)
+		total := max(readLoad(sum.signs[lists].keys, sum.signs[lists].bytes), readLoad(sum.signs[listCalls].keys, sum.signs[listCalls].bytes))
 		p.Range = sum.readRanges.heaviest(total)
 		p.Client = sum.readClients.heaviest(total)
 	}
@@ -65,5 +81,8 @@ func periodOf(cause Cause, sum *slot) Period {
 		p.Client = sum.writeClients.heaviest(total)
 	}
 	p.Next = nextStep(p)
+	if cause == CauseProcessor && sum.hasManyLogins() {
+		p.Next = "make the clients reuse their connections, or use certificates instead of passwords"
+	}
 	return p
 }

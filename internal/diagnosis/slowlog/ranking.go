@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
@@ -15,7 +16,7 @@ const allKeys = "(all keys)"
 
 // prefixOf returns the group to which the key of a request belongs: its first two folders, such as /registry/pods/.
 // If the second one is an API group of Kubernetes, the resource follows it. The result is safe to show.
-func prefixOf(r Request) string {
+func prefixOf(r etcdlog.Request) string {
 	const maxBytes = 100
 	if r.IsRange && r.Key == "\x00" {
 		return allKeys
@@ -24,7 +25,7 @@ func prefixOf(r Request) string {
 	for folders := 0; folders < 3 && end+1 < len(r.Key); folders++ {
 		length := strings.IndexByte(r.Key[end+1:], '/')
 		if length < 0 {
-			if r.IsRange { // the prefix was given without its last slash
+			if r.IsRange || (folders == 1 && isKubernetes(r.Key)) { // a prefix without its last slash, or /registry/health
 				end = len(r.Key)
 			}
 			break
@@ -112,11 +113,13 @@ const maxRanked = 4096
 // ranking adds up the slow requests of each range or client in the whole log.
 type ranking struct {
 	entries   map[subject]*ranked
-	isPartial bool // entries were dropped
+	spare     []*ranked // dropped entries, for reuse
+	isPartial bool      // entries were dropped
 }
 
 type subject struct {
 	name    string
+	call    string
 	isWrite bool
 }
 
@@ -143,8 +146,13 @@ func (r *ranking) entry(s subject) *ranked {
 	if len(r.entries) >= maxRanked {
 		r.dropLight()
 	}
-	s.name = strings.Clone(s.name)
-	added := &ranked{subject: s}
+	s.name, s.call = strings.Clone(s.name), strings.Clone(s.call)
+	if len(r.spare) == 0 {
+		r.spare = append(r.spare, &ranked{})
+	}
+	added := r.spare[len(r.spare)-1]
+	r.spare = r.spare[:len(r.spare)-1]
+	*added = ranked{subject: s}
 	r.entries[s] = added
 	return added
 }
@@ -158,7 +166,15 @@ func (r *ranking) dropLight() {
 	}
 	slices.Sort(totals)
 	limit := totals[len(totals)*3/4]
-	maps.DeleteFunc(r.entries, func(_ subject, entry *ranked) bool { return entry.total() <= limit })
+	all := slices.AppendSeq(make([]*ranked, 0, len(r.entries)), maps.Values(r.entries))
+	clear(r.entries) // it is faster than deleting most of them
+	for _, entry := range all {
+		if entry.total() > limit {
+			r.entries[entry.subject] = entry
+		} else {
+			r.spare = append(r.spare, entry)
+		}
+	}
 }
 
 // sorted returns the entries, the one with the most time first.
@@ -170,6 +186,8 @@ func (r *ranking) sorted() []*ranked {
 			return order
 		case a.name != b.name:
 			return strings.Compare(a.name, b.name)
+		case a.call != b.call:
+			return strings.Compare(a.call, b.call)
 		case a.isWrite:
 			return 1
 		}

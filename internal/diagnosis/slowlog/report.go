@@ -18,6 +18,7 @@ type Report struct {
 	Ranges  []Range  `json:"ranges"`  // the 20 with the most time
 	Clients []Client `json:"clients"` // the 20 with the most time; etcd names a client only above 300 ms
 	Partial bool     `json:"partial"` // there were too many ranges or clients to count all, so their sums are lower bounds
+	Sampled bool     `json:"sampled"` // etcd has reached its limit of 100 equal messages per second, so the counts are lower bounds
 }
 
 // Counts are the numbers of events on all members.
@@ -39,15 +40,38 @@ type Step struct {
 type Period struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
-	// defragmentation, disk, restart, large-reads, many-writes, processor, snapshot, network or unknown
-	Cause    Cause  `json:"cause"`
-	Evidence string `json:"evidence"`
-	Range    string `json:"range"`  // prefix of the reads or writes that caused the period, or ""
-	Client   string `json:"client"` // address of the client that caused it, or ""
-	Next     string `json:"next"`   // a command or an instruction
+	// defragmentation, disk, restart, large-reads, many-writes, processor, snapshot, compaction, network or unknown
+	Cause       Cause  `json:"cause"`
+	Alternative Cause  `json:"alternative"` // another cause that fits the evidence, or ""
+	Evidence    string `json:"evidence"`
+	Range       string `json:"range"`  // prefix of the reads or writes that caused the period, or ""
+	Client      string `json:"client"` // address of the client that caused it, or ""
+	Next        string `json:"next"`   // a command or an instruction
 	Counts
 	LongestSeconds float64 `json:"longestSeconds"` // of the slowest request
 	DelaySeconds   float64 `json:"delaySeconds"`   // sum of the slow requests, or of the slow syncs or late heartbeats if that is larger
+
+	Sampled bool             `json:"sampled"` // etcd has dropped messages in this period, so its counts are lower bounds
+	Shares  *Shares          `json:"shares"`  // null if the log has no traces
+	Members []MemberEvidence `json:"members"`
+}
+
+// Shares says where the slow requests have spent their time. The five shares add up to 1.
+type Shares struct {
+	Seconds float64 `json:"seconds"` // sum of the requests that have a trace
+	Raft    float64 `json:"raft"`    // waiting for the other members, the WAL and earlier writes
+	Local   float64 `json:"local"`   // waiting for a commit or a lock on the member
+	Index   float64 `json:"index"`   // scanning the index
+	Values  float64 `json:"values"`  // reading the values of lists
+	Other   float64 `json:"other"`
+}
+
+// MemberEvidence is what the log of one member shows in a period.
+type MemberEvidence struct {
+	Name        string  `json:"name"`
+	Shares      *Shares `json:"shares"`      // null if its log has no traces
+	CommitWaits int64   `json:"commitWaits"` // small requests that have waited for its database
+	SlowSyncs   int64   `json:"slowSyncs"`
 }
 
 // Load is the sum of slow requests.
@@ -61,6 +85,7 @@ type Load struct {
 type Range struct {
 	Prefix   string `json:"prefix"`   // "" for requests without a key, such as those for leases, and for lines that are cut
 	Resource string `json:"resource"` // of Kubernetes, as in the API, or ""
+	Call     string `json:"call"`     // the method, if the requests are neither reads nor writes, such as Authenticate; or ""
 	Write    bool   `json:"write"`
 	Load
 }
@@ -81,6 +106,9 @@ func (a *Analysis) Report() (Report, bool) {
 		return Report{}, false
 	}
 	a.countElections()
+	for _, m := range a.members {
+		m.bookPending()
+	}
 	r := Report{
 		From: a.first, To: a.last, Periods: a.periods(),
 		Ranges: []Range{}, Clients: []Client{}, Partial: a.ranges.isPartial || a.clients.isPartial,
@@ -88,7 +116,7 @@ func (a *Analysis) Report() (Report, bool) {
 	a.addTimeline(&r)
 	ranges := a.ranges.sorted()
 	for _, entry := range ranges[:min(len(ranges), maxListed)] {
-		r.Ranges = append(r.Ranges, Range{Prefix: entry.name, Resource: resourceOf(entry.name), Write: entry.isWrite, Load: loadOf(entry.sum())})
+		r.Ranges = append(r.Ranges, Range{Prefix: entry.name, Resource: resourceOf(entry.name), Call: entry.call, Write: entry.isWrite, Load: loadOf(entry.sum())})
 	}
 	clients := a.clients.sorted()
 	for _, entry := range clients[:min(len(clients), maxListed)] {
@@ -124,6 +152,7 @@ func (a *Analysis) addTimeline(r *Report) {
 	for number, s := range a.slots.byNumber {
 		i := a.slots.start(number).Unix()/step - first
 		r.Timeline[max(0, min(int(i), len(r.Timeline)-1))].add(countsOf(s)) // a slot can begin before the first message
+		r.Sampled = r.Sampled || s.isSampled
 		r.Totals.add(countsOf(s))
 	}
 }

@@ -12,20 +12,22 @@ type sign int
 const (
 	applies sign = iota
 	calls
+	traces
+	heartbeats
 	syncs
 	awakeSyncs // slow syncs during which the process has logged something, so that it was not paused
-	heartbeats
-	stalls // a leader has stood still for a second, and not in a sync
+	stalls     // a leader has stood still for a second, and not in a sync
 	elections
 	restarts
 	stops
 	crashes // restarts without a stop before them
 	defrags
 	snapshots
-	largeReads   // from the messages of SlowApply
-	waitingReads // the part of largeReads that was spent waiting for raft
-	writes       // from the messages of SlowCall, because every member applies each write
-	slowSteps    // steps of small requests that need only the processor
+	compactions
+	lists     // from the messages of SlowApply, with the keys that were returned
+	listCalls // with the keys that were counted
+	writes    // from the messages of SlowCall, because every member applies each write
+	logins
 	silentPeers
 	downPeers
 	closedPeers
@@ -56,7 +58,12 @@ func (m *measure) add(other measure) {
 
 // slot is what has happened on all members in a short time.
 type slot struct {
-	signs [signCount]measure
+	signs    [signCount]measure
+	accounts []*account
+
+	duringCompaction time.Duration // a part of the applies
+	isDelayed        bool          // ten seconds of it have a noticeable delay
+	isSampled        bool
 
 	// The ranges and clients of the large reads, and of the slow writes.
 	readRanges, readClients, writeRanges, writeClients suspects
@@ -66,31 +73,71 @@ func (s *slot) add(other *slot) {
 	for i, m := range other.signs {
 		s.signs[i].add(m)
 	}
+	for _, a := range other.accounts {
+		s.accountOf(a.member).add(a)
+	}
+	s.duringCompaction += other.duringCompaction
+	s.isDelayed = s.isDelayed || other.isDelayed
+	s.isSampled = s.isSampled || other.isSampled
 	s.readRanges.addAll(other.readRanges)
 	s.readClients.addAll(other.readClients)
 	s.writeRanges.addAll(other.writeRanges)
 	s.writeClients.addAll(other.writeClients)
 }
 
-// requests returns the slow requests. A request can have both kinds of message or either one, so the larger
+func (s *slot) accountOf(member string) *account {
+	for _, a := range s.accounts {
+		if a.member == member {
+			return a
+		}
+	}
+	added := &account{member: member}
+	s.accounts = append(s.accounts, added)
+	return added
+}
+
+// find returns the first account that shows something, or nil.
+func (s *slot) find(shows func(*account) bool) *account {
+	if i := slices.IndexFunc(s.accounts, shows); i >= 0 {
+		return s.accounts[i]
+	}
+	return nil
+}
+
+func (s *slot) has(shows func(*account) bool) bool { return s.find(shows) != nil }
+
+// sum returns an item of all members.
+func (s *slot) sum(i item) (all tally) {
+	for _, a := range s.accounts {
+		all.add(a.items[i])
+	}
+	return all
+}
+
+// requests returns the slow requests. A request can have any of three kinds of message, so the largest
 // number is the best lower bound.
 func (s *slot) requests() measure {
 	m := s.signs[applies]
-	m.count = max(m.count, s.signs[calls].count)
-	m.total = max(m.total, s.signs[calls].total)
-	m.longest = max(m.longest, s.signs[calls].longest)
+	for _, other := range []sign{calls, traces} {
+		m.count = max(m.count, s.signs[other].count)
+		m.total = max(m.total, s.signs[other].total)
+		m.longest = max(m.longest, s.signs[other].longest)
+	}
 	return m
 }
 
 const (
 	shortestSlot = 10 * time.Second
-	maxSlots     = 5000 // 14 hours of the shortest ones
+	maxSlots     = 4400 // 12 hours of the shortest ones
 )
 
 // slots has the slots in which something has happened, by their number since 1970.
 type slots struct {
 	length   time.Duration
 	byNumber map[int64]*slot
+
+	latest       *slot // the last result of at
+	latestSecond int64
 }
 
 func (s *slots) number(t time.Time) int64 { return t.Unix() / int64(s.length/time.Second) }
@@ -103,8 +150,12 @@ func (s *slots) numbers() []int64 { return slices.Sorted(maps.Keys(s.byNumber)) 
 
 // at returns the slot of a time. The result is valid until the next call.
 func (s *slots) at(t time.Time) *slot {
+	if s.latest != nil && t.Unix() == s.latestSecond {
+		return s.latest
+	}
 	for {
 		if found := s.byNumber[s.number(t)]; found != nil {
+			s.latest, s.latestSecond = found, t.Unix()
 			return found
 		}
 		if len(s.byNumber) < maxSlots {
@@ -115,10 +166,21 @@ func (s *slots) at(t time.Time) *slot {
 	}
 }
 
+// around returns the sum of a slot and its two neighbors.
+func (s *slots) around(number int64) (sum slot) {
+	for n := number - 1; n <= number+1; n++ {
+		if found := s.byNumber[n]; found != nil {
+			sum.add(found)
+		}
+	}
+	return sum
+}
+
 // double merges each pair of slots.
 func (s *slots) double() {
 	merged := map[int64]*slot{}
 	for _, number := range s.numbers() {
+		s.byNumber[number].isDelayed = s.byNumber[number].isBad(s.length)
 		if first := merged[number/2]; first != nil {
 			first.add(s.byNumber[number])
 		} else {

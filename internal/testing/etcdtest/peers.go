@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -44,7 +45,7 @@ func newPeerNetwork() *peerNetwork {
 }
 
 // listen returns a proxy before the peer port of a member, and its URL.
-func (n *peerNetwork) listen(t testing.TB, target string) (p *peerProxy, at string) {
+func (n *peerNetwork) listen(t testing.TB, target string, delay time.Duration) (p *peerProxy, at string) {
 	t.Helper()
 	to, err := url.Parse(target)
 	if err != nil {
@@ -61,6 +62,9 @@ func (n *peerNetwork) listen(t testing.TB, target string) (p *peerProxy, at stri
 		FlushInterval: -1,
 		ErrorLog:      silent,
 	}}
+	if delay > 0 {
+		p.delayAnswers(delay)
+	}
 	server := &http.Server{Handler: p, ErrorLog: silent}
 	done := make(chan struct{})
 	go func() {

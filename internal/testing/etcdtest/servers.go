@@ -42,6 +42,8 @@ type ServerOptions struct {
 	// PeerProxies puts a proxy before each member's peer port, which CutPeers
 	// needs. It does not go together with PeerTLS.
 	PeerProxies bool
+	// PeerDelay is how long the proxies delay each message of raft.
+	PeerDelay time.Duration
 }
 
 // staysAlone reports whether the only election is the one at the start. Short timers then save most
@@ -129,7 +131,7 @@ func (s *Servers) describe(t testing.TB) *Server {
 	}
 	m.listen = m.PeerURL
 	if s.opts.PeerProxies {
-		m.proxy, m.PeerURL = s.peers.listen(t, m.listen)
+		m.proxy, m.PeerURL = s.peers.listen(t, m.listen, s.opts.PeerDelay)
 	}
 	if s.opts.WALBeside {
 		m.WALDir = filepath.Join(s.dir, name+".wal")

@@ -1,4 +1,4 @@
-package slowlog
+package etcdlog
 
 import (
 	"testing"
@@ -19,7 +19,7 @@ func TestALeaderWhoseEntryOvertakesTheVote(t *testing.T) {
 		var l leaders
 		var last Event
 		for _, text := range tc.texts {
-			last = l.observe(message{time: time.Unix(1e9, 0), text: text})
+			last = l.observe(Message{Time: time.Unix(1e9, 0), Text: text})
 		}
 		if last.Kind != tc.want {
 			t.Errorf("%s: got kind %d, want %d", name, last.Kind, tc.want)

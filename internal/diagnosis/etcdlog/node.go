@@ -1,4 +1,4 @@
-package slowlog
+package etcdlog
 
 import (
 	"cmp"
@@ -68,8 +68,11 @@ func withRotated(root fs.FS, name string) []string {
 }
 
 func (r *Reader) readFiles(ctx context.Context, root fs.FS, names []string) error {
+	if r.VisitEarlier != nil {
+		r.readEarlierFile(ctx, root, names)
+	}
 	for i, name := range names {
-		err := r.readFile(ctx, root, name)
+		err := r.readFile(ctx, root, name, r.Since.Add(-leadIn))
 		wasRotatedAway := errors.Is(err, fs.ErrNotExist) && i < len(names)-1
 		if err != nil && !wasRotatedAway {
 			return err
@@ -78,12 +81,30 @@ func (r *Reader) readFiles(ctx context.Context, root fs.FS, names []string) erro
 	return nil
 }
 
-func (r *Reader) readFile(ctx context.Context, root fs.FS, name string) error {
+// earlier returns a reader that only serves VisitEarlier.
+func (r *Reader) earlier() *Reader {
+	return &Reader{Since: r.Since, Visit: func(Event) {}, VisitEarlier: r.VisitEarlier}
+}
+
+// readEarlierFile reads the end of the newest file that readFile skips because of its age.
+func (r *Reader) readEarlierFile(ctx context.Context, root fs.FS, names []string) {
+	for _, name := range slices.Backward(names) {
+		info, err := fs.Stat(root, name)
+		if err != nil || !info.ModTime().Before(r.Since.Add(-leadIn)) {
+			continue
+		}
+		if !strings.HasSuffix(name, ".gz") { // it would have to be read whole
+			_ = r.earlier().readFile(ctx, root, name, info.ModTime()) // then nothing is known about that time
+		}
+		return
+	}
+}
+
+func (r *Reader) readFile(ctx context.Context, root fs.FS, name string, from time.Time) error {
 	info, err := fs.Stat(root, name)
 	if err != nil {
 		return err
 	}
-	from := r.Since.Add(-leadIn)
 	if !info.Mode().IsRegular() || info.ModTime().Before(from) { // a pipe would block
 		return nil
 	}
@@ -117,8 +138,16 @@ func offsetBefore(ctx context.Context, file io.ReaderAt, size int64, t time.Time
 // readJournal asks for the bare messages, which is the fastest format. They contain their own times.
 func (r *Reader) readJournal(ctx context.Context, unit string) error {
 	args := []string{"--unit", unit, "--output", "cat", "--all", "--quiet", "--no-pager"}
+	from := max(0, r.Since.Add(-leadIn).Unix())
+	if r.VisitEarlier != nil {
+		last := []string{fmt.Sprintf("--until=@%d", from), "--reverse", "--lines", "100"}
+		out, _ := exec.CommandContext(ctx, "journalctl", slices.Concat(args, last)...).Output() // the next call reports an error
+		lines := strings.Split(string(out), "\n")
+		slices.Reverse(lines)
+		_ = r.earlier().Read(ctx, strings.NewReader(strings.Join(lines, "\n")))
+	}
 	if !r.Since.IsZero() {
-		args = append(args, fmt.Sprintf("--since=@%d", max(0, r.Since.Add(-leadIn).Unix())))
+		args = append(args, fmt.Sprintf("--since=@%d", from))
 	}
 	cmd := exec.CommandContext(ctx, "journalctl", args...)
 	var complaint strings.Builder

@@ -1,4 +1,4 @@
-package slowlog
+package etcdlog
 
 import (
 	"bytes"
@@ -33,7 +33,12 @@ func line(after time.Duration, text, fields string) string {
 
 func readAll(t testing.TB, log string) (events []Event, lines Lines) {
 	t.Helper()
-	r := Reader{Visit: func(e Event) { events = append(events, e) }}
+	r := Reader{Visit: func(e Event) {
+		for _, text := range []*string{&e.Peer, &e.Request.Key, &e.Request.Client, &e.Request.Call} {
+			*text = strings.Clone(*text)
+		}
+		events = append(events, e)
+	}}
 	if err := r.Read(t.Context(), strings.NewReader(log)); err != nil {
 		t.Fatal(err)
 	}
@@ -179,20 +184,6 @@ func TestReadNode(t *testing.T) {
 			t.Errorf("%s: read %+v, want only the end of a large file", name, r.Lines)
 		}
 	}
-}
-
-func FuzzRead(f *testing.F) {
-	f.Add(jsonLine + "\n" + consoleLine)
-	f.Add(line(0, "trace", `"detail":"{range_begin:/a; range_end:; }","steps":["'assemble the response' (duration: 1s)"]`))
-	f.Add(line(0, "slow fdatasync", `"took":"23h"`) + `{"level":"warn","ts":"0001-01-01T00:00:01Z","msg":"slow fdatasync"}`)
-	f.Fuzz(func(t *testing.T, log string) {
-		a := NewAnalysis()
-		r := Reader{Visit: a.Member("m1")}
-		_ = r.Read(t.Context(), strings.NewReader(log)) // it may look like gzip
-		if report, ok := a.Report(); ok && len(report.Timeline) > 50 {
-			t.Errorf("the time line has %d steps", len(report.Timeline))
-		}
-	})
 }
 
 func TestAWriteThatWaitsForACommitIsNotComputing(t *testing.T) {

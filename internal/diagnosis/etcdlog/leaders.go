@@ -1,4 +1,4 @@
-package slowlog
+package etcdlog
 
 import (
 	"strings"
@@ -15,6 +15,7 @@ const voteWindow = 5 * time.Second
 type leaders struct {
 	term       uint64 // of the last leader
 	isStarting bool   // the member has seen no leader since its start
+	isAlone    bool
 	noPreVotes bool
 	campaigns  int // since the last leader
 	preVote    time.Time
@@ -22,25 +23,29 @@ type leaders struct {
 }
 
 func (l *leaders) start(f fields) {
-	*l = leaders{isStarting: true, noPreVotes: strings.HasPrefix(f.after(`"pre-vote":`), "false")}
+	*l = leaders{isStarting: true, noPreVotes: f.value("pre-vote") == "false"}
 }
 
 // observe returns the event for a message of raft, and an event of the kind Other for all other messages.
-func (l *leaders) observe(m message) Event {
-	has := func(text string) bool { return strings.Contains(m.text, text) }
+func (l *leaders) observe(m Message) Event {
+	has := func(text string) bool { return strings.Contains(m.Text, text) }
 	switch {
+	case has(" switched to configuration "):
+		_, voters, _ := strings.Cut(m.Text, "voters=(")
+		voters, _, _ = strings.Cut(voters, ")")
+		l.isAlone = len(strings.Fields(voters)) == 1
 	case !has("term"):
-	case strings.HasPrefix(m.text, "raft.node: ") && !has(" lost leader "):
+	case strings.HasPrefix(m.Text, "raft.node: ") && !has(" lost leader "):
 		return l.newLeader(m)
 	case has("is starting a new election"):
 		return l.campaign()
 	case has("starts to transfer leadership"), has("received MsgTimeoutNow"):
-		l.transfer = m.time
+		l.transfer = m.Time
 	case has("MsgPreVote"):
-		l.preVote = m.time
+		l.preVote = m.Time
 	case has("received a MsgVote message with higher term"):
-		if l.lacksPreVote(m.time) {
-			l.transfer = m.time
+		if l.lacksPreVote(m.Time) {
+			l.transfer = m.Time
 		}
 	}
 	return Event{}
@@ -70,8 +75,8 @@ func (l *leaders) campaign() Event {
 }
 
 // newLeader reads "A elected leader B at term 5" or "A changed leader from B to C at term 5".
-func (l *leaders) newLeader(m message) Event {
-	before, term, _ := strings.Cut(m.text, " at term ")
+func (l *leaders) newLeader(m Message) Event {
+	before, term, _ := strings.Cut(m.Text, " at term ")
 	e := Event{Kind: Election, Term: uint64(leadingNumber(term)), Peer: before[strings.LastIndexByte(before, ' ')+1:]} //nolint:gosec // it is not negative
 	switch {
 	case e.Term == 0 || e.Term == l.term: // the member has found its leader again
@@ -79,9 +84,9 @@ func (l *leaders) newLeader(m message) Event {
 		return Event{}
 	case l.isStarting:
 		e.Kind = Join
-	case m.time.Sub(l.transfer) <= voteWindow, hasMissedVote(m.text) && l.lacksPreVote(m.time):
+	case m.Time.Sub(l.transfer) <= voteWindow, hasMissedVote(m.Text) && l.lacksPreVote(m.Time):
 		e.Kind = Transfer
 	}
-	*l = leaders{term: e.Term, noPreVotes: l.noPreVotes}
+	*l = leaders{term: e.Term, noPreVotes: l.noPreVotes, isAlone: l.isAlone}
 	return e
 }

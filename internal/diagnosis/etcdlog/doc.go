@@ -1,0 +1,6 @@
+// Package etcdlog reads the messages of etcd. It judges nothing.
+//
+// Unwrap removes what a container runtime or the journal has put around a line, and Parse reads a message in etcd's JSON
+// or console format. A Reader streams the whole log of one member, and turns it into events. It also finds a message
+// behind any prefix, and one that another program has quoted or exported.
+package etcdlog

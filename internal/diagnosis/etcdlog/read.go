@@ -1,0 +1,92 @@
+package etcdlog
+
+import (
+	"context"
+	"io"
+	"strings"
+	"time"
+)
+
+// Lines counts the lines of a log that are not blank.
+type Lines struct {
+	Understood int64 // messages of an etcd server, also those before Since
+	Unknown    int64
+}
+
+// A Reader turns the log of one member into events. Give it the files of that member, the oldest first.
+type Reader struct {
+	Since time.Time   // earlier events are skipped
+	Visit func(Event) // is called for each message of etcd, in the order of the log
+	// VisitEarlier, if set, is called for the last events before Since, however old they are.
+	VisitEarlier func(Event)
+	Lines        Lines
+
+	parser    parser
+	samplers  [Trace + 1]sampler
+	lifecycle lifecycle
+	leaders   leaders
+	previous  time.Time // of the last message
+	lead      int64     // how many more messages were newer than the one before them than were older
+	isRest    bool      // the next line continues one that the container runtime has split
+}
+
+// Read reads a log to its end. The log can be compressed with gzip, and in UTF-8 or UTF-16.
+func (r *Reader) Read(ctx context.Context, log io.Reader) error {
+	in, err := decoded(log)
+	if err != nil {
+		return err
+	}
+	return eachLine(ctx, in, r.readLine)
+}
+
+// IsReversed reports whether the log has its newest messages first. Its elections and restarts are then misread.
+func (r *Reader) IsReversed() bool {
+	const chance = 3 // the messages of two goroutines can overtake each other
+	return r.lead < -chance
+}
+
+func (r *Reader) readLine(line string) {
+	line = strings.TrimSpace(line)
+	if line == "" {
+		return
+	}
+	isRest := r.isRest
+	record, isWrapped := Unwrap(line)
+	r.isRest = record.IsPart
+	if isWrapped {
+		line = record.Text
+	}
+	if isRest { // it can begin inside a key, so nothing in it is reliable
+		return
+	}
+	m := r.parser.find(line)
+	if m.Time.IsZero() || m.isOfClient() {
+		r.Lines.Unknown++
+		return
+	}
+	r.Lines.Understood++
+	if !r.previous.IsZero() {
+		r.lead += int64(m.Time.Compare(r.previous))
+	}
+	r.previous = m.Time
+	e := eventOf(&m)
+	if !r.lifecycle.admits(e.Kind, m.fields) {
+		return
+	}
+	if e.Kind == Start {
+		r.leaders.start(m.fields)
+	}
+	if e.Kind == Other {
+		e = r.leaders.observe(m)
+	}
+	if e.Kind == SlowApply || e.Kind == SlowCall || (e.Kind == Trace && m.Text == "trace") { // in older versions, each trace has its own text
+		e.IsSampled = r.samplers[e.Kind].reachesLimit(m.Time)
+	}
+	e.IsAlone = r.leaders.isAlone
+	e.Time = m.Time
+	if !e.Time.Before(r.Since) {
+		r.Visit(e)
+	} else if r.VisitEarlier != nil {
+		r.VisitEarlier(e)
+	}
+}
