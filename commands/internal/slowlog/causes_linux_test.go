@@ -70,8 +70,8 @@ func TestLongCauses(t *testing.T) {
 				in := newIncident(t, seed+i) // so that even one seed uses all versions
 				c.bringAbout(in)
 				report, text := in.analyze()
-				if in.mayBeUnnoticed && report.Totals.SlowRequests == 0 {
-					t.Skip("etcd has logged no slow request")
+				if in.mayBeUnnoticed && report.Totals.SlowRequests <= 1 { // one request makes no slow period
+					t.Skip("etcd has logged at most one slow request")
 				}
 				if len(report.Periods) == 0 {
 					t.Fatalf("no slow period:\n%s", text)
@@ -398,6 +398,9 @@ func (in *incident) analyze() (report slowlog.Report, text string) {
 	}
 	_, text, _ = clitest.Kit(in.t, args...)
 	code, out, errs := clitest.Kit(in.t, append(args, "-o", "json")...)
+	if in.mayBeUnnoticed && strings.Contains(errs, "found no message of etcd since") {
+		return report, text
+	}
 	if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 {
 		in.t.Fatalf("exit code %d, %v: %s", code, err, errs)
 	}

@@ -34,6 +34,7 @@ type logs struct {
 
 // analyze reads the files, or else the log of this node.
 func analyze(ctx context.Context, a *app.App, files []string, since time.Time) (findings, error) {
+	a.SaveMemory()
 	l := logs{app: a, since: since, analysis: slowlog.NewAnalysis()}
 	var err error
 	if len(files) > 0 {

@@ -79,8 +79,20 @@ func (a *account) commits() tally {
 	return a.items[commitWaits]
 }
 
-// scanning returns the work in the index. A range has waited there for as long as the small requests beside it.
-func (a *account) scanning(i item) time.Duration { return a.items[i].beyond(a.commits().mean()) }
+// scanning returns the work in the index. A range has waited there for as long as the small requests beside it,
+// unless those have waited for the ranges.
+func (a *account) scanning(i item) time.Duration {
+	if a.isIndexBusy() {
+		return a.items[i].total
+	}
+	return a.items[i].beyond(a.commits().mean())
+}
+
+// isIndexBusy reports whether lists have kept writes out of the index. A commit does not lock the index.
+func (a *account) isIndexBusy() bool {
+	waits := a.items[indexWaits]
+	return waits.count >= 2 && waits.total > a.commits().total/2 && a.items[listScans].count > 3*waits.count
+}
 
 // listWork returns how long lists have worked, and not waited.
 func (a *account) listWork() time.Duration {

@@ -47,6 +47,7 @@ func TestTheCauseFollowsFromTheAccount(t *testing.T) {
 		return request(etcdlog.Request{Key: "/registry/pods/", IsRange: true, Keys: keys, Bytes: keys * 2000}, 150_000, s)
 	}
 	commit, raft := get(steps{Index: wait}), get(steps{Raft: wait})
+	blocked := etcdlog.Event{Kind: etcdlog.Trace, Took: wait, Steps: steps{IndexLock: wait}}
 	alone := slices.Clone(raft)
 	alone[1].IsAlone = true
 	manyWrites := at(0, 70, etcdlog.Event{Kind: etcdlog.SlowCall, Took: wait, Request: etcdlog.Request{IsWrite: true, Key: "/a/"}})
@@ -63,6 +64,8 @@ func TestTheCauseFollowsFromTheAccount(t *testing.T) {
 		"a quota":                     {slices.Concat(every(wait, raft), at(0, 1, get(steps{Computing: quotaPeriod})[1])), "processor"},
 		"pages":                       {every(uneven, list(500, steps{Index: wait}), raft), "large-reads /registry/pods/"},
 		"pages below 300 ms":          {every(uneven, list(500, steps{Index: wait / 2})), "large-reads /registry/pods/"},
+		"pages that block the index":  {slices.Concat(every(uneven, list(500, steps{Index: wait})), at(0, 1, commit[1]), at(0, 3, blocked)), "large-reads /registry/pods/"},
+		"a short compaction":          {slices.Concat(begin, every(0, commit)[:len(commit)], end), "compaction disk"},
 		"counts":                      {every(uneven, list(0, steps{Index: wait})), "large-reads /registry/pods/"},
 		"counts below 300 ms":         {every(uneven, list(0, steps{Index: wait / 2})), "disk large-reads"},
 		"pages that wait for commits": {every(uneven, list(500, steps{Index: wait + 40*millisecond}), commit), "disk"},

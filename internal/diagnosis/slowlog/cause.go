@@ -26,7 +26,9 @@ const noticeable = time.Second
 func (s *slot) isBad(length time.Duration) bool {
 	isBlocked := s.signs[syncs].count > 0 || s.hasLostLeader()
 	delay := max(s.requests().total, s.signs[heartbeats].total)
-	return isBlocked || s.isDelayed || delay >= noticeable*(length/shortestSlot)
+	// A compaction comes back every few minutes, so a smaller delay matters.
+	isCompacting := s.duringCompaction >= noticeable/4 && s.localCause() == CauseCompaction
+	return isBlocked || isCompacting || s.isDelayed || delay >= noticeable*(length/shortestSlot)
 }
 
 // causeOf returns what etcd's warnings or the work of clients show about a bad slot of this length, or "". around
