@@ -16,10 +16,14 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
+// rootVariable names the directory that stands for the root directory, so that a job does not write to that of this machine.
+const rootVariable = "TEST_NODE_ROOT"
+
 // The test binary is etcdkit if it is called by this name.
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"etcdkit": func() {
 		env := cli.System()
+		env.RootDir = os.Getenv(rootVariable)
 		env.GRPCLog = grpclog.SetLoggerV2 // as main does
 		os.Exit(commands.Main(context.Background(), config.TakeArgs(), env))
 	}})

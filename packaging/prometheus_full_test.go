@@ -51,9 +51,12 @@ func writeMetrics(t *testing.T) string {
 	fail(t, err)
 	dir := t.TempDir()
 	fail(t, os.Symlink(self, filepath.Join(dir, "etcdkit")))
+	job := fmt.Sprintf("jobs: {verify: {repository: %s/repository/, metrics-file: %[1]s/verify.prom, flags: {level: decoded}}}", dir)
+	fail(t, os.Mkdir(filepath.Join(dir, "settings"), 0o700))
+	fail(t, os.WriteFile(filepath.Join(dir, "settings/jobs.yaml"), []byte(job), 0o600))
 	for _, line := range []string{
 		"snapshot save repository/ --metrics-file backup.prom",
-		"snapshot verify repository/ --latest",
+		"job run verify --config settings/config.yaml",
 		"snapshot age repository/ --max 1h --verified-max 1h --metrics-file age.prom",
 		"health --metrics-file health.prom",
 		"secrets scan --detect --fail-on stale --metrics-file secrets.prom",
@@ -67,7 +70,7 @@ func writeMetrics(t *testing.T) string {
 			line = fmt.Sprintf(line, answer.Header.Revision)
 		}
 		cmd := exec.CommandContext(t.Context(), "./etcdkit", strings.Fields(line)...)
-		cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "ETCDKIT_ENDPOINTS=" + cluster.Endpoints()[0], "ETCDKIT_COMMAND_TIMEOUT=1m"}
+		cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, rootVariable + "=" + dir, "ETCDKIT_ENDPOINTS=" + cluster.Endpoints()[0], "ETCDKIT_COMMAND_TIMEOUT=1m"}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", line, err, out)
 		}
