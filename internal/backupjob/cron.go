@@ -266,7 +266,7 @@ func (t *cronTable) scheduled(s Schedule, f Form) []string {
 	entry, i := t.entryAs(f)
 	if !parseCronTimes(entry.times).status().Has(s) {
 		// The nodes of a cluster, and the jobs of a node, seldom get the same minute.
-		entry.times = s.cronTimes(int(crc32.ChecksumIEEE([]byte(t.job.Host + strings.TrimPrefix(t.job.Name, Main))) % 60))
+		entry.times = s.cronTimes(int(crc32.ChecksumIEEE([]byte(t.job.Host+strings.TrimPrefix(t.job.Name, Main))) % 60))
 	}
 	if before, _ := t.entry(); entry == before {
 		return t.lines
