@@ -58,10 +58,10 @@ func TestLongCauses(t *testing.T) {
 		{"defragmentation", slowlog.CauseDefrag, (*incident).defragment},
 		{"backup", slowlog.CauseSnapshot, (*incident).backUp},
 		{"crash", slowlog.CauseRestart, (*incident).crash},
+		{"two pauses", slowlog.CauseProcessor, func(in *incident) { in.wasPausedOnlyInSyncs = in.starve(2) == 2 }},
 		{"syncs of 400 ms", slowlog.CauseDisk, (*incident).mildDisk},
 	}
 	if *withMatrix {
-		scenarios = append(scenarios, scenario{"two pauses", slowlog.CauseProcessor, func(in *incident) { in.wasPausedOnlyInSyncs = in.starve(2) == 2 }})
 		scenarios = append(scenarios, matrix()...)
 	}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {

@@ -42,7 +42,7 @@ func matrix() (all []scenario) {
 	for _, lists := range []int{8, 24, 64} {
 		add(fmt.Sprint("paged lists ", lists), slowlog.CauseLargeReads, func(in *incident) { in.listInPages(lists) })
 	}
-	for _, revisions := range []int{100_000, 200_000, 400_000} {
+	for _, revisions := range []int{300_000, 600_000, 900_000} {
 		add(fmt.Sprint("compaction ", revisions), slowlog.CauseCompaction, func(in *incident) { in.compact(revisions) })
 	}
 	return all
@@ -119,11 +119,11 @@ func (in *incident) listInPages(lists int) {
 
 // compact uses large batches in the place of a database of gigabytes, whose batches take as long.
 func (in *incident) compact(revisions int) {
-	limit := "--compaction-batch-limit=50000"
+	limit := "--compaction-batch-limit"
 	if in.program == reference.Etcd35 {
-		limit = "--experimental-compaction-batch-limit=50000"
+		limit = "--experimental-compaction-batch-limit"
 	}
-	in.start(1, limit)
+	in.start(1, limit, strconv.Itoa(revisions/3))
 	m := in.anyMember()
 	c := etcdtest.Client(in.t, m.Endpoint)
 	for range 10 {
