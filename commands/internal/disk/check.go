@@ -146,8 +146,8 @@ func (f diskFlags) options(a *app.App, args []string) (disk.Options, error) {
 		opts.Dir = args[0]
 		return opts, nil
 	}
-	_, _ = a.Settings() // only to discover the data directory of this node
-	opts.Dir = cmp.Or(a.Global.Found.DataDir, usualDataDir)
+	_, _ = a.Settings() // only to discover the data directory of this node, which it skips if endpoints are set
+	opts.Dir = cmp.Or(a.Global.Found.DataDir, a.Global.Node().DataDir, usualDataDir)
 	return opts, nil
 }
 

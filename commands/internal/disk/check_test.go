@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -23,6 +24,21 @@ func diskCheck(t *testing.T, args ...string) (code int, out, errs string) {
 	args = append([]string{"etcdkit", "disk", "check", "--size", "276000", "--rounds", "1", "--duration", "10m", "--skip-bandwidth", "--force"}, args...)
 	code = commands.Main(t.Context(), args, env)
 	return code, stdout.String(), stderr.String()
+}
+
+func TestDiskCheckFindsTheDataDirectoryDespiteEndpoints(t *testing.T) {
+	need.FirstTier(t)
+	dir := tempdir.New(t)
+	manifest := `{kind: Pod, spec: {volumes: [{name: data, hostPath: {path: "` + dir + `"}}], containers: [{name: etcd,
+  command: [etcd, --data-dir=/data, "--listen-client-urls=http://127.0.0.1:1"], volumeMounts: [{name: data, mountPath: /data}]}]}}`
+	var out, errs strings.Builder
+	env := cli.System()
+	env.Out, env.Err, env.Environ = &out, &errs, []string{"ETCDCTL_ENDPOINTS=http://127.0.0.1:1"}
+	env.Root = fstest.MapFS{"etc/kubernetes/manifests/etcd.yaml": {Data: []byte(manifest)}}
+	args := strings.Fields("etcdkit disk check --size 276000 --rounds 1 --duration 10m --skip-bandwidth --force --require p99=1h -o json")
+	if code := commands.Main(t.Context(), args, env); code != 0 || !strings.Contains(out.String(), dir) {
+		t.Errorf("exit code %d, want 0 and a result for %s:\n%s%s", code, dir, &out, &errs)
+	}
 }
 
 func TestDiskCheckJudges(t *testing.T) {
