@@ -71,10 +71,29 @@ type table struct {
 	Rows   [][]string
 }
 
+// headline adds to the summary the slow syncs that only health has seen. It does not call them the cause, because the
+// check is later than the log, and can be of another cluster.
+func headline(f findings, present *health.Report) string {
+	namesDisk := slices.ContainsFunc(f.Periods, func(p slowlog.Period) bool { return p.Cause == slowlog.CauseDisk })
+	if present == nil || namesDisk {
+		return summary(f)
+	}
+	var members []string
+	for _, p := range present.Problems {
+		if p.Check == health.KindMetrics && strings.Contains(p.Evidence, "WAL fsync") {
+			members = append(members, output.Printable(p.Member))
+		}
+	}
+	if len(members) == 0 {
+		return summary(f)
+	}
+	return summary(f) + " The health check finds slow disk syncs on " + strings.Join(members, ", ") + "."
+}
+
 func writePage(w io.Writer, f findings, present *health.Report, now time.Time) error {
 	const maxPeriods = 100
 	data := pageData{
-		Summary: summary(f), Coverage: coverage(f), Chart: chartOf(f),
+		Summary: headline(f, present), Coverage: coverage(f), Chart: chartOf(f),
 		Periods: selectPeriods(f.Periods, maxPeriods), AllPeriods: len(f.Periods),
 		Histograms: histogramLines(f.Histograms), HistogramsTitle: histogramsTitle,
 		Health: present, Version: version.String(), Now: now,
