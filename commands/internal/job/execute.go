@@ -88,10 +88,10 @@ func (e *commandError) Unwrap() error { return e.exit }
 
 // messagesIn returns the messages with a label, such as "warning", in the output of etcdkit.
 func messagesIn(printed, label string) (messages []string) {
-	for line := range strings.Lines(printed) {
-		if message, ok := strings.CutPrefix(line, "etcdkit: "+label+": "); ok {
-			messages = append(messages, strings.TrimSpace(message))
-		}
+	// A line that ends with a colon continues with an indented command.
+	message := regexp.MustCompile(`(?m)^etcdkit: ` + label + `: (.*:\n` + hint.Indent + `.*|.*)`)
+	for _, match := range message.FindAllStringSubmatch(printed, -1) {
+		messages = append(messages, strings.TrimSpace(match[1]))
 	}
 	return messages
 }

@@ -78,6 +78,9 @@ func (d Directory) run(ctx context.Context, name string, f runFlags) error {
 	if err = cmp.Or(fileErr, err); err != nil {
 		s.schedule = "" // it may be a default in place of an unread one
 		err = cli.Usage(err)
+	} else if conflict := d.checkRetention(file, s); conflict != nil && !f.draft && name != backupjob.Main { // the file was edited by hand
+		d.a.Warn("this run does not prune: %v; give each job its own repository", conflict)
+		s.arguments = append(s.arguments, backupjob.NoPrune)
 	}
 	switch {
 	case !f.test && !f.draft:

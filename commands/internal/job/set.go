@@ -85,6 +85,9 @@ func (d Directory) set(ctx context.Context, name string, fs *pflag.FlagSet, word
 	if err != nil {
 		return err
 	}
+	if err := d.checkRetention(file, s); err != nil && in.Installs() {
+		return cli.Usage(err)
+	}
 	d.warnOfOtherCluster(s)
 	if err := d.createDirectories(in, s); err != nil {
 		return err

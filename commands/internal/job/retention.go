@@ -1,0 +1,59 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
+	"github.com/etcdkit/etcdkit/internal/config/jobfile"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// checkRetention returns an error if another backup job saves to the same repository with other retention rules.
+// Pruning does not know which job has saved a backup, so the stricter rules would apply to the backups of both.
+func (d Directory) checkRetention(file *jobfile.File, s settings) error {
+	if s.kind != backupjob.Backup {
+		return nil
+	}
+	for _, name := range append(file.Names(), backupjob.Main) { // a job of an earlier release is not in the file
+		other, _ := d.resolve(file, name, nil) // a job with a mistake still has its backups
+		if name == s.name || other.kind != backupjob.Backup || !s.sharesRepository(other) {
+			continue
+		}
+		differs := func(flag string) bool { return s.effective(flag) != other.effective(flag) }
+		if slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), differs) {
+			return hint.With(fmt.Errorf("the jobs %s and %s save to the same repository with different retention rules, "+
+				"so one would delete backups that the other keeps", s.name, name),
+				"give each job its own --repository, or give both the same rules in %s", file.Path)
+		}
+	}
+	return nil
+}
+
+// sharesRepository reports whether two jobs name the same place. An endpoint that is not set may be any.
+func (s settings) sharesRepository(other settings) bool {
+	for _, flag := range []string{"s3-endpoint", "azure-endpoint"} {
+		if a, b := s.effective(flag), other.effective(flag); a != "" && b != "" && path.Clean(a) != path.Clean(b) {
+			return false
+		}
+	}
+	return s.place() != "" && s.place() == other.place()
+}
+
+// place returns the location of the job's repository, in a form that is only for comparing.
+func (s settings) place() string {
+	var below string
+	if strings.HasPrefix(s.repository(), "@") {
+		_, below, _ = strings.Cut(s.repository(), "/")
+	}
+	return path.Join(s.configured().URL, below)
+}
+
+// effective returns the job's own value of a flag, else that of its repository.
+func (s settings) effective(flag string) string {
+	return cmp.Or(s.values.First(flag), strings.Join(s.configured().Settings[flag].Values, ","))
+}
