@@ -61,7 +61,6 @@ s3://BUCKET/PREFIX/, azblob://CONTAINER/PREFIX/, @NAME of a configured
 repository, or - for standard output. Without it, the default repository.
 It prefers a healthy follower. The SHA-256 that etcd appends is checked before
 an upload completes. A file is replaced only by a newer snapshot of its cluster.
-In a repository, it removes the leftovers of killed runs first, and prunes last.
 The ping and the metrics file report success exactly if the exit code is 0.
 
 Exit codes: 0 saved; 1 not saved, or saved but a file could not be read, or
