@@ -33,7 +33,7 @@ for job list, writes its metrics, and calls its ping URL. With --quiet, a passin
 run prints nothing, except the warnings of a backup.
 
 Exit codes: 0 passed; 1 failed, or the time limit has passed; 2 wrong usage or
-settings; 3 the job's command has found a problem; 4 it cannot tell; 5 it has
+settings; 3 the job's command has found a problem; 4 no result; 5 it has
 refused, or the run was skipped because the job is already running.`,
 		Example: "  etcdkit job run backup\n  etcdkit job run defrag --test",
 		Args:    app.Named(cobra.ExactArgs(1)),

@@ -61,7 +61,7 @@ func (d Directory) warnOfDefragRisks(ctx context.Context, s settings) {
 	var outcome maintain.Outcome
 	err := d.call(ctx, s, &printed, io.Discard, "--dry-run", "--all", "--write-out=json") // a refused plan is complete, too
 	if jsonErr := json.Unmarshal([]byte(printed.String()), &outcome); jsonErr != nil {
-		d.a.Warn("cannot tell which disks the job can check: %v", errors.Join(err, jsonErr))
+		d.a.Warn("cannot find out which disks the job can check: %v", errors.Join(err, jsonErr))
 		return
 	}
 	members := map[string]bool{}

@@ -11,7 +11,7 @@ const behindAPIServer = `; the client is probably an API server, so find the rea
 func nextStep(p Period) string {
 	showLatency := hint.Command("etcdkit", "health", "-o", "wide", "--sample", "30s")
 	if p.Alternative != "" {
-		return signOf(p.Cause) + "; " + signOf(p.Alternative) + "; to tell them apart, run this on a slow member's node while etcd is slow:" + showLatency
+		return signOf(p.Cause) + "; " + signOf(p.Alternative) + "; to distinguish them, run this on a slow member's node while etcd is slow:" + showLatency
 	}
 	switch p.Cause {
 	case CauseDefrag:
