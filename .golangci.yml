@@ -2,7 +2,7 @@ version: "2"
 
 run:
   build-tags: [full, bench, compat, nodes] # lint what plain `go test` does not build, too
-  timeout: 15m
+  timeout: 60m # in CI, it gets only the CPU time that the tests leave
 
 linters:
   default: standard
