@@ -19,6 +19,9 @@ const pingTimeout = 10 * time.Second
 
 // pingTarget resolves a ping URL, which is secret and must not appear in errors.
 func pingTarget(env *cli.Env, reference string) (*url.URL, error) {
+	if kind, rest, _ := strings.Cut(reference, ":"); (kind == "file" || kind == "env") && strings.Contains(rest, "://") {
+		return nil, fmt.Errorf("a URL cannot follow %q: omit that prefix", kind+":")
+	}
 	target, err := config.Reference(reference, env)
 	if err != nil {
 		return nil, err
