@@ -19,7 +19,7 @@ VERSION ?= $(shell git describe --tags --dirty 2>/dev/null || echo devel-$$(git 
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 MODULE = github.com/etcdkit/etcdkit
 PROGRAM = bin/etcdkit
@@ -92,12 +92,13 @@ RECOVERIES = ^Test(RestoreOfThreeNodes|StopAndStartOfAllNodes|ARebuildFinishesAf
 .PHONY: test
 ifeq ($(origin PKG),file)
 test: newest-reference ## show that the product works: every command, against real servers and upstream's programs
+	@echo 'Running every command against real servers. The first result takes a minute or two.'
 	@( failed=0; \
 	  $(TEST) -json -skip '$(LONG)' $(WHOLE) || failed=1; \
 	  $(TEST) -json -run '$(RECOVERIES)' ./commands/internal/node || failed=1; \
 	  $(TEST) -json -short $(DECIDING) || failed=1; \
 	  exit $$failed ) | $(SUMMARY) $(if $(PASSED),-passed '$(PASSED)')
-	@echo 'To run the tests of all packages: make test-all'
+	@echo 'To run the tests of all packages, also those that -short has left out: make test-all'
 else
 test: test-all
 endif
@@ -105,7 +106,7 @@ endif
 WITHOUT_PASSED = -exec '"$(CURDIR)/internal/testing/summary/skip-passed" "$(PASSED)" "$(LONG)"'
 
 .PHONY: test-all
-test-all: newest-reference ## run the first tier of tests in all packages
+test-all: newest-reference ## run the first tier of tests in all packages, or in PKG
 	$(TEST) -json -timeout 30m -skip '$(LONG)' $(if $(PASSED),$(WITHOUT_PASSED)) $(PKG) | $(SUMMARY)
 
 .PHONY: test-long
