@@ -40,7 +40,9 @@ func readTurns(ctx context.Context, opts Options) func(yield func() bool) {
 			if !yield() {
 				return
 			}
-			_ = sleep.For(ctx, min(time.Until(next), time.Until(end))) // the next read reports a cancellation
+			if pause := min(time.Until(next), time.Until(end)); pause > 0 {
+				_ = sleep.For(ctx, pause) // the next read reports a cancellation
+			}
 		}
 	}
 }
