@@ -70,8 +70,8 @@ func TestLongCauses(t *testing.T) {
 				in := newIncident(t, seed+i) // so that even one seed uses all versions
 				c.bringAbout(in)
 				report, text := in.analyze()
-				if in.mayBeUnnoticed && report.Totals.SlowRequests <= 1 { // one request makes no slow period
-					t.Skip("etcd has logged at most one slow request")
+				if in.mayBeUnnoticed && report.Totals.SlowRequests == 0 {
+					t.Skip("etcd has logged no slow request")
 				}
 				if len(report.Periods) == 0 {
 					t.Fatalf("no slow period:\n%s", text)
