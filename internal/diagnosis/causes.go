@@ -5,15 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
-)
-
-// Messages of etcd that are not marked as fatal.
-const (
-	unknownFlag  = "flag provided but not defined"
-	invalidFlags = "failed to verify flags"
-	removed      = "permanently removed from the cluster"
 )
 
 // Cause is a reason for which etcd ends.
@@ -55,10 +49,10 @@ func Causes() []Cause {
 			[]string{"cannot assign requested address"},
 			"this node does not have the address in etcd's settings", "add the address to the node, or correct the URLs", Facts.edit,
 		},
-		{[]string{unknownFlag}, "this version of etcd does not know a flag", "correct or remove the flag", Facts.dropFlag},
+		{[]string{etcdlog.UnknownFlag}, "this version of etcd does not know a flag", "correct or remove the flag", Facts.dropFlag},
 		{[]string{"conflicting environment variable"}, "a setting is both a flag and a variable", "remove one of the two", Facts.edit},
 		newerData(),
-		{[]string{removed}, "the member was removed from its cluster", "if it should be a member, add it again without its old data", Facts.replace},
+		{[]string{etcdlog.MemberRemoved}, "the member was removed from its cluster", "if it should be a member, add it again without its old data", Facts.replace},
 		{[]string{"has already been bootstrapped"}, "the member has lost its data", "check that its disk is mounted; otherwise, " + replace, Facts.replace},
 		{[]string{"Was the raft log corrupted, truncated, or lost?"}, "the member has lost entries that it had confirmed", replace, Facts.replace},
 		{
@@ -101,7 +95,7 @@ func Causes() []Cause {
 		},
 		{[]string{"tls: "}, "a certificate or its key is invalid", "put a certificate and the key that belongs to it in place", Facts.thenStart},
 		{[]string{"no such file or directory"}, "a file is missing", "put the file back, or correct its path", Facts.edit},
-		{[]string{invalidFlags, "invalid value", "invalid boolean value"}, "a setting is invalid", "correct the setting", Facts.edit},
+		{[]string{etcdlog.InvalidFlags, "invalid value", "invalid boolean value"}, "a setting is invalid", "correct the setting", Facts.edit},
 	}
 }
 
@@ -191,7 +185,7 @@ func (f Facts) changeOwner(next string) distro.Steps {
 
 // dropFlag has a command only for a flag that etcd has given up. Another one may be misspelled, and needed.
 func (f Facts) dropFlag(next string) distro.Steps {
-	name := submatch(unknownFlag+`: -+([\w-]+)`, f.failure.text)
+	name := submatch(etcdlog.UnknownFlag+`: -+([\w-]+)`, f.failure.text)
 	if old, ok := removedFlags()[name]; ok {
 		return f.dropRemoved(name, old)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -108,7 +109,7 @@ func testCauses(t *testing.T, server reference.Program) {
 		for _, script := range accidents[want.What] {
 			t.Run(want.What, func(t *testing.T) {
 				t.Parallel()
-				last := lastFailure([]run{runAlone(t, server, script)}).text
+				last := lastFailure([]etcdlog.Run{runAlone(t, server, script)}).text
 				if got, _ := causeOf(last); got.What != want.What {
 					t.Errorf("the cause of %q is %q", last, got.What)
 				}
@@ -120,13 +121,13 @@ func testCauses(t *testing.T, server reference.Program) {
 func TestAnOrderlyStopIsNoFailure(t *testing.T) {
 	t.Parallel()
 	lines := runAlone(t, reference.Etcd37, "one; down; cat messages >&3")
-	if got := lastFailure([]run{lines}); got.text != "" || len(lines) == 0 {
+	if got := lastFailure([]etcdlog.Run{lines}); got.text != "" || len(lines) == 0 {
 		t.Errorf("%d lines, failure %q", len(lines), got.text)
 	}
 }
 
 // runAlone runs a script with a network, a disk and processes of its own.
-func runAlone(t *testing.T, server reference.Program, script string) (lines run) {
+func runAlone(t *testing.T, server reference.Program, script string) (lines etcdlog.Run) {
 	need.Networks(t)
 	env := []string{
 		"PATH=" + os.Getenv("PATH"), "SERVER=" + reference.Path(t, server),
@@ -149,7 +150,7 @@ func runAlone(t *testing.T, server reference.Program, script string) (lines run)
 		t.Fatalf("%v\n%s", err, &stderr)
 	}
 	for text := range strings.Lines(string(out)) {
-		lines = append(lines, line{text: text})
+		lines = append(lines, etcdlog.Record{Text: text})
 	}
 	return lines
 }

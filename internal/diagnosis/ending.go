@@ -29,24 +29,24 @@ type ending struct {
 const stopLoopInterval = 15 * time.Minute
 
 // endingOf reads the last runs, the oldest first. restarts is the kubelet's count; systemd's is in the messages.
-func endingOf(runs []run, restarts int) ending {
+func endingOf(runs []etcdlog.Run, restarts int) ending {
 	e := ending{restarts: restarts}
 	if len(runs) == 0 {
 		return e
 	}
 	last := runs[len(runs)-1]
-	e.exit = last.ofSystemd(`Main process exited, (code=\w+, status=[\w/]+)`)
-	e.result = last.ofSystemd(`Failed with result '([\w-]+)'`)
-	e.gaveUp = last.ofSystemd(`(Start request repeated too quickly)`) != ""
-	e.signal, e.signaled = last.signal()
+	e.exit = ofSystemd(last, `Main process exited, (code=\w+, status=[\w/]+)`)
+	e.result = ofSystemd(last, `Failed with result '([\w-]+)'`)
+	e.gaveUp = ofSystemd(last, `(Start request repeated too quickly)`) != ""
+	e.signal, e.signaled = signalOf(last)
 	const counter = `Scheduled restart job, restart counter is at (\d+)`
-	count := last.ofSystemd(counter)
+	count := ofSystemd(last, counter)
 	if len(runs) > 1 {
 		before := runs[len(runs)-2]
-		earlier, at := before.signal()
+		earlier, at := signalOf(before)
 		e.isAgain = earlier != "" && e.signaled.Sub(at).Abs() < stopLoopInterval
 		if count == "" {
-			count = before.ofSystemd(counter)
+			count = ofSystemd(before, counter)
 		}
 	}
 	if n, err := strconv.Atoi(count); err == nil {
@@ -56,9 +56,9 @@ func endingOf(runs []run, restarts int) ending {
 }
 
 // ofSystemd returns the group of a pattern in the last message of systemd that begins with the pattern, or "".
-func (r run) ofSystemd(pattern string) string {
+func ofSystemd(r etcdlog.Run, pattern string) string {
 	for _, l := range slices.Backward(r) {
-		if text, ok := systemdText(l.text); ok {
+		if text, ok := systemdText(l.Text); ok {
 			if found := submatch("^"+pattern, text); found != "" {
 				return found
 			}
@@ -73,15 +73,15 @@ func systemdText(line string) (string, bool) {
 	return text, ok && !strings.ContainsAny(unit, " \t{\"")
 }
 
-// signal returns the signal after which etcd has shut down, or "".
-func (r run) signal() (name string, at time.Time) {
+// signalOf returns the signal after which etcd has shut down, or "".
+func signalOf(r etcdlog.Run) (name string, at time.Time) {
 	const message = "received signal; shutting down"
 	for _, l := range r {
-		if !strings.Contains(l.text, message) {
+		if !strings.Contains(l.Text, message) {
 			continue
 		}
-		if entry := etcdlog.Parse(l.text); entry.Text == message {
-			return shown(entry.Field("signal")), l.time
+		if entry := etcdlog.Parse(l.Text); entry.Text == message {
+			return shown(entry.Field("signal")), l.Time
 		}
 	}
 	return "", time.Time{}

@@ -7,13 +7,14 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
 // unitRun returns a run with messages of systemd.
-func unitRun(messages ...string) (r run) {
+func unitRun(messages ...string) (r etcdlog.Run) {
 	for _, m := range messages {
-		r = append(r, line{text: "etcd.service: " + m})
+		r = append(r, etcdlog.Record{Text: "etcd.service: " + m})
 	}
 	return r
 }
@@ -21,11 +22,11 @@ func unitRun(messages ...string) (r run) {
 func TestWhatSystemdSaysAboutAStoppedEtcd(t *testing.T) {
 	t.Parallel()
 	const failed, killed = "Failed with result 'exit-code'.", "Main process exited, code=killed, status=9/KILL"
-	exited := func(status string) []run {
-		return []run{unitRun("Main process exited, code=exited, status="+status, failed)}
+	exited := func(status string) []etcdlog.Run {
+		return []etcdlog.Run{unitRun("Main process exited, code=exited, status="+status, failed)}
 	}
 	for name, tc := range map[string]struct {
-		runs []run
+		runs []etcdlog.Run
 		want string
 	}{
 		"no working directory": {exited("200/CHDIR"), "{systemd cannot enter the WorkingDirectory"},
@@ -33,13 +34,13 @@ func TestWhatSystemdSaysAboutAStoppedEtcd(t *testing.T) {
 		"no user":              {exited("217/USER"), "{the user or the group"},
 		"another step":         {exited("226/NAMESPACE"), "status=226/NAMESPACE; systemd's result is exit-code read its messages"},
 		"no message of etcd":   {exited("1/FAILURE"), "{etcd is stopped; systemd's result is exit-code (code=exited, status=1/FAILURE) read its messages"},
-		"no variables":         {[]run{unitRun("Failed to load environment files: No such file or directory")}, "{systemd cannot read an EnvironmentFile"},
-		"out of memory":        {[]run{unitRun(killed, "Failed with result 'oom-kill'.")}, "(code=killed, status=9/KILL) etcd has run out of memory"},
-		"no quorum in time":    {[]run{unitRun("Failed with result 'timeout'.")}, "check that the other members run"},
-		"an ordinary stop":     {[]run{unitRun("Scheduled restart job, restart counter is at 2."), unitRun("Deactivated successfully.")}, "{etcd is stopped on this node"},
-		"a stored value":       {[]run{{{text: `{"request":"etcd.service: Failed with result 'hunter2'"}`}}}, "{etcd is stopped on this node"},
+		"no variables":         {[]etcdlog.Run{unitRun("Failed to load environment files: No such file or directory")}, "{systemd cannot read an EnvironmentFile"},
+		"out of memory":        {[]etcdlog.Run{unitRun(killed, "Failed with result 'oom-kill'.")}, "(code=killed, status=9/KILL) etcd has run out of memory"},
+		"no quorum in time":    {[]etcdlog.Run{unitRun("Failed with result 'timeout'.")}, "check that the other members run"},
+		"an ordinary stop":     {[]etcdlog.Run{unitRun("Scheduled restart job, restart counter is at 2."), unitRun("Deactivated successfully.")}, "{etcd is stopped on this node"},
+		"a stored value":       {[]etcdlog.Run{{{Text: `{"request":"etcd.service: Failed with result 'hunter2'"}`}}}, "{etcd is stopped on this node"},
 		"too many starts": {
-			[]run{unitRun(killed, "Failed with result 'signal'.", "Scheduled restart job, restart counter is at 5.", "Start request repeated too quickly.")},
+			[]etcdlog.Run{unitRun(killed, "Failed with result 'signal'.", "Scheduled restart job, restart counter is at 5.", "Start request repeated too quickly.")},
 			"signal (code=killed, status=9/KILL); it was restarted 5 times; systemd has stopped trying",
 		},
 	} {
@@ -71,7 +72,7 @@ func TestAPodThatIsStoppedAfterEachStart(t *testing.T) {
 			root[fmt.Sprintf("var/log/pods/kube-system_etcd-a_01/etcd/%d.log", number)] = &fstest.MapFile{Data: []byte(text), ModTime: now.Add(-age)}
 		}
 		known := Known{State: Silent, Now: now}
-		got := Judge(Facts{Known: known, isStopped: true, manifest: tc.manifest, ending: endingOf(podRuns(root, known), podRestarts(root, known))})
+		got := Judge(Facts{Known: known, isStopped: true, manifest: tc.manifest, ending: endingOf(readRuns(t.Context(), root, known), podRestarts(root, known))})
 		namesLoop := strings.Contains(got.Why, "(signal: terminated); it was restarted 41 times") && strings.Contains(got.Next, "cgroup driver")
 		if namesLoop != tc.isLoop || (!tc.isLoop && got.Why != "etcd is stopped") {
 			t.Errorf("%s: got %v", name, got)
@@ -94,12 +95,12 @@ func TestACrashInALogFile(t *testing.T) {
 	}{
 		"only in the file":      {file: start + crash, want: message},
 		"started again":         {file: start + crash + start, want: message, isPast: true},
-		"also in the journal":   {file: start + crash, printed: failure{line: line{at.Add(time.Second), "panic: x"}}, want: message},
-		"a wrong flag later on": {file: start + crash, printed: failure{line: line{at.Add(time.Hour), unknownFlag}}, want: unknownFlag},
+		"also in the journal":   {file: start + crash, printed: failure{time: at.Add(time.Second), text: "panic: x"}, want: message},
+		"a wrong flag later on": {file: start + crash, printed: failure{time: at.Add(time.Hour), text: etcdlog.UnknownFlag}, want: etcdlog.UnknownFlag},
 		"a later warning":       {file: crash + `{"level":"warn","ts":"2026-01-02T04:00:00Z","msg":"slow"}`, want: message, isPast: true},
 		"the rest of a value":   {file: "panic: hunter2\n" + start},
 	} {
-		got := tc.printed.withFile(lastFailure(fileRuns(fstest.MapFS{"etcd.log": {Data: []byte(tc.file)}}, n)))
+		got := tc.printed.withFile(lastFailure(etcdlog.FileRuns(fstest.MapFS{"etcd.log": {Data: []byte(tc.file)}}, n)))
 		if got.text != tc.want || got.isPast != tc.isPast {
 			t.Errorf("%s: got %v", name, got)
 		}

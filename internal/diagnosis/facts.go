@@ -6,7 +6,6 @@ package diagnosis
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -19,8 +18,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 )
 
 // State is what a check of the cluster has found out about the member of this node.
@@ -85,7 +86,7 @@ func Gather(ctx context.Context, root fs.FS, known Known) Facts {
 	if known.State == NotAsked {
 		return f
 	}
-	printed, filed := readRuns(ctx, root, known), fileRuns(root, n)
+	printed, filed := readRuns(ctx, root, known), etcdlog.FileRuns(root, n)
 	f.isStopped = known.State == Silent && refuses(ctx, etcd.HostPort(n.LocalURL)) && len(n.PIDs(root, n.Etcd)) == 0
 	inFile := lastFailure(filed)
 	inFile.isPast = inFile.isPast || !f.isStopped // above the level info, the file does not show a start
@@ -139,23 +140,6 @@ func refuses(ctx context.Context, address string) bool {
 
 const maxFileBytes = 1 << 20
 
-// readEnd returns a regular file, or the end of a large one.
 func readEnd(root fs.FS, name string) ([]byte, error) {
-	name = strings.TrimPrefix(name, "/")
-	info, err := fs.Stat(root, name)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() { // a pipe would block
-		return nil, fs.ErrInvalid
-	}
-	file, err := root.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	if at, ok := file.(io.ReaderAt); ok {
-		return io.ReadAll(io.NewSectionReader(at, max(0, info.Size()-maxFileBytes), maxFileBytes))
-	}
-	return io.ReadAll(io.LimitReader(file, maxFileBytes))
+	return regular.ReadEnd(root, name, maxFileBytes)
 }

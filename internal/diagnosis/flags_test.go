@@ -8,6 +8,7 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
@@ -22,7 +23,7 @@ func TestLongRemovedFlagsAgreeWithTheServers(t *testing.T) {
 	}
 	knows := func(server reference.Program, name string) bool {
 		out := ask(server, "--"+name+"=true")
-		return !strings.Contains(out, unknownFlag) && !strings.Contains(out, "unrecognized feature gate")
+		return !strings.Contains(out, etcdlog.UnknownFlag) && !strings.Contains(out, "unrecognized feature gate")
 	}
 	for to, servers := range map[string][2]reference.Program{"3.6": {reference.Etcd35, reference.Etcd36}, "3.7": {reference.Etcd36, reference.Etcd37}} {
 		before, after := servers[0], servers[1]

@@ -54,17 +54,17 @@ const (
 )
 
 // failedHandshakesIn reads the latest run. It ignores errors that only mean that a peer is silent.
-func failedHandshakesIn(runs []run, now time.Time) failedHandshakes {
+func failedHandshakesIn(runs []etcdlog.Run, now time.Time) failedHandshakes {
 	if len(runs) == 0 {
 		return failedHandshakes{}
 	}
 	faults := handshakeFaults()
 	rejections, probes := make([]failedHandshakes, len(faults)), make([]failedHandshakes, len(faults))
 	for _, l := range runs[len(runs)-1] {
-		if now.Sub(l.time) > handshakeWindow {
+		if now.Sub(l.Time) > handshakeWindow {
 			continue
 		}
-		entry := etcdlog.Parse(l.text)
+		entry := etcdlog.Parse(l.Text)
 		i := slices.IndexFunc(faults, func(f handshakeFault) bool { return containsAny(entry.Field("error"), f.errors) })
 		switch {
 		case i < 0:

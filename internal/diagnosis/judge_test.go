@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 	"unicode"
+
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 )
 
 const stamp = "2026-01-02T03:04:05.6Z stderr "
@@ -23,7 +25,7 @@ var podLogs = map[string]string{
 func TestOnlyTheMessageAndTheErrorAreShown(t *testing.T) {
 	t.Parallel()
 	for text, want := range podLogs {
-		if got := lastFailure([]run{parsePodLog(text)}).text; got != want {
+		if got := lastFailure([]etcdlog.Run{etcdlog.ContainerRun(text)}).text; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -35,7 +37,7 @@ func FuzzMessages(f *testing.F) {
 	}
 	f.Add(`{"MESSAGE":"panic: x\r"}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		if got := lastFailure(append(parseJournal([]byte(text)), parsePodLog(text))).text; strings.ContainsFunc(got, unicode.IsControl) {
+		if got := lastFailure(append(etcdlog.JournalRuns([]byte(text)), etcdlog.ContainerRun(text))).text; strings.ContainsFunc(got, unicode.IsControl) {
 			t.Errorf("%q is not plain text", got)
 		}
 	})
@@ -43,7 +45,7 @@ func FuzzMessages(f *testing.F) {
 
 func TestJudge(t *testing.T) {
 	t.Parallel()
-	earlier := lastFailure(parseJournal([]byte(`{"MESSAGE":"panic: old","_SYSTEMD_INVOCATION_ID":"a","__REALTIME_TIMESTAMP":"1000000"}
+	earlier := lastFailure(etcdlog.JournalRuns([]byte(`{"MESSAGE":"panic: old","_SYSTEMD_INVOCATION_ID":"a","__REALTIME_TIMESTAMP":"1000000"}
 {"MESSAGE":"Starting","INVOCATION_ID":"b"}`)))
 	old := oldData{[]string{"/d/member.old-1"}, 2048}
 	const image = "    image: registry.test/etcd:3.6.4-0\n"

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
@@ -43,11 +44,11 @@ func TestLongTheWALCheckPredictsTheCrash(t *testing.T) {
 	m.Use(reference.Etcd37)
 	m.Launch()
 	etcdtest.Until(t, "the crash", func(context.Context) bool {
-		var lines run
+		var lines etcdlog.Run
 		for text := range strings.Lines(m.Log()) {
-			lines = append(lines, line{text: text})
+			lines = append(lines, etcdlog.Record{Text: text})
 		}
-		cause, _ := causeOf(lastFailure([]run{lines}).text)
+		cause, _ := causeOf(lastFailure([]etcdlog.Run{lines}).text)
 		return strings.Contains(cause.Next, "--snapshot-count=1")
 	})
 

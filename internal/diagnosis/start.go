@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -82,7 +83,7 @@ func isBinary(program string) bool {
 // FailureSince returns the message with which the etcd of a node has ended after a time, with its cause and the next
 // step. It returns nil if etcd has not ended, or runs again.
 func FailureSince(ctx context.Context, root fs.FS, n distro.Node, since time.Time) error {
-	last := lastFailure(readRuns(ctx, root, Known{Node: n})).withFile(lastFailure(fileRuns(root, n)))
+	last := lastFailure(readRuns(ctx, root, Known{Node: n})).withFile(lastFailure(etcdlog.FileRuns(root, n)))
 	if last.text == "" || last.isPast {
 		return nil
 	}

@@ -135,13 +135,17 @@ func offsetBefore(ctx context.Context, file io.ReaderAt, size int64, t time.Time
 	return 0
 }
 
+func journalctl(ctx context.Context, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, "journalctl", slices.Concat(args, []string{"--quiet", "--no-pager"})...)
+}
+
 // readJournal asks for the bare messages, which is the fastest format. They contain their own times.
 func (r *Reader) readJournal(ctx context.Context, unit string) error {
-	args := []string{"--unit", unit, "--output", "cat", "--all", "--quiet", "--no-pager"}
+	args := []string{"--unit", unit, "--output", "cat", "--all"}
 	from := max(0, r.Since.Add(-leadIn).Unix())
 	if r.VisitEarlier != nil {
 		last := []string{fmt.Sprintf("--until=@%d", from), "--reverse", "--lines", "100"}
-		out, _ := exec.CommandContext(ctx, "journalctl", slices.Concat(args, last)...).Output() // the next call reports an error
+		out, _ := journalctl(ctx, slices.Concat(args, last)...).Output() // the next call reports an error
 		lines := strings.Split(string(out), "\n")
 		slices.Reverse(lines)
 		_ = r.earlier().Read(ctx, strings.NewReader(strings.Join(lines, "\n")))
@@ -149,7 +153,7 @@ func (r *Reader) readJournal(ctx context.Context, unit string) error {
 	if !r.Since.IsZero() {
 		args = append(args, fmt.Sprintf("--since=@%d", from))
 	}
-	cmd := exec.CommandContext(ctx, "journalctl", args...)
+	cmd := journalctl(ctx, args...)
 	var complaint strings.Builder
 	cmd.Stderr = &complaint
 	cmd.WaitDelay = time.Second
@@ -181,6 +185,6 @@ func isJournalHidden(ctx context.Context) bool {
 	if os.Geteuid() <= 0 {
 		return false
 	}
-	last, _ := exec.CommandContext(ctx, "journalctl", "--system", "--lines", "1", "--quiet", "--no-pager").Output() // it fails if it can open no file
+	last, _ := journalctl(ctx, "--system", "--lines", "1").Output() // it fails if it can open no file
 	return len(last) == 0
 }
