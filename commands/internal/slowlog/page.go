@@ -74,7 +74,7 @@ type table struct {
 // headline adds to the summary the slow syncs that only health has seen. It does not call them the cause, because the
 // check is later than the log, and can be of another cluster.
 func headline(f findings, present *health.Report) string {
-	namesDisk := slices.ContainsFunc(f.Periods, func(p slowlog.Period) bool { return p.Cause == slowlog.CauseDisk })
+	namesDisk := slices.ContainsFunc(f.Explained(), func(p slowlog.Period) bool { return p.Cause == slowlog.CauseDisk })
 	if present == nil || namesDisk {
 		return summary(f)
 	}
@@ -94,7 +94,7 @@ func writePage(w io.Writer, f findings, present *health.Report, now time.Time) e
 	const maxPeriods = 100
 	data := pageData{
 		Summary: headline(f, present), Coverage: coverage(f), Chart: chartOf(f),
-		Periods: selectPeriods(f.Periods, maxPeriods), AllPeriods: len(f.Periods),
+		Periods: selectPeriods(f.Explained(), maxPeriods), AllPeriods: len(f.Explained()),
 		Histograms: histogramLines(f.Histograms), HistogramsTitle: histogramsTitle,
 		Health: present, Version: version.String(), Now: now,
 	}

@@ -42,7 +42,7 @@ func matrix() (all []scenario) {
 	for _, lists := range []int{8, 24, 64} {
 		add(fmt.Sprint("paged lists ", lists), slowlog.CauseLargeReads, func(in *incident) { in.listInPages(lists) })
 	}
-	for _, revisions := range []int{300_000, 600_000, 900_000} {
+	for _, revisions := range []int{200_000, 400_000, 900_000} {
 		add(fmt.Sprint("compaction ", revisions), slowlog.CauseCompaction, func(in *incident) { in.compact(revisions) })
 	}
 	return all

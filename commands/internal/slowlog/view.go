@@ -69,9 +69,9 @@ func writeText(w io.Writer, f findings) {
 		fmt.Fprintln(w)
 		writeTimeline(w, f)
 	}
-	if len(f.Periods) > 0 {
+	if periods := f.Explained(); len(periods) > 0 {
 		fmt.Fprintln(w)
-		writePeriods(w, f.Periods)
+		writePeriods(w, periods)
 	}
 	if len(f.Histograms) > 0 {
 		fmt.Fprintln(w)
@@ -88,6 +88,10 @@ func writeText(w io.Writer, f findings) {
 
 // summary names the causes, the one with the largest delay first.
 func summary(f findings) string {
+	if p := f.Scattered; p != nil {
+		requests := output.Count(int(p.SlowRequests), "isolated slow request")
+		return "No slow period was found. Likely cause of " + requests + ": " + causeName(p.Cause) + alternativeOf(*p) + "."
+	}
 	if len(f.Periods) == 0 {
 		return "No slow period was found."
 	}
@@ -292,7 +296,7 @@ func loadCells(l slowlog.Load) []string {
 // loadNotes keeps the reader from blaming the first row of a table.
 func loadNotes(f findings) (notes []string) {
 	hasCause := func(causes ...slowlog.Cause) bool {
-		return slices.ContainsFunc(f.Periods, func(p slowlog.Period) bool { return slices.Contains(causes, p.Cause) })
+		return slices.ContainsFunc(f.Explained(), func(p slowlog.Period) bool { return slices.Contains(causes, p.Cause) })
 	}
 	switch {
 	case hasCause(slowlog.CauseLargeReads, slowlog.CauseManyWrites):
@@ -303,7 +307,7 @@ func loadNotes(f findings) (notes []string) {
 	if len(f.Clients) == 0 {
 		notes = append(notes, "No client is known: etcd names it only for requests of more than 300 ms.")
 	}
-	if slices.ContainsFunc(f.Periods, func(p slowlog.Period) bool { return p.Client == "127.0.0.1" || p.Client == "::1" }) {
+	if slices.ContainsFunc(f.Explained(), func(p slowlog.Period) bool { return p.Client == "127.0.0.1" || p.Client == "::1" }) {
 		notes = append(notes, "Requests through etcd's HTTP gateway also have a local address, wherever they come from.")
 	}
 	if f.Sampled {

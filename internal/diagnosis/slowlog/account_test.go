@@ -83,6 +83,19 @@ func TestTheCauseFollowsFromTheAccount(t *testing.T) {
 	}
 }
 
+func TestScatteredRequestsHaveACauseButAreNoPeriod(t *testing.T) {
+	t.Parallel()
+	commit := get(steps{Index: 150 * millisecond})
+	r := reportOf(every(10*time.Minute, commit))
+	if p := r.Scattered; len(r.Periods) > 0 || p == nil || p.Cause != CauseDisk || p.SlowRequests != 20 {
+		t.Errorf("got the periods %+v and the scattered requests %+v", r.Periods, p)
+	}
+	withoutTraces := every(10*time.Minute, commit[:1])
+	if p := reportOf(withoutTraces).Scattered; p != nil {
+		t.Errorf("a cause is named without evidence: %+v", p)
+	}
+}
+
 func TestEachMemberHasItsEvidence(t *testing.T) {
 	t.Parallel()
 	slow, waiting := every(uneven, get(steps{Raft: second, Index: second})), every(uneven, get(steps{Raft: 2 * second}))

@@ -2,18 +2,20 @@ package slowlog
 
 import (
 	"cmp"
+	"math"
+	"slices"
 	"time"
 )
 
 // maxPause is the longest calm time within one period.
 const maxPause = time.Minute
 
-// causes returns the cause of each bad slot.
-func (s *slots) causes() map[int64]Cause {
+// causes returns the cause of each selected slot.
+func (s *slots) causes(isSelected func(*slot) bool) map[int64]Cause {
 	type verdict struct{ reported, likely Cause }
 	own := map[int64]verdict{}
 	for number, one := range s.byNumber {
-		if one.isBad(s.length) {
+		if isSelected(one) {
 			around := s.around(number) // ten seconds can have too few traces
 			own[number] = verdict{causeOf(one, &around, s.length), cmp.Or(around.localCause(), around.raftCause())}
 		}
@@ -27,7 +29,11 @@ func (s *slots) causes() map[int64]Cause {
 
 // periods joins the bad slots. The periods of different causes can overlap.
 func (a *Analysis) periods() []Period {
-	causes := a.slots.causes()
+	return a.join(a.slots.causes(func(s *slot) bool { return s.isBad(a.slots.length) }), maxPause)
+}
+
+// join makes one period of the slots that have the same cause and are at most pause apart.
+func (a *Analysis) join(causes map[int64]Cause, pause time.Duration) []Period {
 	type run struct {
 		cause    Cause
 		from, to time.Time
@@ -36,12 +42,12 @@ func (a *Analysis) periods() []Period {
 	var runs []*run
 	latest := map[Cause]*run{}
 	for _, number := range a.slots.numbers() {
-		cause, isBad := causes[number]
-		if !isBad {
+		cause, isSelected := causes[number]
+		if !isSelected {
 			continue
 		}
 		start := a.slots.start(number)
-		if r := latest[cause]; r == nil || start.Sub(r.to) > maxPause {
+		if r := latest[cause]; r == nil || start.Sub(r.to) > pause {
 			latest[cause] = &run{cause: cause, from: start}
 			runs = append(runs, latest[cause])
 		}
@@ -55,6 +61,18 @@ func (a *Analysis) periods() []Period {
 		periods[i].To = r.to
 	}
 	return periods
+}
+
+// scattered explains the slow requests of a log without a slow period. It adds up the slots by their cause, and returns
+// the cause with the largest delay, or nil if there is no evidence.
+func (a *Analysis) scattered() *Period {
+	causes := a.slots.causes(func(s *slot) bool { return s.requests().count > 0 })
+	const anyPause = math.MaxInt64
+	known := slices.DeleteFunc(a.join(causes, anyPause), func(p Period) bool { return p.Cause == CauseUnknown })
+	if len(known) == 0 {
+		return nil
+	}
+	return new(slices.MaxFunc(known, func(a, b Period) int { return cmp.Compare(a.DelaySeconds, b.DelaySeconds) }))
 }
 
 func (a *Analysis) periodOf(cause Cause, sum *slot) Period {

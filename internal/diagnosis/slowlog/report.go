@@ -19,6 +19,9 @@ type Report struct {
 	Clients []Client `json:"clients"` // the 20 with the most time; etcd names a client only above 300 ms
 	Partial bool     `json:"partial"` // there were too many ranges or clients to count all, so their sums are lower bounds
 	Sampled bool     `json:"sampled"` // etcd has reached its limit of 100 equal messages per second, so the counts are lower bounds
+
+	// the most likely cause of slow requests that are too few for a slow period; null if there are periods or no evidence
+	Scattered *Period `json:"scattered"`
 }
 
 // Counts are the numbers of events on all members.
@@ -113,6 +116,9 @@ func (a *Analysis) Report() (Report, bool) {
 		From: a.first, To: a.last, Periods: a.periods(),
 		Ranges: []Range{}, Clients: []Client{}, Partial: a.ranges.isPartial || a.clients.isPartial,
 	}
+	if len(r.Periods) == 0 {
+		r.Scattered = a.scattered()
+	}
 	a.addTimeline(&r)
 	ranges := a.ranges.sorted()
 	for _, entry := range ranges[:min(len(ranges), maxListed)] {
@@ -123,6 +129,14 @@ func (a *Analysis) Report() (Report, bool) {
 		r.Clients = append(r.Clients, Client{Address: entry.name, APIServer: entry.isKubernetes, Load: loadOf(entry.sum())})
 	}
 	return r, true
+}
+
+// Explained returns the slow periods, or else the scattered slow requests.
+func (r Report) Explained() []Period {
+	if r.Scattered != nil {
+		return []Period{*r.Scattered}
+	}
+	return r.Periods
 }
 
 func loadOf(m measure) Load { return Load{Count: m.count, Seconds: m.total.Seconds(), Bytes: m.bytes} }
