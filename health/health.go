@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -85,8 +86,24 @@ type Problem struct {
 	Check    Kind     `json:"check"`
 	Evidence string   `json:"evidence"`
 	Next     string   `json:"next"` // a command or an instruction
+	// Steps are the next step as values. Only the problems of common incidents have them.
+	Steps hint.Packed `json:"steps,omitzero"`
 	// Ended means that a monitor still lists the problem, although it no longer counts.
 	Ended bool `json:"-"`
+}
+
+// WithSteps returns the problem with these steps, and with their text as Next.
+func (p Problem) WithSteps(steps ...hint.Step) Problem {
+	p.Next, p.Steps = hint.Steps(steps).String(), hint.Steps(steps).Pack()
+	return p
+}
+
+// Advice returns the steps of the problem. If it has none, Next is the only step.
+func (p Problem) Advice() hint.Steps {
+	if steps := p.Steps.Unpack(); steps != nil {
+		return steps
+	}
+	return hint.Prose(p.Next)
 }
 
 // Gap is missing evidence.

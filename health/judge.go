@@ -75,6 +75,12 @@ func (j *judge) find(s Severity, member string, c Kind, next, evidence string, a
 	})
 }
 
+// advise is find for a problem with steps.
+func (j *judge) advise(s Severity, member string, c Kind, steps hint.Steps, evidence string, args ...any) {
+	found := Problem{Severity: s, Member: member, Check: c, Evidence: fmt.Sprintf(evidence, args...)}
+	j.problems = append(j.problems, found.WithSteps(steps...))
+}
+
 func (j *judge) gap(member string, c Kind, reason string) {
 	j.facts.Gaps = append(j.facts.Gaps, Gap{Member: member, Check: c, Reason: reason})
 }

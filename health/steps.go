@@ -21,12 +21,20 @@ func (f Facts) BeforeRestart(next string) string {
 	return "a restart would lose the quorum now, so " + AliveFirst(f) + "\nonly then, " + next
 }
 
-// deferRestarts applies BeforeRestart to the warnings that are repaired by the restart of a voter that works.
+// DeferRestart applies BeforeRestart to the next step of a problem. Steps that have to wait remain only as text.
+func (f Facts) DeferRestart(p Problem) Problem {
+	if f.needsAll() {
+		p.Next, p.Steps = f.BeforeRestart(p.Next), hint.Packed{}
+	}
+	return p
+}
+
+// deferRestarts applies DeferRestart to the warnings that are repaired by the restart of a voter that works.
 func (j *judge) deferRestarts() {
 	for i, p := range j.problems {
 		isDown := slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.Label() == p.Member && !m.Life().Alive })
 		if p.Severity == Warning && !isDown && (p.Check == KindCerts || p.Check == KindVersion) {
-			j.problems[i].Next = j.facts.BeforeRestart(p.Next)
+			j.problems[i] = j.facts.DeferRestart(p)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
@@ -95,16 +96,16 @@ func readSteps(r *Report) []Step {
 }
 
 // orOwn returns the steps of the distribution in place of the usual ones, if any are needed.
-func orOwn(usual []Step, own distro.Steps) []Step {
+func orOwn(usual []Step, own hint.Steps) []Step {
 	if len(usual) > 0 && len(own) > 0 {
 		return stepsOf(own)
 	}
 	return usual
 }
 
-func stepsOf(advice distro.Steps) (steps []Step) {
+func stepsOf(advice hint.Steps) (steps []Step) {
 	for _, step := range advice {
-		steps = append(steps, Step{Why: step.Why, Command: step.Command})
+		steps = append(steps, Step{Why: step.Text(), Command: step.Command})
 	}
 	return steps
 }

@@ -35,10 +35,33 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(st
 	} else if serving == nil && !reached { // without quorum, a member can still be checked and saved
 		serving = answering
 	}
-	for i := range r.Problems {
-		r.Problems[i].Next = a.nextStepVia(r.Problems[i].Next, serving)
+	for i, p := range r.Problems {
+		r.Problems[i] = a.problemVia(p, serving)
 	}
 	return func(text string) string { return a.nextStepVia(text, serving) }
+}
+
+// NextSteps is NextStep for steps.
+func (a *App) NextSteps(steps hint.Steps) hint.Steps { return a.stepsVia(steps, nil) }
+
+// Advise applies NextStep to a problem.
+func (a *App) Advise(p health.Problem) health.Problem { return a.problemVia(p, nil) }
+
+func (a *App) problemVia(p health.Problem, endpoints []string) health.Problem {
+	if steps := p.Steps.Unpack(); steps != nil {
+		return p.WithSteps(a.stepsVia(steps, endpoints)...)
+	}
+	p.Next = a.nextStepVia(p.Next, endpoints)
+	return p
+}
+
+func (a *App) stepsVia(steps hint.Steps, endpoints []string) hint.Steps {
+	steps = slices.Clone(steps)
+	for i, step := range steps {
+		steps[i].Why = a.nextStepVia(step.Why, endpoints) // prose can contain commands
+		steps[i].Command = strings.TrimPrefix(a.nextStepVia(hint.Indent+step.Command, endpoints), hint.Indent)
+	}
+	return steps
 }
 
 func (a *App) nextStepVia(text string, endpoints []string) string {

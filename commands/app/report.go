@@ -72,7 +72,7 @@ const reportTime = 5 * time.Second
 func (a *App) printError(err error, next string, code int) {
 	// If a flag does not parse, a.Format is not set yet.
 	if (a.Format == output.JSON && a.selected.template == nil) || a.Global.WriteOut == string(output.JSON) {
-		_ = json.NewEncoder(a.Err).Encode(failure{Error: errorText(err), Hint: next, ExitCode: code})
+		_ = json.NewEncoder(a.Err).Encode(failure{Error: errorText(err), Hint: next, Steps: a.NextSteps(hint.StepsOf(err)), ExitCode: code})
 		return
 	}
 	label := "error: "
@@ -95,9 +95,10 @@ func (a *App) printError(err error, next string, code int) {
 
 // failure is an error in JSON, on standard error.
 type failure struct {
-	Error    string `json:"error"`
-	Hint     string `json:"hint,omitempty"`
-	ExitCode int    `json:"exitCode"`
+	Error    string     `json:"error"`
+	Hint     string     `json:"hint,omitempty"`
+	Steps    hint.Steps `json:"steps,omitempty"` // the hint as values, for common incidents
+	ExitCode int        `json:"exitCode"`
 }
 
 func (a *App) exitCode(err error) int {

@@ -30,14 +30,14 @@ func spareOldData(n distro.Node) oldData {
 }
 
 // deleteOldData returns the step that frees the space of the old data, if there is any, and the present data shows no damage.
-func (f Facts) deleteOldData() distro.Steps {
+func (f Facts) deleteOldData() hint.Steps {
 	if len(f.oldData.paths) == 0 || f.Data.Damage != "" {
 		return nil
 	}
 	if f.Data.IsEmpty {
 		return nil
 	}
-	return distro.Steps{{
+	return hint.Steps{{
 		Why: "a restore or a rejoin has set " + output.Bytes(f.oldData.bytes) + " of old data aside; " +
 			"if the cluster has worked and has had a backup since, delete that, and otherwise move it to another disk",
 		Command: hint.ShellLine(append([]string{"rm", "-r"}, f.oldData.paths...)...),

@@ -15,7 +15,7 @@ type Cause struct {
 	Messages   []string // etcd's last message contains one of them
 	What, Next string
 
-	steps func(f Facts, next string) distro.Steps // adds the commands of a node to Next
+	steps func(f Facts, next string) hint.Steps // adds the commands of a node to Next
 }
 
 // The causes that the files show, too.
@@ -108,48 +108,48 @@ func causeOf(message string) (Cause, bool) {
 	return Cause{}, false
 }
 
-func (c Cause) nextOn(f Facts) string { return c.steps(f, c.Next).String() }
+func (c Cause) nextOn(f Facts) hint.Steps { return c.steps(f, c.Next) }
 
 // start returns the steps that start etcd. The kubelet waits for minutes after a crash, and beside an API server without etcd.
-func (f Facts) start(lead string) distro.Steps {
+func (f Facts) start(lead string) hint.Steps {
 	switch {
 	case f.Node.LacksManifest():
-		missing := distro.Step{Why: lead + "put the manifest back: " + f.Node.Obstacle.Why}
-		return slices.Concat(distro.Steps{missing}, f.Node.Obstacle.Next, distro.Steps{{Why: "then start etcd", Command: f.Node.Advice.Start}})
+		missing := hint.Step{Why: lead + "put the manifest back: " + f.Node.Obstacle.Why}
+		return slices.Concat(hint.Steps{missing}, f.Node.Obstacle.Next, hint.Steps{{Why: "then start etcd", Command: f.Node.Advice.Start}})
 	case f.manifest == "":
-		return distro.Steps{{Why: lead + "start etcd", Command: f.Node.Advice.Start}}
+		return hint.Steps{{Why: lead + "start etcd", Command: f.Node.Advice.Start}}
 	case !f.Node.Operable() || f.Data.IsEmpty: // "node start" needs data
-		return distro.Steps{{Why: lead + "make the kubelet start etcd", Command: "systemctl restart kubelet"}}
+		return hint.Steps{{Why: lead + "make the kubelet start etcd", Command: "systemctl restart kubelet"}}
 	case f.isKubeletStopped:
-		return distro.Steps{
+		return hint.Steps{
 			{Why: lead + "start the kubelet, which does not run", Command: "systemctl start kubelet"},
 			{Why: "then restart etcd and the API server", Command: distro.RestartCommand},
 		}
 	}
-	return distro.Steps{{Why: lead + "restart etcd and the API server", Command: distro.RestartCommand}}
+	return hint.Steps{{Why: lead + "restart etcd and the API server", Command: distro.RestartCommand}}
 }
 
 // startWithoutData overrides the guard against a second cluster, so it must never be printed without its condition.
-func (f Facts) startWithoutData() distro.Steps {
+func (f Facts) startWithoutData() hint.Steps {
 	const lead = "only for a new member or cluster, "
 	if f.manifest == "" && f.Node.Operable() {
-		return distro.Steps{{Why: lead + "start etcd without data", Command: f.Node.Advice.Start + " --force"}}
+		return hint.Steps{{Why: lead + "start etcd without data", Command: f.Node.Advice.Start + " --force"}}
 	}
 	return f.start(lead)
 }
 
 // repair returns a step, and then the start of an etcd that needs it.
-func (f Facts) repair(why, command string) distro.Steps {
-	steps := distro.Steps{{Why: why, Command: command}}
+func (f Facts) repair(why, command string) hint.Steps {
+	steps := hint.Steps{{Why: why, Command: command}}
 	if f.isDown() {
 		steps = append(steps, f.start("then ")...)
 	}
 	return steps
 }
 
-func (f Facts) thenStart(next string) distro.Steps { return f.repair(next, "") }
+func (f Facts) thenStart(next string) hint.Steps { return f.repair(next, "") }
 
-func (f Facts) edit(next string) distro.Steps { return f.repair(next+inSettings(f.Node), "") }
+func (f Facts) edit(next string) hint.Steps { return f.repair(next+inSettings(f.Node), "") }
 
 func inSettings(n distro.Node) string {
 	if len(n.SettingsFiles) == 0 || n.Advice.OwnsMembers { // the distribution writes them anew
@@ -158,14 +158,14 @@ func inSettings(n distro.Node) string {
 	return " in " + strings.Join(n.SettingsFiles, " or ")
 }
 
-func (f Facts) findListener(next string) distro.Steps {
+func (f Facts) findListener(next string) hint.Steps {
 	if port := submatch(`:(\d+): bind`, f.failure.text); port != "" {
 		return f.repair(next, "ss -ltnp sport = :"+port)
 	}
 	return f.repair(next, "ss -ltnp")
 }
 
-func (f Facts) freeSpace(next string) distro.Steps {
+func (f Facts) freeSpace(next string) hint.Steps {
 	if len(f.disks) == 0 {
 		return f.thenStart(next)
 	}
@@ -176,7 +176,7 @@ func (f Facts) freeSpace(next string) distro.Steps {
 	return append(steps, f.repair(next+"; list what is largest", `du -xah "$(`+hint.ShellLine("stat", "-c", "%m", f.fullest().path)+`)" | sort -h | tail -n 20`)...)
 }
 
-func (f Facts) changeOwner(next string) distro.Steps {
+func (f Facts) changeOwner(next string) hint.Steps {
 	if len(f.denied) == 0 {
 		return f.thenStart(next + "; also check the folders above it, and SELinux")
 	}
@@ -184,7 +184,7 @@ func (f Facts) changeOwner(next string) distro.Steps {
 }
 
 // dropFlag has a command only for a flag that etcd has given up. Another one may be misspelled, and needed.
-func (f Facts) dropFlag(next string) distro.Steps {
+func (f Facts) dropFlag(next string) hint.Steps {
 	name := submatch(etcdlog.UnknownFlag+`: -+([\w-]+)`, f.failure.text)
 	if old, ok := removedFlags()[name]; ok {
 		return f.dropRemoved(name, old)
@@ -192,7 +192,7 @@ func (f Facts) dropFlag(next string) distro.Steps {
 	return f.edit(next)
 }
 
-func (f Facts) dropRemoved(name string, old removedFlag) distro.Steps {
+func (f Facts) dropRemoved(name string, old removedFlag) hint.Steps {
 	advice := old.advice(name, f.Node.EtcdFlags)
 	if old.successor == "" && strings.Contains(f.manifest, " - --"+name+"=") {
 		return f.repair(advice, hint.ShellLine("sed", "-i", "/ - --"+name+"=/d", f.Node.Etcd.Manifest()))
@@ -200,17 +200,17 @@ func (f Facts) dropRemoved(name string, old removedFlag) distro.Steps {
 	return f.edit(advice)
 }
 
-func (f Facts) replace(next string) distro.Steps {
-	return append(distro.Steps{{Why: next}}, f.rejoin()...)
+func (f Facts) replace(next string) hint.Steps {
+	return append(hint.Steps{{Why: next}}, f.rejoin()...)
 }
 
-func (f Facts) compareAndReplace(next string) distro.Steps {
-	compare := distro.Step{Why: next + "; compare them on another node that runs", Command: "etcdkit check consistency"}
-	return append(distro.Steps{compare}, f.rejoin()...)
+func (f Facts) compareAndReplace(next string) hint.Steps {
+	compare := hint.Step{Why: next + "; compare them on another node that runs", Command: "etcdkit check consistency"}
+	return append(hint.Steps{compare}, f.rejoin()...)
 }
 
 // rejoin needs an address from the operator if a cluster's first node has lost its data, which alone named the other members.
-func (f Facts) rejoin() distro.Steps {
+func (f Facts) rejoin() hint.Steps {
 	steps := f.Node.ToReplace("this node")
 	if f.Node.Operable() && !f.HasPeers && len(f.Node.ConfiguredPeers()) == 0 {
 		steps[0].Why += ", through the client URL of another member"
@@ -219,13 +219,13 @@ func (f Facts) rejoin() distro.Steps {
 	return steps
 }
 
-func (f Facts) join(next string) distro.Steps {
+func (f Facts) join(next string) hint.Steps {
 	if f.Node.ReplacesMembers() {
 		return f.rejoin()
 	}
 	return f.edit(next)
 }
 
-func (f Facts) inspect(next string) distro.Steps {
-	return distro.Steps{{Why: next, Command: hint.ShellLine("etcdkit", "db", "info", cmp.Or(f.Node.DataDir, "DATADIR"))}}
+func (f Facts) inspect(next string) hint.Steps {
+	return hint.Steps{{Why: next, Command: hint.ShellLine("etcdkit", "db", "info", cmp.Or(f.Node.DataDir, "DATADIR"))}}
 }

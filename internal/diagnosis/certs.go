@@ -170,11 +170,11 @@ func (f Facts) renewCA(ca certificateFile) string {
 	if f.Node.Advice.OwnsMembers { // it may keep a copy, and refuse a changed file
 		return lead + "rotate the CA as the manual of " + f.Node.Name + " says"
 	}
-	extend := distro.Step{Why: lead + "issue the CA again with the same key and name, so that they stay valid"}
+	extend := hint.Step{Why: lead + "issue the CA again with the same key and name, so that they stay valid"}
 	if ca.key != "" {
 		old := ca.path + ".until-" + ca.NotAfter.Format(time.DateOnly)
 		extend.Command = hint.ShellLine("cp", ca.path, old) + " && " +
 			hint.ShellLine("openssl", "x509", "-in", old, "-signkey", ca.key, "-days", "3650", "-out", ca.path)
 	}
-	return distro.Steps{extend, {Why: "copy it to all members and clients; restart etcd and the API server on one node at a time, and check again"}}.String()
+	return hint.Steps{extend, {Why: "copy it to all members and clients; restart etcd and the API server on one node at a time, and check again"}}.String()
 }

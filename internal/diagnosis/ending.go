@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
-	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -117,7 +117,7 @@ func unitCauses() []Cause {
 	}
 }
 
-func (f Facts) showUnit(next string) distro.Steps {
+func (f Facts) showUnit(next string) hint.Steps {
 	return f.repair(next+"; show the unit", "systemctl cat "+f.Node.Journal)
 }
 
@@ -156,19 +156,19 @@ func (f Facts) describeEnding() string {
 }
 
 // adviseOnEnding returns what to do before the next start of an etcd that has printed no fatal message.
-func (f Facts) adviseOnEnding() distro.Steps {
+func (f Facts) adviseOnEnding() hint.Steps {
 	switch {
 	case f.isStoppedByKubelet():
-		return distro.Steps{{
+		return hint.Steps{{
 			Why:     "the kubelet does that if the liveness probe fails, or if its cgroup driver differs from that of the container runtime; find its reason",
 			Command: "journalctl -u kubelet -n 200 | grep -iE 'etcd|sandbox'",
 		}}
 	case f.ending.result == "oom-kill":
-		return distro.Steps{{Why: "etcd has run out of memory: raise MemoryMax of its unit, or free memory on this node"}}
+		return hint.Steps{{Why: "etcd has run out of memory: raise MemoryMax of its unit, or free memory on this node"}}
 	case f.ending.result == "timeout":
-		return distro.Steps{{Why: "if the start has timed out, check that the other members run: etcd reports its start to systemd only when it has quorum"}}
+		return hint.Steps{{Why: "if the start has timed out, check that the other members run: etcd reports its start to systemd only when it has quorum"}}
 	case f.ending.result != "":
-		return distro.Steps{readMessages(f.Node)}
+		return hint.Steps{readMessages(f.Node)}
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/coreos/go-semver/semver"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -19,14 +19,15 @@ const KindNode health.Kind = "node"
 
 // Result is the judgement of a node.
 type Result struct {
-	// Why says why the member does not answer, and Next what to do about it. Each can be "".
-	Why, Next string
+	// Why says why the member does not answer, and Next what to do about it. Each can be empty.
+	Why  string
+	Next hint.Steps
 	// HasCause means that the files or the messages of etcd show why it has ended.
 	HasCause bool
 	// Findings are the other problems. The caller sets their Member.
 	Findings []health.Problem
 	// RenewCA is the next step for every certificate, if a CA has expired.
-	RenewCA string
+	RenewCA hint.Steps
 }
 
 // Judge returns what the facts mean.
@@ -37,7 +38,8 @@ func Judge(f Facts) (r Result) {
 		r.HasCause = len(obstacles) > 0 || f.hasFailed()
 		obstacles = obstacles[min(1, len(obstacles)):]
 	}
-	r.Findings, r.RenewCA = f.expiry()
+	expired, renewCA := f.expiry()
+	r.Findings, r.RenewCA = expired, hint.Prose(renewCA)
 	r.Findings = slices.Concat(r.Findings, obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.littleSpace(), f.restart())
 	return r
 }
@@ -50,27 +52,27 @@ func (f Facts) hasFailed() bool {
 func (f Facts) isDown() bool { return f.isStopped || f.hasFailed() || f.Data.Damage != "" }
 
 // explain prefers the files to the last message, whose cause may have been repaired since.
-func (f Facts) explain(obstacles []health.Problem) (why, next string) {
+func (f Facts) explain(obstacles []health.Problem) (why string, next hint.Steps) {
 	cause, isKnown := causeOf(f.failure.text)
 	switch {
 	case len(obstacles) > 0:
-		why, next = obstacles[0].Evidence, obstacles[0].Next
+		why, next = obstacles[0].Evidence, obstacles[0].Advice()
 	case f.hasFailed() && isKnown:
 		why, next = cause.What, cause.nextOn(f)
 	case f.hasFailed():
-		next = append(distro.Steps{readMessages(f.Node)}, f.start("when the cause is repaired, ")...).String()
+		next = append(hint.Steps{readMessages(f.Node)}, f.start("when the cause is repaired, ")...)
 	case f.Data.IsEmpty:
 		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
 		next = append(f.replace("if it had data, check that its disk is mounted; if the data is lost and its cluster runs, replace the member"),
-			f.startWithoutData()...).String()
+			f.startWithoutData()...)
 	default:
 		why = "etcd is stopped"
-		next = append(f.adviseOnEnding(), f.start("on this node, ")...).String()
+		next = append(f.adviseOnEnding(), f.start("on this node, ")...)
 	}
 	if f.hasFailed() {
 		why = strings.TrimPrefix(why+"; "+f.failure.String(), "; ")
 	} else if f.lacksRoot {
-		next = "only root can read the messages and the data of etcd: run the command with sudo\n" + next
+		next = append(hint.Prose("only root can read the messages and the data of etcd: run the command with sudo"), next...)
 	}
 	if ending := f.describeEnding(); ending != "" {
 		why += "; " + ending
@@ -84,6 +86,11 @@ func (f failure) String() string {
 
 func find(s health.Severity, next, evidence string, args ...any) []health.Problem {
 	return []health.Problem{{Severity: s, Check: KindNode, Evidence: fmt.Sprintf(evidence, args...), Next: next}}
+}
+
+// advise is find for a problem with steps.
+func advise(s health.Severity, steps hint.Steps, evidence string, args ...any) []health.Problem {
+	return []health.Problem{find(s, "", evidence, args...)[0].WithSteps(steps...)}
 }
 
 func (f Facts) damage() []health.Problem {
@@ -100,7 +107,7 @@ func (f Facts) noSpace() []health.Problem {
 	if len(f.disks) == 0 || f.fullest().free >= segmentBytes {
 		return nil
 	}
-	return find(health.Critical, fullDisk().nextOn(f), "the disk of %s is full: %s free, but the next WAL file needs %s",
+	return advise(health.Critical, fullDisk().nextOn(f), "the disk of %s is full: %s free, but the next WAL file needs %s",
 		f.fullest().path, output.Bytes(f.fullest().free), output.Bytes(segmentBytes))
 }
 
@@ -108,7 +115,7 @@ func (f Facts) littleSpace() []health.Problem {
 	need := f.InUseBytes + segmentBytes
 	for _, d := range f.disks {
 		if d.path == f.Node.DataDir && segmentBytes <= d.free && d.free < need {
-			return find(health.Warning, fullDisk().nextOn(f), "the disk of %s has %s free, but a defragmentation needs %s", d.path, output.Bytes(d.free), output.Bytes(need))
+			return advise(health.Warning, fullDisk().nextOn(f), "the disk of %s has %s free, but a defragmentation needs %s", d.path, output.Bytes(d.free), output.Bytes(need))
 		}
 	}
 	return nil
@@ -118,7 +125,7 @@ func (f Facts) access() []health.Problem {
 	if len(f.denied) == 0 {
 		return nil
 	}
-	return find(health.Warning, noAccess().nextOn(f), "etcd runs as %s, and cannot open files of another user: %s", f.Node.Etcd.User, strings.Join(f.denied, ", "))
+	return advise(health.Warning, noAccess().nextOn(f), "etcd runs as %s, and cannot open files of another user: %s", f.Node.Etcd.User, strings.Join(f.denied, ", "))
 }
 
 func (f Facts) version() []health.Problem {
@@ -126,7 +133,7 @@ func (f Facts) version() []health.Problem {
 	if !IsOlder(image, f.Data.Version) {
 		return nil
 	}
-	return find(health.Warning, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
+	return advise(health.Warning, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
 }
 
 // oldFlags needs no message: after a change of the manifest, the kubelet can take minutes to try it.
@@ -134,7 +141,7 @@ func (f Facts) oldFlags() (all []health.Problem) {
 	image, gone := imageVersion(f.manifest), removedFlags()
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
 		if image != "" && !IsOlder(image, gone[name].in) && f.Node.EtcdFlags.IsFlag(name) {
-			all = append(all, find(health.Warning, f.dropRemoved(name, gone[name]).String(), "etcd %s does not start with --%s", image, name)...)
+			all = append(all, advise(health.Warning, f.dropRemoved(name, gone[name]), "etcd %s does not start with --%s", image, name)...)
 		}
 	}
 	return all
@@ -152,7 +159,7 @@ func (f Facts) restart() []health.Problem {
 	if !f.failure.isPast || f.Now.Sub(f.failure.time) > recently {
 		return nil
 	}
-	next := distro.Steps{readMessages(f.Node)}.String()
+	next := hint.Steps{readMessages(f.Node)}.String()
 	if cause, ok := causeOf(f.failure.text); ok {
 		next = cause.Next
 	}

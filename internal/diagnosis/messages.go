@@ -78,14 +78,14 @@ func shown(text string) string {
 }
 
 // readMessages returns the step that shows all messages of etcd.
-func readMessages(n distro.Node) distro.Step {
+func readMessages(n distro.Node) hint.Step {
 	switch {
 	case n.LogFile() != "":
-		return distro.Step{Why: "read its messages", Command: hint.ShellLine("tail", "-n", "30", n.LogFile())}
+		return hint.Step{Why: "read its messages", Command: hint.ShellLine("tail", "-n", "30", n.LogFile())}
 	case n.Journal != "":
-		return distro.Step{Why: "read its messages", Command: "journalctl -n 50 -u " + n.Journal}
+		return hint.Step{Why: "read its messages", Command: "journalctl -n 50 -u " + n.Journal}
 	case n.Etcd.Manager == distro.Kubelet:
-		return distro.Step{Why: "read its messages", Command: "tail -n 30 /var/log/pods/kube-system_etcd-*/etcd/*.log"}
+		return hint.Step{Why: "read its messages", Command: "tail -n 30 /var/log/pods/kube-system_etcd-*/etcd/*.log"}
 	}
-	return distro.Step{Why: "read its messages"}
+	return hint.Step{Why: "read its messages"}
 }

@@ -90,10 +90,10 @@ func FailureSince(ctx context.Context, root fs.FS, n distro.Node, since time.Tim
 	if last.time.Before(since) { // its cause may have been repaired
 		return nil
 	}
-	why, next := "", distro.Steps{readMessages(n)}
+	why, next := "", hint.Steps{readMessages(n)}
 	if cause, isKnown := causeOf(last.text); isKnown {
 		why = cause.What
-		next = append(distro.Steps{{Why: cause.Next}}, next...)
+		next = append(hint.Steps{{Why: cause.Next}}, next...)
 	}
 	return hint.With(errors.New(strings.TrimPrefix(why+"; "+last.String(), "; ")), "%s", next)
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Node is the etcd that was found on this node. In the zero value, everything is unknown.
@@ -68,16 +69,16 @@ type Advice struct {
 	// Stop and Start are shell commands for the etcd of one node.
 	Stop, Start string
 	// Renew renews the certificates of etcd.
-	Renew Steps
+	Renew hint.Steps
 	// Replace replaces a member. With OwnsMembers, a member that somebody else adds cannot be started.
-	Replace     Steps
+	Replace     hint.Steps
 	OwnsMembers bool
 	// Restore restores the plain snapshot file SNAPSHOT in FOLDER, if the distribution writes the data directory itself.
-	Restore Steps
+	Restore hint.Steps
 	// Encrypt turns on the encryption of Secrets, if the distribution owns the configuration.
-	Encrypt Steps
+	Encrypt hint.Steps
 	// Rewrite stores all Secrets with the current key.
-	Rewrite Steps
+	Rewrite hint.Steps
 }
 
 // usualMetrics is where kubeadm, k3s and RKE2 serve the metrics of a member on port 2379.

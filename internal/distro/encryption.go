@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 const flagEncryption = "encryption-provider-config"
@@ -15,7 +17,7 @@ const RestartCommand = "etcdkit node stop && etcdkit node start"
 
 // EncryptionSteps returns the steps that turn on encryption with a new file, whose last two lines are identity and
 // the new provider. It returns nil for a distribution whose way is not known.
-func EncryptionSteps(distribution, newFile string) Steps {
+func EncryptionSteps(distribution, newFile string) hint.Steps {
 	switch distribution {
 	case Kubeadm:
 		return kubeadmEncryption(newFile)
@@ -38,45 +40,45 @@ const minikubeResets = "minikube start deletes all data of the cluster if the AP
 
 // minikubeEncryption uses the only folder of minikube that the API server's pod mounts. A new --extra-config replaces
 // all earlier ones: see updateExistingConfigFromFlags in cmd/minikube/cmd.
-func minikubeEncryption(newFile string) Steps {
+func minikubeEncryption(newFile string) hint.Steps {
 	const file = minikubeCerts + "/encryption-config.yaml"
-	return append(Steps{
-		{ByHand, "on each control-plane node, put that file into the folder that the API server's pod mounts", "(umask 077; set -C; cat " + newFile + " > " + file + ")"},
-		{ByHand, "take a backup, because " + minikubeResets, "etcdkit snapshot save REPO"},
+	return append(hint.Steps{
+		{Why: "on each control-plane node, put that file into the folder that the API server's pod mounts", Command: "(umask 077; set -C; cat " + newFile + " > " + file + ")"},
+		{Why: "take a backup, because " + minikubeResets, Command: "etcdkit snapshot save REPO"},
 		{
-			ByHand, "where you run minikube, restart the API server with the file; also repeat each --extra-config of your earlier starts, which this one replaces",
-			"minikube start --extra-config=apiserver." + flagEncryption + "=" + file,
+			Why:     "where you run minikube, restart the API server with the file; also repeat each --extra-config of your earlier starts, which this one replaces",
+			Command: "minikube start --extra-config=apiserver." + flagEncryption + "=" + file,
 		},
 	}, useNewKey(file)...)
 }
 
-func kubeadmEncryption(newFile string) Steps {
+func kubeadmEncryption(newFile string) hint.Steps {
 	const dir = "/etc/kubernetes/encryption"
 	const file = dir + "/config.yaml"
-	return append(Steps{
-		{ByHand, "copy that file to every control-plane node, and put it in place on each", "(umask 077; set -C; mkdir -p " + dir + "; cat " + newFile + " > " + file + ")"},
+	return append(hint.Steps{
+		{Why: "copy that file to every control-plane node, and put it in place on each", Command: "(umask 077; set -C; mkdir -p " + dir + "; cat " + newFile + " > " + file + ")"},
 		{
-			ByHand, "add the flag and the mount to apiServer in the ClusterConfiguration, where an upgrade keeps them: " +
+			Why: "add the flag and the mount to apiServer in the ClusterConfiguration, where an upgrade keeps them: " +
 				"`extraArgs: [{name: " + flagEncryption + ", value: " + file + "}]` (in v1beta3, NAME: VALUE) and " +
 				"`extraVolumes: [{name: encryption, hostPath: " + dir + ", mountPath: " + dir + ", readOnly: true}]`",
-			"kubectl -n kube-system edit configmap kubeadm-config",
+			Command: "kubectl -n kube-system edit configmap kubeadm-config",
 		},
 		{
-			ByHand, "on one control-plane node at a time, restart the API server with --" + flagEncryption + ". Like an upgrade, this writes the manifests anew: " +
+			Why: "on one control-plane node at a time, restart the API server with --" + flagEncryption + ". Like an upgrade, this writes the manifests anew: " +
 				"first add your own changes of them to the ClusterConfiguration, or pass your --patches",
-			"kubeadm upgrade node phase control-plane --etcd-upgrade=false --certificate-renewal=false",
+			Command: "kubeadm upgrade node phase control-plane --etcd-upgrade=false --certificate-renewal=false",
 		},
 	}, useNewKey(file)...)
 }
 
 // useNewKey returns the steps that make the API servers encrypt with the last provider of their file.
-func useNewKey(file string) Steps {
-	return Steps{
+func useNewKey(file string) hint.Steps {
+	return hint.Steps{
 		{
-			ByHand, "only when all API servers know the key, move identity to the last place on each node",
-			"sed -i '/- identity:/{$!{h;d}};${/- identity:/!G}' " + file,
+			Why:     "only when all API servers know the key, move identity to the last place on each node",
+			Command: "sed -i '/- identity:/{$!{h;d}};${/- identity:/!G}' " + file,
 		},
-		{ByHand, "restart the API server and etcd, on one node at a time", RestartCommand},
+		{Why: "restart the API server and etcd, on one node at a time", Command: RestartCommand},
 	}
 }
 

@@ -32,14 +32,14 @@ func k0s(h *host) description {
 			Files:            append([]string{home + "/pki", config}, u.allFiles()...),
 			Advice: Advice{
 				Stop: stop, Start: start,
-				Renew:       Steps{{ByHand, "restart one controller at a time; k0s issues its certificates when it starts", stop + "; k0s start"}},
+				Renew:       hint.Steps{{Why: "restart one controller at a time; k0s issues its certificates when it starts", Command: stop + "; k0s start"}},
 				OwnsMembers: true,
-				Replace: Steps{
-					{ByHand, "if the controller is also a worker, drain and delete its node, and save the data of its pods: the reset deletes " + home, ""},
-					{ByHand, "on another controller, remove the member by its address, without scheme and port", "k0s etcd leave --peer-address ADDRESS" + at},
-					{ByHand, "on the controller to replace, delete the state of k0s, and reboot", stop + "; k0s reset" + at},
-					{ByHand, "on another controller, create a join token", "k0s token create --role=controller --expiry=1h" + at + " > TOKEN"},
-					{ByHand, "install the controller with its old flags, a k0s.yaml with its own addresses, and this token: without one, it starts a second, empty cluster", install + " --token-file TOKEN && k0s start"},
+				Replace: hint.Steps{
+					{Why: "if the controller is also a worker, drain and delete its node, and save the data of its pods: the reset deletes " + home},
+					{Why: "on another controller, remove the member by its address, without scheme and port", Command: "k0s etcd leave --peer-address ADDRESS" + at},
+					{Why: "on the controller to replace, delete the state of k0s, and reboot", Command: stop + "; k0s reset" + at},
+					{Why: "on another controller, create a join token", Command: "k0s token create --role=controller --expiry=1h" + at + " > TOKEN"},
+					{Why: "install the controller with its old flags, a k0s.yaml with its own addresses, and this token: without one, it starts a second, empty cluster", Command: install + " --token-file TOKEN && k0s start"},
 				},
 			},
 		},

@@ -1,5 +1,7 @@
 package distro
 
+import "github.com/etcdkit/etcdkit/internal/hint"
+
 // kops runs each etcd below etcd-manager, which owns the members and their data directories. Events
 // have a cluster of their own. Source: nodeup/pkg/model/kube_apiserver.go (the folder has moved in
 // 1.22.0), nodeup/pkg/model/manifests.go (19f9d2f4), cmd/kops/delete_instance.go (01b17be9),
@@ -25,21 +27,21 @@ func kops(h *host) description {
 			Advice: Advice{
 				Stop:        "mkdir -p " + StoppedManifests + " && mv " + manifests + "/etcd*.manifest " + StoppedManifests + "/",
 				Start:       "mv " + StoppedManifests + "/etcd*.manifest " + manifests + "/",
-				Renew:       Steps{{ByHand, "replace the control-plane nodes, which get new certificates when they start", roll}},
+				Renew:       hint.Steps{{Why: "replace the control-plane nodes, which get new certificates when they start", Command: roll}},
 				OwnsMembers: true,
-				Replace: Steps{
-					{ByHand, "replace the instance; add --cloudonly if its node is down or missing in Kubernetes", "kops delete instance INSTANCE --yes"},
-					{ByHand, "etcd-manager starts the member again from its old volume, so this does not repair damaged data", ""},
+				Replace: hint.Steps{
+					{Why: "replace the instance; add --cloudonly if its node is down or missing in Kubernetes", Command: "kops delete instance INSTANCE --yes"},
+					{Why: "etcd-manager starts the member again from its old volume, so this does not repair damaged data"},
 				},
-				Restore: Steps{
-					{ByHand, "compress the snapshot into a new folder NAME of the backup store, and copy _etcd_backup.meta from another backup beside it", "gzip < SNAPSHOT > etcd.backup.gz"},
-					{ByHand, "order the restore; the cluster for events has its own store, backups/etcd/events", "etcd-manager-ctl --backup-store=STATE/CLUSTER/backups/etcd/main restore-backup NAME"},
-					{ByHand, "restart the containers of etcd-manager on every control-plane node", ""},
+				Restore: hint.Steps{
+					{Why: "compress the snapshot into a new folder NAME of the backup store, and copy _etcd_backup.meta from another backup beside it", Command: "gzip < SNAPSHOT > etcd.backup.gz"},
+					{Why: "order the restore; the cluster for events has its own store, backups/etcd/events", Command: "etcd-manager-ctl --backup-store=STATE/CLUSTER/backups/etcd/main restore-backup NAME"},
+					{Why: "restart the containers of etcd-manager on every control-plane node"},
 				},
-				Encrypt: Steps{
-					{ByHand, "do not edit the file on the nodes, because kOps replaces it. Store a configuration with all existing keys, and with the new provider after identity", "kops create secret encryptionconfig -f FILE --force"},
-					{ByHand, "set `encryptionConfig: true` in the cluster, and apply it to every API server", "kops update cluster --yes && " + roll},
-					{ByHand, "only then move the encrypting provider to the first place, and repeat both commands", ""},
+				Encrypt: hint.Steps{
+					{Why: "do not edit the file on the nodes, because kOps replaces it. Store a configuration with all existing keys, and with the new provider after identity", Command: "kops create secret encryptionconfig -f FILE --force"},
+					{Why: "set `encryptionConfig: true` in the cluster, and apply it to every API server", Command: "kops update cluster --yes && " + roll},
+					{Why: "only then move the encrypting provider to the first place, and repeat both commands"},
 				},
 			},
 		},

@@ -1,6 +1,10 @@
 package distro
 
-import "path"
+import (
+	"path"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
 
 const (
 	localEndpoint = "https://127.0.0.1:2379"
@@ -18,14 +22,14 @@ func kubeadm(h *host) description {
 		certs = path.Dir(dir) // certificatesDir
 	}
 	d := h.staticPods(certs, "/var/lib/etcd")
-	d.defaults.Advice.Renew = Steps{
-		{ByHand, "on each control-plane node, renew the certificates", "kubeadm certs renew all"},
-		{ByHand, "then restart the static pods of that node", ""},
+	d.defaults.Advice.Renew = hint.Steps{
+		{Why: "on each control-plane node, renew the certificates", Command: "kubeadm certs renew all"},
+		{Why: "then restart the static pods of that node"},
 	}
-	d.defaults.Advice.Replace = Steps{
-		{ByHand, "remove the old member, and reset its node if that still runs", "etcdkit member remove OLD"},
-		{ByHand, "on a control-plane node, print a key for the certificates, and the command to join", "kubeadm init phase upload-certs --upload-certs && kubeadm token create --print-join-command"},
-		{ByHand, "run that command on the new node, with --control-plane --certificate-key KEY", ""},
+	d.defaults.Advice.Replace = hint.Steps{
+		{Why: "remove the old member, and reset its node if that still runs", Command: "etcdkit member remove OLD"},
+		{Why: "on a control-plane node, print a key for the certificates, and the command to join", Command: "kubeadm init phase upload-certs --upload-certs && kubeadm token create --print-join-command"},
+		{Why: "run that command on the new node, with --control-plane --certificate-key KEY"},
 	}
 	return d
 }
@@ -34,7 +38,7 @@ func kubeadm(h *host) description {
 // EtcdDataDir. The renewal is where it prints "kubeadm certificates have expired".
 func minikube(h *host) description {
 	d := h.staticPods(minikubeCerts, "/var/lib/minikube/etcd")
-	d.defaults.Advice.Renew = Steps{{ByHand, "restart minikube, which renews expired certificates", "minikube stop && minikube start"}}
+	d.defaults.Advice.Renew = hint.Steps{{Why: "restart minikube, which renews expired certificates", Command: "minikube stop && minikube start"}}
 	return d
 }
 
@@ -63,10 +67,10 @@ func kubespray(h *host) description {
 	d := packaged("/etc/etcd.env")(h)
 	d.otherEtcds = []string{"/etc/etcd-events.env"}
 	d.defaults.Files = append(d.defaults.Files, "/etc/etcd-events.env", "/etc/ssl/etcd/ssl", "/etc/kubernetes/ssl")
-	d.defaults.Advice.Renew = Steps{{ByHand, "run kubespray again, which issues new certificates for etcd", "ansible-playbook -i INVENTORY cluster.yml"}}
-	d.defaults.Advice.Replace = Steps{{
-		ByHand, "put the old node into the group broken_etcd, and the new one last into the group etcd",
-		"ansible-playbook -i INVENTORY recover-control-plane.yml --limit etcd,kube_control_plane",
+	d.defaults.Advice.Renew = hint.Steps{{Why: "run kubespray again, which issues new certificates for etcd", Command: "ansible-playbook -i INVENTORY cluster.yml"}}
+	d.defaults.Advice.Replace = hint.Steps{{
+		Why:     "put the old node into the group broken_etcd, and the new one last into the group etcd",
+		Command: "ansible-playbook -i INVENTORY recover-control-plane.yml --limit etcd,kube_control_plane",
 	}}
 	return d
 }

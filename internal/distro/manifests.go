@@ -81,13 +81,13 @@ func (n Node) MovedManifests(root fs.FS) (warnings []string) {
 			continue
 		}
 		warnings = append(warnings, "the manifest of "+program+" was moved away, and this command does not start it; "+
-			Steps{moveBack(program, files, manifests)}.String())
+			hint.Steps{moveBack(program, files, manifests)}.String())
 	}
 	return warnings
 }
 
 // moveBack returns the step that moves the manifest of a program into a folder. It may be one of files.
-func moveBack(program string, files []string, folder string) Step {
+func moveBack(program string, files []string, folder string) hint.Step {
 	why, file := "check that this is the current manifest, and move it", "FILE"
 	switch len(files) {
 	case 0:
@@ -97,7 +97,7 @@ func moveBack(program string, files []string, folder string) Step {
 	default:
 		why = "move the current one of " + strings.Join(files, ", ")
 	}
-	return Step{ByHand, why, hint.ShellLine("mkdir", "-p", folder) + " && " + hint.ShellLine("mv", file, path.Join(folder, program+".yaml"))}
+	return hint.Step{Why: why, Command: hint.ShellLine("mkdir", "-p", folder) + " && " + hint.ShellLine("mv", file, path.Join(folder, program+".yaml"))}
 }
 
 // LacksManifest reports whether etcd is a static pod whose manifest must be found first; Obstacle.Next says how.
@@ -109,5 +109,5 @@ func (h *host) missingManifest() Obstacle {
 	if len(files) == 0 && !h.exists(manifests) {
 		return Obstacle{} // nothing shows that a kubelet has run etcd here
 	}
-	return Obstacle{"the manifest of etcd is neither in " + manifests + " nor in " + StoppedManifests, Steps{moveBack(programEtcd, files, StoppedManifests)}}
+	return Obstacle{"the manifest of etcd is neither in " + manifests + " nor in " + StoppedManifests, hint.Steps{moveBack(programEtcd, files, StoppedManifests)}}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // openshift has an operator that owns the members and their certificates, and keeps those of all
@@ -50,25 +52,25 @@ func openshiftAdvice() Advice {
 	return Advice{
 		Stop:        "/usr/local/bin/disable-etcd.sh",
 		Start:       "mv /home/core/assets/manifests-stopped/etcd-pod.yaml " + manifests + "/",
-		Renew:       Steps{{ByHand, "the operator renews the certificates; find out why it has not", "oc describe clusteroperator etcd"}},
+		Renew:       hint.Steps{{Why: "the operator renews the certificates; find out why it has not", Command: "oc describe clusteroperator etcd"}},
 		OwnsMembers: true,
-		Replace: Steps{
-			{ByHand, "follow \"Replacing an unhealthy etcd member\" in the manual of your release; the operator adds the new member. Find the machine first", "oc get machines -n openshift-machine-api -o wide"},
+		Replace: hint.Steps{
+			{Why: "follow \"Replacing an unhealthy etcd member\" in the manual of your release; the operator adds the new member. Find the machine first", Command: "oc get machines -n openshift-machine-api -o wide"},
 		},
-		Restore: Steps{
-			{ByHand, "check that the folder has snapshot*.db and static_kuberesources*.tar.gz of one backup: without the second, the script stops halfway with etcd down", "ls FOLDER"},
-			{ByHand, "on every control-plane node, stop etcd", "/usr/local/bin/disable-etcd.sh"},
-			{ByHand, "on one node, restore", "/usr/local/bin/cluster-restore.sh FOLDER"},
-			{ByHand, "follow \"Restoring to a previous cluster state\" in the manual of your release; the operator adds the other members", redeploy},
+		Restore: hint.Steps{
+			{Why: "check that the folder has snapshot*.db and static_kuberesources*.tar.gz of one backup: without the second, the script stops halfway with etcd down", Command: "ls FOLDER"},
+			{Why: "on every control-plane node, stop etcd", Command: "/usr/local/bin/disable-etcd.sh"},
+			{Why: "on one node, restore", Command: "/usr/local/bin/cluster-restore.sh FOLDER"},
+			{Why: "follow \"Restoring to a previous cluster state\" in the manual of your release; the operator adds the other members", Command: redeploy},
 		},
-		Encrypt: Steps{
+		Encrypt: hint.Steps{
 			{
-				ByHand, "turn on encryption in OpenShift: its operator writes the configuration, restarts the API servers and rewrites every object",
-				`oc patch apiserver cluster --type=merge -p '{"spec":{"encryption":{"type":"aescbc"}}}'`,
+				Why:     "turn on encryption in OpenShift: its operator writes the configuration, restarts the API servers and rewrites every object",
+				Command: `oc patch apiserver cluster --type=merge -p '{"spec":{"encryption":{"type":"aescbc"}}}'`,
 			},
 			{
-				ByHand, "wait until this command prints EncryptionCompleted",
-				`oc get kubeapiserver -o=jsonpath='{range .items[0].status.conditions[?(@.type=="Encrypted")]}{.reason}{"\n"}{end}'`,
+				Why:     "wait until this command prints EncryptionCompleted",
+				Command: `oc get kubeapiserver -o=jsonpath='{range .items[0].status.conditions[?(@.type=="Encrypted")]}{.reason}{"\n"}{end}'`,
 			},
 		},
 	}

@@ -17,9 +17,9 @@ const BootstrapPrefix = "/bootstrap"
 func k3s(h *host) description {
 	d := rancher(h, "k3s", "k3s", func(string) string { return "systemctl stop k3s" })
 	d.defaults.Journal = "k3s.service"
-	d.defaults.Advice.Encrypt = Steps{
-		{ByHand, "never edit the encryption configuration of k3s: the server would not start again. Upgrade to 1.33.10, 1.34.6, 1.35.3 or newer, then on one server", "k3s secrets-encrypt enable"},
-		{ByHand, "set `secrets-encryption: true` in /etc/rancher/k3s/config.yaml on every server, and restart them one at a time", "systemctl restart k3s"},
+	d.defaults.Advice.Encrypt = hint.Steps{
+		{Why: "never edit the encryption configuration of k3s: the server would not start again. Upgrade to 1.33.10, 1.34.6, 1.35.3 or newer, then on one server", Command: "k3s secrets-encrypt enable"},
+		{Why: "set `secrets-encryption: true` in /etc/rancher/k3s/config.yaml on every server, and restart them one at a time", Command: "systemctl restart k3s"},
 	}
 	return d
 }
@@ -36,9 +36,9 @@ func rke2(h *host) description {
 		}
 		return "RKE2_DATA_DIR=" + hint.ShellLine(home) + " rke2-killall.sh" // otherwise it finds no pod, and etcd runs on
 	})
-	d.defaults.Advice.Encrypt = Steps{
-		{ByHand, "never edit the encryption configuration of RKE2: the server would not start again. On one server", "rke2 secrets-encrypt enable"},
-		{ByHand, "restart the servers one at a time, this one first", "systemctl restart rke2-server"},
+	d.defaults.Advice.Encrypt = hint.Steps{
+		{Why: "never edit the encryption configuration of RKE2: the server would not start again. On one server", Command: "rke2 secrets-encrypt enable"},
+		{Why: "restart the servers one at a time, this one first", Command: "systemctl restart rke2-server"},
 	}
 	return d
 }
@@ -53,8 +53,8 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 	reset := hint.ShellLine(append([]string{program, "server"}, u.shownFlags("server", "s", "cluster-init")...)...)
 	places := strings.Join(slices.Concat([]string{config}, u.files, u.variableFiles), " or ")
 	server, start, stop := home+"/server", "systemctl start "+service, stopIn(home)
-	join := Step{ByHand, "make sure that " + places + " there has the token and `server:` with the URL of a running server, and no `cluster-init`: otherwise it starts a second, empty cluster", ""}
-	rejoin := Step{ByHand, "then move the old data away, and start it; it joins by itself", hint.ShellLine("mv", "-T", server+"/db", server+"/db.old") + " && " + start}
+	join := hint.Step{Why: "make sure that " + places + " there has the token and `server:` with the URL of a running server, and no `cluster-init`: otherwise it starts a second, empty cluster"}
+	rejoin := hint.Step{Why: "then move the old data away, and start it; it joins by itself", Command: hint.ShellLine("mv", "-T", server+"/db", server+"/db.old") + " && " + start}
 	return description{
 		cas:        []string{server + "/tls/etcd/server-ca.crt"},
 		clients:    pairs(server + "/tls/etcd/client"),
@@ -67,30 +67,30 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 			Files:            append([]string{server + "/token", config, config + ".d", h.passedEncryption(u, configs...)}, u.allFiles()...),
 			Advice: Advice{
 				Stop: stop, Start: start,
-				Renew:       Steps{{ByHand, "on one server at a time", "systemctl stop " + service + " && " + program + " certificate rotate" + homeFlag(home, usual) + " && " + start}},
+				Renew:       hint.Steps{{Why: "on one server at a time", Command: "systemctl stop " + service + " && " + program + " certificate rotate" + homeFlag(home, usual) + " && " + start}},
 				OwnsMembers: true,
-				Replace: Steps{
-					{ByHand, "on the server to replace, stop " + program, stop},
-					{ByHand, "on another server, delete its node, which removes the member", "kubectl delete node NODE"},
-					{ByHand, "go back to the server to replace, or to a new one", ""},
+				Replace: hint.Steps{
+					{Why: "on the server to replace, stop " + program, Command: stop},
+					{Why: "on another server, delete its node, which removes the member", Command: "kubectl delete node NODE"},
+					{Why: "go back to the server to replace, or to a new one"},
 					join, rejoin,
 				},
-				Restore: Steps{
-					{ByHand, "on every server, stop " + program, stop},
-					{ByHand, "on one server, remove `server:` from " + config + ", or the restore is refused; a new server also needs the old token there", ""},
+				Restore: hint.Steps{
+					{Why: "on every server, stop " + program, Command: stop},
+					{Why: "on one server, remove `server:` from " + config + ", or the restore is refused; a new server also needs the old token there"},
 					{
-						ByHand, "restore the snapshot on that server",
-						reset + " --cluster-reset --etcd-s3=false --cluster-reset-restore-path=SNAPSHOT",
+						Why:     "restore the snapshot on that server",
+						Command: reset + " --cluster-reset --etcd-s3=false --cluster-reset-restore-path=SNAPSHOT",
 					},
-					{ByHand, "start that server", start},
-					{ByHand, "go to each other server in turn", ""},
+					{Why: "start that server", Command: start},
+					{Why: "go to each other server in turn"},
 					join, rejoin,
-					{ByHand, "unless --files-to has bumped the revision of the snapshot, restart " + program + " on the agents, and every controller that watches", ""},
+					{Why: "unless --files-to has bumped the revision of the snapshot, restart " + program + " on the agents, and every controller that watches"},
 				},
-				Rewrite: Steps{
-					{ByHand, "save a backup, because a failed rotation can lose the Secrets. Then check that all hashes match", program + " secrets-encrypt status"},
-					{ByHand, "on one server, rewrite all Secrets with a new key, and wait until the status is reencrypt_finished", program + " secrets-encrypt rotate-keys"},
-					{ByHand, "restart the servers one at a time, this one first", "systemctl restart " + service},
+				Rewrite: hint.Steps{
+					{Why: "save a backup, because a failed rotation can lose the Secrets. Then check that all hashes match", Command: program + " secrets-encrypt status"},
+					{Why: "on one server, rewrite all Secrets with a new key, and wait until the status is reencrypt_finished", Command: program + " secrets-encrypt rotate-keys"},
+					{Why: "restart the servers one at a time, this one first", Command: "systemctl restart " + service},
 				},
 			},
 		},

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // StoppedManifests has the manifests of the static pods that are stopped.
@@ -104,8 +105,8 @@ func (s Service) Copies(root fs.FS) (files []string) {
 
 // Obstacle is why the node commands cannot operate an etcd of a kind that they know.
 type Obstacle struct {
-	Why  string // "" if there is none
-	Next Steps  // remove it
+	Why  string     // "" if there is none
+	Next hint.Steps // remove it
 }
 
 // Operable reports whether the node commands can stop, start and configure the member of this node.
@@ -160,7 +161,7 @@ func (h *host) obstacle(d description, n Node) Obstacle {
 	case unmapped != "":
 		return Obstacle{
 			"etcd runs in a container, and it is unknown where its " + unmapped + " is on this node",
-			Steps{{ByHand, "mount that path from a folder of the node, or work without the node commands", ""}},
+			hint.Steps{{Why: "mount that path from a folder of the node, or work without the node commands"}},
 		}
 	case isUsuallyAPod && n.Etcd.Manager == Unmanaged && n.LocalURL != "":
 		return h.missingManifest()

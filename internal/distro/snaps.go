@@ -1,5 +1,7 @@
 package distro
 
+import "github.com/etcdkit/etcdkit/internal/hint"
+
 // k8sSnap is Canonical Kubernetes, which has the certificates of kubeadm. Source:
 // src/k8s/pkg/k8sd/setup/etcd.go (06028ac3) and docs/canonicalk8s/snap/howto/restore-quorum.md (1ab844d4).
 // The commands are from docs/canonicalk8s: _parts/commands/k8s_remove-node.md (2b417666), k8s_refresh-certs.md
@@ -18,12 +20,12 @@ func k8sSnap(*host) description {
 			Files: []string{pki, common + "/args"},
 			Advice: Advice{
 				Stop: "snap stop k8s", Start: "snap start k8s",
-				Renew:       Steps{{ByHand, "on each control-plane node, renew the certificates, and then check that those of etcd are among them", "k8s refresh-certs --expires-in 1y"}},
+				Renew:       hint.Steps{{Why: "on each control-plane node, renew the certificates, and then check that those of etcd are among them", Command: "k8s refresh-certs --expires-in 1y"}},
 				OwnsMembers: true,
-				Replace: Steps{
-					{ByHand, "on another node, remove the node and its member; add --force if it is down", "k8s remove-node NODE"},
-					{ByHand, "create a join token there", "k8s get-join-token NEW"},
-					{ByHand, "on a node with a fresh installation, join", "k8s join-cluster TOKEN"},
+				Replace: hint.Steps{
+					{Why: "on another node, remove the node and its member; add --force if it is down", Command: "k8s remove-node NODE"},
+					{Why: "create a join token there", Command: "k8s get-join-token NEW"},
+					{Why: "on a node with a fresh installation, join", Command: "k8s join-cluster TOKEN"},
 				},
 			},
 		},
@@ -45,7 +47,7 @@ func microk8s(*host) description {
 			Files: []string{data + "/certs", data + "/args"},
 			Advice: Advice{
 				Stop: "microk8s stop", Start: "microk8s start",
-				Renew: Steps{{ByHand, "renew the certificate of the server", "microk8s refresh-certs --cert server.crt"}},
+				Renew: hint.Steps{{Why: "renew the certificate of the server", Command: "microk8s refresh-certs --cert server.crt"}},
 			},
 		},
 	}

@@ -1,5 +1,7 @@
 package distro
 
+import "github.com/etcdkit/etcdkit/internal/hint"
+
 // talos has no shell, so etcdkit runs in a pod that mounts these folders, and talosctl runs
 // elsewhere. From 1.14, HTTP has a port of its own. Source: pkg/machinery/constants/constants.go and
 // k8stemplates/apiserver.go (2026), the guide "Disaster Recovery", and at ad882317: etcd.go, reset.go and
@@ -7,8 +9,8 @@ package distro
 // machined, config/types/k8s/etcd_encryption.go, and "Dedicated System Volumes" in CHANGELOG.md.
 func talos(*host) description {
 	const reset = "talosctl -n NODE reset --graceful=false --reboot --system-labels-to-wipe=EPHEMERAL"
-	beforeReset := Step{ByHand, "check the machine configuration: a node of the type init starts an empty cluster after a wipe, so change it to controlplane. " +
-		"If ETCD has a partition of its own, add it to the labels to wipe", ""}
+	beforeReset := hint.Step{Why: "check the machine configuration: a node of the type init starts an empty cluster after a wipe, so change it to controlplane. " +
+		"If ETCD has a partition of its own, add it to the labels to wipe"}
 	return description{
 		cas:     []string{"/system/secrets/etcd/ca.crt"},
 		clients: pairs("/system/secrets/etcd/admin"),
@@ -17,20 +19,20 @@ func talos(*host) description {
 			EncryptionConfig: "/system/secrets/kubernetes/kube-apiserver/encryptionconfig.yaml",
 			Files:            []string{"/system/state/config.yaml"},
 			Advice: Advice{
-				Renew:       Steps{{ByHand, "reboot one control-plane node at a time; Talos issues the certificates when it starts", "talosctl -n NODE reboot"}},
+				Renew:       hint.Steps{{Why: "reboot one control-plane node at a time; Talos issues the certificates when it starts", Command: "talosctl -n NODE reboot"}},
 				OwnsMembers: true,
-				Replace: Steps{
+				Replace: hint.Steps{
 					beforeReset,
-					{ByHand, "through another node, remove the member", "talosctl -n OTHER etcd remove-member ID"},
-					{ByHand, "wipe the data of its node; it joins by itself", reset},
+					{Why: "through another node, remove the member", Command: "talosctl -n OTHER etcd remove-member ID"},
+					{Why: "wipe the data of its node; it joins by itself", Command: reset},
 				},
-				Restore: Steps{
+				Restore: hint.Steps{
 					beforeReset,
-					{ByHand, "wipe the data of every control-plane node, and wait until their etcd is in the state Preparing", reset},
-					{ByHand, "restore on one node; the others join by themselves", "talosctl -n NODE bootstrap --recover-from=SNAPSHOT"},
+					{Why: "wipe the data of every control-plane node, and wait until their etcd is in the state Preparing", Command: reset},
+					{Why: "restore on one node; the others join by themselves", Command: "talosctl -n NODE bootstrap --recover-from=SNAPSHOT"},
 				},
-				Encrypt: Steps{
-					{ByHand, "Talos writes the encryption configuration: set the same key on every control-plane node, and keep the existing keys. It belongs in KubeEtcdEncryptionConfig, or in older releases in cluster.secretboxEncryptionSecret", "talosctl -n NODE edit machineconfig"},
+				Encrypt: hint.Steps{
+					{Why: "Talos writes the encryption configuration: set the same key on every control-plane node, and keep the existing keys. It belongs in KubeEtcdEncryptionConfig, or in older releases in cluster.secretboxEncryptionSecret", Command: "talosctl -n NODE edit machineconfig"},
 				},
 			},
 		},

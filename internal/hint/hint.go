@@ -4,7 +4,8 @@
 //
 // A next step has one or more lines. A line that begins with [Indent] is a command for a
 // shell, so that a person can copy it: the rest of the line belongs to the command, and
-// explanations are on other lines.
+// explanations are on other lines. The advice for an incident is made of [Steps], from which
+// that text is rendered, so that a program can follow it too.
 package hint
 
 import (
@@ -29,7 +30,8 @@ func Topic(name string) string { return Command("etcdkit", "help", name) }
 // hinted is an error with a next step.
 type hinted struct {
 	error
-	next string
+	next  string
+	steps Steps // nil if next is only text
 }
 
 func (h *hinted) Unwrap() error { return h.error }
@@ -42,6 +44,22 @@ func With(err error, format string, args ...any) error {
 		return err
 	}
 	return &hinted{error: err, next: fmt.Sprintf(format, args...)}
+}
+
+// WithSteps is With for a next step that is made of steps.
+func WithSteps(err error, steps ...Step) error {
+	if err == nil || Of(err) != "" {
+		return err
+	}
+	return &hinted{error: err, next: Steps(steps).String(), steps: steps}
+}
+
+// StepsOf returns the steps that err carries, or nil if its next step is only text.
+func StepsOf(err error) Steps {
+	if h, ok := errors.AsType[*hinted](err); ok {
+		return h.steps
+	}
+	return nil
 }
 
 // Append returns err with more lines after its next step.

@@ -97,9 +97,9 @@ func (m *Machine) refuseAPIServers(ctx context.Context, p *Plan, hosts []string)
 }
 
 // startAPIServers returns the step that follows a restore on the hosts, if there are any.
-func startAPIServers(hosts []string) distro.Steps {
+func startAPIServers(hosts []string) hint.Steps {
 	if len(hosts) == 0 {
 		return nil
 	}
-	return distro.Steps{{Why: "on " + strings.Join(hosts, ", ") + ", start the API server", Command: "etcdkit node start"}}
+	return hint.Steps{{Why: "on " + strings.Join(hosts, ", ") + ", start the API server", Command: "etcdkit node start"}}
 }

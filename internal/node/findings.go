@@ -36,7 +36,7 @@ func (m *Machine) Findings(ctx context.Context, state diagnosis.State) []health.
 		}
 		return warning(evidence, "unless the command is still running, "+job.ways().String())
 	case apiServerIsHeld && !isHeld(m.Etcd): // a stopped etcd is a problem of its own, with the same next step
-		return warning(held, distro.Steps{{Why: "on this node, start it", Command: startCommand}}.String())
+		return warning(held, hint.Steps{{Why: "on this node, start it", Command: startCommand}}.String())
 	case state == diagnosis.Answers:
 		return m.learnerFinding(ctx)
 	}
@@ -53,7 +53,7 @@ func (m *Machine) learnerFinding(ctx context.Context) []health.Problem {
 	if !own.Learner {
 		return nil
 	}
-	promote := distro.Steps{{
+	promote := hint.Steps{{
 		Why:     "unless it is still joining, or is meant to stay a learner, promote it on another node that runs",
 		Command: hint.ShellLine("etcdkit", "member", "promote", output.ID(own.ID)),
 	}}
@@ -78,9 +78,5 @@ func (m *Machine) AddRemoval(ctx context.Context, r *diagnosis.Result) {
 		return
 	}
 	r.Why = strings.TrimPrefix(r.Why+"; "+describeUnknown(peer), "; ")
-	next := m.adviseOnRemoval()
-	if r.Next != "" {
-		next += "\notherwise, " + r.Next
-	}
-	r.Next = next
+	r.Next = m.adviseOnRemoval().Or(r.Next...)
 }

@@ -36,7 +36,7 @@ func (m *Machine) apiServerSteps(p *Plan) []Step {
 		}
 		p.warn("the API server was not checked, because of the alarm %s", alarm)
 		why := "the API server may not become ready while the alarm " + alarm + " blocks writes; on this node, follow the advice of"
-		p.Next = slices.Insert(p.Next, 0, distro.Step{Why: why, Command: checkHealth().Command})
+		p.Next = slices.Insert(p.Next, 0, hint.Step{Why: why, Command: checkHealth().Command})
 		return nil
 	}})
 }

@@ -121,6 +121,6 @@ func sharesAddress(a, b []string) bool {
 }
 
 // checkHealth is the last step of each recovery.
-func checkHealth() distro.Step {
-	return distro.Step{Why: "on any node, check the cluster", Command: "etcdkit health"}
+func checkHealth() hint.Step {
+	return hint.Step{Why: "on any node, check the cluster", Command: "etcdkit health"}
 }

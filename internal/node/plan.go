@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Step is one change to the machine or to its cluster.
@@ -20,8 +21,8 @@ type Step struct {
 type Plan struct {
 	Job      *Job
 	Steps    []Step
-	Warnings []string     // what to know before the first step
-	Next     distro.Steps // what to do after the last one
+	Warnings []string   // what to know before the first step
+	Next     hint.Steps // what to do after the last one
 
 	// apiServers are the hosts that have an API server of the cluster to restore, but no member.
 	apiServers []string

@@ -76,7 +76,7 @@ func (j *joining) guardRestore(own answer, replaced []uint64, answered []answer)
 		return nil
 	}
 	names := namesOf(peersIn(answered))
-	return hint.With(refuse("%s", undoes), "%s\nonly if the old cluster has the right data, add --force", distro.Steps{
+	return hint.With(refuse("%s", undoes), "%s\nonly if the old cluster has the right data, add --force", hint.Steps{
 		{Why: "to keep the restored data, on " + names + ", stop the node", Command: j.Advice.Stop},
 		{Why: "when all have stopped, on " + names + ", join the cluster of this node", Command: distro.RejoinCommand},
 	})
@@ -299,12 +299,12 @@ func (j *joining) sharesOrigins(ctx context.Context, client *clientv3.Client, ol
 }
 
 // afterRejoin names the nodes that were members with this one, and are none of the cluster.
-func (j *joining) afterRejoin(members []Peer) distro.Steps {
+func (j *joining) afterRejoin(members []Peer) hint.Steps {
 	missing := slices.DeleteFunc(slices.Clone(j.job.Peers), func(p Peer) bool {
 		return slices.ContainsFunc(members, func(member Peer) bool { return sharesAddress(member.PeerURLs, p.PeerURLs) })
 	})
 	if len(missing) == 0 {
-		return distro.Steps{checkHealth()}
+		return hint.Steps{checkHealth()}
 	}
-	return distro.Steps{{Why: "on " + namesOf(missing) + ", join the cluster too", Command: distro.RejoinCommand}, checkHealth()}
+	return hint.Steps{{Why: "on " + namesOf(missing) + ", join the cluster too", Command: distro.RejoinCommand}, checkHealth()}
 }

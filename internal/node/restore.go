@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/owner"
 )
@@ -126,12 +127,12 @@ func (m *Machine) restoreData(ctx context.Context, job *Job, source Source) erro
 
 func (j *Job) isLost(p Peer) bool { return slices.Contains(j.Lost, p.Name) }
 
-func afterRestore(job *Job, rejoin string) (next distro.Steps) {
+func afterRestore(job *Job, rejoin string) (next hint.Steps) {
 	if stopped := slices.DeleteFunc(slices.Clone(job.Peers), job.isLost); len(stopped) > 0 {
-		next = append(next, distro.Step{Why: "on " + namesOf(stopped) + ", join this cluster", Command: rejoin})
+		next = append(next, hint.Step{Why: "on " + namesOf(stopped) + ", join this cluster", Command: rejoin})
 	}
 	if len(job.Lost) > 0 {
-		next = append(next, distro.Step{Why: "if " + strings.Join(job.Lost, " or ") + " comes back, run this there before it serves again", Command: rejoin})
+		next = append(next, hint.Step{Why: "if " + strings.Join(job.Lost, " or ") + " comes back, run this there before it serves again", Command: rejoin})
 	}
 	return append(next, checkHealth())
 }

@@ -175,12 +175,12 @@ func (j *Job) refuseOtherCommand() error {
 }
 
 // ways returns the two ways out of an unfinished job.
-func (j *Job) ways() distro.Steps {
+func (j *Job) ways() hint.Steps {
 	line := []string{"etcdkit", "node", string(j.Procedure)}
 	if j.Source != "" {
 		line = append(line, j.Source)
 	}
-	return distro.Steps{
+	return hint.Steps{
 		{Why: "on this node, finish the " + string(j.Procedure) + ", with the same flags as before", Command: hint.ShellLine(line...)},
 		{Why: "or give it up", Command: j.giveUp()},
 	}

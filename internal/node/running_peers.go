@@ -96,7 +96,7 @@ func adviseOnRunning(job *Job, running []Peer, unknown []answer) string {
 	if unknown == nil || !canJoin {
 		return stop
 	}
-	return distro.Steps{joinInstead(unknown)}.String() + "\notherwise, " + stop
+	return hint.Steps{joinInstead(unknown)}.String() + "\notherwise, " + stop
 }
 
 // peerPort returns the state of the first peer URL of a member.

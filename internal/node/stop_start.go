@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -22,10 +23,10 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 	if err := p.require(ctx, m.canStop); err != nil {
 		return nil, err
 	}
-	p.Next = distro.Steps{{Why: "on this node, to start it again", Command: startCommand}}
+	p.Next = hint.Steps{{Why: "on this node, to start it again", Command: startCommand}}
 	if m.Operable() {
 		m.warnOfLostQuorum(ctx, p)
-		p.Next = distro.Steps{
+		p.Next = hint.Steps{
 			{Why: "for a restore, stop all nodes but one, and run there", Command: "etcdkit node restore SOURCE"},
 			{Why: "then on this node", Command: distro.RejoinCommand},
 			{Why: "without a restore, start this node again", Command: startCommand},
@@ -38,10 +39,10 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 		p.Steps = append(p.Steps, Step{distro.Abandon, "give up the unfinished " + string(job.Procedure), giveUp})
 		p.Job.OldData, p.Job.OldSettings = job.OldData, job.OldSettings
 		if job.Procedure == Rebuild && !job.IsDone(distro.PlaceData) {
-			p.Next = distro.Steps{{Why: "on this machine, begin anew", Command: "etcdkit node rebuild SOURCE"}}
+			p.Next = hint.Steps{{Why: "on this machine, begin anew", Command: "etcdkit node rebuild SOURCE"}}
 		}
 		if job.IsDone(distro.RemoveMember) {
-			p.Next = distro.Steps{{Why: "this node's old member is gone, and a learner may be left; on this node, join anew", Command: distro.RejoinCommand}}
+			p.Next = hint.Steps{{Why: "this node's old member is gone, and a learner may be left; on this node, join anew", Command: distro.RejoinCommand}}
 		}
 	default:
 		p.Next = job.ways()
@@ -70,7 +71,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 	if err := job.refuseOtherCommand(); err != nil {
 		return nil, err
 	}
-	p := &Plan{Job: &Job{Procedure: Start, closes: outdated}, Next: distro.Steps{checkHealth()}}
+	p := &Plan{Job: &Job{Procedure: Start, closes: outdated}, Next: hint.Steps{checkHealth()}}
 	if !m.Operable() { // it has only an API server
 		if err := p.require(ctx, m.kubeletRuns); err != nil {
 			return nil, err
@@ -128,7 +129,7 @@ func (m *Machine) mayTakeBackStart(ctx context.Context) func(members []Peer) boo
 func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
 	return m.awaitEtcd(ctx, func(context.Context) error { // a silent peer would use up the time of the attempt
 		if missing := m.missingForQuorum(ctx); len(missing) > 0 {
-			p.Next = distro.Steps{{Why: "the cluster has no quorum yet; on " + namesOf(missing) + ", start etcd", Command: m.Advice.Start}, checkHealth()}
+			p.Next = hint.Steps{{Why: "the cluster has no quorum yet; on " + namesOf(missing) + ", start etcd", Command: m.Advice.Start}, checkHealth()}
 			p.lacksQuorum = true
 			return nil
 		}

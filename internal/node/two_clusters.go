@@ -90,8 +90,8 @@ func describeUnknown(to Peer) string {
 	return fmt.Sprintf("%s does not know this member: it was removed, or %[1]s has started a cluster of its own", to.Name)
 }
 
-func (m *Machine) adviseOnRemoval() string {
-	return "if it was removed, then " + m.ToReplace("this node").String()
+func (m *Machine) adviseOnRemoval() hint.Steps {
+	return hint.Prose("if it was removed, then " + m.ToReplace("this node").String())
 }
 
 func describeClusters(answers []answer) string {
@@ -102,24 +102,24 @@ func describeClusters(answers []answer) string {
 	return strings.Join(all, ", ")
 }
 
-func joinInstead(others []answer) distro.Step {
+func joinInstead(others []answer) hint.Step {
 	why := "if the cluster of " + namesOf(peersIn(others)) + " has the right data, as after a restore there, join it on this node"
-	return distro.Step{Why: why, Command: distro.RejoinCommand}
+	return hint.Step{Why: why, Command: distro.RejoinCommand}
 }
 
 // chooseCluster returns the ways from two clusters to one.
-func (m *Machine) chooseCluster(job *Job, others []answer) distro.Steps {
+func (m *Machine) chooseCluster(job *Job, others []answer) hint.Steps {
 	names := namesOf(peersIn(others))
-	join := distro.Steps{joinInstead(others)}
+	join := hint.Steps{joinInstead(others)}
 	if job.Procedure != Start {
-		join = distro.Steps{
+		join = hint.Steps{
 			{Why: "if the cluster of " + names + " runs and has the right data, give up the " + string(job.Procedure) + " on this node", Command: AbandonCommand},
 			{Why: "and join that cluster", Command: distro.RejoinCommand},
 		}
 	}
 	return append(join,
-		distro.Step{Why: "otherwise, on " + names + ", stop the node", Command: m.Advice.Stop},
-		distro.Step{Why: "then on this node, run the same command again"})
+		hint.Step{Why: "otherwise, on " + names + ", stop the node", Command: m.Advice.Stop},
+		hint.Step{Why: "then on this node, run the same command again"})
 }
 
 // askAgain asks the peers after the start. One that listens without an answer is starting or busy, and gets more

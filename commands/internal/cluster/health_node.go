@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/node"
 )
 
@@ -42,10 +43,10 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 		hasShownCerts := func(m health.Member) bool { return m.Label() == p.Member && len(m.Certs) > 0 }
 		isAboutCerts := p.Check == health.KindCerts || (!answers && slices.ContainsFunc(report.Members, hasShownCerts))
 		switch {
-		case isAboutCerts && result.RenewCA != "":
-			p.Next = report.BeforeRestart(result.RenewCA)
-		case p.Check == health.KindReach && !answers && a.DefaultEndpoint() != "": // discovery may have failed
-			p.Next = cmp.Or(a.Global.ReachNext(), p.Next)
+		case isAboutCerts && result.RenewCA != nil:
+			*p = report.DeferRestart(p.WithSteps(result.RenewCA...))
+		case p.Check == health.KindReach && !answers && a.DefaultEndpoint() != "" && a.Global.ReachNext() != "": // discovery may have failed
+			*p = p.WithSteps(hint.Prose(a.Global.ReachNext())...)
 		}
 	}
 	explainSilence(report, own, result)
@@ -102,7 +103,8 @@ func explainSilence(report *health.Report, own string, result diagnosis.Result) 
 		i, report.Problems = len(report.Problems), append(report.Problems, health.Problem{Severity: health.Warning, Member: own, Check: health.KindReach})
 	}
 	p := &report.Problems[i]
-	p.Evidence, p.Next = strings.TrimPrefix(p.Evidence+"; "+result.Why, "; "), result.Next
+	p.Evidence = strings.TrimPrefix(p.Evidence+"; "+result.Why, "; ")
+	*p = p.WithSteps(result.Next...)
 }
 
 // addFindings puts the findings before the problems of the same severity, which they may cause. If no member
@@ -111,7 +113,7 @@ func addFindings(report *health.Report, own string, findings []health.Problem, a
 	for i, p := range findings {
 		p.Member = own
 		if p.Check == health.KindCerts && p.Severity == health.Warning {
-			p.Next = report.BeforeRestart(p.Next)
+			p = report.DeferRestart(p)
 		}
 		report.Problems = slices.Insert(report.Problems, i, p)
 		switch {

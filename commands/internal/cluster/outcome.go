@@ -89,7 +89,7 @@ func (r *outcomeReport) result(o *maintain.Outcome, err error) output.Result {
 		o.Steps[i].Detail = r.a.NextStep(o.Steps[i].Detail)
 	}
 	for i := range o.Problems {
-		o.Problems[i].Next = r.a.NextStep(o.Problems[i].Next)
+		o.Problems[i] = r.a.Advise(o.Problems[i])
 	}
 	return output.Result{
 		JSON: o,

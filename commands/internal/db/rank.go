@@ -178,8 +178,8 @@ type comparison struct {
 	Restore     string          `json:"restore"` // command that restores from Best, "" without Best
 	Directories []candidateView `json:"directories"`
 
-	undecided bool         // several directories are usable, but the best one is unclear
-	steps     distro.Steps // replace Restore on a node
+	undecided bool       // several directories are usable, but the best one is unclear
+	steps     hint.Steps // replace Restore on a node
 }
 
 type candidateView struct {

@@ -92,7 +92,7 @@ func discover(a *app.App) (distro.Node, error) {
 }
 
 // byHand returns the error for a node that these commands cannot operate.
-func byHand(found distro.Node, steps distro.Steps) error {
+func byHand(found distro.Node, steps hint.Steps) error {
 	if found.LocalURL == "" {
 		return cli.Guard(hint.With(errors.New("nothing was changed: etcd runs on other machines"), "run the command there: %s", strings.Join(found.Endpoints, ", ")))
 	}

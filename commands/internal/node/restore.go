@@ -178,7 +178,7 @@ func (o *restoreOptions) confirmAPIServers(a *app.App, m *node.Machine, p *node.
 	if m.APIServer.Manager != distro.Unmanaged || isOtherData {
 		return nil
 	}
-	p.Next = append(p.Next, distro.Step{Why: "on each machine with an API server, start it", Command: m.Advice.Start})
+	p.Next = append(p.Next, hint.Step{Why: "on each machine with an API server, start it", Command: m.Advice.Start})
 	const unknown = "this machine has no API server, and cannot check those that use its etcd"
 	switch {
 	case o.apiServersStopped || len(p.Job.Done) > 0:

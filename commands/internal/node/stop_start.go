@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/node"
 )
 
@@ -69,11 +70,11 @@ func (o *options) switchServices(ctx context.Context, a *app.App, procedure node
 	}
 	onlyAPIServer := found.LocalURL == "" && found.Etcd.Manager == distro.Unmanaged && found.APIServer.Manager != distro.Unmanaged
 	if !found.Operable() && !onlyAPIServer && !isHalfBuilt {
-		step := distro.Step{Why: string(procedure) + " etcd by hand, with the tool that runs it on this node", Command: found.Advice.Start}
+		step := hint.Step{Why: string(procedure) + " etcd by hand, with the tool that runs it on this node", Command: found.Advice.Start}
 		if procedure == node.Stop {
 			step.Command = found.Advice.Stop
 		}
-		return byHand(found, distro.Steps{step})
+		return byHand(found, hint.Steps{step})
 	}
 	return o.onMachine(ctx, a, found, func(m *node.Machine) error {
 		p, err := plan(m)

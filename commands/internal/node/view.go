@@ -33,7 +33,7 @@ type nodeView struct {
 	Next       []nextView     `json:"next"`
 	Seconds    float64        `json:"seconds"` // that the steps of this run took
 
-	next            distro.Steps
+	next            hint.Steps
 	oldData         []node.Kept
 	kubernetesWorks bool
 }
@@ -55,6 +55,11 @@ type stepView struct {
 type nextView struct {
 	Text    string `json:"text"` // also says on which node
 	Command string `json:"command"`
+
+	Or    bool           `json:"or,omitempty"` // this field and the following ones are as in the steps of health
+	If    hint.Condition `json:"if,omitempty"`
+	Where hint.Place     `json:"where,omitzero"`
+	Chore hint.Chore     `json:"chore,omitempty"`
 }
 
 func viewOf(m *node.Machine, p *node.Plan, source *sourceView, dryRun bool) nodeView {
@@ -72,7 +77,7 @@ func viewOf(m *node.Machine, p *node.Plan, source *sourceView, dryRun bool) node
 		v.Steps = append(v.Steps, stepView{step.Action, step.Why, job.IsDone(step.Action)})
 	}
 	for _, step := range p.Next {
-		v.Next = append(v.Next, nextView{step.Why, step.Command})
+		v.Next = append(v.Next, nextView{step.Text(), step.Command, step.Or, step.If, step.Where, step.Chore})
 	}
 	return v
 }

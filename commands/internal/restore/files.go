@@ -32,7 +32,7 @@ func (s *source) hasOnlySnapshot() bool {
 }
 
 // ownSteps returns how the distribution of the source restores a plain snapshot, or else that of this node.
-func (s *source) ownSteps(node distro.Node) distro.Steps {
+func (s *source) ownSteps(node distro.Node) hint.Steps {
 	if s.hasOnlySnapshot() || cmp.Or(s.opened.Manifest.Files.Distribution, node.Name) == node.Name {
 		return node.Advice.Restore // it has the folders of this node
 	}
@@ -160,7 +160,7 @@ func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, opts re
 		}
 		if steps := src.ownSteps(a.Global.Node()); steps != nil {
 			fmt.Fprintln(w)
-			printSteps(w, steps.At(files.Snapshot))
+			printSteps(w, distro.WithSnapshot(steps, files.Snapshot))
 		}
 	}})
 }

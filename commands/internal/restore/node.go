@@ -14,9 +14,9 @@ import (
 )
 
 // printSteps prints the steps of a distribution as a numbered list.
-func printSteps(w io.Writer, steps distro.Steps) {
+func printSteps(w io.Writer, steps hint.Steps) {
 	for i, step := range steps {
-		text, number := strings.ToUpper(step.Why[:1])+step.Why[1:], fmt.Sprintf("%d. ", i+1)
+		text, number := strings.ToUpper(step.Text()[:1])+step.Text()[1:], fmt.Sprintf("%d. ", i+1)
 		if step.Command == "" {
 			output.Lead(w, 3, output.Strong, number, text+".")
 			continue
