@@ -51,9 +51,13 @@ type Auth struct {
 }
 
 // ChangedSince reports whether a is a later state. etcd raises the revision for every change, except when
-// authentication is enabled (source: authStore.AuthEnable).
+// authentication is enabled (source: authStore.AuthEnable). The revision of a may be 0 for unknown: a user
+// without the role root cannot read it, but the refusal shows that authentication is enabled.
 func (a Auth) ChangedSince(before Auth) bool {
-	return a.AuthRevision > before.AuthRevision || (a.AuthRevision == before.AuthRevision && a.AuthEnabled && !before.AuthEnabled)
+	if a.AuthRevision == 0 || a.AuthRevision == before.AuthRevision {
+		return a.AuthEnabled && !before.AuthEnabled
+	}
+	return a.AuthRevision > before.AuthRevision
 }
 
 // MemberIDs returns the IDs of the present and the removed members.

@@ -30,7 +30,7 @@ type History struct {
 // Auth returns the state of users and roles at the end of the history, if it is known.
 func (h *History) Auth() mvccdb.Auth {
 	for _, m := range slices.Backward(h.Segments) {
-		if m.AuthRevision > 0 {
+		if m.Auth != (mvccdb.Auth{}) {
 			return m.Auth
 		}
 	}

@@ -191,16 +191,25 @@ func TestAHistoryReadsTheLogAfterAChangeOfKeys(t *testing.T) {
 func TestLongAnArchiverWithoutTheRoleRootWarns(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	do := lineChecker(t, t.TempDir(), etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35}).Endpoints()[0])
 	const once = "snapshot archive DIR/repo/ --once"
-	for _, line := range []string{
-		"user add root:secret", "user grant-role root root", "user add all:secret", "role add all", "user grant-role all all",
-		"role grant-permission all readwrite \x00 --from-key", once, once, "auth enable",
-	} {
-		do(0, line, "")
+	for name, runs := range map[string]int{"the log has the revision of the users": 2, "only the backup has it": 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			do := lineChecker(t, t.TempDir(), etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35}).Endpoints()[0])
+			for _, line := range []string{
+				"user add root:secret", "user grant-role root root", "user add all:secret", "role add all", "user grant-role all all",
+				"role grant-permission all readwrite \x00 --from-key",
+			} {
+				do(0, line, "")
+			}
+			for range runs {
+				do(0, once, "")
+			}
+			do(0, "auth enable", "")
+			do(0, once+" --user all:secret", "lacks the role root")
+			do(0, "snapshot restore DIR/repo/@end --data-dir DIR/new", "authentication was turned on")
+		})
 	}
-	do(0, once+" --user all:secret", "lacks the role root")
-	do(0, "snapshot restore DIR/repo/@end --data-dir DIR/new", "authentication was turned on")
 }
 
 // Clients may know the newest revision in the repository. The automatic bump passes it in large steps, because members are
