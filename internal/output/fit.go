@@ -32,7 +32,7 @@ func fit(header []string, rows [][]string, optional []string, room int) fitted {
 	if last := len(header) - 1; header[last] == "problem" || header[last] == "error" { // a message wraps, and the columns stay
 		columns[last] = min(columns[last], narrowestText)
 	}
-	f.omitted = makeRoom(header, columns, kept, optional, func(columns []int) bool { return columnsWidth(columns) <= room })
+	f.omitted = makeRoom(header, columns, kept, withoutSpecial(optional, header, rows), func(columns []int) bool { return columnsWidth(columns) <= room })
 	f.header, f.rows = onlyKept(header, kept), chosenCells(rows, kept)
 	return f
 }
@@ -81,6 +81,31 @@ func stateOnce(w io.Writer, header []string, rows [][]string, shared map[string]
 // isRareState reports whether a column is the least important one unless it is true in some row.
 func isRareState(title string) bool {
 	return strings.EqualFold(title, "is learner") || strings.EqualFold(title, "downgrade enabled")
+}
+
+// isSpecial reports whether a column shows that some row is a learner or a leader, or has an alarm or an error.
+// No terminal omits such a column.
+func isSpecial(header []string, rows [][]string, column int) bool {
+	title := strings.ToLower(header[column])
+	return slices.ContainsFunc(rows, func(row []string) bool {
+		switch cell := row[column]; title {
+		case "is learner", "is leader":
+			return cell == "true"
+		case "role":
+			return cell == "learner" || cell == "leader"
+		case "alarm", "error", "errors", "problem":
+			return cell != "" && cell != "-"
+		}
+		return false
+	})
+}
+
+// withoutSpecial returns the optional columns that a table with these rows can omit.
+func withoutSpecial(optional, header []string, rows [][]string) []string {
+	return slices.DeleteFunc(slices.Clone(optional), func(title string) bool {
+		column := slices.Index(header, title)
+		return column >= 0 && isSpecial(header, rows, column)
+	})
 }
 
 // DefaultColumns removes the columns that a terminal shows only with -o wide.

@@ -145,3 +145,23 @@ func TestSeveralTablesMentionWideOnce(t *testing.T) {
 		t.Errorf("got\n%s", got)
 	}
 }
+
+func TestANarrowTableKeepsWhatMakesARowSpecial(t *testing.T) {
+	for title, cell := range map[string]string{
+		"Is Learner": "true", "is leader": "true", "role": "learner", "alarm": "NOSPACE", "errors": "alarm:CORRUPT", "error": "refused",
+	} {
+		header := []string{"name", "peer", "client", title, "version"}
+		rows := [][]string{
+			{"m1", "https://10.0.0.1:2380", "https://10.0.0.1:2379", "", "3.7.3"},
+			{"m2", "https://10.0.0.2:2380", "https://10.0.0.2:2379", cell, "3.7.3"},
+		}
+		for _, optional := range [][]string{nil, {title, "peer"}} {
+			for width := 20; width <= 80; width += 5 {
+				got := on(width, func(w io.Writer) { output.Columns(w, header, rows, optional...) })
+				if !strings.Contains(got, cell) || !strings.Contains(got, "m2") {
+					t.Errorf("%d columns, optional %q: no %s in\n%s", width, optional, cell, got)
+				}
+			}
+		}
+	}
+}

@@ -17,6 +17,7 @@ const rowsAtOnce, rowsAtOnceOnScreen = 100, 5000
 //
 // A terminal makes room in this order: it omits optional columns, breaks the text of the last
 // column or moves it below its row, shortens the widest cells, and omits the last columns.
+// It keeps every column that shows a learner, a leader, an alarm or an error.
 type Rows struct {
 	Optional []string // columns that a narrow terminal omits, the least important first
 	NoHeader bool     // omits the titles
@@ -34,6 +35,7 @@ type Rows struct {
 	w       io.Writer
 	header  []string
 	kept    []bool // the columns that the terminal has room for
+	special []bool // the kept columns for which isSpecial is true
 	columns []int
 	needed  []int // the widths of the longest cells so far
 	text    bool  // the last column has text that can be broken
@@ -130,21 +132,32 @@ func (r *Rows) layOut(rows [][]string, room int) {
 	header, all := r.header, widths(r.header, rows)
 	r.kept = slices.Repeat([]bool{true}, len(header))
 	if room > 0 {
-		optional, beside := printableRow(r.Optional), slices.Clone(all)
+		optional, beside := withoutSpecial(printableRow(r.Optional), header, rows), slices.Clone(all)
 		if last := len(header) - 1; hasText(rows, last) && !slices.Contains(optional, header[last]) {
 			beside[last] = -gap // the text can move below its row
 		}
 		r.omitted = append(r.omitted, makeRoom(header, beside, r.kept, optional, func(columns []int) bool { return columnsWidth(columns) <= room })...)
 	}
-	for last := len(header) - 1; ; last-- {
-		if !r.kept[last] {
-			continue
+	special := make([]bool, len(header))
+	for i := range header {
+		special[i] = room > 0 && isSpecial(header, rows, i)
+	}
+	for {
+		first := slices.Index(r.kept, true)
+		last, expendable := first, first
+		for i := first + 1; i < len(header); i++ {
+			if r.kept[i] {
+				last = i
+			}
+			if r.kept[i] && !special[i] {
+				expendable = i
+			}
 		}
-		r.header, r.needed = onlyKept(header, r.kept), onlyKept(all, r.kept)
-		if r.arrange(rows, last, room) || len(r.header) == 1 {
+		r.header, r.needed, r.special = onlyKept(header, r.kept), onlyKept(all, r.kept), onlyKept(special, r.kept)
+		if r.arrange(rows, last, room) || expendable == first {
 			return
 		}
-		r.kept[last], r.omitted = false, slices.Insert(r.omitted, 0, strings.ToLower(header[last]))
+		r.kept[expendable], r.omitted = false, slices.Insert(r.omitted, 0, strings.ToLower(header[expendable]))
 	}
 }
 
@@ -182,7 +195,11 @@ func (r *Rows) narrow(columns []int, room int) bool {
 	for excess := columnsWidth(columns) - room; excess > 0; {
 		widest := -1
 		for i, c := range columns {
-			if c > max(narrowest, displaywidth.String(r.header[i])) && (widest < 0 || c > columns[widest]) {
+			least := narrowest
+			if wraps := r.text && i == len(r.header)-1; r.special[i] && !wraps {
+				least = narrowestText // keeps the name of an alarm whole
+			}
+			if c > max(least, displaywidth.String(r.header[i])) && (widest < 0 || c > columns[widest]) {
 				widest = i
 			}
 		}

@@ -33,6 +33,10 @@ func AllColumns(w io.Writer) io.Writer {
 // IsScreen reports whether w writes to a terminal.
 func IsScreen(w io.Writer) bool { return screenOf(w).terminal }
 
+// IsBrief reports whether a report on w should fit one screen, and leave its details to -o wide.
+// Pipes and files get all details.
+func IsBrief(w io.Writer) bool { return IsScreen(w) && !screenOf(w).allColumns }
+
 // screenOf returns the screen that w writes to, or an empty one.
 func screenOf(w io.Writer) screen {
 	switch w := w.(type) {
