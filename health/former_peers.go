@@ -3,7 +3,6 @@ package health
 import (
 	"context"
 	"slices"
-	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -21,16 +20,20 @@ const (
 	knownCluster           // it has a member name or an ID that this node has known, or lists this node
 	leftBehind             // it lists this node, whose own member list names nobody else
 	twin                   // like the cluster of this node, it has begun with etcd's defaults
+	unanswered             // unknown, because the request has timed out
 )
 
 // A formerPeer answers at an address that is not in the member list.
 type formerPeer struct {
 	sighting
 	relation relation
-	status   *Status // nil if its client port has not returned one
+	isKnown  bool // the files of this node name the address
 	// precedesRestore means that this node runs the cluster that it has restored, and the peer runs another one.
 	precedesRestore bool
 }
+
+// isRival reports whether the peer runs another cluster that has to do with this node.
+func (s formerPeer) isRival() bool { return s.relation == knownCluster || s.relation == leftBehind }
 
 // findFormerPeers asks the peers that this node has known, and that its cluster does not list. findSecondClusters
 // asks those that it lists.
@@ -55,23 +58,15 @@ func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberList
 	}
 	slices.Sort(urls)
 	urls = slices.DeleteFunc(slices.Compact(urls), func(u string) bool { return isListed([]string{u}) })
-	for _, s := range askPeers(ctx, doors, urls) {
+	for _, s := range askPeersWithin(ctx, doors, urls, opts.timeout()) {
 		r := relate(s, list, past, own)
 		isKnownPeer := slices.Contains(past.PeerURLs, s.url) // any host can connect to the peer port
 		concernsThisNode := r == leftBehind || r == twin
 		if concernsThisNode || (r != sameCluster && isKnownPeer) {
 			cluster := list.Header.GetClusterId()
-			found = append(found, formerPeer{sighting: s, relation: r, precedesRestore: past.Restored == cluster && s.Cluster != cluster})
+			found = append(found, formerPeer{sighting: s, relation: r, isKnown: isKnownPeer, precedesRestore: past.Restored == cluster && s.Cluster != cluster})
 		}
 	}
-	var wg sync.WaitGroup
-	for i, s := range found {
-		mayGetPassword := slices.Contains(past.PeerURLs, s.url)
-		if s.relation != reusedAddress && (mayGetPassword || !doors.LogsIn) {
-			wg.Go(func() { found[i].readStatus(ctx, doors) })
-		}
-	}
-	wg.Wait()
 	return found
 }
 
@@ -83,6 +78,8 @@ func relate(s sighting, list *clientv3.MemberListResponse, past distro.Past, own
 	})
 	isAloneOnlyHere := len(list.Members) == 1 && len(s.Members) > 1 // a single member can be this one, at another address
 	switch {
+	case s.isLate:
+		return unanswered
 	case len(s.Members) == 0: // no answer, or one of a member that starts
 		return sameCluster
 	case isAloneOnlyHere && s.lists(own):
@@ -100,13 +97,15 @@ func relate(s sighting, list *clientv3.MemberListResponse, past distro.Past, own
 // formerPeers reports the other clusters that run on former peers of this node.
 func (j *judge) formerPeers() {
 	for _, s := range j.facts.former {
-		cluster := s.describe(j.facts.Cluster.ID) + j.revisionsBeside(s)
+		cluster := s.describe(j.facts.Cluster.ID) + j.revisionsBeside(s.sighting)
 		switch s.relation {
 		case twin: // see ownCluster
+		case unanswered: // a retired machine stays silent forever, so --require members does not ask for it
+			j.gap("", KindQuorum, "whether another cluster runs at "+oneLine(s.url)+": this former peer did not answer in time")
 		case leftBehind:
-			j.find(Critical, "", KindMembers, j.chooseNext(), "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, cluster)
+			j.advise(Critical, "", KindMembers, j.endSplit(s.sighting), "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, cluster)
 		case knownCluster:
-			j.find(Critical, "", KindMembers, j.chooseNext(), "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", s.url, cluster)
+			j.advise(Critical, "", KindMembers, j.endSplit(s.sighting), "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", s.url, cluster)
 		default:
 			j.find(Info, "", KindMembers, "nothing, if that address was given to another machine", "an unrelated cluster answers at %s, the address of a former peer: %s", s.url, cluster)
 		}

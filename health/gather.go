@@ -186,7 +186,8 @@ func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options
 	if list == nil {
 		facts.Gaps = append(facts.Gaps, Gap{Check: KindMembers, Reason: "no endpoint returned the member list"})
 	} else {
-		findSecondClusters(ctx, doors, probes, list.Header.GetClusterId())
+		findSecondClusters(ctx, doors, probes, list.Header.GetClusterId(), opts.timeout())
+		facts.examineSplit(ctx, doors, probes, opts)
 		askAboutLoopback(ctx, doors, probes, output.ID(list.Header.GetClusterId()), opts)
 	}
 	assumeQuota(probes)

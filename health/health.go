@@ -143,6 +143,7 @@ type Facts struct {
 	local  Local
 
 	former   []formerPeer // see findFormerPeers
+	replaces []string     // IDs of the clusters that a restore has replaced with this one; read only in a split
 	diverged *divergence  // nil unless the revisions prove different data
 }
 

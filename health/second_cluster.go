@@ -5,15 +5,16 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -23,8 +24,13 @@ import (
 // A sighting is the cluster that answers at a URL, or the error.
 type sighting struct {
 	etcd.Roster
-	url string
-	err error
+	url    string
+	err    error
+	isLate bool // the request has timed out
+
+	// These come from its client port, and are nil if that has not answered.
+	status   *Status
+	replaces []string
 }
 
 // lists reports whether the cluster has a member with one of the peer URLs.
@@ -51,14 +57,27 @@ func (d Doors) asksPeers() bool { return d.AskPeer != nil && d.Handshake != nil 
 
 // askPeers asks at all peer URLs at the same time.
 func askPeers(ctx context.Context, doors Doors, urls []string) []sighting {
-	ctx, cancel := context.WithTimeout(ctx, knockTimeout)
-	defer cancel()
+	return askPeersWithin(ctx, doors, urls, knockTimeout)
+}
+
+// askPeersWithin gives a peer that accepts the connection until the timeout to answer. A machine that is off, or
+// behind a firewall, delays the check only by knockTimeout.
+func askPeersWithin(ctx context.Context, doors Doors, urls []string, timeout time.Duration) []sighting {
 	all := make([]sighting, len(urls))
 	var wg sync.WaitGroup
 	for i, u := range urls {
 		wg.Go(func() {
-			roster, err := doors.AskPeer(ctx, u)
-			all[i] = sighting{roster, u, err}
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			unconnected := time.AfterFunc(knockTimeout, cancel)
+			defer unconnected.Stop()
+			trace := &httptrace.ClientTrace{ConnectDone: func(_, _ string, err error) {
+				if err == nil {
+					unconnected.Stop()
+				}
+			}}
+			roster, err := doors.AskPeer(httptrace.WithClientTrace(ctx, trace), u)
+			all[i] = sighting{Roster: roster, url: u, err: err, isLate: err != nil && ctx.Err() != nil}
 		})
 	}
 	wg.Wait()
@@ -66,7 +85,7 @@ func askPeers(ctx context.Context, doors Doors, urls []string) []sighting {
 }
 
 // findSecondClusters asks who runs at the addresses of the members that do not answer as themselves.
-func findSecondClusters(ctx context.Context, doors Doors, probes []*probe, cluster uint64) {
+func findSecondClusters(ctx context.Context, doors Doors, probes []*probe, cluster uint64, timeout time.Duration) {
 	seen := slices.DeleteFunc(membersOf(probes), func(m Member) bool { return !m.Listed || !m.Reachable })
 	if !doors.asksPeers() || len(seen) == 0 {
 		return
@@ -79,16 +98,16 @@ func findSecondClusters(ctx context.Context, doors Doors, probes []*probe, clust
 		return len(s.Members) > 0 && (s.Cluster != cluster || !knowsUs)
 	}
 	each(probes, func(p *probe) {
-		mayRun := len(p.ClientURLs) == 0 || p.servesPeers()
-		isKnown := slices.ContainsFunc(p.OtherAnswers, func(o OtherAnswer) bool { return o.ClusterIDHex != output.ID(cluster) })
-		if !p.Listed || p.Reachable || !p.Asked() || !mayRun || isKnown {
+		servesOther := slices.ContainsFunc(p.OtherAnswers, func(o OtherAnswer) bool { return o.ClusterIDHex != output.ID(cluster) })
+		mayRun := len(p.ClientURLs) == 0 || p.servesPeers() || servesOther
+		if !p.Listed || p.Reachable || !p.Asked() || !mayRun {
 			return
 		}
 		// A member that starts goes through the earlier member lists of its cluster, so one answer is not enough.
-		if !isSecond(p.whoRuns(ctx, doors, seen[0])) || sleep.For(ctx, hashPause) != nil {
+		if !isSecond(p.whoRuns(ctx, doors, seen[0], timeout)) || sleep.For(ctx, hashPause) != nil {
 			return
 		}
-		if again := p.whoRuns(ctx, doors, seen[0]); isSecond(again) {
+		if again := p.whoRuns(ctx, doors, seen[0], timeout); isSecond(again) {
 			p.second, p.Waiting = &again, false
 		}
 	})
@@ -96,10 +115,10 @@ func findSecondClusters(ctx context.Context, doors Doors, probes []*probe, clust
 
 // whoRuns asks at the peer URLs of the member. If they are closed to this host, it asks on the same hosts at the
 // client port of another member.
-func (p *probe) whoRuns(ctx context.Context, doors Doors, other Member) sighting {
+func (p *probe) whoRuns(ctx context.Context, doors Doors, other Member, timeout time.Duration) sighting {
 	isHere := isLocalURL("//" + WithoutScheme(other.Endpoint)) // otherwise, loopback is not the host of the member
 	urls := slices.DeleteFunc(slices.Clone(p.PeerURLs), func(u string) bool { return isLocalURL(u) && !isHere })
-	for _, s := range askPeers(ctx, doors, urls) {
+	for _, s := range askPeersWithin(ctx, doors, urls, timeout) {
 		if s.err == nil {
 			return s
 		}
@@ -138,42 +157,33 @@ func askAsClient(ctx context.Context, doors Doors, endpoint string) sighting {
 	}
 	s := sighting{url: endpoint, Roster: etcd.Roster{Cluster: list.Header.GetClusterId()}}
 	for _, m := range list.Members {
-		s.Members = append(s.Members, etcd.RosterMember{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs})
+		s.Members = append(s.Members, etcd.RosterMember{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner})
 	}
 	return s
 }
 
 // secondCluster reports another cluster at the address of a member.
 func (j *judge) secondCluster(m Member) {
-	j.find(Critical, m.Label(), KindMembers, j.secondClusterNext(m),
+	j.advise(Critical, m.Label(), KindMembers, j.endSplit(*m.second),
 		"ANOTHER CLUSTER answers at %s, the address of this member: %s", m.second.url, m.second.describe(j.facts.Cluster.ID))
 }
 
+// secondClusterNext is the advice if only the client URL of a member shows another cluster, whose members are unknown.
 func (j *judge) secondClusterNext(m Member) string {
-	next := "stop the etcd there, because what its clients write does not reach this cluster, and keep a copy of its data\n"
-	switch node := j.facts.local.Node; {
-	case j.mayLackQuorum():
+	next := "save a snapshot there, and stop the etcd there; its writes since the split will be lost\n"
+	if j.mayLackQuorum() {
 		next += "then restore the quorum, and check again"
-	case node.ReplacesMembers():
-		voter, _ := j.facts.Speaker(0)
-		next += "only if this cluster has the right data: " + j.rejoinNext("that node", voter.ClientURLs)
-	case len(m.ClientURLs) == 0:
-		next += "then start it with an empty data directory, --initial-cluster-state=existing, and all these members in --initial-cluster:" +
-			hint.Command("etcdkit", "member", "list")
-	default:
-		next += "then replace the member" + j.replaceNext(m)
+	} else {
+		next += j.takeBackNext(m)
 	}
-	return next
+	return next + "\nif that node was restored, check the health there instead"
 }
 
-// rejoinNext returns the distribution's steps for a node that runs a cluster of its own. Its data names no other
-// member, so it needs one of their client URLs. Its API server has written other keys, so it needs --force: never
-// print the steps without the condition that the other side has the right data.
-func (j *judge) rejoinNext(where string, clientURLs []string) string {
-	through := "URL"
-	if at := slices.IndexFunc(clientURLs, func(u string) bool { return !isLocalURL(u) }); at >= 0 {
-		through = oneLine(clientURLs[at])
+// takeBackNext says how to bring back a member whose own cluster has been stopped.
+func (j *judge) takeBackNext(m Member) string {
+	if len(m.ClientURLs) == 0 {
+		return "then start it with an empty data directory, --initial-cluster-state=existing, and all these members in --initial-cluster:" +
+			hint.Command("etcdkit", "member", "list")
 	}
-	steps := j.facts.local.Node.ToReplace(where).String()
-	return strings.Replace(steps, distro.RejoinCommand, distro.RejoinCommand+" "+hint.ShellLine("--force", "--endpoints", through), 1)
+	return "then replace the member" + j.replaceNext(m)
 }

@@ -101,5 +101,5 @@ func startAPIServers(hosts []string) hint.Steps {
 	if len(hosts) == 0 {
 		return nil
 	}
-	return hint.Steps{{Why: "on " + strings.Join(hosts, ", ") + ", start the API server", Command: "etcdkit node start"}}
+	return hint.Steps{{Where: hint.OnNodes(hosts...), Why: "start the API server", Command: startCommand}}
 }

@@ -33,6 +33,7 @@ const (
 
 	// AbandonCommand gives up the unfinished job.
 	AbandonCommand = "etcdkit node stop --abandon"
+	stopCommand    = "etcdkit node stop"
 	startCommand   = "etcdkit node start"
 )
 
@@ -75,6 +76,8 @@ type Job struct {
 	OldSettings []Kept `json:"oldSettings,omitempty"`
 
 	closes *Job // an outdated job that ends before the first step, or nil
+	// onlyWaits means that a restore has started everything, and that the API server is not ready yet.
+	onlyWaits bool
 }
 
 // Kept says where the old content of a path is.

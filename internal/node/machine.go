@@ -122,5 +122,5 @@ func sharesAddress(a, b []string) bool {
 
 // checkHealth is the last step of each recovery.
 func checkHealth() hint.Step {
-	return hint.Step{Why: "on any node, check the cluster", Command: "etcdkit health"}
+	return hint.Step{Where: hint.On(hint.AnyNode), Why: "check the cluster", Command: "etcdkit health"}
 }

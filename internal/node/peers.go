@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
@@ -96,13 +97,15 @@ func portOf(address string) string {
 	return port
 }
 
-func namesOf(peers []Peer) string {
+func namesOf(peers []Peer) string { return placeOf(peers).String() }
+
+func placeOf(peers []Peer) hint.Place {
 	var names []string
 	for _, p := range peers {
 		names = append(names, p.Name)
 	}
 	slices.Sort(names)
-	return strings.Join(slices.Compact(names), ", ")
+	return hint.OnNodes(slices.Compact(names)...)
 }
 
 // portState is the result of a connection. A higher one says more against a new cluster.

@@ -75,11 +75,12 @@ func (j *joining) guardRestore(own answer, replaced []uint64, answered []answer)
 		j.plan.warn("%s", undoes)
 		return nil
 	}
-	names := namesOf(peersIn(answered))
-	return hint.With(refuse("%s", undoes), "%s\nonly if the old cluster has the right data, add --force", hint.Steps{
-		{Why: "to keep the restored data, on " + names + ", stop the node", Command: j.Advice.Stop},
-		{Why: "when all have stopped, on " + names + ", join the cluster of this node", Command: distro.RejoinCommand},
-	})
+	old := placeOf(peersIn(answered))
+	keepRestore := hint.Steps{
+		{Where: old, Why: "stop the node; the writes of the old cluster since the split will be lost", Command: j.Advice.Stop},
+		{Where: old, Why: "join the restored cluster when all have stopped", Command: distro.RejoinCommand},
+	}
+	return hint.WithSteps(refuse("%s", undoes), keepRestore.Or(hint.Step{If: "the restore was a mistake", Why: "add --force, which loses the writes since then"})...)
 }
 
 // replacedClusters returns the IDs of the clusters whose data this node has set aside.
@@ -306,5 +307,5 @@ func (j *joining) afterRejoin(members []Peer) hint.Steps {
 	if len(missing) == 0 {
 		return hint.Steps{checkHealth()}
 	}
-	return hint.Steps{{Why: "on " + namesOf(missing) + ", join the cluster too", Command: distro.RejoinCommand}, checkHealth()}
+	return hint.Steps{{Where: placeOf(missing), Why: "join the cluster too", Command: distro.RejoinCommand}, checkHealth()}
 }

@@ -18,6 +18,10 @@ type Source struct {
 	// Members and Contents are nil if it has not been read.
 	Members  []mvccdb.Member
 	Contents *Contents
+	// IsOwnData means that the source is the data directory of this node.
+	IsOwnData bool
+	// WasReadBy, if set, reports whether an earlier job has restored the same data.
+	WasReadBy func(*Job) bool
 	// Write creates the data of the only member of a new cluster.
 	Write func(context.Context, Target) (Written, error)
 }
@@ -50,6 +54,7 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 	flags := map[string]string{distro.FlagClusterState: existing}
 	p := &Plan{Job: job}
 	err := p.require(ctx,
+		m.notRepeated(source),
 		m.refuseForcedCluster,
 		m.canSet(flags),
 		m.canStop,
@@ -129,10 +134,14 @@ func (j *Job) isLost(p Peer) bool { return slices.Contains(j.Lost, p.Name) }
 
 func afterRestore(job *Job, rejoin string) (next hint.Steps) {
 	if stopped := slices.DeleteFunc(slices.Clone(job.Peers), job.isLost); len(stopped) > 0 {
-		next = append(next, hint.Step{Why: "on " + namesOf(stopped) + ", join this cluster", Command: rejoin})
+		next = append(next, hint.Step{Where: placeOf(stopped), Why: "join this cluster", Command: rejoin})
 	}
 	if len(job.Lost) > 0 {
-		next = append(next, hint.Step{Why: "if " + strings.Join(job.Lost, " or ") + " comes back, run this there before it serves again", Command: rejoin})
+		why := "run this there before it serves again"
+		if len(job.Lost) > 1 {
+			why = "start only one at a time, because together they can revive the old cluster, and run this there"
+		}
+		next = append(next, hint.Step{If: hint.Condition(strings.Join(job.Lost, " or ") + " comes back"), Why: why, Command: rejoin})
 	}
 	return append(next, checkHealth())
 }

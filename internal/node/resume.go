@@ -42,9 +42,15 @@ func (m *Machine) openJob(ctx context.Context) (open, outdated *Job, err error) 
 	if job == nil {
 		return nil, nil, err
 	}
-	why := job.whyOutdated(m.situation(ctx, job))
+	now := m.situation(ctx, job)
+	why := job.whyOutdated(now)
 	if why == "" || ctx.Err() != nil {
+		job.onlyWaits = job.Procedure == Restore && job.IsDone(distro.StartEtcd) && now.awaitsAPIServer
 		return job, nil, context.Cause(ctx)
+	}
+	if job.Procedure == Restore && why == inService {
+		m.tell(fmt.Sprintf("the %s was interrupted, but %s", job, why))
+		return nil, job, nil
 	}
 	m.tell(fmt.Sprintf("the %s does not go on, because %s; this command closes it, and does its own work in full", job, why))
 	return nil, job, nil
@@ -107,6 +113,8 @@ func (m *Machine) awaitsAPIServer(ctx context.Context) bool {
 	return err != nil
 }
 
+const inService = "the node has been in service since"
+
 // whyOutdated returns how the node has left the state in which the job left it, or "".
 //
 // The steps that are done are only worth something in that state. If the node has run since, data that the job has
@@ -135,7 +143,7 @@ func (j *Job) whyOutdated(now situation) string {
 	case now.etcdIsHeld || now.apiServerIsHeld || now.awaitsAPIServer:
 		return ""
 	case j.hasMadeVoter(now):
-		return "the node has been in service since"
+		return inService
 	}
 	return ""
 }
@@ -171,7 +179,7 @@ func (j *Job) refuseOtherCommand() error {
 	if j == nil || !j.hasChanged() {
 		return nil
 	}
-	return hint.With(refuse("a %s of this node is unfinished", j.Procedure), "%s", j.ways())
+	return hint.WithSteps(refuse("a %s of this node is unfinished", j.Procedure), j.ways()...)
 }
 
 // ways returns the two ways out of an unfinished job.
@@ -180,10 +188,11 @@ func (j *Job) ways() hint.Steps {
 	if j.Source != "" {
 		line = append(line, j.Source)
 	}
-	return hint.Steps{
-		{Why: "on this node, finish the " + string(j.Procedure) + ", with the same flags as before", Command: hint.ShellLine(line...)},
-		{Why: "or give it up", Command: j.giveUp()},
+	finish := hint.Step{Where: hint.On(hint.ThisNode), Why: "finish the " + string(j.Procedure) + ", with the same flags as before", Command: hint.ShellLine(line...)}
+	if j.onlyWaits {
+		finish = finishRestore()
 	}
+	return hint.Steps{finish}.Or(hint.Step{Why: "give it up", Command: j.giveUp()})
 }
 
 // deadEnd is an error after which the same command alone cannot finish the job. Its next step says how to go on.

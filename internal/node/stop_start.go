@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -45,6 +46,7 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 			p.Next = hint.Steps{{Why: "this node's old member is gone, and a learner may be left; on this node, join anew", Command: distro.RejoinCommand}}
 		}
 	default:
+		job.onlyWaits = false // this command ends that wait
 		p.Next = job.ways()
 	}
 	return p, nil
@@ -68,7 +70,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := job.refuseOtherCommand(); err != nil {
+	if err := job.refuseOtherCommand(); err != nil && !job.onlyWaits {
 		return nil, err
 	}
 	p := &Plan{Job: &Job{Procedure: Start, closes: outdated}, Next: hint.Steps{checkHealth()}}
@@ -80,6 +82,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 		return p, nil
 	}
 	own := m.identity(ctx)
+	p.Next = m.afterStart(ctx, cmp.Or(job, outdated), own)
 	err = p.require(ctx,
 		m.refuseForcedCluster,
 		m.kubeletRuns,
@@ -129,7 +132,7 @@ func (m *Machine) mayTakeBackStart(ctx context.Context) func(members []Peer) boo
 func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
 	return m.awaitEtcd(ctx, func(context.Context) error { // a silent peer would use up the time of the attempt
 		if missing := m.missingForQuorum(ctx); len(missing) > 0 {
-			p.Next = hint.Steps{{Why: "the cluster has no quorum yet; on " + namesOf(missing) + ", start etcd", Command: m.Advice.Start}, checkHealth()}
+			p.Next = hint.Steps{{Where: placeOf(missing), Why: "start etcd, because the cluster has no quorum yet", Command: m.Advice.Start}, checkHealth()}
 			p.lacksQuorum = true
 			return nil
 		}

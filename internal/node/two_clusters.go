@@ -67,7 +67,7 @@ func (m *Machine) guardStart(p *Plan, k knownPeers, own identity, answered, fail
 	}
 	if others := m.otherClusters(p, k, answered, own.clusterID); others != nil {
 		err := refuse("%s, but the data of this node belongs to %s", describeClusters(others), output.ID(own.clusterID))
-		return hint.With(err, "%s", m.chooseCluster(p.Job, others))
+		return hint.WithSteps(err, m.chooseCluster(p.Job, others)...)
 	}
 	if peer, isUnknown := own.unknownTo(answered); isUnknown && !m.Force {
 		return hint.With(refuse("%s", describeUnknown(peer)), "%s\n--force starts etcd anyway", m.adviseOnRemoval())
@@ -103,23 +103,21 @@ func describeClusters(answers []answer) string {
 }
 
 func joinInstead(others []answer) hint.Step {
-	why := "if the cluster of " + namesOf(peersIn(others)) + " has the right data, as after a restore there, join it on this node"
-	return hint.Step{Why: why, Command: distro.RejoinCommand}
+	isRight := hint.Condition("the cluster of " + namesOf(peersIn(others)) + " has the right data, as after a restore there")
+	return hint.Step{If: isRight, Where: hint.On(hint.ThisNode), Why: "join it", Command: distro.RejoinCommand}
 }
 
 // chooseCluster returns the ways from two clusters to one.
 func (m *Machine) chooseCluster(job *Job, others []answer) hint.Steps {
-	names := namesOf(peersIn(others))
+	here, there := hint.On(hint.ThisNode), placeOf(peersIn(others))
 	join := hint.Steps{joinInstead(others)}
 	if job.Procedure != Start {
 		join = hint.Steps{
-			{Why: "if the cluster of " + names + " runs and has the right data, give up the " + string(job.Procedure) + " on this node", Command: AbandonCommand},
+			{Where: here, Why: "give up the " + string(job.Procedure), Command: AbandonCommand},
 			{Why: "and join that cluster", Command: distro.RejoinCommand},
-		}
+		}.If(hint.Condition("the cluster of " + there.String() + " runs and has the right data"))
 	}
-	return append(join,
-		hint.Step{Why: "otherwise, on " + names + ", stop the node", Command: m.Advice.Stop},
-		hint.Step{Why: "then on this node, run the same command again"})
+	return join.Or(hint.Step{Where: there, Why: "stop the node", Command: m.Advice.Stop}, hint.Step{Where: here, Why: "run the same command again"})
 }
 
 // askAgain asks the peers after the start. One that listens without an answer is starting or busy, and gets more
@@ -170,7 +168,7 @@ func (m *Machine) lookAfterStart(ctx context.Context, p *Plan, k knownPeers, may
 		return hint.Replace(fmt.Errorf("there are two clusters: %s; stop etcd again: %w", evidence, err), "on this node, stop etcd:\n%s", hint.Indent+m.Advice.Stop)
 	}
 	err = refuse("there would be two clusters: %s; so this etcd was stopped again", evidence)
-	return hint.With(deadEnd{err}, "%s", m.chooseCluster(p.Job, others))
+	return hint.WithSteps(deadEnd{err}, m.chooseCluster(p.Job, others)...)
 }
 
 // isAlone reports whether no other node has joined this one, or is joining it.

@@ -37,9 +37,10 @@ func TestLongTheFirstStepWorksForAMemberWithAnEmptyDisk(t *testing.T) {
 	p.wipe(m)
 	m.AddFlags("--initial-cluster", "m3="+m.PeerURL)
 	m.Start()
-	step := p.firstStep("", "UNHEALTHY", "ANOTHER CLUSTER", "stop the etcd there")
+	steps := commandsIn(p.finds("", "UNHEALTHY", "ANOTHER CLUSTER", "on m3, stop etcd", "!no leader", "!read failed"))
+	p.run(0, strings.Replace(steps[0], "split-", t.TempDir()+"/", 1), "from "+m.Endpoint)
 	p.wipe(m)
-	p.replace(m, step)
+	p.replace(m, steps[1])
 }
 
 func TestLongTheFirstStepWorksForAForcedNewCluster(t *testing.T) {

@@ -335,6 +335,34 @@ func TestLongARestoreIsRepeatedIfTheNodeHasRunSince(t *testing.T) {
 	wantVoters(t, "second", m)
 }
 
+func TestLongARestoreThatHasWorkedIsNotRepeatedByMistake(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	const cost = "a second restore loses all writes since then"
+	all := newCluster(t, 2, false)
+	cp1, cp2 := all[0], all[1]
+	cp1.want(0, save)
+	cp2.want(0, stop)
+	cp1.write(unready, "")
+	cp1.interrupt(restore, len(cp1.result(restore+" --dry-run").Steps))
+	must(t, os.Rename(cp1.root+"/etc/kubernetes/stopped-manifests/kube-apiserver.yaml", cp1.root+apiManifest))
+	cp1.await(lenientHealth, "finish the restore: etcdkit node start")
+	cp1.want(0, start+" --dry-run")
+
+	must(t, os.Remove(cp1.root+unready))
+	cp1.await(lenientHealth, "!unfinished")
+	cp1.want(0, "put state second")
+	cp1.refuses(restore, cost, "etcdkit node start", "!--force")
+	cp1.want(0, start, "on cp2, join this cluster")
+	wantVoters(t, "second", cp1)
+
+	cp1.want(0, restore+" --dry-run", cost)
+	cp1.want(0, save)
+	cp1.want(0, restore+" --dry-run", "!"+cost)
+}
+
 func TestLongAJobDoesNotGoOnWithAFileThatWasSavedAnew(t *testing.T) {
 	need.SecondTier(t)
 	if !isolated(t) {

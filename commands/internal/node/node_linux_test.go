@@ -109,7 +109,7 @@ func TestLostQuorum(t *testing.T) {
 	cp1.want(3, "health --sample 1ms --command-timeout 5s", "--lost NAME: etcdkit node restore /var/lib/etcd")
 	cp1.refuses(own, "--lost cp2,cp3")
 	cp1.refuses(own+" --lost cp2 --dry-run", "--lost cp3", "db rank", "only after the stop")
-	cp1.want(0, own+" --lost cp2,cp3", "if cp2 or cp3 comes back")
+	cp1.want(0, own+" --lost cp2,cp3", "if cp2 or cp3 comes back, start only one")
 	wantVoters(t, "first", cp1)
 
 	for _, m := range all[1:] {
@@ -118,6 +118,12 @@ func TestLostQuorum(t *testing.T) {
 	}
 	cp2.await("put state second")
 	cp2.refuses(rejoin+" --force", "two clusters", "etcdkit node stop")
+	for _, m := range []*machine{cp1, cp2} {
+		report := m.want(3, lenientHealth, "save the old cluster, because its writes since the split will be lost",
+			"on cp2, cp3, stop etcd: etcdkit node stop on cp2, cp3, join the restored cluster: etcdkit node rejoin", "!--force")
+		first := regexp.MustCompile(`etcdkit (.*)`).FindStringSubmatch(report)[1]
+		cp2.want(0, strings.Replace(first, "split-", "/var/lib/"+m.name+"-", 1), "Saved")
+	}
 	cp3.want(0, stop)
 	cp2.want(0, rejoin)
 	wantVoters(t, "first", cp1, cp2)
@@ -209,7 +215,7 @@ func TestStopAndStartOfAllNodes(t *testing.T) {
 	cp1.refuses(start, "another node command")
 	must(t, lock.Close())
 
-	guide.Read(t, docs+"kubeadm-restore.md").Shows("Done: start", cp1.want(0, start, "no quorum yet; on cp2"))
+	guide.Read(t, docs+"kubeadm-restore.md").Shows("Done: start", cp1.want(0, start, "on cp2, start etcd, because the cluster has no quorum yet"))
 	cp2.interrupt(start, 2)
 	cp2.want(0, start, "!no quorum")
 	wantVoters(t, "first", all...)

@@ -204,10 +204,17 @@ func (o *restoreOptions) source(a *app.App, m *node.Machine, job *node.Job) node
 		}
 		return o.write(ctx, a, job, target)
 	}}
+	s.IsOwnData, s.WasReadBy = o.isDataOf(m), o.wasReadBy
 	if o.checked != nil {
 		s.Members = o.checked.Report.State.Members
 	}
 	return s
+}
+
+// wasReadBy reports whether an earlier job had the same source, under whatever name.
+func (o *restoreOptions) wasReadBy(job *node.Job) bool {
+	var earlier restoring.Pinned
+	return json.Unmarshal(job.Pinned, &earlier) == nil && o.pinned.IsSame(&earlier)
 }
 
 func (o *restoreOptions) write(ctx context.Context, a *app.App, job *node.Job, to node.Target) (node.Written, error) {

@@ -142,7 +142,7 @@ func TestLongMembersThatAnOldEtcdHasStoredWithoutNames(t *testing.T) {
 	cp1.forgetNames()
 	cp1.refuses("node restore /var/lib/etcd --yes", "--lost cp2,cp3")
 	cp1.want(0, "node restore /var/lib/etcd --dry-run --lost cp2,cp3")
-	cp1.want(0, start+" --deadline 2m", "no quorum yet; on cp2, cp3")
+	cp1.want(0, start+" --deadline 2m", "on cp2, cp3, start etcd, because the cluster has no quorum yet")
 }
 
 func TestLongALoadBalancerOnThePortOfAPeer(t *testing.T) {

@@ -31,6 +31,11 @@ type Pinned struct {
 	Modified   time.Time `json:"modified,omitzero"`   // of a file, which a job can overwrite
 }
 
+// IsSame reports whether two sources select the same data.
+func (p *Pinned) IsSame(other *Pinned) bool {
+	return cmp.Or(p.Backup, p.Source) == cmp.Or(other.Backup, other.Source) && p.Revision == other.Revision && p.Modified.Equal(other.Modified)
+}
+
 // Pin resolves a SOURCE. It does not open a data directory, whose member may still run.
 func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, err error) {
 	from, err := f.resolve(ctx, a, text, sources.Databases)

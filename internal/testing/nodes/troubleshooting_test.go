@@ -112,8 +112,12 @@ func TestFirstNodeLosesItsData(t *testing.T) {
 
 	m.run(startEmpty) // now it keeps running, and the API server fills it
 	m.await(`[ "$(etcdkit get /registry/namespaces/kube-system --keys-only)" ]`)
-	m.run(firstStep(s.cp2, "ANOTHER CLUSTER") + " --dry-run")
-	r.run(m, firstStep(m, "this etcd is alone"), "lacks the oldest keys")
+	m.run(firstStep(s.cp2, "ANOTHER CLUSTER"))
+	advice := m.await("out=$(etcdkit health || :); grep -A20 'this etcd is alone' <<<$out")
+	rejoin := advised(t, advice, "etcdkit node rejoin")
+	r.run(m, advised(t, advice, "etcdkit node stop"))
+	m.wantExit(refused, rejoin+" --yes", "lacks the oldest keys", "add --force")
+	r.run(m, rejoin+" --force", "lacks the oldest keys")
 	s.wantOneCluster(mark)
 }
 

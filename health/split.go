@@ -1,0 +1,174 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/etcdkit/etcdkit/internal/continuation"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// member returns the member that has answered, or the zero value if its cluster lists it at another address.
+func (s sighting) member() etcd.RosterMember {
+	for _, m := range s.Members {
+		if HasURL(m.PeerURLs, s.url) || HasURL(m.ClientURLs, s.url) {
+			return m
+		}
+	}
+	return etcd.RosterMember{}
+}
+
+// examineSplit asks both sides of a split what their peer ports do not tell. Without a split, it sends no request.
+func (f *Facts) examineSplit(ctx context.Context, doors Doors, probes []*probe, opts Options) {
+	var others []*sighting
+	for i, s := range f.former {
+		if s.isRival() && (s.isKnown || !doors.LogsIn) { // an unknown host must not get the password
+			others = append(others, &f.former[i].sighting)
+		}
+	}
+	for _, p := range probes {
+		if p.second != nil {
+			others = append(others, p.second)
+		}
+	}
+	if len(others) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, opts.timeout())
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, s := range others {
+		wg.Go(func() { s.askClientPort(ctx, doors) })
+	}
+	if i := slices.IndexFunc(probes, func(p *probe) bool { return p.Listed && p.Reachable && !p.Learner }); i >= 0 {
+		f.replaces = replacedBy(ctx, probes[i].client, probes[i].who.cluster)
+	}
+	wg.Wait()
+}
+
+// askClientPort adds the status of the member, and the clusters that its own has replaced.
+func (s *sighting) askClientPort(ctx context.Context, doors Doors) {
+	urls := s.member().ClientURLs
+	at := slices.IndexFunc(urls, func(u string) bool { return isLocalURL(u) == isLocalURL(s.url) })
+	if at < 0 || doors.Knock(ctx, urls[at]) != nil { // a client would keep trying
+		return
+	}
+	client, err := doors.Dial(ctx, urls[at])
+	if err != nil {
+		return
+	}
+	defer client.Close()
+	if resp, err := client.Status(ctx, urls[at]); err == nil && resp.Header.GetClusterId() == s.Cluster {
+		s.status, s.replaces = statusOf(resp), replacedBy(ctx, client, s.Cluster)
+	}
+}
+
+// replacedBy returns the IDs of the clusters that a restore has replaced with this one.
+func replacedBy(ctx context.Context, client Client, cluster uint64) (ids []string) {
+	claims, _ := continuation.Read(ctx, client, cluster) // without them, the advice offers both ways
+	for _, claim := range claims {
+		ids = append(ids, claim.ClusterID)
+	}
+	return ids
+}
+
+// A side is one of the two clusters of a split.
+type side struct {
+	cluster   uint64
+	isOwn     bool
+	listed    []etcd.RosterMember
+	running   []etcd.RosterMember // sorted by name
+	serving   []etcd.RosterMember // the running voters that can send a snapshot
+	hasQuorum bool
+	replaces  []string
+}
+
+func (s side) hasReplaced(other side) bool {
+	return slices.Contains(s.replaces, output.ID(other.cluster))
+}
+
+// ownSide returns the cluster that was checked.
+func (j *judge) ownSide() side {
+	own := side{cluster: j.facts.Cluster.ID, isOwn: true, replaces: j.facts.replaces}
+	for _, m := range j.facts.Listed() {
+		member := etcd.RosterMember{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.Learner}
+		own.listed = append(own.listed, member)
+		isOtherEtcd := m.second != nil || len(m.OtherAnswers) > 0
+		if m.Reachable || (m.servesPeers() && !isOtherEtcd) {
+			own.running = append(own.running, member)
+		}
+		if m.Status != nil && !m.Learner {
+			own.serving = append(own.serving, member)
+		}
+	}
+	lost, _ := LostQuorum(j.facts)
+	own.hasQuorum = lost == "" && !j.mayLackQuorum()
+	slices.SortFunc(own.running, byName)
+	return own
+}
+
+// sideOf returns another cluster, from the answers of all its members.
+//
+// It has quorum if it has a leader. If no member has returned its status, it is enough that most of its voters run.
+func (f Facts) sideOf(seen sighting) side {
+	other := side{cluster: seen.Cluster, listed: seen.Members}
+	for _, s := range f.rivals() {
+		member := s.member()
+		member.Name = cmp.Or(member.Name, s.url)
+		isCounted := slices.ContainsFunc(other.running, func(m etcd.RosterMember) bool { return SharesURL(m.PeerURLs, member.PeerURLs) })
+		if s.Cluster != seen.Cluster || isCounted {
+			continue
+		}
+		other.running = append(other.running, member)
+		other.replaces = append(other.replaces, s.replaces...)
+		if s.status != nil && !member.Learner {
+			other.serving = append(other.serving, member)
+			other.hasQuorum = other.hasQuorum || s.status.LeaderID != 0
+		}
+	}
+	slices.SortFunc(other.running, byName)
+	voting := Voting{Voters: len(votersAmong(other.listed)), Alive: len(votersAmong(other.running))}
+	if other.serving == nil && voting.Serves() {
+		other.serving, other.hasQuorum = votersAmong(other.running), true
+	}
+	return other
+}
+
+// rivals returns the answers of other clusters that have to do with this one.
+func (f Facts) rivals() (all []sighting) {
+	for _, s := range f.former {
+		if s.isRival() {
+			all = append(all, s.sighting)
+		}
+	}
+	for _, m := range f.Members {
+		if m.second != nil {
+			all = append(all, *m.second)
+		}
+	}
+	return all
+}
+
+func byName(a, b etcd.RosterMember) int { return cmp.Compare(a.Name, b.Name) }
+
+func votersAmong(members []etcd.RosterMember) []etcd.RosterMember {
+	return slices.DeleteFunc(slices.Clone(members), func(m etcd.RosterMember) bool { return m.Learner })
+}
+
+// revisionsBeside returns the revisions of both clusters as the end of a sentence, or "" if they are unknown.
+func (j *judge) revisionsBeside(s sighting) string {
+	var own int64
+	for _, m := range j.facts.Listed() {
+		if m.Status != nil {
+			own = max(own, m.Status.Revision)
+		}
+	}
+	if own == 0 || s.status == nil {
+		return ""
+	}
+	return fmt.Sprintf("; its revision is %d, and this node's is %d", s.status.Revision, own)
+}
