@@ -107,7 +107,7 @@ func (c *identifiedClient) HashKV(ctx context.Context, endpoint string, rev int6
 
 func (c *identifiedClient) AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error) {
 	r, err := c.Client.AlarmList(ctx)
-	if err == nil {
+	if err == nil && r.Header.GetClusterId() != 0 { // etcd 3.4 leaves this header empty
 		err = c.who.check(c.url, r.Header)
 	}
 	if err != nil {

@@ -28,7 +28,7 @@ func hintFor(err error) string {
 	case Is(err, rpctypes.ErrNoLeader):
 		return "the cluster has no leader, so it has lost quorum; find out which members to start:\n  etcdkit health"
 	}
-	next := cmp.Or(memberHint(err), argumentHint(err))
+	next := cmp.Or(memberHint(err), argumentHint(err), versionHint(err))
 	if _, reason, found := strings.Cut(err.Error(), " desc = "); found && next == "" { // a watch ends with only the text of an error
 		return hintFor(errors.New(reason))
 	}
@@ -80,4 +80,14 @@ func RefusesWrites(err error) bool {
 // RefusedByLearner reports whether a learner refused a request that only voters accept.
 func RefusedByLearner(err error) bool {
 	return err != nil && strings.Contains(err.Error(), rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner))
+}
+
+// versionHint names the version of etcd that has introduced a request which the server does not know.
+func versionHint(err error) string {
+	for method, since := range map[string]string{"AuthStatus": "3.5", "Downgrade": "3.5", "RangeStream": "3.7"} {
+		if strings.Contains(err.Error(), "unknown method "+method+" ") {
+			return "this request needs etcd " + since + " or later"
+		}
+	}
+	return ""
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"syscall"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -226,6 +227,12 @@ func withClient(ctx context.Context, c etcd.Config, use func(*clientv3.Client) e
 // listMembers returns the members on which a quorum agrees. The Peer of the answer has only its ID.
 func listMembers(ctx context.Context, c etcd.Config) (a answer, err error) {
 	err = withClient(ctx, c, func(client *clientv3.Client) error {
+		// etcd 3.4 lists its members without asking the others. A read waits for them, even if it is then refused.
+		_, err := client.Get(ctx, health.ProbeKey)
+		isConfirmed := err == nil || health.DeniedAfterRead(err) || etcd.Is(err, rpctypes.ErrCorrupt)
+		if !isConfirmed {
+			return err
+		}
 		resp, err := client.MemberList(ctx)
 		if err != nil {
 			return err

@@ -16,8 +16,11 @@ import (
 // unknown.
 func BootsIn(s mvccdb.State) []string {
 	lowest := version.V3_5 // 3.5 stores no storage version
+	if s.ClusterVersion == version.V3_4.String() {
+		lowest = version.V3_4
+	}
 	for _, text := range []string{s.StorageVersion, s.ClusterVersion} {
-		v, err := semver.NewVersion(cmp.Or(text, "3.5.0"))
+		v, err := semver.NewVersion(cmp.Or(text, lowest.String()))
 		if err != nil {
 			return nil
 		}

@@ -15,7 +15,7 @@ func TestVersionsInWhichAStateBoots(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct{ storage, cluster, want string }{
 		"no version is stored":           {"", "", "3.5 3.6"},
-		"an old cluster":                 {"", "3.4.0", "3.5 3.6"},
+		"3.4":                            {"", "3.4.0", "3.4 3.5"},
 		"3.5":                            {"", "3.5.0", "3.5 3.6"},
 		"3.6":                            {"3.6.0", "3.6.0", "3.6 3.7"},
 		"the cluster's version is newer": {"3.6.0", "3.7.0", "3.7"},

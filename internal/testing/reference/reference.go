@@ -108,6 +108,9 @@ func (p Program) module() string {
 func Path(t testing.TB, p Program) string {
 	t.Helper()
 	need.FirstTier(t)
+	if p == Etcd34 {
+		return packagedPath(t)
+	}
 	path, err := Build(t.Context(), p)
 	if err != nil {
 		t.Fatal(err)
