@@ -47,7 +47,7 @@ func (m *Machine) awaitKubernetes(ctx context.Context, p *Plan) error {
 	var verdict apiserver.Verdict
 	patience := time.Now().Add(m.Deadline / 2) // a denial must not make the step fail
 	var firstDenial time.Time
-	err := m.await(ctx, func(ctx context.Context) (err error) {
+	err := m.awaitAPIServer(ctx, func(ctx context.Context) (err error) {
 		verdict, err = apiserver.Check(ctx, m.APIAddress, read)
 		if err != nil || !verdict.MayBeStarting {
 			return withLogs(m.APIServer, err)

@@ -1,0 +1,55 @@
+package diagnosis
+
+import (
+	"context"
+	"io/fs"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
+	"github.com/etcdkit/etcdkit/internal/distro"
+)
+
+// APIServerCrashes returns the message with which the API server of a node has ended, or "" if its latest run has
+// not failed. count is the number of failed runs that began after since.
+func APIServerCrashes(ctx context.Context, root fs.FS, s distro.Service, since time.Time) (message string, count int) {
+	for _, r := range apiServerRuns(ctx, root, s) {
+		message = apiServerFailure(r)
+		if message != "" && r[0].Time.After(since) {
+			count++
+		}
+	}
+	return message, count
+}
+
+// apiServerRuns returns the runs that have left messages, the oldest first.
+func apiServerRuns(ctx context.Context, root fs.FS, s distro.Service) (runs []etcdlog.Run) {
+	if s.Manager == distro.Systemd {
+		ctx, cancel := context.WithTimeout(ctx, programTime)
+		defer cancel()
+		return etcdlog.PrintedRuns(ctx, root, distro.Node{Journal: s.Unit()}, time.Time{})
+	}
+	names, _ := fs.Glob(root, "var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log") // the pattern is valid
+	for _, name := range names {
+		text, _ := readEnd(root, name) // the kubelet may have deleted it
+		if r := etcdlog.ContainerRun(string(text)); len(r) > 0 {
+			runs = append(runs, r)
+		}
+	}
+	slices.SortFunc(runs, func(a, b etcdlog.Run) int { return a[0].Time.Compare(b[0].Time) })
+	return runs
+}
+
+// apiServerFailure returns the message after which the API server has ended, or "". It omits the details of a file that
+// cannot be parsed, because they can quote the keys of an encryption configuration.
+func apiServerFailure(r etcdlog.Run) string {
+	fatal := regexp.MustCompile(`^(?:Error: |panic: |F\d{4} [^\]]*\] |E\d{4} [^\]]*\] "command failed" err=)(.+)`)
+	details := regexp.MustCompile(`(error while parsing file|error decoding|is missing in).*`)
+	for _, l := range r {
+		if found := fatal.FindStringSubmatch(l.Text); found != nil {
+			return shown(details.ReplaceAllString(found[1], "$1 ..."))
+		}
+	}
+	return ""
+}

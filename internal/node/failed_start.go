@@ -1,0 +1,77 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// failureInterval is the time between two looks at the messages of etcd.
+const failureInterval = time.Second
+
+// awaitEtcd is await for what etcd must do after its start. If etcd fails meanwhile, it returns the message of etcd
+// instead of waiting for the deadline.
+//
+// It takes two looks that find etcd ended, because its manager starts it again, which cures a single failure.
+func (m *Machine) awaitEtcd(ctx context.Context, try func(context.Context) error) error {
+	waiting, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	// etcd can fail before this wait begins.
+	since := time.Now().Add(-failureInterval)
+	lastLook := time.Now()
+	hasFailedBefore := false
+	return m.await(waiting, func(once context.Context) error {
+		err := try(once)
+		if err == nil || time.Since(lastLook) < failureInterval {
+			return err
+		}
+		lastLook = time.Now()
+		if failure := diagnosis.FailureSince(ctx, root(), m.Node, since); failure != nil {
+			if hasFailedBefore {
+				giveUp(failure)
+			}
+			hasFailedBefore = true
+		}
+		return err
+	})
+}
+
+// awaitAPIServer is await for what the API server must do after its start. While it is down, the reason for the wait
+// is its last message. The wait ends at its second crash, because a restart can cure the first.
+func (m *Machine) awaitAPIServer(ctx context.Context, try func(context.Context) error) error {
+	waiting, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	since := time.Now().Add(-failureInterval)
+	var lastLook time.Time
+	message, crashes := "", 0
+	return m.await(waiting, func(once context.Context) error {
+		err := try(once)
+		if err == nil || errors.Is(err, ErrRefused) {
+			return err
+		}
+		if time.Since(lastLook) >= failureInterval {
+			message, crashes = diagnosis.APIServerCrashes(ctx, root(), m.APIServer, since)
+			lastLook = time.Now()
+		}
+		if message == "" {
+			return err
+		}
+		if crashes > 1 {
+			giveUp(m.adviseOnCrash(fmt.Errorf("the API server exits at each start: %s", message)))
+		}
+		return fmt.Errorf("%w; its last run ended with: %s", err, message)
+	})
+}
+
+func (m *Machine) adviseOnCrash(err error) error {
+	if m.APIServer.Manager == distro.Systemd {
+		return withLogs(m.APIServer, err)
+	}
+	return hint.With(err, "check its settings in %s, and read its messages:\n%s", m.APIServer.Manifest(),
+		hint.Indent+"tail -n 30 /var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log")
+}
