@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/keyspace/leased"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/node/apiserver"
@@ -27,6 +28,7 @@ type Contents struct {
 	oldest     []mvccdb.Origin
 	secrets    []apiserver.Sample
 	apiServers []string
+	leased     leased.Keys
 }
 
 // ReadKeys completes the contents from the keys of the source. prefix is that of its objects of Kubernetes, or "".
@@ -38,6 +40,12 @@ func (m *Machine) ReadKeys(ctx context.Context, c *Contents, keys *keyspace.File
 	c.apiServers, err = apiServersIn(ctx, keys, m.keyPrefix(prefix))
 	if err != nil {
 		return err
+	}
+	if prefix == "" {
+		c.leased, err = leased.Find(ctx, keys)
+		if err != nil {
+			return err
+		}
 	}
 	c.secrets, err = apiserver.Samples(ctx, keys, m.keyPrefix(prefix))
 	return err

@@ -65,6 +65,8 @@ type Job struct {
 	SourcePeers []Peer `json:"sourcePeers,omitempty"`
 	// Continues are the clusters whose backups the new one continues, according to the operator.
 	Continues []string `json:"continues,omitempty"`
+	// Bump is the least amount by which the operator wants the revision bumped.
+	Bump int64 `json:"bump,omitempty"`
 	// Host is this machine according to the first run of a rebuild.
 	Host kubeadm.Host `json:"host,omitzero"`
 

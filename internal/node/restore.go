@@ -62,6 +62,7 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		m.belongsHere(source),
 		m.canHold(source),
 		m.canReadSource(source),
+		m.warnOfCosts(source),
 	)
 	if err != nil {
 		return nil, err

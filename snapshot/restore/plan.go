@@ -11,6 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/keyspace/leased"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
@@ -58,6 +60,8 @@ type Facts struct {
 	OldUsers    int64 // that of Rewound, or 0 if a write-ahead log must be applied
 	// State is nil without Options.PlanState, or if it could not be read.
 	State *mvccdb.State
+	// Leased describes the keys with a lease in the snapshot, without later changes. It is set with State.
+	Leased leased.Keys
 }
 
 // Plan reads a source to its end and returns the values that a restore of it
@@ -93,7 +97,7 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 	}
 	f.UnknownTTLs, f.OldUsers = c.unknownTTLs, c.oldUsers
 	if opts.PlanState && src.At != nil {
-		f.State = planState(ctx, src, c.FileSize)
+		f.State, f.Leased = planState(ctx, src, c.FileSize)
 	}
 	err = f.setBumpAndToken(ctx, src, c, opts)
 	return f, err
@@ -218,15 +222,16 @@ func planBump(ctx context.Context, src Source, size int64) (Bump, error) {
 	return Bump{By: r.BumpedBy, Compacted: r.Compacted}, nil
 }
 
-// planState returns the state of a source, or nil: a plan also works without it.
-func planState(ctx context.Context, src Source, size int64) *mvccdb.State {
+// planState returns the state of a source, or nil, and its keys with a lease. A plan also works without them.
+func planState(ctx context.Context, src Source, size int64) (state *mvccdb.State, keys leased.Keys) {
 	db, err := mvccdb.Open(src.At, size)
 	if err != nil {
-		return nil
+		return nil, keys
 	}
-	state, err := db.State(ctx)
+	state, err = db.State(ctx)
 	if err != nil || len(state.Damage) > 0 {
-		return nil
+		return nil, keys
 	}
-	return state
+	keys, _ = leased.Find(ctx, &keyspace.File{DB: db}) // the restore reports damage
+	return state, keys
 }

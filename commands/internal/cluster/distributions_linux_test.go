@@ -100,7 +100,7 @@ func TestEachDistributionWorksWithoutSettings(t *testing.T) {
 		restore string // the data directory, and a step of a restore to it
 		second  string // endpoint of the cluster for events
 	}{
-		"kubeadm":  {start: staticPods("/etc/kubernetes/pki", "/var/lib/etcd"), encrypt: "--encryption-provider-config", restore: "/var/lib/etcd: etcdkit node restore /backups/latest"},
+		"kubeadm":  {start: staticPods("/etc/kubernetes/pki", "/var/lib/etcd"), encrypt: "--encryption-provider-config", restore: "/var/lib/etcd: etcdkit node restore /backups/"},
 		"minikube": {start: staticPods("/var/lib/minikube/certs", "/var/lib/minikube/etcd")},
 		"k3s":      {start: rancher("k3s", alone), encrypt: "k3s secrets-encrypt enable", replace: "second, empty cluster", restore: "/var/lib/rancher/k3s/server/db/etcd: --cluster-reset --etcd-s3=false"},
 		"rke2":     {start: rancher("rke2", alone), encrypt: "rke2 secrets-encrypt enable", replace: "rke2-killall.sh"},
@@ -184,7 +184,7 @@ func TestEachDistributionWorksWithoutSettings(t *testing.T) {
 					t.Errorf("the scan does not find the Secret, or lacks %q:\n%s", tc.encrypt, out)
 				}
 				if dir, step, ok := strings.Cut(tc.restore, ": "); ok {
-					n.want(0, "snapshot restore /backups/latest --plan --data-dir "+dir, step, "!--initial-cluster-state")
+					n.want(0, "snapshot restore /backups/latest --plan --data-dir "+dir, step, "!restore /backups/latest", "!--initial-cluster-state")
 				}
 				if tc.replace != "" {
 					n.want(5, "node rejoin --yes", tc.replace, "have quorum without it", "nothing was changed")

@@ -44,7 +44,7 @@ func wantVoters(t *testing.T, state string, all ...*machine) {
 
 func TestRestoreOfThreeNodes(t *testing.T) { restoreThreeNodes(t, reference.Etcd37) }
 
-func TestLongRestoreOfThreeNodesWithTheOldestEtcd(t *testing.T) {
+func TestLongRestoreOfThreeNodesWithEtcd35(t *testing.T) {
 	need.SecondTier(t)
 	restoreThreeNodes(t, reference.Etcd35)
 }
@@ -59,7 +59,8 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 	cp1.want(0, "put state second")
 
 	const plan = "snapshot restore /var/lib/backups/latest --plan"
-	cp1.want(0, plan, "etcdkit node restore /var/lib/backups/latest", "etcdkit node rejoin", "!--listen-peer-urls", "!NAME.etcd")
+	planned := cp1.want(0, plan, "etcdkit node restore /var/lib/backups/", "!backups/latest", "etcdkit node rejoin", "!--listen-peer-urls", "!NAME.etcd")
+	cp1.refuses(regexp.MustCompile(`node restore .*`).FindString(planned)+" --dry-run", "it can be restored")
 	cp1.want(0, plan+" --data-dir /var/lib/etcd --compact", "--name cp2", "etcdkit node start", "!--listen-peer-urls")
 
 	cp1.write("/var/lib/bad.db", strings.Repeat("x", 8192))
@@ -251,7 +252,7 @@ func TestASecondTryAndTheWayBack(t *testing.T) {
 		t.Errorf("the database belongs to %v, not to the user of the unit", got)
 	}
 	goBack(first)
-	second := m.result(restore)
+	second := m.result(restore + " --bump-revision 5")
 	if first.ClusterID == second.ClusterID || first.Revision < 1e9 || second.Revision < first.Revision+1e9 {
 		t.Errorf("want a new cluster and a higher revision each time: %+v, then %+v", first, second)
 	}

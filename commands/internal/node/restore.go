@@ -41,7 +41,10 @@ controller manager and the scheduler, and waits until the API server is ready.
 
 The cluster gets a new ID, and continues the backups of the one that it replaces.
 For Kubernetes, the revision is bumped above all that the old data and the
-repository show.`
+repository show. Other data is bumped only with --bump-revision.`
+
+// maxBump leaves room for the revision of any source, so that no bump fails after etcd has been stopped.
+const maxBump int64 = 1e18
 
 // restoreOptions are the flags of the commands that make a new cluster.
 type restoreOptions struct {
@@ -49,6 +52,7 @@ type restoreOptions struct {
 	from              restoring.Flags
 	lost, continues   []string
 	apiServersStopped bool
+	bumpBy            int64
 
 	access []string // the given flags that open the source
 
@@ -61,14 +65,18 @@ type restoreOptions struct {
 func newRestoreCmd(a *app.App) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).Takes(app.ArgSource).FlagTakes("lost", app.ArgText).CommonFlags("dry-run lost continues identity"),
-		Use:         "restore SOURCE", Short: "Make this node a new cluster from a backup or its own data", Long: restoreHelp + sharedHelp,
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).Takes(app.ArgSource).FlagTakes("lost", app.ArgText).FlagTakes("bump-revision", app.ArgText).
+			CommonFlags("dry-run lost continues identity"),
+		Use: "restore SOURCE", Short: "Make this node a new cluster from a backup or its own data", Long: restoreHelp + sharedHelp,
 		Example: "  etcdkit node restore @main/latest --dry-run\n  etcdkit node restore @main/@end --identity backup.key\n  etcdkit node restore /var/lib/etcd --lost cp2,cp3",
 		Args:    app.Named(cobra.ExactArgs(1)),
 	}
 	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
 		if err := refuseRemote(a); err != nil {
 			return err
+		}
+		if o.bumpBy < 0 || o.bumpBy > maxBump {
+			return cli.Usagef("invalid --bump-revision %d: want a number from 0 to %d", o.bumpBy, maxBump)
 		}
 		o.access = sources.AccessFlags(cmd.Flags())
 		found, err := discover(a)
@@ -82,6 +90,7 @@ func newRestoreCmd(a *app.App) *cobra.Command {
 	})
 	o.bind(cmd)
 	cmd.Flags().BoolVar(&o.apiServersStopped, "api-servers-stopped", false, "confirm that all API servers are stopped, where etcd has a machine of its own")
+	cmd.Flags().Int64Var(&o.bumpBy, "bump-revision", 0, "bump the revision by at least this much, and mark older ones as compacted")
 	return cmd
 }
 
@@ -97,6 +106,11 @@ func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machin
 	if err != nil {
 		return err
 	}
+	if o.bumpBy > job.Bump && job.IsDone(distro.RestoreData) {
+		err := errors.New("the unfinished restore has already written its data, without this --bump-revision")
+		return cli.Guard(hint.With(err, "omit the flag to finish that restore, or give it up first:\n%s", hint.Indent+node.AbandonCommand))
+	}
+	job.Bump = max(job.Bump, o.bumpBy)
 	isOwn := o.isDataOf(m)
 	if isOwn && o.from.SourceWALDir == "" {
 		o.from.SourceWALDir = m.WALDir
@@ -114,7 +128,7 @@ func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machin
 	if !job.IsDone(distro.RestoreData) {
 		p.Warnings = append(p.Warnings, o.warnings(job, isChanging)...)
 	}
-	if err := o.confirmAPIServers(a, m, p); err != nil {
+	if err := o.confirmAPIServers(ctx, a, m, p); err != nil {
 		return err
 	}
 	if err := o.askToContinue(a, p); err != nil {
@@ -173,9 +187,8 @@ func (o *restoreOptions) warnings(job *node.Job, isChanging bool) (all []string)
 }
 
 // confirmAPIServers asks about the API servers that this machine cannot find. --yes is no answer to that.
-func (o *restoreOptions) confirmAPIServers(a *app.App, m *node.Machine, p *node.Plan) error {
-	isOtherData := o.checked != nil && o.checked.Kubernetes == ""
-	if m.APIServer.Manager != distro.Unmanaged || isOtherData {
+func (o *restoreOptions) confirmAPIServers(ctx context.Context, a *app.App, m *node.Machine, p *node.Plan) error {
+	if m.APIServer.Manager != distro.Unmanaged || !o.mayBeKubernetes(ctx, m, p.Job) {
 		return nil
 	}
 	p.Next = append(p.Next, hint.Step{Why: "on each machine with an API server, start it", Command: m.Advice.Start})
@@ -192,6 +205,17 @@ func (o *restoreOptions) confirmAPIServers(a *app.App, m *node.Machine, p *node.
 		}
 	}
 	return cli.Guard(hint.With(errors.New(unknown), "on each of their machines, run:\n%s\nthen add --api-servers-stopped, also if there are none", hint.Indent+m.Advice.Stop))
+}
+
+// mayBeKubernetes reports whether the source, or the data that it replaces, may be that of Kubernetes.
+func (o *restoreOptions) mayBeKubernetes(ctx context.Context, m *node.Machine, job *node.Job) bool {
+	if o.checked != nil && o.checked.Kubernetes != "" {
+		return true
+	}
+	stores, isKnown := m.StoresKubernetes(ctx)
+	isSourceInPlace := o.isDataOf(m) || job.IsDone(distro.PlaceData)
+	isSourceKnown := o.checked != nil || (isKnown && isSourceInPlace)
+	return stores || !isSourceKnown
 }
 
 // source returns the pinned source for package node.
@@ -220,12 +244,12 @@ func (o *restoreOptions) wasReadBy(job *node.Job) bool {
 func (o *restoreOptions) write(ctx context.Context, a *app.App, job *node.Job, to node.Target) (node.Written, error) {
 	r, err := o.from.Restore(ctx, a, o.pinned, restore.Options{
 		DataDir: to.DataDir, WALDir: to.WALDir, Name: to.Name, PeerURLs: to.PeerURLs, Owner: to.Owner,
-		InitialCluster: to.InitialCluster, Token: to.Token, Bump: o.bump(to),
+		InitialCluster: to.InitialCluster, Token: to.Token, Bump: o.bump(job, to),
 	})
 	if err != nil {
 		return node.Written{}, err
 	}
-	if r.BumpedBy == 0 && r.Revision < max(to.HighestRevision, o.pinned.Highest) {
+	if r.Revision < max(to.HighestRevision, o.pinned.Highest) {
 		a.Warn("the revision goes back to %d, so restart all clients that watch: they would miss writes", r.Revision)
 	}
 	for _, alarm := range r.Report.State.Alarms {
@@ -243,12 +267,14 @@ func (o *restoreOptions) write(ctx context.Context, a *app.App, job *node.Job, t
 }
 
 // bump passes every revision that a client of Kubernetes may have seen. The usual bump on top covers the writes that only other members had.
-func (o *restoreOptions) bump(to node.Target) restore.Bump {
-	if o.checked.Kubernetes == "" && !to.HasAPIServer {
-		return restore.Bump{}
+// The operator can only raise it.
+func (o *restoreOptions) bump(job *node.Job, to node.Target) restore.Bump {
+	by := uint64(job.Bump)
+	if o.checked.Kubernetes != "" || to.HasAPIServer {
+		own := o.checked.SourceRevision
+		by = max(by, uint64(max(own, to.HighestRevision, o.pinned.Highest)-own)+restore.KubernetesBump)
 	}
-	own := o.checked.SourceRevision
-	return restore.Bump{By: uint64(max(own, to.HighestRevision, o.pinned.Highest)-own) + restore.KubernetesBump, Compacted: true}
+	return restore.Bump{By: by, Compacted: by > 0}
 }
 
 func (o *restoreOptions) view() *sourceView {

@@ -50,7 +50,11 @@ func (o *restoreOptions) sourceArgs(src *source) []string {
 	if src.accepted.isForced {
 		flags = append(flags, "--force")
 	}
-	return append([]string{src.from.Text}, flags...)
+	text := src.from.Text
+	if !o.point.selected().IsSet() { // latest may mean another backup by the time the command runs
+		text = src.shown(true, src.pinned.Text)
+	}
+	return append([]string{text}, flags...)
 }
 
 // warnOwnRestore warns if the distribution of this node writes its data directory itself.

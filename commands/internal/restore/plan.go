@@ -49,6 +49,9 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 	access := sources.EffectiveFlags(a, o.flags, source, func(flag string) bool { return sources.IsAccess(flag) && flag != "config" })
 	files := append(filesOnNodes(o, src), sources.FilesIn(access)...)
 	warnAll(a, o.point.warnings(opts.ToRevision, facts.UnknownTTLs, facts.OldUsers))
+	if warning := facts.Leased.Warning("the snapshot"); warning != "" {
+		a.Warn("%s", warning)
+	}
 	if src.inRepository() {
 		by := facts.Bump.By
 		if facts.Bump.Auto { // the members will decide; it is at most the usual bump
