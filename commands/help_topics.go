@@ -180,7 +180,7 @@ If etcd does not start, quorum is lost, or a member is lost or corrupt, read:
   etcdkit help recovery
 `
 
-// recoveryPage is written by "make gen" from docs/disaster-recovery.md.
+// recoveryPage is written by "make gen" from docs/outage.md.
 //
 //go:embed help_recovery.txt
 var recoveryPage string

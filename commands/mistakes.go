@@ -370,8 +370,8 @@ func asKubeGet(get *cobra.Command, line []string) string {
 func newHelpCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Annotations: app.ChangesNothing().PrintsText(),
-		Use:         "help [COMMAND | TOPIC]",
-		Short:       "Show the help of a command, or a help topic",
+		Use:         "help [COMMAND | TOPIC | GUIDE]",
+		Short:       "Show the help of a command, a help topic or a guide",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 			if topic, rest, err := cmd.Root().Find(args); err == nil && len(rest) == 0 {
 				for _, sub := range topic.Commands() {
@@ -393,6 +393,9 @@ func newHelpCmd(a *app.App) *cobra.Command {
 					_ = a.PrintHelp(t.page(cmd.Root())) // as with other help pages, a closed pipe is not a usage error
 					return nil
 				}
+			}
+			if len(args) == 1 && isGuide(args[0]) {
+				return printGuide(a.Out, args[0])
 			}
 			topic, rest, err := cmd.Root().Find(args)
 			if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
@@ -17,7 +18,7 @@ func TestHelpSaysWhereTheGuidesAre(t *testing.T) {
 	fail(t, err)
 	out, err := runScript(t, dir, nil, `set -e
 cp "$(command -v etcdkit)" program
-mkdir -p usr/bin source/bin alone/bin alone/docs; touch alone/docs/{README,disaster-recovery}.md
+mkdir -p usr/bin source/bin alone/bin alone/docs; touch alone/docs/{README,outage}.md
 "$SOURCE/internal/tools/guides" usr/share/etcdkit
 ln -s "$SOURCE/docs" source; mkdir unpacked; ln -s "$SOURCE/docs" unpacked
 for folder in usr/bin source/bin alone/bin unpacked; do ln program $folder/etcdkit; done
@@ -37,6 +38,20 @@ mkdir linked; ln -s ../unpacked/etcdkit linked`)
 			t.Errorf("%s: %v, want %q in:\n%s", program, err, want, out)
 		}
 	}
+	for line, want := range map[string]string{
+		"usr/bin/etcdkit help backups":             "# Back up a cluster\n",
+		"usr/bin/etcdkit help restore":             "# Restore a cluster\n",
+		"usr/bin/etcdkit help health":              "\nUsage:\n",
+		"usr/bin/etcdkit help health.md":           "# Check health",
+		"usr/bin/etcdkit help reference/errors.md": "# Error messages\n",
+		"! usr/bin/etcdkit help ../SECURITY.md":    "README.md",
+		"! usr/bin/etcdkit help bakcups.md":        "README.md",
+		"! alone/bin/etcdkit help tutorial":        "the guides are not installed",
+	} {
+		if out, err := runScript(t, dir, nil, line); err != nil || !strings.Contains(out, want) {
+			t.Errorf("%s: %v, want %q in:\n%s", line, err, want, out)
+		}
+	}
 }
 
 func TestTheLinksOfInstalledGuidesWork(t *testing.T) {
@@ -46,15 +61,16 @@ func TestTheLinksOfInstalledGuidesWork(t *testing.T) {
 	if out, err := runScript(t, dir, nil, `"$SOURCE/internal/tools/guides" .`); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	pages, err := filepath.Glob("../docs/*.md")
+	pages, err := filepath.Glob("../docs/dev/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}
 	link := regexp.MustCompile(`\]\(([^)#:]+)[)#]`) // no URLs
-	for _, page := range pages {
-		for _, found := range link.FindAllStringSubmatch(read(t, filepath.Join(dir, "docs", filepath.Base(page))), -1) {
+	for _, page := range append(pages, guide.UserPages(t, "../docs")...) {
+		installed := filepath.Join(dir, strings.TrimPrefix(page, "../"))
+		for _, found := range link.FindAllStringSubmatch(read(t, installed), -1) {
 			target := found[1]
-			if _, err := os.Stat(filepath.Join(dir, "docs", target)); err != nil && filepath.Ext(target) != ".go" {
+			if _, err := os.Stat(filepath.Join(filepath.Dir(installed), target)); err != nil && filepath.Ext(target) != ".go" {
 				t.Errorf("%s links to %s, which internal/tools/guides does not copy", page, target)
 			}
 		}

@@ -12,7 +12,7 @@ func TestTheGuideInstallsARelease(t *testing.T) {
 	config := read(t, "../goreleaser.yaml")
 	checksums := regexp.MustCompile(`(?m)^checksum:\n  name_template: "(.+)"$`).FindStringSubmatch(config)
 	owner := regexp.MustCompile(`(?m)^  github: \{ owner: (\S+), name: (\S+) \}$`).FindStringSubmatch(config)
-	block := regexp.MustCompile("(?s)```\n(VERSION=.*?)```").FindStringSubmatch(read(t, "../docs/release.md"))
+	block := regexp.MustCompile("(?s)```\n(VERSION=.*?)```").FindStringSubmatch(read(t, "../docs/dev/release.md"))
 	if checksums == nil || owner == nil || block == nil {
 		t.Fatalf("checksums %q, repository %q, block %q", checksums, owner, block)
 	}

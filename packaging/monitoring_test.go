@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdkit/etcdkit/commands/commandstest"
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 )
 
 // alertRules is a file of rules for Prometheus.
@@ -116,10 +117,7 @@ func writtenMetrics(t *testing.T) []string {
 func TestMonitoringUsesTheMetricsThatExist(t *testing.T) {
 	t.Parallel()
 	written := writtenMetrics(t)
-	docs, err := filepath.Glob("../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	docs := guide.UserPages(t, "../docs")
 	for _, path := range append(docs, "prometheus/rules.yaml", "prometheus/rules_test.yaml", "grafana/etcdkit.json") {
 		for _, name := range metricsIn(read(t, path)) {
 			if !slices.Contains(written, name) {
@@ -127,13 +125,13 @@ func TestMonitoringUsesTheMetricsThatExist(t *testing.T) {
 			}
 		}
 	}
-	shown, documented := metricsIn(read(t, "grafana/etcdkit.json")), metricsIn(read(t, "../docs/monitoring.md"))
+	shown, documented := metricsIn(read(t, "grafana/etcdkit.json")), metricsIn(read(t, "../docs/reference/metrics.md"))
 	for _, name := range written {
 		if !slices.Contains(shown, name) {
 			t.Errorf("the dashboard does not show %s", name)
 		}
 		if !slices.Contains(documented, name) {
-			t.Errorf("docs/monitoring.md does not explain %s", name)
+			t.Errorf("docs/reference/metrics.md does not explain %s", name)
 		}
 	}
 }

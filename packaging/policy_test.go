@@ -18,7 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
-// policy is the policy in docs/s3.md, as the policy of a bucket.
+// policy is the policy in docs/stores.md, as the policy of a bucket.
 type policy struct {
 	Version   string
 	Statement []statement
@@ -34,7 +34,7 @@ type statement struct {
 // readPolicy returns the policy of the guide for the user backup, without some actions.
 func readPolicy(t *testing.T, without ...string) policy {
 	t.Helper()
-	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(read(t, "../docs/s3.md"))
+	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(read(t, "../docs/stores.md"))
 	if block == nil {
 		t.Fatal("the guide has no policy")
 	}
@@ -134,7 +134,7 @@ func TestLocksNeedTheRightsThatTheGuideNames(t *testing.T) {
 	p := readPolicy(t)
 	objects := &p.Statement[len(p.Statement)-1]
 	for _, action := range []string{"s3:PutObjectRetention", "s3:PutObjectLegalHold"} {
-		if !strings.Contains(read(t, "../docs/s3.md"), action) {
+		if !strings.Contains(read(t, "../docs/stores.md"), action) {
 			t.Errorf("the guide does not mention %s", action)
 		}
 		objects.Action = append(objects.Action, action)

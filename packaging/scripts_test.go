@@ -90,7 +90,7 @@ func TestInstallWorksWithAnyPrefix(t *testing.T) {
 mkdir -p bin internal/tools docs/man "a b/opt/bin"; chmod 750 "a b/opt/bin"; touch bin/etcdkit
 cp "$SOURCE"/internal/tools/{install,guides,man-pages} internal/tools; cp "$SOURCE/docs/man/etcdkit.1" docs/man
 ln -s "$SOURCE"/{Makefile,completions,packaging} .
-umask 077; mkdir docs/reference; touch {CHANGELOG,CONTRIBUTING,SECURITY}.md docs/{README.md,slow.png,top.svg,reference/etcdkit.md}
+umask 077; mkdir docs/{dev,reference}; touch {CHANGELOG,CONTRIBUTING,SECURITY}.md docs/{README.md,slow.png,top.svg,reference/etcdkit.md}
 make install PREFIX=/opt DESTDIR="$PWD/a b"
 cd "a b/opt"
 grep '^ExecStart="/opt/bin/etcdkit" ' lib/systemd/system/etcdkit-backup.service

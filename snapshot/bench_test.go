@@ -33,7 +33,7 @@ const (
 )
 
 // BenchmarkJobs times the jobs of an operator, each beside upstream's program or a pipe that checks nothing.
-// docs/performance.md has its variables and results.
+// docs/dev/performance.md has its variables and results.
 func BenchmarkJobs(b *testing.B) {
 	r := newRig(b)
 	b.Run("save", r.save)

@@ -5,7 +5,7 @@ body:
   - type: markdown
     attributes:
       value: |
-        If your cluster is down, read [disaster recovery](https://github.com/etcdkit/etcdkit/blob/main/docs/disaster-recovery.md) first.
+        If your cluster is down, read [In an outage](https://github.com/etcdkit/etcdkit/blob/main/docs/outage.md) first.
   - type: textarea
     id: command
     attributes:

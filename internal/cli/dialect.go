@@ -1,7 +1,7 @@
 package cli
 
 // Dialect selects the behaviour of a command where etcdkit and upstream differ.
-// docs/differences.md lists the differences.
+// docs/reference/differences.md lists the differences.
 type Dialect int
 
 const (

@@ -101,7 +101,7 @@ type failing struct{}
 
 func (failing) Read([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
-// docs/differences.md tells users about each of these.
+// docs/reference/differences.md tells users about each of these.
 func TestWhereTheDialectsDiffer(t *testing.T) {
 	t.Parallel()
 	for name, onlyNative := range map[string]func(cli.Dialect) bool{

@@ -2,12 +2,11 @@ package hint_test
 
 import (
 	"os"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
@@ -72,15 +71,8 @@ func TestMessagesUsePlainWords(t *testing.T) {
 // The guides use the same words as the messages. The pages for developers are not checked.
 func TestGuidesUsePlainWords(t *testing.T) {
 	t.Parallel()
-	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("%d pages, %v", len(pages), err)
-	}
 	check, code := wordingCheck(t), regexp.MustCompile("(?s)```.*?```")
-	for _, page := range append(pages, "../../README.md", "../../CHANGELOG.md") {
-		if slices.Contains([]string{"architecture.md", "log-format.md"}, filepath.Base(page)) {
-			continue
-		}
+	for _, page := range append(guide.UserPages(t, "../../docs"), "../../README.md", "../../CHANGELOG.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -95,7 +95,7 @@ the WALs of a majority of the voters were read to their ends. Raft acknowledges 
 no acknowledged write can be missing then. That fails for WALs that were copied while their members went on, so one of
 them must have the last entry that is known to be committed. Any other true state is earlier.
 
-This is evidence, and no proof. Damage that leaves no trace in any source passes all steps. docs/rescue.md lists it.
+This is evidence, and no proof. Damage that leaves no trace in any source passes all steps. docs/reference/rescue.md lists it.
 
 [Judge] takes step 2 for the tree that a restore would use. That step needs no copy, and little memory. etcd must not
 run meanwhile. Judge leaves it to the restore to check that the WAL is intact, and that it continues the database.

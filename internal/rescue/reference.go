@@ -92,7 +92,7 @@ func (r *reference) tieByRecords(f *file, isNewerThanWAL bool) (t tie, why strin
 	case hasIndex && isContinued:
 		// This is the weakest sign: the WAL goes on where the file ends, and nothing contradicts the file. A true backup from
 		// before the first put of the WAL may have no other sign if the database is lost, so it is accepted. A backup of
-		// another cluster with the same member IDs can pass too. docs/rescue.md lists this limit.
+		// another cluster with the same member IDs can pass too. docs/reference/rescue.md lists this limit.
 		return sameLog, "", nil
 	case !hasRecords(r.files):
 		return unchecked, "", nil

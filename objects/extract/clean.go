@@ -9,7 +9,7 @@ import (
 )
 
 // clean removes what belongs to the stored object and not to its description, so that an
-// API server accepts it as a new one. docs/kube-extract.md has a table of the changes.
+// API server accepts it as a new one. docs/reference/extract.md has a table of the changes.
 func (x *extraction) clean(k kube.Key, o *objects.Object) {
 	f := &o.Fields
 	switch k.GroupResource() {

@@ -12,7 +12,7 @@ const ports = `,"managedFields":[{"manager":"kubectl","operation":"Update","fiel
 	"fieldsV1":{"f:spec":{"f:ports":{"k:{\"port\":80,\"protocol\":\"TCP\"}":{".":{},"f:nodePort":{}},"k:{\"port\":81,\"protocol\":\"TCP\"}":{"f:port":{}}}}}}]`
 
 // cleanRow is an object as it is stored and as it is written. Its name is a row of the
-// table in docs/kube-extract.md.
+// table in docs/reference/extract.md.
 type cleanRow struct{ key, in, want string }
 
 func cleanRows() map[string]cleanRow {
@@ -120,7 +120,7 @@ func TestClean(t *testing.T) {
 // Every row of the table in the guide is tested, and every test has a row.
 func TestTheTableInTheGuideIsTested(t *testing.T) {
 	t.Parallel()
-	guide, err := os.ReadFile("../../docs/kube-extract.md")
+	guide, err := os.ReadFile("../../docs/reference/extract.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,6 @@
 // manifest exists. The manifest is not encrypted and reveals no data: everything
 // except restoring works without an identity.
 //
-// The page docs/log-format.md describes the content of a segment, and the packs into
+// The page docs/dev/log-format.md describes the content of a segment, and the packs into
 // which segments are merged.
 package archive

@@ -268,6 +268,6 @@ func (s *setup) moveKey() string {
 	if !s.isSystemFolder() || filepath.Dir(s.key) != s.folder {
 		return why + ". That machine needs " + s.key + " and the files above, under the same paths."
 	}
-	return why + ", here called vault:" + hint.Command("ssh", "root@vault", "mkdir", s.folder) + " &&" +
-		hint.Command("scp", "-rp", s.folder, "root@vault:/etc/") + " && " + hint.ShellLine("rm", s.key)
+	return why + ", here called monitor:" + hint.Command("ssh", "root@monitor", "mkdir", s.folder) + " &&" +
+		hint.Command("scp", "-rp", s.folder, "root@monitor:/etc/") + " && " + hint.ShellLine("rm", s.key)
 }

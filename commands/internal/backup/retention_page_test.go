@@ -25,7 +25,7 @@ func TestTheExampleOfRetentionIsRealOutput(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		const location = "s3://backups/prod/"
+		const location = "s3://backups/etcd/"
 		repo := exampleRepository(t)
 		found, listErr := repository.ReadContents(t.Context(), repo, "")
 		words := func(text string) string { return strings.Join(strings.Fields(text), " ") }

@@ -41,7 +41,7 @@ func TestClustersWithTheSameIDsAreSeparate(t *testing.T) {
 		n.configure(plain(1) + " --initial-advertise-peer-urls=http://10.0.0.1:2380" + cluster)
 		n.await(0, lenient, "DEGRADED", "a cluster of its own", "http://10.0.0.2:2380")
 
-		// These are the steps of troubleshooting.md.
+		// These are the steps of reference/errors.md.
 		n.want(0, "member update n1 --yes --peer-urls http://10.0.0.1:2380")
 		n.await(0, lenient, "DEGRADED", "a cluster of its own", "another etcd with the same IDs", "!member update")
 		n.kill(last)
@@ -87,7 +87,7 @@ func TestAnAPIServerThatCannotUseEtcd(t *testing.T) {
 	})
 }
 
-// After the fault, the test takes the steps of members.md.
+// After the fault, the test takes the steps of maintenance.md.
 func TestLongThePeersChangeFromHTTPToHTTPS(t *testing.T) {
 	need.SecondTier(t)
 	onNode(t, reference.Etcd37, func(n *node) {

@@ -19,7 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
-// The tests that name a report replay it; docs/differences.md has what became of
+// The tests that name a report replay it; docs/reference/differences.md has what became of
 // each.
 
 // etcd-io/etcd#13709

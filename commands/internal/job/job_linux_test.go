@@ -1,7 +1,6 @@
 package job_test
 
 import (
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -13,17 +12,26 @@ import (
 
 func TestTheGuideWorks(t *testing.T) {
 	t.Parallel()
-	m, page := newMachine(t, "cron", startEtcd(t)), guide.Read(t, "../../../docs/jobs.md")
+	const docs = "../../../docs/"
+	m := newMachine(t, "cron", startEtcd(t))
+	m.run(0, "cp old/etc/etcdkit/backup.key etc/etcdkit/")
 	url, wantPings := pingServer(t)
 	m.write("etc/etcdkit/ping-url", url)
 	here := strings.NewReplacer("/etc/", m.root+"/etc/", "/var/", m.root+"/var/")
-	for _, step := range []string{"job remove", "--ping-url", "job run", "job list", "--kind backup", "set defrag"} {
-		m.run(0, here.Replace(page.Block(step)))
+	for _, step := range []struct{ page, block string }{
+		{"reference/jobs.md", "job remove"},
+		{"backups.md", "--ping-url"},
+		{"reference/jobs.md", "job run"},
+		{"reference/jobs.md", "job list"},
+		{"backups.md", "set verify"},
+		{"backups.md", "--kind backup"},
+		{"monitoring.md", "set health"},
+		{"maintenance.md", "set defrag"},
+	} {
+		m.run(0, here.Replace(guide.Read(t, docs+step.page).Block(step.block)))
 	}
-	wantPings("ok")
-	raw, err := os.ReadFile("../../../docs/jobs.md")
-	must(t, err)
-	_, example, _ := strings.Cut(string(raw), "```yaml\n")
+	wantPings("ok ok")
+	_, example, _ := strings.Cut(guide.Text(t, docs+"reference/jobs.md"), "```yaml\n")
 	example, _, _ = strings.Cut(here.Replace(example), "```")
 	m.write(jobsFile, example)
 	m.run(0, "etcdkit job set local; cat "+cronFile, "0 2 * * * root")

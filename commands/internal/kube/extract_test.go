@@ -107,7 +107,7 @@ func TestTheCommandsOfTheExtractGuideWork(t *testing.T) {
 		}
 	}
 	sh := &clitest.GuideShell{Dir: dir, Env: []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir}}
-	sh.Run(t, "../../../docs/kube-extract.md")
+	sh.Run(t, "../../../docs/inspect.md#recover-a-deleted-namespace")
 	if len(filesBelow(t, filepath.Join(dir, "payments-files"))) == 0 {
 		t.Error("the guide wrote no files")
 	}

@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// The tables of docs/architecture.md have every folder with code, and no folder that is not there.
+// The tables of docs/dev/architecture.md have every folder with code, and no folder that is not there.
 func TestTheArchitectureIsTheTreeItself(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile("../../../docs/architecture.md")
+	raw, err := os.ReadFile("../../../docs/dev/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}

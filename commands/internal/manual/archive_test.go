@@ -2,12 +2,12 @@ package manual_test
 
 import (
 	"context"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
@@ -15,12 +15,7 @@ import (
 func TestTheArchiveTutorialWorksToItsEnd(t *testing.T) {
 	t.Parallel()
 	sh := newGuideShell(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}))
-	raw, err := os.ReadFile("../../../docs/archive.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, tutorial, _ := strings.Cut(string(raw), "\n## Try it\n")
-	tutorial, _, _ = strings.Cut(tutorial, "\n## ")
+	tutorial := guide.Text(t, docs+"point-in-time-recovery.md#try-it")
 	revision := ""
 	dated := regexp.MustCompile(`(?m)^(\d+) +(created|deleted) +\d{4}-`)
 	for _, line := range regexp.MustCompile(`(?m)^etcdkit .*$`).FindAllString(tutorial, -1) {

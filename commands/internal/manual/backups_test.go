@@ -15,7 +15,7 @@ import (
 func TestTheCommandsOfTheRepositoryGuidesWork(t *testing.T) {
 	t.Parallel()
 	sh := newGuideShell(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}))
-	for _, page := range []string{"s3.md", "azure.md", "retention.md", "lost-data.md", "backups-after-restore.md"} {
+	for _, page := range []string{"stores.md", "retention.md", "reference/repositories.md"} {
 		sh.Run(t, docs+page)
 	}
 }
@@ -37,7 +37,7 @@ func TestTheGuideToSavingByHandWorks(t *testing.T) {
 	sh.Env = append(sh.Env, "ETCDKIT_CONFIG="+config)
 	const exampleID = "0d55f443"
 	keptID := exampleID
-	for _, c := range slices.Concat(clitest.GuideCommands(t, docs+"upgrade.md"), clitest.GuideCommands(t, docs+"save-and-verify.md")) {
+	for _, c := range slices.Concat(clitest.GuideCommands(t, docs+"upgrade.md"), clitest.GuideCommands(t, docs+"backups.md#save-and-verify-by-hand")) {
 		if strings.Contains(c.Line, "health") || !strings.Contains(c.Line, "snapshot") { // the steps of the upgrade have a test of their own
 			continue
 		}
@@ -66,7 +66,7 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 		}
 		return string(raw)
 	}
-	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(read("../../../docs/s3.md"))
+	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(read("../../../docs/stores.md"))
 	if block == nil {
 		t.Fatal("the guide has no policy")
 	}
@@ -85,7 +85,7 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 	}
 	var needed []string
 	permission := regexp.MustCompile("`(s3:[A-Za-z]+)`")
-	for row := range strings.Lines(read("../../../docs/s3.md")) {
+	for row := range strings.Lines(read("../../../docs/stores.md")) {
 		if strings.HasPrefix(row, "| `s3:") && !strings.Contains(row, "`--lock-until`") && !strings.Contains(row, "optional") {
 			for _, name := range permission.FindAllStringSubmatch(row, -1) {
 				needed = append(needed, name[1])

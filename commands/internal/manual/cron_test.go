@@ -1,6 +1,8 @@
 package manual_test
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -100,7 +102,7 @@ func (m cronMachine) run(t *testing.T, job cronJob, repo string) string {
 func TestDocumentedCronJobsWork(t *testing.T) {
 	t.Parallel()
 	jobs := cronJobs(t)
-	if len(jobs) < 3 {
+	if len(jobs) < 4 {
 		t.Fatalf("found only %d jobs", len(jobs))
 	}
 	endpoint := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]
@@ -113,11 +115,18 @@ func TestDocumentedCronJobsWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := newCronMachine(t, c.bin, endpoint, c.repo, c.keys)
+			var calls clitest.LockedBuffer
+			service := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = calls.Write([]byte(r.URL.Path)) }))
+			defer service.Close()
+			m.write(t, "etc/etcdkit/ping-url", service.URL+"/UUID\n", 0o600)
 			m.run(t, cronJob{"the first backup", "etcdkit snapshot save @main --config /etc/etcdkit/config.yaml", jobs[0].env}, c.repo)
 			for _, job := range jobs {
 				if mail := m.run(t, job, c.repo); mail != "" {
 					t.Errorf("%s: cron sends a mail:\n%s", job.where, mail)
 				}
+			}
+			if calls.String() != "/UUID" {
+				t.Errorf("the backup has called %q, want its ping URL", calls.String())
 			}
 			if pings, err := os.ReadFile(filepath.Join(m.root, "pings")); err != nil || !strings.HasSuffix(string(pings), "/UUID/0\n") {
 				t.Errorf("pings: %q, %v", pings, err)

@@ -22,24 +22,24 @@ import (
 // docs is the folder of the pages.
 const docs = "../../../docs/"
 
+// rootPages are the pages beside that directory.
+func rootPages() []string {
+	return []string{"../../../README.md", "../../../CONTRIBUTING.md", "../../../SECURITY.md", "../../../CHANGELOG.md"}
+}
+
 // guides are the pages whose commands are run on one cluster, in this order. TestJourney runs those on backups and restores.
 // The pages that begin with a playground, such as the README, have their own tests.
 func guides() []string {
 	return []string{
-		"repositories.md", "signatures.md", "monitoring.md",
-		"health.md", "top.md", "files.md", "maintenance.md", "members.md", "disaster-recovery.md",
-		"disk.md", "configuration.md", "scripting.md", "migrating.md",
+		"monitoring.md", "health.md", "inspect.md#read-database-files", "maintenance.md", "outage.md",
+		"connect.md", "scripting.md", "migrating.md", "reference/other-tools.md",
 	}
 }
 
 func TestCommandsInGuidesAreCommandLines(t *testing.T) {
 	t.Parallel()
 	need.FirstTier(t)
-	pages, err := filepath.Glob(docs + "*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("%d pages, %v", len(pages), err)
-	}
-	for _, page := range append(pages, docs+"../README.md") {
+	for _, page := range append(guide.UserPages(t, docs), docs+"../README.md") {
 		for _, c := range clitest.GuideCommands(t, page) {
 			_, line, _ := strings.Cut(c.Line, "etcdkit ")
 			t.Run(c.Where, func(t *testing.T) { commandstest.CheckLine(t, clitest.ShellWords(line)) })
@@ -88,7 +88,7 @@ func TestTheCommandsOfTheKubernetesGuideWork(t *testing.T) {
 		t.Fatalf("exit code %d\n%s", code, out)
 	}
 	go objects.Run(t.Context(), client)
-	sh.Run(t, "../../../docs/kube.md")
+	sh.Run(t, docs+"inspect.md#read-kubernetes-objects")
 }
 
 // fillWithSample writes the objects of the playground to a cluster.

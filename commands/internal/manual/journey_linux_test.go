@@ -38,7 +38,7 @@ type journey struct {
 	*site
 	backups, restore *guide.Page
 	nodes            []*machine
-	vault            *machine
+	monitor          *machine
 	files            map[string]string // that exist only on the nodes, by path
 }
 
@@ -47,7 +47,11 @@ type journey struct {
 func followTheGuides(t *testing.T, store journeyStore) {
 	s := &site{t: t, dir: t.TempDir(), program: clitest.Installed(t, t.TempDir()), ca: certs.NewCA(t)}
 	s.words = []string{"s3://backups/etcd/", store.url, "--s3-endpoint https://s3.example.com", store.flags}
-	j := &journey{site: s, backups: guide.Follow(t, docs+"backups.md"), restore: guide.Follow(t, docs+"restore.md"), vault: s.newMachine("vault")}
+	j := &journey{site: s, monitor: s.newMachine("monitor")}
+	// The other sections run in the tests of the job commands, of cron lines, of saving by hand, and on real nodes.
+	j.backups = guide.Follow(t, docs+"backups.md",
+		"3-get-an-alert", "4-check-the-backups-regularly", "keep-a-second-copy", "use-your-own-cron-line", "save-and-verify-by-hand")
+	j.restore = guide.Follow(t, docs+"restore.md", "restore-on-the-nodes", "if-all-nodes-are-lost")
 	j.startCluster()
 	first := j.nodes[0]
 
@@ -147,13 +151,13 @@ func (j *journey) setUpBackups(store journeyStore) {
 
 // changeTheKey leaves the old backups readable. The rest of the journey uses the new key.
 func (j *journey) changeTheKey() {
-	j.words = append(j.words, "age1...", regexp.MustCompile(`age1\w+`).FindString(j.vault.run(j.backups.Block("keygen"))))
-	for _, m := range []*machine{j.vault, j.nodes[0], j.nodes[1]} {
+	j.words = append(j.words, "age1...", regexp.MustCompile(`age1\w+`).FindString(j.monitor.run(j.backups.Block("keygen"))))
+	for _, m := range []*machine{j.monitor, j.nodes[0], j.nodes[1]} {
 		m.run(j.backups.Block("set-repository"))
 	}
-	j.vault.run(j.backups.Block("snapshot list") + "etcdkit snapshot verify @main --level decoded")
+	j.monitor.run(j.backups.Block("snapshot list") + "etcdkit snapshot verify @main --level decoded")
 	j.nodes[0].run("etcdkit snapshot save @main")
-	j.vault.run("etcdkit snapshot verify @main --level decoded --identity /root/new.key")
+	j.monitor.run("etcdkit snapshot verify @main --level decoded --identity /root/new.key")
 }
 
 // wantAWarningWithoutTheKeys saves on a node whose encryption configuration is gone.
@@ -167,7 +171,7 @@ func (j *journey) wantAWarningWithoutTheKeys() {
 // runJobs runs the backup job on a node, and then the checks. None may fail or print anything.
 func (j *journey) runJobs(node *machine) {
 	j.t.Helper()
-	if mails := node.cron(node.read("/etc/cron.d/etcdkit")) + j.vault.cron(j.backups.Block("snapshot age")); mails != "" {
+	if mails := node.cron(node.read("/etc/cron.d/etcdkit")) + j.monitor.cron(j.backups.Block("snapshot age")); mails != "" {
 		j.t.Fatalf("cron sends mails:\n%s", mails)
 	}
 }
@@ -175,8 +179,8 @@ func (j *journey) runJobs(node *machine) {
 // wantAlertsToWork proves that the silence of the checks means something: without the key and with a short limit, both fail.
 func (j *journey) wantAlertsToWork() {
 	jobs := strings.NewReplacer("--drill", "--drill --identity /root/other.key", "--max 3h", "--max 1ms").Replace(j.backups.Block("snapshot age"))
-	j.vault.run("etcdkit snapshot keygen /root/other.key")
-	if mails := j.vault.cron(jobs); !strings.Contains(mails, "exit code 4") || !strings.Contains(mails, "exit code 3") {
+	j.monitor.run("etcdkit snapshot keygen /root/other.key")
+	if mails := j.monitor.cron(jobs); !strings.Contains(mails, "exit code 4") || !strings.Contains(mails, "exit code 3") {
 		j.t.Errorf("want two alerts:\n%s", mails)
 	}
 }
@@ -186,7 +190,7 @@ func (j *journey) practiseARestore() {
 	m1, m2 := j.newMachine("m1"), j.newMachine("m2")
 	m1.run(j.restore.Block("scp "))
 	m1.run(j.restore.Block("snapshot list"))
-	plan := m1.sample(j.restore.Block("--dry-run"))
+	plan := m1.sample(j.restore.Block("--dry-run --data-dir"))
 	m1.run(j.restore.Block("--files-to"))
 	m1.run(j.restore.Block("snapshot copy") + "etcdkit snapshot status etcd.db")
 	m2.write("/etc/etcdkit/backup.key", m1.read("/etc/etcdkit/backup.key"), 0o600)
@@ -274,7 +278,7 @@ func (j *journey) wantMark(node *machine, want string, leastRevision int64) {
 }
 
 func (j *journey) wantOnlyEncryptedBackups() {
-	out := j.vault.run("etcdkit snapshot list @main -o json")
+	out := j.monitor.run("etcdkit snapshot list @main -o json")
 	data := regexp.MustCompile(`"data": ?"([^"]*\.db[^"]*)"`).FindAllStringSubmatch(out, -1)
 	if len(data) < 3 || slices.ContainsFunc(data, func(name []string) bool { return !strings.HasSuffix(name[1], ".age") }) {
 		j.t.Errorf("want encrypted backups of three clusters: %q", data)

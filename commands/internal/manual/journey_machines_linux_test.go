@@ -106,7 +106,7 @@ func (m *machine) try(commands string) (code int, out string) {
 	sh := &clitest.GuideShell{Dir: m.root + "/root", Env: []string{"HOME=" + m.root + "/root", "PATH=" + m.root + "/usr/local/bin:" + os.Getenv("PATH")}}
 	commands = m.here(commands)
 	// A list with && that fails does not end a shell with -e.
-	return sh.Sh(m.t, "set -e\n"+strings.ReplaceAll(commands, " && ", "\n"))
+	return sh.Sh(m.t, "set -e\n"+strings.ReplaceAll(commands, " &&", "\n"))
 }
 
 // run runs commands that must succeed, and lets the kubelet notice what they have changed.

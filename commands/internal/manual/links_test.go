@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
@@ -21,24 +22,23 @@ func headings(t *testing.T, path string) (anchors []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	punctuation := regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
 	for _, heading := range regexp.MustCompile(`(?m)^#+ (.+)$`).FindAllStringSubmatch(string(raw), -1) {
-		text := punctuation.ReplaceAllString(strings.ToLower(heading[1]), "")
-		anchors = append(anchors, strings.ReplaceAll(text, " ", "-"))
+		anchors = append(anchors, guide.Anchor(heading[1]))
 	}
 	return anchors
 }
 
 func TestLinksLeadToPagesThatExist(t *testing.T) {
 	t.Parallel()
-	pages, err := filepath.Glob("../../../docs/*.md")
+	pages, err := filepath.Glob("../../../docs/dev/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Both the README and the index of the manual list every page.
+	pages = append(pages, guide.UserPages(t, docs)...)
+	// The index of the manual lists every page, and the README every guide.
 	linkedFrom := map[string]map[string]bool{"../../../README.md": {}, "../../../docs/README.md": {}}
 	link := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]+))?\)`) // no URLs
-	for _, page := range append(pages, "../../../README.md", "../../../CONTRIBUTING.md", "../../../SECURITY.md", "../../../CHANGELOG.md") {
+	for _, page := range append(pages, rootPages()...) {
 		raw, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -60,7 +60,8 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 	}
 	for list, linked := range linkedFrom {
 		for _, page := range pages {
-			if page != list && !linked[page] {
+			belongs := list == docs+"README.md" || filepath.Dir(page) == filepath.Clean(docs)
+			if belongs && page != list && !linked[page] {
 				t.Errorf("%s does not list %s", list, page)
 			}
 		}
@@ -97,7 +98,7 @@ func TestPagesNameCodeThatExists(t *testing.T) {
 	known := identifiersBelow(t, "../../..")
 	file := regexp.MustCompile("`([\\w/]+/\\w+\\.go)`")
 	name := regexp.MustCompile("`((?:\\w+\\.)*\\w*[a-z.][A-Z]\\w*)`")
-	for _, page := range []string{"architecture.md", "../CONTRIBUTING.md"} {
+	for _, page := range []string{"dev/architecture.md", "../CONTRIBUTING.md"} {
 		raw, err := os.ReadFile(filepath.Join("../../../docs", page))
 		if err != nil {
 			t.Fatal(err)

@@ -19,7 +19,7 @@ func TestTheSampleOutputsOfTheGuidesAreCurrent(t *testing.T) {
 	client := etcdtest.Client(t, cluster.Endpoints()...)
 	objects := fillWithSample(t, client)
 	sh := newGuideShell(t, cluster)
-	sh.Write(t, "config.yaml", "repositories: {main: {url: "+sh.Dir+"/bucket/backups/etcd/}}\n")
+	sh.Write(t, "config.yaml", "repositories: {main: {url: "+sh.Dir+"/bucket/backups/etcd/, keepLast: 9}}\n")
 	sh.Env = append(sh.Env, "ETCDKIT_CONFIG="+filepath.Join(sh.Dir, "config.yaml"), "TERM=xterm", "NO_COLOR=1")
 	if _, err := client.Delete(t.Context(), "/registry/services/specs/payments/ledger"); err != nil { // for kube diff
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func TestTheSampleOutputsOfTheGuidesAreCurrent(t *testing.T) {
 	}
 	go objects.Run(t.Context(), client)
 	compared := 0
-	for _, page := range []string{"../README.md", "health.md", "kube.md"} {
+	for _, page := range []string{"health.md", "inspect.md", "../README.md"} { // the README saves, which would leave kube diff nothing to show
 		for _, c := range clitest.GuideCommands(t, filepath.Join("../../../docs", page)) {
 			if c.NotRun != "" || len(c.Output) == 0 {
 				continue

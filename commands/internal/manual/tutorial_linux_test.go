@@ -57,7 +57,7 @@ func TestLongTheREADMEWorksWithASecondPlayground(t *testing.T) {
 
 func followTheREADME(terminals *twoTerminals) {
 	terminals.t.Helper()
-	printed := terminals.follow(docs + "../README.md")
+	printed := terminals.follow(docs + "../README.md#try-it-without-a-cluster")
 	for command, want := range map[string]string{"etcdkit del shop/apples": "1\n", "etcdkit get shop/apples": "shop/apples\nred\n"} {
 		if printed[command] != want {
 			terminals.t.Errorf("%s: got %q, want %q", command, printed[command], want)
@@ -69,7 +69,7 @@ func TestLongTheCommandsOfTheKeysGuideWork(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	terminals := newTerminals(t)
-	if printed := terminals.follow(docs + "keys.md"); len(printed) < 20 {
+	if printed := terminals.follow(docs + "reference/keys.md"); len(printed) < 20 {
 		t.Errorf("ran only %d commands", len(printed))
 	}
 	terminals.stopPlayground()
@@ -99,13 +99,9 @@ func newTerminals(t *testing.T) *twoTerminals {
 func (terminals *twoTerminals) follow(path string) map[string]string {
 	t := terminals.t
 	t.Helper()
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
 	printed := map[string]string{}
-	for _, block := range regexp.MustCompile("(?ms)^ *```(console)?\n(.*?)^ *```$").FindAllStringSubmatch(string(raw), -1) {
-		hasSample, content := block[1] != "", block[2]
+	for _, block := range regexp.MustCompile("(?ms)^ *```(console|sh)?\n(.*?)^ *```$").FindAllStringSubmatch(guide.Text(t, path), -1) {
+		hasSample, content := block[1] == "console", block[2]
 		commands, sample := splitBlock(content, hasSample)
 		output := ""
 		for _, command := range commands {
@@ -174,8 +170,6 @@ func (terminals *twoTerminals) enter(command, sample string) string {
 		return terminals.lastHealth
 	case begins("etcdkit watch"):
 		return terminals.watch(command, sample)
-	case begins("etcdkit secrets scan"):
-		return terminals.run(command, 3) // the playground has Secrets in clear text
 	case strings.HasPrefix(sample, "etcdkit: error:"):
 		return terminals.run(command, 1)
 	default:

@@ -75,7 +75,7 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 	if got := cp2.events(); got != "-api -etcd" {
 		t.Fatalf("a stop and a reboot: %s", got)
 	}
-	guide.Read(t, docs+"kubeadm-restore.md").Shows("Done: stop", cp3.want(0, stop, "no quorum"))
+	guide.Read(t, docs+"restore.md").Shows("Done: stop", cp3.want(0, stop, "no quorum"))
 	cp2.refuses(rejoin+" --command-timeout 3s", "no quorum")
 
 	cp3.write(manifests+"kube-apiserver.yaml", pod("kube-apiserver", "bind-address="+cp3.address))
@@ -84,7 +84,7 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 	cp3.want(0, stop)
 
 	done := cp1.want(0, restore, "on cp2, cp3, join this cluster: etcdkit node rejoin", "member.old-")
-	guide.Read(t, docs+"kubeadm-restore.md").Shows("Done: restore", done)
+	guide.Read(t, docs+"restore.md").Shows("Done: restore", done)
 	cp1.want(0, "get --prefix etcdkit/continues/", "clusterID")
 	cp2.refuses(start+" --force", "cp1 answers for cluster", "etcdkit node rejoin")
 	cp2.refuses(rejoin+" --expect-cluster-id 0000000000000001", "the peers answer for cluster")
@@ -141,7 +141,7 @@ func TestADamagedFirstNodeRejoins(t *testing.T) {
 	const db = "/var/lib/etcd/member/snap/db"
 	cp1.write(db, strings.Repeat("\x00", 8192)+cp1.read(db)[8192:])
 	plan := cp1.want(0, rejoin+" --dry-run", "!not compared")
-	guide.Read(t, docs+"disaster-recovery.md").Shows("Plan: rejoin", plan)
+	guide.Read(t, docs+"outage.md").Shows("Plan: rejoin", plan)
 	cp1.write(db, "destroyed")
 	for _, part := range []string{"snap", "wal"} { // each names the peers
 		path := cp1.root + "/var/lib/etcd/member/" + part
@@ -216,7 +216,7 @@ func TestStopAndStartOfAllNodes(t *testing.T) {
 	cp1.refuses(start, "another node command")
 	must(t, lock.Close())
 
-	guide.Read(t, docs+"kubeadm-restore.md").Shows("Done: start", cp1.want(0, start, "on cp2, start etcd, because the cluster has no quorum yet"))
+	guide.Read(t, docs+"restore.md").Shows("Done: start", cp1.want(0, start, "on cp2, start etcd, because the cluster has no quorum yet"))
 	cp2.interrupt(start, 2)
 	cp2.want(0, start, "!no quorum")
 	wantVoters(t, "first", all...)

@@ -12,52 +12,40 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 )
 
 // GuideCommand is a command line of a guide.
 type GuideCommand struct {
 	Where  string   // file and line
 	Line   string   // without its prompt, continued lines joined
-	NotRun string   // why it is not run, from the comment before its block
+	NotRun string   // why it is not run
 	Output []string // the lines that the guide shows below it
 }
 
-// GuideCommands returns the command lines in a guide's code blocks, fenced or
-// indented. A comment before a block keeps it from being run:
-//
-//	<!-- not run: a reason -->
+// GuideCommands returns the command lines in the fenced code blocks of a page, or of "PAGE#ANCHOR".
 func GuideCommands(t *testing.T, path string) []GuideCommand {
 	t.Helper()
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var all []GuideCommand
-	fence, block, notRun := "", false, "" // whether a block is open, and what its comment says
-	lines := strings.Split(string(raw), "\n")
+	fence, notRun := "", "" // of the open block
+	lines := strings.Split(guide.Text(t, path), "\n")
 	for i := 0; i < len(lines); i++ {
 		text := strings.TrimSpace(lines[i])
-		indented := strings.HasPrefix(lines[i], "    ")
+		language, isFence := strings.CutPrefix(text, "```")
+		hasOutput := fence == "```console" || fence == "```text"
 		switch {
-		case strings.HasPrefix(text, "```"):
-			if fence == "" {
-				fence, block = text, true
-			} else {
-				fence, notRun = "", ""
+		case isFence && fence != "":
+			fence, notRun = "", ""
+			continue
+		case isFence:
+			fence = text
+			if !guide.IsRun(language) {
+				notRun = "its block is marked " + language
 			}
 			continue
-		case fence == "" && strings.HasPrefix(text, "<!-- not run: "):
-			notRun, block = strings.TrimSuffix(strings.TrimPrefix(text, "<!-- not run: "), " -->"), false
+		case fence == "", hasOutput && !strings.HasPrefix(text, "$ "):
 			continue
-		case fence == "" && !indented:
-			if text != "" && block {
-				notRun = ""
-			}
-			continue
-		}
-		block = true
-		if fence == "```console" && !strings.HasPrefix(text, "$ ") {
-			continue // what a command prints
 		}
 		where := filepath.Base(path) + ":" + strconv.Itoa(i+1)
 		for strings.HasSuffix(text, `\`) && i+1 < len(lines) {
@@ -98,7 +86,7 @@ func (sh *GuideShell) Write(t *testing.T, name, content string) {
 func (sh *GuideShell) Run(t *testing.T, page string) {
 	t.Helper()
 	for _, c := range GuideCommands(t, page) {
-		if strings.HasPrefix(c.Line, "etcdkit node ") {
+		if regexp.MustCompile(`^etcdkit (node|job) `).MatchString(c.Line) {
 			c.NotRun = "it would change this machine; see make test-nodes"
 		}
 		if c.NotRun != "" {
@@ -129,7 +117,7 @@ func (sh *GuideShell) Here(line string) string {
 	sh.restores++
 	fresh := "--data-dir restored-" + strconv.Itoa(sh.restores)
 	line = regexp.MustCompile(`--data-dir \S+`).ReplaceAllString(line, fresh)
-	line = regexp.MustCompile(` --(endpoints|cacert|cert|key|initial-cluster-token) \S+`).ReplaceAllString(line, "")
+	line = regexp.MustCompile(` --(endpoints|cacert|cert|key|initial-cluster-token|s3-endpoint|s3-region) \S+`).ReplaceAllString(line, "")
 	line = regexp.MustCompile(`/[0-9a-f]{16}/[0-9a-f]{8} `).ReplaceAllString(line, "/latest ") // a backup that a plan names
 	line = regexp.MustCompile(`(/mnt/m\d\S*/etcd( |$))+`).ReplaceAllString(line, "m1 ")
 	return strings.NewReplacer(

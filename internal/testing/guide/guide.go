@@ -2,14 +2,13 @@
 package guide
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// Page contains the fenced code blocks of a page, except those that are marked as not run.
+// Page contains the fenced code blocks of a page, except those that tests cannot run (see IsRun).
 type Page struct {
 	t       testing.TB
 	path    string
@@ -18,17 +17,13 @@ type Page struct {
 	used    map[string]bool
 }
 
-// Read reads a page.
+// Read reads a page, or a section of it as Text does.
 func Read(t testing.TB, path string) *Page {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
 	p := &Page{t: t, path: path, used: map[string]bool{}}
-	for _, block := range regexp.MustCompile("(?ms)^ *(<!-- not run[^\n]*\n)? *```([a-z]*)\n(.*?)^ *```$").FindAllStringSubmatch(string(text), -1) {
-		notRun, console, content := block[1] != "", block[2] == "console", block[3]
-		if notRun {
+	for _, block := range regexp.MustCompile("(?ms)^ *```([a-z]*)\n(.*?)^ *```$").FindAllStringSubmatch(Text(t, path), -1) {
+		console, content := block[1] == "console", block[2]
+		if !IsRun(block[1]) {
 			continue
 		}
 		if console {
@@ -41,10 +36,15 @@ func Read(t testing.TB, path string) *Page {
 	return p
 }
 
-// Follow is Read for a test that fails if it leaves a block out.
-func Follow(t testing.TB, path string) *Page {
+// Follow is Read for a test that fails if it leaves a block out, except in the sections that other tests run.
+func Follow(t testing.TB, path string, otherSections ...string) *Page {
 	t.Helper()
 	p := Read(t, path)
+	for _, anchor := range otherSections {
+		for _, block := range Read(t, path+"#"+anchor).blocks {
+			p.used[block] = true
+		}
+	}
 	t.Cleanup(func() {
 		for _, block := range p.blocks {
 			if !p.used[block] && !t.Failed() {

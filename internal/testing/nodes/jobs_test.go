@@ -42,7 +42,7 @@ func TestBackupJobs(t *testing.T) {
 
 // defragJob installs that job, and runs it in the sandbox of its service: once with success, and once with a mistake in the file.
 func (m *machine) defragJob() {
-	m.run(block(m.t, "jobs.md", "set defrag"), "etcdkit-defrag.timer", "sun 03:30", "cannot check the free disk space")
+	m.run(block(m.t, "maintenance.md", "set defrag"), "etcdkit-defrag.timer", "sun 03:30", "cannot check the free disk space")
 	m.run("etcdkit job set defrag -- --members " + m.name)
 	m.job("defrag")
 	m.run("etcdkit job list defrag; journalctl --sync; journalctl -o cat -u etcdkit-defrag", ", succeeded", "ok     defrag "+m.name)

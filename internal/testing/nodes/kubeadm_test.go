@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	restoreGuide  = "kubeadm-restore.md"
-	disasterGuide = "disaster-recovery.md"
+	restoreGuide  = "restore.md"
+	disasterGuide = "outage.md"
 	replicas      = 3 // of the shop
 )
 
@@ -74,11 +74,11 @@ func TestRestoreOfThreeNodes(t *testing.T) {
 	}
 }
 
-// finish runs the last block of the guide.
+// finish follows the section "After the restore".
 func (r *recovery) finish(m *machine) {
 	r.t.Helper()
 	m.await("etcdkit health") // a member of a busy machine can lag for a moment
-	r.run(m, block(r.t, restoreGuide, "rm /etc/etcdkit/backup.key"))
+	r.run(m, block(r.t, restoreGuide, "snapshot save")+block(r.t, restoreGuide, "rm /etc/etcdkit/backup.key"))
 }
 
 func TestStopHoldsAcrossAReboot(t *testing.T) {

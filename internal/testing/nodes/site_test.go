@@ -19,7 +19,8 @@ type site struct {
 }
 
 // examples replaces the examples of the guides with the store on vault.
-var examples = strings.NewReplacer("https://s3.example.com", "http://10.99.0.20:7070", "KEY_ID=...", "KEY_ID=reader", "ACCESS_KEY=...", "ACCESS_KEY=of-the-guides")
+var examples = strings.NewReplacer("root@monitor", "root@vault", "https://s3.example.com", "http://10.99.0.20:7070",
+	"KEY_ID=...", "KEY_ID=reader", "ACCESS_KEY=...", "ACCESS_KEY=of-the-guides")
 
 // block returns the first code block of a guide that contains a text.
 func block(t *testing.T, page, text string) string {

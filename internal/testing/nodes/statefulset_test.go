@@ -16,7 +16,7 @@ import (
 func TestStatefulSet(t *testing.T) {
 	s := useSite(t)
 	s.startStatefulSet()
-	page := guide.Follow(t, project+"docs/statefulset.md")
+	page := guide.Follow(t, project+"docs/kubernetes.md#etcd-in-a-statefulset")
 	step := func(text string) string {
 		return strings.ReplaceAll(examples.Replace(page.Block(text)), ":2380", ":3380")
 	}

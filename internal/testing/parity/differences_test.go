@@ -5,7 +5,7 @@ package parity_test
 import "github.com/etcdkit/etcdkit/internal/testing/parity"
 
 // wanted lists every line that may differ, each by one of the three deviations
-// that docs/differences.md gives for upstream's names.
+// that docs/reference/differences.md gives for upstream's names.
 func wanted() []parity.Difference {
 	const crash = "upstream crashes: a crash is fixed, not copied"
 	txn := func(compare string) string {

@@ -82,7 +82,7 @@ func databases() []string {
 	return []string{"good.db", "good.db", "good.db", "no-trailer", "empty", "short.txt", "long.txt", "truncated", "one-page", "bad-value", "bad-trailer", "bad-meta", "zero-page"}
 }
 
-// excused are the differences of random lines that docs/differences.md lists
+// excused are the differences of random lines that docs/reference/differences.md lists
 // for upstream's names.
 func excused() []parity.Difference {
 	const crash = "upstream crashes: a crash is fixed, not copied"

@@ -151,7 +151,7 @@ type Scenario struct {
 	Leftovers bool
 }
 
-// A Difference is intended: docs/differences.md lists it for upstream's names.
+// A Difference is intended: docs/reference/differences.md lists it for upstream's names.
 type Difference struct {
 	Line   string // as Line.String shows it
 	Reason string

@@ -24,6 +24,11 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 )
 
+const (
+	alertsFile = "docs/reference/alerts.md"
+	fieldsFile = "docs/reference/json.md"
+)
+
 func main() {
 	check := flag.Bool("check", false, "write nothing, fail where a generated file is not up to date")
 	flag.Parse()
@@ -33,8 +38,13 @@ func main() {
 	}
 }
 
-// folders contain only generated files. Files in them that are no longer generated are removed.
-func folders() []string { return []string{"docs/reference", "docs/man"} }
+// commandPages returns the existing pages of commands, which are removed when their command is.
+// The other files in docs/reference have fixed names, or are written by hand.
+func commandPages() []string {
+	reference, _ := filepath.Glob("docs/reference/etcdkit*.md") // only a malformed pattern fails
+	man, _ := filepath.Glob("docs/man/*")
+	return append(reference, man...)
+}
 
 // completionFiles share their folder with Go code.
 func completionFiles() []string {
@@ -53,7 +63,7 @@ func run(check bool) error {
 	if check {
 		return compare(tmp)
 	}
-	for _, old := range append(append(folders(), troubleshooting, recoveryTopic), completionFiles()...) {
+	for _, old := range append(append(commandPages(), alertsFile, fieldsFile, errorsFile, recoveryTopic), completionFiles()...) {
 		if err := os.RemoveAll(old); err != nil {
 			return err
 		}
@@ -63,7 +73,7 @@ func run(check bool) error {
 
 // generate writes everything below dir.
 func generate(dir string) error {
-	for _, sub := range append(folders(), "completions") {
+	for _, sub := range []string{"docs/reference", "docs/man", "completions"} {
 		if err := os.MkdirAll(filepath.Join(dir, sub), 0o755); err != nil {
 			return err
 		}
@@ -84,12 +94,12 @@ func generate(dir string) error {
 
 // tables writes the pages that do not belong to a command.
 func tables(dir string) error {
-	for name, page := range map[string]func() (string, error){"alerts.md": alertsPage, "json.md": fieldsPage} {
+	for name, page := range map[string]func() (string, error){alertsFile: alertsPage, fieldsFile: fieldsPage} {
 		text, err := page()
 		if err != nil {
 			return err
 		}
-		if err := os.WriteFile(filepath.Join(dir, "docs/reference", name), []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			return err
 		}
 	}
@@ -190,12 +200,9 @@ func compare(tmp string) error {
 		}
 		return nil
 	})
-	for _, dir := range folders() {
-		entries, _ := os.ReadDir(dir)
-		for _, e := range entries {
-			if _, err := os.Stat(filepath.Join(tmp, dir, e.Name())); err != nil {
-				stale = append(stale, fmt.Errorf("%s is not generated any more", filepath.Join(dir, e.Name())))
-			}
+	for _, page := range commandPages() {
+		if _, err := os.Stat(filepath.Join(tmp, page)); err != nil {
+			stale = append(stale, fmt.Errorf("%s is not generated any more", page))
 		}
 	}
 	if len(stale) > 0 {

@@ -12,7 +12,7 @@ import (
 
 // The help topic "recovery" is the guide as plain text, because a node in an outage may have only the program.
 const (
-	recoveryGuide = "docs/disaster-recovery.md"
+	recoveryGuide = "docs/outage.md"
 	recoveryTopic = "commands/help_recovery.txt"
 )
 
@@ -30,8 +30,7 @@ func recoveryText(dir string) error {
 	}
 	for _, rule := range []struct{ markdown, plain string }{
 		{`(?ms)^### .*?(^## |\z)`, "$1"},
-		{"(?ms)^```console\n.*?^```\n", ""},
-		{`(?m)^<!--.*\n`, ""},
+		{"(?ms)^```(?:console|text)\n.*?^```\n", ""},
 		{`\[([^\]]+)\]\(\)`, "$1"},
 		{`\[([^\]]+)\]\(([^)#]+)[^)]*\)`, "$1 ($2)"},
 		{`\*\*`, ""},
@@ -52,7 +51,7 @@ func recoveryText(dir string) error {
 		}
 		text.WriteString(plainParagraph(paragraph))
 	}
-	text.WriteString("\nNames that end with .md are guides. \"etcdkit help\" says where they are.\n")
+	text.WriteString("\nNames that end with .md are guides. \"etcdkit help NAME.md\" prints one.\n")
 	path := filepath.Join(dir, recoveryTopic)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -60,7 +59,7 @@ func recoveryText(dir string) error {
 	return os.WriteFile(path, []byte(text.String()), 0o644)
 }
 
-// plainParagraph returns a block of commands, a table with two columns, or prose, in the width of a help page.
+// plainParagraph returns a block of commands, a list, or prose, in the width of a help page.
 func plainParagraph(paragraph string) string {
 	var text strings.Builder
 	lines := strings.Split(paragraph, "\n")
@@ -69,10 +68,9 @@ func plainParagraph(paragraph string) string {
 		for _, command := range lines[1 : len(lines)-1] {
 			text.WriteString("  " + strings.TrimSpace(command) + "\n")
 		}
-	case strings.HasPrefix(paragraph, "|"):
-		for _, row := range lines[2:] {
-			situation, action, _ := strings.Cut(strings.Trim(row, "| "), " | ")
-			text.WriteString(wrapped("- ", situation+": "+action))
+	case strings.HasPrefix(paragraph, "- "):
+		for item := range strings.SplitSeq(strings.TrimPrefix(paragraph, "- "), "\n- ") {
+			text.WriteString(wrapped("- ", item))
 		}
 	default:
 		text.WriteString(wrapped("", paragraph))

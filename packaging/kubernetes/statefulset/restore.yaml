@@ -1,5 +1,5 @@
 # The template of a Job that restores into the volume of one pod. It never runs by itself.
-# Leave pod-name and backup-id as they are: the commands of docs/statefulset.md replace them.
+# Leave pod-name and backup-id as they are: the commands of docs/kubernetes.md replace them.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
