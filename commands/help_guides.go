@@ -26,7 +26,7 @@ func guidesSection() string {
 func guideNames() []string {
 	return []string{
 		"backups", "connect", "inspect", "install", "kubernetes", "limits", "maintenance", "migrating", "monitoring", "outage",
-		"point-in-time-recovery", "rescue", "restore", "retention", "scripting", "stores", "tutorial", "upgrade",
+		"point-in-time-recovery", "retention", "scripting", "stores", "tutorial", "upgrade",
 	}
 }
 

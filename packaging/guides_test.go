@@ -40,7 +40,7 @@ mkdir linked; ln -s ../unpacked/etcdkit linked`)
 	}
 	for line, want := range map[string]string{
 		"usr/bin/etcdkit help backups":             "# Back up a cluster\n",
-		"usr/bin/etcdkit help restore":             "# Restore a cluster\n",
+		"usr/bin/etcdkit help restore.md":          "# Restore a cluster\n",
 		"usr/bin/etcdkit help health":              "\nUsage:\n",
 		"usr/bin/etcdkit help health.md":           "# Check health",
 		"usr/bin/etcdkit help reference/errors.md": "# Error messages\n",

@@ -25,7 +25,7 @@ func TestTheArchiveTutorialWorksToItsEnd(t *testing.T) {
 		case strings.Contains(line, "snapshot archive"):
 			process.Start(t, process.Command{Path: "/bin/sh", Args: []string{"-c", "cd " + sh.Dir + " && exec " + line}, Env: sh.Env, Log: sh.Dir + "/archive.log"})
 			etcdtest.Until(t, "the first base", func(context.Context) bool {
-				_, out := sh.Sh(t, "etcdkit snapshot list drill/")
+				_, out := sh.Sh(t, "etcdkit snapshot list archive/")
 				return strings.Contains(out, "good")
 			})
 			continue

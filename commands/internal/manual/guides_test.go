@@ -42,6 +42,7 @@ func TestCommandsInGuidesAreCommandLines(t *testing.T) {
 	for _, page := range append(guide.UserPages(t, docs), docs+"../README.md") {
 		for _, c := range clitest.GuideCommands(t, page) {
 			_, line, _ := strings.Cut(c.Line, "etcdkit ")
+			line, _, _ = strings.Cut(line, " || ")
 			t.Run(c.Where, func(t *testing.T) { commandstest.CheckLine(t, clitest.ShellWords(line)) })
 		}
 	}
