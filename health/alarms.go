@@ -13,10 +13,20 @@ const GoneNext = "compare the data of the remaining members, then disarm the ala
 	"  etcdkit check consistency && etcdkit alarm disarm"
 
 // RecoverNext is the next step while alarm NOSPACE is armed.
-const RecoverNext = "free space and disarm the alarm; show the plan first:\n  etcdkit alarm recover --dry-run"
+const RecoverNext = recoverWhy + ":\n" + hint.Indent + planRecovery
 
 // RoomNext is the next step for a quota that is nearly used up.
-const RoomNext = "find out what fills the database, and how much can be freed:\n  etcdkit alarm recover --dry-run"
+const RoomNext = roomWhy + ":\n" + hint.Indent + planRecovery
+
+const (
+	recoverWhy   = "free space and disarm the alarm; show the plan first"
+	roomWhy      = "find out what fills the database, and how much can be freed"
+	planRecovery = "etcdkit alarm recover --dry-run"
+)
+
+func recoverSteps() hint.Steps {
+	return hint.Steps{{Why: recoverWhy, Command: planRecovery}, {Why: "then carry it out", Command: "etcdkit alarm recover"}}
+}
 
 // CorruptGone returns the IDs of removed members whose CORRUPT alarm is still armed. etcd
 // does not disarm the alarm when it removes the member.

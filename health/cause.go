@@ -3,6 +3,7 @@ package health
 import (
 	"errors"
 	"strings"
+	"syscall"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -13,18 +14,21 @@ import (
 type cause int
 
 const (
-	causeOther    cause = iota
-	causeRefused        // nothing listens at the endpoint
-	causeHung           // the port accepts a new connection, but does not respond
-	causeSilent         // a connection that has worked no longer responds
-	causeBalanced       // the member advertises only a load balancer
-	causeNoUser         // authentication is enabled, but the request had no user
+	causeOther       cause = iota
+	causeRefused           // nothing listens at the endpoint
+	causeUnreachable       // the host does not answer at all
+	causeHung              // the port accepts a new connection, but does not respond
+	causeSilent            // a connection that has worked no longer responds
+	causeBalanced          // the member advertises only a load balancer
+	causeNoUser            // authentication is enabled, but the request had no user
 )
 
 func causeOf(err error) cause {
 	switch {
 	case errors.Is(err, etcd.ErrConnectionRefused):
 		return causeRefused
+	case errors.Is(err, etcd.ErrConnectionTimedOut), errors.Is(err, syscall.EHOSTUNREACH):
+		return causeUnreachable
 	case errors.Is(err, etcd.ErrHung):
 		return causeHung
 	case errors.Is(err, etcd.ErrFellSilent):

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -60,7 +61,7 @@ func Uncompacted(page Samples, now time.Time) (Problem, bool) {
 	return Problem{
 		Severity: Warning, Check: KindSpace,
 		Evidence: fmt.Sprintf("the history %s (%s, %s), so it fills the database", when, output.Count(int(kept), "revision"), output.Count(int(page.Value(metricKeys)), "live key")),
-		Next:     "restart the members one at a time with --auto-compaction-retention, such as 1h; otherwise the quota fills again",
+		Next:     distro.Node{}.ToCompact(),
 	}, true
 }
 
@@ -71,7 +72,7 @@ func (j *judge) compaction() {
 		return
 	}
 	if p, ok := j.facts.uncompacted(); ok {
-		p.Next = j.facts.BeforeRestart(p.Next)
+		p.Next = j.facts.BeforeRestart(j.facts.local.Node.ToCompact())
 		j.problems = append(j.problems, p)
 	}
 }

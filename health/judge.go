@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -92,10 +93,7 @@ func Judge(facts Facts, opts Options) Report {
 	j.sameCluster()
 	j.formerPeers()
 	j.ownCluster()
-	if why, next := LostQuorum(facts); why != "" {
-		j.lost = true
-		j.find(Critical, "", KindQuorum, next, "%s", why)
-	}
+	j.lostQuorum()
 	j.hidden()
 	j.balancers()
 	j.reach()
@@ -216,7 +214,7 @@ func (j *judge) alarm(a Alarm) {
 		if j.opts.NoSpace {
 			severity = Info
 		}
-		j.find(severity, who, KindAlarms, j.spaceNext(RecoverNext),
+		j.advise(severity, who, KindAlarms, j.spaceSteps(recoverSteps()...),
 			"alarm NOSPACE is armed: the cluster refuses writes")
 	case AlarmCorrupt:
 		if slices.Contains(CorruptGone(j.facts), a.MemberID) {
@@ -271,6 +269,9 @@ func (j *judge) tolerance() {
 		return
 	}
 	next := "add a third member:\n  etcdkit member add NAME --peer-urls URL"
+	if node := j.facts.local.Node; node.Operable() && node.Advice.Join != nil {
+		next = "add a third node; if it was a member before, run there:\n" + hint.Indent + distro.RejoinCommand + "\notherwise, " + node.ToAddMachine().String()
+	}
 	if i := slices.IndexFunc(j.facts.Members, func(m Member) bool { return m.Listed && m.Learner }); i >= 0 {
 		m := j.facts.Members[i]
 		next = "a third member is being added; give it a vote when it has caught up:" + hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")

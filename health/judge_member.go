@@ -102,21 +102,21 @@ func (j *judge) lag(m Member) {
 
 func (j *judge) space(m Member) {
 	s := m.Status
-	next := j.spaceNext(RoomNext)
+	next := j.spaceSteps(hint.Step{Why: roomWhy, Command: planRecovery})
 	switch used := s.QuotaUsed(); {
 	case s.QuotaBytes == 0:
 		j.gap(m.Label(), KindQuota, "etcd "+s.Version+
 			" reports its quota only in its metrics; make them readable, or pass --quota-backend-bytes")
 	case used >= j.limits.QuotaCritical && !j.opts.NoSpace:
-		j.find(Critical, m.Label(), KindQuota, next,
+		j.advise(Critical, m.Label(), KindQuota, next,
 			"%.0f%% of the quota is used (%s of %s)", 100*used, output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes))
 	case used >= j.limits.QuotaWarning && !j.opts.NoSpace:
-		j.find(Warning, m.Label(), KindQuota, next,
+		j.advise(Warning, m.Label(), KindQuota, next,
 			"%.0f%% of the quota is used (%s of %s)", 100*used, output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes))
 	}
 	free := s.SizeBytes - s.InUseBytes
 	if s.Fragmented() >= j.limits.Fragmentation && free >= j.limits.FragmentedSize {
-		j.find(Warning, m.Label(), KindSpace, j.spaceNext("free the unused space; show the plan first:\n  etcdkit defrag-all --dry-run"),
+		j.advise(Warning, m.Label(), KindSpace, j.spaceSteps(hint.Step{Why: "free the unused space; show the plan first", Command: "etcdkit defrag-all --dry-run"}),
 			"%.0f%% of the database file is unused (%s)", 100*s.Fragmented(), output.Bytes(free))
 	}
 }

@@ -74,12 +74,8 @@ func (j *judge) reach() {
 		case m.Listed && j.facts.Cluster.replacedBy(m) != nil:
 			r := j.facts.Cluster.replacedBy(m)
 			j.find(Warning, m.Label(), KindReach, oneLine(r.Name)+" is replacing this member: "+r.next(), "%s", noAnswer(m))
-		case m.Listed && m.FromList && ReadsServed(j.facts) && (!m.refused() || MayLive(j.facts, m)):
-			j.find(Warning, m.Label(), KindReach, m.advice()+"\nif only this host cannot reach the advertised URL, use another host or other --endpoints",
-				"%s", noAnswer(m))
 		case m.Listed:
-			j.find(Warning, m.Label(), KindReach, j.unlessLost(j.startNext(m), "\nif the member cannot be recovered, replace it"+j.replaceNext(m)),
-				"%s", noAnswer(m))
+			j.missing(m)
 		case m.LoginFailed:
 			j.find(Warning, m.Label(), KindReach, m.hint, "%s", noAnswer(m))
 		case j.facts.Cluster.Voters == 0: // no member is known

@@ -3,6 +3,7 @@ package health
 import (
 	"slices"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -39,8 +40,8 @@ func (j *judge) deferRestarts() {
 	}
 }
 
-// spaceNext returns a next step that frees space, or else what must come first, because its command would refuse.
-func (j *judge) spaceNext(next string) string {
+// spaceSteps returns steps that free space, or else what must come first, because their command would refuse.
+func (j *judge) spaceSteps(steps ...hint.Step) hint.Steps {
 	full := j.facts.Alarmed(AlarmNoSpace)
 	fullLearner := slices.IndexFunc(j.facts.Members, func(m Member) bool {
 		return m.Learner && slices.Contains(full, m.ID) && m.Status != nil && m.Status.QuotaUsed() >= NearlyFull
@@ -48,23 +49,28 @@ func (j *judge) spaceNext(next string) string {
 	isCutOff := func(m Member) bool { return m.Listed && !m.Learner && m.Status != nil && m.Status.LeaderID == 0 }
 	switch {
 	case j.lost:
-		return "restore the quorum first, then check again"
+		return hint.Prose("restore the quorum first, then check again")
 	case len(j.facts.Alarmed(AlarmCorrupt)) > 0:
-		return "repair the cause of alarm CORRUPT first, then check again"
+		return hint.Prose("repair the cause of alarm CORRUPT first, then check again")
 	case j.askedAll() && Hidden(j.facts) != "":
-		return ElsewhereNext
+		return hint.Prose(ElsewhereNext)
 	case slices.ContainsFunc(j.facts.Members, isCutOff), len(full) == 0 && j.facts.needsAll():
-		return AliveFirst(j.facts) + "; then check again"
+		return hint.Prose(AliveFirst(j.facts) + "; then check again")
 	case fullLearner >= 0:
-		return "etcd does not defragment a learner: restart it with a larger --quota-backend-bytes, or remove it; then check again:" + removeCommand(j.facts.Members[fullLearner])
+		return hint.Steps{{
+			Why:     "etcd does not defragment a learner: restart it with a larger --quota-backend-bytes, or remove it; then check again",
+			Command: hint.ShellLine("etcdkit", "member", "remove", j.facts.Members[fullLearner].IDHex),
+		}}
 	case len(full) > 0:
-		next = RecoverNext
+		steps = recoverSteps()
 	}
 	if j.facts.mayBeFullOfLiveKeys() {
-		return "live keys may fill the quota, and no compaction frees them; show their sizes:" + hint.Command("etcdkit", "db", "du") +
-			"\nif they do, delete what you do not need; then " + next
+		return append(hint.Steps{
+			{Why: "live keys may fill the quota, and no compaction frees them; show their sizes", Command: "etcdkit db du"},
+			{If: "they do", Why: "delete what you do not need", Chore: distro.DeleteKeys},
+		}, steps...)
 	}
-	return next
+	return steps
 }
 
 // replaceNext ends an instruction to replace a member.

@@ -198,6 +198,9 @@ func (a *App) NameDefault(err error) error {
 		return nil
 	}
 	err = a.AdviseCertificates(err)
+	if source := a.Global.EndpointSource(); source != "" && hint.Of(err) != "" {
+		return hint.Append(err, source)
+	}
 	if tried := a.DefaultEndpoint(); tried != "" {
 		err = fmt.Errorf("%w (no endpoint given; tried %s)", err, tried)
 		if next := a.UnselectedContexts(); next != "" {

@@ -65,7 +65,6 @@ func (a *App) stepsVia(steps hint.Steps, endpoints []string) hint.Steps {
 }
 
 func (a *App) nextStepVia(text string, endpoints []string) string {
-	text = a.withEndpointSource(text)
 	if !hasOwnCommand(text) {
 		return text
 	}
@@ -82,18 +81,6 @@ func (a *App) nextStepVia(text string, endpoints []string) string {
 // hasOwnCommand reports whether a next step has a command of etcdkit. Only its text can show that, because the steps of a run for
 // several contexts arrive as JSON.
 func hasOwnCommand(next string) bool { return strings.Contains(next, hint.Indent+"etcdkit ") }
-
-// withEndpointSource makes advice about the value of --endpoints name the context or the variable that has set it.
-func (a *App) withEndpointSource(text string) string {
-	source := a.Global.EndpointSource()
-	if source == "" {
-		return text
-	}
-	for _, word := range []string{"check ", "that ", " in "} {
-		text = strings.ReplaceAll(text, word+"--endpoints", word+source)
-	}
-	return text
-}
 
 // Connected is NextStep for a command line.
 func (a *App) Connected(line string) string {

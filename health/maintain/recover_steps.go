@@ -119,7 +119,7 @@ const dropNext = "delete all old revisions; the newest version of each key stays
 // makeRoomNext returns the next step if live keys fill the quota.
 func makeRoomNext(facts health.Facts) string {
 	return "delete keys that you do not need (etcd still allows this), then rerun this command\nor raise the quota: " +
-		facts.BeforeRestart("restart the members with a larger --quota-backend-bytes, one at a time")
+		facts.BeforeRestart("restart the members with a larger --quota-backend-bytes, one at a time"+health.LocalOf(facts).Node.WhereToSet())
 }
 
 // prove writes a key and deletes it, to show that the cluster accepts writes again.

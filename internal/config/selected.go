@@ -53,12 +53,15 @@ func (f *Flags) OverridingVariable() string {
 	return ""
 }
 
-// EndpointSource names the context or the variable that has set --endpoints, for a message. Otherwise it returns "".
+// EndpointSource returns a sentence that names the context or the variable that has set --endpoints. Otherwise it returns "".
 func (f *Flags) EndpointSource() string {
 	if name := f.ContextInUse(); name != "" {
-		return "the endpoint of context " + name
+		return "--endpoints is set by context " + name
 	}
-	return f.Variable("endpoints")
+	if name := f.Variable("endpoints"); name != "" {
+		return "--endpoints is set by " + name
+	}
+	return ""
 }
 
 // Variable returns the name of the variable that has set a flag, or "".

@@ -5,10 +5,13 @@ import (
 	"io/fs"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // APIServerCrashes returns the message with which the API server of a node has ended, or "" if its latest run has
@@ -52,4 +55,35 @@ func apiServerFailure(r etcdlog.Run) string {
 		}
 	}
 	return ""
+}
+
+// AfterAPIServerCrash returns the step for an API server that has ended with an error.
+func AfterAPIServerCrash(s distro.Service) hint.Step {
+	if s.Manager == distro.Systemd {
+		return hint.Step{Why: "read its messages", Command: hint.ShellLine("journalctl", "-n", "50", "-u", s.Unit())}
+	}
+	return hint.Step{
+		Why:     "check its settings in " + s.Manifest() + ", and read its messages",
+		Command: "tail -n 30 /var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log",
+	}
+}
+
+// shouldRun reports whether the node has a service, and no node command has stopped it.
+func shouldRun(root fs.FS, s distro.Service) bool {
+	exists := func(name string) bool {
+		_, err := fs.Stat(root, strings.TrimPrefix(name, "/"))
+		return err == nil
+	}
+	if s.Manager == distro.Systemd {
+		return !exists(s.StopFile())
+	}
+	return s.Manager == distro.Kubelet && exists(s.Manifest())
+}
+
+// apiCrashes is only a note, because the verdict is about etcd.
+func (f Facts) apiCrashes() []health.Problem {
+	if f.apiCrash == "" {
+		return nil
+	}
+	return advise(health.Info, hint.Steps{AfterAPIServerCrash(f.Node.APIServer)}, "the API server is down; its last run ended with: %s", f.apiCrash)
 }

@@ -38,8 +38,8 @@ func (f Facts) deleteOldData() hint.Steps {
 		return nil
 	}
 	return hint.Steps{{
-		Why: "a restore or a rejoin has set " + output.Bytes(f.oldData.bytes) + " of old data aside; " +
-			"if the cluster has worked and has had a backup since, delete that, and otherwise move it to another disk",
+		If:      "the cluster has worked and has had a backup since the last restore or rejoin",
+		Why:     "delete the " + output.Bytes(f.oldData.bytes) + " of old data that were set aside; if not, move them to another disk",
 		Command: hint.ShellLine(append([]string{"rm", "-r"}, f.oldData.paths...)...),
 	}}
 }

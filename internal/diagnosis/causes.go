@@ -83,7 +83,7 @@ func Causes() []Cause {
 		},
 		{
 			[]string{"cannot fetch cluster info from peer urls"},
-			"the new member reaches no other member", "check that the others run; then check the firewall, the peer certificates and --initial-cluster", Facts.edit,
+			"the new member reaches no other member", "check that the others run; then check the firewall, the peer certificates and --initial-cluster", Facts.reachPeers,
 		},
 		{
 			[]string{"couldn't find local name", "but missing from --initial-", "--initial-cluster has"},
@@ -173,7 +173,9 @@ func (f Facts) freeSpace(next string) hint.Steps {
 	if steps != nil {
 		next = "free further space on that disk, but delete nothing else in the data directory"
 	}
-	return append(steps, f.repair(next+"; list what is largest", `du -xah "$(`+hint.ShellLine("stat", "-c", "%m", f.fullest().path)+`)" | sort -h | tail -n 20`)...)
+	repair := f.repair(next+"; list what is largest", `du -xah "$(`+hint.ShellLine("stat", "-c", "%m", f.fullest().path)+`)" | sort -h | tail -n 20`)
+	repair[0].Chore = distro.DeleteFiles
+	return append(steps, repair...)
 }
 
 func (f Facts) changeOwner(next string) hint.Steps {
@@ -221,10 +223,12 @@ func (f Facts) rejoin() hint.Steps {
 
 func (f Facts) join(next string) hint.Steps {
 	if f.Node.ReplacesMembers() {
-		return f.rejoin()
+		return f.orRestore(f.rejoin())
 	}
-	return f.edit(next)
+	return f.orRestore(f.edit(next))
 }
+
+func (f Facts) reachPeers(next string) hint.Steps { return f.orRestore(f.edit(next)) }
 
 func (f Facts) inspect(next string) hint.Steps {
 	return hint.Steps{{Why: next, Command: hint.ShellLine("etcdkit", "db", "info", cmp.Or(f.Node.DataDir, "DATADIR"))}}

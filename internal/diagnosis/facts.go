@@ -42,6 +42,7 @@ type Known struct {
 	State      State
 	InUseBytes int64 // of the member's database
 	Data       Data
+	Backups    Backups
 	HasPeers   bool          // the check has found other members
 	HasQuorum  bool          // a linearizable read has succeeded
 	Member     health.Member // of this node, as the check has seen it
@@ -75,6 +76,7 @@ type Facts struct {
 	apiFault     string // why etcd cannot accept the certificate of the API server
 	isAPIAstray  bool   // nothing listens at the endpoints of the API server
 
+	apiCrash         string // the last message of an API server that should run
 	lockout          *Lockout
 	stoppedOverrides []string
 }
@@ -99,6 +101,9 @@ func Gather(ctx context.Context, root fs.FS, known Known) Facts {
 		f.isAPIAstray = !slices.ContainsFunc(apiEndpoints(n), mayWork) && !refuses(ctx, etcd.HostPort(n.LocalURL))
 		f.lockout = FindLockout(ctx, root, n, clientv3.WithSerializable()) // it needs no quorum
 		f.stoppedOverrides = stoppedOverrides(ctx, n)
+		if shouldRun(root, n.APIServer) && refuses(ctx, n.APIAddress) {
+			f.apiCrash, _ = APIServerCrashes(ctx, root, n.APIServer, known.Now)
+		}
 		return f
 	}
 	f.ending = endingOf(printed, podRestarts(root, known))

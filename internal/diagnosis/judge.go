@@ -40,7 +40,7 @@ func Judge(f Facts) (r Result) {
 	}
 	expired, renewCA := f.expiry()
 	r.Findings, r.RenewCA = expired, hint.Prose(renewCA)
-	r.Findings = slices.Concat(r.Findings, obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.littleSpace(), f.restart())
+	r.Findings = slices.Concat(r.Findings, obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.apiCrashes(), f.littleSpace(), f.restart())
 	return r
 }
 
@@ -57,14 +57,18 @@ func (f Facts) explain(obstacles []health.Problem) (why string, next hint.Steps)
 	switch {
 	case len(obstacles) > 0:
 		why, next = obstacles[0].Evidence, obstacles[0].Advice()
+	case f.hasFailed() && cause.What == fullDisk().What && len(f.disks) > 0: // without room, there would be an obstacle
+		why = "the disk was full, and now has " + output.Bytes(f.fullest().free) + " free"
+		next = append(f.start(""), hint.Step{
+			If: "it ends again", Why: "free more space, and check the disk's quota and inodes", Command: hint.ShellLine("df", "-i", f.fullest().path),
+		})
 	case f.hasFailed() && isKnown:
 		why, next = cause.What, cause.nextOn(f)
 	case f.hasFailed():
 		next = append(hint.Steps{readMessages(f.Node)}, f.start("when the cause is repaired, ")...)
 	case f.Data.IsEmpty:
 		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
-		next = append(f.replace("if it had data, check that its disk is mounted; if the data is lost and its cluster runs, replace the member"),
-			f.startWithoutData()...)
+		next = f.withoutData()
 	default:
 		why = "etcd is stopped"
 		next = append(f.adviseOnEnding(), f.start("on this node, ")...)

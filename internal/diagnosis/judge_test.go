@@ -62,7 +62,7 @@ func TestJudge(t *testing.T) {
 		"same version":     {Facts{Known: Known{Data: Data{Version: "3.6"}}, isStopped: true, manifest: image}, "{etcd is stopped"},
 		"enough space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes + 9}}}, "{  false [] }"},
 		"little space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes}}}, "a defragmentation needs"},
-		"old data":         {Facts{disks: []disk{{}}, oldData: old}, "set 2.0 KiB of old data aside"},
+		"old data":         {Facts{disks: []disk{{}}, oldData: old}, "delete the 2.0 KiB of old data"},
 		"old and damaged":  {Facts{Known: Known{Data: Data{Damage: "x"}}, disks: []disk{{}}, oldData: old}, "free space on that disk, but delete nothing in"},
 		"full WAL disk":    {Facts{disks: []disk{{free: 1 << 40}, {"/wal", segmentBytes - 1}}}, "critical  node the disk of /wal is full"},
 	} {

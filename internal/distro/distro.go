@@ -73,6 +73,8 @@ type Advice struct {
 	// Replace replaces a member. With OwnsMembers, a member that somebody else adds cannot be started.
 	Replace     hint.Steps
 	OwnsMembers bool
+	// Join adds a new control-plane node, if Kubernetes knows each member's machine by the name of the member.
+	Join hint.Steps
 	// Restore restores the plain snapshot file SNAPSHOT in FOLDER, if the distribution writes the data directory itself.
 	Restore hint.Steps
 	// Encrypt turns on the encryption of Secrets, if the distribution owns the configuration.

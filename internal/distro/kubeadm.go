@@ -26,12 +26,23 @@ func kubeadm(h *host) description {
 		{Why: "on each control-plane node, renew the certificates", Command: "kubeadm certs renew all"},
 		{Why: "then restart the static pods of that node"},
 	}
-	d.defaults.Advice.Replace = hint.Steps{
-		{Why: "remove the old member, and reset its node if that still runs", Command: "etcdkit member remove OLD"},
-		{Why: "on a control-plane node, print a key for the certificates, and the command to join", Command: "kubeadm init phase upload-certs --upload-certs && kubeadm token create --print-join-command"},
-		{Why: "run that command on the new node, with --control-plane --certificate-key KEY"},
+	d.defaults.Advice.Join = hint.Steps{
+		{
+			Why:     "print the command that joins a control-plane node",
+			Command: `kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs | tail -n 1)"`,
+		},
+		{Where: hint.On(hint.NewNode), Why: "run that command; add --patches for what you have changed in the manifests by hand, such as encryption", Chore: PasteCommand},
 	}
+	d.defaults.Advice.Replace = append(hint.Steps{
+		{Why: "remove the old member, and reset its node if that still runs", Command: "etcdkit member remove OLD"},
+		deleteNode("OLD"),
+	}, d.defaults.Advice.Join...)
 	return d
+}
+
+// deleteNode returns the step without which kubeadm refuses a new node of the same name.
+func deleteNode(name string) hint.Step {
+	return hint.Step{Why: "delete its node in Kubernetes", Command: hint.ShellLine("kubectl", "--kubeconfig", kubernetesFolder+"/admin.conf", "delete", "node", name)}
 }
 
 // minikube is kubeadm with other folders. Source: GuestKubernetesCertsDir in pkg/minikube/vmpath, and

@@ -36,11 +36,56 @@ func (n Node) ToJoin() hint.Steps {
 func (n Node) ToReplace(where string) hint.Steps {
 	switch {
 	case n.Operable():
-		return hint.Steps{{Why: "on " + where + ", set the data aside and join the cluster again", Command: RejoinCommand}}
+		return hint.Steps{{Why: "on " + where + ", " + rejoinWhy, Command: RejoinCommand}}
 	case n.Advice.OwnsMembers:
 		return n.Advice.Replace
 	}
 	return hint.Steps{{Why: "read the plan of the replacement", Command: "etcdkit member replace OLD --name NEW --peer-urls URL --dry-run"}}
+}
+
+const rejoinWhy = "set the data aside and join the cluster again"
+
+// Rejoin returns the step that replaces the member of an Operable node.
+func Rejoin(where hint.Place) hint.Steps {
+	return hint.Steps{{Where: where, Why: rejoinWhy, Command: RejoinCommand}}
+}
+
+// ToReplaceMachine returns how to replace a member of an Operable node's cluster together with its machine.
+func (n Node) ToReplaceMachine(memberID, name string) hint.Steps {
+	steps := hint.Steps{{Why: "remove its member", Command: hint.ShellLine("etcdkit", "member", "remove", memberID)}}
+	if n.Advice.Join != nil {
+		steps = append(steps, deleteNode(name))
+	}
+	return append(steps, n.ToAddMachine()...)
+}
+
+// ToAddMachine returns how to add a new machine to an Operable node's cluster.
+func (n Node) ToAddMachine() hint.Steps {
+	steps := hint.Steps{{Why: "set up a new machine with the same software", Chore: ProvideMachine}}
+	if n.Advice.Join == nil {
+		return append(steps, hint.Step{
+			Where: hint.On(hint.NewNode), Why: "with the settings of its etcd in place, join through a member that runs", Command: RejoinCommand + " --endpoints URL",
+		})
+	}
+	if n.EncryptionConfig != "" {
+		steps = append(steps, hint.Step{
+			Why: "copy the encryption configuration to it", Command: hint.ShellLine("tar", "-chPf", "-", n.EncryptionConfig) + " | ssh root@NEW_NODE tar -xPf -",
+		})
+	}
+	return append(steps, n.Advice.Join...)
+}
+
+// ToCompact returns how to make etcd compact its history by itself.
+func (n Node) ToCompact() string {
+	return "restart the members one at a time with --auto-compaction-retention, such as 1h; otherwise the quota fills again" + n.WhereToSet()
+}
+
+// WhereToSet returns a line to follow the advice to set a flag, if this node's etcd ignores flags. Otherwise it returns "".
+func (n Node) WhereToSet() string {
+	if !n.EtcdFlags.areFromFile() || n.Advice.OwnsMembers {
+		return ""
+	}
+	return "\nput that setting into etcd's --config-file, without the leading dashes: etcd ignores flags and variables when it has such a file"
 }
 
 // ToRestore returns how to restore the cluster of this node from a source, which is followed by the flags that open it.
@@ -48,9 +93,9 @@ func (n Node) ToRestore(source ...string) hint.Steps {
 	switch {
 	case n.Operable():
 		return hint.Steps{
-			{Why: "on every other node, stop etcd", Command: n.Advice.Stop},
+			{Where: hint.On(hint.OtherNodes), Why: "stop etcd", Command: n.Advice.Stop},
 			{Why: "on the node with the source, restore; name each node that is off with --lost NAME", Command: hint.ShellLine(append([]string{"etcdkit", "node", "restore"}, source...)...)},
-			{Why: "on every other node, join the restored cluster", Command: RejoinCommand},
+			{Where: hint.On(hint.OtherNodes), Why: "join the restored cluster", Command: RejoinCommand},
 		}
 	case n.Advice.Restore != nil:
 		write := hint.ShellLine(slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--files-to", "FOLDER"})...)

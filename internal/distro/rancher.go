@@ -1,6 +1,7 @@
 package distro
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -15,10 +16,10 @@ const BootstrapPrefix = "/bootstrap"
 // pkg/daemons/executor, pkg/etcd/member_controller.go (0663681a), pkg/cli/server/server.go, and in
 // its manual docs/cli/secrets-encrypt.md (March 2026) and docs/cli/certificate.md (01f91e0b).
 func k3s(h *host) description {
-	d := rancher(h, "k3s", "k3s", func(string) string { return "systemctl stop k3s" })
+	d, enable := rancher(h, "k3s", "k3s", func(string) string { return "systemctl stop k3s" })
 	d.defaults.Journal = "k3s.service"
 	d.defaults.Advice.Encrypt = hint.Steps{
-		{Why: "never edit the encryption configuration of k3s: the server would not start again. Upgrade to 1.33.10, 1.34.6, 1.35.3 or newer, then on one server", Command: "k3s secrets-encrypt enable"},
+		{Why: "never edit the encryption configuration of k3s: the server would not start again. Upgrade to 1.33.10, 1.34.6, 1.35.3 or newer, then on one server", Command: enable},
 		{Why: "set `secrets-encryption: true` in /etc/rancher/k3s/config.yaml on every server, and restart them one at a time", Command: "systemctl restart k3s"},
 	}
 	return d
@@ -30,14 +31,14 @@ func k3s(h *host) description {
 // docs/security/certificates.md and docs/security/secrets_encryption.md. The manual does not describe
 // "secrets-encrypt enable", nor how to replace a server: these steps are those of k3s.
 func rke2(h *host) description {
-	d := rancher(h, "rke2", "rke2-server", func(home string) string {
+	d, enable := rancher(h, "rke2", "rke2-server", func(home string) string {
 		if home == "/var/lib/rancher/rke2" {
 			return "rke2-killall.sh"
 		}
 		return "RKE2_DATA_DIR=" + hint.ShellLine(home) + " rke2-killall.sh" // otherwise it finds no pod, and etcd runs on
 	})
 	d.defaults.Advice.Encrypt = hint.Steps{
-		{Why: "never edit the encryption configuration of RKE2: the server would not start again. On one server", Command: "rke2 secrets-encrypt enable"},
+		{Why: "never edit the encryption configuration of RKE2: the server would not start again. On one server", Command: enable},
 		{Why: "restart the servers one at a time, this one first", Command: "systemctl restart rke2-server"},
 	}
 	return d
@@ -45,12 +46,17 @@ func rke2(h *host) description {
 
 // rancher is what k3s and RKE2 share. Port 2379 serves only gRPC. A server without a log and
 // without the setting "server" starts a new cluster, so the order of the steps matters.
-func rancher(h *host, program, service string, stopIn func(home string) string) description {
+func rancher(h *host, program, service string, stopIn func(home string) string) (d description, enableEncryption string) {
 	config := "/etc/rancher/" + program + "/config.yaml"
 	u, usual := h.readUnit(service), "/var/lib/rancher/"+program
 	configs := append([]string{config}, h.glob(config+".d/*.yaml")...)
 	home := h.home(usual, u, configs...)
 	reset := hint.ShellLine(append([]string{program, "server"}, u.shownFlags("server", "s", "cluster-init")...)...)
+	if dir := u.variables["K3S_DATA_DIR"]; home == usual && path.IsAbs(dir) {
+		home = path.Clean(dir)
+		reset += homeFlag(home, usual)
+	}
+	secretsEncrypt := func(verb string) string { return program + " secrets-encrypt " + verb + homeFlag(home, usual) }
 	places := strings.Join(slices.Concat([]string{config}, u.files, u.variableFiles), " or ")
 	server, start, stop := home+"/server", "systemctl start "+service, stopIn(home)
 	join := hint.Step{Why: "make sure that " + places + " there has the token and `server:` with the URL of a running server, and no `cluster-init`: otherwise it starts a second, empty cluster"}
@@ -88,11 +94,11 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 					{Why: "unless --files-to has bumped the revision of the snapshot, restart " + program + " on the agents, and every controller that watches"},
 				},
 				Rewrite: hint.Steps{
-					{Why: "save a backup, because a failed rotation can lose the Secrets. Then check that all hashes match", Command: program + " secrets-encrypt status"},
-					{Why: "on one server, rewrite all Secrets with a new key, and wait until the status is reencrypt_finished", Command: program + " secrets-encrypt rotate-keys"},
+					{Why: "save a backup, because a failed rotation can lose the Secrets. Then check that all hashes match", Command: secretsEncrypt("status")},
+					{Why: "on one server, rewrite all Secrets with a new key, and wait until the status is reencrypt_finished", Command: secretsEncrypt("rotate-keys")},
 					{Why: "restart the servers one at a time, this one first", Command: "systemctl restart " + service},
 				},
 			},
 		},
-	}
+	}, secretsEncrypt("enable")
 }

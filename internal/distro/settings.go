@@ -45,6 +45,16 @@ func (s Settings) Spelling(like, setting string) string {
 	return strings.Replace(setting, "=", ": ", 1)
 }
 
+// areFromFile reports whether the settings are those of a configuration file.
+func (s Settings) areFromFile() bool {
+	for name := range s {
+		if strings.HasPrefix(name, "--") || strings.HasPrefix(name, "ETCD_") {
+			return false
+		}
+	}
+	return s["name"] != "" || s["advertise-client-urls"] != "" // an etcd without any settings has neither
+}
+
 func variableOf(flag string) string {
 	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }

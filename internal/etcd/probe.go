@@ -90,6 +90,9 @@ var ErrConnectionRefused = errors.New("connection refused")
 // container then refuses connections, and a published port closes them.
 const listenNext = "if etcd runs in a container, its --listen-client-urls must not be only loopback"
 
+// ErrConnectionTimedOut means that the host has neither accepted nor refused a connection.
+var ErrConnectionTimedOut = errors.New("the connection timed out")
+
 // explainDial explains a failed TCP connection.
 func explainDial(addr string, err error) error {
 	var dns *net.DNSError
@@ -105,7 +108,7 @@ func explainDial(addr string, err error) error {
 	case errors.As(err, &dns):
 		return hint.With(fmt.Errorf("host %s not found", dns.Name), "check the host name in --endpoints")
 	case errors.Is(err, context.DeadlineExceeded), os.IsTimeout(err):
-		return hint.With(errors.New("the connection timed out"), "check that the host is up and that no firewall blocks the port")
+		return hint.With(ErrConnectionTimedOut, "check that the host is up and that no firewall blocks the port")
 	}
 	return err
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -62,16 +61,8 @@ func (m *Machine) awaitAPIServer(ctx context.Context, try func(context.Context) 
 			return err
 		}
 		if crashes > 1 {
-			giveUp(m.adviseOnCrash(fmt.Errorf("the API server exits at each start: %s", message)))
+			giveUp(hint.WithSteps(fmt.Errorf("the API server exits at each start: %s", message), diagnosis.AfterAPIServerCrash(m.APIServer)))
 		}
 		return fmt.Errorf("%w; its last run ended with: %s", err, message)
 	})
-}
-
-func (m *Machine) adviseOnCrash(err error) error {
-	if m.APIServer.Manager == distro.Systemd {
-		return withLogs(m.APIServer, err)
-	}
-	return hint.With(err, "check its settings in %s, and read its messages:\n%s", m.APIServer.Manifest(),
-		hint.Indent+"tail -n 30 /var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -16,8 +17,8 @@ import (
 
 // Findings returns what a node command has left undone, for health. It needs no Lock, and changes nothing.
 func (m *Machine) Findings(ctx context.Context, state diagnosis.State) []health.Problem {
-	warning := func(evidence, next string) []health.Problem {
-		return []health.Problem{{Severity: health.Warning, Check: diagnosis.KindNode, Evidence: evidence, Next: next}}
+	warning := func(evidence string, next hint.Steps) []health.Problem {
+		return []health.Problem{health.Problem{Severity: health.Warning, Check: diagnosis.KindNode, Evidence: evidence}.WithSteps(next...)}
 	}
 	if m.Etcd.Manager == distro.Unmanaged && m.APIServer.Manager == distro.Unmanaged {
 		return nil
@@ -28,15 +29,15 @@ func (m *Machine) Findings(ctx context.Context, state diagnosis.State) []health.
 	job, _, err := m.openJob(ctx)
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrPermission):
-		return warning("the job of a node command is unreadable: "+err.Error(), hint.Of(err))
+		return warning("the job of a node command is unreadable: "+err.Error(), hint.Prose(hint.Of(err)))
 	case job != nil:
 		evidence := fmt.Sprintf("the %s is unfinished", job)
 		if apiServerIsHeld {
 			evidence += ", and " + held
 		}
-		return warning(evidence, "unless the command is still running, "+job.ways().String())
+		return warning(evidence, job.ways().If(distro.NoCommandRuns))
 	case apiServerIsHeld && !isHeld(m.Etcd): // a stopped etcd is a problem of its own, with the same next step
-		return warning(held, hint.Steps{{Why: "on this node, start it", Command: startCommand}}.String())
+		return warning(held, hint.Steps{{Where: hint.On(hint.ThisNode), Why: "start it", Command: startCommand}})
 	case state == diagnosis.Answers:
 		return m.learnerFinding(ctx)
 	}
@@ -61,22 +62,39 @@ func (m *Machine) learnerFinding(ctx context.Context) []health.Problem {
 	return []health.Problem{{Severity: health.Info, Check: diagnosis.KindNode, Evidence: evidence, Next: promote.String()}}
 }
 
-// AddRemoval adds to the diagnosis of a silent etcd that its peers no longer list it. etcd says so in its messages,
-// but those may be unreadable or gone, and a restart would not help.
-func (m *Machine) AddRemoval(ctx context.Context, r *diagnosis.Result) {
+// AddPeersView adds to the diagnosis of a silent etcd that its peers no longer list it, or have formed another
+// cluster. In both cases, "node start" would refuse.
+func (m *Machine) AddPeersView(ctx context.Context, r *diagnosis.Result) {
 	if !m.Operable() {
 		return
 	}
 	brief, cancel := context.WithTimeout(ctx, m.Client.DialTimeout)
 	defer cancel()
-	answered, _ := m.askAll(brief, m.peers(ctx))
+	peers := m.peers(ctx)
+	answered, _ := m.askAll(brief, peers)
 	if len(answered) == 0 {
 		return
 	}
-	peer, isUnknown := m.identity(ctx).unknownTo(answered)
+	own := m.identity(ctx)
+	if others := m.otherClusters(&Plan{}, m.knownPeers(ctx, peers), answered, own.clusterID); others != nil && own.clusterID != 0 && r.Why != "" {
+		r.Why += fmt.Sprintf("; %s, but the data of this node belongs to %s", describeClusters(others), output.ID(own.clusterID))
+		r.Next = m.besideOtherCluster(others, r.Next)
+		return
+	}
+	peer, isUnknown := own.unknownTo(answered)
 	if !isUnknown {
 		return
 	}
 	r.Why = strings.TrimPrefix(r.Why+"; "+describeUnknown(peer), "; ")
 	r.Next = m.adviseOnRemoval().Or(r.Next...)
+}
+
+// besideOtherCluster returns the ways for a stopped node whose peers run another cluster. start starts this node.
+func (m *Machine) besideOtherCluster(others []answer, start hint.Steps) hint.Steps {
+	join := distro.Rejoin(hint.On(hint.ThisNode))
+	keep := append(hint.Steps{{Where: placeOf(peersIn(others)), Why: "stop the node", Command: m.Advice.Stop}}, start...)
+	if slices.Contains(m.replacedClusters(), others[0].clusterID) { // joining would undo a restore
+		return keep.If("this node has the right data, as after a restore").Or(join...)
+	}
+	return join.If(distro.RestoredElsewhere).Or(keep...)
 }

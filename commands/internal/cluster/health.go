@@ -191,6 +191,9 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 		where := contextClause(a.Global.ReachedContext()) + p.Member
 		return cli.CannotTell(a.NameDefault(hint.With(fmt.Errorf("%w: %s: %s", health.ErrUnknown, where, p.Evidence), "%s", p.Next)))
 	}
+	if source := a.Global.EndpointSource(); source != "" && foundNoCluster(report) {
+		err = hint.With(err, "%s", source)
+	}
 	// Print the report even if the verdict is an error.
 	printErr := a.Print(healthView(report, a.Global.ReachedContext()))
 	if printErr == nil && watched && isShown(report, err) {

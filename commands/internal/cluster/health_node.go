@@ -3,6 +3,9 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/node"
+	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // askNode adds to a report what the files of this node say, and returns the new verdict.
@@ -23,13 +27,14 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 	examinesData := known.State == diagnosis.Silent && opts.watch == 0 // it takes too long to repeat
 	if examinesData {
 		known.Data = damage.Examine(ctx, a, known.Node)
+		known.Backups = backupsOf(a)
 	}
 	result := diagnosis.Judge(diagnosis.Gather(ctx, a.Global.NodeRoot(), known))
 	if a.Root == nil { // otherwise its files are not those that the node commands change
 		machine := machineOf(a, known.Node)
 		result.Findings = append(result.Findings, machine.Findings(ctx, known.State)...)
 		if examinesData && !result.HasCause {
-			machine.AddRemoval(ctx, &result)
+			machine.AddPeersView(ctx, &result)
 		}
 	}
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
@@ -55,6 +60,23 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 		return verdict
 	}
 	return cmp.Or(report.Err(opts.Strict), verdict)
+}
+
+// backupsOf returns the default repository, without opening it.
+func backupsOf(a *app.App) diagnosis.Backups {
+	repo, err := a.Global.DefaultRepository(a.Env)
+	if err != nil {
+		return diagnosis.Backups{}
+	}
+	backups := diagnosis.Backups{Repository: repo.Location, Latest: store.WithSlash(repo.Location) + "latest"}
+	keys := a.Global.File.Repositories[strings.TrimPrefix(repo.Location, "@")].Settings["identity"].Values
+	if len(keys) != 1 || !filepath.IsAbs(keys[0]) { // the restore says which key it needs
+		return backups
+	}
+	if _, err := os.Stat(keys[0]); errors.Is(err, os.ErrNotExist) {
+		backups.MissingKey = keys[0]
+	}
+	return backups
 }
 
 // machineOf returns this machine as the node commands see it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -60,7 +61,17 @@ func ReadRecent(ctx context.Context, root fs.FS, n distro.Node, now time.Time) R
 	if logs := distro.PodLogs(root); n.Journal == "" && len(logs) > 0 {
 		r.podRestarts = logs[len(logs)-1].Restarts
 	}
+	r.forgetPlannedStops(root)
 	return r
+}
+
+// forgetPlannedStops drops the stops up to the last "node start", which the kubelet counts as a restart of the same pod.
+// That command moves a manifest, which changes the time of its directory.
+func (r *Recent) forgetPlannedStops(root fs.FS) {
+	const kubeletDelay = 30 * time.Second
+	if dir, err := fs.Stat(root, strings.TrimPrefix(distro.StoppedManifests, "/")); err == nil {
+		r.restarts.earlyStops = slices.DeleteFunc(r.restarts.earlyStops, dir.ModTime().Add(kubeletDelay).After)
+	}
 }
 
 func (r *Recent) add(e etcdlog.Event) {

@@ -148,3 +148,14 @@ func TestUnreadableMessagesAreReported(t *testing.T) {
 		t.Errorf("got %q", r.Unread)
 	}
 }
+
+func TestARestartByTheNodeCommandsIsPlanned(t *testing.T) {
+	t.Parallel()
+	for age, want := range map[time.Duration]int{time.Minute: 0, time.Hour: 1} {
+		r := Recent{podRestarts: 1, restarts: restarts{earlyStops: []time.Time{noon.Add(-55 * time.Second)}}}
+		r.forgetPlannedStops(fstest.MapFS{distro.StoppedManifests[1:]: {Mode: fs.ModeDir, ModTime: noon.Add(-age)}})
+		if got := r.Problems("m1", noon); len(got) != want {
+			t.Errorf("%s after node start: %v", age, got)
+		}
+	}
+}

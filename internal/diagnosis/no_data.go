@@ -1,0 +1,45 @@
+package diagnosis
+
+import (
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// Backups is the default repository of a node. In the zero value, there is none.
+type Backups struct {
+	Repository string // as an argument, such as @main
+	Latest     string // the source that names its newest good backup
+	MissingKey string // the configured identity file, if it is not on this node
+}
+
+// withoutData returns the ways forward for a stopped etcd that has stored nothing.
+func (f Facts) withoutData() hint.Steps {
+	steps := hint.Steps{{If: "the disk with its data is not mounted", Why: "mount it, and check again"}}
+	steps = steps.Or(f.rejoin().If(distro.OthersHaveData)...)
+	if !f.HasQuorum {
+		steps = steps.Or(f.restoreBackup()...)
+	}
+	return steps.Or(f.startWithoutData()...)
+}
+
+// orRestore adds a restore to the steps for a member that cannot join. Members without data look like new ones, also
+// when all of them have lost it.
+func (f Facts) orRestore(steps hint.Steps) hint.Steps {
+	if !f.Data.IsEmpty {
+		return steps
+	}
+	return steps.If(distro.OthersHaveData).Or(f.restoreBackup()...)
+}
+
+// restoreBackup returns the steps for a cluster whose data is gone.
+func (f Facts) restoreBackup() hint.Steps {
+	const why = "restore a backup; the writes since that backup are lost"
+	if f.Backups.Repository == "" || !f.Node.Operable() {
+		return hint.Steps{{If: distro.AllDataIsLost, Why: why + "; see", Command: "etcdkit help recovery"}}
+	}
+	steps := hint.Steps{{If: distro.AllDataIsLost, Why: why + "; list the backups", Command: hint.ShellLine("etcdkit", "snapshot", "list", f.Backups.Repository)}}
+	if f.Backups.MissingKey != "" {
+		steps = append(steps, hint.Step{Why: "copy the key of the backups to " + f.Backups.MissingKey + " for the restore", Chore: distro.FetchKey})
+	}
+	return append(steps, f.Node.ToRestore(f.Backups.Latest)...)
+}
