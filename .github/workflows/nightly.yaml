@@ -97,3 +97,19 @@ jobs:
           for program in minio mc weed azurite-blob radosgw; do PATH=/opt/stores/bin:$PATH command -v $program; done
       - run: sudo cp -r . /root/etcdkit
       - run: sudo -H env PATH="/opt/stores/bin:$PATH" make -C /root/etcdkit test-full PRIVILEGED=1
+
+  nodes: # all incidents on real nodes
+    # GitHub's runners lack what they need: root on Debian 12, cgroup v1 and micromamba.
+    # Set the variable NODES_RUNNER to the label of a runner that has it.
+    if: vars.NODES_RUNNER != ''
+    runs-on: ${{ vars.NODES_RUNNER }}
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: make test-nodes INCIDENTS=all

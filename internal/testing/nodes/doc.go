@@ -5,6 +5,9 @@
 // no route out, and change no setting of the kernel. There is no crictl: use pidof, or ctr -n k8s.io. minikube gets the stand-ins
 // in testdata/minikube for crictl and sudo.
 //
+// In an incident, a test causes the fault, and an operator (follower_test.go) follows the steps of health without knowing it.
+// CI has time for only some incidents; INCIDENTS=all runs the others too.
+//
 // The script prepare downloads the programs, and rig runs the machines. The scenarios share one cluster; after one that
 // fails or destroys it, it returns to its first state. To keep it between runs, name a folder for it:
 //

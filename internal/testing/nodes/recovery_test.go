@@ -44,11 +44,15 @@ func (r *recovery) wantExit(code int, m *machine, commands string, texts ...stri
 	commands = strings.TrimSpace(commands)
 	start := time.Now()
 	out := m.wantExit(code, confirmed(commands), texts...)
-	took := time.Since(start)
+	r.record(m, commands, out, time.Since(start))
+	return out
+}
+
+func (r *recovery) record(m *machine, commands, out string, took time.Duration) {
+	r.t.Helper()
 	r.commands += strings.Count(commands, "\n") + 1
 	r.took += took
 	r.t.Logf("%s# %s (%.0f s)\n%s", m.name, strings.ReplaceAll(commands, "\n", "; "), took.Seconds(), out)
-	return out
 }
 
 // advised returns the first command in an output that begins with a text.

@@ -4,7 +4,11 @@ package nodes_test
 
 import (
 	"fmt"
+	"regexp"
+	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
 // settingsOfEtcd are in /etc/default/etcd of a machine. Debian's service adds the name and the data directory.
@@ -52,29 +56,58 @@ func TestRestoreUnderSystemd(t *testing.T) {
 	}
 
 	beginRecovery(t).failedStarts(m3)
+	t.Run("full disk", fullDisk)
+	t.Run("NOSPACE", noSpace)
 	rig(t, "wipe", "m1", "m2", "m3")
 }
 
 // failedStarts keeps the service from starting in several ways, and follows the advice of health each time.
 func (r *recovery) failedStarts(m *machine) {
-	accident := func(script string) {
-		m.run("systemctl stop etcd; systemctl reset-failed; " + script + "; systemctl start etcd || journalctl --sync")
-	}
-	accident("chown -R root: /var/lib/etcd/default")
+	m.restartAfter("chown -R root: /var/lib/etcd/default")
 	r.follow(m, badVerdict, `(?s)files of another user.*permission denied`, "chown ", "etcdkit node ")
 
-	accident("systemd-run --unit other systemd-socket-activate -l 0.0.0.0:2380 sleep infinity; until ss -ltn | grep :2380; do sleep .1; done")
+	m.restartAfter("systemd-run --unit other systemd-socket-activate -l 0.0.0.0:2380 sleep infinity; until ss -ltn | grep :2380; do sleep .1; done")
 	r.search(m, search{"another program uses etcd's port", "ss ", "pid=", "systemctl stop other"})
 
-	accident("echo ETCD_AUTH_TOKEN=other >>/etc/default/etcd")
+	m.restartAfter("echo ETCD_AUTH_TOKEN=other >>/etc/default/etcd")
 	r.search(m, search{unknownFailure, "journalctl ", unknownFailure, "sed -i /AUTH_TOKEN/d /etc/default/etcd"})
 
-	accident("LC_ALL=C sed -i s/again/wrong/ /var/lib/etcd/default/member/wal/*.wal")
+	m.restartAfter("LC_ALL=C sed -i s/again/wrong/ /var/lib/etcd/default/member/wal/*.wal")
 	r.follow(m, badVerdict, "damaged", "etcdkit ")
+}
 
-	accident(`cd /var/lib; mv etcd old; mkdir etcd; mount -t tmpfs -o size=400m none etcd; cp -a old/. etcd
+// restartAfter runs a script while the service is stopped.
+func (m *machine) restartAfter(script string) {
+	m.run("systemctl stop etcd; systemctl reset-failed; " + script + "; systemctl start etcd || journalctl --sync")
+}
+
+// operatorOfServices returns an operator for the cluster of TestRestoreUnderSystemd, and its last machine.
+func operatorOfServices(t *testing.T) (*operator, *machine) {
+	m3 := &machine{t: t, name: "m3"}
+	o := newOperator(t, &machine{t: t, name: "m1"}, &machine{t: t, name: "m2"}, m3)
+	o.mark = "saved"
+	return o, m3
+}
+
+func fullDisk(t *testing.T) {
+	o, m := operatorOfServices(t)
+	m.restartAfter(`cd /var/lib; mv etcd old; mkdir etcd; mount -t tmpfs -o size=400m none etcd; cp -a old/. etcd
 		cat /dev/zero >etcd/forgotten.tar || :`)
 	// etcd runs on as long as its database has free pages.
 	m.await("head -c 100000 /dev/zero | etcdkit put large || :; ! pidof etcd")
-	r.search(m, search{"is full", "du ", "forgotten.tar", "rm /var/lib/etcd/forgotten.tar"})
+	m.wantExit(badVerdict, "etcdkit health --sample 0", "is full")
+	o.chores[distro.DeleteFiles] = func(m *machine) {
+		m.run("rm " + regexp.MustCompile(`\S+forgotten.tar`).FindString(o.printed))
+		if _, out := m.try("etcdkit health --sample 0"); strings.Contains(out, "is full") {
+			t.Errorf("after space was freed:\n%s", out)
+		}
+	}
+	o.follow()
+}
+
+func noSpace(t *testing.T) {
+	o, m := operatorOfServices(t)
+	m.restartAfter("echo ETCD_QUOTA_BACKEND_BYTES=16000000 >>/etc/default/etcd")
+	m.await("while head -c 1000000 /dev/zero | etcdkit put large; do :; done; etcdkit alarm list | grep NOSPACE")
+	o.follow()
 }
