@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -52,7 +53,8 @@ type restoreOptions struct {
 	from              restoring.Flags
 	lost, continues   []string
 	apiServersStopped bool
-	bumpBy            int64
+	bumpText          string
+	bumpBy            int64 // 0 for auto
 
 	access []string // the given flags that open the source
 
@@ -75,8 +77,8 @@ func newRestoreCmd(a *app.App) *cobra.Command {
 		if err := refuseRemote(a); err != nil {
 			return err
 		}
-		if o.bumpBy < 0 || o.bumpBy > maxBump {
-			return cli.Usagef("invalid --bump-revision %d: want a number from 0 to %d", o.bumpBy, maxBump)
+		if err := o.parseBump(); err != nil {
+			return err
 		}
 		o.access = sources.AccessFlags(cmd.Flags())
 		found, err := discover(a)
@@ -90,7 +92,7 @@ func newRestoreCmd(a *app.App) *cobra.Command {
 	})
 	o.bind(cmd)
 	cmd.Flags().BoolVar(&o.apiServersStopped, "api-servers-stopped", false, "confirm that all API servers are stopped, where etcd has a machine of its own")
-	cmd.Flags().Int64Var(&o.bumpBy, "bump-revision", 0, "bump the revision by at least this much, and mark older ones as compacted")
+	cmd.Flags().StringVar(&o.bumpText, "bump-revision", "auto", "bump the revision by at least this number, and mark older ones as compacted")
 	return cmd
 }
 
@@ -99,6 +101,17 @@ func (o *restoreOptions) bind(cmd *cobra.Command) {
 	o.from.Bind(cmd)
 	cmd.Flags().StringSliceVar(&o.lost, "lost", nil, "names of the nodes that do not answer, and are certainly off or gone")
 	flagvalue.BindContinues(cmd.Flags(), &o.continues)
+}
+
+func (o *restoreOptions) parseBump() (err error) {
+	if o.bumpText == "auto" {
+		return nil
+	}
+	o.bumpBy, err = strconv.ParseInt(o.bumpText, 10, 64)
+	if err != nil || o.bumpBy < 0 || o.bumpBy > maxBump {
+		return cli.Usagef("invalid --bump-revision %q: want auto, or a number from 0 to %d", o.bumpText, maxBump)
+	}
+	return nil
 }
 
 func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machine, text string) error {

@@ -1,6 +1,6 @@
 // Package leased finds the keys with a lease in the source of a restore.
 //
-// A restored lease gets its full time to live again. Until that ends, a lock or a leader key names whoever held it at
+// A restored lease gets its full time to live again. Until that ends, a lock or a leader key names its holder at
 // the time of the backup, although another holder may have taken over since.
 package leased
 
@@ -55,7 +55,7 @@ func (k Keys) Warning(subject string) string {
 	if k.count > maxExamples {
 		names += ", ..."
 	}
-	return fmt.Sprintf("%s has %s with a lease (%s), so the restore can give locks back to former holders whose data is out of date\n"+
+	return fmt.Sprintf("%s has %s with a lease (%s), so the restore can return locks to former holders whose data is out of date\n"+
 		"first stop or pause the programs that own these keys, and resume them after the keys have expired, beginning with the most recent leader; "+
 		"stop Patroni, because the restore undoes its pause", subject, output.Count(k.count, "key"), names)
 }
