@@ -247,7 +247,7 @@ func (s *clusterScan) throttle(ctx context.Context, bytes int) error {
 func (s *clusterScan) add(ctx context.Context, place Place, r *keyspace.Record) {
 	if k, ok := s.judge.scope.match(r.Key); ok {
 		at := stamp{create: r.CreateRevision, mod: r.ModRevision}
-		if v, ok := s.judge.value(ctx, k, stored{etcdKey: r.Key, value: r.Value, complete: true, opened: true, stamp: at}); ok {
+		if v, ok := s.judge.value(ctx, k, stored{etcdKey: r.Key, value: r.Value, complete: true, opened: true, served: place == Live, stamp: at}); ok {
 			s.tally.add(place, v)
 		}
 	}

@@ -273,7 +273,7 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 		wantSteps(t, name, c.scanWith(secrets.Options{Config: tc.config}), tc.want...)
 	}
 	c.put("/registry/secrets/ns/a", encrypted)
-	wantSteps(t, "only old copies are in clear text", c.scan(), "change every credential", "compact", "scan DATADIR", "new backup", "only if that scan")
+	wantSteps(t, "only old copies are in clear text", c.scan(), "change every credential that was in clear text, unless you already have. Then compact", "scan DATADIR", "new backup", "only if that scan")
 	other := config("- resources: [secrets]\n  providers: [{" + strings.Replace(key, "name: k,", "name: other,", 1) + "}]\n")
 	wantSteps(t, "a key is missing", c.scanWith(secrets.Options{Config: other}), "to the configuration", "rewrite", "old key")
 	c.put("/registry/x.example.com/$(reboot)/ns/a", `{"kind":"X","apiVersion":"x.example.com/v1"}`)
@@ -289,6 +289,19 @@ func wantSteps(t *testing.T, name string, r *secrets.Report, want ...string) {
 	if !slices.EqualFunc(r.Next, want, func(s secrets.Step, text string) bool { return strings.Contains(s.Why+" "+s.Command, text) }) {
 		t.Errorf("%s: got %+v, want %q", name, r.Next, want)
 	}
+}
+
+// Each step must lead to another one, or an operator who follows only the first would never finish.
+func TestTheFirstStepMakesProgress(t *testing.T) {
+	c := newCluster(t)
+	c.put("/registry/secrets/ns/a", inClear)
+	c.put("/registry/secrets/ns/a", encrypted)
+	if first := c.scan().Next[0]; !strings.Contains(first.Command, "defrag-all --all --compact") {
+		t.Errorf("the first step for old revisions is %+v", first)
+	}
+	c.compact()
+	c.defrag()
+	wantSteps(t, "only the WAL is left", c.dataDir(), "wait until", "snapshot restore", "after the wait", "new backup", "only if that scan")
 }
 
 // A new key would replace the one in use, and a rewrite with identity first would decrypt objects.

@@ -43,6 +43,7 @@ type stored struct {
 	etcdKey, value []byte
 	complete       bool // value includes the end
 	opened         bool // the decrypt check includes it
+	served         bool // it is a current value of a live cluster, which the API server must be able to read
 	stamp
 }
 
@@ -94,7 +95,10 @@ func (j *judge) value(ctx context.Context, k kube.Key, v stored) (judged version
 	c := class{Resource: gr.String()}
 	if j.scope.judges(gr) {
 		c.State, c.Provider, c.Key = j.state(gr, s), s.Provider, s.Key
-		if j.opts.Opener != nil && v.opened && s.Format == kube.Encrypted {
+		switch {
+		case v.served && c.State == Stale && lacksKey(j.opts.Config, c.Resource, c.Provider, c.Key) && j.usesConfig(v.etcdKey):
+			c.open = openResult{checked: true, reason: keyName(c.Provider, c.Key) + " is missing"}
+		case j.opts.Opener != nil && v.opened && s.Format == kube.Encrypted:
 			c.open = j.decrypt(ctx, k, v)
 		}
 	}

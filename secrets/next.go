@@ -20,6 +20,16 @@ const newConfigFile = "encryption-config.new.yaml"
 
 const scanWithConfig = "etcdkit secrets scan --encryption-config FILE"
 
+const encryptGoal = "enable encryption at rest"
+
+// withGoal marks steps that must all be followed before another scan shows any progress.
+func withGoal(goal string, steps []Step) []Step {
+	if len(steps) > 1 {
+		steps[0].Goal = goal
+	}
+	return steps
+}
+
 // clearStates returns the states of objects that are, or may be, in clear text.
 func clearStates() []State { return []State{Plain, PlainAsConfigured, Unknown} }
 
@@ -31,13 +41,14 @@ func nextSteps(r *Report, opts Options) []Step {
 	steps := append(keySteps(r, config), identitySteps(r, config)...)
 	if len(steps) > 0 && own.Encrypt != nil {
 		steps = append(steps, Step{Why: "do not edit the configuration on the node: " + opts.Distribution + " owns it, so use its commands"})
+		steps = withGoal("make the API servers read all objects again", steps)
 	}
 	steps = append(steps, readSteps(r)...)
 	plain := len(inState(r, Live, Plain, PlainAsConfigured)) > 0
 	switch {
 	case slices.ContainsFunc(r.Prefixes, kube.IsOpenShift):
 		if plain { // its operator does the rest
-			steps = append(steps, stepsOf(distro.AdviceOf("openshift").Encrypt)...)
+			steps = append(steps, withGoal(encryptGoal, stepsOf(distro.AdviceOf("openshift").Encrypt))...)
 		}
 	case config == nil && isPartlyEncrypted(r):
 		// A rewrite decrypts the other objects if identity is the first provider, and only the configuration shows that.
@@ -46,7 +57,9 @@ func nextSteps(r *Report, opts Options) []Step {
 			Command: scanWithConfig,
 		})
 	default:
-		steps = slices.Concat(steps, orOwn(encryptSteps(r, config, opts.Distribution), own.Encrypt), orOwn(rewriteSteps(r), own.Rewrite))
+		steps = slices.Concat(steps,
+			withGoal(encryptGoal, orOwn(encryptSteps(r, config, opts.Distribution), own.Encrypt)),
+			withGoal("rewrite the objects with the current key", orOwn(rewriteSteps(r), own.Rewrite)))
 	}
 	if unknown := inState(r, Live, Unknown); len(unknown) > 0 {
 		steps = append(steps, Step{Why: "find out which program wrote the " + joinWithCommas(unknown) + " in an unknown format"})
@@ -56,8 +69,8 @@ func nextSteps(r *Report, opts Options) []Step {
 	}
 	if plain {
 		return append(steps, Step{
-			Why: "change every credential that was in clear text; older revisions, the WAL and backups still contain it, " +
-				"and a scan of a member's data directory lists the steps that remove these copies",
+			Why: "change every credential that was in clear text, because older revisions, the WAL and backups still contain it. " +
+				"Only after the rewrite, scan a member's data directory for the steps that remove these copies",
 			Command: "etcdkit secrets scan DATADIR",
 		})
 	}
@@ -78,10 +91,11 @@ func stepsForFiles(r *Report) []Step {
 	if len(inState(r, Live, Plain, PlainAsConfigured, Stale)) == 0 {
 		return r.Next
 	}
-	return slices.Insert(r.Next, 0, Step{
-		Why:     "these files may be older than the cluster: scan the running cluster, too; if that finds nothing, skip the steps that configure encryption and rewrite objects",
-		Command: "etcdkit secrets scan",
-	})
+	why := "these files may be older than the cluster: scan the running cluster, and follow its steps instead; if it finds nothing, only this copy is outdated"
+	if len(inState(r, Live, Stale)) > 0 {
+		why += ", and a restore of it needs the old keys"
+	}
+	return slices.Insert(r.Next, 0, Step{Why: why, Command: "etcdkit secrets scan"})
 }
 
 // readSteps say how to read the places that could not be read.
@@ -184,9 +198,6 @@ func removalSteps(r *Report) []Step {
 	var steps []Step
 	history := found(Live) || found(History)
 	inMembers := history || found(Free) || found(WAL)
-	if inMembers {
-		steps = append(steps, Step{Why: "change every credential that was in clear text, because someone may have read it"})
-	}
 	switch {
 	case history:
 		steps = append(steps, Step{Why: "compact and defragment, to delete older revisions and unused pages", Command: "etcdkit defrag-all --all --compact --keep 0"})
@@ -199,11 +210,13 @@ func removalSteps(r *Report) []Step {
 	if !inMembers {
 		return steps
 	}
+	if len(steps) > 0 {
+		steps = append(steps, Step{Why: "check which copies are left, on every member", Command: "etcdkit secrets scan DATADIR"})
+	} else {
+		steps = walSteps()
+	}
+	steps[0].Why = "change every credential that was in clear text, unless you already have. Then " + steps[0].Why
 	return append(steps,
-		Step{
-			Why:     "on every member, repeat this scan until it finds nothing; etcd deletes its old WAL after about 320 MB of writes. If you cannot wait, use member replace, and scan the new member",
-			Command: "etcdkit secrets scan DATADIR",
-		},
 		Step{
 			Why:     "take a new backup, verify it, and check that nothing in it is in clear text",
 			Command: "etcdkit snapshot save REPO && etcdkit snapshot verify REPO --latest && etcdkit secrets scan REPO",
@@ -216,6 +229,20 @@ func removalSteps(r *Report) []Step {
 	)
 }
 
+// walSteps remove clear text that only the WAL still has. Replacing a member does not always do that,
+// because the leader sends its recent entries to the new one.
+func walSteps() []Step {
+	return []Step{
+		{Why: "wait until etcd deletes its old WAL, after about 320 MB of writes, which can take days; a restore removes it sooner"},
+		{
+			Why: "only if you cannot wait, and can accept downtime: stop all API servers, so that no write is lost, and restore every member from a new snapshot, " +
+				"as this plan shows. When the cluster works again, delete the old data that the restore has set aside",
+			Command: "etcdkit snapshot save clean.db && etcdkit snapshot restore clean.db --data-dir DATADIR --dry-run",
+		},
+		{Why: "after the wait or the restore, check every member", Command: "etcdkit secrets scan DATADIR"},
+	}
+}
+
 // isResourceName reports whether a name from an etcd key is a valid resource
 // name. Other names must not get into a shell command.
 func isResourceName(name string) bool {
@@ -225,20 +252,6 @@ func isResourceName(name string) bool {
 		}
 	}
 	return name != "" && name[0] != '-' && name[0] != '.'
-}
-
-// keySteps name the keys that the API servers need and the configuration lacks.
-func keySteps(r *Report, config *kube.EncryptionConfig) []Step {
-	var missing []string
-	for _, k := range r.Keys {
-		if needed := k.Counts[Live]+k.Counts[History] > 0; needed && !k.Configured {
-			missing = append(missing, keyName(k))
-		}
-	}
-	if config == nil || len(missing) == 0 {
-		return nil
-	}
-	return []Step{{Why: "add " + joinWithCommas(missing) + " to the configuration: the API server cannot read the objects that need a missing key"}}
 }
 
 // inState returns the resources that have a version in one of the states in a
@@ -253,12 +266,4 @@ func inState(r *Report, place Place, states ...State) []string {
 		}
 	}
 	return resources
-}
-
-// keyName describes a key in use.
-func keyName(k KeyUse) string {
-	if k.Key == "" {
-		return "a key of " + k.Provider + " (its name is unclear)"
-	}
-	return fmt.Sprintf("key %q of %s", k.Key, k.Provider)
 }

@@ -89,6 +89,9 @@ func (r *Report) SARIF(failOn FailOn) SARIFLog {
 		run.Results = append(run.Results, result)
 	}
 	done := sarifInvocation{ExecutionSuccessful: true}
+	if r.NotOpened > 0 {
+		done.ToolExecutionNotifications = []sarifNotification{{Level: "error", Message: sarifText{fmt.Sprintf("%v: %d failed", ErrNotOpened, r.NotOpened)}}}
+	}
 	for _, p := range r.Places {
 		if !p.Read {
 			done.ExecutionSuccessful = false

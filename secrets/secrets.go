@@ -217,7 +217,7 @@ type Report struct {
 	// number of values that were decrypted, that failed, and whose KMS plugin did
 	// not answer.
 	Opened     int        `json:"opened,omitempty"`    // with --decrypt-check: values that were decrypted
-	NotOpened  int        `json:"notOpened,omitempty"` // values that could not be decrypted
+	NotOpened  int        `json:"notOpened,omitempty"` // values that could not be decrypted; in a live cluster, also current ones whose key is missing
 	CannotTell int        `json:"cannotTell,omitempty"`
 	Unopened   []Unopened `json:"unopened,omitempty"` // those that failed or got no answer, at most MostNamed for each place
 	// Credentials and Detected are the results of Detect. Detected has at most
@@ -231,6 +231,8 @@ type Report struct {
 	// ChangedWhileReading is true if a running member changed the file faster
 	// than it could be read.
 	ChangedWhileReading bool `json:"changedWhileReading,omitempty"`
+	// Warnings name missing keys that do not fail the scan: those of old revisions, files and backups.
+	Warnings []string `json:"warnings,omitempty"`
 	// Next are the recommended steps, in order.
 	Next []Step `json:"next,omitempty"`
 }
@@ -239,6 +241,8 @@ type Report struct {
 type Step struct {
 	Why     string `json:"why"`
 	Command string `json:"command,omitempty"`
+	// Goal is set on the first of several steps whose progress a scan cannot see. It says what they achieve together.
+	Goal string `json:"-"`
 	// AllClusters means that the command must not be limited to the cluster of the scan. No step of this version sets it.
 	AllClusters bool `json:"-"`
 }

@@ -212,6 +212,7 @@ func (t *tally) finish(opts Options) {
 		return cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place))
 	})
 	r.Keys = keyUse(r.Summary, opts.Config)
+	r.Warnings = keyWarnings(r, opts.Config)
 	r.Next = nextSteps(r, opts)
 }
 

@@ -60,6 +60,9 @@ func (a *App) PrintHelp(page string) error {
 // Wide reports whether --write-out is wide.
 func (a *App) Wide() bool { return a.allColumns }
 
+// Brief reports whether a report should fit one screen, and leave its details to -o wide.
+func (a *App) Brief() bool { return a.Format == output.Simple && output.IsBrief(a.Screen(a.Out)) }
+
 // Color reports whether text on standard output may be coloured.
 func (a *App) Color() bool {
 	switch a.colorMode() {

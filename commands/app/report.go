@@ -42,6 +42,9 @@ func (a *App) Report(cmd string, err error) int {
 		return child.Code
 	}
 	code := a.exitCode(err)
+	if _, ok := cli.Core(err).(shownError); ok { //nolint:errorlint // a wrapped one has more to say
+		return code
+	}
 	if stopped, ok := err.(*cli.SignalError); ok && a.endless && stopped.Signal == syscall.SIGINT { //nolint:errorlint // a wrapped one has more to say
 		return code
 	}
@@ -65,6 +68,19 @@ func (a *App) Report(cmd string, err error) int {
 	}
 	return code
 }
+
+// Shown marks a bad verdict with which a brief report has ended, so that [App.Report] does not repeat it
+// on the same terminal.
+func (a *App) Shown(verdict error) error {
+	if !errors.Is(verdict, cli.ErrVerdict) || !a.Brief() || !a.OutTTY || !a.Live {
+		return verdict
+	}
+	return shownError{verdict}
+}
+
+type shownError struct{ error }
+
+func (e shownError) Unwrap() error { return e.error }
 
 // reportTime limits how long a program that a signal ends waits for a terminal that no longer accepts output.
 const reportTime = 5 * time.Second

@@ -326,7 +326,7 @@ groups:
             Show their names and places:
               etcdkit secrets scan
 
-      # Fires if a value could not be decrypted, with `--decrypt-check`.
+      # Fires if the key of a current object is missing, or if `--decrypt-check` could not decrypt a value.
       - alert: EtcdSecretsNotDecryptable
         expr: >- # a failed scan reports no number
           (etcdkit_secrets_unopened or last_over_time(etcdkit_secrets_unopened[7d]) and etcdkit_secrets_success == 0) > 0

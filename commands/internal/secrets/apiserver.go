@@ -24,6 +24,7 @@ func judgeAPIServer(a *app.App, r *secrets.Report) error {
 	case a.Global.Typed("endpoints"): // it may be another cluster
 	case node.LacksEncryption() && slices.Equal(r.Prefixes, ownPrefixes) && slices.ContainsFunc(r.Keys, isLive):
 		r.Next = []secrets.Step{{
+			Goal:    "give the API server its encryption configuration back",
 			Why:     "find the encryption configuration with these keys, on a control-plane node or in a backup, and check it; a new key cannot read the objects",
 			Command: "etcdkit secrets scan --decrypt-check --encryption-config FILE",
 		}, {Why: "pass that file to the API server with --encryption-provider-config, mount it into its pod if it has one, and restart it"}}
@@ -48,4 +49,17 @@ func judgeAPIServer(a *app.App, r *secrets.Report) error {
 		r.Next = slices.Insert(r.Next, at, restart)
 	}
 	return nil
+}
+
+// forMetrics returns the report, in which all encrypted objects count as unreadable if the API server has no keys.
+func forMetrics(r *secrets.Report, apiErr error) *secrets.Report {
+	if apiErr == nil {
+		return r
+	}
+	counted, encrypted := *r, 0
+	for _, k := range r.Keys {
+		encrypted += k.Counts[secrets.Live]
+	}
+	counted.NotOpened = max(r.NotOpened, encrypted)
+	return &counted
 }

@@ -68,7 +68,8 @@ In a live cluster, the scan can read only live (the default) and history.
 With --encryption-config, the scan checks every resource that the file lists,
 and whether its objects use the first provider and key. On a control-plane node,
 the scan finds this file itself. --decrypt-check also decrypts every value with
-the keys of the file, or with its KMS plugin.
+the keys of the file, or with its KMS plugin. A missing key fails the scan if a
+current object of the live cluster needs it; otherwise it is a warning.
 
 --detect also looks for credentials, such as tokens and private keys, in all
 other objects in clear text and in Helm releases.
@@ -100,7 +101,7 @@ func (f *secretsFlags) bind(cmd *cobra.Command) {
 	fs.StringVar(&f.metrics, "metrics-file", "", "write the counts to this file, for the Prometheus textfile collector")
 	fs.StringVar(&f.walDir, "wal-dir", "", "folder of the write-ahead log if it is outside the data directory")
 	fs.Var(&f.rate, "rate-limit", "maximum number of bytes to read from a live cluster per second, such as 10MiB")
-	fs.IntVar(&f.limit, "limit", 20, "maximum number of objects to list for each state; 0 lists all")
+	fs.IntVar(&f.limit, "limit", 20, "maximum number of objects to list for each state, by default fewer on a terminal; 0 lists all")
 	fs.BoolVar(&f.decrypt, "decrypt-check", false, "check that the keys in the encryption configuration decrypt every value")
 	fs.BoolVar(&f.detect, "detect", false, "also look for credentials in other objects in clear text and in Helm releases")
 }
@@ -129,26 +130,34 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	report, err := f.scan(ctx, a, opts, source)
 	meter.Done()
 	err = errors.Join(err, closePlugins())
-	var metricsErr error
+	var apiErr, metricsErr error
+	if err == nil && source == "" {
+		apiErr = judgeAPIServer(a, report)
+	}
 	if f.metrics != "" {
-		metricsErr = metricsfile.Write(f.metrics, secrets.Metrics(report, failOn, a.Now()), secrets.MetricLastSuccess)
+		metricsErr = metricsfile.Write(f.metrics, secrets.Metrics(forMetrics(report, apiErr), failOn, a.Now()), secrets.MetricLastSuccess)
 	}
 	if err != nil {
 		return cli.CannotTell(errors.Join(sources.AdviseScan(err), metricsErr))
 	}
-	var apiErr error
-	if source == "" {
-		apiErr = judgeAPIServer(a, report)
-	}
 	for i, step := range report.Next {
 		report.Next[i].Command = f.commandOf(a, step)
 	}
-	printErr := a.Print(secretsView(report, failOn, apiErr, f.limit))
-	if source == "" {
-		a.Note("a running cluster does not show all that it stores; to scan the rest, name the data directory on the host of a member:%s",
-			hint.Command("etcdkit", "secrets", "scan", cmp.Or(a.Global.Found.DataDir, "/var/lib/etcd")))
+	verdict, limit := errors.Join(apiErr, judgeSecrets(report, failOn)), f.limit
+	if a.Brief() && !f.changed("limit") {
+		limit = min(limit, namesOnScreen(report))
 	}
-	return errors.Join(printErr, apiErr, judgeSecrets(report, failOn), metricsErr)
+	if inVerdictLine := verdict == nil && a.Format == output.Simple && !a.Global.Quiet; !inVerdictLine {
+		for _, warning := range report.Warnings {
+			a.Warn("%s", warning)
+		}
+	}
+	printErr := a.Print(secretsView(scanResult{OK: verdict == nil && metricsErr == nil, Report: report}, failOn, apiErr, limit))
+	if source == "" && len(report.Next) == 0 {
+		scan := secrets.Step{Command: hint.ShellLine("etcdkit", "secrets", "scan", cmp.Or(a.Global.Found.DataDir, "/var/lib/etcd"))}
+		a.Note("a running cluster does not show all that it stores; to scan the rest, name the data directory on the host of a member:\n%s", hint.Indent+f.commandOf(a, scan))
+	}
+	return errors.Join(printErr, a.Shown(verdict), metricsErr)
 }
 
 // commandOf returns the command of a step with the flags of this scan. Without them, the next scan would check less.
@@ -165,11 +174,18 @@ func (f *secretsFlags) commandOf(a *app.App, step secrets.Step) string {
 	return a.Connected(command)
 }
 
+// scanResult is the JSON document of a scan.
+type scanResult struct {
+	OK bool `json:"ok"` // true if the command exits 0
+	*secrets.Report
+}
+
 // secretsView returns the report in every output format. apiErr is the result of judgeAPIServer.
-func secretsView(r *secrets.Report, failOn secrets.FailOn, apiErr error, limit int) output.Result {
+func secretsView(result scanResult, failOn secrets.FailOn, apiErr error, limit int) output.Result {
+	r := result.Report
 	return output.Result{
 		Routine:  r.Verdict(failOn) == nil && apiErr == nil,
-		JSON:     r,
+		JSON:     result,
 		Simple:   func(w io.Writer) { printSecrets(w, r, verdictLine(r, failOn, apiErr), limit) },
 		Table:    func() ([]string, [][]string) { return secretsTable(r) },
 		Optional: optionalInSecrets(),

@@ -10,7 +10,7 @@ import (
 )
 
 func TestScreens(t *testing.T) {
-	screens.Check(t, "secrets-scan", output.Result{Simple: secretsView(sampleSecrets(), secrets.DefaultFailOn(), nil, 10).Simple})
+	screens.Check(t, "secrets-scan", output.Result{Simple: secretsView(scanResult{Report: sampleSecrets()}, secrets.DefaultFailOn(), nil, 10).Simple})
 }
 
 func TestTheFirstLineAgreesWithTheExitCode(t *testing.T) {
@@ -30,7 +30,7 @@ func TestTheFirstLineAgreesWithTheExitCode(t *testing.T) {
 		"OK: found no object without the required encryption (scanned: live)": {report: secrets.Report{Places: live}, failOn: secrets.DefaultFailOn()},
 	} {
 		var out strings.Builder
-		secretsView(&tc.report, tc.failOn, tc.apiErr, 0).Simple(&out)
+		secretsView(scanResult{Report: &tc.report}, tc.failOn, tc.apiErr, 0).Simple(&out)
 		if !strings.HasPrefix(out.String(), want) {
 			t.Errorf("want %q at the beginning of:\n%s", want, &out)
 		}

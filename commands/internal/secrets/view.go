@@ -13,15 +13,21 @@ import (
 // verdictLine answers the question of a scan in one sentence. It agrees with the exit code.
 func verdictLine(r *secrets.Report, failOn secrets.FailOn, apiErr error) string {
 	err, hits := r.Verdict(failOn), failOn.Hits(r)
+	unreadable := "the configured keys do not decrypt " + output.Count(r.NotOpened, "stored object")
+	unencrypted := "found " + output.Count(hits, "stored object") + " without the required encryption"
 	switch {
-	case hits > 0:
-		return "BAD: found " + output.Count(hits, "stored object") + " without the required encryption"
-	case r.NotOpened > 0:
-		return "BAD: the configured keys do not decrypt " + output.Count(r.NotOpened, "stored object")
 	case apiErr != nil:
-		return "BAD: the API server of this node cannot read the encrypted objects"
+		return "BAD: the API server of this node has no --encryption-provider-config, so it cannot read the encrypted objects"
+	case r.NotOpened > 0 && hits > 0:
+		return "BAD: " + unreadable + "; also " + unencrypted
+	case r.NotOpened > 0:
+		return "BAD: " + unreadable
+	case hits > 0:
+		return "BAD: " + unencrypted
 	case err != nil:
 		return "UNKNOWN: " + err.Error()
+	case len(r.Warnings) > 0:
+		return "WARNING: " + strings.Join(r.Warnings, "; ")
 	}
 	if tolerated := secrets.DefaultFailOn().Hits(r); tolerated > 0 {
 		return "OK: --fail-on accepts " + output.Count(tolerated, "stored object") + " in clear text or in an unknown format"
@@ -35,20 +41,14 @@ func verdictLine(r *secrets.Report, failOn secrets.FailOn, apiErr error) string 
 
 // printSecrets shows a report in words.
 func printSecrets(w io.Writer, r *secrets.Report, verdict string, limit int) {
-	output.Text(w, 2, verdict)
-	output.Text(w, 2, fmt.Sprintf("%s, revision %d, Kubernetes under %s", printable(r.Source), r.Revision, printable(strings.Join(r.Prefixes, ", "))))
-	fmt.Fprintln(w)
-	if len(r.Summary) == 0 {
-		fmt.Fprintln(w, "no matching objects found")
-	} else {
-		header, rows := secretsTable(r)
-		output.Columns(w, header, rows, optionalInSecrets()...)
+	if output.IsBrief(w) {
+		printBrief(w, r, verdict, limit)
+		return
 	}
+	output.Text(w, 2, verdict)
+	printSummary(w, r)
 	for _, state := range secrets.States() {
 		printFindings(w, r, state, limit)
-	}
-	if r.NotNamed > 0 {
-		fmt.Fprintf(w, "\n%s counted but not listed, because the list is full\n", output.Count(r.NotNamed, "object"))
 	}
 	printDetected(w, r, limit)
 	printUnopened(w, r, limit)
@@ -62,6 +62,18 @@ func printSecrets(w io.Writer, r *secrets.Report, verdict string, limit int) {
 		if step.Command != "" {
 			output.Command(w, "       "+printable(step.Command))
 		}
+	}
+}
+
+// printSummary shows the source and the counts.
+func printSummary(w io.Writer, r *secrets.Report) {
+	output.Text(w, 2, fmt.Sprintf("%s, revision %d, Kubernetes under %s", printable(r.Source), r.Revision, printable(strings.Join(r.Prefixes, ", "))))
+	fmt.Fprintln(w)
+	if len(r.Summary) == 0 {
+		fmt.Fprintln(w, "no matching objects found")
+	} else {
+		header, rows := secretsTable(r)
+		output.Columns(w, header, rows, optionalInSecrets()...)
 	}
 }
 
@@ -160,11 +172,13 @@ func printKeys(w io.Writer, r *secrets.Report) {
 
 func printUnopened(w io.Writer, r *secrets.Report, limit int) {
 	closed := r.NotOpened + r.CannotTell
-	if r.Opened > 0 || closed > 0 {
+	if r.Opened > 0 {
 		fmt.Fprintf(w, "\ndecrypted %s, %d failed\n", output.Count(r.Opened, "value"), closed)
+	} else if closed > 0 {
+		output.Heading(w, "\ncannot be decrypted:")
 	}
 	for _, u := range r.Unopened[:shownOf(len(r.Unopened), limit)] {
-		fmt.Fprintf(w, "  %-8s %s  %s\n", u.Place, printable(u.EtcdKey), printable(u.Reason))
+		output.Text(w, 11, fmt.Sprintf("  %-8s %s  %s", u.Place, printable(u.EtcdKey), printable(u.Reason)))
 	}
 	printRest(w, closed, limit)
 }
@@ -189,17 +203,7 @@ func printDetected(w io.Writer, r *secrets.Report, limit int) {
 func printPlaces(w io.Writer, r *secrets.Report) {
 	fmt.Fprintln(w)
 	for _, p := range r.Places {
-		words := fmt.Sprintf("scanned %s: %s", placeInWords(p.Place), output.Count(p.Objects, "object"))
-		if p.Bytes > 0 {
-			words += " in " + output.Bytes(p.Bytes)
-		}
-		if !p.Read {
-			words = placeInWords(p.Place) + " was not read completely"
-		}
-		if p.Reason != "" {
-			words += "; " + printable(p.Reason)
-		}
-		output.Text(w, 2, words)
+		printCoverage(w, p)
 	}
 	if len(r.NotLookedAt) > 0 {
 		places := make([]string, len(r.NotLookedAt))
@@ -207,6 +211,28 @@ func printPlaces(w io.Writer, r *secrets.Report) {
 			places[i] = placeInWords(place)
 		}
 		output.Lead(w, 2, output.Warning, "not scanned: ", strings.Join(places, ", "))
+	}
+	printOmissions(w, r)
+}
+
+func printCoverage(w io.Writer, p secrets.Coverage) {
+	words := fmt.Sprintf("scanned %s: %s", placeInWords(p.Place), output.Count(p.Objects, "object"))
+	if p.Bytes > 0 {
+		words += " in " + output.Bytes(p.Bytes)
+	}
+	if !p.Read {
+		words = placeInWords(p.Place) + " was not read completely"
+	}
+	if p.Reason != "" {
+		words += "; " + printable(p.Reason)
+	}
+	output.Text(w, 2, words)
+}
+
+// printOmissions shows the names, prefixes, files and damaged parts that the report lacks.
+func printOmissions(w io.Writer, r *secrets.Report) {
+	if r.NotNamed > 0 {
+		fmt.Fprintf(w, "%s counted but not listed, because the list is full\n", output.Count(r.NotNamed, "object"))
 	}
 	for _, prefix := range r.OtherPrefixes {
 		output.Text(w, 2, fmt.Sprintf("the control plane under %s was not scanned: --etcd-prefix does not include it", printable(prefix)))

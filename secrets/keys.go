@@ -1,0 +1,78 @@
+package secrets
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// lacksKey reports whether a configuration, which can be nil, is known to lack the key of encrypted objects.
+// An API server tries only the providers of the object's own resource. The keys of a KMS plugin are unknown.
+func lacksKey(config *kube.EncryptionConfig, resource, provider, key string) bool {
+	if config == nil || provider == "" {
+		return false
+	}
+	providers, _ := config.Providers(kube.ParseGroupResource(resource))
+	return !slices.ContainsFunc(providers, func(p kube.Provider) bool {
+		hasKey := p.KMS != nil || slices.ContainsFunc(p.Keys, func(k kube.NamedKey) bool { return k.Name == key })
+		return p.Name() == provider && hasKey
+	})
+}
+
+// usesConfig reports whether an etcd key belongs to the API server whose configuration the scan has.
+// Other control planes in the same etcd have their own encryption keys.
+func (j *judge) usesConfig(etcdKey []byte) bool {
+	prefixes, own := j.scope.prefixes, "/registry"
+	if len(j.opts.Known) > 0 {
+		own = j.opts.Known[0]
+	}
+	longest := slices.IndexFunc(prefixes, func(p string) bool { return bytes.HasPrefix(etcdKey, []byte(p+"/")) })
+	return len(prefixes) == 1 || (longest >= 0 && prefixes[longest] == own)
+}
+
+// missingKeys returns the keys that objects in a place need and the configuration lacks, and the number of those objects.
+func missingKeys(r *Report, config *kube.EncryptionConfig, place Place) (names []string, objects int) {
+	for _, c := range r.Summary {
+		if c.Place == place && lacksKey(config, c.Resource, c.Provider, c.Key) {
+			names, objects = append(names, keyName(c.Provider, c.Key)), objects+c.Count
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), objects
+}
+
+// keyWarnings names the missing keys that do not fail the scan.
+func keyWarnings(r *Report, config *kube.EncryptionConfig) (warnings []string) {
+	if r.NotOpened > 0 {
+		return nil
+	}
+	warn := func(place Place, noun string) {
+		if names, objects := missingKeys(r, config, place); objects > 0 {
+			warnings = append(warnings, fmt.Sprintf("the configuration lacks %s, so it cannot decrypt %s", joinWithCommas(names), output.Count(objects, noun)))
+		}
+	}
+	warn(Live, "object")
+	warn(History, "old revision")
+	return warnings
+}
+
+// keySteps say how to make the current objects readable again.
+func keySteps(r *Report, config *kube.EncryptionConfig) []Step {
+	names, _ := missingKeys(r, config, Live)
+	if len(names) == 0 {
+		return nil
+	}
+	return []Step{{Why: "add " + joinWithCommas(names) + " back to the configuration, after the current key, and restart the API servers one at a time; " +
+		"until then, they cannot read or list these objects"}}
+}
+
+// keyName describes a key in use.
+func keyName(provider, key string) string {
+	if key == "" {
+		return "a key of " + provider + " (its name is unclear)"
+	}
+	return fmt.Sprintf("key %q of %s", key, provider)
+}
