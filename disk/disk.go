@@ -57,6 +57,9 @@ func Check(ctx context.Context, opts Options) (*Report, error) {
 		return nil, err
 	}
 	seen := lookAround(fs, opts.at, opts.Dir)
+	if opts.Dir != path {
+		seen.lookAtOriginal(path)
+	}
 	if err := refuseIfEtcdRuns(seen.found, opts); err != nil {
 		return nil, err
 	}

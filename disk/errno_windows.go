@@ -11,3 +11,6 @@ func isNoSpace(err error) bool {
 }
 
 func isReadOnly(err error) bool { return errors.Is(err, windows.ERROR_WRITE_PROTECT) }
+
+// deniesWrites is false, because a substitute on the same filesystem can be found only on Linux.
+func deniesWrites(string) bool { return false }

@@ -24,7 +24,7 @@ type mount struct {
 
 // StatFilesystem describes the filesystem of a folder.
 func StatFilesystem(dir string) (Filesystem, error) {
-	f, err := os.Open(dir)
+	f, err := os.OpenFile(dir, unix.O_PATH, 0) // needs no permission to read dir
 	if err != nil {
 		return Filesystem{}, err
 	}

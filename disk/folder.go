@@ -10,19 +10,33 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// folderToMeasure returns path if it exists. Otherwise it returns a folder on the filesystem that
-// path would be on: its nearest parent, or a temporary folder if this user cannot write to that.
+// folderToMeasure returns path, or its nearest parent if path does not exist yet. If this user may not
+// write there, it returns a writable directory on the same filesystem, if it finds one.
 func folderToMeasure(path string) (string, error) {
 	dir, err := nearestFolder(path)
-	if err != nil || dir == path || isWritable(dir) {
+	if err != nil || (dir == path && !deniesWrites(dir)) || isWritable(dir) {
 		return dir, err
 	}
-	for _, other := range []string{"/var/tmp", os.TempDir()} {
+	for _, other := range substitutesFor(dir) {
 		if sameFilesystem(dir, other) && isWritable(other) {
 			return other, nil
 		}
 	}
 	return dir, nil
+}
+
+// substitutesFor returns the directories to which an ordinary user can often write.
+func substitutesFor(dir string) []string {
+	all := []string{"/var/tmp", os.TempDir()}
+	for parent := filepath.Dir(dir); parent != dir; dir, parent = parent, filepath.Dir(parent) {
+		all = append(all, parent, filepath.Join(parent, "tmp"))
+	}
+	for _, find := range []func() (string, error){os.Getwd, os.UserHomeDir} {
+		if own, err := find(); err == nil {
+			all = append(all, own)
+		}
+	}
+	return all
 }
 
 // maxLinks is how many links with a missing target are followed.

@@ -194,6 +194,20 @@ func TestAnotherUserMeasuresTheFilesystemOfAMissingFolder(t *testing.T) {
 	wantEmpty(t, closed)
 }
 
+func TestAnotherUserMeasuresTheFilesystemOfRootsDirectory(t *testing.T) {
+	need.FirstTier(t)
+	base := openDir(t)
+	readable, private, used, mounted := base+"/readable", base+"/private", base+"/used", base+"/mounted"
+	t.Setenv(envUser, "12346")
+	prepare := "mount -t proc proc /proc; cd " + base + `
+mkdir -m 755 readable used; mkdir -m 700 private used/member mounted; mount -t tmpfs -o mode=700 none mounted`
+	about := inside(t, alone(), prepare, readable, private, used, mounted)
+	wantAbout(t, about, readable, "measured, gentle false")
+	wantAbout(t, about, private, "measured, gentle false")
+	wantAbout(t, about, used, "measured, gentle true")
+	wantAbout(t, about, mounted, disk.ErrCannotMeasure.Error())
+}
+
 // Overlays and loop devices are looked through, on real mounts.
 func TestMemoryUnderneathIsFound(t *testing.T) {
 	need.FirstTier(t)

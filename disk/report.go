@@ -15,7 +15,7 @@ import (
 // (docs/reference/json.md).
 type Report struct {
 	Path       string     `json:"path"`
-	MeasuredIn string     `json:"measuredIn,omitempty"` // the folder that was measured instead, if Path does not exist yet
+	MeasuredIn string     `json:"measuredIn,omitempty"` // the folder that was measured instead, if Path does not exist yet or is not writable
 	Host       string     `json:"host,omitempty"`
 	Tool       string     `json:"toolVersion,omitempty"` // that measured
 	MeasuredAt time.Time  `json:"measuredAt"`
@@ -212,11 +212,11 @@ func (r *Report) probeBandwidth(ctx context.Context, opts Options) error {
 		return nil
 	}
 	if opts.SkipBandwidth {
-		r.addWarning("bandwidth", "bandwidth was not measured; the class is based on latency and IOPS only")
+		r.addWarning("bandwidth", "bandwidth was not measured, so the disk gets no class")
 		return nil
 	}
 	if fs := r.Filesystem; fs.TotalBytes > 0 && fs.FreeBytes < 4*probeSize {
-		r.addWarning("bandwidth", "bandwidth was not measured because only %s are free; the class is based on latency and IOPS only", output.Bytes(fs.FreeBytes))
+		r.addWarning("bandwidth", "bandwidth was not measured because only %s are free, so the disk gets no class", output.Bytes(fs.FreeBytes))
 		return nil
 	}
 	b, err := bandwidth(ctx, opts.at, r.Filesystem, transfer{size: probeSize, block: probeBlock, longest: probeTime, progress: func(int64) {}})

@@ -47,6 +47,15 @@ func (s *sight) lookAtLock(at *dirfd.Dir, dir string) {
 	}
 }
 
+// lookAtOriginal is lookAtLock for a directory in whose place another one is measured. If it is missing
+// or unreadable, only processes and ports can show an etcd.
+func (s *sight) lookAtOriginal(dir string) {
+	if at, err := dirfd.Open(dir); err == nil {
+		defer at.Close()
+		s.lookAtLock(at, dir)
+	}
+}
+
 // databaseIn returns the names that lead to the database below a data
 // directory, or below one of its own folders.
 func databaseIn(dir string) []string {

@@ -29,7 +29,7 @@ const (
 	Medium  Class = "medium"
 	Large   Class = "large"
 	XLarge  Class = "xlarge"
-	// Unknown is the class where the latency of syncs was not measured at full speed.
+	// Unknown is the class if the latency of syncs or the bandwidth was not measured at full speed.
 	Unknown Class = "unknown"
 )
 
@@ -146,6 +146,22 @@ func (r *Report) judge(required Requirements) error {
 	return undecided
 }
 
+// Caveat returns why a disk with the verdict OK may still be too slow for etcd, or "".
+func (r *Report) Caveat() string {
+	missed := failed(r.checkLimits(documentedMinimum(), Documented))
+	if r.Gentle {
+		missed = slices.DeleteFunc(missed, blamesPauses)
+	}
+	switch {
+	case r.Verdict != OK:
+	case r.stopped:
+		return "the check stopped early at a sync of " + FormatSeconds(r.slowest()) + ", so the disk may be too slow"
+	case len(missed) > 0:
+		return "the disk is below etcd's minimum, and meets only your limits"
+	}
+	return ""
+}
+
 // slowNext returns the next step for a slow disk.
 func (r *Report) slowNext() string {
 	const defaultElection, maxElection = 1, 50 // of etcd, in seconds
@@ -161,6 +177,9 @@ func (r *Report) slowNext() string {
 func (r *Report) classify(minimum []Outcome) {
 	if !passed(minimum) {
 		r.Class, r.Next, r.Blockers = None, Minimum, failed(minimum)
+		return
+	}
+	if r.Bandwidth == nil { // every class has a limit for it
 		return
 	}
 	r.Class = Minimum

@@ -37,7 +37,8 @@ func TestJudge(t *testing.T) {
 		"a class needs its IOPS":                                     {measured(0.009, 449, 500e6), answer{OK, Small, Medium, "iops 449, must be at least 450"}},
 		"a class needs its bandwidth":                                {measured(0.001, 5000, 124e6), answer{OK, Medium, Large, "write 124 MB/s, must be at least 125 MB/s"}},
 		"a larger class never passes where a smaller one fails":      {measured(0.001, 5000, 24e6), answer{OK, Minimum, Small, "write 24 MB/s, must be at least 25 MB/s"}},
-		"what was not measured does not count against a disk":        {measured(0.001, 1499, 0), answer{OK, Large, XLarge, "iops 1,499, must be at least 1,500"}},
+		"without its bandwidth, a disk passes but gets no class":     {measured(0.001, 5000, 0), answer{OK, Unknown, "", ""}},
+		"no bandwidth could make up for slow syncs":                  {measured(0.001, 49, 0), answer{Slow, None, Minimum, "iops 49, must be at least 50"}},
 		"everything that is missing for the next class is mentioned": {measured(0.002, 100, 11e6), answer{OK, Minimum, Small, "iops 100, must be at least 150; write 11 MB/s, must be at least 25 MB/s"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -152,6 +153,21 @@ func TestReducedLoadFailsNoLimitThatNeedsFullSpeed(t *testing.T) {
 		}
 		if bad := failed(r.Checks); (len(bad) == 1) != (tc.verdict == Slow) || (tc.verdict == "") != strings.Contains(hint.Of(err), "full speed") {
 			t.Errorf("%s: failed %v, next step %q", name, bad, hint.Of(err))
+		}
+	}
+}
+
+func TestAPassWithBadEvidenceHasACaveat(t *testing.T) {
+	stopped := measured(0.002, 600, 0)
+	stopped.Gentle, stopped.stopped, stopped.Fsync.MaxSeconds = true, true, 0.168
+	for want, r := range map[string]*Report{
+		"":                     measured(0.002, 600, 500e6),
+		"below etcd's minimum": measured(0.0122, 600, 500e6),
+		"a sync of 168 ms":     stopped,
+	} {
+		err := r.judge(Requirements{{IOPS, 100}})
+		if got := r.Caveat(); err != nil || !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("got %q, %v; want %q and no error", got, err, want)
 		}
 	}
 }

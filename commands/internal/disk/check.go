@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/disk/page"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/output/htmlreport"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -56,7 +57,7 @@ data directory of the etcd on this node, or ` + usualDataDir + `.
 The check needs neither etcd nor fio. It runs the same test as
 fio --rw=write --ioengine=sync --fdatasync=1 --bs=2300 --size=22m.
 
-If DIR does not exist yet, the filesystem that it would be on is measured.
+If DIR is missing or not writable, the check uses another directory on its disk.
 
 If a running etcd uses the disk, the check refuses to run (exit code 5) without
 --gentle or --force. If etcd's files, process or ports only suggest one, it
@@ -83,7 +84,7 @@ use it and --pattern or --jobs does not allow a reduced load.`,
 	fs.DurationVar(&f.Duration, "duration", 0, "maximum duration of one round, such as 20s (default depends on --pattern)")
 	fs.IntVar(&f.Jobs, "jobs", 0, "number of concurrent writers, each with its own file; for --pattern wal, entries per batch; for --pattern etcd, clients (default 1)")
 	fs.BoolVar(&f.ODSync, "odsync", false, "open files with O_DSYNC instead of calling fdatasync")
-	fs.BoolVar(&f.SkipBandwidth, "skip-bandwidth", false, "skip the bandwidth test, which writes and reads back 128 MiB in large blocks")
+	fs.BoolVar(&f.SkipBandwidth, "skip-bandwidth", false, "skip the bandwidth test, which writes and reads back 128 MiB; the disk then gets no class")
 	fs.BoolVar(&f.Gentle, "gentle", false, "reduce the load, for a disk that a running etcd uses: at most 50 writes per second, at most 20% of the time; stop at the first sync slower than 100 ms")
 	fs.StringVar(&f.require, "require", "", "limits that replace etcd's minimum, such as p99=10ms,iops=500,write=100MB")
 	fs.StringVar(&f.report, "report", "", "also write an HTML report with charts to this file")
@@ -115,7 +116,11 @@ func runDiskCheck(ctx context.Context, a *app.App, f diskFlags, args []string) e
 		report.CompareWith(old)
 	}
 	writePage := func(w io.Writer) error { return page.Write(w, report) }
-	return errors.Join(a.Print(diskResult(report)), file.Keep(writePage), err)
+	pageErr := file.Keep(writePage)
+	if caveat := report.Caveat(); caveat != "" && (a.Global.Quiet || a.Format != output.Simple) { // no verdict line shows it
+		a.Warn("%s", caveat)
+	}
+	return errors.Join(a.Print(diskResult(report, errors.Join(err, pageErr))), pageErr, a.Shown(err))
 }
 
 // measureDisk measures the disk and shows the progress.
@@ -166,11 +171,25 @@ func diskKind(err error) error {
 	return err
 }
 
-func diskResult(r *disk.Report) output.Result {
+// checkResult is the JSON document of a check.
+type checkResult struct {
+	OK bool `json:"ok"` // true if the command exits 0
+	*disk.Report
+}
+
+// diskResult returns the report in every output format. err is the error with which the command ends.
+func diskResult(r *disk.Report, err error) output.Result {
 	return output.Result{
-		JSON:   r,
-		Simple: func(w io.Writer) { printDisk(w, r) },
-		Table:  func() ([]string, [][]string) { return diskTable(r) },
-		Other:  map[output.Format]func(io.Writer) error{fioJSON: r.WriteFio},
+		Routine: err == nil,
+		JSON:    checkResult{OK: err == nil, Report: r},
+		Simple: func(w io.Writer) {
+			if output.IsBrief(w) {
+				printBrief(w, r, hint.Of(err))
+			} else {
+				printDisk(w, r)
+			}
+		},
+		Table: func() ([]string, [][]string) { return diskTable(r) },
+		Other: map[output.Format]func(io.Writer) error{fioJSON: r.WriteFio},
 	}
 }

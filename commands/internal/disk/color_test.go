@@ -8,6 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 func TestColorIsHeeded(t *testing.T) {
@@ -29,8 +30,8 @@ func TestColorIsHeeded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var out bytes.Buffer
 			a := app.New("etcdkit", cli.Native, &cli.Env{Out: &out, OutTTY: tc.terminal, Environ: tc.environ})
-			a.Global.Color = tc.flag
-			if err := a.Print(diskResult(report)); err != nil {
+			a.Global.Color, a.Format = tc.flag, output.Wide
+			if err := a.Print(diskResult(report, nil)); err != nil {
 				t.Fatal(err)
 			}
 			if !strings.Contains(out.String(), "█") {

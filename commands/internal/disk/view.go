@@ -16,9 +16,7 @@ import (
 // printDisk shows a report in words.
 func printDisk(w io.Writer, r *disk.Report) {
 	output.Heading(w, r.Path)
-	if r.MeasuredIn != "" {
-		output.Text(w, 2, "the folder does not exist yet; its filesystem was measured in "+r.MeasuredIn)
-	}
+	printSubstitute(w, r)
 	output.Lead(w, 0, output.Neutral, "", placeWords(r.Filesystem))
 	if r.Host != "" {
 		fmt.Fprintf(w, "measured on %s by etcdkit %s\n", r.Host, r.Tool)
@@ -40,9 +38,19 @@ func printDisk(w io.Writer, r *disk.Report) {
 	for _, warning := range r.Warnings {
 		output.Text(w, 2, "warning: "+warning.Text)
 	}
-	printVerdict(w, r)
+	if r.Verdict != "" { // otherwise the error says why
+		printVerdict(w, r)
+		printLimits(w, r)
+	}
 	if r.Compared != nil {
 		printComparison(w, r.Compared)
+	}
+}
+
+// printSubstitute names the directory that was measured in place of the requested one.
+func printSubstitute(w io.Writer, r *disk.Report) {
+	if r.MeasuredIn != "" {
+		output.Text(w, 2, "the directory does not exist yet or is not writable; its filesystem was measured in "+r.MeasuredIn)
 	}
 }
 
@@ -191,12 +199,15 @@ func printHistogram(w io.Writer, r *disk.Report) {
 }
 
 func printVerdict(w io.Writer, r *disk.Report) {
-	if r.Verdict == "" { // the error says why
-		return
+	tone := output.ToneOf(string(r.Verdict))
+	if r.Caveat() != "" {
+		tone = output.Warning
 	}
-	output.Paint(w, output.Strong, "verdict: ")
-	output.State(w, string(r.Verdict))
-	fmt.Fprintln(w, strings.TrimPrefix(verdictWords(r), string(r.Verdict)))
+	output.Lead(w, 2, tone, "verdict: "+string(r.Verdict), strings.TrimPrefix(verdictWords(r), string(r.Verdict)))
+}
+
+// printLimits shows the limits that have decided the verdict and the class.
+func printLimits(w io.Writer, r *disk.Report) {
 	for _, c := range r.Checks {
 		state := map[bool]string{true: "  ok      ", false: "  not met "}[c.OK]
 		output.Lead(w, len(state), output.ToneOf(state), state, fmt.Sprintf("%s (%s)", c, sourceWords(c.Source)))
@@ -215,7 +226,9 @@ func printVerdict(w io.Writer, r *disk.Report) {
 			output.Text(w, 4, fmt.Sprintf("  for %s: %s (%s)", r.Next, c, sourceWords(c.Source)))
 		}
 	}
-	output.Text(w, 2, fmt.Sprintf("election timeout: this disk needs %s, plus the network; etcd's default is 1 s", disk.FormatSeconds(r.LeastElectionTimeout)))
+	if !output.IsBrief(w) || (r.Verdict == disk.OK && r.LeastElectionTimeout > 1) { // the next step of a slow disk names it
+		output.Text(w, 2, fmt.Sprintf("election timeout: this disk needs %s, plus the network; etcd's default is 1 s", disk.FormatSeconds(r.LeastElectionTimeout)))
+	}
 }
 
 func sourceWords(s disk.Source) string {
@@ -227,6 +240,9 @@ func verdictWords(r *disk.Report) string {
 	words := string(r.Verdict)
 	if r.Verdict != disk.OK {
 		return words
+	}
+	if caveat := r.Caveat(); caveat != "" {
+		return words + ", but " + caveat
 	}
 	if len(r.Borderline) > 0 {
 		words += ", borderline"

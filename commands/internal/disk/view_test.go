@@ -14,6 +14,9 @@ func TestVerdictWords(t *testing.T) {
 		"ok":             {Judgement: disk.Judgement{Verdict: disk.OK}},
 		"ok, borderline": {Judgement: disk.Judgement{Verdict: disk.OK, Borderline: unmet}},
 		"ok, borderline, with warnings (network, unseen)": {Judgement: disk.Judgement{Verdict: disk.OK, Borderline: unmet}, Warnings: doubts},
+		"ok, but the disk is below etcd's minimum, and meets only your limits": {
+			Judgement: disk.Judgement{Verdict: disk.OK}, Fsync: disk.Latency{Count: 100, P99Seconds: 0.0122},
+		},
 		"slow": {Judgement: disk.Judgement{Verdict: disk.Slow}, Warnings: doubts},
 	} {
 		if got := verdictWords(r); got != want {
