@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -81,6 +82,9 @@ func runDefrag(ctx context.Context, t *tree, args []string, opts defragOptions) 
 	}
 	if err := t.OneCluster(ctx, c); err != nil {
 		return err
+	}
+	if opts.cluster && len(targets) > 1 && !t.upstream() {
+		t.Note("writes stop while the leader is defragmented; defrag-all moves leadership away first, and checks health between members:%s", hint.Command("etcdkit", "defrag-all"))
 	}
 	var all []defragged
 	errs := make([]error, len(targets))

@@ -210,11 +210,17 @@ func (t *tree) statusTable(all []endpointStatus) ([]string, [][]string) {
 		if r.GetDbSizeQuota() <= 0 && !t.forScripts() { // there is none, or etcd is too old to report it
 			quota = ""
 		}
+		problems := slices.Clone(r.GetErrors())
+		if t.OutTTY && !t.upstream() {
+			for i, text := range problems {
+				problems[i] = statusError(text)
+			}
+		}
 		rows = append(rows, []string{
 			s.Endpoint, t.shownID("%x", r.GetHeader().GetMemberId()), r.GetVersion(), r.GetStorageVersion(),
 			size(r.GetDbSize()), size(r.GetDbSizeInUse()), unusedPercent(r), quota,
 			strconv.FormatBool(r.GetLeader() == r.GetHeader().GetMemberId()), strconv.FormatBool(r.GetIsLearner()),
-			fmt.Sprint(r.GetRaftTerm()), fmt.Sprint(r.GetRaftIndex()), fmt.Sprint(r.GetRaftAppliedIndex()), strings.Join(r.GetErrors(), ", "),
+			fmt.Sprint(r.GetRaftTerm()), fmt.Sprint(r.GetRaftIndex()), fmt.Sprint(r.GetRaftAppliedIndex()), strings.Join(problems, ", "),
 			r.GetDowngradeInfo().GetTargetVersion(), strconv.FormatBool(r.GetDowngradeInfo().GetEnabled()),
 		})
 	}

@@ -23,6 +23,8 @@ func newMemberCmd(t *tree) *cobra.Command {
 // A memberCommand changes one member.
 type memberCommand struct {
 	ready func() error // checks the flags
+	// accept returns an error if the command does not apply to the member, if set. Natively only.
+	accept func(m health.Member) error
 	// guard refuses a change that would cost quorum. Natively only.
 	guard func(facts health.Facts, id uint64) (maintain.Change, error)
 	// confirm asks before the change, if set. Natively only.
@@ -68,6 +70,11 @@ func (t *tree) runNativeMember(ctx context.Context, arg string, m memberCommand)
 	if err != nil {
 		return app.Judged(err)
 	}
+	if m.accept != nil {
+		if err := m.accept(member); err != nil {
+			return err
+		}
+	}
 	if m.guard != nil {
 		change, err := m.guard(facts, member.ID)
 		if m.dry && (err == nil || t.Global.Force) {
@@ -105,10 +112,17 @@ func (t *tree) allow(change maintain.Change, err error) error {
 	if err != nil {
 		return app.Judged(err)
 	}
-	if change.Before != change.After {
-		t.Note("%s", change)
-	}
+	t.noteQuorum(change)
 	return nil
+}
+
+// noteQuorum prints the effect of a change on the quorum.
+func (t *tree) noteQuorum(change maintain.Change) {
+	if change.Before == change.After {
+		t.Note("before and after: %s", change.Before)
+		return
+	}
+	t.Note("%s", change)
 }
 
 // changeMembers sends a change to a live voter, preferably one that stays. It retries

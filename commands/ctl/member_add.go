@@ -78,6 +78,9 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 	if err != nil {
 		return err
 	}
+	for _, doubt := range peerURLDoubts(splitURLs(opts.peerURLs), facts.Listed()) {
+		t.Warn("%s", doubt)
+	}
 	change, err := maintain.GuardAdd(facts, opts.learner)
 	if opts.dryRun && (err == nil || t.Global.Force) {
 		return t.planAddition(args[0], opts, facts.Listed(), change)
@@ -86,6 +89,25 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 		return err
 	}
 	return t.changeMembers(ctx, facts, 0, add)
+}
+
+// peerURLDoubts describes the likely mistakes in the peer URLs of a new member. etcd accepts such URLs.
+func peerURLDoubts(urls []string, members []health.Member) (doubts []string) {
+	var others []string
+	for _, m := range members {
+		others = append(others, m.PeerURLs...)
+	}
+	schemeOf := func(url string) string { return strings.Split(url, "://")[0] }
+	hasClientPort := func(url string) bool { return strings.HasSuffix(url, ":2379") }
+	for _, url := range urls {
+		if len(others) > 0 && !slices.ContainsFunc(others, func(other string) bool { return schemeOf(other) == schemeOf(url) }) {
+			doubts = append(doubts, fmt.Sprintf("%s uses %s, but the peer URLs of the other members use %s", url, schemeOf(url), schemeOf(others[0])))
+		}
+		if hasClientPort(url) && !slices.ContainsFunc(others, hasClientPort) {
+			doubts = append(doubts, url+" has etcd's client port; a peer URL usually has port 2380")
+		}
+	}
+	return doubts
 }
 
 // planAddition prints the result of a dry run. It also checks what the real run leaves to etcd.
@@ -170,9 +192,12 @@ func (t *tree) adviseNewMember(name, peerURLs string, r *pb.MemberAddResponse) {
 	default:
 		fmt.Fprintf(t.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n", etcd.AddTLS(urls), maintain.StartCommand(name, urls, health.Listed(r.GetMembers())))
 	}
-	if r.GetMember().GetIsLearner() && !node.Operable() { // node rejoin promotes the member itself
-		steps += t.NextStep("\nthen give it a vote; this command waits until it has caught up:" +
-			hint.Command("etcdkit", "member", "promote", output.ID(r.GetMember().GetID()), "--wait"))
+	if r.GetMember().GetIsLearner() {
+		promote := "\nthen give it a vote; this command waits until it has caught up:"
+		if node.Operable() {
+			promote = "\nthat also gives it a vote; if you start it by hand instead, promote it:"
+		}
+		steps += t.NextStep(promote + hint.Command("etcdkit", "member", "promote", output.ID(r.GetMember().GetID()), "--wait"))
 	}
 	if steps != "" {
 		fmt.Fprintln(t.Err)

@@ -154,7 +154,7 @@ alive (--force overrides).`),
 			if opts.wait {
 				return t.promoteWhenReady(ctx, args, opts)
 			}
-			return t.runMember(ctx, args, memberCommand{guard: maintain.GuardPromote, do: t.promoteMember})
+			return t.runMember(ctx, args, memberCommand{accept: ensureLearner, guard: maintain.GuardPromote, do: t.promoteMember})
 		}),
 	}
 	if !t.upstream() {
@@ -162,6 +162,15 @@ alive (--force overrides).`),
 		cmd.Flags().DurationVar(&opts.deadline, "deadline", maintain.DefaultPromoteDeadline, "maximum time that --wait waits")
 	}
 	return t.offer(cmd, output.Protobuf)
+}
+
+// ensureLearner returns an error for a voter, which etcd would refuse to promote.
+func ensureLearner(m health.Member) error {
+	if m.Learner {
+		return nil
+	}
+	return hint.With(fmt.Errorf("%s is already a voter: can only promote a learner member", m.Named()),
+		"if you meant another member, find the learner:%s", hint.Command("etcdkit", "member", "list"))
 }
 
 func (t *tree) promoteMember(ctx context.Context, c *clientv3.Client, id uint64) (result, error) {
@@ -197,6 +206,12 @@ func (t *tree) promoteWhenReady(ctx context.Context, args []string, opts promote
 	err = maintain.Promote(ctx, tools, endpoints, member.ID, maintain.PromoteOptions{Deadline: left, Progress: app.TellPromotion(func(text string) { t.Note("%s", text) })})
 	if err != nil {
 		return app.Judged(err)
+	}
+	if !member.Learner {
+		t.Note("%s was already a voter", member.Named())
+	} else if now, err := t.facts(ctx); err == nil { // the wait may have been long
+		before := health.VotingOf(slices.DeleteFunc(now.Members, func(m health.Member) bool { return m.ID == member.ID }))
+		t.noteQuorum(maintain.Change{Before: before, After: before.With(true)})
 	}
 	return t.changeMembers(ctx, facts, 0, func(ctx context.Context, client *clientv3.Client) error {
 		resp, err := client.MemberList(ctx)

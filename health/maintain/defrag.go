@@ -60,6 +60,8 @@ type Outcome struct {
 	Steps    []Step   `json:"steps"`
 	Leftover []string `json:"leftover"`
 	Lock     string   `json:"lock"` // etcd, local, none
+	// FreedBytes is the space that the defragmentations have freed, on all members together.
+	FreedBytes int64 `json:"freedBytes,omitempty"`
 	// Problems are those that remain, with their next steps.
 	Problems []health.Problem `json:"problems,omitempty"`
 }
@@ -315,6 +317,7 @@ func (r *maintenance) defragment(ctx context.Context, facts health.Facts, a Acti
 	if err != nil {
 		return "", fmt.Errorf("read the new size: %w", err)
 	}
+	r.out.FreedBytes += max(0, before.SizeBytes-after.DbSize)
 	return output.SizeChange(before.SizeBytes, after.DbSize), nil
 }
 

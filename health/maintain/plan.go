@@ -86,6 +86,7 @@ type Action struct {
 	NeedBytes    int64   `json:"diskNeededBytes,omitempty"`
 	Disk         string  `json:"disk,omitempty"` // enough, too little, not checked
 	LittleUnused bool    `json:"-"`              // the member is skipped only because it has too little unused space
+	StopsCluster bool    `json:"-"`              // a recovery blocks a member that the quorum needs
 
 	id       uint64
 	endpoint string

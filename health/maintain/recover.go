@@ -343,6 +343,7 @@ func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error
 		if a.Action == actionDefrag {
 			defrag[i].ReclaimBytes = 0 // not known before the compaction
 			if needsAll(health.VotingOf(facts.Members)) {
+				defrag[i].StopsCluster = true
 				defrag[i].Detail += "; the quorum needs this member, so all reads and deletes can stop meanwhile"
 			}
 		}

@@ -89,7 +89,7 @@ func runAlarmRecover(ctx context.Context, a *app.App, opts maintain.RecoverOptio
 	}
 	addLocalSpace(ctx, a, tools.Doors, opts.Defrag.DiskFree)
 	report := newOutcomeReport(a)
-	report.dryRun = opts.DryRun
+	report.endWith(opts.DryRun, recoveryConclusion)
 	report.follow(&tools)
 	if report.prints {
 		opts.Surveyed = func(c content.Usage) {
@@ -119,16 +119,36 @@ func recoveryResult(report *outcomeReport, r *maintain.Recovery, err error) outp
 			return
 		}
 		if err == nil {
-			output.Text(w, 2, fmt.Sprintf("no NOSPACE alarm is armed, and %.0f%% of the quota is used", 100*r.QuotaUsed))
+			output.Text(w, 2, fmt.Sprintf("no NOSPACE alarm is armed, and %.0f%% of the quota is used: writes are not blocked", 100*r.QuotaUsed))
 		}
 	}
 	return view
 }
 
-// mainPrefixes sums up the prefixes below 1% of the used space, which would push the plan off the screen.
+// recoveryConclusion says whether writes work, if that is known.
+func recoveryConclusion(o *maintain.Outcome, _ error) string {
+	hadAlarm := slices.ContainsFunc(o.Plan, func(action maintain.Action) bool { return action.Action == "disarm" })
+	switch {
+	case countDone(o, "prove") > 0:
+		text := "OK: writes work"
+		if hadAlarm {
+			text += " again"
+		}
+		if o.FreedBytes > 0 {
+			text += "; " + freedWords(o)
+		}
+		return text
+	case hadAlarm && countDone(o, "disarm") == 0:
+		return "BAD: writes still fail, because NOSPACE was not disarmed"
+	}
+	return ""
+}
+
+// mainPrefixes keeps up to three prefixes with at least 1% of the used space. It sums up the others, which would
+// push the result off the screen.
 func mainPrefixes(c content.Usage) []content.PrefixUse {
 	n := 1
-	for n < len(c.Prefixes) && c.Prefixes[n].Bytes*100 >= c.InUseBytes {
+	for n < min(3, len(c.Prefixes)) && c.Prefixes[n].Bytes*100 >= c.InUseBytes {
 		n++
 	}
 	if len(c.Prefixes) <= n+1 {

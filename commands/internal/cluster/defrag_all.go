@@ -37,7 +37,7 @@ func NewDefragAllCmd(a *app.App) *cobra.Command {
 			FlagGroup("Free disk space", "data-dir disk-free"),
 		Use:   "defrag-all",
 		Short: "Free unused space, one member at a time, the leader last",
-		Long: `Defragments the members that have enough unused space, one at a time. The plan
+		Long: `Defragments the members that have enough unused space, one at a time. --dry-run
 shows how much space each member will free, how long it will be blocked (an
 estimate), and whether the copy fits on its disk. Followers come first; then
 leadership moves to another voter, and the old leader is defragmented last.
@@ -116,7 +116,7 @@ func runDefragAll(ctx context.Context, a *app.App, opts defragOptions) error {
 	}
 	addLocalSpace(ctx, a, tools.Doors, opts.DiskFree)
 	report := newOutcomeReport(a)
-	report.dryRun, report.defrags = opts.dryRun, true
+	report.endWith(opts.dryRun, defragConclusion)
 	report.follow(&tools)
 	run := maintain.Defrag
 	if opts.lockWait > 0 {
@@ -135,6 +135,19 @@ func runDefragAll(ctx context.Context, a *app.App, opts defragOptions) error {
 		out, err = run(ctx, tools, endpoints, opts.DefragOptions)
 	}
 	return errors.Join(a.Print(report.result(out, err)), app.Judged(err))
+}
+
+// defragConclusion says how much space was freed, or why none was.
+func defragConclusion(o *maintain.Outcome, err error) string {
+	switch {
+	case countDone(o, "defrag") > 0:
+		return freedWords(o)
+	case err != nil:
+		return ""
+	case slices.ContainsFunc(o.Plan, func(action maintain.Action) bool { return action.LittleUnused }):
+		return "nothing was defragmented: the unused space is below --min-free or --min-fragmentation; to defragment anyway, add --all"
+	}
+	return "nothing was defragmented: every member was skipped, for the reason above"
 }
 
 // confirmStandstill asks before the only member of a cluster is defragmented, because the

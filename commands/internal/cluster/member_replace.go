@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -109,7 +110,14 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		return err
 	}
 	report := newOutcomeReport(a)
+	report.endWith(opts.DryRun, func(o *maintain.Outcome, err error) string {
+		if err != nil || len(o.Steps) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("OK: the new member %s has replaced %s", opts.Name, opts.Old)
+	})
 	report.follow(&tools)
+	ctx = report.muteWaits(ctx)
 	opts.Added = func(command string) {
 		report.clear()
 		if pod := distro.PodOf(opts.PeerURLs, a.Getenv); pod != nil {
@@ -124,6 +132,9 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 	}
 	if a.InTTY { // a job cannot answer
 		opts.ConfirmRemoval = func(old health.Member) error {
+			if len(report.heldPlan) > 0 && !a.Global.Yes { // the answer depends on it
+				report.print(func(w io.Writer) { writePlan(w, "plan:", report.heldPlan) })
+			}
 			return a.Confirm(fmt.Sprintf("%s is alive and has a vote. Remove it, and replace it with a new, empty member?", old.Named()))
 		}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"math"
@@ -16,17 +17,27 @@ import (
 // outcomeReport shows the plan and the steps of a maintenance command. For people, it prints each
 // part as soon as it is known, and only once.
 type outcomeReport struct {
-	a       *app.App
-	dryRun  bool
-	defrags bool // the command is defrag-all
-	prints  bool // while the command runs
-	plans   int  // that were printed
-	steps   int  // that were printed
-	meter   *progress.Meter
+	a      *app.App
+	dryRun bool
+	prints bool // while the command runs
+	plans  int  // that were printed
+	steps  int  // that were printed
+	meter  *progress.Meter
+
+	// conclude returns the last line of a real run, or "". It may be nil.
+	conclude func(o *maintain.Outcome, err error) string
+	// omitsPlan means that a terminal shows only those parts of the plan that the steps do not repeat.
+	omitsPlan bool
+	heldPlan  []maintain.Action // not shown yet, because of omitsPlan
 }
 
 func newOutcomeReport(a *app.App) *outcomeReport {
 	return &outcomeReport{a: a, prints: a.Format == output.Simple && !a.Global.Quiet}
+}
+
+// endWith makes a real run end with a conclusion, and fit one screen on a terminal.
+func (r *outcomeReport) endWith(dryRun bool, conclude func(*maintain.Outcome, error) string) {
+	r.dryRun, r.conclude, r.omitsPlan = dryRun, conclude, r.prints && !dryRun && r.a.Brief()
 }
 
 // follow makes the tools report to r.
@@ -36,6 +47,10 @@ func (r *outcomeReport) follow(tools *maintain.Tools) {
 	}
 	tools.Planned = func(plan []maintain.Action) {
 		r.plans++
+		if r.omitsPlan {
+			r.heldPlan = plan
+			return
+		}
 		title := "plan:"
 		if r.plans > 1 {
 			title = "plan after the compaction:"
@@ -43,16 +58,31 @@ func (r *outcomeReport) follow(tools *maintain.Tools) {
 		r.print(func(w io.Writer) { writePlan(w, title, plan) })
 	}
 	tools.Starting = func(action, member string) {
+		if action != "compact" { // a compaction can change the plan
+			r.print(r.writeForecast)
+		}
 		r.meter = progress.To(r.a.Err, r.a.Redraws(), r.a.Now, app.Running(action, member))
 		r.meter.Show("")
 	}
 	tools.Done = func(step maintain.Step) {
 		r.clear()
 		r.steps++
-		if step.Action != surveyAction || !step.OK { // its result stands above the plan
+		// The result of the survey stands above the plan, and that of the test write in the conclusion.
+		shownElsewhere := step.Action == surveyAction || (step.Action == "prove" && r.omitsPlan)
+		if !shownElsewhere || !step.OK {
 			r.print(func(w io.Writer) { r.writeStep(w, step) })
 		}
 	}
+}
+
+// muteWaits returns a context that explains long waits only until the first step, whose progress line they would break.
+func (r *outcomeReport) muteWaits(ctx context.Context) context.Context {
+	return progress.WithWaits(ctx, func(what string) func() {
+		if r.meter != nil {
+			return func() {}
+		}
+		return progress.Waiting(ctx, what)
+	})
 }
 
 // surveyAction is the step that reads all keys before the plan.
@@ -99,6 +129,9 @@ func (r *outcomeReport) result(o *maintain.Outcome, err error) output.Result {
 			if r.plans == 0 && (len(o.Plan) > 0 || err == nil) {
 				writePlan(w, "plan:", o.Plan)
 			}
+			if err == nil {
+				r.writeForecast(w)
+			}
 			for _, step := range o.Steps[min(r.steps, len(o.Steps)):] {
 				r.writeStep(w, step)
 			}
@@ -106,11 +139,8 @@ func (r *outcomeReport) result(o *maintain.Outcome, err error) output.Result {
 				output.Text(w, 4, "not started: "+strings.Join(o.Leftover, ", "))
 			}
 			writeProblems(w, o.Problems)
-			if r.defrags && !r.dryRun && err == nil {
-				writeIfAllSkipped(w, o)
-			}
-			if r.dryRun && err == nil {
-				output.Text(w, 2, dryRunConclusion(o.Plan))
+			if last := r.conclusion(o, err); last != "" {
+				output.Text(w, 2, last)
 			}
 		},
 		Optional: []string{"took"},
@@ -118,18 +148,63 @@ func (r *outcomeReport) result(o *maintain.Outcome, err error) output.Result {
 	}
 }
 
-// writeIfAllSkipped concludes a defragmentation that has skipped every member.
-func writeIfAllSkipped(w io.Writer, o *maintain.Outcome) {
-	for _, step := range o.Steps {
-		if step.Action == "defrag" {
-			return
+// conclusion returns the last line of the report, or "".
+func (r *outcomeReport) conclusion(o *maintain.Outcome, err error) string {
+	switch {
+	case r.dryRun && err == nil:
+		return dryRunConclusion(o.Plan)
+	case r.dryRun, r.conclude == nil:
+		return ""
+	}
+	return r.conclude(o, err)
+}
+
+// writeForecast shows the parts of a held plan that no step reports: skipped members, pauses and risks.
+func (r *outcomeReport) writeForecast(w io.Writer) {
+	var members, unchecked []string
+	longest, stopsCluster := 0.0, false
+	for _, action := range r.heldPlan {
+		switch action.Action {
+		case "skip":
+			output.Text(w, 7, "skip   "+action.Member+": "+action.Detail)
+		case "defrag":
+			members = append(members, action.Member)
+			longest, stopsCluster = max(longest, action.PauseSeconds), stopsCluster || action.StopsCluster
+			if action.Disk != "enough" {
+				unchecked = append(unchecked, action.Member)
+			}
 		}
 	}
-	why := "every member was skipped, for the reason in the plan"
-	if slices.ContainsFunc(o.Plan, func(action maintain.Action) bool { return action.LittleUnused }) {
-		why = "the unused space is below --min-free or --min-fragmentation; to defragment anyway, add --all"
+	r.heldPlan = nil
+	if len(members) == 0 {
+		return
 	}
-	output.Text(w, 2, "nothing was defragmented: "+why)
+	text := fmt.Sprintf("plan:  defrag %s; longest pause %s", output.Count(len(members), "member"), pauseWords(longest))
+	if len(unchecked) > 0 {
+		text += "; free disk space not checked"
+		if len(unchecked) < len(members) {
+			text += " on " + strings.Join(unchecked, ", ")
+		}
+	}
+	if stopsCluster {
+		text += "; the quorum needs each member, so all reads and deletes can stop meanwhile"
+	}
+	output.Text(w, 7, text)
+}
+
+// countDone returns how often an action has succeeded.
+func countDone(o *maintain.Outcome, action string) (n int) {
+	for _, step := range o.Steps {
+		if step.Action == action && step.OK {
+			n++
+		}
+	}
+	return n
+}
+
+// freedWords sums up the defragmentations.
+func freedWords(o *maintain.Outcome) string {
+	return fmt.Sprintf("freed %s in total on %s", output.Bytes(o.FreedBytes), output.Count(countDone(o, "defrag"), "member"))
 }
 
 // dryRunConclusion sums up a plan that was not run.
@@ -179,6 +254,9 @@ func writePlan(w io.Writer, title string, plan []maintain.Action) {
 	for i, action := range plan {
 		words := fmt.Sprintf("  %d. %s", i+1, actionWords(action))
 		what, _, _ := strings.Cut(words, ": ")
+		if action.Action == "move-leader" && output.IsBrief(w) { // the reason is always the same
+			words = what
+		}
 		output.Lead(w, 5, output.Strong, what, words[len(what):])
 	}
 	if len(plan) == 0 {
@@ -192,6 +270,9 @@ func (r *outcomeReport) writeStep(w io.Writer, s maintain.Step) {
 	if !s.OK {
 		output.Text(w, 7, fmt.Sprintf("FAILED %s (%s)", what, output.Seconds(s.TookSeconds)))
 		return
+	}
+	if s.Action == "compact" && len(r.heldPlan) > 0 && strings.HasPrefix(r.heldPlan[0].Detail, s.Detail) {
+		s.Detail = r.heldPlan[0].Detail // which adds how many revisions are kept
 	}
 	first, rest, more := strings.Cut(r.a.NextStep(s.Detail), "\n")
 	output.Text(w, 7, fmt.Sprintf("ok     %s: %s (%s)", what, first, output.Seconds(s.TookSeconds)))
@@ -226,12 +307,16 @@ func actionWords(a maintain.Action) string {
 	if a.Action != "defrag" {
 		return words
 	}
-	pause := "< 1 s" // the estimate is too rough for fractions
-	if a.PauseSeconds >= 1 {
-		pause = "about " + output.Seconds(math.Round(a.PauseSeconds))
-	}
 	if a.ReclaimBytes > 0 { // unknown to alarm recover before the compaction
 		words += fmt.Sprintf("; frees about %s", output.Bytes(a.ReclaimBytes))
 	}
-	return fmt.Sprintf("%s; pauses %s; needs %s on disk (%s)", words, pause, output.Bytes(a.NeedBytes), a.Disk)
+	return fmt.Sprintf("%s; pauses %s; needs %s on disk (%s)", words, pauseWords(a.PauseSeconds), output.Bytes(a.NeedBytes), a.Disk)
+}
+
+// pauseWords rounds the estimated pause of a member, which is too rough for fractions.
+func pauseWords(seconds float64) string {
+	if seconds < 1 {
+		return "< 1 s"
+	}
+	return "about " + output.Seconds(math.Round(seconds))
 }
