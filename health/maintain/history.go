@@ -89,6 +89,9 @@ func replacedBytes(ctx context.Context, client Operator, from, to int64) (map[in
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 	sizes := map[int64]int64{}
+	if to <= 1 { // the first revision has no event, so a watch would wait in vain
+		return sizes, nil
+	}
 	for resp := range client.Watch(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithRev(from), clientv3.WithPrevKV(), clientv3.WithFragment()) {
 		switch {
 		case resp.CompactRevision >= to:
