@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -48,8 +49,11 @@ func (s *sight) lookAtLock(at *dirfd.Dir, dir string) {
 }
 
 // lookAtOriginal is lookAtLock for a directory in whose place another one is measured. If it is missing
-// or unreadable, only processes and ports can show an etcd.
+// or private, only processes and ports can show an etcd.
 func (s *sight) lookAtOriginal(dir string) {
+	if _, err := os.Stat(dir + "/."); err != nil { // the dot needs the permission to enter dir
+		return
+	}
 	if at, err := dirfd.Open(dir); err == nil {
 		defer at.Close()
 		s.lookAtLock(at, dir)
