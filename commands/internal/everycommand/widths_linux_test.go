@@ -56,7 +56,8 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"kube events -A", "MESSAGE"},
 		{"kube history deployment web -n shop", "kubectl"},
 		{"kube du", "pods"},
-		{"secrets scan", "next steps"},
+		{"secrets scan", "\nnext: "},
+		{"secrets scan -o wide", "next steps"},
 		{"config view", "endpoints"},
 	} {
 		for _, columns := range []int{80, 140} {

@@ -72,7 +72,8 @@ func TestTheCommandsOfTheSecretsGuideWork(t *testing.T) {
 	sh := newGuideShell(t, cluster)
 	sh.Write(t, "encryption.yaml", string(objects.EncryptionConfig()))
 	sh.Run(t, "../../../docs/secrets.md")
-	_, out := sh.Sh(t, "etcdkit secrets scan")
+	session := &clitest.Session{T: t, Endpoint: cluster.Endpoints()[0]}
+	out := session.Show(true, "secrets", "scan").Out
 	guide.Read(t, docs+"secrets.md").Shows("RESOURCE", out)
 }
 
