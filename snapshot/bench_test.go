@@ -37,7 +37,6 @@ const (
 func BenchmarkJobs(b *testing.B) {
 	r := newRig(b)
 	b.Run("save", r.save)
-	b.Run("save-plain", r.savePlain)
 	b.Run("save-S3", r.saveToS3)
 	b.Run("save-Azure", r.saveToAzure)
 	b.Run("writes", r.writes)
@@ -126,17 +125,17 @@ func benchSnapshot(b *testing.B) string {
 	return file
 }
 
-// save takes the backup of the guide. The goals are 1.2 times as long as the stream alone, and no more processor time than
-// the stream, zstd and age together.
+// save compares the backup of the guide, and cheaper ones, with upstream's plain save. "save -" is etcd's stream alone,
+// which no save can beat.
 func (r *rig) save(b *testing.B) {
-	alone := newContender("save -", nil, benchSave+"-")
-	all := withEarlier("save", alone, benchSave+`"$OUT/"`+benchEncode)
-	r.compare(b, append(all, alone, newContender("zstd, age", nil, `zstd -T2 <"$DB" | age -r "$RECIPIENT"`))...)
-}
-
-func (r *rig) savePlain(b *testing.B) {
+	const toDirectory = benchSave + `"$OUT/"`
 	theirs := newContender("etcdctl", nil, `"$CTL" --endpoints "$ETCD" snapshot save "$OUT/db"`)
-	r.compare(b, newContender("save", theirs, benchSave+`"$OUT/"`), theirs)
+	r.compare(b, append(withEarlier("encrypted", theirs, toDirectory+benchEncode),
+		newContender("encrypted, zstd:1", theirs, toDirectory+` --compress zstd:1 --encrypt-to "$RECIPIENT"`),
+		newContender("plain", theirs, toDirectory),
+		newContender("save -", theirs, benchSave+"-"),
+		newContender("etcdctl, zstd, age", theirs, theirs.steps[0], `zstd -T2 <"$OUT/db" | age -r "$RECIPIENT" >"$OUT/db.zst.age"`),
+		theirs)...)
 }
 
 func (r *rig) saveToS3(b *testing.B) {
