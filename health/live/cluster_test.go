@@ -140,6 +140,7 @@ func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 		{0, 2, func() { first.Resume(); second.Resume() }},
 		{3, 0, cancel},
 	}
+	var last string
 	err := m.Run(ctx, 50*time.Millisecond, func(tick *live.Tick) error {
 		silent, measured := 0, 0
 		for _, load := range tick.Load {
@@ -149,6 +150,7 @@ func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 				measured++
 			}
 		}
+		last = fmt.Sprintf("%d alive, %d silent and %d measured at %s", tick.Cluster.Alive, silent, measured, time.Now().Format(time.TimeOnly))
 		if tick.Cluster.Alive == steps[0].alive && silent == steps[0].silent && measured == 3-silent {
 			steps[0].then()
 			steps = steps[1:]
@@ -156,7 +158,7 @@ func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 		return nil
 	})
 	if len(steps) > 0 {
-		t.Errorf("no measurement with %d alive and %d silent members: %v", steps[0].alive, steps[0].silent, err)
+		t.Errorf("no measurement with %d alive and %d silent members: %v; the last had %s", steps[0].alive, steps[0].silent, err, last)
 	}
 }
 
