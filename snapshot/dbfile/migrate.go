@@ -103,7 +103,7 @@ func (m *Migrated) changeVersion(be backend.Backend, opts MigrateOptions) (err e
 	current, err := schema.DetectSchemaVersion(log, be.ReadTx())
 	if err != nil {
 		log.Error("failed to detect storage version. Please make sure you are using data dir from etcd v3.5 and older")
-		return err
+		return hint.With(err, "this command needs a data directory on which etcd 3.5 or later has run")
 	}
 	m.From = minor(&current)
 	if opts.Bootable {
