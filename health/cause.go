@@ -21,6 +21,7 @@ const (
 	causeSilent            // a connection that has worked no longer responds
 	causeBalanced          // the member advertises only a load balancer
 	causeNoUser            // authentication is enabled, but the request had no user
+	causeTLS               // one side has rejected the certificate of the other
 )
 
 func causeOf(err error) cause {
@@ -33,6 +34,8 @@ func causeOf(err error) cause {
 		return causeHung
 	case errors.Is(err, etcd.ErrFellSilent):
 		return causeSilent
+	case etcd.IsTLSError(err):
+		return causeTLS
 	case strings.HasSuffix(err.Error(), rpctypes.ErrUserEmpty.Error()): // gRPC delivers only etcd's text
 		return causeNoUser
 	}

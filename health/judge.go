@@ -112,6 +112,7 @@ func Judge(facts Facts, opts Options) Report {
 	j.tolerance()
 	j.evenVoters()
 	j.downgrade()
+	j.blameCertificates()
 	j.deferRestarts()
 	SortProblems(j.problems)
 	required := j.require()

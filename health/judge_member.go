@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -118,31 +117,6 @@ func (j *judge) space(m Member) {
 	if s.Fragmented() >= j.limits.Fragmentation && free >= j.limits.FragmentedSize {
 		j.advise(Warning, m.Label(), KindSpace, j.spaceSteps(hint.Step{Why: "free the unused space; show the plan first", Command: "etcdkit defrag-all --dry-run"}),
 			"%.0f%% of the database file is unused (%s)", 100*s.Fragmented(), output.Bytes(free))
-	}
-}
-
-func (j *judge) certs(m Member) {
-	for _, c := range m.Certs {
-		who, what := m.Label(), fmt.Sprintf("the %s certificate at %s", c.Use, c.URL)
-		if !slices.ContainsFunc(m.Certs, func(o Certificate) bool { return o.Use == c.Use && o.URL != c.URL }) {
-			what = "the " + string(c.Use) + " certificate" // members with the same certificate then share a line
-		}
-		if c.Use == certClient { // the caller's own certificate is the same at every URL
-			same := c.Subject + c.NotAfter.String()
-			if slices.Contains(j.ownCerts, same) {
-				continue
-			}
-			j.ownCerts = append(j.ownCerts, same)
-			who, what = "", "your client certificate"
-		}
-		left := c.NotAfter.Sub(j.facts.Time)
-		next := cmp.Or(j.facts.local.Renew, "renew it, then restart the processes that use it; on a control-plane node, this command names the way of its distribution")
-		switch {
-		case left <= 0:
-			j.find(Critical, who, KindCerts, next, "%s (%s) expired on %s", what, c.Subject, c.NotAfter.Format(time.DateOnly))
-		case left < j.limits.CertExpiry:
-			j.find(Warning, who, KindCerts, next, "%s (%s) expires in %s, on %s", what, c.Subject, output.Count(int(left/day), "day"), c.NotAfter.Format(time.DateOnly))
-		}
 	}
 }
 

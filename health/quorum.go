@@ -126,6 +126,11 @@ func LostQuorum(facts Facts) (why, next string) {
 		return "", ""
 	case answering < v.Quorum():
 		why = fmt.Sprintf("quorum is lost: %d of %d voters %s, %d are needed", answering, v.Voters, verb, v.Quorum())
+		for _, m := range facts.Listed() {
+			if next := facts.handshakeNext(m); next != "" && !m.Learner {
+				return why, next
+			}
+		}
 		if missing := v.Quorum() - answering - len(waiting); missing > 0 {
 			return why, action + " etcd on " + neededVoters(silent, missing) + restoreNext(facts)
 		}

@@ -53,7 +53,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Knock:     health.Knocker(cfg.TLS, conn.DialContext),
 		AskPeer:   peerAsker(conn, cfg.TLS, found.PeerTLS),
 		Now:       a.Now,
-		Local:     health.Local{Endpoint: found.LocalURL, PeerURLs: found.PeerURLs, Renew: found.Advice.Renew.String(), Node: found, Past: a.pastOf(ctx, found)},
+		Local:     health.Local{Endpoint: found.LocalURL, PeerURLs: found.PeerURLs, Node: found, Past: a.pastOf(ctx, found)},
 	}, conn.Endpoints, nil
 }
 

@@ -47,7 +47,7 @@ func Causes() []Cause {
 		{[]string{"address already in use"}, "another program uses etcd's port", "find that program, and stop it", Facts.findListener},
 		{
 			[]string{"cannot assign requested address"},
-			"this node does not have the address in etcd's settings", "add the address to the node, or correct the URLs", Facts.edit,
+			"this node does not have the address in etcd's settings", "add the address to the node, or correct the certificates and the URLs", Facts.edit,
 		},
 		{[]string{etcdlog.UnknownFlag}, "this version of etcd does not know a flag", "correct or remove the flag", Facts.dropFlag},
 		{[]string{"conflicting environment variable"}, "a setting is both a flag and a variable", "remove one of the two", Facts.edit},

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,7 +10,6 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -34,9 +32,9 @@ func summary(c *x509.Certificate) Certificate {
 // certificateFile is a certificate that the control plane needs.
 type certificateFile struct {
 	Certificate
-	role, path string
-	isCA       bool
-	key        string // of a CA that has signed itself and is alone in its file, if the key is beside it
+	role role
+	path string
+	key  string // of a CA that has signed itself and is alone in its file, if the key is beside it
 }
 
 func parseCertificates(text []byte) (all []*x509.Certificate) {
@@ -59,10 +57,10 @@ func readCertificates(root fs.FS, k Known) (all []certificateFile) {
 	used := slices.Clone(k.Presented)
 	var leaves []certificateFile
 	for _, file := range []certificateFile{
-		{role: "the API server's client certificate", path: api["etcd-certfile"]},
-		{role: "the server certificate", path: member["cert-file"]},
-		{role: "the peer certificate", path: member["peer-cert-file"]},
-		{role: "the peer client certificate", path: member["peer-client-cert-file"]},
+		{role: roleAPIClient, path: api["etcd-certfile"]},
+		{role: roleServer, path: member["cert-file"]},
+		{role: rolePeer, path: member["peer-cert-file"]},
+		{role: rolePeerClient, path: member["peer-client-cert-file"]},
 	} {
 		for i, c := range certificatesIn(root, file.path) {
 			file.Certificate = summary(c)
@@ -74,10 +72,9 @@ func readCertificates(root fs.FS, k Known) (all []certificateFile) {
 	}
 	addCAs := func(file string, bundle []*x509.Certificate) {
 		for _, c := range issuersIn(bundle, used) {
-			ca := certificateFile{Certificate: c, role: "the CA", path: file, isCA: true}
-			key := strings.TrimSuffix(file, path.Ext(file)) + ".key"
-			if _, err := fs.Stat(root, strings.TrimPrefix(key, "/")); err == nil && len(bundle) == 1 && c.Subject == c.Issuer {
-				ca.key = key
+			ca := certificateFile{Certificate: c, role: roleCA, path: file}
+			if len(bundle) == 1 && c.Subject == c.Issuer {
+				ca.key = keyBeside(root, file)
 			}
 			if !slices.Contains(all, ca) {
 				all = append(all, ca)
@@ -142,33 +139,46 @@ func apiFault(ctx context.Context, root fs.FS, n distro.Node) string {
 	return ""
 }
 
+const day = 24 * time.Hour
+
 // expiry judges the certificates. renewCA is the next step for the first CA that has expired.
-func (f Facts) expiry() (all []health.Problem, renewCA string) {
-	const day = 24 * time.Hour
+func (f Facts) expiry() (all []health.Problem, renewCA hint.Steps) {
 	for _, c := range f.certificates {
-		next := cmp.Or(renewCA, f.Node.Advice.Renew.String(), "renew it, then restart the processes that use it")
-		if c.isCA {
+		left := c.NotAfter.Sub(f.Now)
+		next := renewCA
+		switch {
+		case c.role == roleCA:
 			next = f.renewCA(c)
+		case renewCA == nil:
+			next = f.renewal()
 		}
-		what, date := fmt.Sprintf("%s %s (%s)", c.role, c.path, output.Printable(c.Subject)), c.NotAfter.Format(time.DateOnly)
-		switch left := c.NotAfter.Sub(f.Now); {
+		what, date := describeCertificate(c.role, c.path, c.Subject), c.NotAfter.Format(time.DateOnly)
+		switch {
 		case left <= 0:
-			all = append(all, health.Problem{Severity: health.Critical, Check: health.KindCerts, Evidence: what + " expired on " + date, Next: next})
-			if c.isCA {
-				renewCA = cmp.Or(renewCA, next)
+			all = append(all, certificateProblem(health.Critical, next, what+" expired on "+date))
+			if c.role == roleCA && renewCA == nil {
+				renewCA = next
 			}
 		case left < f.CertExpiry:
 			evidence := fmt.Sprintf("%s expires in %s, on %s", what, output.Count(int(left/day), "day"), date)
-			all = append(all, health.Problem{Severity: health.Warning, Check: health.KindCerts, Evidence: evidence, Next: next})
+			all = append(all, certificateProblem(health.Warning, next, evidence))
 		}
 	}
 	return all, renewCA
 }
 
-func (f Facts) renewCA(ca certificateFile) string {
+func describeCertificate(r role, file, subject string) string {
+	return fmt.Sprintf("%s %s (%s)", r, file, output.Printable(subject))
+}
+
+func certificateProblem(s health.Severity, steps hint.Steps, evidence string) health.Problem {
+	return health.Problem{Severity: s, Check: health.KindCerts, Evidence: evidence}.WithSteps(steps...)
+}
+
+func (f Facts) renewCA(ca certificateFile) hint.Steps {
 	const lead = "renewing the other certificates does not help: "
 	if f.Node.Advice.OwnsMembers { // it may keep a copy, and refuse a changed file
-		return lead + "rotate the CA as the manual of " + f.Node.Name + " says"
+		return hint.Prose(lead + "rotate the CA as the manual of " + f.Node.Name + " says")
 	}
 	extend := hint.Step{Why: lead + "issue the CA again with the same key and name, so that they stay valid"}
 	if ca.key != "" {
@@ -176,5 +186,5 @@ func (f Facts) renewCA(ca certificateFile) string {
 		extend.Command = hint.ShellLine("cp", ca.path, old) + " && " +
 			hint.ShellLine("openssl", "x509", "-in", old, "-signkey", ca.key, "-days", "3650", "-out", ca.path)
 	}
-	return hint.Steps{extend, {Why: "copy it to all members and clients; restart etcd and the API server on one node at a time, and check again"}}.String()
+	return hint.Steps{extend, {Why: "copy it to all members and clients; restart etcd and the API server on one node at a time, and check again"}}
 }

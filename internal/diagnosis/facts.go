@@ -76,6 +76,10 @@ type Facts struct {
 	apiFault     string // why etcd cannot accept the certificate of the API server
 	isAPIAstray  bool   // nothing listens at the endpoints of the API server
 
+	leaves              []leaf
+	move                move
+	outdatedControllers []distro.Service
+
 	apiCrash         string // the last message of an API server that should run
 	lockout          *Lockout
 	stoppedOverrides []string
@@ -85,9 +89,11 @@ type Facts struct {
 func Gather(ctx context.Context, root fs.FS, known Known) Facts {
 	f, n := Facts{Known: known, lacksRoot: os.Geteuid() > 0}, known.Node
 	f.certificates, f.apiFault = readCertificates(root, known), apiFault(ctx, root, n)
+	f.leaves = readLeaves(root, n)
 	if known.State == NotAsked {
 		return f
 	}
+	f.move = f.findMove(ctx, root)
 	printed, filed := readRuns(ctx, root, known), etcdlog.FileRuns(root, n)
 	f.isStopped = known.State == Silent && refuses(ctx, etcd.HostPort(n.LocalURL)) && len(n.PIDs(root, n.Etcd)) == 0
 	inFile := lastFailure(filed)
@@ -101,6 +107,9 @@ func Gather(ctx context.Context, root fs.FS, known Known) Facts {
 		f.isAPIAstray = !slices.ContainsFunc(apiEndpoints(n), mayWork) && !refuses(ctx, etcd.HostPort(n.LocalURL))
 		f.lockout = FindLockout(ctx, root, n, clientv3.WithSerializable()) // it needs no quorum
 		f.stoppedOverrides = stoppedOverrides(ctx, n)
+		if n.Operable() {
+			f.outdatedControllers = distro.OutdatedControllers(root, known.Now)
+		}
 		if shouldRun(root, n.APIServer) && refuses(ctx, n.APIAddress) {
 			f.apiCrash, _ = APIServerCrashes(ctx, root, n.APIServer, known.Now)
 		}

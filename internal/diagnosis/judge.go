@@ -32,15 +32,14 @@ type Result struct {
 
 // Judge returns what the facts mean.
 func Judge(f Facts) (r Result) {
-	obstacles := slices.Concat(f.damage(), f.noSpace(), f.access(), f.version(), f.oldFlags(), f.sharedName())
+	obstacles := slices.Concat(f.damage(), f.noSpace(), f.newAddress(), f.access(), f.version(), f.oldFlags(), f.sharedName())
 	if f.isDown() {
 		r.Why, r.Next = f.explain(obstacles)
 		r.HasCause = len(obstacles) > 0 || f.hasFailed()
 		obstacles = obstacles[min(1, len(obstacles)):]
 	}
-	expired, renewCA := f.expiry()
-	r.Findings, r.RenewCA = expired, hint.Prose(renewCA)
-	r.Findings = slices.Concat(r.Findings, obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.apiCrashes(), f.littleSpace(), f.restart())
+	r.Findings, r.RenewCA = f.expiry()
+	r.Findings = slices.Concat(r.Findings, f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.apiCrashes(), f.littleSpace(), f.restart())
 	return r
 }
 

@@ -14,18 +14,15 @@ const (
 
 // kubeadm runs etcd and the API server as static pods. Source: cmd/kubeadm/app/phases/etcd/local.go
 // and constants/constants.go in Kubernetes, as of 2026, and kubeadm_token_create.md (23009a51) in its
-// reference. The renewal is the command that minikube runs.
+// reference.
 func kubeadm(h *host) description {
-	certs := "/etc/kubernetes/pki"
+	certs := kubeadmCerts
 	member, _ := h.firstSettings(h.podFiles(programEtcd), programEtcd) // find reports the error
 	if dir := path.Dir(member["trusted-ca-file"]); path.Base(dir) == "etcd" && h.exists(dir+"/healthcheck-client.crt") {
 		certs = path.Dir(dir) // certificatesDir
 	}
 	d := h.staticPods(certs, "/var/lib/etcd")
-	d.defaults.Advice.Renew = hint.Steps{
-		{Why: "on each control-plane node, renew the certificates", Command: "kubeadm certs renew all"},
-		{Why: "then restart the static pods of that node"},
-	}
+	d.defaults.Advice.Renew = h.kubeadmRenewal(certs)
 	d.defaults.Advice.Join = hint.Steps{
 		{
 			Why:     "print the command that joins a control-plane node",

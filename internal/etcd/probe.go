@@ -130,13 +130,13 @@ func (c Config) probeTLS(ctx context.Context, conn net.Conn, addr string) error 
 	tlsCfg.NextProtos = []string{"h2"}
 	tc := tls.Client(conn, tlsCfg)
 	if err := tc.HandshakeContext(ctx); err != nil {
-		return c.explainTLS(err)
+		return c.explainHandshake(err)
 	}
 	if err := tc.SetReadDeadline(time.Now().Add(probeTimeout / 4)); err != nil {
 		return err
 	}
 	if _, err := tc.Read(make([]byte, 1)); err != nil && !os.IsTimeout(err) && !errors.Is(err, io.EOF) {
-		return c.explainTLS(err)
+		return c.explainHandshake(err)
 	}
 	return nil
 }

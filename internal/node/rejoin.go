@@ -37,6 +37,7 @@ func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
 	p.release = j.releaseLock
 	err := p.require(ctx,
 		m.refuseForcedCluster,
+		m.hasUsableCertificates,
 		m.canStop,
 		m.kubeletRuns,
 		j.check, // from here on, j knows the cluster

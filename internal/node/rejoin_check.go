@@ -140,7 +140,8 @@ func (j *joining) thatCount(k knownPeers, answered []answer) []answer {
 // findPeers asks all nodes that this one knows, and those that they know.
 func (j *joining) findPeers(ctx context.Context) ([]answer, error) {
 	var named []Peer
-	for _, a := range j.listAt(ctx, j.Client.Endpoints) {
+	listed := j.listAt(ctx, j.Client.Endpoints)
+	for _, a := range listed {
 		if isDenied(a.err) {
 			return nil, needsRoot(a.err)
 		}
@@ -168,6 +169,7 @@ func (j *joining) findPeers(ctx context.Context) ([]answer, error) {
 	for _, a := range failed {
 		err = errors.Join(err, fmt.Errorf("%s: %w", a.Name, a.err))
 	}
+	err = adviseOnTLS(err, append(failed, j.diagnosed(ctx, j.Client.Endpoints, listed)...))
 	return nil, hint.With(err, "if the cluster runs, name one of its members:%s\notherwise, %s",
 		hint.Command("etcdkit", "node", "rejoin", "--endpoints", "https://HOST:2379"), startOrRestore)
 }
@@ -210,7 +212,8 @@ func (j *joining) findVoters(ctx context.Context, answered []answer) (cluster an
 		}
 	}
 	var serving []string
-	for i, a := range j.listAt(ctx, endpoints) {
+	listed := j.listAt(ctx, endpoints)
+	for i, a := range listed {
 		switch {
 		case isDenied(a.err):
 			return cluster, needsRoot(a.err)
@@ -224,7 +227,8 @@ func (j *joining) findVoters(ctx context.Context, answered []answer) (cluster an
 	if serving != nil || ctx.Err() != nil {
 		return cluster, context.Cause(ctx)
 	}
-	return cluster, hint.With(errors.Join(refuse("the other members have no quorum, or do not serve this node"), err), "%s", startOrRestore)
+	err = errors.Join(refuse("the other members have no quorum, or do not serve this node"), err)
+	return cluster, hint.With(adviseOnTLS(err, j.diagnosed(ctx, endpoints, listed)), "%s", startOrRestore)
 }
 
 // checkPermission sends a request that changes nothing, and needs the same role as a change of members.

@@ -56,6 +56,7 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 	err := p.require(ctx,
 		m.notRepeated(source),
 		m.refuseForcedCluster,
+		m.hasUsableCertificates,
 		m.canSet(flags),
 		m.canStop,
 		m.kubeletRuns,

@@ -85,6 +85,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 	p.Next = m.afterStart(ctx, cmp.Or(job, outdated), own)
 	err = p.require(ctx,
 		m.refuseForcedCluster,
+		m.hasUsableCertificates,
 		m.kubeletRuns,
 	)
 	if err != nil {
@@ -107,7 +108,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 		}
 		return m.awaitPossibleQuorum(ctx, p)
 	}
-	p.Steps = slices.Concat([]Step{{distro.StartEtcd, "start etcd", startEtcd}}, m.apiServerSteps(p))
+	p.Steps = slices.Concat([]Step{{distro.StartEtcd, "start etcd", startEtcd}}, m.outdatedControllerSteps(p), m.apiServerSteps(p))
 	return p, nil
 }
 
@@ -147,6 +148,9 @@ func (m *Machine) missingForQuorum(ctx context.Context) []Peer {
 	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs}) // the database may take voters for learners: see completeMembers
 	if own.err != nil {
 		return nil // the wait for its answer says why
+	}
+	if i := slices.IndexFunc(own.members, func(p Peer) bool { return p.Name == m.MemberName }); i >= 0 && m.own(own.members).ID == 0 {
+		own.members[i].PeerURLs = m.PeerURLs // the member list still has the old address of this node
 	}
 	others := m.others(own.members)
 	answered, _ := m.askAll(ctx, others)

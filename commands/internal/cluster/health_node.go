@@ -29,7 +29,8 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 		known.Data = damage.Examine(ctx, a, known.Node)
 		known.Backups = backupsOf(a)
 	}
-	result := diagnosis.Judge(diagnosis.Gather(ctx, a.Global.NodeRoot(), known))
+	facts := diagnosis.Gather(ctx, a.Global.NodeRoot(), known)
+	result := diagnosis.Judge(facts)
 	if a.Root == nil { // otherwise its files are not those that the node commands change
 		machine := machineOf(a, known.Node)
 		result.Findings = append(result.Findings, machine.Findings(ctx, known.State)...)
@@ -50,6 +51,8 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 		switch {
 		case isAboutCerts && result.RenewCA != nil:
 			*p = report.DeferRestart(p.WithSteps(result.RenewCA...))
+		case p.Steps == known.Node.ToRenew().Pack(): // the files of the node make the steps precise
+			*p = p.WithSteps(facts.RenewalFor(p.Member)...)
 		case p.Check == health.KindReach && !answers && a.DefaultEndpoint() != "" && a.Global.ReachNext() != "": // discovery may have failed
 			*p = p.WithSteps(hint.Prose(a.Global.ReachNext())...)
 		}

@@ -69,6 +69,7 @@ func (d deadly) Write(p []byte) (int, error) {
 // A machine has its own address, /etc, /run and /var/lib, and a real etcd. The test plays its kubelet or its
 // systemd, and its API server. "make test-nodes" has the real ones.
 type machine struct {
+	ca                  *issuer.CA
 	t                   *testing.T
 	name, address, root string
 	systemd             bool
@@ -171,7 +172,7 @@ func newCluster(t *testing.T, size int, systemd bool, flags ...string) (all []*m
 	must(t, err)
 	var members []string
 	for i := range size {
-		m := &machine{t: t, name: fmt.Sprint("cp", i+1), address: fmt.Sprint("10.0.0.", i+1), root: t.TempDir(), systemd: systemd}
+		m := &machine{t: t, name: fmt.Sprint("cp", i+1), address: fmt.Sprint("10.0.0.", i+1), root: t.TempDir(), systemd: systemd, ca: &ca}
 		m.write(pki+"ca.crt", string(caFile))
 		cert := certificate(m.name)
 		for last := range byte(max(size, 3)) { // the source of a connection is its target

@@ -19,12 +19,14 @@ The stop holds across a reboot, until "node start": manifests move to
 ` + distro.StoppedManifests + `, and a systemd service gets a drop-in.`
 
 const startHelp = `Starts etcd and then the API server on this machine. It waits until both serve,
-unless the cluster needs further nodes for its quorum.
+unless the cluster needs further nodes for its quorum. It restarts the controller
+manager and the scheduler if their kubeconfig files have changed.
 
 It refuses if a peer answers for another cluster, as after a restore: then use
 "node rejoin". If that cluster appears during the start, etcd is stopped again.
 Without --force, it also refuses an empty data directory, a member that its
-peers do not know, and another cluster on a former peer.`
+peers do not know, another cluster on a former peer, and certificates that have
+expired or lack the address of this node.`
 
 func newStopCmd(a *app.App) *cobra.Command {
 	var o options

@@ -1,0 +1,30 @@
+package etcd
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+)
+
+// handshakeError is the explanation of a TLS error.
+type handshakeError struct{ error }
+
+func (e handshakeError) Unwrap() error { return e.error }
+
+// IsTLSError reports whether a server has answered, but one side has rejected the handshake. gRPC hides that, so pass
+// its errors through Diagnose first.
+func IsTLSError(err error) bool {
+	_, isExplained := errors.AsType[handshakeError](err)
+	_, isInvalid := errors.AsType[*tls.CertificateVerificationError](err)
+	operation, ok := errors.AsType[*net.OpError](err)
+	isAlert := ok && operation.Op == "remote error" // crypto/tls does not export the type of an alert
+	return isExplained || isInvalid || isAlert
+}
+
+// explainHandshake is explainTLS with a result that IsTLSError still recognizes.
+func (c Config) explainHandshake(err error) error {
+	if IsTLSError(err) {
+		return handshakeError{c.explainTLS(err)}
+	}
+	return c.explainTLS(err)
+}

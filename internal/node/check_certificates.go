@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// hasUsableCertificates refuses a procedure that would change the node, and then wait in vain for its start. The
+// refusal does not mention --force, which cannot make the start succeed.
+func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
+	n := m.Node
+	n.TLS = m.Client.TLS
+	faults, repair := diagnosis.UnusableCertificates(ctx, root(), n, m.Now())
+	if faults == nil {
+		return nil
+	}
+	evidence := "this node cannot work with its certificates: " + strings.Join(faults, "; ")
+	if m.Force {
+		p.warn("%s", evidence)
+		return nil
+	}
+	next := hint.Step{Why: "then check the cluster, which may need no " + string(p.Job.Procedure), Command: checkHealth().Command}
+	if p.Job.Procedure == Start {
+		next = hint.Step{Where: hint.On(hint.ThisNode), Why: "repeat the start", Command: startCommand}
+	}
+	return hint.WithSteps(refuse("%s", evidence), append(repair, next)...)
+}
+
+// adviseOnTLS adds the next step to a refusal if a member runs, but has failed the TLS handshake. No restore repairs that.
+func adviseOnTLS(refusal error, failed []answer) error {
+	if !slices.ContainsFunc(failed, func(a answer) bool { return etcd.IsTLSError(a.err) }) {
+		return refusal
+	}
+	return hint.WithSteps(refusal, hint.Step{
+		Where: hint.On(hint.EachNode), Why: "check the certificates, because a member runs but fails the TLS handshake", Command: checkHealth().Command,
+	})
+}
+
+// diagnosed returns the answers of some endpoints with the causes that gRPC hides.
+func (m *Machine) diagnosed(ctx context.Context, endpoints []string, answers []answer) []answer {
+	return atOnce(endpoints, func(endpoint string) answer {
+		a := answers[slices.Index(endpoints, endpoint)]
+		a.err = etcd.Diagnose(ctx, m.Client.At(endpoint), a.err)
+		return a
+	})
+}
+
+// outdatedControllerSteps restart the controllers if a renewal or a new address has changed their kubeconfig files.
+func (m *Machine) outdatedControllerSteps(p *Plan) []Step {
+	if distro.OutdatedControllers(root(), m.Now()) == nil {
+		return nil
+	}
+	return m.controllerSteps(p)
+}
