@@ -50,6 +50,18 @@ func UnusableCertificates(ctx context.Context, root fs.FS, n distro.Node, now ti
 	return faults, repair
 }
 
+// AfterReissue returns what remains to do when a node has started after the repair of UnusableCertificates. Call it
+// before that repair, which removes the evidence of a new address.
+func AfterReissue(ctx context.Context, root fs.FS, n distro.Node) hint.Steps {
+	f := Facts{Known: Known{Node: n}, leaves: readLeaves(root, n)}
+	f.move = f.findMove(ctx, root)
+	if !f.move.isInSettings {
+		return nil
+	}
+	update, _ := f.updateMember()
+	return append(hint.Steps{update}, f.move.redirectClients()...)
+}
+
 // clockSkew is how far in the future a certificate may begin. A start can wait that long.
 const clockSkew = time.Minute
 

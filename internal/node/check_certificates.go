@@ -25,11 +25,12 @@ func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
 		p.warn("%s", evidence)
 		return nil
 	}
-	next := hint.Step{Why: "then check the cluster, which may need no " + string(p.Job.Procedure), Command: checkHealth().Command}
+	next := hint.Steps{{Why: "then check the cluster, which may need no " + string(p.Job.Procedure), Command: checkHealth().Command}}
 	if p.Job.Procedure == Start {
-		next = hint.Step{Where: hint.On(hint.ThisNode), Why: "repeat the start", Command: startCommand}
+		repeat := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "repeat the start", Command: startCommand}}
+		next = append(repeat, diagnosis.AfterReissue(ctx, root(), n)...)
 	}
-	return hint.WithSteps(refuse("%s", evidence), append(repair, next)...)
+	return hint.WithSteps(refuse("%s", evidence), append(repair, next...)...)
 }
 
 // adviseOnTLS adds the next step to a refusal if a member runs, but has failed the TLS handshake. No restore repairs that.

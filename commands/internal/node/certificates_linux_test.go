@@ -30,5 +30,5 @@ func TestBadCertificatesLeadToNoRestore(t *testing.T) {
 	m.want(0, "node start --dry-run --force", "warning: this node cannot work with its certificates")
 
 	m.reissue(time.Hour, "10.0.0.9")
-	m.refuses("node start --yes", "is not valid for "+m.address, "subjectAltName=IP:"+m.address, "!certs renew")
+	m.refuses("node start --yes", "is not valid for "+m.address, "subjectAltName=IP:"+m.address, "member update cp1", "!certs renew")
 }

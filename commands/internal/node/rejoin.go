@@ -26,7 +26,8 @@ several nodes take turns. It refuses if the peers have no quorum without this
 node, answer for two clusters, or do not let this user change members. Without
 --force, it also refuses if etcd would accept no new member while another voter
 is down, if the cluster lacks the oldest keys of this node, like a cluster that
-has started empty, and if the rejoin would undo a restore on this node.`
+has started empty, if the rejoin would undo a restore on this node, and if the
+certificates of this node have expired or lack its address.`
 
 func newRejoinCmd(a *app.App) *cobra.Command {
 	var o options

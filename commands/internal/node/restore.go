@@ -37,7 +37,8 @@ with --lost.
 It also refuses if etcd could not start with the source, or the API server could
 not read its Secrets. A source that shares no member name, peer URL or history
 with the data of this node needs --continues or --force. A data directory whose
-keys contradict its WAL needs a rescue, or --force. The command restarts the
+keys contradict its WAL needs a rescue, or --force. Certificates that have
+expired or lack this node's address must be reissued. The command restarts the
 controller manager and the scheduler, and waits until the API server is ready.
 
 The cluster gets a new ID, and continues the backups of the one that it replaces.
