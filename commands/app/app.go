@@ -72,7 +72,7 @@ func New(name string, dialect cli.Dialect, env *cli.Env) *App {
 	a.Global.Root = env.Root
 	if open := env.TTY; open != nil && dialect == cli.Native {
 		env.TTY = func() (cli.Terminal, error) {
-			a.waiting.Do(func() {}) // a person who thinks about a question is not waiting
+			a.MuteWaiting() // a person who thinks about a question is not waiting
 			return open()
 		}
 	}

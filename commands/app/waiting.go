@@ -26,6 +26,9 @@ func (a *App) Waiting(after time.Duration, format string, args ...any) (done fun
 	return func() { timer.Stop() }
 }
 
+// MuteWaiting suppresses the note of [App.Waiting] for the rest of the run.
+func (a *App) MuteWaiting() { a.waiting.Do(func() {}) }
+
 // explainSlowConnection covers the commands that do not explain their own wait for the first answer.
 func (a *App) explainSlowConnection(client *clientv3.Client) {
 	if !a.Live {

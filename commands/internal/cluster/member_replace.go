@@ -117,7 +117,6 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		return fmt.Sprintf("OK: the new member %s has replaced %s", opts.Name, opts.Old)
 	})
 	report.follow(&tools)
-	ctx = report.muteWaits(ctx)
 	opts.Added = func(command string) {
 		report.clear()
 		if pod := distro.PodOf(opts.PeerURLs, a.Getenv); pod != nil {

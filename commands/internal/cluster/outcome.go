@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"math"
@@ -61,6 +60,7 @@ func (r *outcomeReport) follow(tools *maintain.Tools) {
 		if action != "compact" { // a compaction can change the plan
 			r.print(r.writeForecast)
 		}
+		r.a.MuteWaiting() // the note would break the progress line
 		r.meter = progress.To(r.a.Err, r.a.Redraws(), r.a.Now, app.Running(action, member))
 		r.meter.Show("")
 	}
@@ -73,16 +73,6 @@ func (r *outcomeReport) follow(tools *maintain.Tools) {
 			r.print(func(w io.Writer) { r.writeStep(w, step) })
 		}
 	}
-}
-
-// muteWaits returns a context that explains long waits only until the first step, whose progress line they would break.
-func (r *outcomeReport) muteWaits(ctx context.Context) context.Context {
-	return progress.WithWaits(ctx, func(what string) func() {
-		if r.meter != nil {
-			return func() {}
-		}
-		return progress.Waiting(ctx, what)
-	})
 }
 
 // surveyAction is the step that reads all keys before the plan.
