@@ -42,7 +42,8 @@ Refer to https://github.com/etcd-io/etcd/blob/main/etcdctl/README.md#txn-options
 
 const txnHelp = `Runs a transaction that it reads from standard input as three lists: the
 conditions, the requests to run if all conditions are true, and the requests to
-run otherwise. Each list ends with an empty line.
+run otherwise. Each list ends with exactly one empty line. Text after the third
+list is an error.
 
 A condition is TARGET("KEY") OP "VALUE". TARGET is value, version, create, mod
 or lease (in hexadecimal). OP is =, !=, < or >. A request is a get, put or del
@@ -146,7 +147,10 @@ func (t *tree) readTxn(ctx context.Context, interactive bool) (tx transaction, e
 	}
 	prompt("failure requests (get, put, del):", "get KEY; an empty line sends the transaction")
 	tx.failure, err = parser.ops(ctx)
-	return tx, err
+	if err != nil || t.upstream() || t.InTTY || typed {
+		return tx, err
+	}
+	return tx, parser.refuseSurplus(ctx)
 }
 
 func (t *tree) txnResult(r *pb.TxnResponse) result {

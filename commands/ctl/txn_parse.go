@@ -22,10 +22,12 @@ const maxTxnLines = 30_000
 
 // txnParser reads a transaction line by line.
 type txnParser struct {
-	t     *tree
-	in    *bufio.Reader
-	typed bool // a person types the lines, and can correct a mistake
-	lines int  // read so far
+	t       *tree
+	in      *bufio.Reader
+	typed   bool // a person types the lines, and can correct a mistake
+	entries int  // conditions, requests and empty lines read so far
+	lines   int  // lines of the input read so far; a quoted text can span several
+	lists   int  // lists that have ended
 }
 
 // forgive reports whether a mistake was shown to the person who can correct it.
@@ -39,8 +41,8 @@ func (p *txnParser) forgive(err error) bool {
 // line reads one condition or request, or "" at the end of a list. Natively, it reads
 // further lines while open reports an unclosed quote.
 func (p *txnParser) line(open func(string) bool) (string, error) {
-	p.lines++
-	if p.lines > maxTxnLines {
+	p.entries++
+	if p.entries > maxTxnLines {
 		return "", errInput(fmt.Errorf("the transaction has more than %d conditions and requests", maxTxnLines))
 	}
 	line, err := p.in.ReadString('\n')
@@ -59,13 +61,17 @@ func (p *txnParser) line(open func(string) bool) (string, error) {
 		line = whole.String()
 		isOpen = !strings.ContainsAny(more, "'\"`") || open(line)
 	}
+	p.lines += strings.Count(line, "\n")
 	switch {
+	case err == nil && strings.TrimSpace(line) == "":
+		p.lists++
+		return "", nil
 	case err == nil:
 		return strings.TrimSpace(line), nil
 	case open(line) && errors.Is(err, io.EOF):
 		err = errors.New("missing closing quote")
 	case !p.t.upstream() && errors.Is(err, io.EOF):
-		err = errors.New("missing empty line at the end of a list")
+		err = p.unfinished(line)
 	}
 	return "", errInput(err)
 }
