@@ -47,6 +47,7 @@ func TestEveryInputHasALimit(t *testing.T) {
 		"get a --user u --password-file HUGE":           "is larger than",
 		"get a --cacert HUGE":                           "is larger than",
 		"get a --config HUGE":                           "is larger than",
+		"kube decode /dev/zero":                         "is larger than 100 MiB",
 		"kube decode HUGE":                              "is larger than",
 		"secrets scan --encryption-config HUGE":         "is larger than",
 		"disk check DIR --compare HUGE":                 "is larger than",

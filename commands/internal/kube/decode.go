@@ -14,7 +14,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -35,9 +34,6 @@ all their annotations, which may have a copy of them.
 
 Exit codes: 0 decoded; 2 wrong usage; 4 a value is encrypted, damaged or not a
 Kubernetes object; the others are printed.`
-
-// maxDecodeInput bounds the input of kube decode.
-const maxDecodeInput = 1 << 30
 
 type kubeDecodeOptions struct {
 	ShownFields
@@ -73,19 +69,6 @@ func (o *kubeDecodeOptions) run(ctx context.Context, a *app.App, args []string) 
 		return err
 	}
 	return o.decodeValues(ctx, a, storedValues(cmp.Or(o.etcdKey, name), input), opener)
-}
-
-func readDecodeInput(a *app.App, args []string) (name string, input []byte, err error) {
-	if len(args) > 0 && args[0] != "-" {
-		input, err = a.ReadFile(args[0], maxDecodeInput)
-		return args[0], input, err
-	}
-	a.NoteTyping("the value")
-	input, fits, err := regular.ReadUpTo(a.Input(), maxDecodeInput)
-	if !fits {
-		err = fmt.Errorf("standard input is larger than %s", output.Bytes(maxDecodeInput))
-	}
-	return "standard input", input, err
 }
 
 // storedValue is the value of a key.
