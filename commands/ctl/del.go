@@ -16,7 +16,7 @@ import (
 )
 
 type delOptions struct {
-	prefix, fromKey, isRange, prevKV bool
+	prefix, fromKey, isRange, prevKV, dryRun bool
 }
 
 const delHelp = `Deletes one key, or the keys from <key> up to [range_end] (exclusive), all keys
@@ -29,6 +29,7 @@ requires --yes. Deleted keys cannot be restored without a snapshot, so take one
 first.
 
   etcdkit del colour
+  etcdkit del --prefix /app/ --dry-run
   etcdkit del --prefix /app/ --prev-kv
 
 Exit codes: 0 deleted, or no such key; 1 failed; 2 wrong usage;
@@ -36,6 +37,9 @@ Exit codes: 0 deleted, or no such key; 1 failed; 2 wrong usage;
 
 func newDelCmd(t *tree) *cobra.Command {
 	cmd, opts := delCmd(t)
+	if !t.upstream() { // not in delCmd, because a request in a transaction has no dry run
+		cmd.Flags().BoolVar(&opts.dryRun, "dry-run", false, "show how many keys would be deleted and the first of them, but delete nothing")
+	}
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error { return runDel(ctx, t, args, *opts) })
 	return t.offer(cmd, output.Fields, output.Protobuf)
 }
@@ -65,6 +69,9 @@ func runDel(ctx context.Context, t *tree, args []string, opts delOptions) error 
 	op, err := opts.op(ctx, t, args)
 	if err != nil {
 		return err
+	}
+	if opts.dryRun {
+		return t.previewDel(ctx, op, opts.prevKV)
 	}
 	resp, err := t.write(ctx, op, false)
 	if err != nil {
