@@ -51,6 +51,10 @@ func nearestTopic(name string) string {
 	return config.Nearest(name, names)
 }
 
+const readOnlyHelp = "if true, commands that change a cluster, delete backups or rewrite a data directory exit 5. " +
+	"A save stores its backup, skips pruning and warns. Reads, dry runs, locks, verify and the archive still work. " +
+	"It has no effect under the names etcdctl and etcdutl"
+
 // environmentPage lists the variables of all flags that have one.
 func environmentPage(root *cobra.Command) string {
 	usages := map[string]string{}
@@ -61,6 +65,8 @@ func environmentPage(root *cobra.Command) string {
 			}
 		})
 	})
+	usages[config.OutputVariable] = "output format, like -o"
+	usages[config.ReadOnlyVariable] = readOnlyHelp
 	var terms []output.Term
 	for _, name := range slices.Sorted(maps.Keys(usages)) {
 		terms = append(terms, output.Term{Name: "  " + name, Text: usages[name]})

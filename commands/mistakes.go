@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	etcdversion "go.etcd.io/etcd/api/v3/version"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/kube"
@@ -27,33 +26,12 @@ func explainMistakes(a *app.App, root *cobra.Command, line []string) {
 		switch {
 		case cmd.HasSubCommands():
 			cmd.Args = onlySubcommands
-		case cmd.Name() == "status" && cmd.Parent().Name() == "snapshot":
-			cmd.Args = suggestJobList(app.ExplainArguments(cmd.Args))
 		case cmd.Args != nil:
-			cmd.Args = a.SuggestContext(app.ExplainArguments(cmd.Args))
-		case cmd.Name() == "defrag":
-			cmd.Args = refuseDefragAll
+			cmd.Args = cobra.MatchAll(refuseGuessedArguments, a.SuggestContext(app.ExplainArguments(cmd.Args)))
+		default:
+			cmd.Args = refuseGuessedArguments
 		}
 	})
-}
-
-// suggestJobList explains "snapshot status" without a file, which people type to see whether their backups run.
-func suggestJobList(check cobra.PositionalArgs) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		err := check(cmd, args)
-		if err == nil || len(args) > 0 {
-			return err
-		}
-		return hint.Append(err, "to see the status of the scheduled backups:"+hint.Command("etcdkit", "job", "list"))
-	}
-}
-
-// refuseDefragAll explains "defrag all". The command checks all other arguments itself.
-func refuseDefragAll(cmd *cobra.Command, args []string) error {
-	if slices.Equal(args, []string{"all"}) {
-		return onlySubcommands(cmd, args)
-	}
-	return nil
 }
 
 // requireWholeNames refuses abbreviations of native commands that delete something or remove
@@ -104,6 +82,9 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 	if nearest := config.Nearest(args[0], names); nearest != "" {
 		return hint.With(err, "did you mean:\n  %s", cmd.CommandPath()+" "+nearest)
 	}
+	if app.PathOf(cmd) == "disk" {
+		return hint.With(err, "to measure the disk of a directory:%s", hint.Command("etcdkit", "disk", "check", args[0]))
+	}
 	if topic := nearestTopic(args[0]); topic != "" && !cmd.HasParent() {
 		return hint.With(err, "did you mean:%s", hint.Command("etcdkit", "help", topic))
 	}
@@ -118,111 +99,6 @@ func commandsCalled(group *cobra.Command, name string) (lines string) {
 		}
 	})
 	return lines
-}
-
-// commandOfOthers returns etcdkit's command for one that another tool has, or "".
-func commandOfOthers(parent, name string) string {
-	switch parent + " " + name {
-	case "etcdkit ls":
-		return "etcdkit get --prefix --keys-only KEY"
-	case "etcdkit set":
-		return "etcdkit put KEY VALUE"
-	case "etcdkit rm", "etcdkit delete":
-		return "etcdkit del KEY"
-	case "etcdkit status", "etcdkit doctor", "etcdkit leader", "etcdkit node status":
-		return "etcdkit health"
-	case "etcdkit backup", "etcdkit snapshot backup", "etcdkit snapshot create":
-		return "etcdkit snapshot save TARGET"
-	case "etcdkit restore":
-		return "etcdkit node restore SOURCE\nor, to write only a data directory, without stopping and starting etcd:\n  etcdkit snapshot restore SOURCE --data-dir DIR"
-	case "etcdkit snapshots", "etcdkit snapshot ls", "etcdkit snapshot snapshots":
-		return "etcdkit snapshot list REPO"
-	case "etcdkit forget", "etcdkit snapshot forget", "etcdkit snapshot rm", "etcdkit snapshot remove":
-		return "etcdkit snapshot delete REPO ID\nor, to delete by --keep-* rules:\n  etcdkit snapshot prune REPO"
-	case "etcdkit init":
-		return "etcdkit snapshot init REPO"
-	case "etcdkit defragment", "etcdkit defrag all":
-		return "etcdkit defrag-all"
-	case "etcdkit member rm", "etcdkit member del", "etcdkit member delete":
-		return "etcdkit member remove MEMBER"
-	case "etcdkit alarm clear", "etcdkit alarm reset":
-		return "etcdkit alarm disarm\nor, to free space before NOSPACE is disarmed:\n  etcdkit alarm recover"
-	case "etcdkit alarm ls", "etcdkit alarms":
-		return "etcdkit alarm list"
-	case "etcdkit check disk":
-		return "etcdkit disk check DIR"
-	case "etcdkit report", "etcdkit support-bundle":
-		return "etcdkit health -o json"
-	case "etcdkit snapshot diff":
-		return "etcdkit db diff A B"
-	case "etcdkit snapshot stats":
-		return "etcdkit db du SOURCE"
-	case "etcdkit snapshot dump":
-		return "etcdkit db get SOURCE KEY"
-	case "etcdkit drill", "etcdkit snapshot drill":
-		return "etcdkit snapshot verify REPO --latest --drill"
-	case "etcdkit upgrade":
-		return "etcdkit health --upgrade-to VERSION"
-	case "etcdkit member ls", "etcdkit members":
-		return "etcdkit member list"
-	case "etcdkit describe":
-		return "etcdkit kube describe RESOURCE NAME"
-	case "etcdkit kube list", "etcdkit kube ls":
-		return "etcdkit kube get RESOURCE"
-	case "etcdkit context", "etcdkit contexts", "etcdkit config list", "etcdkit config ls", "etcdkit config get-clusters":
-		return "etcdkit config get-contexts"
-	case "etcdkit config unset":
-		return "etcdkit config set-context NAME --unset SETTING"
-	case "etcdkit config add", "etcdkit config add-context", "etcdkit config set-cluster", "etcdkit config set-credentials":
-		return "etcdkit config set-context NAME --endpoints HOST:PORT"
-	}
-	return ""
-}
-
-// flagOfOthers returns what to use in place of a flag that similar commands have, or "".
-func flagOfOthers(line string) string {
-	switch line {
-	case "db get --prefix":
-		return "list the keys with a prefix:\n  etcdkit db keys SOURCE --prefix PREFIX"
-	case "kube describe --watch", "kube history --watch":
-		return app.WatchHint
-	case "playground --detach", "playground --daemon", "playground --background":
-		return playground.BackgroundHint
-	case "playground --version", "playground --etcd-version", "playground --image":
-		return "the playground runs only the built-in etcd " + etcdversion.Version + ": omit this flag"
-	case "snapshot restore --target":
-		return "--data-dir names the directory to restore to"
-	case "snapshot age --max-age", "snapshot age --older-than":
-		return "did you mean --max?"
-	case "snapshot restore --at", "snapshot restore --time", "snapshot restore --timestamp", "snapshot restore --target-time":
-		return "use --to-time, with a time such as 2026-01-31T12:00:00Z, or 5m for 5 minutes ago"
-	case "snapshot restore --rev", "snapshot restore --revision":
-		return "did you mean --to-revision?"
-	case "snapshot verify --read-data":
-		return "verify always reads the whole backup; --all verifies every backup"
-	case "snapshot save --tag":
-		return "use --label KEY=VALUE"
-	case "defrag --all":
-		return "to defragment all members, one at a time, use:\n  etcdkit defrag-all --all"
-	case "health --report":
-		return "to save the report, redirect it to a file:\n  etcdkit health -o json"
-	}
-	return ""
-}
-
-// synonymOf returns the flag that people mean by a name from another command or tool, or "".
-func synonymOf(name string) string {
-	switch name {
-	case "n", "plan":
-		return "dry-run"
-	case "endpoint-url":
-		return "s3-endpoint"
-	case "encrypt", "recipient":
-		return "encrypt-to"
-	case "to-revision", "revision":
-		return "rev"
-	}
-	return ""
 }
 
 // explainFlag adds the nearest flag to the error of an unknown one. An unknown command before
@@ -251,6 +127,10 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	}
 	if app.PathOf(cmd) == "job set" && config.Nearest(name, jobfile.Keys()) == "" {
 		return hint.With(err, "the flags of the job's command follow after --, for example:%s", hint.Command("etcdkit", "job", "set", "defrag", "--", "--compact"))
+	}
+	namesBucket := slices.ContainsFunc(line, func(word string) bool { return strings.HasPrefix(word, "s3:") })
+	if name == "endpoint" && namesBucket && cmd.Flags().Lookup("s3-endpoint") != nil {
+		return hint.With(err, "did you mean --s3-endpoint? For the address of etcd, use --endpoints")
 	}
 	typed := cmp.Or(unknown.GetSpecifiedShortnames(), name)
 	if synonym := synonymOf(typed); cmd.Flags().Lookup(synonym) != nil {
@@ -313,6 +193,11 @@ func longFlagWithOneDash(cmd *cobra.Command, line []string, rest string) string 
 // explainFlagValue replaces pflag's errors about a missing or invalid value.
 func explainFlagValue(cmd *cobra.Command, err error) error {
 	missing, ok := errors.AsType[*pflag.ValueRequiredError](err)
+	if invalid, isInvalid := errors.AsType[*pflag.InvalidValueError](err); isInvalid {
+		if guess := valueOfSwitch(cmd, invalid.GetFlag().Name, invalid.GetValue()); guess != nil {
+			return guess
+		}
+	}
 	if !ok {
 		return config.ExplainInvalid(err)
 	}

@@ -116,9 +116,33 @@ func TestAWrongGuessGetsTheRightSpelling(t *testing.T) {
 		"snapshot save --encrypt":  "did you mean --encrypt-to?",
 		"db get a b --to-revision": "did you mean --rev?",
 
-		"snapshot init a/ --endpoint-url b": "did you mean --s3-endpoint?",
+		"snapshot init a/ --endpoint-url b":    "did you mean --s3-endpoint?",
+		"snapshot init s3://a/ --endpoint b":   "did you mean --s3-endpoint?",
+		"snapshot init a/ --endpoint b":        "did you mean --endpoints?",
+		"snapshot init --schedule '0 2 * * *'": "--schedule 'daily 02:00'",
+		"job set a --schedule '0 2 1 * *'":     " job run NAME --quiet\n",
+		"snapshot init a/ --cron":              " job run NAME --quiet\n",
+		"snapshot save s3:minio/backups/etcd/": "s3://backups/etcd/ --s3-endpoint https://minio",
+		"snapshot save a/ --keep 7":            "--keep-last 7",
+		"snapshot save a/ --keep=7":            "--keep-last 7",
+		"snapshot save --dry-run":              " check-store REPO\netcdkit: hint: to see what",
+		"snapshot status":                      " job list\n",
+		"member promote cp4 --wait 5m":         "--wait --deadline 5m",
+		"defrag-all --cluster":                 "omit --cluster",
+		"defrag --dry-run":                     " defrag-all --dry-run\n",
+		"compact --keep 100":                   " defrag-all --compact --keep N\n",
+		"secrets scan --data-dir a":            " secrets scan DIR\n",
+		"secrets scan -n a":                    "covers all namespaces",
+		"secrets scan -o name":                 "{.namespace}/{.name}",
+		"check secrets":                        " secrets scan\n",
+		"disk check --quick":                   " --rounds 1\n",
+		"disk /data":                           " disk check /data\n",
+		"put a b --ttl 5":                      " lease grant SECONDS\n",
+		"txn a.txt":                            " txn < FILE\n",
+		"import":                               " db put-back SOURCE",
+		"export":                               " get --prefix PREFIX -o json\n",
 	} {
-		code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", "127.0.0.1:1"}, strings.Fields(line)...)...)
+		code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", "127.0.0.1:1"}, clitest.ShellWords(line)...)...)
 		if code != 2 || !strings.Contains(strings.ReplaceAll(stderr, " --endpoints=127.0.0.1:1", ""), want) {
 			t.Errorf("%s: exit code %d, want 2; no %q in\n%s", line, code, want, stderr)
 		}

@@ -113,6 +113,7 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 		return nil
 	}
 	a.Global.IgnoreContext, a.Global.CreatesFile = cmd.Annotations[contextsMark] != "", cmd.Annotations[contextsMark] == addsContexts
+	a.Global.QuietDiscovery = slices.Index(ArgKinds(cmd), ArgKey) == 0 // people run get and put many times in a row
 	if err := a.Global.Fill(cmd.Flags(), a.Env); err != nil {
 		return cli.Usage(err)
 	}
@@ -146,6 +147,9 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.ran = true
+		if err := a.enforceReadOnly(cmd); err != nil {
+			return err
+		}
 		a.changesCluster = cmd.Annotations[changesMark] != ""
 		if len(a.Global.Several) > 0 {
 			return a.withTemplateError(a.runFleet(cmd.Context(), cmd, args))
@@ -212,7 +216,7 @@ func (a *App) NameDefault(err error) error {
 
 // AdviseCertificates puts the certificates of this node first among the next steps for a cluster that did not answer, if they may help.
 func (a *App) AdviseCertificates(err error) error {
-	if next := a.Global.ReachNext(); next != "" {
+	if next := a.Global.ReachNext(); next != "" && next != hint.Of(err) {
 		return hint.Replace(err, "%s", strings.TrimSpace(next+"\n"+hint.Of(err)))
 	}
 	return err

@@ -127,7 +127,8 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 	err = a.Print(output.Result{
 		JSON: struct {
 			Contexts []contextRun `json:"contexts"`
-		}{runs},
+			OK       bool         `json:"ok"` // true exactly if the exit code is 0
+		}{runs, worst(runs) == ExitOK},
 		Table:    func() ([]string, [][]string) { return append([]string{"context", "status"}, fleet.Header...), table },
 		Routine:  fleet.Routine != nil && worst(runs) == ExitOK && !slices.ContainsFunc(table, func(row []string) bool { return !fleet.Routine(fleet.own(row)) }),
 		Optional: fleet.Optional,

@@ -12,6 +12,8 @@ const (
 	changesMark = "etcdkit_changes"
 	// guardedMark is the Protection of a command that changes a cluster.
 	guardedMark = "etcdkit_guarded"
+	// storedDataMark is set by ChangesStoredData.
+	storedDataMark = "etcdkit_stored_data"
 	// contextsMark is set by ManagesContexts.
 	contextsMark = "etcdkit_contexts"
 	addsContexts = "adds"
@@ -47,6 +49,10 @@ func Changes(arguments int, p Protection) Marks {
 // ChangesNothing returns the annotations of a command that changes no cluster. Holding a lock or
 // renewing a lease does not count as a change.
 func ChangesNothing() Marks { return Marks{changesMark: ""} }
+
+// ChangesStoredData returns the annotations of a command that changes no cluster, but deletes backups or
+// rewrites a data directory. ETCDKIT_READ_ONLY refuses it, like a command that changes a cluster.
+func ChangesStoredData() Marks { return Marks{changesMark: "", storedDataMark: "true"} }
 
 // ManagesContexts returns the annotations of a command that lists or edits contexts. It does not
 // use the selected context, so it also works if that context is broken.

@@ -104,9 +104,23 @@ func (a *App) printError(err error, next string, code int) {
 		}
 	}
 	a.printMessage(label, errorText(err))
-	if next != "" {
-		a.printMessage("hint: ", next)
+	for _, one := range splitHints(next) {
+		a.printMessage("hint: ", one)
 	}
+}
+
+// splitHints returns each explanation of a next step together with its commands. Without a label of its own,
+// an explanation would look like output.
+func splitHints(next string) (hints []string) {
+	for line := range strings.SplitSeq(next, "\n") {
+		switch {
+		case hint.IsCommand(line) && len(hints) > 0:
+			hints[len(hints)-1] += "\n" + line
+		case line != "":
+			hints = append(hints, line)
+		}
+	}
+	return hints
 }
 
 // failure is an error in JSON, on standard error.

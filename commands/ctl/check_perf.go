@@ -109,6 +109,7 @@ func runCheckPerf(ctx context.Context, t *tree, args []string, opts checkOptions
 	}
 	p := newPerfResult(stats, check.amount, cleaning{SizeBefore: check.sizeBytes, SizeAfter: t.dbSize(ctx, client)})
 	p.Pass = p.Pass && p.quick()
+	p.OK = p.Pass && cleanErr == nil
 	if cleanErr != nil {
 		p.Cleaning.Error = cleanErr.Error()
 	}
@@ -160,6 +161,7 @@ type perfResult struct {
 	RMSSeconds       float64        `json:"rootMeanSquareSeconds"`
 	Errors           map[string]int `json:"errors,omitempty"`
 	Cleaning         cleaning       `json:"cleanup"`
+	OK               bool           `json:"ok"` // true exactly if the exit code is 0
 }
 
 func newPerfResult(s report.Stats, writes int, c cleaning) perfResult {
@@ -190,7 +192,7 @@ func (p perfResult) quick() bool { return p.RMSSeconds <= perfRMS }
 func (p perfResult) fast() bool { return p.WritesPerSecond/float64(p.WantedPerSecond) > perfShare }
 
 func (p perfResult) result() result {
-	return result{native: p, simple: func(w io.Writer) {
+	return result{native: p, routine: p.OK, simple: func(w io.Writer) {
 		p.write(w, func() {
 			printCriterion(w, p.quick(), fmt.Sprintf("PASS: Root mean square of the writes is %fs", p.RMSSeconds), fmt.Sprintf("Root mean square of the writes too high: %fs", p.RMSSeconds))
 		})

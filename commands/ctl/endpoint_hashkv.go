@@ -25,6 +25,7 @@ type endpointHash struct {
 	Endpoint string             `json:"Endpoint"`
 	Hash     *pb.HashKVResponse `json:"HashKV,omitempty"`
 	Error    string             `json:"error,omitempty"`
+	OK       *bool              `json:"ok,omitempty"` // of the whole comparison; nil if nothing is compared
 }
 
 func newEndpointHashKVCmd(t *tree, cluster *bool) *cobra.Command {
@@ -97,17 +98,24 @@ func (t *tree) compareHashes(ctx context.Context, c etcd.Config, targets []strin
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
+	verdict, compared := t.judgeHashes(hashes), 0
 	all := make([]endpointHash, len(targets))
 	for i, h := range hashes.Members {
-		all[i] = endpointHash{Endpoint: h.Endpoint, Error: h.Error}
+		all[i] = endpointHash{Endpoint: h.Endpoint, Error: h.Error, OK: new(verdict == nil)}
 		if h.Error == "" {
 			all[i].Hash = responses[i]
+			compared++
 		}
 	}
-	if err := t.print(t.hashResult(all)); err != nil {
+	r := t.hashResult(all)
+	r.routine = verdict == nil
+	if err := t.print(r); err != nil {
 		return err
 	}
-	return t.judgeHashes(hashes)
+	if verdict == nil && hashes.Result == health.HashesEqual {
+		t.Note("%s agree at revision %d", output.Count(compared, "member"), hashes.Revision)
+	}
+	return verdict
 }
 
 // hashSource returns how to hash the member at an endpoint. It notes in who which member has answered, and
@@ -164,7 +172,6 @@ func (t *tree) judgeHashes(h health.Hashes) error {
 	}
 	switch {
 	case h.Result == health.HashesEqual && missing == "":
-		t.Note("%s agree at revision %d", output.Count(compared, "member"), h.Revision)
 		return nil
 	case h.Result == health.HashesEqual:
 		return cli.CannotTell(hint.With(fmt.Errorf("%s agree at revision %d, but not all could be compared: %s", output.Count(compared, "member"), h.Revision, missing),

@@ -39,6 +39,7 @@ type endpointHealth struct {
 // nativeHealth adds fields for programs.
 type nativeHealth struct {
 	endpointHealth
+	OK          bool    `json:"ok"` // of the whole check, because a list has no other place for it
 	TookSeconds float64 `json:"tookSeconds"`
 	Hint        string  `json:"hint,omitempty"`
 }
@@ -95,10 +96,11 @@ func runEndpointHealth(ctx context.Context, t *tree, args []string, cluster *boo
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
-	if err := t.print(t.healthResult(all)); err != nil {
+	err = t.judgeHealth(all)
+	if err := t.print(t.healthResult(all, err == nil)); err != nil {
 		return err
 	}
-	if err = t.judgeHealth(all); !t.upstream() && len(all) == 1 {
+	if !t.upstream() && len(all) == 1 {
 		if _, unreachable := errors.AsType[*etcd.UnreachableError](all[0].err); unreachable {
 			return t.NameDefault(err)
 		}
@@ -263,9 +265,9 @@ func hintOr(err error, other string) string {
 	return other
 }
 
-func (t *tree) healthResult(all []endpointHealth) result {
+func (t *tree) healthResult(all []endpointHealth, ok bool) result {
 	r := result{
-		routine: !slices.ContainsFunc(all, func(h endpointHealth) bool { return !h.Health || h.Error != "" }),
+		routine: ok,
 		json:    all,
 		simple:  func(w io.Writer) { t.healthSimple(w, all) },
 		fields: func(w io.Writer) {
@@ -290,7 +292,7 @@ func (t *tree) healthResult(all []endpointHealth) result {
 	}
 	native := make([]nativeHealth, len(all))
 	for i, h := range all {
-		native[i] = nativeHealth{h, h.took.Seconds(), hint.Of(h.err)}
+		native[i] = nativeHealth{h, ok, h.took.Seconds(), hint.Of(h.err)}
 	}
 	r.native = native
 	return r

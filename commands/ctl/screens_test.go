@@ -34,8 +34,8 @@ func TestScreens(t *testing.T) {
 	for name, r := range map[string]result{
 		"member-list":            tr.memberListResult(members),
 		"endpoint-status":        tr.statusResult(statuses),
-		"endpoint-health":        tr.healthResult(healths),
-		"endpoint-health-failed": tr.healthResult(failures),
+		"endpoint-health":        tr.healthResult(healths, true),
+		"endpoint-health-failed": tr.healthResult(failures, false),
 		"lease-list":             detailedLeases(&clientv3.LeaseLeasesResponse{}, []leaseDetail{{ID: 0x326954, GrantedTTL: 60, TTL: 42, Keys: 1}, {ID: 0x326955, GrantedTTL: 15, TTL: 9}}),
 	} {
 		t.Run(name, func(t *testing.T) { screens.Check(t, name, tr.native(r)) })

@@ -28,7 +28,7 @@ type migrateOptions struct {
 func newMigrateCmd(t *tree) *cobra.Command {
 	var o migrateOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesStoredData(),
 		Use:         "migrate", Short: t.text("Migrates schema of etcd data dir files to make them compatible with different etcd version", "Change the storage version of a data directory"),
 		RunE: t.run(func(ctx context.Context, _ []string) error { return runMigrate(ctx, t, o) }),
 	}

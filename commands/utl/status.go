@@ -76,7 +76,7 @@ func runStatus(ctx context.Context, t *tree, args []string) (err error) {
 	if s.Integrity == dbfile.Broken && f.DataDir != "" {
 		verdict = hint.Replace(verdict, "%s", damage.Advice(ctx, t.App, rescue.Source{Path: f.DataDir}))
 	}
-	return errors.Join(t.print(nativeStatus(s)), verdict)
+	return errors.Join(t.print(nativeStatus(s, verdict == nil)), verdict)
 }
 
 // upstreamStatus checks only what upstream checks: not the SHA-256, and not a
@@ -158,6 +158,7 @@ func (s totals) fields(w io.Writer) {
 // nativeState is a status as etcdkit encodes it: upstream's fields, and more.
 type nativeState struct {
 	upstreamState
+	OK              bool     `json:"ok"` // true exactly if the exit code is 0
 	File            string   `json:"file"`
 	FileSize        int64    `json:"fileSize"`
 	Integrity       string   `json:"integrity"`
@@ -180,9 +181,9 @@ type nativeState struct {
 // limits describes the damage that only a SHA-256 can detect.
 const limits = "only a SHA-256 can detect changes inside values or in unused pages"
 
-func nativeStatus(s *dbfile.FileStatus) output.Result {
+func nativeStatus(s *dbfile.FileStatus, ok bool) output.Result {
 	n := nativeState{
-		upstreamState: dbStatus(s.Report), File: s.Path, FileSize: s.FileSize,
+		upstreamState: dbStatus(s.Report), OK: ok, File: s.Path, FileSize: s.FileSize,
 		Integrity: string(s.Integrity), Reason: s.Reason, SHA256: fmt.Sprintf("%x", s.SHA256),
 		CurrentRevision: s.Report.Revision, CompactRevision: s.State.CompactRevision(),
 		Keys: s.LiveKeys, Revisions: s.Revisions, Tombstones: s.Tombstones, InternalRecords: internalRecords(s.Report),
@@ -192,7 +193,7 @@ func nativeStatus(s *dbfile.FileStatus) output.Result {
 		n.Damage = append(n.Damage, d.Error())
 	}
 	form := n.result()
-	form.JSON, form.Simple = n, n.simple
+	form.JSON, form.Simple, form.Routine = n, n.simple, ok
 	return form
 }
 

@@ -21,6 +21,9 @@ const (
 	upstreamPrefix = "ETCDCTL_"
 )
 
+// OutputVariable is another name of ETCDKIT_WRITE_OUT, as --output is of --write-out.
+const OutputVariable = nativePrefix + "OUTPUT"
+
 func suffix(flag string) string { return strings.ToUpper(strings.ReplaceAll(flag, "-", "_")) }
 
 // Fill sets the flags of fs that were not typed. The precedence of settings is: flag,
@@ -138,8 +141,11 @@ func (f *Flags) fillFlag(flag *pflag.Flag, env *cli.Env, choice contextChoice) e
 
 // variableOf returns the variable that sets a flag, and its value, or "".
 func variableOf(flag string, env *cli.Env) (name, value string) {
-	for _, prefix := range []string{nativePrefix, upstreamPrefix} {
-		name := prefix + suffix(flag)
+	names := []string{nativePrefix + suffix(flag), upstreamPrefix + suffix(flag)}
+	if flag == "write-out" {
+		names = slices.Insert(names, 1, OutputVariable)
+	}
+	for _, name := range names {
 		if value := env.Getenv(name); value != "" {
 			return name, value
 		}

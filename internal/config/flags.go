@@ -45,6 +45,8 @@ type Flags struct {
 	IgnoreContext bool // Fill takes no settings from a context
 	IgnoreCurrent bool // Fill ignores the current context of the file, as a job must
 	CreatesFile   bool // Fill accepts that the file of --config is missing
+	// QuietDiscovery hides the note about the etcd that was found on this node, unless --debug is set.
+	QuietDiscovery bool
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool
 

@@ -55,7 +55,7 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 		return nil
 	}
 	c.Endpoints = slices.Clone(found.Endpoints)
-	if !f.Quiet {
+	if !f.Quiet && (!f.QuietDiscovery || f.Debug) {
 		f.notify(env, "found %s on this node: %s", found.Title(), found.Endpoints[0])
 	}
 	return nil
@@ -72,13 +72,13 @@ func (f *Flags) notify(env *cli.Env, format string, args ...any) {
 // endpoints of another member, and no setting names certificates.
 func (f *Flags) wantsLocalCertificates() bool {
 	named := f.Typed("discover") && f.Discover != discoverAuto && f.Discover != discoverNone
-	return named && f.onlyEndpointsTyped()
+	return named && f.Typed("endpoints") && f.onlyEndpointsSet()
 }
 
-// onlyEndpointsTyped reports whether --endpoints was typed, without a context or certificates from any source.
-func (f *Flags) onlyEndpointsTyped() bool {
+// onlyEndpointsSet reports whether a flag or a variable sets the endpoints, without a context or certificates from any source.
+func (f *Flags) onlyEndpointsSet() bool {
 	certificates := cmp.Or(f.sources["cacert"], f.sources["cert"], f.sources["key"])
-	return f.Typed("endpoints") && certificates == "" && f.SelectedContext() == ""
+	return f.sources["endpoints"] != "" && certificates == "" && f.SelectedContext() == ""
 }
 
 // useSudo is the next step if discovery may not read the files of the node.
@@ -93,15 +93,19 @@ func (f *Flags) ReachNext() string {
 	if f.discoveryErr != nil {
 		return "set --endpoints, or correct this first: " + f.discoveryErr.Error()
 	}
-	if f.Discover != discoverAuto || !f.onlyEndpointsTyped() {
+	if f.Discover != discoverAuto || !f.onlyEndpointsSet() {
 		return ""
 	}
 	found, err := distro.Discover(f.NodeRoot(), "")
+	flags := "--discover " + found.Name
+	if variable := f.Variable("endpoints"); variable != "" { // only typed endpoints get the certificates
+		flags += ` --endpoints "$` + variable + `"`
+	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return "to use the certificates of this node, run the command with sudo and --discover " + found.Name
+		return "to use the certificates of this node, run the command with sudo and " + flags
 	case err == nil && found.TLS.Cert != "":
-		return "to use the certificates of this node, add --discover " + found.Name
+		return "to use the certificates of this node, add " + flags
 	}
 	return ""
 }

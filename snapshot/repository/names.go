@@ -241,7 +241,7 @@ func findNamed(all []*Backup, name string) (found *Backup, err error) {
 		err = fmt.Errorf("find backup %s: %w", name, ErrNoBackup)
 		// The beginning of an ID is not accepted: a revision can look the same, and would select a backup by chance.
 		if i := slices.IndexFunc(all, func(b *Backup) bool { return BeginsShortID(name) && strings.HasPrefix(ShortID(b.Name), name) }); i >= 0 {
-			err = hint.With(err, "did you mean %s? An ID has %d digits", ShortID(all[i].Name), RunDigits)
+			err = hint.With(err, "did you mean %s? Type all %d characters of the ID", ShortID(all[i].Name), RunDigits)
 		}
 		return nil, err
 	}

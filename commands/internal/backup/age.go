@@ -99,25 +99,33 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	}
 	err = judgeAge(judgeSetback(err, repo))
 	sources.WarnOfHidden(ctx, a, repo.Store, f.cluster, age.Newest == "")
-	f.noteJobLimit(a, repo.Path)
+	overdue := f.compareWithJob(a, repo.Path, age)
 	for _, note := range age.Notes {
 		a.Warn("%s", note)
 	}
 	if f.metricsFile != "" {
 		err = errors.Join(err, metricsfile.Write(f.metricsFile, ageMetrics(age)))
 	}
-	return errors.Join(a.Print(ageResult(age)), err)
+	return errors.Join(a.Print(ageResult(age, overdue)), err)
 }
 
-// noteJobLimit names the limit that fits the schedule of the backup job, if this check has used the default instead.
-func (f *ageFlags) noteJobLimit(a *app.App, location string) {
+// compareWithJob names the limit of the backup job if this check has used the default instead, and reports whether
+// a backup that has passed exceeds it. That is only a warning, because scripts rely on the default.
+func (f *ageFlags) compareWithJob(a *app.App, location string, age *repository.Freshness) (overdue bool) {
 	if f.FlagSet.Changed("max") {
-		return
+		return false
 	}
 	var ofJob flagvalue.Duration
-	if text := sources.JobLimit(a, location); text != "" && ofJob.Set(text) == nil && ofJob != f.limit {
-		a.Note("the limit of the backup job is %s, and not the default; to check that, add --max %[1]s", text)
+	text := sources.JobLimit(a, location)
+	if text == "" || ofJob.Set(text) != nil || ofJob == f.limit {
+		return false
 	}
+	if age.OK && age.AgeSeconds != nil && ofJob > 0 && *age.AgeSeconds > time.Duration(ofJob).Seconds() {
+		a.Warn("the backup job is overdue: its limit is %s. To make this check fail, add --max %[1]s; to find the cause:%[2]s", text, hint.Command("etcdkit", "job", "list"))
+		return true
+	}
+	a.Note("used the default limit; for that of the backup job, add --max %s", text)
+	return false
 }
 
 // judgeAge turns the verdict on an age into an exit code.
@@ -188,7 +196,20 @@ func ageFleet() app.Fleet {
 	}
 }
 
-func ageResult(f *repository.Freshness) output.Result {
+// writeAgeVerdict writes the verdict of a check that has passed.
+func writeAgeVerdict(w io.Writer, f *repository.Freshness, overdue bool) {
+	within := "the newest backup is within the limit of " + output.Seconds(f.MaxSeconds)
+	switch {
+	case overdue:
+		output.Lead(w, 2, output.Warning, "WARNING: ", within+", but its job is overdue")
+	case len(f.Notes) > 0:
+		output.Lead(w, 2, output.Warning, "WARNING: ", within+", but see above")
+	default:
+		output.Lead(w, 2, output.Good, "OK: ", within)
+	}
+}
+
+func ageResult(f *repository.Freshness, overdue bool) output.Result {
 	rows := func() [][]string {
 		line := func(what, name string, at time.Time, age *float64) []string {
 			switch {
@@ -206,7 +227,7 @@ func ageResult(f *repository.Freshness) output.Result {
 		Routine: f.OK,
 		Simple: func(w io.Writer) {
 			if f.OK && f.MaxSeconds > 0 && output.IsScreen(w) {
-				output.Lead(w, 2, output.Good, "OK: ", "the newest backup is within the limit of "+output.Seconds(f.MaxSeconds))
+				writeAgeVerdict(w, f, overdue)
 			}
 			for i, row := range rows() {
 				if output.IsScreen(w) {

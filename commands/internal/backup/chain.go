@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -55,13 +56,16 @@ func chainResult(links []*verify.Link, intact bool) output.Result {
 	return output.Result{
 		JSON: struct {
 			Links []*verify.Link `json:"links"`
-		}{links},
+			OK    bool           `json:"ok"` // true exactly if the exit code is 0
+		}{links, intact},
 		Routine: intact,
 		Simple: func(w io.Writer) {
 			for _, l := range links {
 				output.Lead(w, 9, output.ToneOf(string(l.Result)), string(l.Result), strings.Repeat(" ", 9-len(l.Result))+describeLink(l))
 			}
-			if intact {
+			if intact && slices.ContainsFunc(links, func(l *verify.Link) bool { return l.Warning != "" }) {
+				output.Lead(w, 2, output.Warning, "WARNING: ", "the parts listed here can be restored, but older ones are missing or unusable")
+			} else if intact {
 				output.Lead(w, 2, output.Good, "OK: ", "the change log has no gaps, and every revision in it can be restored")
 			}
 		},

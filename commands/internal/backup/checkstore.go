@@ -33,12 +33,14 @@ and the output says what that means. Existing objects are not changed.
 Exit codes: 0 no step failed; 2 wrong usage or configuration; 3 a permission
 or feature is missing; 4 REPO is unreachable.`,
 		Example: "  etcdkit snapshot check-store s3://backups/prod/ \\\n      --s3-endpoint https://s3.example.com",
-		Args:    cobra.MaximumNArgs(1),
-		RunE: a.Run(func(ctx context.Context, args []string) error {
-			if !strings.Contains(strings.Join(a.Line, " "), " check-") { // a success must not suggest that the backups were verified
+		Args: func(cmd *cobra.Command, args []string) error {
+			if a.Line != nil && !strings.Contains(strings.Join(a.Line, " "), " check-") { // a success must not suggest that the backups were verified
 				return cli.Usage(hint.With(errors.New(`"snapshot check" is ambiguous`),
 					"to check the backups:\n  etcdkit snapshot verify REPO --all\nto check the permissions of the store:\n  etcdkit snapshot check-store REPO"))
 			}
+			return cobra.MaximumNArgs(1)(cmd, args)
+		},
+		RunE: a.Run(func(ctx context.Context, args []string) error {
 			location, err := f.OrDefault(a, args)
 			if err != nil {
 				return err

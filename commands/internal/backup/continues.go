@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/continuation"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -64,9 +65,13 @@ func (f *saveFlags) claim(ctx context.Context, a *app.App, repo store.Store) err
 	if len(added) == 0 {
 		return nil
 	}
+	if a.ReadOnly() {
+		a.Warn("--continues was ignored, because it writes a key and %s is set", config.ReadOnlyVariable)
+		return nil
+	}
 	if err := continuation.Write(ctx, client, id, append(claims, added...)); err != nil {
 		return hint.With(err, "--continues needs a cluster that accepts writes; to take a backup now, omit it")
 	}
-	a.Note("all saves of this cluster now say that it continues %s", strings.Join(f.continues, ", "))
+	a.Note("recorded this cluster as the successor of %s; later saves do not need --continues", strings.Join(f.continues, ", "))
 	return nil
 }

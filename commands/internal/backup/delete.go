@@ -24,7 +24,7 @@ func newSnapshotDeleteCmd(a *app.App) *cobra.Command {
 	f := sources.RepoFlags{Deletes: true}
 	opts := retention.DeleteOptions{Now: a.Now}
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgBackupPath, app.ArgBackup, app.ArgMore).OnlyInRepositories(),
+		Annotations: app.Unabbreviated(app.ChangesStoredData()).Takes(app.ArgBackupPath, app.ArgBackup, app.ArgMore).OnlyInRepositories(),
 		Use:         "delete [REPO] ID...",
 		Short:       "Delete backups by their IDs, or all of one cluster",
 		Long: `Deletes backups of REPO, after confirmation or with --yes. ID is the ID that

@@ -184,7 +184,7 @@ func (s *setup) describeLastRun(job *jobReport) string {
 	case job.LastRun.IsZero():
 		return "none yet"
 	case s.job.needsLastBackup():
-		return output.Time(job.LastRun) + ", by the newest backup from this machine"
+		return output.Time(job.LastRun) + " (time of this machine's newest backup)"
 	}
 	return strings.TrimSuffix(output.Time(job.LastRun)+", "+job.LastResult, ", ")
 }

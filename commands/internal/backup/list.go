@@ -177,6 +177,9 @@ func writeBackupsByCluster(w io.Writer, found *repository.Contents, stays exempt
 	header, rows = withLabels(header, rows, all)
 	column := slices.Index(header, "cluster")
 	for i, row := range rows {
+		if v := all[i].Verified; v != nil && v.Result == repository.ResultOK && v.Level == repository.LevelRestored {
+			row[slices.Index(header, "verified")] = "drilled " + output.Roughly(now.Sub(v.At)) + " ago" // "restored" sounds like a real restore
+		}
 		rows[i] = slices.Delete(row, column, column+1)
 	}
 	header, rows = output.DefaultColumns(w, slices.Delete(header, column, column+1), rows, wideInList(all)...)

@@ -27,7 +27,7 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 	opts := retention.PruneOptions{Now: a.Now}
 	var stale flagvalue.Duration
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgRepository).
+		Annotations: app.Unabbreviated(app.ChangesStoredData()).Takes(app.ArgRepository).
 			CommonFlags("dry-run keep-last keep-within keep-daily keep-weekly").
 			FlagGroup("Which backups to keep", sources.KeepFlagNames).
 			FlagGroup("Which backups to check", "cluster-id lineage trust").

@@ -175,7 +175,11 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err := f.judge(done.saved); err != nil { // such a backup must not replace better ones
 		return errors.Join(err, f.printSaved(a, done))
 	}
-	if policy := f.Retention.Rules(); target.Kind == sources.Repository && !f.noPrune && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
+	policy := f.Retention.Rules()
+	prunes := target.Kind == sources.Repository && !f.noPrune && !policy.IsZero() && done.saved.Manifest.Lineage != ""
+	if prunes && a.ReadOnly() {
+		a.Warn("the backup was saved, but pruning was skipped, because %s is set", config.ReadOnlyVariable)
+	} else if prunes {
 		done.pruned, err = f.prune(ctx, a, target.Path, policy, done.saved)
 		if done.pruned != nil {
 			for _, note := range done.pruned.Notes {
@@ -261,7 +265,21 @@ func (f *saveFlags) printSaved(a *app.App, done outcome) error {
 	if done.target.Kind == sources.File && filepath.Ext(done.target.Path) == "" {
 		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, name a folder that ends with a slash", done.target.Path)
 	}
+	if done.target.Kind == sources.File && f.hasMisleadingName(done.target.Path) {
+		a.Remind("%s is not in the format that its name suggests; to compress a snapshot, use --compress zstd and a name that ends in .zst", done.target.Path)
+	}
 	return err
+}
+
+// hasMisleadingName reports whether the extension of a file promises a compression that the save has not applied.
+func (f *saveFlags) hasMisleadingName(path string) bool {
+	switch strings.ToLower(filepath.Ext(strings.TrimSuffix(path, codec.AgeSuffix))) {
+	case ".gz", ".tgz", ".bz2", ".xz", ".lz4", ".zip":
+		return true
+	case ".zst", ".zstd":
+		return !strings.HasPrefix(f.Compression, "zstd")
+	}
+	return false
 }
 
 // options converts the flags to options.

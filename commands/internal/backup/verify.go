@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -55,7 +56,7 @@ an etcd that is newer than etcdkit, a drill ends at level decoded, with a warnin
 
 Files that were saved with the backup are verified, too. If Kubernetes has
 encrypted Secrets, a note says whether the stored encryption configuration, or
---encryption-config, opens them; without either, it names the keys they need.
+--encryption-config, decrypts them; without either, it names the keys they need.
 
 ` + sources.DefaultRepositoryHelp + `
 
@@ -125,11 +126,12 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 			return err
 		}
 		meter.Done()
-		err = reportVerified(a, []*repository.Verification{v})
+		results := []*repository.Verification{v}
+		err = judgeVerified(results)
 		if errors.Is(err, cli.ErrVerdict) {
 			err = hint.With(err, "use another copy or an older backup; if the cluster is running, save a new backup now")
 		}
-		return err
+		return reportVerified(a, results, err)
 	}
 	repo, name := source.Store, source.Backup
 	if name != "" && name != sources.Latest {
@@ -149,14 +151,14 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 		sources.WarnOtherContext(a, &chosen[0].Manifest)
 	}
 	f.results = results
-	verdict := reportVerified(a, results)
+	verdict := judgeVerified(results)
 	if errors.Is(verdict, cli.ErrVerdict) && !f.all && !verify.OnlyFilesDamaged(results[0]) {
 		verdict = f.adviseFallback(ctx, source, chosen[0], len(names) == 0, verdict)
 	}
 	if err == nil && verdict == nil && (len(names) == 0 || names[0] == sources.Latest) {
 		verdict = f.checkLatest(ctx, a, source, chosen)
 	}
-	return errors.Join(err, verdict)
+	return reportVerified(a, results, errors.Join(err, verdict))
 }
 
 // verifySingle verifies a file or an object. Only a file can have a manifest beside it.
@@ -328,11 +330,9 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 	return []*repository.Backup{b}, nil
 }
 
-// reportVerified prints the results and returns an error for the worst result.
-func reportVerified(a *app.App, results []*repository.Verification) error {
-	bad, unknown, needsIdentity := 0, 0, false
+// reportVerified prints the results with their warnings, and returns the verdict on the whole run.
+func reportVerified(a *app.App, results []*repository.Verification, verdict error) error {
 	for _, v := range results {
-		needsIdentity = needsIdentity || v.NeedsIdentity
 		if v.WithoutQuorum {
 			a.Warn("%s was taken from a member without quorum; even if it is intact, its data may be outdated", v.Name)
 		}
@@ -342,39 +342,46 @@ func reportVerified(a *app.App, results []*repository.Verification) error {
 		for _, l := range v.LeftAlone {
 			a.Warn("%s", l)
 		}
-		switch v.Result {
-		case repository.ResultBad:
-			bad++
-		case repository.ResultUnknown:
-			unknown++
-		case repository.ResultOK:
-		}
 	}
-	err := a.Print(verifyResult(results))
+	err := a.Print(verifyResult(results, verdict == nil))
 	noteSecrets(a, results)
-	if needsIdentity && a.Global.Typed("key") {
+	if needsIdentity(results) && a.Global.Typed("key") {
 		a.Warn("--key was not used to decrypt: it is the key of a TLS client certificate")
 	}
-	switch {
+	if needsIdentity(results) && judgeVerified(results) == nil {
+		a.Warn("the stored bytes are intact, but the encrypted content was NOT verified: add --identity FILE. " +
+			"Without a key, --level decoded fails, and --level stored hides this warning")
+	}
+	return errors.Join(err, verdict)
+}
+
+func needsIdentity(results []*repository.Verification) bool {
+	return slices.ContainsFunc(results, func(v *repository.Verification) bool { return v.NeedsIdentity })
+}
+
+// judgeVerified returns an error for the worst result.
+func judgeVerified(results []*repository.Verification) error {
+	count := map[repository.Result]int{}
+	for _, v := range results {
+		count[v.Result]++
+	}
+	switch bad, unknown := count[repository.ResultBad], count[repository.ResultUnknown]; {
 	case len(results) == 1 && verify.OnlyFilesDamaged(results[0]):
-		return errors.Join(err, cli.Verdict(hint.With(repository.ErrFilesDamaged, "save a new backup; the snapshot of this one can still be restored, without --files-to")))
+		return cli.Verdict(hint.With(repository.ErrFilesDamaged, "save a new backup; the snapshot of this one can still be restored, without --files-to"))
 	case bad == 1 && len(results) == 1:
-		return errors.Join(err, cli.Verdict(errors.New("the backup is damaged")))
+		return cli.Verdict(errors.New("the backup is damaged"))
 	case bad > 0:
 		damaged := fmt.Errorf("%d of %s damaged", bad, output.Count(len(results), "backup"))
-		return errors.Join(err, cli.Verdict(hint.With(damaged, "save a new backup, and check the disk or the store for the cause")))
+		return cli.Verdict(hint.With(damaged, "save a new backup, and check the disk or the store for the cause"))
 	case unknown > 0:
 		cause := fmt.Errorf("%d of %s could not be verified", unknown, output.Count(len(results), "backup"))
 		if len(results) == 1 {
 			cause = errors.New("the backup could not be verified")
 		}
-		if needsIdentity {
+		if needsIdentity(results) {
 			cause = hint.With(cause, "pass the secret key of the backup with --identity FILE")
 		}
-		return errors.Join(err, cli.CannotTell(cause))
-	case needsIdentity:
-		a.Warn("the stored bytes are intact, but the encrypted content was NOT verified: add --identity FILE. " +
-			"Without a key, --level decoded fails, and --level stored hides this warning")
+		return cli.CannotTell(cause)
 	}
-	return err
+	return nil
 }

@@ -58,5 +58,5 @@ func describeSecrets(s *repository.Secrets) (text string, wrong bool) {
 	case len(external) > 0:
 		return "only the key management service can open the Secrets of " + strings.Join(external, ", ") + "; a restore will need it", false
 	}
-	return config + " opens the Secrets that Kubernetes has encrypted", false
+	return "Secrets will be readable after a restore: " + config + " has their keys", false
 }

@@ -17,7 +17,22 @@ func verdictOf(v *repository.Verification) (string, output.Tone) {
 	if v.OK && isPartial {
 		return "PARTLY VERIFIED", output.Warning
 	}
+	if v.OK && hasWarnings(v) {
+		return intactWithWarnings, output.Warning
+	}
 	return strings.ToUpper(string(v.Result)), output.ToneOf(string(v.Result))
+}
+
+// intactWithWarnings is the verdict on an undamaged backup that may not bring back all data of its cluster.
+const intactWithWarnings = "INTACT WITH WARNINGS"
+
+// hasWarnings reports whether a backup may be outdated, or has Secrets that its configuration cannot decrypt.
+func hasWarnings(v *repository.Verification) bool {
+	if v.Secrets == nil {
+		return v.WithoutQuorum
+	}
+	_, lacksKeys := describeSecrets(v.Secrets)
+	return v.WithoutQuorum || lacksKeys
 }
 
 // whyNotBooted returns why a drill has skipped the start of etcd, or "".
@@ -44,9 +59,12 @@ func verifiedTotal(results []*repository.Verification) string {
 	return "Checked " + output.Count(len(results), "backup") + ": " + strings.Join(parts, ", ")
 }
 
-// writeVerifiedHeading writes the verdict on one backup.
-func writeVerifiedHeading(w io.Writer, v *repository.Verification) {
+// writeVerifiedHeading writes the verdict on one backup. An intact backup has failed if its cluster has lost data.
+func writeVerifiedHeading(w io.Writer, v *repository.Verification, failed bool) {
 	verdict, tone := verdictOf(v)
+	if failed && tone == output.Good {
+		verdict, tone = intactWithWarnings, output.Warning
+	}
 	level := "no level verified"
 	if v.Level != "" {
 		level = "level: " + string(v.Level)
@@ -60,15 +78,16 @@ func writeVerifiedHeading(w io.Writer, v *repository.Verification) {
 	fmt.Fprintf(w, " (%s)\n", level)
 }
 
-func verifyResult(results []*repository.Verification) output.Result {
+func verifyResult(results []*repository.Verification, ok bool) output.Result {
 	return output.Result{
 		JSON: struct {
 			Results []*repository.Verification `json:"results"`
-		}{results},
-		Routine: !slices.ContainsFunc(results, func(v *repository.Verification) bool { return v.Result != repository.ResultOK }),
+			OK      bool                       `json:"ok"` // true exactly if the exit code is 0
+		}{results, ok},
+		Routine: ok,
 		Simple: func(w io.Writer) {
 			for _, v := range results {
-				writeVerifiedHeading(w, v)
+				writeVerifiedHeading(w, v, !ok && len(results) == 1)
 				for _, c := range v.Checks {
 					output.Text(w, 20, fmt.Sprintf("  %-8s %-8s %s%s", c.Result, c.Name, c.Detail, output.Took(c.TookSeconds)))
 				}

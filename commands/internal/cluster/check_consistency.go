@@ -55,7 +55,7 @@ differ; 4 not all members could be compared.`,
 			for i := range found.Differences {
 				found.Differences[i].Key = kube.ShownKey([]byte(found.Differences[i].Key))
 			}
-			return errors.Join(a.Print(consistencyView(found)), app.Judged(err))
+			return errors.Join(a.Print(consistencyView(found, err == nil)), app.Judged(err))
 		}),
 	}
 	cmd.Flags().IntVar(&opts.MaxDifferences, "max-differences", content.DefaultMaxDifferences, "maximum number of differing keys to list")
@@ -63,10 +63,13 @@ differ; 4 not all members could be compared.`,
 	return cmd
 }
 
-func consistencyView(c content.Consistency) output.Result {
+func consistencyView(c content.Consistency, ok bool) output.Result {
 	return output.Result{
-		JSON:     c,
-		Routine:  c.Result == health.HashesEqual || c.Result == health.HashesSingle,
+		JSON: struct {
+			content.Consistency
+			OK bool `json:"ok"` // true exactly if the exit code is 0
+		}{c, ok},
+		Routine:  ok,
 		Simple:   func(w io.Writer) { consistencyWords(w, c) },
 		Optional: []string{"compact revision", "endpoint", "revision", "error"},
 		Shared:   map[string]string{"revision": "revision", "compact revision": "compact revision"},
@@ -93,7 +96,12 @@ func consistencyWords(w io.Writer, c content.Consistency) {
 	if c.Result == "" { // refused before anything was asked
 		return
 	}
-	output.State(w, strings.ToUpper(string(c.Result)))
+	if c.Result == health.HashesEqual && len(c.Gaps) > 0 {
+		output.Paint(w, output.Warning, "PARTLY COMPARED")
+		fmt.Fprint(w, ": the members that answered agree")
+	} else {
+		output.State(w, strings.ToUpper(string(c.Result)))
+	}
 	if c.Revision > 0 {
 		fmt.Fprintf(w, " at revision %d", c.Revision)
 	}

@@ -195,7 +195,7 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 		err = hint.With(err, "%s", source)
 	}
 	// Print the report even if the verdict is an error.
-	printErr := a.Print(healthView(report, a.Global.ReachedContext()))
+	printErr := a.Print(healthResult(report, a.Global.ReachedContext(), err == nil))
 	if printErr == nil && watched && isShown(report, err) {
 		return &cli.ChildExit{Code: app.ExitVerdict} // the report is on the same terminal
 	}

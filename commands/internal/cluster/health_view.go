@@ -19,7 +19,7 @@ import (
 // healthView shows the members, then the problems with their next steps, and the verdict
 // last, where it stays on the screen. The verdict names the context, if there is one.
 func healthView(r health.Report, contextName string) output.Result {
-	view := output.Result{JSON: r, After: func(w io.Writer) { healthWords(w, r, contextName) }}
+	view := output.Result{After: func(w io.Writer) { healthWords(w, r, contextName) }}
 	view.Routine = r.Verdict == health.Healthy && (r.Upgrade == nil || r.Upgrade.Ready)
 	if foundNoCluster(r) {
 		view.Simple, view.After = view.After, nil
@@ -40,6 +40,17 @@ func healthView(r health.Report, contextName string) output.Result {
 	view.Widens = true
 	view.Optional = []string{"slowest", "in use", "version", "quota used", "reads", "db size"}
 	view.Shared = map[string]string{"version": "etcd"}
+	return view
+}
+
+// healthResult is healthView in all formats. ok says whether the check has passed.
+func healthResult(r health.Report, contextName string, ok bool) output.Result {
+	view := healthView(r, contextName)
+	view.Routine = view.Routine && ok
+	view.JSON = struct {
+		health.Report
+		OK bool `json:"ok"` // true exactly if the exit code is 0
+	}{r, ok}
 	return view
 }
 

@@ -71,7 +71,9 @@ func (h healthWatch) run(ctx context.Context) error {
 	forPeople := h.a.Format == output.Simple || h.a.Format == output.Table
 	switch {
 	case !forPeople:
-		return h.repeat(ctx, func(r health.Report) error { return h.a.Print(healthView(r, h.a.Global.ReachedContext())) })
+		return h.repeat(ctx, func(r health.Report, ok bool) error {
+			return h.a.Print(healthResult(r, h.a.Global.ReachedContext(), ok))
+		})
 	case h.a.OutTTY:
 		release := topcmd.HoldMessages(h.a)
 		defer release()
@@ -82,7 +84,7 @@ func (h healthWatch) run(ctx context.Context) error {
 		}
 	}
 	last := ""
-	return h.repeat(ctx, func(r health.Report) error {
+	return h.repeat(ctx, func(r health.Report, _ bool) error {
 		state := stateOf(r)
 		if state == last {
 			return nil
@@ -93,7 +95,7 @@ func (h healthWatch) run(ctx context.Context) error {
 }
 
 // repeat checks until ctx ends or show fails.
-func (h healthWatch) repeat(ctx context.Context, show func(health.Report) error) error {
+func (h healthWatch) repeat(ctx context.Context, show func(r health.Report, ok bool) error) error {
 	for {
 		report, err := h.check(ctx)
 		if ctx.Err() != nil {
@@ -102,7 +104,7 @@ func (h healthWatch) repeat(ctx context.Context, show func(health.Report) error)
 		if err != nil && !isVerdict(err) {
 			return app.Judged(err)
 		}
-		if err := show(report); err != nil {
+		if err := show(report, err == nil); err != nil {
 			return err
 		}
 		if err := sleep.For(ctx, h.every); err != nil {
@@ -114,7 +116,7 @@ func (h healthWatch) repeat(ctx context.Context, show func(health.Report) error)
 func (h healthWatch) onScreen(ctx context.Context, terminal top.Terminal) error {
 	key, err := top.ShowPages(ctx, terminal, int(h.bandwidth), func(ctx context.Context, show func(top.Page)) error {
 		show(func(int, int) []string { return []string{"Waiting for the first check.   q quit"} })
-		return h.repeat(ctx, func(r health.Report) error {
+		return h.repeat(ctx, func(r health.Report, _ bool) error {
 			show(func(columns, rows int) []string { return h.page(r, columns, rows) })
 			return nil
 		})

@@ -18,7 +18,7 @@ func TestScreens(t *testing.T) {
 	for name, r := range map[string]output.Result{
 		"health":                  healthView(healthyCluster(), ""),
 		"health-problem":          healthView(degradedCluster(), ""),
-		"check-consistency-table": {Table: consistencyView(sampleHashes()).Table, Optional: consistencyView(sampleHashes()).Optional},
+		"check-consistency-table": {Table: consistencyView(sampleHashes(), true).Table, Optional: consistencyView(sampleHashes(), true).Optional},
 		"defrag-all":              newOutcomeReport(a).result(sampleOutcome(), nil),
 	} {
 		t.Run(name, func(t *testing.T) { screens.Check(t, name, r) })

@@ -160,9 +160,13 @@ func runConfigValidate(a *app.App, args []string) error {
 	}
 	return a.Print(output.Result{
 		Routine: true,
-		JSON:    map[string]any{"file": path, "valid": true, "warnings": append([]string{}, file.Warnings...)},
+		JSON:    map[string]any{"ok": true, "file": path, "valid": true, "warnings": append([]string{}, file.Warnings...)},
 		Simple: func(w io.Writer) {
-			fmt.Fprintf(w, "%s is valid: %s, %s\n", path, output.Count(len(file.Contexts), "context"), output.Count(len(file.Repositories), "repository"))
+			verdict := "valid"
+			if len(file.Warnings) > 0 {
+				verdict += ", with " + output.Count(len(file.Warnings), "warning")
+			}
+			fmt.Fprintf(w, "%s is %s: %s, %s\n", path, verdict, output.Count(len(file.Contexts), "context"), output.Count(len(file.Repositories), "repository"))
 		},
 	})
 }

@@ -175,7 +175,7 @@ func newConfigRenameContextCmd(a *app.App) *cobra.Command {
 				return err
 			}
 			r := contextEdit{File: file.Path, Context: args[1], Action: "renamed"}.result()
-			r.Simple = func(w io.Writer) { fmt.Fprintf(w, "context %s is renamed to %s in %s\n", args[0], args[1], file.Path) }
+			r.Simple = func(w io.Writer) { fmt.Fprintf(w, "renamed context %s to %s in %s\n", args[0], args[1], file.Path) }
 			return a.Print(r)
 		}),
 	}
@@ -215,13 +215,21 @@ type contextEdit struct {
 
 func (v contextEdit) result() output.Result {
 	return output.Result{JSON: v, Routine: true, Simple: func(w io.Writer) {
-		fmt.Fprintf(w, "context %s is %s in %s\n", v.Context, v.Action, v.File)
+		fmt.Fprintln(w, describeEdit(v.Action, "context "+v.Context, v.File))
 		for _, name := range config.ContextSettings() {
 			if value, ok := v.Settings[name]; ok {
 				fmt.Fprintf(w, "  %s: %s\n", name, value)
 			}
 		}
 	}}
+}
+
+// describeEdit says what a command has done to an entry of a configuration file.
+func describeEdit(action, entry, file string) string {
+	if action == "unchanged" {
+		return entry + " is unchanged in " + file
+	}
+	return action + " " + entry + " in " + file
 }
 
 // warnIfOverridden warns if a variable takes precedence over the selected context.

@@ -93,7 +93,7 @@ func repositoryEditResult(path, name, action string, r config.Repository) output
 		JSON:    map[string]any{"file": path, "repository": name, "action": action, "url": sources.ShownURL(r), "settings": settings},
 		Routine: true,
 		Simple: func(w io.Writer) {
-			fmt.Fprintf(w, "repository @%s is %s in %s\n  url: %s\n", name, action, path, sources.ShownURL(r))
+			fmt.Fprintf(w, "%s\n  url: %s\n", describeEdit(action, "repository @"+name, path), sources.ShownURL(r))
 			for _, flag := range slices.Sorted(maps.Keys(settings)) {
 				fmt.Fprintf(w, "  %s: %s\n", flag, settings[flag])
 			}

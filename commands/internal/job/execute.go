@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -34,6 +35,9 @@ func (d Directory) variablesOf(s settings) map[string]string {
 	}
 	maps.Copy(variables, s.variables)
 	variables[backupjob.ConfigVariable] = d.configValue()
+	if d.a.ReadOnly() { // a job must not be a way around the caller's protection
+		variables[config.ReadOnlyVariable] = "true"
+	}
 	return variables
 }
 

@@ -122,7 +122,7 @@ func (j *journey) setUpBackups(store journeyStore) {
 	first, second := j.nodes[0], j.nodes[1]
 	j.words = append(j.words, "AWS_ACCESS_KEY_ID=... AWS_SECRET_ACCESS_KEY=...", "env "+hint.ShellLine(store.environ...))
 	out := first.sample(j.backups.Block("snapshot init s3:"))
-	if !strings.Contains(out, "configuration in the backup opens the Secrets") || strings.Contains(out, "warning") {
+	if !strings.Contains(out, "configuration in the backup has their keys") || strings.Contains(out, "warning") {
 		j.t.Errorf("want a drill that opens the Secrets, and no warning:\n%s", out)
 	}
 	wantPrinted := func(step, out string) {

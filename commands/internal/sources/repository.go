@@ -175,10 +175,14 @@ func fromRestic(location string) string {
 		scheme, address = "https", rest
 	}
 	server, bucket, _ := strings.Cut(address, "/")
-	if !isURL && !strings.ContainsAny(server, ".:") {
+	withServer := fmt.Sprintf("s3://%s --s3-endpoint %s://%s", store.WithSlash(bucket), scheme, server)
+	switch {
+	case isURL || strings.ContainsAny(server, ".:"):
+		return withServer
+	case bucket == "":
 		return "s3://" + store.WithSlash(address)
 	}
-	return fmt.Sprintf("s3://%s --s3-endpoint %s://%s", store.WithSlash(bucket), scheme, server)
+	return fmt.Sprintf("s3://%s if %s is a bucket, or %s if it is a server", store.WithSlash(address), server, withServer)
 }
 
 // OpenStore opens the repository at a location that locate has resolved.

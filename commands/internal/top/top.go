@@ -207,6 +207,9 @@ func endpointsByContext(file *config.File) map[string]string {
 // ShowTop shows the view until the user quits.
 func ShowTop(ctx context.Context, a *app.App, opts Options) error {
 	defer HoldMessages(a)()
+	if !opts.ReadOnly && a.ReadOnly() { // --read-only=false also applies to the commands that the view runs
+		a.Environ = append(slices.Clip(a.Environ), config.ReadOnlyVariable+"=false")
+	}
 	source, err := opts.source(ctx, a)
 	if err != nil {
 		return err

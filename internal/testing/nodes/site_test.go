@@ -67,7 +67,7 @@ func initCommand(t *testing.T) string {
 
 func (s *site) setUpBackups() {
 	step := func(text string) string { return block(s.t, "backups.md", text) }
-	s.cp1.run(initCommand(s.t), "configuration in the backup opens the Secrets")
+	s.cp1.run(initCommand(s.t), "configuration in the backup has their keys")
 	s.cp1.endTimer("backup")
 	s.cp1.run(step("ssh "))
 	s.vault.run(step("systemctl enable"))
