@@ -33,6 +33,10 @@ var checkRuns = []checkRun{
 	{"endpoint hashkv", "--cluster", true},
 	{"endpoint hashkv", "--cluster --rev 99999", false},
 	{"config validate", "DIR/config.yaml", true},
+	{"disk check", "DIR --rounds 1 --size 256KiB --skip-bandwidth --force --require p99=1m", true},
+	{"disk check", "DIR --rounds 1 --size 256KiB --skip-bandwidth --force --require p99=1ns", false},
+	{"secrets scan", "--etcd-prefix /registry", true},
+	{"secrets scan", clitest.MixedKeyspace, false},
 	{"snapshot age", "DIR/a/", true},
 	{"snapshot age", "DIR/a/ --verified-max 1h", false},
 	{"snapshot age", "DIR/{context}/ --config DIR/config.yaml --all-contexts", false},
@@ -47,7 +51,7 @@ var checkRuns = []checkRun{
 // Exit code 3 means that a check has failed, so a command that has it is a check, unless it is listed here.
 func TestAllChecksAreListed(t *testing.T) {
 	t.Parallel()
-	others := regexp.MustCompile(`^((db|kube) .*|alarm recover|defrag-all|get|hashkv|job run|playground|snapshot (init|rescue)|check perf|secrets scan|disk check)$`)
+	others := regexp.MustCompile(`^((db|kube) .*|alarm recover|defrag-all|get|hashkv|job run|playground|snapshot (init|rescue)|check perf)$`)
 	for _, cmd := range commandsBelow(commands.Tree("etcdkit", &cli.Env{})) {
 		path := app.PathOf(cmd)
 		isCheck := regexp.MustCompile(`(?s)Exit codes:.*\s3\s`).MatchString(cmd.Long) && !others.MatchString(path)
@@ -60,6 +64,7 @@ func TestAllChecksAreListed(t *testing.T) {
 func TestOKAndQuietFollowTheExitCode(t *testing.T) {
 	t.Parallel()
 	s, dir := clitest.NewSession(t), t.TempDir()
+	s.Put("/registry/secrets/shop/db", "k8s:enc:aescbc:v1:key1:"+strings.Repeat("\x9c", 48))
 	run := func(line string) clitest.Outcome {
 		return s.Run(strings.Fields(strings.NewReplacer("DIR", dir, "ENDPOINT", s.Endpoint).Replace(line))...)
 	}
