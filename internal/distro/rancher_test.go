@@ -32,7 +32,7 @@ func TestTheDataDirectoryOfK3sInItsUnit(t *testing.T) {
 		node, err := distro.Discover(root, "k3s")
 		steps := slices.Concat(node.Advice.Encrypt, node.Advice.Rewrite, node.Advice.Restore).String()
 		for _, command := range []string{"enable", "status", "rotate-keys", "k3s server"} {
-			if !strings.Contains(steps, command+" --data-dir /data/k3s") {
+			if !strings.Contains(strings.ReplaceAll(steps, "=", " "), command+" --data-dir /data/k3s") {
 				t.Errorf("%s: %s lacks the directory (%v):\n%s", unit, command, err, steps)
 			}
 		}

@@ -64,7 +64,8 @@ type advice struct {
 	Severity, Check, Evidence, Next string
 	Steps                           hint.Steps
 
-	from *machine
+	from     *machine
+	exitCode int
 }
 
 func (a *advice) key() string { return a.from.name + ": " + a.Next }
@@ -114,7 +115,7 @@ func firstAdvice(machines []*machine) *advice {
 		m.readJSON("health.json", &report)
 		for _, a := range report.Problems {
 			if a.Severity != "info" && !slices.Contains(ofLoad, a.Check) {
-				a.from = m
+				a.from, a.exitCode = m, code
 				return &a
 			}
 		}

@@ -5,7 +5,10 @@ package nodes_test
 import (
 	"encoding/binary"
 	"os"
+	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
 const (
@@ -119,20 +122,28 @@ func TestLostQuorum(t *testing.T) {
 	must(t, os.CopyFS(s.cp1.path("/mnt/m2/var/lib/etcd/member"), os.DirFS(s.cp2.path("/var/lib/etcd/member"))))
 	s.cp1.run("rm -f /root/before.db")
 
-	r := beginRecovery(t)
-	r.wantExit(badVerdict, s.cp1, "etcdkit health")
+	o := s.operator(mark)
+	o.facts[distro.MachinesAreOff] = true
+	first := o.ask(s.cp1)
+	if first == nil || first.exitCode != badVerdict {
+		t.Fatalf("want a bad verdict: %v", first)
+	}
+
+	// The guide takes more precautions, and arrives at the same command.
+	r := &recovery{t: t}
 	r.run(s.cp1, block(t, disasterGuide, "before.db"))
 	r.run(s.cp1, "etcdkit node stop")
 	restore := advised(t, r.run(s.cp1, block(t, disasterGuide, "db rank")), "etcdkit node restore /var/lib/etcd")
 	s.cp1.wantExit(refused, confirmed(restore), "--lost cp2,cp3")
-	r.run(s.cp1, block(t, disasterGuide, "node restore"))
+	advised(t, first.Next, strings.TrimSpace(block(t, disasterGuide, "node restore /var/lib/etcd")))
+	o.take(first)
 	s.cp1.wantMark(mark)
-	for _, n := range s.nodes[1:] {
-		rig(t, "boot", n.name)
-		n.await("pidof etcd") // of the old cluster; its kubelet finds no API server, and so ignores a removed manifest
-		r.run(n, "etcdkit node rejoin")
-	}
-	s.wantOneCluster(mark)
+
+	o.mark = s.mark() // only the restored cluster has it
+	rig(t, "boot", "cp2", "cp3")
+	s.cp2.await("etcdkit endpoint health") // the two have revived the old cluster
+	o.follow()
+	s.wantOneCluster(o.mark)
 	s.wantJobsToGoOn(s.cp1)
 }
 
