@@ -24,9 +24,13 @@ func kubeadm(h *host) description {
 	d := h.staticPods(certs, "/var/lib/etcd")
 	d.defaults.Advice.Renew = h.kubeadmRenewal(certs)
 	d.defaults.Advice.Join = hint.Steps{
+		{ // without them, kubeadm asks the internet for a version, and ignores certificatesDir
+			Why:     "save the settings of kubeadm",
+			Command: "kubectl --kubeconfig " + kubernetesFolder + "/admin.conf -n kube-system get configmap kubeadm-config -o 'jsonpath={.data.ClusterConfiguration}' >kubeadm-stored.yaml",
+		},
 		{
 			Why:     "print the command that joins a control-plane node",
-			Command: `kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs | tail -n 1)"`,
+			Command: `kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs --config kubeadm-stored.yaml | tail -n 1)"`,
 		},
 		{Where: hint.On(hint.NewNode), Why: "run that command; add --patches for what you have changed in the manifests by hand, such as encryption", Chore: PasteCommand},
 	}

@@ -3,6 +3,7 @@
 package nodes_test
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -52,7 +53,8 @@ func (r *recovery) record(m *machine, commands, out string, took time.Duration) 
 	r.t.Helper()
 	r.commands += strings.Count(commands, "\n") + 1
 	r.took += took
-	r.t.Logf("%s# %s (%.0f s)\n%s", m.name, strings.ReplaceAll(commands, "\n", "; "), took.Seconds(), out)
+	text := fmt.Sprintf("%s# %s (%.0f s)\n%s", m.name, strings.ReplaceAll(commands, "\n", "; "), took.Seconds(), out)
+	r.t.Log(regexp.MustCompile(`(--token|--certificate-key) [\w.]+`).ReplaceAllString(text, "$1 ..."))
 }
 
 // advised returns the first command in an output that begins with a text.
