@@ -178,9 +178,7 @@ func (f Facts) completeMove() hint.Steps {
 	switch update, isNeeded := f.updateMember(); {
 	case !isNeeded:
 		steps = append(steps, hint.Step{If: "the host name in the peer URL still resolves to " + hint.Condition(m.from), Why: "correct it in DNS or /etc/hosts"}, start)
-	case f.HasPeers && f.HasQuorum:
-		update.Where = hint.On(hint.AnotherNode)
-		start.Where = hint.On(hint.ThisNode)
+	case f.HasQuorum && !f.Member.Life().Alive: // then health adds the endpoints of the other members to the command
 		steps = append(steps, update, start)
 	default:
 		update.Why += "; this needs quorum, so most other members must be at their old addresses"

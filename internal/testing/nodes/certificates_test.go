@@ -125,6 +125,17 @@ func TestExpiredCertificatesOfAnOwnCA(t *testing.T) {
 	members[2].reboot() // the other two keep their connections
 	o.values["CA_KEY"], o.facts[diagnosis.HasOtherMembers] = "/root/ca.key", true
 	o.follow()
+	t.Run("new address", func(t *testing.T) {
+		var all []*machine
+		for _, m := range members {
+			all = append(all, &machine{t: t, name: m.name})
+		}
+		all[2].moveToSpareAddress()
+		all[2].run("systemctl restart --no-block etcd")
+		o := newOperator(t, all...)
+		o.values["CA_KEY"] = "/root/ca.key"
+		o.follow()
+	})
 	members[2].run("etcdkit get before", "saved")
 	rig(t, "wipe", "m1", "m2", "m3")
 }
