@@ -75,19 +75,27 @@ func TestExpiredCertificates(t *testing.T) {
 	o.follow()
 }
 
-// The machines have been off for a year, so not even the kubelets start.
+// singleNode makes cp4 a cluster of its own, without a control-plane endpoint.
+func singleNode(t *testing.T) (*machine, *operator) {
+	rig(t, "wipe", "cp4")
+	rig(t, "boot", "cp4")
+	m := &machine{t: t, name: "cp4"}
+	must(t, os.CopyFS(m.path("/root/kubeadm"), os.DirFS("testdata/kubeadm")))
+	m.run(`sed -i -E '/^(certificateKey|patches|controlPlaneEndpoint):/d' kubeadm/init.yaml
+		kubeadm init --config kubeadm/init.yaml --skip-token-print; kubectl apply -f kubeadm/shop.yaml`)
+	s := &site{t: t, cp1: m, nodes: []*machine{m}}
+	return m, s.operator(s.mark())
+}
+
+// The machine has been off for a year, so not even its kubelet starts.
 func TestExpiredCertificatesAfterAShutdown(t *testing.T) {
 	nightly(t)
-	s := useSite(t)
-	s.addSchedulers()
-	o := s.operator(s.mark())
-	for _, n := range s.nodes {
-		n.expireControlPlane()
-		n.expire(kubeadmPKI+"ca", "/var/lib/kubelet/pki/kubelet-client-current.pem")
-	}
-	rig(t, "off", "cp1", "cp2", "cp3")
-	rig(t, "boot", "cp1", "cp2", "cp3")
+	m, o := singleNode(t)
+	m.expireControlPlane()
+	m.expire(kubeadmPKI+"ca", "/var/lib/kubelet/pki/kubelet-client-current.pem")
+	m.reboot()
 	o.follow()
+	rig(t, "wipe", "cp4")
 }
 
 const (
@@ -171,14 +179,7 @@ func TestNewAddressOfOneNode(t *testing.T) {
 // Without a control-plane endpoint, the address is in all kubeconfig files. It changes while etcd runs.
 func TestNewAddressOfASingleNode(t *testing.T) {
 	nightly(t)
-	rig(t, "wipe", "cp4")
-	rig(t, "boot", "cp4")
-	m := &machine{t: t, name: "cp4"}
-	must(t, os.CopyFS(m.path("/root/kubeadm"), os.DirFS("testdata/kubeadm")))
-	m.run(`sed -i -E '/^(certificateKey|patches|controlPlaneEndpoint):/d' kubeadm/init.yaml
-		kubeadm init --config kubeadm/init.yaml --skip-token-print; kubectl apply -f kubeadm/shop.yaml`)
-	s := &site{t: t, cp1: m, nodes: []*machine{m}}
-	o := s.operator(s.mark())
+	m, o := singleNode(t)
 	m.moveToSpareAddress()
 	o.follow()
 	m.wantNoTraceOf("10.99.0.14")
