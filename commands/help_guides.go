@@ -17,7 +17,7 @@ import (
 func guidesSection() string {
 	folder, found := findGuides()
 	if !found {
-		return "Guides\n  They are not installed with this program. You find them in the packages,\n  and in the folder docs of the tarball and of the source.\n"
+		return "Guides\n  They are not installed with this binary. You find them in the packages,\n  and in the directory docs of the tarball and of the source.\n"
 	}
 	return "Guides\n  " + folder + "\n  \"etcdkit help README.md\" lists them. In an outage, begin with outage.md.\n"
 }

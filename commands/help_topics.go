@@ -25,7 +25,7 @@ func helpTopics() []helpTopic {
 		{"exit-codes", "What each exit code means", func(*cobra.Command) string { return exitCodesPage }},
 		{"formats", "Output formats for people and scripts", func(*cobra.Command) string { return formatsPage }},
 		{"recovery", "What to do if quorum is lost or a member is corrupt", func(*cobra.Command) string { return recoveryPage }},
-		{"sources", "How to name files, backups and earlier moments", func(*cobra.Command) string { return sourcesPage }},
+		{"sources", "How to name files, backups and points in time", func(*cobra.Command) string { return sourcesPage }},
 		{"troubleshooting", "What to run first in an emergency", func(*cobra.Command) string { return troubleshootingPage }},
 	}
 }
@@ -81,10 +81,10 @@ Variables that set a flag
 Other variables
   AWS_...             credentials, region and endpoint of buckets, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION
   AZURE_STORAGE_...   account and credentials for azblob://, such as AZURE_STORAGE_ACCOUNT with AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN
-  ETCDKIT_REPOSITORY  default repository of snapshot commands: a folder, s3://BUCKET/PREFIX/ or @NAME
-  NO_COLOR            any value turns colours off
-  XDG_CONFIG_HOME     base folder of the configuration file (default ~/.config)
-  XDG_STATE_HOME      base folder of the journal of changes (default ~/.local/state)
+  ETCDKIT_REPOSITORY  default repository of snapshot commands: a directory, s3://BUCKET/PREFIX/ or @NAME
+  NO_COLOR            any value turns colors off
+  XDG_CONFIG_HOME     base directory of the configuration file (default ~/.config)
+  XDG_STATE_HOME      base directory of the journal of changes (default ~/.local/state)
 `
 }
 
@@ -149,7 +149,7 @@ A SOURCE is one of
   live            the live cluster, in kube diff and db diff, history, put-back
 
 A REPO is one of
-  FOLDER                      a folder with backups
+  DIRECTORY                   a directory with backups
   s3://BUCKET/PREFIX/         a prefix in an S3 bucket
   azblob://CONTAINER/PREFIX/  a prefix in a container of Azure Blob Storage
   @NAME                       a repository in the configuration file

@@ -63,7 +63,7 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 		"--help health":                "",
 		"help snapshot list":           "",
 		"health now":                   "etcdkit health accepts no arguments, got 1: now",
-		"snapshot list":                "missing argument REPO: want a folder, s3://BUCKET/PREFIX/ or @NAME",
+		"snapshot list":                "missing argument REPO: want a directory, s3://BUCKET/PREFIX/ or @NAME",
 		"snapshot list a b":            "accepts at most 1 argument, got 2: a b",
 		"get":                          "missing argument <key>: want a name",
 		"put":                          "missing argument <key>: want a name",

@@ -52,8 +52,8 @@ func TestCompletionsOfACluster(t *testing.T) {
 		"endpoints":                  {completions.Endpoints, []string{cluster.Endpoints()[0] + "\tm1"}},
 		"the first part of all keys": {keys(""), []string{"/", "config"}},
 		"the beginning of a part":    {keys("/reg"), []string{"/registry/", "/regular"}},
-		"the beginning of a folder":  {keys("/registry/p"), []string{"/registry/pods/"}},
-		"the folders in a folder":    {keys("/registry/pods/"), []string{"/registry/pods/a/", "/registry/pods/b/"}},
+		"the beginning of a directory":  {keys("/registry/p"), []string{"/registry/pods/"}},
+		"the directories in a directory":    {keys("/registry/pods/"), []string{"/registry/pods/a/", "/registry/pods/b/"}},
 		"no such key":                {keys("nosuch"), nil},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -88,7 +88,7 @@ func cannotMeasure(err error) error {
 	case isNoSpace(err):
 		err = hint.With(err, "free some space, or reduce --size")
 	case errors.Is(err, os.ErrPermission):
-		err = hint.With(err, "run as a user who can write to the folder, or measure another folder on the same filesystem")
+		err = hint.With(err, "run as a user who can write to the directory, or measure another directory on the same filesystem")
 	case isReadOnly(err):
 		err = hint.With(err, "remount the filesystem read-write; etcd must be able to write to it")
 	}

@@ -143,10 +143,10 @@ func TestWhatKilledRunsLeftIsSwept(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(left); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the folder of a killed run is still there: %v", err)
+		t.Errorf("the directory of a killed run is still there: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(foreign, "data")); err != nil {
-		t.Errorf("a folder without our marker was touched: %v", err)
+		t.Errorf("a directory without our marker was touched: %v", err)
 	}
 }
 
@@ -161,8 +161,8 @@ func TestRefusals(t *testing.T) {
 		want error
 		text string
 	}{
-		"a folder below a file":           {disk.Options{Dir: filepath.Join(file, "etcd")}, disk.ErrCannotMeasure, "not a directory"},
-		"a file":                          {disk.Options{Dir: file}, disk.ErrCannotMeasure, "not a folder"},
+		"a directory below a file":           {disk.Options{Dir: filepath.Join(file, "etcd")}, disk.ErrCannotMeasure, "not a directory"},
+		"a file":                          {disk.Options{Dir: file}, disk.ErrCannotMeasure, "not a directory"},
 		"a negative size":                 {disk.Options{Dir: "/", Size: -1}, disk.ErrOptions, "size"},
 		"a block larger than the size":    {disk.Options{Dir: "/", Size: 10, Block: 11}, disk.ErrOptions, "larger than the size"},
 		"too many writers":                {disk.Options{Dir: "/", Jobs: 1 << 20}, disk.ErrOptions, "jobs"},

@@ -81,7 +81,7 @@ func refuseMemory(fs Filesystem, opts Options) error {
 		return nil
 	}
 	err := fmt.Errorf("%w %s: it is on %s, which is in memory and not on a disk", ErrCannotMeasure, opts.Dir, where)
-	return hint.With(err, "pass a folder on the disk that etcd will use")
+	return hint.With(err, "pass a directory on the disk that etcd will use")
 }
 
 // isMemory reports whether a filesystem or a device keeps its data in memory.
@@ -120,7 +120,7 @@ func (r *Report) warn() {
 	fs, add := r.Filesystem, r.addWarning
 	switch kind := fs.Type; {
 	case kind == "overlay":
-		add("overlay", "the folder is on an overlay, the writable layer of a container; keep etcd's data on a volume")
+		add("overlay", "the directory is on an overlay, the writable layer of a container; keep etcd's data on a volume")
 	case isNetwork(kind):
 		add("network", "%s is a network filesystem, which etcd does not recommend: every sync waits for the network", kind)
 	case strings.HasPrefix(kind, "fuse"):

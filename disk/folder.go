@@ -51,7 +51,7 @@ func nearestFolder(path string) (string, error) {
 		case err == nil && info.IsDir():
 			return path, nil
 		case err == nil:
-			return "", hint.With(fmt.Errorf("%w %s: not a folder", ErrCannotMeasure, path), "pass the folder that will hold etcd's data")
+			return "", hint.With(fmt.Errorf("%w %s: not a directory", ErrCannotMeasure, path), "pass the directory that will hold etcd's data")
 		case !errors.Is(err, os.ErrNotExist), parent == path, links > maxLinks:
 			return "", cannotMeasure(err)
 		}

@@ -42,7 +42,7 @@ func (s *sight) lookAtLock(at *dirfd.Dir, dir string) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 	case err != nil:
-		s.signs = append(s.signs, fmt.Sprintf("the folder has etcd's files, and their lock cannot be tested: %v", at.Named(err)))
+		s.signs = append(s.signs, fmt.Sprintf("the directory has etcd's files, and their lock cannot be tested: %v", at.Named(err)))
 	case held && !s.sees(dir):
 		s.found = append(s.found, Neighbour{Data: path})
 	}

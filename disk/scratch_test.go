@@ -70,7 +70,7 @@ func TestARunningMeasurementIsNotSwept(t *testing.T) {
 		t.Fatal(left, err)
 	}
 	if _, err := create(s, 0, 4096, false, false); err != nil {
-		t.Errorf("the folder of a running measurement is gone: %v", err)
+		t.Errorf("the directory of a running measurement is gone: %v", err)
 	}
 	if err := s.Remove(); err != nil {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ func upperOf(m mount) string {
 			return dir
 		}
 	}
-	return "its upper folder"
+	return "its upper directory"
 }
 
 // fileLayers returns the filesystem that a path is on, and what is below that.

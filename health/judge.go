@@ -216,17 +216,17 @@ func (j *judge) alarm(a Alarm) {
 			severity = Info
 		}
 		j.advise(severity, who, KindAlarms, j.spaceSteps(recoverSteps()...),
-			"alarm NOSPACE is armed: the cluster refuses writes")
+			"alarm NOSPACE is active: the cluster refuses writes")
 	case AlarmCorrupt:
 		if slices.Contains(CorruptGone(j.facts), a.MemberID) {
 			j.find(Critical, who, KindAlarms, GoneNext,
-				"alarm CORRUPT is armed for a removed member: the cluster refuses writes")
+				"alarm CORRUPT is active for a removed member: the cluster refuses writes")
 			return
 		}
 		j.find(Critical, who, KindAlarms, compareNext,
-			"alarm CORRUPT is armed: this member's data differs from the other members, and the cluster refuses writes")
+			"alarm CORRUPT is active: this member's data differs from the other members, and the cluster refuses writes")
 	default:
-		j.find(Critical, who, KindAlarms, "list all alarms:\n  etcdkit alarm list", "alarm %s is armed", a.Kind)
+		j.find(Critical, who, KindAlarms, "list all alarms:\n  etcdkit alarm list", "alarm %s is active", a.Kind)
 	}
 }
 

@@ -167,7 +167,7 @@ func TestVerdictsOnIdentities(t *testing.T) {
 // The verdict depends on the alarms and the space of the members.
 func TestVerdictsOnSpace(t *testing.T) {
 	checkVerdicts(t, map[string]verdictCase{
-		"NOSPACE is armed, but reads succeed (etcd-io/etcd#16337)": {
+		"NOSPACE is active, but reads succeed (etcd-io/etcd#16337)": {
 			change: func(f *Facts) { f.Members[2].Status.Alarms = []Alarm{{"NOSPACE", 2}} },
 			want:   Unhealthy, checks: []Kind{KindAlarms},
 		},

@@ -213,6 +213,6 @@ func restoreNext(facts Facts) string {
 		restore = "\nthen restore on the node with the best data; " + node.ToRestore(node.DataDir).String()
 	}
 	return "\nif that is impossible, see \"Quorum is lost\" in:" + hint.Topic("recovery") +
-		"\nto find the best data directory, stop etcd everywhere, copy each directory to a folder with the name of its member, and run:" +
+		"\nto find the best data directory, stop etcd everywhere, copy each directory to a directory with the name of its member, and run:" +
 		hint.Command(command...) + restore
 }

@@ -107,7 +107,7 @@ func TestTheImageTakesABackup(t *testing.T) {
 	root := t.TempDir()
 	program, env := unpack(t, image, root)
 	if !strings.Contains(read(t, filepath.Join(root, "usr/share/doc/etcdkit/THIRD_PARTY_NOTICES.md")), "go.etcd.io/bbolt") {
-		t.Error("the image lacks the licences of its modules")
+		t.Error("the image lacks the licenses of its modules")
 	}
 	run := func(program string, args ...string) string {
 		t.Helper()

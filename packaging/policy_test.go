@@ -103,7 +103,7 @@ func TestThePolicyOfTheGuideIsSufficient(t *testing.T) {
 		}
 	}
 	if out, err := r.run(t, "snapshot save s3://backups/other/"); err == nil {
-		t.Errorf("the policy allows other folders:\n%s", out)
+		t.Errorf("the policy allows other directories:\n%s", out)
 	}
 }
 

@@ -129,7 +129,7 @@ func TestUnusedFilesAreScanned(t *testing.T) {
 		"a compressed file":        func(path string) error { return os.WriteFile(path, []byte("\x28\xb5\x2f\xfdxxxxxxxx"), 0o600) },
 		"an lz4 file":              func(path string) error { return os.WriteFile(path, []byte("\x04\x22\x4d\x18xxxxxxxx"), 0o600) },
 		"a file of random bytes":   func(path string) error { return os.WriteFile(path, randomBytes(16<<10), 0o600) },
-		"a link to another folder": func(path string) error { return os.Symlink(outside, path) },
+		"a link to another directory": func(path string) error { return os.Symlink(outside, path) },
 		"a damaged database":       func(path string) error { return os.WriteFile(path, copied[:40*4096], 0o600) },
 	} {
 		path := filepath.Join(dir, "member", "snap", "db.tmp.x")
@@ -366,7 +366,7 @@ func TestOtherFilesInTheLogFolderAreScanned(t *testing.T) {
 			func(wal string) error { return os.CopyFS(filepath.Join(wal, "old.wal"), os.DirFS(log)) }, secrets.ErrHit,
 		},
 		"a compressed file":        {func(wal string) error { return os.WriteFile(filepath.Join(wal, "old.wal.gz"), packed, 0o600) }, secrets.ErrIncomplete},
-		"a link to another folder": {func(wal string) error { return os.Symlink(log, filepath.Join(wal, "old")) }, secrets.ErrIncomplete},
+		"a link to another directory": {func(wal string) error { return os.Symlink(log, filepath.Join(wal, "old")) }, secrets.ErrIncomplete},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, outside := copyDir(t, c.Members[0].DataDir()), filepath.Join(t.TempDir(), "wal")

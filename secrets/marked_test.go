@@ -164,14 +164,14 @@ func damage(t *testing.T, dir string, rng *rand.Rand) string {
 		return "an old member"
 	case 10:
 		writeFile(t, filepath.Join(wal, "db.bak"), file)
-		return "a copy of the database in the folder of the log"
+		return "a copy of the database in the directory of the log"
 	case 11:
 		old := filepath.Join(wal, "old")
 		if err := os.Mkdir(old, 0o700); err != nil {
 			t.Fatal(err)
 		}
 		writeFile(t, filepath.Join(old, filepath.Base(path)), log)
-		return "an old log in the folder of the log"
+		return "an old log in the directory of the log"
 	}
 	return "none"
 }

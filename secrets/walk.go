@@ -84,7 +84,7 @@ func isOneOf(info fs.FileInfo, known []fs.FileInfo) bool {
 // folders of allowLinks.
 func (w *walker) folder(ctx context.Context, dir string, depth int) error {
 	if depth > maxFolders {
-		w.skip(dir, "too many nested folders")
+		w.skip(dir, "too many nested directories")
 		return nil
 	}
 	entries, err := os.ReadDir(dir)
@@ -105,7 +105,7 @@ func (w *walker) folder(ctx context.Context, dir string, depth int) error {
 			w.skip(path, causeText(err))
 		case isOneOf(info, w.scanned):
 		case info.IsDir() && link && !isOneOf(info, w.linked):
-			w.skip(path, "a link to another folder")
+			w.skip(path, "a link to another directory")
 		case info.IsDir():
 			if err := w.folder(ctx, path, depth+1); err != nil {
 				return err

@@ -69,7 +69,7 @@ func TestConcurrentFirstSavesShareALineage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, repo := range map[string]store.Store{"a folder": store.NewFolder(t.TempDir()), "S3": bucket} {
+	for name, repo := range map[string]store.Store{"a directory": store.NewFolder(t.TempDir()), "S3": bucket} {
 		t.Run(name, func(t *testing.T) {
 			var ready sync.WaitGroup
 			ready.Add(2)

@@ -76,8 +76,8 @@ func TestADamagedDatabaseIsNotSaved(t *testing.T) {
 		first *snapshot.Saved
 	}
 	targets := map[string]*target{
-		"a folder":             {repo: store.NewFolder(t.TempDir())},
-		"a folder, compressed": {repo: store.NewFolder(t.TempDir()), codec: snapshot.Codec{Compression: "zstd"}},
+		"a directory":             {repo: store.NewFolder(t.TempDir())},
+		"a directory, compressed": {repo: store.NewFolder(t.TempDir()), codec: snapshot.Codec{Compression: "zstd"}},
 		"S3":                   {repo: openStore(t, "s3://"+server.Bucket(t)+"/a", server.URL)},
 		"S3, compressed":       {repo: openStore(t, "s3://"+server.Bucket(t)+"/b", server.URL), codec: snapshot.Codec{Compression: "zstd"}},
 	}
@@ -153,7 +153,7 @@ func TestAChangeWithoutARevisionIsSaved(t *testing.T) {
 			return err == nil && saved.Unchanged
 		})
 	}
-	for name, repo := range map[string]store.Store{"a folder": store.NewFolder(t.TempDir()), "S3": openStore(t, "s3://"+server.Bucket(t)+"/a", server.URL)} {
+	for name, repo := range map[string]store.Store{"a directory": store.NewFolder(t.TempDir()), "S3": openStore(t, "s3://"+server.Bucket(t)+"/a", server.URL)} {
 		save := func(what string) {
 			t.Helper()
 			saved, err := snapshot.Save(t.Context(), source(c.Endpoints()...), repo, snapshot.SaveOptions{SkipUnchanged: true})

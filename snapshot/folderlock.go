@@ -13,7 +13,7 @@ import (
 const lockPatience = 10 * time.Second
 
 // errLocked means that another process holds the lock.
-var errLocked = errors.New("the folder is locked")
+var errLocked = errors.New("the directory is locked")
 
 // withFolderLocked calls fn while it holds the lock of a folder, so that two saves cannot
 // mix a file and its manifest. If the file system does not support locks, it calls fn
@@ -32,7 +32,7 @@ func withFolderLocked(ctx context.Context, dir string, fn func() error) error {
 			return fn()
 		}
 		if sleep.For(ctx, wait) != nil {
-			return errors.New("timed out waiting for another save into the same folder")
+			return errors.New("timed out waiting for another save into the same directory")
 		}
 	}
 }

@@ -63,7 +63,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 			_, err := snapshot.Save(t.Context(), source(c.Endpoints()...), store.NewFolder(t.TempDir()), opts)
 			return err
 		},
-		"of the scratch folder": func() error { return verify("") },
+		"of the scratch directory": func() error { return verify("") },
 		"of that of a drill":    func() error { return verify(repository.LevelRestored) },
 		"of the file": func() error {
 			_, err := snapshot.SaveFile(t.Context(), source(c.Endpoints()...), disk+"/x.db", snapshot.SaveOptions{})

@@ -43,7 +43,7 @@ func (i Include) Check(c Codec) error {
 
 // errIncludeTarget refuses a target that has no place for a second object.
 func errIncludeTarget() error {
-	return hint.With(fmt.Errorf("%w: --include and --node-files require a folder or bucket, not a single file or a pipe", ErrOptions), "end the name of a folder with a slash")
+	return hint.With(fmt.Errorf("%w: --include and --node-files require a directory or bucket, not a single file or a pipe", ErrOptions), "end the name of a directory with a slash")
 }
 
 // collected is the result of reading the files.

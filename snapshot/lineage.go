@@ -250,7 +250,7 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 		case i == 0 && !slices.Contains(s.supersede, b.Lineage):
 			s.Warnings = append(s.Warnings, fmt.Sprintf("ANOTHER HISTORY with the same cluster ID: %s (compared with backup %s). "+
 				"If the members have lost their data, restore that backup. "+
-				"If two clusters save here, give each its own folder or prefix. "+
+				"If two clusters save here, give each its own directory or prefix. "+
 				"Pruning keeps the earlier backups. "+
 				"If you restored or reinstalled the cluster on purpose, add --supersede %s to one save", why, b.Name, b.Lineage))
 		}

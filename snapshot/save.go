@@ -171,7 +171,7 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	k := &keeper{repo: repo, opts: opts, endpoints: src.Endpoints}
 	k.run, err = opts.Runs.Start(repository.NewRun(), repository.RunFile{Repository: repository.PlaceOf(repo)})
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // usual in a container
-		k.notes = append(k.notes, err.Error()+"; if this run is killed, its leftovers stay longer. XDG_STATE_HOME selects another folder")
+		k.notes = append(k.notes, err.Error()+"; if this run is killed, its leftovers stay longer. XDG_STATE_HOME selects another directory")
 	} else if err != nil {
 		k.warn(err)
 	}

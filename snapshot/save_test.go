@@ -104,7 +104,7 @@ func TestBackupsAreReadableFromEveryTarget(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	locations := map[string]string{"folder": filepath.Join(t.TempDir(), "repo") + "/", "s3": "s3://" + server.Bucket(t) + "/prod/"}
+	locations := map[string]string{"directory": filepath.Join(t.TempDir(), "repo") + "/", "s3": "s3://" + server.Bucket(t) + "/prod/"}
 	for where, location := range locations {
 		for how, codec := range map[string]snapshot.Codec{
 			"plain":                    {},

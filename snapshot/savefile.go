@@ -77,7 +77,7 @@ func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*
 // checkTarget returns an error if name cannot be the name of a snapshot file.
 func checkTarget(name string) error {
 	if _, err := os.Stat(filepath.Dir(name)); err != nil {
-		return hint.With(err, "create the folder or correct the path")
+		return hint.With(err, "create the directory or correct the path")
 	}
 	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
 		return hint.With(fmt.Errorf("write %s: %w", name, errSpecialFile), "use the name of a regular file, or - for standard output")

@@ -182,7 +182,7 @@ func TestClean(t *testing.T) {
 		"old data of an unknown run":     {"0123456789abcdef/20260102T030405Z-00000000000000aa-44556677.db", true, false, true},
 		"an old part of an unknown run":  {"0123456789abcdef/.20260102T030405Z-00000000000000aa-44556677.db.ff00ff00.part", true, false, true},
 		"an old file of another program": {"0123456789abcdef/notes.txt", true, false, false},
-		"an old file in another folder":  {"other/20260102T030405Z-00000000000000aa-44556677.db", true, false, false},
+		"an old file in another directory":  {"other/20260102T030405Z-00000000000000aa-44556677.db", true, false, false},
 		"an old part of another program": {"0123456789abcdef/.upload.part", true, false, false},
 		"a record without its backup":    {"0123456789abcdef/20260102T030405Z-00000000000000aa-44556677.verify-20260102T030406Z.json", true, false, true},
 	} {

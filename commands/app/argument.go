@@ -175,13 +175,13 @@ func placeholders(use string) (required []string, optional int) {
 func meaning(placeholder string) string {
 	switch strings.Trim(placeholder, "<>") {
 	case "REPO", "FROM", "TO":
-		return "a folder, s3://BUCKET/PREFIX/ or @NAME"
+		return "a directory, s3://BUCKET/PREFIX/ or @NAME"
 	case "REPO|FILE":
-		return "a folder, s3://BUCKET/PREFIX/, @NAME or a snapshot file"
+		return "a directory, s3://BUCKET/PREFIX/, @NAME or a snapshot file"
 	case "SOURCE", "A", "B":
 		return "a snapshot file, a data directory, or a repository with backups"
 	case "TARGET":
-		return "a file, a folder that ends with a slash, s3://BUCKET/PREFIX/, @NAME, or - for standard output"
+		return "a file, a directory that ends with a slash, s3://BUCKET/PREFIX/, @NAME, or - for standard output"
 	case "SHELL":
 		return "bash, zsh, fish or powershell"
 	case "NAME", "NEW_NAME":
@@ -195,9 +195,9 @@ func meaning(placeholder string) string {
 	case "FILE":
 		return "the name of a file"
 	case "URL":
-		return "a folder or s3://BUCKET/PREFIX/"
+		return "a directory or s3://BUCKET/PREFIX/"
 	case "DIR":
-		return "a folder"
+		return "a directory"
 	case "KEY", "key":
 		return "a name such as /app/config"
 	case "RESOURCE":

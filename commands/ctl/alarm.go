@@ -19,14 +19,14 @@ import (
 func newAlarmCmd(t *tree) *cobra.Command {
 	list := &cobra.Command{
 		Annotations: app.ChangesNothing().Lists(),
-		Use:         "list", Short: t.text("Lists all alarms", "List the armed alarms"),
-		Long: t.text("", `Lists the armed alarms, each with the member that raised it. NOSPACE: the quota
+		Use:         "list", Short: t.text("Lists all alarms", "List the active alarms"),
+		Long: t.text("", `Lists the active alarms, each with the member that raised it. NOSPACE: the quota
 is used up, and the cluster refuses writes. CORRUPT: the data of a member
 differs from the other members' data.
 
   etcdkit alarm list
 
-Exit codes: 0 listed, even if no alarm is armed; 1 failed; 2 wrong usage.`),
+Exit codes: 0 listed, even if no alarm is active; 1 failed; 2 wrong usage.`),
 		RunE: t.run(func(ctx context.Context, args []string) error {
 			return runAlarm(ctx, t, "list", args, func(ctx context.Context, c *clientv3.Client) (*clientv3.AlarmResponse, error) {
 				return c.AlarmList(ctx)
@@ -36,13 +36,13 @@ Exit codes: 0 listed, even if no alarm is armed; 1 failed; 2 wrong usage.`),
 	disarm := &cobra.Command{
 		Annotations: app.Changes(0, app.Unguarded),
 		Use:         "disarm", Short: t.text("Disarms all alarms", "Disarm all alarms"),
-		Long: t.text("", `Disarms all alarms and prints those that were armed. It does not remove their
+		Long: t.text("", `Disarms all alarms and prints those that were active. It does not remove their
 cause. After NOSPACE, free space first: "etcdkit alarm recover" does both. After
 CORRUPT, replace the corrupt member first: "etcdkit check consistency" finds it.
 
   etcdkit alarm disarm
 
-Exit codes: 0 disarmed, even if no alarm was armed; 1 failed; 2 wrong usage.`),
+Exit codes: 0 disarmed, even if no alarm was active; 1 failed; 2 wrong usage.`),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runAlarmDisarm(ctx, t, args) }),
 	}
 	group := t.group("alarm <subcommand>", "Alarm related commands. Use `etcdctl alarm --help` to see subcommands", t.text("Alarm related commands", "List and disarm alarms, and recover from NOSPACE"), groupMaintenance,
@@ -110,7 +110,7 @@ func (t *tree) warnOfFullDatabase(ctx context.Context) {
 func (t *tree) alarmResult(r *pb.AlarmResponse) result {
 	v := t.kvView()
 	return result{
-		json: r, proto: r, empty: ifEmpty(len(r.GetAlarms()), "no alarm is armed"),
+		json: r, proto: r, empty: ifEmpty(len(r.GetAlarms()), "no alarm is active"),
 		simple: func(w io.Writer) { t.alarmSimple(w, r) },
 		fields: func(w io.Writer) {
 			v.header(w, r.GetHeader())

@@ -52,7 +52,7 @@ PowerShell:
 `
 
 const nativeCompletionHelp = `Prints a script that makes the shell complete commands, flags and their values:
-contexts, members, keys, users, backups, moments of a change log and Kubernetes
+contexts, members, keys, users, backups, points in a change log and Kubernetes
 objects. Keys and objects also come from a file or a backup of up to 64 MiB.
 Completion waits about a second at most, and never asks for a password.
 
@@ -61,7 +61,7 @@ file, or save it to a file that the shell reads:
 
   bash         /etc/bash_completion.d/etcdkit, which the package bash-completion
                reads, or ~/.bashrc: source <(etcdkit completion bash)
-  zsh          _etcdkit in a folder of $fpath (requires compinit)
+  zsh          _etcdkit in a directory of $fpath (requires compinit)
   fish         ~/.config/fish/completions/etcdkit.fish
   powershell   a file that $PROFILE sources
 

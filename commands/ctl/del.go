@@ -28,7 +28,7 @@ shows the number of keys and asks for confirmation. Without a terminal, it
 requires --yes. Deleted keys cannot be restored without a snapshot, so take one
 first.
 
-  etcdkit del colour
+  etcdkit del color
   etcdkit del --prefix /app/ --dry-run
   etcdkit del --prefix /app/ --prev-kv
 

@@ -50,7 +50,7 @@ Exit codes: 0 enabled, 1 failed, 2 wrong usage.`,
 
   etcdkit downgrade cancel
 
-Exit codes: 0 cancelled, 1 failed, 2 wrong usage.`,
+Exit codes: 0 canceled, 1 failed, 2 wrong usage.`,
 		action: clientv3.DowngradeCancel, done: "Downgrade cancel success, cluster version ",
 	}
 	return t.group("downgrade <TARGET_VERSION>", "Downgrade related commands. Use `etcdctl downgrade --help` to see subcommands", t.text("Downgrade related commands", "Check, allow or cancel a downgrade of the cluster"), groupMaintenance,

@@ -46,8 +46,8 @@ const putHelp = `Writes a value to a key. If the value is missing on the command
 from standard input, byte for byte. If the value begins with a dash, put "--"
 before it. A write to a Kubernetes object requires a confirmation or --yes.
 
-  etcdkit put colour blue
-  etcdkit put -- colour -1
+  etcdkit put color blue
+  etcdkit put -- color -1
   etcdkit put certificate < cert.pem
 
 Exit codes: 0 written, 1 failed, 2 wrong usage, 5 not confirmed.`

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
-var update = flag.Bool("update", false, "write the screens in testdata anew")
+var update = flag.Bool("update", false, "write the screens in testdata again")
 
 func ptr(f float64) *float64 { return &f }
 
@@ -374,7 +374,7 @@ func compare(t *testing.T, file, got string) {
 	}
 	want, err := os.ReadFile(file)
 	if err != nil || string(want) != got {
-		t.Errorf("%s: %v; go test ./commands/top -update writes it anew. Got\n%s", file, err, got)
+		t.Errorf("%s: %v; go test ./commands/top -update writes it again. Got\n%s", file, err, got)
 	}
 }
 

@@ -293,7 +293,7 @@ func (j *job) title() line {
 func (j *job) lines(d Data, width int) []line {
 	all := append(commandLines(j.command, 0, width), nil)
 	if j.choosing {
-		return append(all, line{styled("folder: "+j.folder+"_", strong)}.broken(width)...)
+		return append(all, line{styled("directory: "+j.folder+"_", strong)}.broken(width)...)
 	}
 	if j.console == nil {
 		cluster := "cluster " + j.clusterID
@@ -326,7 +326,7 @@ func (j *job) keys() []string {
 	case j.choosing:
 		return []string{"Enter choose", "Esc back", "Ctrl-U clear"}
 	case j.console == nil && j.savesLocally:
-		return []string{"y run", "f other folder", "Esc cancel"}
+		return []string{"y run", "f other directory", "Esc cancel"}
 	case j.console == nil:
 		return []string{"y run", "Esc cancel"}
 	case hasPlan:

@@ -257,7 +257,7 @@ func TestABackupCanGoToAnotherFolder(t *testing.T) {
 		d.fresh.Repository, d.source.PreviousBackup = LocalRepository, func(string) string { return "/old" }
 		d.shows("", "B backup")
 		d.shows("B", "/old; press f")
-		d.shows("f", "folder: /old_")
+		d.shows("f", "directory: /old_")
 		d.Home = "/home/me"
 		d.shows("\x15~/typo\r", "to /home/me/typo/")
 		d.shows("f\x15-my yard\ry", "Read the question first")

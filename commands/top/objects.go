@@ -149,7 +149,7 @@ func listRows(l *browse.List) (note string, rows []row) {
 	case l.Group == "" && l.More:
 		return fmt.Sprintf("the first %s; there are more", output.Count(len(rows), "group")), rows
 	case l.Group == "":
-		return output.Count(keys, "key") + " by resource or folder", rows
+		return output.Count(keys, "key") + " by resource or directory", rows
 	case l.More:
 		return fmt.Sprintf("the first %s%s (/ searches all of them)", output.Count(len(rows), noun), counted), rows
 	case l.Filter != "":

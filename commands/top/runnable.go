@@ -53,7 +53,7 @@ func runnableOf(command string) (r runnable, ok bool) {
 		return r, true
 	case is("snapshot save "+LocalRepository) && last == 2:
 		r.savesLocally = true
-		r.effect = "No repository is configured, so it saves a backup to " + LocalRepository + " in the current folder." + unencrypted
+		r.effect = "No repository is configured, so it saves a backup to " + LocalRepository + " in the current directory." + unencrypted
 	case is("snapshot save") && last == 2: // without a repository, the flags of the connection could select another one
 		r.effect = "It saves a backup. If the repository has rules for retention, it then deletes old backups."
 	case is("defrag-all"):

@@ -98,8 +98,8 @@ func TestTheHeadlineDoesNotDenyAQuorumThatServesReads(t *testing.T) {
 	if screen := strings.Join(lines, "\n"); !strings.Contains(lines[0], "has quorum, but this host sees only 1 of 3") || strings.Contains(screen, "without quorum") || v.wanted == "" {
 		t.Error(screen)
 	}
-	d.Tick.Verdict, d.Tick.Problems = health.Unhealthy, []health.Problem{{Severity: health.Critical, Evidence: "alarm NOSPACE is armed"}}
-	if got := d.headline(80).plain(); got != "UNHEALTHY alarm NOSPACE is armed; has quorum" {
+	d.Tick.Verdict, d.Tick.Problems = health.Unhealthy, []health.Problem{{Severity: health.Critical, Evidence: "alarm NOSPACE is active"}}
+	if got := d.headline(80).plain(); got != "UNHEALTHY alarm NOSPACE is active; has quorum" {
 		t.Error(got)
 	}
 }

@@ -76,7 +76,7 @@ func adviseCompact(t *tree, d *dbfile.Defragmented) {
 		left = append(left, output.Bytes(d.History)+" of the file are old revisions, which only a compaction frees")
 	}
 	if d.NoSpace {
-		left = append(left, "NOSPACE is still armed")
+		left = append(left, "NOSPACE is still active")
 	}
 	if len(left) > 0 {
 		t.Warn("%s. If etcd starts, run:%s\nOtherwise, restore all members without their history:%s", strings.Join(left, ", and "),

@@ -29,7 +29,7 @@ func TestABrowserShowsThePage(t *testing.T) {
 	// The colours of bars, of harmful ones, and of percentiles.
 	for c, least := range map[color.RGBA]int{{0x3f, 0x7f, 0xbf, 255}: 2000, {0xc8, 0x37, 0x2d, 255}: 200, {0x7a, 0x4f, 0xb5, 255}: 100} {
 		if counts[c] < least {
-			t.Errorf("%d pixels of colour %v, want at least %d: the charts are not drawn", counts[c], c, least)
+			t.Errorf("%d pixels of color %v, want at least %d: the charts are not drawn", counts[c], c, least)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func Write(w io.Writer, r *disk.Report) error {
 
 func placeFacts(r *disk.Report) []fact {
 	fs := r.Filesystem
-	facts := []fact{{"Folder", r.Path}, {"Filesystem", fs.Type}}
+	facts := []fact{{"Directory", r.Path}, {"Filesystem", fs.Type}}
 	add := func(name, value string) {
 		if value != "" {
 			facts = append(facts, fact{name, value})

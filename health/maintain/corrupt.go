@@ -48,7 +48,7 @@ func checkAlarms(facts health.Facts, noSpace bool) error {
 			"find the next step:\n  etcdkit health")
 	}
 	if who := facts.Alarmed(health.AlarmNoSpace); len(who) > 0 && !noSpace {
-		return hint.With(fmt.Errorf("%w: alarm NOSPACE is armed on %s", health.ErrUnhealthy, strings.Join(names(facts, who), ", ")),
+		return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on %s", health.ErrUnhealthy, strings.Join(names(facts, who), ", ")),
 			"%s", health.RecoverNext)
 	}
 	return nil
@@ -60,7 +60,7 @@ func corruptAlarmNote(facts health.Facts, id uint64) string {
 	if !slices.Contains(facts.Alarmed(health.AlarmCorrupt), id) {
 		return ""
 	}
-	return "; alarm CORRUPT of " + output.ID(id) + " stays armed, and the cluster refuses writes\n" + health.GoneNext
+	return "; alarm CORRUPT of " + output.ID(id) + " stays active, and the cluster refuses writes\n" + health.GoneNext
 }
 
 // names returns the labels of the members with these IDs.

@@ -104,20 +104,20 @@ func TestWhenADefragmentationIsRefused(t *testing.T) {
 			change: func(f *health.Facts) { down(&f.Members[2]) },
 			want:   "skip c, defrag b, move-leader a, defrag a", err: ErrRefused,
 		},
-		"an armed NOSPACE is refused": {
+		"an active NOSPACE is refused": {
 			change: func(f *health.Facts) {
 				f.Members[0].Status.Alarms = []health.Alarm{{Kind: health.AlarmNoSpace, MemberID: 2}}
 			},
 			want: "defrag b, defrag c, move-leader a, defrag a", err: health.ErrUnhealthy,
 		},
-		"an armed NOSPACE is accepted during a recovery": {
+		"an active NOSPACE is accepted during a recovery": {
 			change: func(f *health.Facts) {
 				f.Members[0].Status.Alarms = []health.Alarm{{Kind: health.AlarmNoSpace, MemberID: 2}}
 			},
 			opts: DefragOptions{NoSpace: true},
 			want: "defrag b, defrag c, move-leader a, defrag a",
 		},
-		"an armed CORRUPT is always refused": {
+		"an active CORRUPT is always refused": {
 			change: func(f *health.Facts) {
 				f.Members[0].Status.Alarms = []health.Alarm{{Kind: health.AlarmCorrupt, MemberID: 2}}
 			},

@@ -21,7 +21,7 @@ import (
 )
 
 // ErrCorrupt means that alarm CORRUPT is armed. No command of this package disarms it.
-var ErrCorrupt = errors.New("alarm CORRUPT is armed")
+var ErrCorrupt = errors.New("alarm CORRUPT is active")
 
 // ErrNoRoom means that the quota is still used up after compaction and defragmentation.
 var ErrNoRoom = errors.New("not enough space could be freed")
@@ -210,9 +210,9 @@ func (r *recovery) checkClearable(facts health.Facts, armed []uint64) error {
 			if m.Status != nil {
 				next = "make its metrics readable with --metrics-urls (etcd 3.5 reports its quota there)"
 			}
-			return hint.With(fmt.Errorf("%w: alarm NOSPACE is armed on %s, whose size and quota are unknown, so the alarm could not be disarmed", health.ErrUnknown, m.Named()), "%s", next)
+			return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on %s, whose size and quota are unknown, so the alarm could not be disarmed", health.ErrUnknown, m.Named()), "%s", next)
 		case m.Learner:
-			return hint.With(fmt.Errorf("%w: alarm NOSPACE is armed on the learner %s, because its own quota is used up (%s of %s); etcd does not defragment learners, so this command cannot clear the alarm",
+			return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on the learner %s, because its own quota is used up (%s of %s); etcd does not defragment learners, so this command cannot clear the alarm",
 				ErrRefused, m.Named(), output.Bytes(m.Status.SizeBytes), output.Bytes(m.Status.QuotaBytes)),
 				"restart the learner with a larger --quota-backend-bytes, or remove it; then rerun this command:%s", hint.Command("etcdkit", "member", "remove", m.IDHex))
 		}
@@ -249,13 +249,13 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 		return err
 	}
 	if _, elsewhere := splitAlarms(facts); len(elsewhere) > 0 {
-		return hint.With(fmt.Errorf("%w: alarm NOSPACE is still armed on %s, so the cluster refuses writes", health.ErrUnhealthy, strings.Join(names(facts, elsewhere), ", ")),
+		return hint.With(fmt.Errorf("%w: alarm NOSPACE is still active on %s, so the cluster refuses writes", health.ErrUnhealthy, strings.Join(names(facts, elsewhere), ", ")),
 			recoverElsewhereNext)
 	}
 	err = r.runStep(actionProve, "", func() (string, error) { return r.prove(ctx, facts) })
 	hasHidden := slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.LoopbackOnly })
 	if hasHidden && etcd.Is(err, rpctypes.ErrNoSpace) { // a full member arms the alarm only when it applies a write
-		return hint.With(fmt.Errorf("%w: another member is full too, and has armed alarm NOSPACE again", health.ErrUnhealthy), recoverElsewhereNext)
+		return hint.With(fmt.Errorf("%w: another member is full too, and has raised alarm NOSPACE again", health.ErrUnhealthy), recoverElsewhereNext)
 	}
 	if err != nil {
 		return err
@@ -292,7 +292,7 @@ func (r *recovery) disarmAll(ctx context.Context) (health.Facts, error) {
 			}
 		}
 	}
-	return health.Facts{}, fmt.Errorf("%w: the alarm was armed again %d times: a client writes faster than this command frees space", ErrNoRoom, rounds)
+	return health.Facts{}, fmt.Errorf("%w: the alarm was raised again %d times: a client writes faster than this command frees space", ErrNoRoom, rounds)
 }
 
 // armed returns the current facts. If an alarm that was just disarmed is still listed, it checks

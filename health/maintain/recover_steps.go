@@ -93,7 +93,7 @@ func (r *recovery) disarm(ctx context.Context, facts health.Facts, id uint64) (s
 		return "the member is down, and the others have room", nil
 	}
 	if i < 0 || facts.Members[i].Status == nil {
-		return "the member was removed earlier, but its alarm was still armed", nil
+		return "the member was removed earlier, but its alarm was still active", nil
 	}
 	s := facts.Members[i].Status
 	return fmt.Sprintf("%s of %s used", output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes)), nil

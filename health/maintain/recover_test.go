@@ -137,7 +137,7 @@ func TestRecoverReportsThatLiveDataFillsTheQuota(t *testing.T) {
 		t.Fatalf("%v, want ErrNoRoom; steps %+v", err, got.Steps)
 	}
 	if alarms, err := client.AlarmList(t.Context()); err != nil || len(alarms.Alarms) != 1 {
-		t.Errorf("alarms %v, %v; want NOSPACE still armed", alarms, err)
+		t.Errorf("alarms %v, %v; want NOSPACE still active", alarms, err)
 	}
 }
 

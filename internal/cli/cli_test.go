@@ -121,7 +121,7 @@ func TestColorIsForTerminalsThatWantIt(t *testing.T) {
 		"a pipe":                          {cli.Env{}, false},
 		"a terminal and NO_COLOR":         {cli.Env{OutTTY: true, Environ: []string{"NO_COLOR=1"}}, false},
 		"NO_COLOR set to nothing":         {cli.Env{OutTTY: true, Environ: []string{"NO_COLOR="}}, true},
-		"a terminal that knows no colour": {cli.Env{OutTTY: true, Environ: []string{"TERM=dumb"}}, false},
+		"a terminal that knows no color": {cli.Env{OutTTY: true, Environ: []string{"TERM=dumb"}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := tc.env.Color(); got != tc.want {

@@ -23,7 +23,7 @@ func WritableByOthers(path string) string {
 		}
 		what := "it"
 		if p != path {
-			what = "its folder"
+			what = "its directory"
 		}
 		stat, ok := info.Sys().(*syscall.Stat_t)
 		sticky := info.IsDir() && info.Mode()&os.ModeSticky != 0 // others cannot replace our file there

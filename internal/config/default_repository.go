@@ -40,7 +40,7 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 		return own, err
 	}
 	if before, _, found := strings.Cut(location, "@"); found && strings.Contains(before, ":") {
-		return DefaultRepository{}, fmt.Errorf("invalid %s: want a folder, s3://BUCKET/PREFIX/ or @NAME, without credentials", repositoryVariable)
+		return DefaultRepository{}, fmt.Errorf("invalid %s: want a directory, s3://BUCKET/PREFIX/ or @NAME, without credentials", repositoryVariable)
 	}
 	if !strings.HasPrefix(location, "@") {
 		location = store.WithSlash(location)

@@ -123,7 +123,7 @@ func (f *Flags) bindNative(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.NoJournal, "no-journal", false, "do not record commands that change a cluster in the local journal")
 	fs.StringVar(&f.Discover, "discover", discoverAuto, "how to find the etcd of this node if no endpoints are set: auto, none, "+strings.Join(distro.Names(), ", "))
 	fs.StringSliceVar(&f.Resolve, "resolve", nil, "HOST:PORT=ADDRESS:PORT: connect to ADDRESS:PORT instead of HOST:PORT, for example through a tunnel; repeatable")
-	fs.StringVar(&f.Color, "color", "auto", "use colours: auto (on a terminal, unless NO_COLOR is set), always or never")
+	fs.StringVar(&f.Color, "color", "auto", "use colors: auto (on a terminal, unless NO_COLOR is set), always or never")
 	Env(fs, "config", "context", "password-file", "discover", "resolve", "color")
 }
 

@@ -39,7 +39,7 @@ func Find(path string) (Dir, error) {
 		}
 	}
 	return At(path), hint.With(fmt.Errorf("%s: %w: it contains neither member/snap nor member/wal", path, ErrNotFound),
-		"name the folder in etcd's --data-dir flag, or a database file")
+		"name the directory in etcd's --data-dir flag, or a database file")
 }
 
 // Is reports whether Find finds a data directory at path.

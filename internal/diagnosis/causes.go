@@ -180,7 +180,7 @@ func (f Facts) freeSpace(next string) hint.Steps {
 
 func (f Facts) changeOwner(next string) hint.Steps {
 	if len(f.denied) == 0 {
-		return f.thenStart(next + "; also check the folders above it, and SELinux")
+		return f.thenStart(next + "; also check the directories above it, and SELinux")
 	}
 	return f.repair("make "+f.Node.Etcd.User+" the owner", hint.ShellLine(append([]string{"chown", "-R", f.Node.Etcd.User + ":"}, f.denied...)...))
 }

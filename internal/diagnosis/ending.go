@@ -105,7 +105,7 @@ func unitCauses() []Cause {
 			[]string{"status=200/CHDIR"},
 			"systemd cannot enter the WorkingDirectory of the unit", "check that its disk is mounted; otherwise, correct WorkingDirectory" + reload, Facts.showUnit,
 		},
-		{[]string{"status=203/EXEC"}, "systemd cannot execute the program of the unit", "install the program, or correct its path" + reload, Facts.showUnit},
+		{[]string{"status=203/EXEC"}, "systemd cannot execute the binary of the unit", "install the binary, or correct its path" + reload, Facts.showUnit},
 		{
 			[]string{"status=217/USER", "status=216/GROUP"},
 			"the user or the group of the unit does not exist", "create it, or correct User and Group" + reload, Facts.showUnit,

@@ -147,7 +147,7 @@ func TestDiscover(t *testing.T) {
 			data /disk/etcd
 			files /opt/pki /etc/kubernetes/manifests`,
 		},
-		"k3s with its own folder, on IPv6": {
+		"k3s with its own directory, on IPv6": {
 			[]string{
 				"etc/rancher/k3s/config.yaml\ndata-dir: /data/k3s\ncluster-init: true\n", "data/k3s/server/tls/etcd/server-ca.crt", "data/k3s/server/tls/etcd/client.{crt,key}",
 				"data/k3s/server/token", "data/k3s/server/cred/encryption-config.json",
@@ -160,7 +160,7 @@ func TestDiscover(t *testing.T) {
 			encryption /data/k3s/server/cred/encryption-config.json
 			files /data/k3s/server/token /etc/rancher/k3s/config.yaml /data/k3s/server/cred/encryption-config.json`,
 		},
-		"k0s with its own folder, and the flags of its API server": {
+		"k0s with its own directory, and the flags of its API server": {
 			append(process("7", "998", "kube-apiserver --etcd-servers=https://127.0.0.1:2379 --encryption-provider-config=/k/enc.yaml"),
 				"etc/systemd/system/k0scontroller.service\n[Service]\nExecStart=/usr/local/bin/k0s \"controller\" \\\n\t\"--data-dir=/k\"\n", "k/pki/etcd/ca.crt", "k/pki/apiserver-etcd-client.{crt,key}", "k/etcd/member"),
 			`k0s https://127.0.0.1:2379

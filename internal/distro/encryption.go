@@ -43,7 +43,7 @@ const minikubeResets = "minikube start deletes all data of the cluster if the AP
 func minikubeEncryption(newFile string) hint.Steps {
 	const file = minikubeCerts + "/encryption-config.yaml"
 	return append(hint.Steps{
-		{Why: "on each control-plane node, put that file into the folder that the API server's pod mounts", Command: "(umask 077; set -C; cat " + newFile + " > " + file + ")"},
+		{Why: "on each control-plane node, put that file into the directory that the API server's pod mounts", Command: "(umask 077; set -C; cat " + newFile + " > " + file + ")"},
 		{Why: "take a backup, because " + minikubeResets, Command: "etcdkit snapshot save REPO"},
 		{
 			Why:     "where you run minikube, restart the API server with the file; also repeat each --extra-config of your earlier starts, which this one replaces",
@@ -64,7 +64,7 @@ func kubeadmEncryption(newFile string) hint.Steps {
 			Command: "kubectl -n kube-system edit configmap kubeadm-config",
 		},
 		{
-			Why: "on one control-plane node at a time, restart the API server with --" + flagEncryption + ". Like an upgrade, this writes the manifests anew: " +
+			Why: "on one control-plane node at a time, restart the API server with --" + flagEncryption + ". Like an upgrade, this rewrites the manifests: " +
 				"first add your own changes of them to the ClusterConfiguration, or pass your --patches",
 			Command: "kubeadm upgrade node phase control-plane --etcd-upgrade=false --certificate-renewal=false",
 		},

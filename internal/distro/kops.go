@@ -34,7 +34,7 @@ func kops(h *host) description {
 					{Why: "etcd-manager starts the member again from its old volume, so this does not repair damaged data"},
 				},
 				Restore: hint.Steps{
-					{Why: "compress the snapshot into a new folder NAME of the backup store, and copy _etcd_backup.meta from another backup beside it", Command: "gzip < SNAPSHOT > etcd.backup.gz"},
+					{Why: "compress the snapshot into a new directory NAME of the backup store, and copy _etcd_backup.meta from another backup beside it", Command: "gzip < SNAPSHOT > etcd.backup.gz"},
 					{Why: "order the restore; the cluster for events has its own store, backups/etcd/events", Command: "etcd-manager-ctl --backup-store=STATE/CLUSTER/backups/etcd/main restore-backup NAME"},
 					{Why: "restart the containers of etcd-manager on every control-plane node"},
 				},

@@ -58,9 +58,9 @@ func openshiftAdvice() Advice {
 			{Why: "follow \"Replacing an unhealthy etcd member\" in the manual of your release; the operator adds the new member. Find the machine first", Command: "oc get machines -n openshift-machine-api -o wide"},
 		},
 		Restore: hint.Steps{
-			{Why: "check that the folder has snapshot*.db and static_kuberesources*.tar.gz of one backup: without the second, the script stops halfway with etcd down", Command: "ls FOLDER"},
+			{Why: "check that the directory has snapshot*.db and static_kuberesources*.tar.gz of one backup: without the second, the script stops halfway with etcd down", Command: "ls DIRECTORY"},
 			{Why: "on every control-plane node, stop etcd", Command: "/usr/local/bin/disable-etcd.sh"},
-			{Why: "on one node, restore", Command: "/usr/local/bin/cluster-restore.sh FOLDER"},
+			{Why: "on one node, restore", Command: "/usr/local/bin/cluster-restore.sh DIRECTORY"},
 			{Why: "follow \"Restoring to a previous cluster state\" in the manual of your release; the operator adds the other members", Command: redeploy},
 		},
 		Encrypt: hint.Steps{

@@ -98,8 +98,8 @@ func (n Node) ToRestore(source ...string) hint.Steps {
 			{Where: hint.On(hint.OtherNodes), Why: "join the restored cluster", Command: RejoinCommand},
 		}
 	case n.Advice.Restore != nil:
-		write := hint.ShellLine(slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--files-to", "FOLDER"})...)
-		return append(hint.Steps{{Why: "write the plain file SNAPSHOT into a new FOLDER", Command: write}}, n.Advice.Restore...)
+		write := hint.ShellLine(slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--files-to", "DIRECTORY"})...)
+		return append(hint.Steps{{Why: "write the plain file SNAPSHOT into a new DIRECTORY", Command: write}}, n.Advice.Restore...)
 	}
 	plan := slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--dry-run", "--data-dir", cmp.Or(n.DataDir, "DIR")})
 	return hint.Steps{{Why: "print the steps for all members", Command: hint.ShellLine(plan...)}}
@@ -107,7 +107,7 @@ func (n Node) ToRestore(source ...string) hint.Steps {
 
 // WithSnapshot returns the steps of a restore with the path of the snapshot in their commands.
 func WithSnapshot(steps hint.Steps, snapshot string) hint.Steps {
-	paths := strings.NewReplacer("SNAPSHOT", hint.ShellLine(snapshot), "FOLDER", hint.ShellLine(filepath.Dir(snapshot)))
+	paths := strings.NewReplacer("SNAPSHOT", hint.ShellLine(snapshot), "DIRECTORY", hint.ShellLine(filepath.Dir(snapshot)))
 	steps = slices.Clone(steps)
 	for i := range steps {
 		steps[i].Command = paths.Replace(steps[i].Command)

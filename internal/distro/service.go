@@ -161,7 +161,7 @@ func (h *host) obstacle(d description, n Node) Obstacle {
 	case unmapped != "":
 		return Obstacle{
 			"etcd runs in a container, and it is unknown where its " + unmapped + " is on this node",
-			hint.Steps{{Why: "mount that path from a folder of the node, or work without the node commands"}},
+			hint.Steps{{Why: "mount that path from a directory of the node, or work without the node commands"}},
 		}
 	case isUsuallyAPod && n.Etcd.Manager == Unmanaged && n.LocalURL != "":
 		return h.missingManifest()

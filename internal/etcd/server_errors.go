@@ -22,9 +22,9 @@ func hintFor(err error) string {
 	case Is(err, rpctypes.ErrAuthNotEnabled):
 		return "authentication is disabled in this cluster: omit --user and --password"
 	case Is(err, rpctypes.ErrNoSpace):
-		return "alarm NOSPACE is armed; free space and disarm it:\n  etcdkit alarm recover --dry-run"
+		return "alarm NOSPACE is active; free space and disarm it:\n  etcdkit alarm recover --dry-run"
 	case Is(err, rpctypes.ErrCorrupt):
-		return "alarm CORRUPT is armed; find the member and the next step:\n  etcdkit health"
+		return "alarm CORRUPT is active; find the member and the next step:\n  etcdkit health"
 	case Is(err, rpctypes.ErrNoLeader):
 		return "the cluster has no leader, so it has lost quorum; find out which members to start:\n  etcdkit health"
 	}

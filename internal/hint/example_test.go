@@ -10,7 +10,7 @@ import (
 // Attach the hint where the cause is known. Callers can wrap the error, but they cannot replace
 // the hint.
 func ExampleWith() {
-	err := hint.With(errors.New("the target is not empty"), "add --move-aside, or use another folder")
+	err := hint.With(errors.New("the target is not empty"), "add --move-aside, or use another directory")
 	err = fmt.Errorf("restore backup.db: %w", err)
 	err = hint.With(err, "read the manual")
 	fmt.Println("error:", err)

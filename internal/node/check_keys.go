@@ -141,7 +141,7 @@ func (c *Contents) whereIsKey(ctx context.Context, secrets []apiserver.Sample) s
 	for _, file := range files {
 		for _, config := range kube.EncryptionConfigsIn([]bundle.File{file}) {
 			if !slices.ContainsFunc(apiserver.Unreadable(ctx, config, secrets), apiserver.Sample.IsEncrypted) {
-				return "the backup has the key in its file /" + output.Printable(file.Name) + "; write its files to a new FOLDER:" + hint.Command(c.WriteFiles...)
+				return "the backup has the key in its file /" + output.Printable(file.Name) + "; write its files to a new DIRECTORY:" + hint.Command(c.WriteFiles...)
 			}
 		}
 	}

@@ -118,7 +118,7 @@ func (r relation) describe() string {
 func (r relation) waysForForeignSource() string {
 	ways := "check that it is the source that you mean"
 	if r.clusterID != "" {
-		ways += "\nif that cluster is lost, and this node was installed anew to replace it, add --continues " + r.clusterID
+		ways += "\nif that cluster is lost, and this node was reinstalled to replace it, add --continues " + r.clusterID
 	}
 	return ways + "\nto replace the data of this node anyway, add --force"
 }

@@ -52,8 +52,8 @@ func TestWhetherASourceBelongsHere(t *testing.T) {
 	}{
 		"its own backup":           {own, restore, false, []string{"passes", "asks=false"}},
 		"new names and addresses":  {moved, restore, false, []string{"passes", "asks=false"}},
-		"installed anew":           {reinstalled, restore, false, []string{"warns", "--continues " + id, "asks=true", "!foreign:"}},
-		"installed anew, declared": {reinstalled, continues, false, []string{"passes", "asks=false"}},
+		"installed again":           {reinstalled, restore, false, []string{"warns", "--continues " + id, "asks=true", "!foreign:"}},
+		"installed again, declared": {reinstalled, continues, false, []string{"passes", "asks=false"}},
 		"a new disk":               {newDisk, restore, false, []string{"passes", "asks=true"}},
 		"foreign":                  {foreign, restore, false, []string{"refused: the source is foreign: cluster " + id + " (cp7)", "--continues " + id, "--force", "!stop", "!--lost"}},
 		"a foreign plain file":     {relation{members: members, nodeHasData: true}, restore, false, []string{"refused", "--force", "!--continues"}},

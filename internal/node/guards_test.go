@@ -155,7 +155,7 @@ func TestTheClusterThatARejoinSelects(t *testing.T) {
 		"the same, forced":               {current: []Peer{cp(2)}, force: true, answered: []answer{restored, old}, want: verdict{warning: "former peer cp3"}},
 		"two former peers, forced":       {force: true, answered: []answer{restored, old}, want: verdict{refusal: "two clusters"}},
 		"a reused address comes first":   {current: []Peer{cp(2), cp(3)}, answered: []answer{says(2, anyCluster, renamed(2)), old}, want: verdict{warning: "reused"}},
-		"a member that has started anew": {current: []Peer{cp(2), cp(3)}, answered: []answer{says(2, oldCluster, cp(2)), old}, want: verdict{refusal: "two clusters"}},
+		"a member that has started again": {current: []Peer{cp(2), cp(3)}, answered: []answer{says(2, oldCluster, cp(2)), old}, want: verdict{refusal: "two clusters"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -109,7 +109,7 @@ func (j *joining) refuseChangedCluster(id uint64) error {
 }
 
 func beginAnew(err error) error {
-	return hint.With(deadEnd{err}, "begin anew:\n%s\n%s", hint.Indent+AbandonCommand, hint.Indent+distro.RejoinCommand)
+	return hint.With(deadEnd{err}, "start over:\n%s\n%s", hint.Indent+AbandonCommand, hint.Indent+distro.RejoinCommand)
 }
 
 var errOtherLearner = errors.New("is still a learner")

@@ -40,10 +40,10 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 		p.Steps = append(p.Steps, Step{distro.Abandon, "give up the unfinished " + string(job.Procedure), giveUp})
 		p.Job.OldData, p.Job.OldSettings = job.OldData, job.OldSettings
 		if job.Procedure == Rebuild && !job.IsDone(distro.PlaceData) {
-			p.Next = hint.Steps{{Why: "on this machine, begin anew", Command: "etcdkit node rebuild SOURCE"}}
+			p.Next = hint.Steps{{Why: "on this machine, start over", Command: "etcdkit node rebuild SOURCE"}}
 		}
 		if job.IsDone(distro.RemoveMember) {
-			p.Next = hint.Steps{{Why: "this node's old member is gone, and a learner may be left; on this node, join anew", Command: distro.RejoinCommand}}
+			p.Next = hint.Steps{{Why: "this node's old member is gone, and a learner may be left; on this node, join again", Command: distro.RejoinCommand}}
 		}
 	default:
 		job.onlyWaits = false // this command ends that wait

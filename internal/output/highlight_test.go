@@ -33,7 +33,7 @@ func TestColorsAddNothingButColor(t *testing.T) {
 		write(output.Colored(output.Screen(output.Guard(&colored), 80)), text)
 		write(output.Screen(&plain, 80), text)
 		if colored.String() != marks.ReplaceAllString(want, "\x1b[${1}m$2\x1b[0m") || plain.String() != text {
-			t.Errorf("got %q, and %q without colours; want %q", colored.String(), plain.String(), want)
+			t.Errorf("got %q, and %q without colors; want %q", colored.String(), plain.String(), want)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 func TestAScriptFitsAndKeepsItsArguments(t *testing.T) {
 	t.Parallel()
-	line := "etcd --data-dir " + strings.Repeat("/folder", 30) + " --initial-cluster " + strings.Repeat("m=https://10.0.0.1:2380,", 7) + " --name m"
+	line := "etcd --data-dir " + strings.Repeat("/directory", 30) + " --initial-cluster " + strings.Repeat("m=https://10.0.0.1:2380,", 7) + " --name m"
 	for columns := 50; columns < 140; columns++ {
 		var out strings.Builder
 		output.Script(output.Screen(&out, columns), line)

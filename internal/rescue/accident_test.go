@@ -16,7 +16,7 @@ import (
 
 var (
 	accidents    = flag.Int("rescue.accidents", 12, "number of accidents for each of the six clusters of TestLongAccidents")
-	keepIn       = flag.String("rescue.keep", "", "folder for the sources of each accident that fails")
+	keepIn       = flag.String("rescue.keep", "", "directory for the sources of each accident that fails")
 	otherProgram = flag.String("rescue.other", "", "path of another etcdkit, which must not rescue fewer wrong keys from lost pages")
 )
 

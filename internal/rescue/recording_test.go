@@ -25,7 +25,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
-var filmsIn = flag.String("rescue.films", "", "folder in which TestLongAccidents records its clusters, and what each start of etcd "+
+var filmsIn = flag.String("rescue.films", "", "directory in which TestLongAccidents records its clusters, and what each start of etcd "+
 	"has left; later runs use these recordings with any seed, and so repeat an accident exactly")
 
 // recording is a series or an image in a file. Each block is stored once.

@@ -148,7 +148,7 @@ func Run(ctx context.Context, from []Source, opts Options) (_ *Rescued, err erro
 	_, _ = kind.Sweep(cmp.Or(opts.Scratch, os.TempDir())) // New reports a folder that cannot be used
 	r.folder, err = kind.New(opts.Scratch)
 	if err != nil {
-		return nil, fmt.Errorf("create a folder for the rescued database: %w", err)
+		return nil, fmt.Errorf("create a directory for the rescued database: %w", err)
 	}
 	if err := r.read(ctx, sources); err != nil {
 		return nil, err

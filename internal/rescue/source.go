@@ -25,7 +25,7 @@ type Source struct {
 	File   *os.File // if set, it is read instead of Path, and not closed
 }
 
-const noWAL = "the WAL is missing; if it is in another folder, set --wal-dir"
+const noWAL = "the WAL is missing; if it is in another directory, set --wal-dir"
 
 // source is an open Source.
 type source struct {

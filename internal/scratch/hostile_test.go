@@ -26,7 +26,7 @@ func TestWhatIsNotOursIsLeftAlone(t *testing.T) {
 		want error
 		root bool
 	}{
-		"a link to a folder that looks dead": {func(dir string) error { return os.Symlink(outside, dir) }, dirfd.ErrLink, false},
+		"a link to a directory that looks dead": {func(dir string) error { return os.Symlink(outside, dir) }, dirfd.ErrLink, false},
 		"a file":                             {func(dir string) error { return os.WriteFile(dir, nil, 0o600) }, ErrUnsafe, false},
 		"a pipe":                             {func(dir string) error { return unix.Mkfifo(dir, 0o600) }, ErrUnsafe, false},
 		"a pipe as its marker": {func(dir string) error {

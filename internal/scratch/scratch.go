@@ -330,5 +330,5 @@ func errNotFolder(mode fs.FileMode) error {
 	if mode&fs.ModeSymlink != 0 {
 		return dirfd.ErrLink
 	}
-	return fmt.Errorf("%w: not a folder", ErrUnsafe)
+	return fmt.Errorf("%w: not a directory", ErrUnsafe)
 }

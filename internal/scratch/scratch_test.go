@@ -76,7 +76,7 @@ func TestAFolderInUseStaysAndADeadOneGoes(t *testing.T) {
 	dead := deadFolder(t, parent)
 	sweep(t, parent)
 	if _, err := os.Stat(living.Path()); err != nil {
-		t.Errorf("a folder in use: %v", err)
+		t.Errorf("a directory in use: %v", err)
 	}
 	if _, err := os.Stat(dead); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("stat of a dead one: %v, want it gone", err)

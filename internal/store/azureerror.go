@@ -94,5 +94,5 @@ func (s *Azure) otherAccountHint() string {
 	if s.opts.AzureEndpoint == "" || s.source == azureIdentity {
 		return ""
 	}
-	return "\nall repositories of a command use this variable: to copy between two accounts, use an identity, or copy to a folder first"
+	return "\nall repositories of a command use this variable: to copy between two accounts, use an identity, or copy to a directory first"
 }

@@ -24,18 +24,18 @@ func explainFile(what string, err error) error {
 	switch {
 	case errors.Is(err, dirfd.ErrLink):
 		return hint.With(fmt.Errorf("%s: %w", what, err),
-			"etcdkit reads through symbolic links but never writes through them: replace the link with its target, or use the target folder as the repository")
+			"etcdkit reads through symbolic links but never writes through them: replace the link with its target, or use the target directory as the repository")
 	case errors.Is(err, fs.ErrNotExist) && !strings.HasPrefix(what, "write "):
 		return fmt.Errorf("%s: %w", what, ErrNotExist)
 	case errors.Is(err, fs.ErrPermission):
-		return hint.With(fmt.Errorf("%s: %w", what, ErrDenied), "check the owner and mode of the folder, or run as its owner")
+		return hint.With(fmt.Errorf("%s: %w", what, ErrDenied), "check the owner and mode of the directory, or run as its owner")
 	case errors.Is(err, syscall.ENOSPC):
 		return hint.With(fmt.Errorf("%s: %w", what, cause), "free space on that disk, or save to another disk")
 	case errors.Is(err, syscall.EROFS):
 		return hint.With(fmt.Errorf("%s: %w", what, cause),
-			"the disk is mounted read-only, or a systemd service may not write there: choose another folder, or add ReadWritePaths= to the service")
+			"the disk is mounted read-only, or a systemd service may not write there: choose another directory, or add ReadWritePaths= to the service")
 	case errors.Is(err, syscall.ENOTDIR):
-		return hint.With(fmt.Errorf("%s: %w", what, cause), "part of that path is a file, not a folder: check the path")
+		return hint.With(fmt.Errorf("%s: %w", what, cause), "part of that path is a file, not a directory: check the path")
 	}
 	return fmt.Errorf("%s: %w", what, cause)
 }

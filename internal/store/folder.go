@@ -206,7 +206,7 @@ func (f *Folder) Abort(_ context.Context, u Upload) error {
 
 // SetLock implements Store: a folder cannot protect its files.
 func (f *Folder) SetLock(context.Context, string, Lock) error {
-	return hint.With(fmt.Errorf("lock backup in %s: folders do not support object lock", f.root),
+	return hint.With(fmt.Errorf("lock backup in %s: directories do not support object lock", f.root),
 		"use an S3 bucket with object lock, or omit --lock-until and --legal-hold")
 }
 

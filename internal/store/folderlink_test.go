@@ -29,13 +29,13 @@ func TestNothingBehindALinkIsChanged(t *testing.T) {
 		return err
 	}
 	for name, change := range map[string]func() error{
-		"put behind a folder":    func() error { return put("cluster/new.db") },
+		"put behind a directory":    func() error { return put("cluster/new.db") },
 		"put over a file":        func() error { return put("cluster/a.db") },
-		"delete behind a folder": func() error { return folder.Delete(t.Context(), "cluster/a.db") },
+		"delete behind a directory": func() error { return folder.Delete(t.Context(), "cluster/a.db") },
 		"delete a file":          func() error { return folder.Delete(t.Context(), "b.db") },
-		"abort behind a folder":  func() error { return folder.Abort(t.Context(), store.Upload{Key: "cluster/a.db", ID: "x"}) },
-		"rename to a folder":     func() error { return folder.Rename("c.db", "cluster/a.db") },
-		"rename from a folder":   func() error { return folder.Rename("cluster/a.db", "d.db") },
+		"abort behind a directory":  func() error { return folder.Abort(t.Context(), store.Upload{Key: "cluster/a.db", ID: "x"}) },
+		"rename to a directory":     func() error { return folder.Rename("c.db", "cluster/a.db") },
+		"rename from a directory":   func() error { return folder.Rename("cluster/a.db", "d.db") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := change(); !errors.Is(err, dirfd.ErrLink) || hint.Of(err) == "" {

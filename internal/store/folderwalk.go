@@ -37,7 +37,7 @@ func (f *Folder) Stat(_ context.Context, key string) (Object, error) {
 	if err = dangling(name, err); errors.Is(err, fs.ErrNotExist) {
 		// If the folder is missing too, its disk may not be mounted.
 		if _, rootErr := os.Stat(f.root); rootErr != nil {
-			return Object{}, fmt.Errorf("check %s: %w: folder %s does not exist", name, ErrUnreachable, f.root)
+			return Object{}, fmt.Errorf("check %s: %w: directory %s does not exist", name, ErrUnreachable, f.root)
 		}
 	}
 	if err == nil && !info.Mode().IsRegular() {

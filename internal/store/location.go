@@ -153,7 +153,7 @@ func CheckPath(location string) error {
 		// Not quoted completely: the part before an @ may be a secret.
 		return hint.With(fmt.Errorf("%w: a location that begins with %s:/ is neither a path nor an s3:// or azblob:// URL", ErrConfig, scheme),
 			"use s3://BUCKET/PREFIX/, with --s3-endpoint for Google Cloud Storage and others; use azblob://CONTAINER/PREFIX/ for Azure; "+
-				"mount other storage as a folder; "+
+				"mount other storage as a directory; "+
 				"or put ./ before a path with that name")
 	case strings.HasPrefix(location, "~/"), strings.HasPrefix(location, "$"):
 		return hint.With(fmt.Errorf("%w: the location begins with %c, which only a shell expands", ErrConfig, location[0]),

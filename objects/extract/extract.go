@@ -20,7 +20,7 @@ var (
 	// ErrNoObjects means that the source has no keys below its etcd prefix.
 	ErrNoObjects = errors.New("no Kubernetes objects found")
 	// ErrNotEmpty means that the target folder contains files.
-	ErrNotEmpty = errors.New("the folder is not empty")
+	ErrNotEmpty = errors.New("the directory is not empty")
 	// ErrPrefixes means that the source has several control planes, whose objects must
 	// not be mixed.
 	ErrPrefixes = errors.New("objects below several etcd prefixes cannot be extracted together")

@@ -309,7 +309,7 @@ func TestSelection(t *testing.T) {
 			t.Errorf("%s that does not exist: %v", name, err)
 		}
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("%s: the folder is left behind (%v)", name, err)
+			t.Errorf("%s: the directory is left behind (%v)", name, err)
 		}
 	}
 }

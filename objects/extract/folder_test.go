@@ -24,7 +24,7 @@ func TestTheFolderMustBeEmpty(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := extractTo(t, dir, m, Options{}); !errors.Is(err, ErrNotEmpty) {
-		t.Errorf("a second extract into the folder: %v", err)
+		t.Errorf("a second extract into the directory: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "10-a", "20-configmaps-x.yaml")); err != nil {
 		t.Errorf("the first extract is damaged: %v", err)
@@ -173,6 +173,6 @@ func TestSecretsAreReadableByTheirOwnerOnly(t *testing.T) {
 	}
 	info, err = os.Stat(filepath.Join(dir, "10-a"))
 	if err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("mode of the folder %v (%v), want 0700: names may be tokens", info.Mode(), err)
+		t.Errorf("mode of the directory %v (%v), want 0700: names may be tokens", info.Mode(), err)
 	}
 }

@@ -119,7 +119,7 @@ groups:
           summary: The last backup of etcd on {{ $labels.instance }} took {{ $value | humanizeDuration }}
           description: |-
             etcd keeps a read transaction open during the backup, so its database grows. If the store is slow, write the
-            snapshot to a local folder first:
+            snapshot to a local directory first:
               etcdkit snapshot save @main --cluster --stage /var/cache/etcdkit
 
   - name: etcdkit-age

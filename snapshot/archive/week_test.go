@@ -267,7 +267,7 @@ func TestACopyAttachesTheSignatureOfTheIdle(t *testing.T) {
 	want := attachedIn(w.plain)
 	_, err := w.plain.Put(t.Context(), archive.Folder(cluster)+"idle.json.minisig", strings.NewReader("of the next Idle"), store.PutOptions{})
 	fail(t, err)
-	for name, from := range map[string]store.Store{"folder": copyLog(w.plain, store.NewFolder(t.TempDir())), "bucket": w.plain} {
+	for name, from := range map[string]store.Store{"directory": copyLog(w.plain, store.NewFolder(t.TempDir())), "bucket": w.plain} {
 		to, err := store.Open(t.Context(), w.plain.URL()+name+"/", store.S3Options{Endpoint: w.proxy.URL})
 		fail(t, err)
 		if got := attachedIn(copyLog(from, to)); got == "" || got != want {

@@ -387,10 +387,10 @@ func TestAFailingSpoolIsBypassed(t *testing.T) {
 	first := r.awaitLog()
 	folders, err := filepath.Glob(filepath.Join(r.Spool, "*", "*", "log"))
 	if err != nil || len(folders) != 1 {
-		t.Fatalf("%q, %v; want the folder of the log in the spool", folders, err)
+		t.Fatalf("%q, %v; want the directory of the log in the spool", folders, err)
 	}
 	// Remove waits until the last segment is uploaded.
-	etcdtest.Until(t, "a folder that cannot be written to", func(context.Context) bool {
+	etcdtest.Until(t, "a directory that cannot be written to", func(context.Context) bool {
 		return os.Remove(folders[0]) == nil && os.WriteFile(folders[0], nil, 0o600) == nil
 	})
 	r.awaitArchived(r.write(10))
@@ -402,7 +402,7 @@ func TestAFailingSpoolIsBypassed(t *testing.T) {
 func TestASharedSpoolIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, share := range map[string]func(spool, inside string) error{
-		"the folder":    func(_, inside string) error { return os.Chmod(inside, 0o777) },
+		"the directory":    func(_, inside string) error { return os.Chmod(inside, 0o777) },
 		"the one above": func(spool, _ string) error { return os.Chmod(spool, 0o777) },
 	} {
 		opts := options([]string{"127.0.0.1:1"}, store.NewFolder(t.TempDir()))

@@ -154,7 +154,7 @@ func (a *archiver) checkMounted() error {
 	}
 	dir := folder.Path(base.ClusterID)
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("the folder %s is missing: mount its disk, or restart this run to begin a new archive", dir)
+		return fmt.Errorf("the directory %s is missing: mount its disk, or restart this run to begin a new archive", dir)
 	}
 	if _, err := os.Stat(filepath.Join(dir, base.Data)); errors.Is(err, os.ErrNotExist) && a.missingBase.Swap(base) != base {
 		a.checkDue.Store(true)

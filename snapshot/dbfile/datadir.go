@@ -121,7 +121,7 @@ func (d *DataDir) findNewerDatabase(ctx context.Context) error {
 		}
 		if err != nil {
 			return hint.With(fmt.Errorf("a leader has sent a newer database, %s, which cannot be used: %w", name, err),
-				"to restore without it, move it to another folder; this works only if the write-ahead log continues the older database")
+				"to restore without it, move it to another directory; this works only if the write-ahead log continues the older database")
 		}
 		old := file
 		if state.ConsistentIndex > d.State.ConsistentIndex {

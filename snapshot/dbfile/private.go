@@ -50,7 +50,7 @@ func openPrivate(dataDir string) (_ *private, err error) {
 	}
 	p.folder, err = privateFolders().NewIn(p.home)
 	if err != nil {
-		return nil, fmt.Errorf("create a folder beside the database: %w", err)
+		return nil, fmt.Errorf("create a directory beside the database: %w", err)
 	}
 	if err := p.home.Link(databaseName, p.folder.Dir(), databaseName); err != nil {
 		return nil, hint.With(err, "the filesystem must support hard links")
@@ -75,7 +75,7 @@ func openHome(dataDir string) (*dirfd.Dir, error) {
 		at = next
 	}
 	if errors.Is(err, dirfd.ErrLink) {
-		err = hint.With(err, "the folder belongs to another user, who may have put the link there: run this as the user that etcd runs as")
+		err = hint.With(err, "the directory belongs to another user, who may have put the link there: run this as the user that etcd runs as")
 	}
 	return at, err
 }

@@ -73,7 +73,7 @@ func (r *route) noteClockOfBucket(ctx context.Context, repo store.Store) {
 		return
 	}
 	if there, err := repo.Now(ctx); err == nil && time.Since(there).Abs() > archive.MaxSkew {
-		r.noteDoubt("the clocks of this machine and of the repository differ by %s, so the selected moment can be wrong by that much; "+
+		r.noteDoubt("the clocks of this machine and of the repository differ by %s, so the selected point in time can be wrong by that much; "+
 			"the times in the change log are those of the repository", output.Duration(time.Since(there).Abs().Round(time.Second)))
 	}
 }

@@ -18,7 +18,7 @@ import (
 // Causes why a moment cannot be restored.
 var (
 	ErrNoLog  = errors.New("the repository contains no change log")
-	ErrMoment = errors.New("the change log does not contain this moment")
+	ErrMoment = errors.New("the change log does not contain this point in time")
 	ErrBase   = errors.New("the base of the change log cannot be used")
 )
 

@@ -71,7 +71,7 @@ func TestARestoreThatIsKilledLeavesAllOrNothing(t *testing.T) {
 		"between the log and the member":         {point: "1 moved into place", wal: true, refused: true},
 		"after the member is in place":           {point: "1 moved into place", complete: true, refused: true},
 		"after both are in place":                {point: "2 moved into place", wal: true, complete: true, refused: true},
-		"before the temporary folder is removed": {point: "1 restored snapshot", complete: true, refused: true},
+		"before the temporary directory is removed": {point: "1 restored snapshot", complete: true, refused: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

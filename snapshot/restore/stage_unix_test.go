@@ -80,7 +80,7 @@ func TestTwoRestoresInOneSecondKeepBothOldMembers(t *testing.T) {
 
 func TestATargetThatDisappearsIsReported(t *testing.T) {
 	t.Parallel()
-	for removed, want := range map[string]string{"data": "folder in the data directory", "logs": "folder beside the WAL directory"} {
+	for removed, want := range map[string]string{"data": "directory in the data directory", "logs": "directory beside the WAL directory"} {
 		root := t.TempDir()
 		stage, err := openStagedDir(Options{DataDir: filepath.Join(root, "data"), WALDir: filepath.Join(root, "logs", "wal")}, 0)
 		if err == nil {

@@ -138,13 +138,13 @@ func (t *stagedDir) openDirectories() (err error) {
 func (t *stagedDir) makeStage() (err error) {
 	t.folder, err = stages().NewIn(t.at)
 	if err != nil {
-		return fmt.Errorf("create a temporary folder in the data directory: %w", err)
+		return fmt.Errorf("create a temporary directory in the data directory: %w", err)
 	}
 	t.stage = t.folder.Through()
 	if t.walAt != nil {
 		t.walFolder, err = stages().NewIn(t.walAt)
 		if err != nil {
-			return fmt.Errorf("create a temporary folder beside the WAL directory: %w", err)
+			return fmt.Errorf("create a temporary directory beside the WAL directory: %w", err)
 		}
 	}
 	if err := os.MkdirAll(filepath.Join(t.stage, dbfile.MemberDir, "snap"), fileutil.PrivateDirMode); err != nil {

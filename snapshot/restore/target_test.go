@@ -19,7 +19,7 @@ func TestAnEmptyTargetOfEveryKindIsAccepted(t *testing.T) {
 		"that does not exist":                             func(string) error { return nil },
 		"that is an empty directory (etcd-io/etcd#11618)": func(dir string) error { return os.Mkdir(dir, 0o755) },
 		"that is a fresh mount point":                     func(dir string) error { return os.MkdirAll(filepath.Join(dir, "lost+found"), 0o700) },
-		"with a folder of an interrupted restore": func(dir string) error {
+		"with a directory of an interrupted restore": func(dir string) error {
 			stage := filepath.Join(dir, ".etcdkit-restore-0badcafe")
 			return errors.Join(os.MkdirAll(stage, 0o700), os.WriteFile(filepath.Join(stage, "in-use"), nil, 0o600))
 		},

@@ -52,7 +52,7 @@ func (s *Copy) Fill(src io.Reader) error {
 func (s *Copy) create() error {
 	file, err := scratch.NewFile(s.Dir, "etcdkit-scratch-")
 	if err != nil {
-		s.Err = hint.With(fmt.Errorf("create a temporary copy: %w", err), "use %s to select another folder", s.Flag)
+		s.Err = hint.With(fmt.Errorf("create a temporary copy: %w", err), "use %s to select another directory", s.Flag)
 		return s.Err
 	}
 	s.File, s.temp = file.File, file
@@ -68,7 +68,7 @@ func (w scratchWriter) Write(p []byte) (int, error) {
 	if err != nil {
 		w.Err = fmt.Errorf("create a temporary copy: %w", err)
 		if errors.Is(err, syscall.ENOSPC) {
-			w.Err = hint.With(w.Err, "use %s to select a folder with more free space", w.Flag)
+			w.Err = hint.With(w.Err, "use %s to select a directory with more free space", w.Flag)
 		}
 		return n, w.Err
 	}

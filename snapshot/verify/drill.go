@@ -31,7 +31,7 @@ func drills() scratch.Kind { return scratch.Kind{Prefix: "etcdkit-drill-", Marke
 func (v verifier) drill(ctx context.Context, from *stream.Copy, opts Options) (err error) {
 	folder, err := drills().New(opts.Scratch)
 	if err != nil {
-		return fmt.Errorf("create a folder for the drill: %w", err)
+		return fmt.Errorf("create a directory for the drill: %w", err)
 	}
 	defer func() { err = errors.Join(folder.Dir().Named(err), folder.Remove()) }()
 	dir := folder.Through()

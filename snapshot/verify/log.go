@@ -272,7 +272,7 @@ func (v *chainVerifier) read(ctx context.Context, b *repository.Backup) error {
 func (v *chainVerifier) inScratch(fn func(dir string) error) error {
 	folder, err := drills().New(v.opts.Scratch)
 	if err != nil {
-		return fmt.Errorf("create a folder to replay the change log: %w", err)
+		return fmt.Errorf("create a directory to replay the change log: %w", err)
 	}
 	err = folder.Dir().Named(fn(folder.Through()))
 	return errors.Join(err, folder.Remove())

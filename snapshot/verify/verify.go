@@ -190,7 +190,7 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 	}
 	left, err := drills().Sweep(opts.Scratch) // they contain data and use space
 	if err != nil {
-		return nil, fmt.Errorf("verify %s: clean the folder for temporary files: %w", s.name, err)
+		return nil, fmt.Errorf("verify %s: clean the directory for temporary files: %w", s.name, err)
 	}
 	if err := freespace.Require(opts.Scratch, s.scratchBytes(opts), "--scratch"); err != nil {
 		return nil, fmt.Errorf("verify %s: %w", s.name, err)

@@ -136,7 +136,7 @@ func judgeAge(err error) error {
 	case errors.Is(err, repository.ErrClock):
 		return cli.CannotTell(hint.With(err, "synchronize the clocks with NTP, then save a new backup"))
 	case errors.Is(err, repository.ErrUnread):
-		return cli.CannotTell(hint.With(err, "check that the folder or bucket is readable, then rerun"))
+		return cli.CannotTell(hint.With(err, "check that the directory or bucket is readable, then rerun"))
 	}
 	return sources.Unreachable(err)
 }

@@ -49,7 +49,7 @@ func newSnapshotArchiveCmd(a *app.App) *cobra.Command {
 			FlagGroup("If the repository fails", "spool spool-size"),
 		Use:   "archive [REPO]",
 		Short: "Store every change of the cluster, until stopped",
-		Long: `Archives a cluster in REPO: a folder ending in /, an s3:// or azblob:// URL, or @NAME
+		Long: `Archives a cluster in REPO: a directory ending in /, an s3:// or azblob:// URL, or @NAME
 of a configured repository. The archive consists of backups, called bases, and a
 log of all changes after them. The command runs until it is stopped, and
 continues where the last run ended. If several runs archive one cluster,
@@ -81,7 +81,7 @@ configuration; 5 with --once, another run archives the cluster.`,
 	fs.Var(&f.maxSize, "max-size", "size at which changes are stored before --interval has passed (default 16 MiB)")
 	fs.Var(&f.baseEvery, "base-every", "time between two bases; a large change log or changed users cause an earlier one (default 24h)")
 	fs.BoolVar(&f.Once, "once", false, "store the changes up to now, and exit")
-	fs.StringVar(&f.Spool, "spool", "", "local folder in which changes wait while REPO does not accept them")
+	fs.StringVar(&f.Spool, "spool", "", "local directory in which changes wait while REPO does not accept them")
 	fs.Var(&f.spoolSize, "spool-size", "maximum size of --spool (default 1 GiB)")
 	fs.StringVar(&f.lockUntil, "lock-until", "", "protect new objects from deletion for a duration such as 30d; with --once also until a date or time")
 	config.Filled(fs, "lock-until")
@@ -104,7 +104,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	}
 	target := sources.ParseTarget(text)
 	if target.Kind != sources.Repository {
-		return cli.Usagef("%q is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", text)
+		return cli.Usagef("%q is not a repository: want a directory ending in /, s3://BUCKET/PREFIX/ or @NAME", text)
 	}
 	f.Target = text
 	target.Path, err = f.Locate(a, text)

@@ -308,6 +308,6 @@ func TestARebuiltDatabaseOfAKilledRunIsRemoved(t *testing.T) {
 	}
 	do(0, "db get DIR/r/ key --scratch DIR", "value")
 	if _, err := os.Stat(left); err == nil {
-		t.Error("the folder still exists")
+		t.Error("the directory still exists")
 	}
 }

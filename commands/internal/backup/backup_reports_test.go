@@ -68,7 +68,7 @@ func TestFailingBackupsAreNoticed(t *testing.T) {
 		return code
 	}
 	if code := age("1h"); code != 4 {
-		t.Errorf("age where the folder is not there, as an unmounted one: exit code %d, want 4", code)
+		t.Errorf("age where the directory is not there, as an unmounted one: exit code %d, want 4", code)
 	}
 	if err := os.Mkdir(repo, 0o700); err != nil {
 		t.Fatal(err)

@@ -28,7 +28,7 @@ func newSnapshotCopyCmd(a *app.App) *cobra.Command {
 		Use:   "copy FROM TO [NAME...]",
 		Short: "Copy backups to another repository, or one to a plain file",
 		Long: `Copies all backups, or only those named, from FROM to TO. Each of the two is a
-folder, an s3:// or azblob:// URL, or @NAME; latest names the newest backup. Backups
+directory, an s3:// or azblob:// URL, or @NAME; latest names the newest backup. Backups
 that TO already has are skipped. Between buckets of one account, the S3 service
 copies the data itself; otherwise the data is checked against the manifest on
 the way. The --s3-* and --azure-* flags apply to FROM, those with --to- to TO.
@@ -45,7 +45,7 @@ snapshot, which etcdutl accepts. The file is not encrypted.
 
 Exit codes: 0 copied, or already in TO; 1 failed; 2 wrong usage or
 configuration.`,
-		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy @main/latest etcd.db\n  etcdkit snapshot copy /var/backups/etcd/ s3://vault/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
+		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy @main/latest etcd.db\n  etcdkit snapshot copy /var/backups/etcd/ s3://offsite/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
 		Args:    app.Named(cobra.MinimumNArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			src, err := from.ResolveIn(ctx, a, args[0], sources.Files|sources.Repositories|sources.Backup, &opts.Cluster)

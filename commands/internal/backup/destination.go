@@ -19,7 +19,7 @@ import (
 // checkNewRepository refuses a location that is a file, and with --no-create one without backups.
 func (f *saveFlags) checkNewRepository(ctx context.Context, repo store.Store, location string) error {
 	if info, err := os.Stat(filepath.Clean(location)); err == nil && !info.IsDir() && !store.IsRemote(location) {
-		return hint.With(fmt.Errorf("%s is a file, not a repository", filepath.Clean(location)), "rename the file, or choose another folder")
+		return hint.With(fmt.Errorf("%s is a file, not a repository", filepath.Clean(location)), "rename the file, or choose another directory")
 	}
 	if f.noCreate {
 		return requireBackups(ctx, repo, location)

@@ -50,7 +50,7 @@ func runExport(ctx context.Context, a *app.App, f *sources.RepoFlags, from *sour
 	}
 	if omitted := src.Omitted(ctx); omitted != nil {
 		a.Warn("%s lacks the later changes up to revision %d; for a snapshot with the change log, run:%s", to.Text, omitted.Archived,
-			hint.Command("etcdkit", "snapshot", "restore", from.In(src.Manifest.ClusterID).Folder()+"@end", "--files-to", "FOLDER"))
+			hint.Command("etcdkit", "snapshot", "restore", from.In(src.Manifest.ClusterID).Folder()+"@end", "--files-to", "DIRECTORY"))
 	}
 	result := copiedResult([]snapshot.CopiedBackup{{Name: src.Name, Copied: true, Bytes: size}}, nil)
 	result.Simple = func(w io.Writer) {
@@ -80,10 +80,10 @@ func selectOneBackup(from *sources.Source, to sources.Target, names []string, cl
 func writePlainSnapshot(src *repository.Opened, path string) (size int64, err error) {
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(parent); err != nil {
-		return 0, hint.With(err, "create the folder or correct the path")
+		return 0, hint.With(err, "create the directory or correct the path")
 	}
 	if err := freespace.Require(parent, src.Size, ""); err != nil {
-		return 0, hint.Replace(err, "free some space, or write the file to another folder")
+		return 0, hint.Replace(err, "free some space, or write the file to another directory")
 	}
 	folder, err := sources.TemporaryFolder(parent)
 	if err != nil {

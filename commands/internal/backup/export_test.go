@@ -47,7 +47,7 @@ func TestACopyToAFileIsAPlainSnapshot(t *testing.T) {
 			t.Fatalf("%q: %d of %d bytes, %v:\n%s", from, len(got), len(snapshot), err, out)
 		}
 		if names := clitest.Entries(t, filepath.Dir(file)); len(names) != 1 {
-			t.Errorf("%q: the folder has %q", from, names)
+			t.Errorf("%q: the directory has %q", from, names)
 		}
 	}
 	if info, _ := os.Stat(file); info.Mode() != 0o600 && runtime.GOOS != "windows" {

@@ -50,8 +50,8 @@ func through[W io.WriteCloser](data []byte, open func(io.Writer) W) []byte {
 func zipped(data []byte, sizesFirst bool) []byte {
 	var packed bytes.Buffer
 	w := zip.NewWriter(&packed)
-	must(w.Create("folder/"))
-	must(must(w.Create("folder/notes")).Write([]byte("some text")))
+	must(w.Create("directory/"))
+	must(must(w.Create("directory/notes")).Write([]byte("some text")))
 	if size := uint64(len(data)); sizesFirst {
 		must(must(w.CreateRaw(&zip.FileHeader{Name: "../snap", CRC32: crc32.ChecksumIEEE(data), CompressedSize64: size, UncompressedSize64: size})).Write(data))
 	} else {

@@ -20,7 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-const initHelp = `Sets up encrypted backups to URL: a folder, s3://BUCKET/PREFIX/ or
+const initHelp = `Sets up encrypted backups to URL: a directory, s3://BUCKET/PREFIX/ or
 azblob://CONTAINER/PREFIX/. It checks the store, creates a key, takes the first
 backup, and proves that it can be restored. It then runs the job once as its
 scheduler will, and fails if that fails. It never prunes, overwrites no key and
@@ -31,8 +31,8 @@ is backup: job list shows it, and job set changes its other settings.
 
 The key, the repository @main, the connection, and the store's variables in this
 shell, such as AWS_SECRET_ACCESS_KEY, go to /etc/etcdkit. For another user than
-root, they go to ~/.config/etcdkit, and with --config to the folder of that file.
-Each folder has a job of its own, so a second cluster needs a second folder.
+root, they go to ~/.config/etcdkit, and with --config to the directory of that file.
+Each directory has a job of its own, so a second cluster needs a second directory.
 
 The defaults are --compress zstd, --node-files on a node, and for a repository
 without backups --keep-within 24h --keep-hourly 48 --keep-daily 14

@@ -56,12 +56,12 @@ func (s *setup) planConnection() error {
 func (s *setup) checkConnection() error {
 	if other := differing(s.file.Contexts[s.context], s.connection); other != nil {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite settings of context %s in %s: %s", s.context, s.file.Path, strings.Join(other, ", ")),
-			"omit them, or change them first with config set-context; for another cluster, name a file in another folder with --config"))
+			"omit them, or change them first with config set-context; for another cluster, name a file in another directory with --config"))
 	}
 	_, isSetUp := s.file.Repositories[backupjob.Repository]
 	if isSetUp && len(s.variables.Values) > 0 && s.context != cmp.Or(s.variables.Values[backupjob.ContextVariable], s.file.Current) {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to change the connection of the job in %s", s.folder),
-			"omit the flags and variables that select a cluster; for another cluster, name a file in another folder with --config"))
+			"omit the flags and variables that select a cluster; for another cluster, name a file in another directory with --config"))
 	}
 	return nil
 }

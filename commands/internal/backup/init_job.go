@@ -130,7 +130,7 @@ func (s *setup) adviseAfterJobFailure() string {
 	if !s.job.Existed() {
 		return s.adviseRepeating()
 	}
-	return "the schedule is unchanged. Correct the settings in " + s.folder + ", or install the job anew: " +
+	return "the schedule is unchanged. Correct the settings in " + s.folder + ", or reinstall the job: " +
 		"repeat this command with --schedule off, delete your own changes from " + s.job.Scheduler.Name() + " if any are left, and repeat it with a schedule"
 }
 

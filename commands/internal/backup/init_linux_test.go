@@ -58,8 +58,8 @@ func TestANewShellUsesTheSecretsOfTheJob(t *testing.T) {
 	bucket := "s3://" + s3.Bucket(t)
 	out := run(0, "env ETCDCTL_PASSWORD='open sesame' "+hint.ShellLine(s3.Environ()...)+" etcdkit snapshot init "+bucket+"/etcd/ --s3-endpoint "+s3.URL+
 		" --endpoints "+endpoint+" --user root --schedule hourly", "a test run has succeeded")
-	if strings.Contains(out, "sesame") || strings.Contains(out, s3.SecretKey) || strings.Contains(out, "local folder") {
-		t.Error("the output has a secret, or takes the bucket for a folder")
+	if strings.Contains(out, "sesame") || strings.Contains(out, s3.SecretKey) || strings.Contains(out, "local directory") {
+		t.Error("the output has a secret, or takes the bucket for a directory")
 	}
 	run(0, "etcdkit snapshot save @main; etcdkit snapshot list "+bucket+"/etcd/; etcdkit config validate")
 	run(0, "etcdkit snapshot age @main -o json", "93600", "for that of the backup job, add --max 3h")

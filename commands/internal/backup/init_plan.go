@@ -152,19 +152,19 @@ func (s *setup) planRepository(args []string) error {
 	}
 	s.repository = config.Repository{URL: cmp.Or(stored.URL, given.URL), Settings: given.Settings}
 	if s.repository.URL == "" {
-		return cli.Usagef("missing argument URL: want a folder, s3://BUCKET/PREFIX/ or azblob://CONTAINER/PREFIX/")
+		return cli.Usagef("missing argument URL: want a directory, s3://BUCKET/PREFIX/ or azblob://CONTAINER/PREFIX/")
 	}
 	other := differing(stored.Settings, given.Settings)
 	change := sources.GivenFlags(s.flags.FlagSet, func(flag string) bool { return slices.Contains(other, flag) })
 	change = append([]string{"etcdkit", "config", "set-repository", backupjob.Repository, "--config", from.Path}, change...)
 	if given.URL != "" && !s.repository.IsAt(given.URL) {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to change the location of %s from %s to %s", mainRepository, sources.ShownURL(stored), given.URL),
-			"to keep the location, omit the argument; for a second cluster, name a configuration file in another folder with --config; "+
+			"to keep the location, omit the argument; for a second cluster, name a configuration file in another directory with --config; "+
 				"to store future backups in the new location, first run:%s", hint.Command(append(change, given.URL)...)))
 	}
 	if len(other) > 0 {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite settings of %s in %s: %s", mainRepository, from.Path, strings.Join(other, ", ")),
-			"omit them; for a second cluster, name a file in another folder with --config; or change them first:%s", hint.Command(change...)))
+			"omit them; for a second cluster, name a file in another directory with --config; or change them first:%s", hint.Command(change...)))
 	}
 	maps.Copy(s.repository.Settings, stored.Settings)
 	return s.checkNoPrune(from.Path)
@@ -188,7 +188,7 @@ func (s *setup) planVariables() error {
 	}
 	if other := s.variables.Add(own); other != nil {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite %s in %s", strings.Join(other, ", "), s.variables.Path),
-			"that job has another context or configuration file; to change it, delete the line first; for a second cluster, name a file in another folder with --config"))
+			"that job has another context or configuration file; to change it, delete the line first; for a second cluster, name a file in another directory with --config"))
 	}
 	access := backupjob.StoreVariables(s.a.Environ, s.repository.URL)
 	for _, settings := range []config.Context{s.connection, s.repository.Settings} {

@@ -197,9 +197,9 @@ func (s *setup) writeReport(w io.Writer, r setupReport) {
 	case endsJob && !s.job.Existed():
 		output.Text(w, 2, place+" has no job on this machine")
 	case endsJob && r.DryRun:
-		output.Text(w, 2, "Would end the job of "+place)
+		output.Text(w, 2, "Would disable the job of "+place)
 	case endsJob:
-		output.Lead(w, 2, output.Good, "Ended ", "the job of "+place)
+		output.Lead(w, 2, output.Good, "Disabled ", "the job of "+place)
 	case r.DryRun:
 		output.Text(w, 2, "Would set up "+place+", and take a backup")
 	default:
@@ -210,7 +210,7 @@ func (s *setup) writeReport(w io.Writer, r setupReport) {
 		output.Lead(w, width, output.Neutral, fmt.Sprintf("%-*s", width, row[0]+":"), row[1])
 	}
 	if !store.IsRemote(r.URL) && !s.isInPlayground() {
-		output.Text(w, 0, "Backups in a local folder are lost with this node. Mount the folder from another machine, or use a bucket.")
+		output.Text(w, 0, "Backups in a local directory are lost with this node. Mount the directory from another machine, or use a bucket.")
 	}
 	if !r.DryRun {
 		fmt.Fprintln(w)

@@ -30,7 +30,7 @@ func newSnapshotListCmd(a *app.App) *cobra.Command {
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository).Lists().NamesIn("name"),
 		Use:         "list [REPO]",
 		Short:       "List the backups in a repository",
-		Long: `Lists the backups of REPO (a folder, an s3:// or azblob:// URL, or @NAME), oldest
+		Long: `Lists the backups of REPO (a directory, an s3:// or azblob:// URL, or @NAME), oldest
 first, with the state of each (good, without quorum, damaged or incomplete) and
 its newest verification. If REPO has a change log, its windows follow: spans
 of time in which snapshot restore --to-time can restore every second. Snapshots that

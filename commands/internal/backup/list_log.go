@@ -51,7 +51,7 @@ func writeWindows(w io.Writer, found *repository.Contents, location string, now 
 	if newest := found.NewestMoment(windows[len(windows)-1].ClusterID); newest != "" {
 		at += newest + ", or @"
 	}
-	output.Text(w, 2, "to read or restore a moment, use "+at+"REVISION or @TIME")
+	output.Text(w, 2, "for point-in-time recovery, use "+at+"REVISION or @TIME")
 }
 
 // writeHistory writes the windows of one history, the gaps between them, and their totals.

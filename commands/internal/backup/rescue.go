@@ -151,7 +151,7 @@ func (o *rescueOptions) check(cmd *cobra.Command, args []string) error {
 		inside, relErr := filepath.Rel(dir, folder)
 		isWithin := err == nil && relErr == nil && filepath.IsLocal(inside)
 		if isWithin && source != "" && (datadir.Is(source) || slices.Contains(o.walDirs, source)) {
-			return cli.Usage(hint.With(fmt.Errorf("--to %s is inside %s, which must stay as it is", o.to, source), "name a file in another folder"))
+			return cli.Usage(hint.With(fmt.Errorf("--to %s is inside %s, which must stay as it is", o.to, source), "name a file in another directory"))
 		}
 	}
 	return nil

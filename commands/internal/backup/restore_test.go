@@ -59,7 +59,7 @@ func TestBackupsAreRestored(t *testing.T) {
 	}{
 		"the latest of a bucket":  {append(append([]string{bucket + "latest"}, withKey...), s3...), ""},
 		"a bucket":                {append(append([]string{bucket}, withKey...), s3...), ""},
-		"the latest of a folder":  {append([]string{folder + "latest"}, withKey...), ""},
+		"the latest of a directory":  {append([]string{folder + "latest"}, withKey...), ""},
 		"an armoured file":        {append([]string{armoured}, withKey...), ""},
 		"without the identity":    {append([]string{bucket + "latest"}, s3...), "hint: pass --identity FILE"},
 		"armoured, without it":    {[]string{armoured}, "hint: pass --identity FILE"},

@@ -56,7 +56,7 @@ type saveFlags struct {
 	saved   *snapshot.Saved
 }
 
-const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
+const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a directory ending in /,
 s3://BUCKET/PREFIX/, azblob://CONTAINER/PREFIX/, @NAME of a configured
 repository, or - for standard output. Without it, the default repository.
 It prefers a healthy follower. The SHA-256 that etcd appends is checked before
@@ -78,11 +78,11 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 			FlagGroup("Monitoring", "metrics-file ping-url").
 			FlagGroup("Speed and time limits", "stage limit-upload hold-stream parallel part-size max-duration stall-timeout"),
 		Use:   "save [TARGET]",
-		Short: "Save a snapshot to a file, a folder, S3, Azure or a pipe",
+		Short: "Save a snapshot to a file, a directory, S3, Azure or a pipe",
 		Long:  saveHelp,
 		Example: "  etcdkit snapshot save backup.db\n" +
 			"  etcdkit snapshot save s3://backups/prod/ --compress zstd \\\n      --encrypt-to age1... --keep-hourly 48 --keep-daily 14\n" +
-			"  etcdkit snapshot save - | ssh vault 'cat > etcd.db'",
+			"  etcdkit snapshot save - | ssh HOST 'cat > etcd.db'",
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotSave(ctx, a, f, args) }),
 	}
@@ -110,7 +110,7 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 	flagvalue.BindContinues(fs, &f.continues)
 	fs.BoolVar(&f.Overwrite, "overwrite", false, "replace the file TARGET even if it is not an older snapshot of the same cluster")
 	fs.BoolVar(&f.SkipUnchanged, "skip-unchanged", false, "store only a small record if the cluster has not changed since the last backup, and no files are included")
-	fs.StringVar(&f.Stage, "stage", "", "local folder to write the snapshot to before uploading it")
+	fs.StringVar(&f.Stage, "stage", "", "local directory to write the snapshot to before uploading it")
 	fs.Var(&f.limit, "limit-upload", "maximum upload rate per second, such as 20MiB; requires --stage or --hold-stream")
 	fs.BoolVar(&f.HoldStream, "hold-stream", false, "allow --limit-upload without --stage; etcd keeps a read transaction open meanwhile")
 	fs.Var(&f.partSize, "part-size", "size of each part of an upload (default depends on the database size)")
@@ -263,7 +263,7 @@ func (f *saveFlags) printSaved(a *app.App, done outcome) error {
 	}
 	err := a.Print(savedResult(done))
 	if done.target.Kind == sources.File && filepath.Ext(done.target.Path) == "" {
-		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, name a folder that ends with a slash", done.target.Path)
+		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, name a directory that ends with a slash", done.target.Path)
 	}
 	if done.target.Kind == sources.File && f.hasMisleadingName(done.target.Path) {
 		a.Remind("%s is not in the format that its name suggests; to compress a snapshot, use --compress zstd and a name that ends in .zst", done.target.Path)
@@ -417,7 +417,7 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 		return saved, err
 	}
 	if info, err := os.Stat(target.Path); err == nil && info.IsDir() {
-		return nil, cli.Usage(hint.With(fmt.Errorf("%s is a folder", target.Path), "write %s/ to store backups in that folder, or name a file", target.Path))
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s is a directory", target.Path), "write %s/ to store backups in that directory, or name a file", target.Path))
 	}
 	return snapshot.SaveFile(ctx, src, target.Path, opts)
 }
@@ -435,15 +435,15 @@ func (f *saveFlags) checkTarget(target sources.Target, opts snapshot.SaveOptions
 	case opts.Lock != (store.Lock{}) && !store.TraitsAt(target.Path).Locks:
 		return hint.With(errors.New("--lock-until and --legal-hold require an S3 bucket with object lock"), "omit them; other stores can protect backups with a policy of their own")
 	case needsRepository && target.Kind != sources.Repository:
-		return hint.With(errors.New("--no-create, --keep, --keep-*, --queue, --supersede and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
+		return hint.With(errors.New("--no-create, --keep, --keep-*, --queue, --supersede and --skip-unchanged require a directory or bucket, not a single file or a pipe"), "end the name of a directory with a slash")
 	case len(f.continues) > 0 && target.Kind != sources.Repository:
-		return hint.With(errors.New("--continues requires a folder or bucket, not a single file or a pipe"), "name the repository of the old cluster")
+		return hint.With(errors.New("--continues requires a directory or bucket, not a single file or a pipe"), "name the repository of the old cluster")
 	case opts.Signing.Key != nil && target.Kind == sources.Pipe:
 		return errors.New("--sign-with cannot be used with standard output: it signs the manifest, which a pipe does not store")
 	case opts.Signing.Trusting() && opts.Signing.Key == nil:
 		return errors.New("--trust requires --sign-with here: an unsigned backup would not be trusted later")
 	case f.Overwrite && target.Kind != sources.File:
-		return errors.New("--overwrite requires a single file: in a folder or bucket, each backup gets its own name")
+		return errors.New("--overwrite requires a single file: in a directory or bucket, each backup gets its own name")
 	}
 	return nil
 }

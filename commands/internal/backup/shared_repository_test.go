@@ -50,7 +50,7 @@ func TestTheFolderOfAClusterBecomesNoRepository(t *testing.T) {
 	do(0, "snapshot save DIR/", "")
 	clusters, _ := filepath.Glob(dir + "/[0-9a-f]*")
 	for _, command := range []string{"save", "archive --once", "copy DIR/"} {
-		do(2, "snapshot "+command+" "+clusters[0]+"/", "folder of one cluster")
+		do(2, "snapshot "+command+" "+clusters[0]+"/", "directory of one cluster")
 		do(0, "snapshot "+command+" DIR/other/0123456789abcdef/", "")
 	}
 }

@@ -28,7 +28,7 @@ func NewCmd(a *app.App) *cobra.Command {
 		newSnapshotRescueCmd(a),
 	)
 	cmd.Long = `Takes, manages, verifies and restores backups. Most commands work with a
-repository (REPO), which holds the backups of one or more clusters: a folder,
+repository (REPO), which holds the backups of one or more clusters: a directory,
 s3://BUCKET/PREFIX/, azblob://CONTAINER/PREFIX/, or @NAME of a repository in the
 configuration file. REPO/CLUSTERID/ is one of its clusters. The first save
 creates a repository.

@@ -42,7 +42,7 @@ one of these levels:
   decoded    the decrypted and decompressed backup is the snapshot that etcd
              sent: all pages and revisions are readable, and the number of keys
              and the hash match the manifest (default)
-  restored   an etcd started from the backup in a scratch folder serves the same
+  restored   an etcd started from the backup in a scratch directory serves the same
              keys at the same revision with the same hash (--drill); the times
              of the steps add up to the recovery time
 
@@ -94,7 +94,7 @@ func newVerifyCmdWith(a *app.App, f *verifyFlags) *cobra.Command {
 	fs.BoolVar(&f.latest, "latest", false, "verify the latest backup (the default)")
 	fs.BoolVar(&f.all, "all", false, "verify all backups")
 	fs.BoolVar(&f.chain, "chain", false, "verify the change log: replay it from each backup to the next, and compare")
-	fs.StringVar(&f.Scratch, "scratch", "", "folder for decoded and restored copies (default the system's temporary folder)")
+	fs.StringVar(&f.Scratch, "scratch", "", "directory for decoded and restored copies (default the system's temporary directory)")
 	fs.BoolVar(&f.NoRecord, "no-record", false, "do not record the result beside the backup")
 	bindCluster(fs, &f.cluster, "consider only backups of this cluster")
 	config.Env(fs, "cluster-id")

@@ -56,7 +56,7 @@ func describeSecrets(s *repository.Secrets) (text string, wrong bool) {
 	case len(closed) > 0:
 		return config + " does NOT open the Secrets that need these keys: " + strings.Join(closed, ", "), true
 	case len(external) > 0:
-		return "only the key management service can open the Secrets of " + strings.Join(external, ", ") + "; a restore will need it", false
+		return "only the key management service can decrypt the Secrets of " + strings.Join(external, ", ") + "; a restore will need it", false
 	}
 	return "Secrets will be readable after a restore: " + config + " has their keys", false
 }

@@ -119,7 +119,7 @@ func recoveryResult(report *outcomeReport, r *maintain.Recovery, err error) outp
 			return
 		}
 		if err == nil {
-			output.Text(w, 2, fmt.Sprintf("no NOSPACE alarm is armed, and %.0f%% of the quota is used: writes are not blocked", 100*r.QuotaUsed))
+			output.Text(w, 2, fmt.Sprintf("no NOSPACE alarm is active, and %.0f%% of the quota is used: writes are not blocked", 100*r.QuotaUsed))
 		}
 	}
 	return view

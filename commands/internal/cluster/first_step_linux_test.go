@@ -31,7 +31,7 @@ func TestLongTheFirstStepWorksForSpace(t *testing.T) {
 
 	p.fill(2)
 	p.arm(third, pb.AlarmType_NOSPACE)
-	step := p.firstStep("--sample 1ms", "NOSPACE is armed", "a restart would lose the quorum")
+	step := p.firstStep("--sample 1ms", "NOSPACE is active", "a restart would lose the quorum")
 	p.run(0, step, "reads and deletes can stop", "m3: it is down", "!not selected", "a restart would lose the quorum")
 	p.run(0, strings.Replace(step, "--dry-run", "--yes", 1), "the member is down, and the others have room")
 	p.run(0, "etcdkit put after recovery")
@@ -57,9 +57,9 @@ func TestLongTheFirstStepWorksForLiveKeysThatFillTheQuota(t *testing.T) {
 	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{})
 	p.fillWithLiveKeys()
-	p.run(0, p.firstStep("--sample 1ms", "NOSPACE is armed", "live keys may fill", "alarm recover"), "/logs/")
+	p.run(0, p.firstStep("--sample 1ms", "NOSPACE is active", "live keys may fill", "alarm recover"), "/logs/")
 	p.run(0, "etcdkit del --prefix /logs/ --yes")
-	step := p.firstStep("--sample 1ms", "NOSPACE is armed", "!live keys may fill")
+	step := p.firstStep("--sample 1ms", "NOSPACE is active", "!live keys may fill")
 	p.run(0, strings.Replace(step, "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
 }
 
@@ -72,8 +72,8 @@ func TestLongTheFirstStepWorksForLiveKeysBesideManySmallRevisions(t *testing.T) 
 		t.Fatal(err)
 	}
 	p.fillWithLiveKeys()
-	p.run(0, p.firstStep("", "NOSPACE is armed"), "/logs/") // without metrics
-	steps := commandsIn(p.finds("--sample 1ms", "NOSPACE is armed", "live keys may fill", "alarm recover"))
+	p.run(0, p.firstStep("", "NOSPACE is active"), "/logs/") // without metrics
+	steps := commandsIn(p.finds("--sample 1ms", "NOSPACE is active", "live keys may fill", "alarm recover"))
 	p.run(0, steps[0], "/logs/")
 	p.run(0, "etcdkit del --prefix /logs/ --yes")
 	p.run(0, strings.Replace(steps[1], "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
@@ -88,8 +88,8 @@ func TestLongTheFirstStepWorksForAFullLearner(t *testing.T) {
 	learner.AddFlags(fmt.Sprint("--quota-backend-bytes=", patientQuota))
 	learner.Start()
 	p.fill(100)
-	p.run(0, p.firstStep("", "NOSPACE is armed", "does not defragment a learner")+" --yes", "emoved")
-	p.run(0, strings.Replace(p.firstStep("", "NOSPACE is armed"), "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
+	p.run(0, p.firstStep("", "NOSPACE is active", "does not defragment a learner")+" --yes", "emoved")
+	p.run(0, strings.Replace(p.firstStep("", "NOSPACE is active"), "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
 }
 
 func TestLongTheFirstStepWorksForTwoVoters(t *testing.T) {
@@ -151,7 +151,7 @@ func TestLongTheFirstStepWorksForAlarmsAndDowngrades(t *testing.T) {
 	id := p.status(1).Header.MemberId
 	p.arm(id, pb.AlarmType_NOSPACE)
 	p.arm(id, pb.AlarmType_CORRUPT)
-	p.run(0, p.firstStep("", "NOSPACE is armed", "CORRUPT is armed", "!alarm recover"), "EQUAL")
+	p.run(0, p.firstStep("", "NOSPACE is active", "CORRUPT is active", "!alarm recover"), "EQUAL")
 }
 
 // The restores also give the members different compact revisions, so no hashes can be compared.

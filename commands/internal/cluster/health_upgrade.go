@@ -34,7 +34,7 @@ func (u *upgradeFlags) bind(cmd *cobra.Command) {
 	steps := strings.Join(upgrade.Targets(), " or ")
 	f.StringVar(&u.to, "upgrade-to", "", "check whether the cluster is ready for an upgrade to "+steps)
 	f.StringVar(&u.snapshot, "snapshot", "", "with --upgrade-to: new snapshot file; its members are compared with the member list")
-	f.StringVar(&u.repository, "repository", "", "with --upgrade-to: repository (folder, URL or @NAME) that must hold a backup less than one day old")
+	f.StringVar(&u.repository, "repository", "", "with --upgrade-to: repository (directory, URL or @NAME) that must hold a backup less than one day old")
 	u.repo = &sources.RepoFlags{}
 	u.repo.BindS3(cmd, "")
 	u.repo.BindTrust()

@@ -20,7 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-const setRepositoryHelp = `Stores a folder, or an s3:// or azblob:// URL, under a name, with the flags that you
+const setRepositoryHelp = `Stores a directory, or an s3:// or azblob:// URL, under a name, with the flags that you
 give. Other commands then accept @NAME. An existing repository keeps its other
 settings, and its URL if you omit it. Paths are made absolute. Secret keys and
 passwords are never stored.

@@ -30,7 +30,7 @@ func checkWALDir(source, walDir string) error {
 		return cli.Usagef("--wal-dir requires a data directory as SOURCE, and %s is not a data directory", source)
 	}
 	_, err := raftlog.Files(walDir)
-	return cli.CannotTell(hint.With(err, "name the folder in etcd's --wal-dir flag"))
+	return cli.CannotTell(hint.With(err, "name the directory in etcd's --wal-dir flag"))
 }
 
 // isDatabaseLost reports whether err means that the database of a data directory is missing, or too damaged to be opened.

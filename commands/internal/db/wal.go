@@ -25,7 +25,7 @@ import (
 )
 
 const dbWALHelp = `Lists the entries of a write-ahead log (WAL): index, term, operation, key and
-size, never a value. DIR is a data directory, or the folder of its WAL. The list
+size, never a value. DIR is a data directory, or the directory of its WAL. The list
 shows where the WAL is damaged, and continues after that place. An entry is a
 request: the WAL does not say whether etcd has refused it.
 
@@ -60,7 +60,7 @@ func runDBWAL(ctx context.Context, a *app.App, dir string) (err error) {
 	}
 	l, err := readWAL(ctx, dir, "")
 	if errors.Is(err, fs.ErrNotExist) {
-		err = hint.With(err, "name a data directory, or the folder in etcd's --wal-dir flag")
+		err = hint.With(err, "name a data directory, or the directory in etcd's --wal-dir flag")
 	}
 	if err != nil {
 		return cli.CannotTell(err)

@@ -56,7 +56,7 @@ func TestDiskCheckJudges(t *testing.T) {
 		"a limit that is none":              {[]string{"--require", "p99=soon"}, 2, "", `invalid time "soon"`},
 		"an unknown pattern":                {[]string{"--pattern", "vinyl"}, 2, "", "unknown pattern"},
 		"a size that is none":               {[]string{"--size", "huge"}, 2, "", "want a positive number with a unit"},
-		"a folder that does not exist yet":  {[]string{"--require", "p99=1h", "/var/lib/etcd"}, 0, "does not exist yet", ""},
+		"a directory that does not exist yet":  {[]string{"--require", "p99=1h", "/var/lib/etcd"}, 0, "does not exist yet", ""},
 		"a format that it does not have":    {[]string{"-w", "protobuf"}, 2, "", "this command supports"},
 		"fewer writes than a p99 is due to": {[]string{"--size", "23000"}, 4, "", "too few to judge"},
 	} {
@@ -158,7 +158,7 @@ func TestDiskCheckRefusesFilesItCannotUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, args := range map[string][]string{
-		"a page in a folder that is not there": {"--report", filepath.Join(dir, "no", "page.html")},
+		"a page in a directory that is not there": {"--report", filepath.Join(dir, "no", "page.html")},
 		"an old run that is not there":         {"--compare", filepath.Join(dir, "no.json")},
 		"an old run that is none":              {"--compare", text},
 	} {

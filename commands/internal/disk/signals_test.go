@@ -32,7 +32,7 @@ func startDiskCheck(t *testing.T, dir string, args ...string) *exec.Cmd {
 	deadline := time.Now().Add(time.Minute)
 	for !holdsScratch(cmd.Process.Pid, dir) {
 		if time.Now().After(deadline) {
-			t.Fatal("it has no scratch folder within a minute")
+			t.Fatal("it has no scratch directory within a minute")
 		}
 		time.Sleep(5 * time.Millisecond) // until the next look
 	}
@@ -100,7 +100,7 @@ func TestDiskCheckSweepsWhatAKilledRunLeft(t *testing.T) {
 	dir := tempdir.New(t)
 	kill(t, startDiskCheck(t, dir, "--pattern", "wal"))
 	if left := clitest.Entries(t, dir); len(left) != 1 || !strings.HasPrefix(left[0], ".etcdkit-disk-") {
-		t.Fatalf("a killed run left %v, want its folder", left)
+		t.Fatalf("a killed run left %v, want its directory", left)
 	}
 	if code, _, errs := diskCheck(t, dir, "--require", "p99=1h"); code != 0 {
 		t.Fatalf("exit code %d\n%s", code, errs)

@@ -86,7 +86,7 @@ func TestLongHostileFolders(t *testing.T) {
 				}
 			}
 			if swaps := stop(); swaps < len(h.folders) {
-				t.Errorf("%d attacks, want some on every folder", swaps)
+				t.Errorf("%d attacks, want some on every directory", swaps)
 			}
 			for trap, want := range traps {
 				if got := describeTree(t, trap); got != want {
@@ -94,7 +94,7 @@ func TestLongHostileFolders(t *testing.T) {
 				}
 			}
 			if after := describeTree(t, h.outside); after != before {
-				t.Errorf("outside of the folders there was\n%s\nand is\n%s", before, after)
+				t.Errorf("outside of the directories there was\n%s\nand is\n%s", before, after)
 			}
 		})
 	}

@@ -223,7 +223,7 @@ func TestAnArchiveShowsHowFarItIs(t *testing.T) {
 		t.Errorf("want the end of the archive in place of the last line:\n%q", shown)
 	}
 	if shown := term.Raw(); !regexp.MustCompile(`\x1b\[33m[\d:]+ etcdkit: warning:`).MatchString(shown) {
-		t.Errorf("want the warning about the new folder in colour:\n%q", shown)
+		t.Errorf("want the warning about the new directory in color:\n%q", shown)
 	}
 }
 

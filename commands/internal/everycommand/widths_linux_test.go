@@ -29,7 +29,7 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"endpoint health", "healthy"},
 		{"member list", "m3"},
 		{"lease list", "REMAINING"},
-		{"alarm list", "no alarm is armed"},
+		{"alarm list", "no alarm is active"},
 		{"user list", "no users found"},
 		{"role list", "no roles found"},
 		{"get /registry", "no key matches; --prefix"},

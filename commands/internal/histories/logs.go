@@ -90,14 +90,14 @@ func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened
 	i := slices.IndexFunc(found.Windows, func(w archive.Window) bool { return slices.Contains(w.Bases, moment.Manifest.Name) })
 	last := min(moment.Revision, cmp.Or(r.Revision, moment.Revision))
 	if i < 0 && len(found.Windows) > 0 && found.Windows[0].First < last {
-		r.App.Note("ignored the change log, because it does not reach this backup; to read it, omit the moment")
+		r.App.Note("ignored the change log, because it does not reach this backup; to read it, omit the point in time")
 	}
 	if i < 0 || last < found.Windows[i].First {
 		return nil
 	}
 	w := found.Windows[i]
 	if w.MissingBefore > 0 {
-		r.App.Note("ignored the change log before the gap that ends at revision %d; to read it, omit the moment", w.First-1)
+		r.App.Note("ignored the change log before the gap that ends at revision %d; to read it, omit the point in time", w.First-1)
 	}
 	w.Last, w.BrokenUpTo = min(w.Last, last), 0
 	bases := repository.BasesIn(w, found.Backups)

@@ -93,7 +93,7 @@ func (f *extractFlags) run(ctx context.Context, a *app.App, dir string, targets 
 		return nil, cli.Usage(err)
 	}
 	if parent := filepath.Dir(filepath.Clean(dir)); !isFolder(parent) { // people type the arguments of kubectl get
-		return nil, cli.Usage(hint.With(fmt.Errorf("the folder %s does not exist", parent), "%s", folderFirst(dir, targets)))
+		return nil, cli.Usage(hint.With(fmt.Errorf("the directory %s does not exist", parent), "%s", folderFirst(dir, targets)))
 	}
 	f.NeedsSecrets = f.IncludeSecrets
 	source, err := f.OpenObjects(ctx, a, f.From)
@@ -117,7 +117,7 @@ func (f *extractFlags) run(ctx context.Context, a *app.App, dir string, targets 
 
 // folderFirst returns the command with a folder before the arguments that were given.
 func folderFirst(first string, others []string) string {
-	return "the first argument is the folder to write to:" + hint.Command(append([]string{"etcdkit", "kube", "extract", "DIR", first}, others...)...)
+	return "the first argument is the directory to write to:" + hint.Command(append([]string{"etcdkit", "kube", "extract", "DIR", first}, others...)...)
 }
 
 func isFolder(path string) bool {

@@ -74,7 +74,7 @@ func TestKubeExtractNamesAMissingFolder(t *testing.T) {
 	t.Parallel()
 	code, _, errs := clitest.KubeRun(t, "", "extract", "configmap", "app", "--from", clitest.MixedKeyspace)
 	if code != 2 || !strings.Contains(errs, "etcdkit kube extract DIR configmap app") {
-		t.Errorf("exit code %d, want 2, with the folder as the first argument:\n%s", code, errs)
+		t.Errorf("exit code %d, want 2, with the directory as the first argument:\n%s", code, errs)
 	}
 }
 

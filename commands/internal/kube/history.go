@@ -76,7 +76,7 @@ func newKubeHistoryCmd(a *app.App) *cobra.Command {
 	cmd.Flags().BoolVar(&o.all, "all", false, "show each of several updates of the same fields by the same manager")
 	cmd.Flags().IntVar(&o.limit, "limit", 0, "show only this many of the newest entries (default all)")
 	cmd.Flags().BoolVar(&o.diff, "diff", false, "show the changes as unified diffs of the YAML")
-	cmd.Flags().StringVar(&o.WALDir, "wal-dir", "", "folder of the write-ahead log if it is outside the data directory in --from")
+	cmd.Flags().StringVar(&o.WALDir, "wal-dir", "", "directory of the write-ahead log if it is outside the data directory in --from")
 	app.Must(cmd.MarkFlagDirname("wal-dir"))
 	config.Filled(cmd.Flags(), "namespace", "wal-dir")
 	config.DefaultNamespace(cmd.Flags())

@@ -123,7 +123,7 @@ func (j *journey) setUpBackups(store journeyStore) {
 	j.words = append(j.words, "AWS_ACCESS_KEY_ID=... AWS_SECRET_ACCESS_KEY=...", "env "+hint.ShellLine(store.environ...))
 	out := first.sample(j.backups.Block("snapshot init s3:"))
 	if !strings.Contains(out, "configuration in the backup has their keys") || strings.Contains(out, "warning") {
-		j.t.Errorf("want a drill that opens the Secrets, and no warning:\n%s", out)
+		j.t.Errorf("want a drill that decrypts the Secrets, and no warning:\n%s", out)
 	}
 	wantPrinted := func(step, out string) {
 		printed := strings.Join(strings.Fields(strings.ReplaceAll(out, first.root, "")), " ")

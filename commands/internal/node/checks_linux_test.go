@@ -22,7 +22,7 @@ const apiServerManifest = manifests + "kube-apiserver.yaml"
 func (m *machine) reinstall() {
 	m.powerOff()
 	must(m.t, os.RemoveAll(m.root+"/var/lib/etcd"))
-	alone := "--initial-cluster=" + m.name + "=https://" + m.address + ":2380\n    - --initial-cluster-token=anew"
+	alone := "--initial-cluster=" + m.name + "=https://" + m.address + ":2380\n    - --initial-cluster-token=again"
 	m.write(m.settings(), regexp.MustCompile(`--initial-cluster=.*`).ReplaceAllString(m.read(m.settings()), alone))
 	m.reboot()
 	m.await("put --yes " + strings.Replace(namespace, "8f0a", "123"+m.name[len("cp"):], 1))
@@ -114,7 +114,7 @@ func TestARestoreChecksTheMachineAndTheSourceFirst(t *testing.T) {
 	must(t, os.Remove(m.root+encryption))
 	const restore = restore + " --identity /etc/backup.key"
 	_, _, out := m.run(restore)
-	m.want(0, strings.Replace(regexp.MustCompile(`snapshot restore .* --identity=\S+`).FindString(out), "FOLDER", "/var/lib/files", 1))
+	m.want(0, strings.Replace(regexp.MustCompile(`snapshot restore .* --identity=\S+`).FindString(out), "DIRECTORY", "/var/lib/files", 1))
 	if !strings.Contains(out, "has the key in its file "+encryption) || len(m.glob("/var/lib/files"+encryption)) != 1 {
 		t.Fatal("the advice does not lead to the key")
 	}

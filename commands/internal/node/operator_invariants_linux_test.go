@@ -314,7 +314,7 @@ func (o *operator) checkOldData() {
 		folders := g.machine.glob(ownData + "/*")
 		i := slices.IndexFunc(folders, g.isAt)
 		if i < 0 || !holdsKey(folders[i], g.key) {
-			o.violated("old data is gone: the member folder with %s on %s", g.key, g.machine.name)
+			o.violated("old data is gone: the member directory with %s on %s", g.key, g.machine.name)
 		}
 	}
 }

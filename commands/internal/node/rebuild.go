@@ -22,7 +22,7 @@ import (
 )
 
 const rebuildHelp = `Makes a new machine the only control-plane node of a kubeadm cluster whose nodes
-are all lost. SOURCE is a backup with --node-files, or a moment after one. The
+are all lost. SOURCE is a backup with --node-files, or a point in time after one. The
 machine needs kubeadm and the kubelet in the old version, and the control-plane
 endpoint must lead to it.
 
@@ -67,7 +67,7 @@ func newRebuildCmd(a *app.App) *cobra.Command {
 			err = fmt.Errorf("nothing was changed: rebuild is for a new kubeadm node, but this machine has an etcd already (%s)", found.Name)
 			return cli.Guard(hint.With(err, "%s", found.ToRestore(append([]string{"SOURCE"}, access...)...)))
 		case a.Root != nil: // its files are not those that the steps would change
-			return cli.Usagef("rebuild needs the root folder of this machine")
+			return cli.Usagef("rebuild needs the root directory of this machine")
 		}
 		return explainRebuild(o.onMachine(ctx, a, distro.Node{}, func(m *node.Machine) error { return o.rebuild(ctx, a, m, args[0]) }), access)
 	})
@@ -87,8 +87,8 @@ func explainRebuild(err error, access []string) error {
 	case errors.Is(err, kubeadm.ErrOtherKeys):
 		return cli.Guard(err)
 	case errors.Is(err, kubeadm.ErrOtherKind):
-		line := append([]string{"etcdkit", "snapshot", "restore", "SOURCE", "--files-to", "FOLDER"}, access...)
-		return cli.Guard(hint.With(err, "write its files to a folder, which also prints the steps of its distribution:%s", hint.Command(line...)))
+		line := append([]string{"etcdkit", "snapshot", "restore", "SOURCE", "--files-to", "DIRECTORY"}, access...)
+		return cli.Guard(hint.With(err, "write its files to a directory, which also prints the steps of its distribution:%s", hint.Command(line...)))
 	case errors.Is(err, repository.ErrNoFiles):
 		return hint.Replace(err, "use a backup that was saved with --node-files; or set up the node with its old keys yourself, and run:%s",
 			hint.Command(append([]string{"etcdkit", "node", "restore", "SOURCE"}, access...)...))

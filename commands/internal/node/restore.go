@@ -24,7 +24,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
-const restoreHelp = `Makes this node a working cluster of one member. SOURCE is a backup, a moment of
+const restoreHelp = `Makes this node a working cluster of one member. SOURCE is a backup, a point in time of
 a change log, a snapshot file, or a data directory, also the node's own. Name,
 peer URL, directories and owner come from the node. The old data stays as
 member.old-TIME. The other nodes follow with "node rejoin".
@@ -167,7 +167,7 @@ func (o *restoreOptions) begin(ctx context.Context, a *app.App, m *node.Machine,
 		if err := o.from.RefuseChanged(ctx, a, o.pinned); err != nil {
 			return nil, hint.With(err, "to restore what the file holds now, give up the %s:\n%s\nthen run the same command again", job, hint.Indent+node.AbandonCommand)
 		}
-		a.Note("finishing the %s, from %s; to select the source anew, first run:\n%s", job, o.pinned.Source, hint.Indent+node.AbandonCommand)
+		a.Note("finishing the %s, from %s; to select the source again, first run:\n%s", job, o.pinned.Source, hint.Indent+node.AbandonCommand)
 		return job, nil
 	}
 	o.pinned, err = o.from.Pin(ctx, a, text)

@@ -28,7 +28,7 @@ func (o *restoreOptions) inspect(ctx context.Context, a *app.App, m *node.Machin
 		o.contents = &node.Contents{
 			ClusterID: o.pinned.ClusterID, Bytes: r.Report.FileSize, BootsIn: dbfile.BootsIn(r.Report.State),
 			NodeFiles:  func(ctx context.Context) ([]bundle.File, error) { return o.nodeFiles(ctx, a) },
-			WriteFiles: slices.Concat([]string{"etcdkit", "snapshot", "restore", o.pinned.Source, "--files-to", "FOLDER"}, o.access),
+			WriteFiles: slices.Concat([]string{"etcdkit", "snapshot", "restore", o.pinned.Source, "--files-to", "DIRECTORY"}, o.access),
 		}
 		return m.ReadKeys(ctx, o.contents, keys, r.Kubernetes)
 	})

@@ -49,7 +49,7 @@ type playgroundOptions struct {
 }
 
 const playgroundHelp = `Starts etcd members in this process, on free loopback ports and in a temporary
-folder. Ctrl-C stops the cluster and deletes its data.
+directory. Ctrl-C stops the cluster and deletes its data.
 
 To break a member, type one of these lines into the playground's terminal:
 

@@ -52,7 +52,7 @@ func (s *source) extractFiles(ctx context.Context, a *app.App, o restoreOptions)
 	}
 	switch {
 	case errors.Is(err, bundle.ErrNotEmpty):
-		return nil, cli.Guard(hint.With(err, "name a new folder with --files-to, and copy the files into place from there"))
+		return nil, cli.Guard(hint.With(err, "name a new directory with --files-to, and copy the files into place from there"))
 	case errors.Is(err, repository.ErrNoFiles):
 		return nil, hint.With(err, "to restore only the snapshot, omit --files-to; backups have files if they are saved with --node-files or --include")
 	case errors.Is(err, repository.ErrFilesDamaged):
@@ -134,11 +134,11 @@ func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, opts re
 		a.Warn("%s", src.later.summary)
 	}
 	if src.hasOnlySnapshot() && src.from.Kind != sources.DataDir {
-		a.Warn("%v, so the folder has only the snapshot; take the certificates, keys and tokens from elsewhere", repository.ErrNoFiles)
+		a.Warn("%v, so the directory has only the snapshot; take the certificates, keys and tokens from elsewhere", repository.ErrNoFiles)
 	}
 	result := map[string]any{"source": src.Name, "files": files, "revision": r.Revision, "bumpedBy": r.BumpedBy}
 	return a.Print(output.Result{JSON: result, Routine: true, Simple: func(w io.Writer) {
-		what, where := output.Count(files.Files, "file"), "Each file is below this folder under its old path. "
+		what, where := output.Count(files.Files, "file"), "Each file is below this directory under its old path. "
 		if src.hasOnlySnapshot() {
 			what, where = "the snapshot", ""
 		}

@@ -53,7 +53,7 @@ func checkPlainSnapshots(t *testing.T, server reference.Program) {
 		folder := t.TempDir()
 		file := do(append([]string{"snapshot", "restore", "--files-to", folder, "-o", "jsonpath={.files.snapshot}"}, source...)...)
 		if got := clitest.Entries(t, folder); len(got) != 1 {
-			t.Errorf("%s: the folder has %q, want only the snapshot", source, got)
+			t.Errorf("%s: the directory has %q, want only the snapshot", source, got)
 		}
 		if got := do("db", "info", file); !strings.Contains(got, member.PeerURLs[0]) {
 			t.Errorf("%s: the snapshot lacks the old member:\n%s", source, got)

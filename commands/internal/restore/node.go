@@ -61,7 +61,7 @@ func (o *restoreOptions) sourceArgs(src *source) []string {
 func warnOwnRestore(a *app.App, node distro.Node) {
 	if node.Advice.Restore != nil {
 		a.Warn("%s restores with a program of its own, and may not accept a data directory from etcdkit. Use these steps instead; "+
-			"--files-to FOLDER, without --data-dir, writes SNAPSHOT from a backup\n%s", node.Name, node.Advice.Restore)
+			"--files-to DIRECTORY, without --data-dir, writes SNAPSHOT from a backup\n%s", node.Name, node.Advice.Restore)
 	}
 }
 

@@ -40,10 +40,10 @@ snapshot and the bump, so members with different data cannot join.
 change log (see snapshot list), or one since the last compaction of a snapshot
 (see db info). Each member must get the same revision; --dry-run prints it.
 
---files-to writes the files that were saved with the backup below a new folder.
+--files-to writes the files that were saved with the backup below a new directory.
 Without --data-dir and the flags of a member, no data directory is restored.
-The folder then also gets a plain snapshot with the bump: for a distribution that
-restores itself, such as k3s, a source without files, a moment, or --compact.
+The directory then also gets a plain snapshot with the bump: for a distribution that
+restores itself, such as k3s, a source without files, a point in time, or --compact.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: a target directory
 is not empty or in use, the member belongs on another node, skipping the change
@@ -126,7 +126,7 @@ func joinBackup(args []string) []string {
 }
 
 func (o *restoreOptions) bind(fs *pflag.FlagSet) {
-	fs.StringVar(&o.dataDir, "data-dir", "", "data directory to create (default NAME.etcd in the current folder)")
+	fs.StringVar(&o.dataDir, "data-dir", "", "data directory to create (default NAME.etcd in the current directory)")
 	fs.StringVar(&o.walDir, "wal-dir", "", "WAL directory of the new member (default inside --data-dir)")
 	fs.StringVar(&o.name, "name", defaultName, "name of this member")
 	fs.Uint64Var(&o.mmapSize, "initial-memory-map-size", backend.InitialMmapSize, "initial size of the database's memory map in bytes; 0 for the default")
@@ -136,7 +136,7 @@ func (o *restoreOptions) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster, of this node, or of the only old member)")
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
 		"how much to bump the revision: a number, none, or auto (one billion with --mark-compacted for Kubernetes, else none; more after an earlier bump)")
-	fs.StringVar(&o.filesTo, "files-to", "", "new or empty folder for the files that were saved with the backup")
+	fs.StringVar(&o.filesTo, "files-to", "", "new or empty directory for the files that were saved with the backup")
 	fs.StringVar(&o.owner, "owner", "", "owner of the restored files, as USER or USER:GROUP")
 	fs.BoolVar(&o.moveAside, "move-aside", false, "rename an existing member directory to member.old-TIME")
 	fs.BoolVar(&o.compact, "compact", false, "drop the history of all keys and disarm NOSPACE, for a member that is over its quota")
@@ -304,7 +304,7 @@ func (o *restoreOptions) options(a *app.App) (restore.Options, error) {
 	if o.dataDir == "" && !o.onlyFiles {
 		o.dataDir = o.name + ".etcd"
 		if !o.plan || o.nodeWithSteps(a).Name == "" {
-			a.Note("--data-dir is not set, so the data directory is %s in the current folder", map[bool]string{true: "NAME.etcd", false: o.dataDir}[o.plan])
+			a.Note("--data-dir is not set, so the data directory is %s in the current directory", map[bool]string{true: "NAME.etcd", false: o.dataDir}[o.plan])
 		}
 	}
 	opts := restore.Options{

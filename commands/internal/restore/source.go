@@ -230,7 +230,7 @@ func (s *source) location() string { return s.pinned.Located().String() }
 
 func (s *source) printNotes(ctx context.Context, a *app.App) {
 	if elsewhere := s.opened.FilesElsewhere(ctx); elsewhere != "" {
-		a.Warn("%s; if you need the files, restore that one with --files-to FOLDER", elsewhere)
+		a.Warn("%s; if you need the files, restore that one with --files-to DIRECTORY", elsewhere)
 	}
 	for _, note := range s.opened.Notes {
 		a.Note("%s", note)

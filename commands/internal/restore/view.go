@@ -140,7 +140,7 @@ func (v restoredView) facts(w io.Writer) {
 	}
 	row("contains", "%s, %s, %s", output.Count(v.Keys, "key"), output.Count(v.Leases, "lease"), auth)
 	if len(v.Alarms) > 0 {
-		row("alarms", "%s: still armed; %s", strings.Join(v.Alarms, ", "), disarming(v.Alarms))
+		row("alarms", "%s: still active; %s", strings.Join(v.Alarms, ", "), disarming(v.Alarms))
 	}
 	if v.replayed != nil {
 		row("log", "%s", logLine(*v.replayed))

@@ -99,7 +99,7 @@ func (f *secretsFlags) bind(cmd *cobra.Command) {
 	fs.StringSliceVar(&f.places, "place", nil, "places to scan: live, history, free, wal, other (default all that the source has; live for a cluster)")
 	fs.StringSliceVar(&f.failOn, "fail-on", defaultFailOn(), "findings that cause exit code 3, each as STATE or STATE@PLACE; credentials is a STATE, too")
 	fs.StringVar(&f.metrics, "metrics-file", "", "write the counts to this file, for the Prometheus textfile collector")
-	fs.StringVar(&f.walDir, "wal-dir", "", "folder of the write-ahead log if it is outside the data directory")
+	fs.StringVar(&f.walDir, "wal-dir", "", "directory of the write-ahead log if it is outside the data directory")
 	fs.Var(&f.rate, "rate-limit", "maximum number of bytes to read from a live cluster per second, such as 10MiB")
 	fs.IntVar(&f.limit, "limit", 20, "maximum number of objects to list for each state, by default fewer on a terminal; 0 lists all")
 	fs.BoolVar(&f.decrypt, "decrypt-check", false, "check that the keys in the encryption configuration decrypt every value")

@@ -36,7 +36,7 @@ var (
 	seeds      = flag.Int("seeds", 1, "number of times that TestLongCauses brings about each cause; with three, each cause meets all versions of etcd")
 	firstSeed  = flag.Int("first-seed", 0, "seed of the first time")
 	withMatrix = flag.Bool("matrix", false, "TestLongCauses also brings about the common causes at three strengths; this needs an idle machine")
-	keepLogs   = flag.String("keep-logs", "", "folder in which TestLongCauses keeps the logs of the members")
+	keepLogs   = flag.String("keep-logs", "", "directory in which TestLongCauses keeps the logs of the members")
 )
 
 type scenario struct {

@@ -113,13 +113,13 @@ func checkBucketURL(a *app.App, location string) error {
 // absoluteFolder checks the folder of a repository, which need not exist, and returns its absolute path.
 func absoluteFolder(location string) (string, error) {
 	if strings.HasPrefix(location, "@") || store.BeginsLikeURL(location) {
-		return "", errors.New("invalid URL: want a folder or s3://BUCKET/PREFIX/")
+		return "", errors.New("invalid URL: want a directory or s3://BUCKET/PREFIX/")
 	}
 	if err := store.CheckPath(location); err != nil {
 		return "", err
 	}
 	if info, err := os.Stat(location); (err == nil && !info.IsDir()) || errors.Is(err, syscall.ENOTDIR) {
-		return "", hint.With(fmt.Errorf("%s is not a folder", location), "name a folder or s3://BUCKET/PREFIX/; the first save creates the folder")
+		return "", hint.With(fmt.Errorf("%s is not a directory", location), "name a directory or s3://BUCKET/PREFIX/; the first save creates the directory")
 	}
 	return filepath.Abs(location)
 }

@@ -22,7 +22,7 @@ type includeFlags struct {
 
 // BindInclude defines the flags for the files that are stored with a backup.
 func (f *RepoFlags) BindInclude() {
-	f.FlagSet.StringArrayVar(&f.include, "include", nil, "file or folder to store with the backup; requires --encrypt-to; may be repeated")
+	f.FlagSet.StringArrayVar(&f.include, "include", nil, "file or directory to store with the backup; requires --encrypt-to; may be repeated")
 	f.FlagSet.BoolVar(&f.nodeFiles, "node-files", false, "store the files that a restore of this control plane needs, such as its PKI; requires --encrypt-to")
 	config.Filled(f.FlagSet, "include")
 }

@@ -55,10 +55,10 @@ func (k Kind) String() string {
 		{Object, File, "a file in a bucket"},
 		{Pipe, File, "a pipe or a device"},
 		{DataDir, 0, "a data directory"},
-		{Folder, DataDir | Repository, "a folder"},
+		{Folder, DataDir | Repository, "a directory"},
 		{Repository, 0, "a repository"},
 		{Backup, 0, "a backup"},
-		{Moment, 0, "a moment"},
+		{Moment, 0, "a point in time"},
 	} {
 		if k.Has(one.kind) && !k.Has(one.coveredBy) {
 			names = append(names, one.name)
@@ -99,7 +99,7 @@ func (s *Source) refuse(accepted Kind) error {
 		if accepted.Has(Backup) {
 			err = hint.With(err, "name a backup, such as %s", s.Named(Latest))
 		}
-		return cli.Usage(hint.Append(err, fmt.Sprintf("to verify the change log:%s\nto test that etcd starts from this moment:%s",
+		return cli.Usage(hint.Append(err, fmt.Sprintf("to verify the change log:%s\nto test that etcd starts from this point in time:%s",
 			hint.Command("etcdkit", "snapshot", "verify", s.Folder(), "--chain"), hint.Command("etcdkit", "playground", "--from", s.Text))))
 	case s.Kind == Backup && accepted.Has(Repository):
 		return cli.Usage(hint.With(err, "it names one backup, but this command considers all; name the repository, or the cluster:%s", hint.Command(s.Folder())))

@@ -32,7 +32,7 @@ func (f *RepoFlags) Open(ctx context.Context, a *app.App, s *Source, opts reposi
 	switch {
 	case s.Kind == Folder:
 		return nil, hint.With(fmt.Errorf("%s: %w: it has neither the member/snap of a data directory nor the backups of a repository", s.Text, repository.ErrNoBackup),
-			"name the folder in etcd's --data-dir flag, or a file; to see if other tools have stored snapshots here, run:%s", hint.Command("etcdkit", "snapshot", "list", s.Text))
+			"name the directory in etcd's --data-dir flag, or a file; to see if other tools have stored snapshots here, run:%s", hint.Command("etcdkit", "snapshot", "list", s.Text))
 	case s.Store != nil:
 		o, err = f.openBackup(ctx, a, s, opts)
 	case s.Single != nil:

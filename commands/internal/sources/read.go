@@ -62,7 +62,7 @@ func (f *Flags) Bind(cmd *cobra.Command) {
 
 // BindScratch defines the flag for temporary copies.
 func (f *Flags) BindScratch(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.Scratch, "scratch", "", "folder for a temporary copy of the database (default the system's temporary folder)")
+	cmd.Flags().StringVar(&f.Scratch, "scratch", "", "directory for a temporary copy of the database (default the system's temporary directory)")
 }
 
 // BindTimeout defines the flag for the time that database may take to open a file that

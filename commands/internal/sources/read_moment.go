@@ -25,7 +25,7 @@ func TemporaryFolder(parent string) (*scratch.Folder, error) {
 	_, _ = kind.Sweep(parent) // a killed run leaves decrypted data; New reports an unusable folder
 	folder, err := kind.New(parent)
 	if err != nil {
-		return nil, fmt.Errorf("create a folder for the database: %w", err)
+		return nil, fmt.Errorf("create a directory for the database: %w", err)
 	}
 	return folder, nil
 }

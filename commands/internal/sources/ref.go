@@ -73,7 +73,7 @@ func parseMoment(repo, text string, now time.Time) (repository.Moment, error) {
 	}
 	at, err := app.ParseMoment(text, now)
 	if err != nil && !errors.Is(err, app.ErrNoZone) {
-		err = fmt.Errorf("invalid moment %q in %s@%[1]s: want a revision, a time such as 2026-01-31T12:00:00Z, how long ago, such as 5m or 2d, or end", text, repo)
+		err = fmt.Errorf("invalid point in time %q in %s@%[1]s: want a revision, a time such as 2026-01-31T12:00:00Z, how long ago, such as 5m or 2d, or end", text, repo)
 	}
 	return repository.Moment{Time: at}, cli.Usage(err)
 }

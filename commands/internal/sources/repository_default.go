@@ -55,7 +55,7 @@ func (f *RepoFlags) qualify(a *app.App, text string) (string, error) {
 		return store.WithSlash(f.byDefault.Location) + text, nil
 	}
 	if _, err := a.Global.DefaultRepository(a.Env); errors.Is(err, config.ErrNoRepository) {
-		return "", hint.With(fmt.Errorf("%s: no such file, and %w", text, err), "%swrite REPO/%s, where REPO is a folder or s3://BUCKET/PREFIX", a.Global.File.Searched(), text)
+		return "", hint.With(fmt.Errorf("%s: no such file, and %w", text, err), "%swrite REPO/%s, where REPO is a directory or s3://BUCKET/PREFIX", a.Global.File.Searched(), text)
 	}
 	repo, err := f.OrDefault(a, nil)
 	return store.WithSlash(repo) + text, err
@@ -217,7 +217,7 @@ func MissingAtSign(a *app.App, path string) string {
 	if _, configured := a.Global.File.Repositories[name]; !configured {
 		return ""
 	}
-	return fmt.Sprintf("%s is a path in the current folder; for the configured repository, write @%s", path, name)
+	return fmt.Sprintf("%s is a path in the current directory; for the configured repository, write @%s", path, name)
 }
 
 // ConfigCommand returns a config command for the same file, as a next step.
@@ -238,7 +238,7 @@ func UnknownRepositoryHint(a *app.App, known []string, name string) string {
 	if err := a.Global.File.CheckEnabled(); err != nil {
 		return err.Error() + ": " + hint.Of(err)
 	}
-	add := "add @" + name + ", with a folder or s3://BUCKET/PREFIX/ as URL:" + ConfigCommand(a, "set-repository", name, "URL")
+	add := "add @" + name + ", with a directory or s3://BUCKET/PREFIX/ as URL:" + ConfigCommand(a, "set-repository", name, "URL")
 	if name == backupjob.Repository {
 		add += "\nif you have no backups yet, set them up, which creates @" + name + ":" + withConfigFile(a, "etcdkit", "snapshot", "init", "/var/backups/etcd/")
 	}

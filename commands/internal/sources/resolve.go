@@ -300,7 +300,7 @@ func (f *RepoFlags) OpenTarget(ctx context.Context, a *app.App, location string)
 		return repo, nil //nolint:nilerr // saving needs no permission to list
 	}
 	if l, err := repository.ReadListing(ctx, s.Store, s.Cluster); err == nil && len(l.Manifests) > 0 {
-		return nil, cli.Usage(hint.With(fmt.Errorf("%s is the folder of one cluster, not a repository", location), "remove %s/ from the path", s.Cluster))
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s is the directory of one cluster, not a repository", location), "remove %s/ from the path", s.Cluster))
 	}
 	return repo, nil
 }

@@ -98,9 +98,9 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 	term := pty.Start(t, 100, cmd)
 	for _, step := range [][2]string{
 		{"", "1 of 1 voter"},
-		{"7", "2 keys by resource or folder"},
+		{"7", "2 keys by resource or directory"},
 		{"\r", "Opaque"},
-		{"\x1b", "2 keys by resource or folder"},
+		{"\x1b", "2 keys by resource or directory"},
 		{":secret sho\r", "No objects."},
 		{":secret shop\r", "secrets in shop  2 objects"},
 		{":secret\r", "secrets  2 objects"},

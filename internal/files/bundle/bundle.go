@@ -99,9 +99,9 @@ func Decode(r io.Reader) (files []File, err error) {
 		f := fileOf(strings.TrimSuffix(h.Name, "/"), h)
 		switch {
 		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir:
-			return nil, fmt.Errorf("%w: an entry is neither a regular file nor a folder", ErrInvalid)
+			return nil, fmt.Errorf("%w: an entry is neither a regular file nor a directory", ErrInvalid)
 		case !fs.ValidPath(f.Name) || !filepath.IsLocal(f.Name) || f.Name == ".":
-			return nil, fmt.Errorf("%w: a name leads outside the folder", ErrInvalid)
+			return nil, fmt.Errorf("%w: a name leads outside the directory", ErrInvalid)
 		case h.Size > room || len(files) == MaxFiles:
 			return nil, fmt.Errorf("%w: %w", ErrInvalid, errFull())
 		}

@@ -37,7 +37,7 @@ func describe(t *testing.T, dir string) string {
 func TestFilesComeBackWithTheirModesAndOwners(t *testing.T) {
 	t.Parallel()
 	node, twin := t.TempDir(), t.TempDir()
-	const common = `umask 022; mkdir -p "etc/pki/empty folder"; chmod 751 etc; cd etc/pki; printf key >ca.key; chmod 600 ca.key; printf x >tool; chmod 755 tool
+	const common = `umask 022; mkdir -p "etc/pki/empty directory"; chmod 751 etc; cd etc/pki; printf key >ca.key; chmod 600 ca.key; printf x >tool; chmod 755 tool
 		if [ "$(id -u)" = 0 ]; then chown 4321:4322 ca.key; fi
 		`
 	sh(t, node, `printf linked >target; chmod 640 target; `+common+`chmod 6755 tool; ln -s ../../target link; ln -s . loop; mkfifo pipe; printf no >../other`)

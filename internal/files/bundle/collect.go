@@ -28,7 +28,7 @@ func Collect(root fs.FS, paths []string) (files []File, omitted []error) {
 		name := cmp.Or(strings.TrimPrefix(path.Clean(filepath.ToSlash(p[len(volume):])), "/"), ".")
 		info, err := fs.Stat(c.root, name)
 		if err == nil && !isStorable(info) {
-			err = errors.New("not a regular file or a folder")
+			err = errors.New("not a regular file or a directory")
 		}
 		if err == nil {
 			err = c.addParents(name)

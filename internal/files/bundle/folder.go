@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNotEmpty means that a folder already has content.
-var ErrNotEmpty = errors.New("the folder is not empty")
+var ErrNotEmpty = errors.New("the directory is not empty")
 
 // Folder is a folder that was new or empty. Nothing is written outside it, whatever a name or a link says.
 type Folder struct {

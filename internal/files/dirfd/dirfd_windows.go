@@ -27,7 +27,7 @@ func Open(path string) (*Dir, error) {
 		return nil, err
 	}
 	if !info.IsDir() {
-		return nil, &fs.PathError{Op: "open", Path: path, Err: errors.New("not a folder")}
+		return nil, &fs.PathError{Op: "open", Path: path, Err: errors.New("not a directory")}
 	}
 	return &Dir{path: resolved}, nil
 }
@@ -52,7 +52,7 @@ func (d *Dir) OpenDir(name string) (*Dir, error) {
 	case info.Mode&fs.ModeIrregular != 0:
 		return nil, d.fail("open", name, ErrMount)
 	case !info.Mode.IsDir():
-		return nil, d.fail("open", name, errors.New("not a folder"))
+		return nil, d.fail("open", name, errors.New("not a directory"))
 	}
 	return &Dir{path: d.join(name)}, nil
 }

@@ -37,5 +37,5 @@ func SuggestFlag(err error, flag string) error {
 	if !errors.Is(err, ErrTooLittle) {
 		return err
 	}
-	return hint.Replace(err, "free some space, or choose another folder with %s", flag)
+	return hint.Replace(err, "free some space, or choose another directory with %s", flag)
 }

@@ -15,7 +15,7 @@ func TestAFolderHasRoomAndOneThatIsNotThereHasNone(t *testing.T) {
 		t.Errorf("%d bytes, %v; want some", free, err)
 	}
 	if free, err := freespace.Of(filepath.Join(dir, "none")); err == nil || free != 0 {
-		t.Errorf("where there is no folder: %d bytes, %v; want an error", free, err)
+		t.Errorf("where there is no directory: %d bytes, %v; want an error", free, err)
 	}
 }
 

@@ -93,7 +93,7 @@ func (c *ControlPlane) checkEncryption(ctx context.Context, keys keyspace.Source
 	}
 	const ownFile = "put a configuration %s at %s; a file of this machine takes the place of that in the backup"
 	if closed := apiserver.Unreadable(ctx, config, samples); len(closed) > 0 {
-		err := fmt.Errorf("%s does not open the Secrets that need these keys: %s", file, apiserver.Providers(closed))
+		err := fmt.Errorf("%s does not decrypt the Secrets that need these keys: %s", file, apiserver.Providers(closed))
 		if len(closed) == len(samples) {
 			return hint.With(err, ownFile, "with these keys", file)
 		}

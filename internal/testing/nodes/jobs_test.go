@@ -31,7 +31,7 @@ func TestBackupJobs(t *testing.T) {
 	first := s.cp2.run(newest)
 	s.cp2.job("backup-two")
 	if s.cp2.run(newest) == first {
-		t.Error("the job has not saved to the folder")
+		t.Error("the job has not saved to the directory")
 	}
 	s.cp2.run(second + "--schedule off")
 	s.cp2.run("etcdkit snapshot init --dry-run", "hourly, by etcdkit-backup.timer", ", succeeded", "not on this machine")

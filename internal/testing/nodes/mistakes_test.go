@@ -82,7 +82,7 @@ func TestEncryptedBackupOnANodeWithoutTheKey(t *testing.T) {
 	if after := s.cp1.run("pidof etcd kube-apiserver"); after != processes {
 		t.Errorf("the refused restore has changed the processes from %s to %s", processes, after)
 	}
-	r.run(s.cp1, strings.Replace(advised(t, out, "etcdkit snapshot restore"), "FOLDER", "files", 1))
+	r.run(s.cp1, strings.Replace(advised(t, out, "etcdkit snapshot restore"), "DIRECTORY", "files", 1))
 	r.run(s.cp1, "cp $(find files -name enc.yaml) "+config)
 	s.cp1.run("cmp own.yaml " + config)
 	out = r.wantExit(refused, s.cp1, restore+" --identity keyed.key --dry-run", "on cp2, cp3, stop the node")

@@ -42,7 +42,7 @@ func Check(t *testing.T, name string, r output.Result) {
 	}
 	want, err := os.ReadFile(path)
 	if err != nil || !bytes.Equal(want, all.Bytes()) {
-		t.Errorf("%s: %v: got\n%s\nwant\n%s\nUPDATE_SCREENS=1 writes the file anew", name, err, all.String(), want)
+		t.Errorf("%s: %v: got\n%s\nwant\n%s\nUPDATE_SCREENS=1 writes the file again", name, err, all.String(), want)
 	}
 }
 

@@ -16,7 +16,7 @@ func main() {
 	var opts options
 	flag.BoolVar(&opts.isPrivileged, "privileged", false, "fail if a test is skipped for lack of root, namespaces or mounts")
 	flag.IntVar(&opts.slowest, "slowest", 0, "list this many of the slowest tests")
-	flag.StringVar(&opts.passedDir, "passed", "", "list the passed tests in this folder, for the script skip-passed")
+	flag.StringVar(&opts.passedDir, "passed", "", "list the passed tests in this directory, for the script skip-passed")
 	flag.Parse()
 	if err := summarize(os.Stdin, os.Stdout, opts); err != nil {
 		fmt.Fprintln(os.Stderr, "FAIL:", err)

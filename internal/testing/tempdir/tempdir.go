@@ -23,7 +23,7 @@ func New(t testing.TB) string {
 			return create(t, parent)
 		}
 	}
-	t.Skip("needs a folder for temporary files that is on a disk, and open to other users")
+	t.Skip("needs a directory for temporary files that is on a disk, and open to other users")
 	return ""
 }
 

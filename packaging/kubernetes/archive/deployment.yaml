@@ -1,4 +1,4 @@
-# Archives every change of etcd. Of the two pods, one is active and the other one on standby. The folder of
+# Archives every change of etcd. Of the two pods, one is active and the other one on standby. The directory of
 # the distribution adds the certificates.
 apiVersion: apps/v1
 kind: Deployment

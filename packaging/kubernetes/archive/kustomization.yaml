@@ -1,4 +1,4 @@
-# Archives every change of etcd. Add it to the folder of a distribution:
+# Archives every change of etcd. Add it to the directory of a distribution:
 #
 #   components: [../archive]
 apiVersion: kustomize.config.k8s.io/v1alpha1

@@ -1,4 +1,4 @@
-# The jobs without the place of etcd's certificates. Apply one of the folders beside this one.
+# The jobs without the place of etcd's certificates. Apply one of the directories beside this one.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: etcdkit

@@ -1,4 +1,4 @@
-# Restores the latest backup every week, in a folder of the pod, and checks that etcd serves it.
+# Restores the latest backup every week, in a directory of the pod, and checks that etcd serves it.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

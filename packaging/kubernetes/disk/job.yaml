@@ -33,7 +33,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-              # To see which files the processes of all users have open, and to write to a folder of the user etcd.
+              # To see which files the processes of all users have open, and to write to a directory of the user etcd.
               add: [DAC_OVERRIDE, SYS_PTRACE]
           volumeMounts:
             - {name: data, mountPath: /var/lib/etcd}

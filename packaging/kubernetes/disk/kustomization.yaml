@@ -1,5 +1,5 @@
 # Measures the disk of one node before etcd runs on it. The namespace is not a part of this
-# folder, because "kubectl delete -k" would delete the backup jobs with it.
+# directory, because "kubectl delete -k" would delete the backup jobs with it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: etcdkit

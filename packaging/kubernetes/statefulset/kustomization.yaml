@@ -1,4 +1,4 @@
-# For an etcd that runs as a StatefulSet. Apply this folder in its namespace.
+# For an etcd that runs as a StatefulSet. Apply this directory in its namespace.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

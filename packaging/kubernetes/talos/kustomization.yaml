@@ -28,7 +28,7 @@ patches:
                 volumes:
                   - name: certificates
                     hostPath: {path: /system/secrets/etcd, type: Directory}
-                  - {name: state, hostPath: null, emptyDir: {}} # user 60 cannot write to new folders of the node
+                  - {name: state, hostPath: null, emptyDir: {}} # user 60 cannot write to new directories of the node
   - target: {kind: Deployment, name: etcd-archive} # only with the component ../archive
     patch: |-
       apiVersion: apps/v1
@@ -51,4 +51,4 @@ patches:
             volumes:
               - name: certificates
                 hostPath: {path: /system/secrets/etcd, type: Directory}
-              - {name: state, hostPath: null, emptyDir: {}} # user 60 cannot write to new folders of the node
+              - {name: state, hostPath: null, emptyDir: {}} # user 60 cannot write to new directories of the node

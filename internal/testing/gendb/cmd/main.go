@@ -17,7 +17,7 @@ func main() {
 	var o gendb.Options
 	flag.IntVar(&o.Keys, "keys", 100_000, "keys")
 	flag.IntVar(&o.ValueBytes, "size", 1024, "bytes of a value")
-	flag.IntVar(&o.Rewrites, "rewrites", 0, "how often each key is written anew")
+	flag.IntVar(&o.Rewrites, "rewrites", 0, "how often each key is written again")
 	flag.IntVar(&o.SecretEvery, "secret-every", 10, "every so many keys one is a Secret")
 	flag.Uint64Var(&o.Seed, "seed", 1, "other seeds make other values")
 	flag.BoolVar(&o.Compacted, "compacted", false, "compact at the last revision")
