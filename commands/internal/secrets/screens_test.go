@@ -37,6 +37,21 @@ func TestTheFirstLineAgreesWithTheExitCode(t *testing.T) {
 	}
 }
 
+func TestAGoodVerdictSaysHowFarTheKeysWereChecked(t *testing.T) {
+	t.Parallel()
+	live := []secrets.Coverage{{Place: secrets.Live, Read: true}}
+	used := map[secrets.Place]int{secrets.Live: 1}
+	for ending, report := range map[string]secrets.Report{
+		"--encryption-config FILE --decrypt-check": {Places: live, Keys: []secrets.KeyUse{{Counts: used}}},
+		"add --decrypt-check":                      {Places: live, Keys: []secrets.KeyUse{{Counts: used, Configured: true}}},
+		"(scanned: live)":                          {Places: live, Keys: []secrets.KeyUse{{Counts: used, Configured: true}}, Opened: 1},
+	} {
+		if got := verdictLine(&report, secrets.DefaultFailOn(), nil); !strings.HasSuffix(got, ending) {
+			t.Errorf("%q does not end with %q", got, ending)
+		}
+	}
+}
+
 func sampleSecrets() *secrets.Report {
 	return &secrets.Report{
 		Source: "/var/lib/etcd", Revision: 4200, Prefixes: []string{"/registry/"},

@@ -3,6 +3,7 @@ package secrets
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,7 +37,20 @@ func verdictLine(r *secrets.Report, failOn secrets.FailOn, apiErr error) string 
 	for _, p := range r.Places {
 		places = append(places, string(p.Place))
 	}
-	return "OK: found no object without the required encryption (scanned: " + strings.Join(places, ", ") + ")"
+	return "OK: found no object without the required encryption (scanned: " + strings.Join(places, ", ") + ")" + uncheckedKeys(r)
+}
+
+// uncheckedKeys ends a good verdict with what it does not show about the keys that are in use.
+func uncheckedKeys(r *secrets.Report) string {
+	isUsed := func(k secrets.KeyUse) bool { return len(k.Counts) > 0 }
+	isConfigured := func(k secrets.KeyUse) bool { return k.Configured }
+	switch {
+	case r.Opened > 0, !slices.ContainsFunc(r.Keys, isUsed):
+		return ""
+	case slices.ContainsFunc(r.Keys, isConfigured):
+		return "; the keys were compared only by name: to test them, add --decrypt-check"
+	}
+	return "; the keys were not checked: to test them, add --encryption-config FILE --decrypt-check"
 }
 
 // printSecrets shows a report in words.
