@@ -56,6 +56,12 @@ func (j *judge) lostQuorum() {
 		return
 	}
 	j.lost = true
+	for _, s := range j.facts.rivals() {
+		if j.facts.sideOf(s).hasReplaced(j.ownSide()) { // to restore this quorum would revive the old cluster
+			j.advise(Critical, "", KindQuorum, j.endSplit(s), "%s; a restore has replaced this cluster", why)
+			return
+		}
+	}
 	if steps := j.lastNodeSteps(); steps != nil {
 		j.advise(Critical, "", KindQuorum, steps, "%s", why)
 		return
@@ -82,7 +88,7 @@ func (j *judge) lastNodeSteps() hint.Steps {
 	slices.Sort(lost)
 	needed := VotingOf(j.facts.Members).Quorum() - 1
 	return hint.Steps{
-		{If: distro.MachinesCanReturn, Why: "bring back " + neededVoters(lost, needed) + ", which loses nothing", Chore: distro.StartMachines},
+		{If: distro.MachinesCanReturn, Why: "start " + neededVoters(lost, needed) + ", which loses nothing", Chore: distro.StartMachines},
 		{Or: true, If: distro.DisksAreReadable, Why: `they may have newer data; see "Quorum is lost" in`, Command: "etcdkit help recovery"},
 		{
 			Or: true, If: distro.MachinesAreOff, Why: "make a new cluster from this node's data; writes that had not reached it are lost",

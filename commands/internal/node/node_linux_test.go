@@ -126,6 +126,7 @@ func TestLostQuorum(t *testing.T) {
 		cp2.want(0, strings.Replace(first, "split-", "/var/lib/"+m.name+"-", 1), "Saved")
 	}
 	cp3.want(0, stop)
+	cp2.want(3, lenientHealth, "a restore has replaced this cluster", "!node restore")
 	cp2.want(0, rejoin)
 	wantVoters(t, "first", cp1, cp2)
 	cp2.refuses(rejoin, "no quorum without this node", "member remove")
