@@ -141,6 +141,27 @@ func TestTheGuardOfANewCluster(t *testing.T) {
 	}
 }
 
+func TestTheOldAddressOfAMovedPeerIsNoDeadEnd(t *testing.T) {
+	t.Parallel()
+	m, old, moved := firstNode(false), cp(2), cp(7)
+	moved.Name = old.Name
+	at := func(peer Peer, state portState) sighting {
+		return sighting{answer{Peer: peer, err: syscall.ECONNREFUSED}, port{program: "etcd", state: state}}
+	}
+	for _, tc := range []struct {
+		lost  []string
+		state portState
+		want  verdict
+	}{
+		{nil, closed, verdict{refusal: "if it has left " + old.host(), warning: "does not prove a stop"}},
+		{[]string{old.Name}, closed, verdict{}},
+		{[]string{old.Name}, listening, verdict{refusal: "etcd answers on cp2"}},
+	} {
+		p := &Plan{Job: &Job{Procedure: Restore, ClusterID: newCluster, Lost: tc.lost}}
+		tc.want.check(t, p, m.guardNewCluster(p, knowing(m, old, moved), []sighting{at(old, silent), at(moved, tc.state)}))
+	}
+}
+
 func TestTheClusterThatARejoinSelects(t *testing.T) {
 	t.Parallel()
 	restored, old := says(2, newCluster, cp(2)), says(3, oldCluster, cp(1), cp(2), cp(3))

@@ -82,6 +82,11 @@ func (m *Machine) guardNewCluster(p *Plan, k knownPeers, seen []sighting) error 
 		evidence = append(evidence, "no answer from "+names+", where etcd may still run")
 		next = append(next, "if that machine is off or gone, and stays so, add --lost "+hint.ShellLine(strings.ReplaceAll(names, ", ", ",")))
 	}
+	for _, peer := range unreachable {
+		if slices.ContainsFunc(quiet, func(other Peer) bool { return other.Name == peer.Name }) {
+			next = append(next, fmt.Sprintf("%s has had two addresses; if it has left %s, add --lost too: the other address is still checked", peer.Name, peer.host()))
+		}
+	}
 	if next == nil {
 		return nil
 	}

@@ -359,7 +359,10 @@ func TestLongARestoreThatHasWorkedIsNotRepeatedByMistake(t *testing.T) {
 	wantVoters(t, "second", cp1)
 
 	cp1.want(0, restore+" --dry-run", cost)
+	cp2.want(0, rejoin)
+	cp1.refuses(restore, cost, "on cp2, stop the node")
 	cp1.want(0, save)
+	cp2.want(0, stop)
 	cp1.want(0, restore+" --dry-run", "!"+cost)
 }
 

@@ -149,11 +149,15 @@ func clientOf(a *app.App, found distro.Node) etcd.Config {
 	return c
 }
 
-// run shows a plan, asks, runs it and prints the result. source can be nil.
-func (o *options) run(ctx context.Context, a *app.App, m *node.Machine, p *node.Plan, source *sourceView) error {
+func warnOf(a *app.App, p *node.Plan) {
 	for _, warning := range p.Warnings {
 		a.Warn("%s", warning)
 	}
+}
+
+// run shows a plan, asks, runs it and prints the result. source can be nil.
+func (o *options) run(ctx context.Context, a *app.App, m *node.Machine, p *node.Plan, source *sourceView) error {
+	warnOf(a, p)
 	if o.dryRun {
 		return a.Print(viewOf(m, p, source, true).result())
 	}

@@ -136,7 +136,11 @@ func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machin
 		}
 	}
 	p, refusal := m.PlanRestore(ctx, job, o.source(a, m, job))
-	if p == nil || (refusal != nil && !o.dryRun) {
+	if p == nil {
+		return refusal
+	}
+	if refusal != nil && !o.dryRun {
+		warnOf(a, p) // before the operator stops the other nodes
 		return refusal
 	}
 	if !job.IsDone(distro.RestoreData) {
