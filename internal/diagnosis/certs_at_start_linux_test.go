@@ -104,7 +104,8 @@ func TestTheAdvisedCertificateKeepsItsNamesAndUsages(t *testing.T) {
 				n.EtcdFlags[tc.appended] = file
 			}
 			_, repair := UnusableCertificates(t.Context(), root, n, time.Now())
-			if out, err := exec.Command("sh", "-ec", repair.Script()).CombinedOutput(); err != nil {
+			pastedTwice := repair.Script() + "\n" + repair.Script()
+			if out, err := exec.Command("sh", "-ec", pastedTwice).CombinedOutput(); err != nil {
 				t.Fatalf("%s\n%v\n%s", repair, err, out)
 			}
 			if faults, _ := UnusableCertificates(t.Context(), root, n, time.Now()); faults != nil || !reflect.DeepEqual(identity(n), want) {

@@ -33,7 +33,7 @@ func (l leaf) reissue(why string, hosts []string) hint.Step {
 	days := max(365, int(l.NotAfter.Sub(l.NotBefore)/day))
 	commands := []string{
 		hint.ShellLine("cd", path.Clean(dir)),
-		hint.ShellLine("cp", "-p", file, file+".until-"+l.NotAfter.UTC().Format(time.DateOnly)),
+		keepCopy(file, file+".until-"+l.NotAfter.UTC().Format(time.DateOnly)),
 		hint.ShellLine("openssl", "x509", "-x509toreq", "-in", file, "-signkey", short(l.key), "-out", request),
 		hint.ShellLine(append([]string{"printf", `%s\n`}, l.extensions(hosts)...)...) + " | " +
 			hint.ShellLine("openssl", "x509", "-req", "-in", request, "-extfile", "/dev/stdin", "-days", strconv.Itoa(days),
@@ -54,6 +54,11 @@ func (l leaf) reissue(why string, hosts []string) hint.Step {
 		why += "; CA_KEY is the full path of the key of its CA (" + issuer + ")"
 	}
 	return hint.Step{Why: why, Command: "(" + strings.Join(commands, " && ") + ")"}
+}
+
+// keepCopy returns a command that copies a file once, so that a repeated renewal keeps the original.
+func keepCopy(file, to string) string {
+	return "(" + hint.ShellLine("test", "-e", to) + " || " + hint.ShellLine("cp", "-p", file, to) + ")"
 }
 
 // extensions returns the names and usages in the format of x509v3_config(5).
