@@ -183,7 +183,7 @@ func (o *getOptions) checkNative(t *tree) error {
 	case t.upstream():
 		return nil
 	case (o.raw || o.null || o.valueOnly) && (t.Format != output.Simple || t.wantsTable()):
-		return cli.Usagef("--raw, --null and --print-value-only require -o simple")
+		return cli.Usagef("--raw, --null and --print-value-only require -o simple, which also overrides ETCDKIT_OUTPUT")
 	case o.raw && (o.null || o.keysOnly || o.countOnly):
 		return cli.Usagef("--raw cannot be used with --null, --keys-only or --count-only")
 	case o.keysOnly && o.valueOnly:
