@@ -16,7 +16,7 @@ import (
 )
 
 // Findings returns what a node command has left undone, for health. It needs no Lock, and changes nothing.
-func (m *Machine) Findings(ctx context.Context, state diagnosis.State) []health.Problem {
+func (m *Machine) Findings(ctx context.Context, known diagnosis.Known) []health.Problem {
 	warning := func(evidence string, next hint.Steps) []health.Problem {
 		return []health.Problem{health.Problem{Severity: health.Warning, Check: diagnosis.KindNode, Evidence: evidence}.WithSteps(next...)}
 	}
@@ -35,10 +35,14 @@ func (m *Machine) Findings(ctx context.Context, state diagnosis.State) []health.
 		if apiServerIsHeld {
 			evidence += ", and " + held
 		}
-		return warning(evidence, job.ways().If(distro.NoCommandRuns))
+		found := warning(evidence, job.ways().If(distro.NoCommandRuns))
+		if job.Procedure == Restore && known.State == diagnosis.Answers && !known.HasQuorum {
+			found[0].Severity = health.Critical // the other nodes were stopped for it, so it must come before the advice to start them
+		}
+		return found
 	case apiServerIsHeld && !isHeld(m.Etcd): // a stopped etcd is a problem of its own, with the same next step
 		return warning(held, hint.Steps{{Where: hint.On(hint.ThisNode), Why: "start it", Command: startCommand}})
-	case state == diagnosis.Answers:
+	case known.State == diagnosis.Answers:
 		return m.learnerFinding(ctx)
 	}
 	return nil

@@ -33,7 +33,7 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 	result := diagnosis.Judge(facts)
 	if a.Root == nil { // otherwise its files are not those that the node commands change
 		machine := machineOf(a, known.Node)
-		result.Findings = append(result.Findings, machine.Findings(ctx, known.State)...)
+		result.Findings = append(result.Findings, machine.Findings(ctx, known)...)
 		if examinesData && !result.HasCause {
 			machine.AddPeersView(ctx, &result)
 		}
