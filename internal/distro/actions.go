@@ -1,7 +1,5 @@
 package distro
 
-import ()
-
 // Action is what a step does. Package node carries it out, and records it under this name.
 type Action string
 
