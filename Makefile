@@ -133,7 +133,7 @@ test-seeds: reference ## run the generated tests with the seeds of today, or fro
 # RUN selects scenarios, and INCIDENTS=all adds those that CI omits. If RIG names a folder, the cluster is kept there for the next run.
 .PHONY: test-nodes
 test-nodes: build ## run the commands of the guides on real kubeadm nodes (needs root on Debian 12)
-	$(TEST) -count=1 -tags nodes -timeout $(if $(INCIDENTS),120m,45m) -v -failfast -run '$(RUN)' ./internal/testing/nodes
+	$(TEST) -count=1 -tags nodes -timeout $(if $(INCIDENTS),120m,55m) -v -failfast -run '$(RUN)' ./internal/testing/nodes
 
 .PHONY: test-race
 test-race: reference ## run both tiers under the race detector (needs a C compiler)

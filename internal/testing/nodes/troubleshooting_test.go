@@ -84,7 +84,11 @@ func TestTroubleshooting(t *testing.T) {
 	m.run("cd /etc/kubernetes/pki/etcd; openssl x509 -in ca.crt -signkey ca.key -days -1 -out new; mv new ca.crt")
 	r.follow(m, cannotTell, `the CA \S+ \S+ expired`, "cp ")
 
-	m.turnOffEncryption()
+	m.run(`cd /etc/kubernetes/pki; openssl req -new -config /dev/null -key apiserver-etcd-client.key -subj /CN=kube-apiserver-etcd-client |
+		openssl x509 -req -CA etcd/ca.crt -CAkey etcd/ca.key -days -1 -extfile <(echo extendedKeyUsage=clientAuth) -out apiserver-etcd-client.crt`)
+	m.turnOffEncryption() // the same restart
+	m.await("grep -q 'expired certificate' /var/log/pods/*_kube-apiserver-*/*/*.log || grep -q 'x509: certificate has expired' /var/log/pods/*_etcd-*/*/*.log")
+	r.follow(m, badVerdict, "the API server's client certificate", "kubeadm ", "etcdkit node stop")
 	m.await(m.kubectl("get --raw /readyz"))
 
 	r.encrypt(m)
