@@ -116,7 +116,7 @@ func flagOfOthers(line string) string {
 	case "defrag-all --cluster":
 		return "omit --cluster: defrag-all always finds all members"
 	case "compaction --keep":
-		return "to keep the last N revisions and free the space of older ones:\n  etcdkit defrag-all --compact --keep N"
+		return "to keep the last 1000 revisions and free the space of older ones:\n  etcdkit defrag-all --compact --keep 1000"
 	case "snapshot save --dry-run":
 		return "to test the repository without saving a backup:\n  etcdkit snapshot check-store REPO\n" +
 			"to see what the --keep-* rules would delete:\n  etcdkit snapshot prune REPO --dry-run"

@@ -130,7 +130,7 @@ func TestAWrongGuessGetsTheRightSpelling(t *testing.T) {
 		"member promote cp4 --wait 5m":         "--wait --deadline 5m",
 		"defrag-all --cluster":                 "omit --cluster",
 		"defrag --dry-run":                     " defrag-all --dry-run\n",
-		"compact --keep 100":                   " defrag-all --compact --keep N\n",
+		"compact --keep 100":                   " defrag-all --compact --keep 1000\n",
 		"secrets scan --data-dir a":            " secrets scan DIR\n",
 		"secrets scan -n a":                    "covers all namespaces",
 		"secrets scan -o name":                 "{.namespace}/{.name}",
