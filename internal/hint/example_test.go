@@ -17,7 +17,7 @@ func ExampleWith() {
 	fmt.Println("hint:", hint.Of(err))
 	// Output:
 	// error: restore backup.db: the target is not empty
-	// hint: add --move-aside, or use another folder
+	// hint: add --move-aside, or use another directory
 }
 
 // A hint is a command that the user can paste, whatever the values contain.

@@ -125,7 +125,7 @@ func parseJob(path string, raw []byte) (*Job, error) {
 	var job Job
 	err := json.Unmarshal(raw, &job)
 	if job.Version > jobVersion { // its other fields may have changed
-		return nil, hint.With(refuse("%s has version %d, but this version of etcdkit knows only version %d", path, job.Version, jobVersion),
+		return nil, hint.With(refuse("%s has version %d, but this binary knows only version %d", path, job.Version, jobVersion),
 			"finish or give up that job with the newer etcdkit that began it")
 	}
 	if err != nil {

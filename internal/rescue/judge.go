@@ -66,7 +66,7 @@ func tooNew(state *mvccdb.State) string {
 	own := semver.New(etcdversion.Version)
 	for _, text := range []string{state.StorageVersion, state.ClusterVersion} {
 		if v, err := semver.NewVersion(text); err == nil && own.LessThan(semver.Version{Major: v.Major, Minor: v.Minor}) {
-			return fmt.Sprintf("etcd %d.%d has written the database, and this version of etcdkit knows etcd only up to %d.%d; use a newer etcdkit", v.Major, v.Minor, own.Major, own.Minor)
+			return fmt.Sprintf("etcd %d.%d has written the database, and this binary knows etcd only up to %d.%d; use a newer etcdkit", v.Major, v.Minor, own.Major, own.Minor)
 		}
 	}
 	return ""

@@ -154,7 +154,7 @@ func Parse(name string, raw []byte) (*Manifest, error) {
 		return nil, fmt.Errorf("%s: %w: %w", name, ErrManifest, err)
 	}
 	if m.Schema > Schema {
-		return nil, fmt.Errorf("%s: %w: it has format %d, but this version of etcdkit only supports formats up to %d", name, ErrManifest, m.Schema, Schema)
+		return nil, fmt.Errorf("%s: %w: it has format %d, but this binary only supports formats up to %d", name, ErrManifest, m.Schema, Schema)
 	}
 	if wrong := m.fault(); wrong != "" {
 		return nil, fmt.Errorf("%s: %w: %s", name, ErrManifest, wrong)

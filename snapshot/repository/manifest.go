@@ -142,7 +142,7 @@ func ParseManifest(raw []byte) (*Manifest, error) {
 	}
 	switch {
 	case m.Schema > Schema:
-		return nil, fmt.Errorf("%w: it has format %d, but this version of etcdkit only supports formats up to %d", ErrManifest, m.Schema, Schema)
+		return nil, fmt.Errorf("%w: it has format %d, but this binary only supports formats up to %d", ErrManifest, m.Schema, Schema)
 	case m.Schema < 1, m.Name == "", m.Data == "", m.CreatedAt.IsZero(), m.StoredBytes <= 0, m.SnapshotBytes <= 0, len(m.StoredSHA256) != 64, len(m.SnapshotSHA256) != 64:
 		return nil, fmt.Errorf("%w: required fields are missing", ErrManifest)
 	}

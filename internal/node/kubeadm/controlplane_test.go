@@ -252,7 +252,7 @@ func TestWhatPrepareFindsInAdvance(t *testing.T) {
 		"no encryption file":   {func(w *world) { delete(w.files, encFile) }, "missing [" + encFile},
 		"no key of the CA":     {func(w *world) { delete(w.files, home+"/pki/ca.key") }, "error: neither the backup nor this machine has /etc/kubernetes/pki/ca.key"},
 		"another CA":           {func(w *world) { w.machine[home+"/pki/ca.crt"] = "other" }, "error: " + ErrOtherKeys.Error()},
-		"another key":          {func(w *world) { w.files[encFile] = encryptionWith(aesgcm("key2")) }, "error: " + encFile + " does not open"},
+		"another key":          {func(w *world) { w.files[encFile] = encryptionWith(aesgcm("key2")) }, "error: " + encFile + " does not decrypt"},
 		"identity comes first": {func(w *world) { w.files[encFile] = encryptionWith("identity: {}", aesgcm("key1")) }, "would not encrypt new ones"},
 		"no flag":              {func(w *world) { w.edit(apiServer, "--encryption-provider-config", "--x") }, "had no --encryption-provider-config"},
 		"another kubeadm":      {func(w *world) { w.version = "v1.35.0" }, "error: this machine has kubeadm v1.35.0"},
