@@ -46,15 +46,15 @@ func TestCompletionsOfACluster(t *testing.T) {
 		complete func(context.Context, completions.Cluster) ([]string, error)
 		want     []string
 	}{
-		"member ids":                 {completions.MemberIDs, []string{id + "\tm1"}},
-		"member names":               {completions.MemberNames, []string{"m1\t" + id}},
-		"each member once":           {completions.Members, []string{"m1\t" + id}},
-		"endpoints":                  {completions.Endpoints, []string{cluster.Endpoints()[0] + "\tm1"}},
-		"the first part of all keys": {keys(""), []string{"/", "config"}},
-		"the beginning of a part":    {keys("/reg"), []string{"/registry/", "/regular"}},
-		"the beginning of a directory":  {keys("/registry/p"), []string{"/registry/pods/"}},
-		"the directories in a directory":    {keys("/registry/pods/"), []string{"/registry/pods/a/", "/registry/pods/b/"}},
-		"no such key":                {keys("nosuch"), nil},
+		"member ids":                     {completions.MemberIDs, []string{id + "\tm1"}},
+		"member names":                   {completions.MemberNames, []string{"m1\t" + id}},
+		"each member once":               {completions.Members, []string{"m1\t" + id}},
+		"endpoints":                      {completions.Endpoints, []string{cluster.Endpoints()[0] + "\tm1"}},
+		"the first part of all keys":     {keys(""), []string{"/", "config"}},
+		"the beginning of a part":        {keys("/reg"), []string{"/registry/", "/regular"}},
+		"the beginning of a directory":   {keys("/registry/p"), []string{"/registry/pods/"}},
+		"the directories in a directory": {keys("/registry/pods/"), []string{"/registry/pods/a/", "/registry/pods/b/"}},
+		"no such key":                    {keys("nosuch"), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := tc.complete(t.Context(), c)

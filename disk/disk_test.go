@@ -161,7 +161,7 @@ func TestRefusals(t *testing.T) {
 		want error
 		text string
 	}{
-		"a directory below a file":           {disk.Options{Dir: filepath.Join(file, "etcd")}, disk.ErrCannotMeasure, "not a directory"},
+		"a directory below a file":        {disk.Options{Dir: filepath.Join(file, "etcd")}, disk.ErrCannotMeasure, "not a directory"},
 		"a file":                          {disk.Options{Dir: file}, disk.ErrCannotMeasure, "not a directory"},
 		"a negative size":                 {disk.Options{Dir: "/", Size: -1}, disk.ErrOptions, "size"},
 		"a block larger than the size":    {disk.Options{Dir: "/", Size: 10, Block: 11}, disk.ErrOptions, "larger than the size"},

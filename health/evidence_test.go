@@ -34,13 +34,13 @@ func TestWhatAProblemSays(t *testing.T) {
 		}, "", "quorum is lost: 1 of 3 voters answers, 2 are needed", "start or resume etcd on b or c\n"},
 		"two leaders": {func(f *Facts) { f.Members[1].Status.LeaderID = 2 }, "", "0000000000000001 according to a, c; 0000000000000002 according to b", "the network"},
 
-		"NOSPACE":                       {alarm(AlarmNoSpace, 2), "b", "NOSPACE is active", RecoverNext},
-		"NOSPACE of an unknown member":  {alarm(AlarmNoSpace, 9), "0000000000000009", "NOSPACE is active", RecoverNext},
-		"CORRUPT":                       {alarm(AlarmCorrupt, 2), "b", "differs from the other members", "etcdkit check consistency"},
-		"CORRUPT of a removed member":   {alarm(AlarmCorrupt, 9), "0000000000000009", "for a removed member", GoneNext},
-		"an alarm of a later release":   {alarm("FROZEN", 2), "b", "alarm FROZEN is active", "etcdkit alarm list"},
+		"NOSPACE":                        {alarm(AlarmNoSpace, 2), "b", "NOSPACE is active", RecoverNext},
+		"NOSPACE of an unknown member":   {alarm(AlarmNoSpace, 9), "0000000000000009", "NOSPACE is active", RecoverNext},
+		"CORRUPT":                        {alarm(AlarmCorrupt, 2), "b", "differs from the other members", "etcdkit check consistency"},
+		"CORRUPT of a removed member":    {alarm(AlarmCorrupt, 9), "0000000000000009", "for a removed member", GoneNext},
+		"an alarm of a later release":    {alarm("FROZEN", 2), "b", "alarm FROZEN is active", "etcdkit alarm list"},
 		"the quota while NOSPACE active": {func(f *Facts) { alarm(AlarmNoSpace, 2)(f); f.Members[1].Status.QuotaBytes = 20 << 20 }, "b", "100% of the quota", RecoverNext},
-		"the quota without an alarm":    {func(f *Facts) { f.Members[1].Status.QuotaBytes = 20 << 20 }, "b", "100% of the quota", RoomNext},
+		"the quota without an alarm":     {func(f *Facts) { f.Members[1].Status.QuotaBytes = 20 << 20 }, "b", "100% of the quota", RoomNext},
 
 		"other data": {func(f *Facts) {
 			f.Cluster.Hash = &Hashes{Result: HashesDiffer, Revision: 9, Members: []MemberHash{{Member: "a", Hash: 1, CompactRevision: 5}, {Member: "b", Hash: 2, CompactRevision: 5}, {Member: "c", Error: "timeout"}}}

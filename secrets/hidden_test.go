@@ -126,11 +126,11 @@ func TestUnusedFilesAreScanned(t *testing.T) {
 		t.Errorf("not scanned %v, want %v; places %+v", named, want, r.Places)
 	}
 	for name, make := range map[string]func(path string) error{
-		"a compressed file":        func(path string) error { return os.WriteFile(path, []byte("\x28\xb5\x2f\xfdxxxxxxxx"), 0o600) },
-		"an lz4 file":              func(path string) error { return os.WriteFile(path, []byte("\x04\x22\x4d\x18xxxxxxxx"), 0o600) },
-		"a file of random bytes":   func(path string) error { return os.WriteFile(path, randomBytes(16<<10), 0o600) },
+		"a compressed file":           func(path string) error { return os.WriteFile(path, []byte("\x28\xb5\x2f\xfdxxxxxxxx"), 0o600) },
+		"an lz4 file":                 func(path string) error { return os.WriteFile(path, []byte("\x04\x22\x4d\x18xxxxxxxx"), 0o600) },
+		"a file of random bytes":      func(path string) error { return os.WriteFile(path, randomBytes(16<<10), 0o600) },
 		"a link to another directory": func(path string) error { return os.Symlink(outside, path) },
-		"a damaged database":       func(path string) error { return os.WriteFile(path, copied[:40*4096], 0o600) },
+		"a damaged database":          func(path string) error { return os.WriteFile(path, copied[:40*4096], 0o600) },
 	} {
 		path := filepath.Join(dir, "member", "snap", "db.tmp.x")
 		if name != "a damaged database" {
@@ -365,7 +365,7 @@ func TestOtherFilesInTheLogFolderAreScanned(t *testing.T) {
 		"an old log with the name of a segment": {
 			func(wal string) error { return os.CopyFS(filepath.Join(wal, "old.wal"), os.DirFS(log)) }, secrets.ErrHit,
 		},
-		"a compressed file":        {func(wal string) error { return os.WriteFile(filepath.Join(wal, "old.wal.gz"), packed, 0o600) }, secrets.ErrIncomplete},
+		"a compressed file":           {func(wal string) error { return os.WriteFile(filepath.Join(wal, "old.wal.gz"), packed, 0o600) }, secrets.ErrIncomplete},
 		"a link to another directory": {func(wal string) error { return os.Symlink(log, filepath.Join(wal, "old")) }, secrets.ErrIncomplete},
 	} {
 		t.Run(name, func(t *testing.T) {

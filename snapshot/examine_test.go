@@ -78,8 +78,8 @@ func TestADamagedDatabaseIsNotSaved(t *testing.T) {
 	targets := map[string]*target{
 		"a directory":             {repo: store.NewFolder(t.TempDir())},
 		"a directory, compressed": {repo: store.NewFolder(t.TempDir()), codec: snapshot.Codec{Compression: "zstd"}},
-		"S3":                   {repo: openStore(t, "s3://"+server.Bucket(t)+"/a", server.URL)},
-		"S3, compressed":       {repo: openStore(t, "s3://"+server.Bucket(t)+"/b", server.URL), codec: snapshot.Codec{Compression: "zstd"}},
+		"S3":                      {repo: openStore(t, "s3://"+server.Bucket(t)+"/a", server.URL)},
+		"S3, compressed":          {repo: openStore(t, "s3://"+server.Bucket(t)+"/b", server.URL), codec: snapshot.Codec{Compression: "zstd"}},
 	}
 	for name, to := range targets {
 		saved, err := snapshot.Save(t.Context(), source(damaged.Endpoint()), to.repo, snapshot.SaveOptions{Codec: to.codec})

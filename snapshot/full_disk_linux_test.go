@@ -64,7 +64,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 			return err
 		},
 		"of the scratch directory": func() error { return verify("") },
-		"of that of a drill":    func() error { return verify(repository.LevelRestored) },
+		"of that of a drill":       func() error { return verify(repository.LevelRestored) },
 		"of the file": func() error {
 			_, err := snapshot.SaveFile(t.Context(), source(c.Endpoints()...), disk+"/x.db", snapshot.SaveOptions{})
 			return err

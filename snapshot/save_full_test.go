@@ -44,7 +44,7 @@ func TestBackupsOfAllVersionsAreVerifiedAndRestored(t *testing.T) {
 			location string
 			codec    snapshot.Codec
 		}{
-			"a directory":                     {t.TempDir(), snapshot.Codec{}},
+			"a directory":                  {t.TempDir(), snapshot.Codec{}},
 			"S3, compressed and encrypted": {"s3://" + bucket + "/" + program.Version(), snapshot.Codec{Compression: "zstd", Recipients: []age.Recipient{identity.Recipient()}}},
 		} {
 			t.Run(string(program)+" to "+name, func(t *testing.T) {

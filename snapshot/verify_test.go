@@ -176,15 +176,15 @@ func TestClean(t *testing.T) {
 		dead    bool // the run's file exists and is not locked
 		removed bool
 	}{
-		"data of a dead run":             {"0123456789abcdef/20260102T030405Z-00000000000000aa-00112233.db.zst", false, true, true},
-		"a part of a dead run":           {"0123456789abcdef/.20260102T030405Z-00000000000000aa-00112233.db.ff00ff00.part", false, true, true},
-		"recent data of an unknown run":  {"0123456789abcdef/20260102T030405Z-00000000000000aa-44556677.db", false, false, false},
-		"old data of an unknown run":     {"0123456789abcdef/20260102T030405Z-00000000000000aa-44556677.db", true, false, true},
-		"an old part of an unknown run":  {"0123456789abcdef/.20260102T030405Z-00000000000000aa-44556677.db.ff00ff00.part", true, false, true},
-		"an old file of another program": {"0123456789abcdef/notes.txt", true, false, false},
-		"an old file in another directory":  {"other/20260102T030405Z-00000000000000aa-44556677.db", true, false, false},
-		"an old part of another program": {"0123456789abcdef/.upload.part", true, false, false},
-		"a record without its backup":    {"0123456789abcdef/20260102T030405Z-00000000000000aa-44556677.verify-20260102T030406Z.json", true, false, true},
+		"data of a dead run":               {"0123456789abcdef/20260102T030405Z-00000000000000aa-00112233.db.zst", false, true, true},
+		"a part of a dead run":             {"0123456789abcdef/.20260102T030405Z-00000000000000aa-00112233.db.ff00ff00.part", false, true, true},
+		"recent data of an unknown run":    {"0123456789abcdef/20260102T030405Z-00000000000000aa-44556677.db", false, false, false},
+		"old data of an unknown run":       {"0123456789abcdef/20260102T030405Z-00000000000000aa-44556677.db", true, false, true},
+		"an old part of an unknown run":    {"0123456789abcdef/.20260102T030405Z-00000000000000aa-44556677.db.ff00ff00.part", true, false, true},
+		"an old file of another program":   {"0123456789abcdef/notes.txt", true, false, false},
+		"an old file in another directory": {"other/20260102T030405Z-00000000000000aa-44556677.db", true, false, false},
+		"an old part of another program":   {"0123456789abcdef/.upload.part", true, false, false},
+		"a record without its backup":      {"0123456789abcdef/20260102T030405Z-00000000000000aa-44556677.verify-20260102T030406Z.json", true, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			repo := store.NewFolder(filepath.Join(t.TempDir(), "repo"))

@@ -115,12 +115,12 @@ func TestACopyOfTheFileIsRead(t *testing.T) {
 func TestTheFileIsReadOnlyIfItIsTrusted(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ commands, want string }{
-		"writable":               {"chmod 660 backup.env", "backup.env: it can be written by other users"},
-		"in a writable directory":   {"chmod 777 .", "its directory can be written"},
-		"writable configuration": {"chmod 666 config.yaml", "config.yaml: it can be written"},
-		"of another user":        {"chown 1234 backup.env", "belongs to user 1234"},
-		"an open quote":          {`echo 'B="a' >>backup.env`, "line 2"},
-		"of another file":        {"echo ETCDKIT_CONFIG=$PWD/other.yaml >>backup.env", ""},
+		"writable":                {"chmod 660 backup.env", "backup.env: it can be written by other users"},
+		"in a writable directory": {"chmod 777 .", "its directory can be written"},
+		"writable configuration":  {"chmod 666 config.yaml", "config.yaml: it can be written"},
+		"of another user":         {"chown 1234 backup.env", "belongs to user 1234"},
+		"an open quote":           {`echo 'B="a' >>backup.env`, "line 2"},
+		"of another file":         {"echo ETCDKIT_CONFIG=$PWD/other.yaml >>backup.env", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

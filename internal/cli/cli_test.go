@@ -117,10 +117,10 @@ func TestColorIsForTerminalsThatWantIt(t *testing.T) {
 		env  cli.Env
 		want bool
 	}{
-		"a terminal":                      {cli.Env{OutTTY: true}, true},
-		"a pipe":                          {cli.Env{}, false},
-		"a terminal and NO_COLOR":         {cli.Env{OutTTY: true, Environ: []string{"NO_COLOR=1"}}, false},
-		"NO_COLOR set to nothing":         {cli.Env{OutTTY: true, Environ: []string{"NO_COLOR="}}, true},
+		"a terminal":                     {cli.Env{OutTTY: true}, true},
+		"a pipe":                         {cli.Env{}, false},
+		"a terminal and NO_COLOR":        {cli.Env{OutTTY: true, Environ: []string{"NO_COLOR=1"}}, false},
+		"NO_COLOR set to nothing":        {cli.Env{OutTTY: true, Environ: []string{"NO_COLOR="}}, true},
 		"a terminal that knows no color": {cli.Env{OutTTY: true, Environ: []string{"TERM=dumb"}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {

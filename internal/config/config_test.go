@@ -216,7 +216,7 @@ func TestFillRefuses(t *testing.T) {
 	}{
 		"a variable that is not a value of its flag": {nil, []string{"ETCDKIT_DIAL_TIMEOUT=soon"}, "variable ETCDKIT_DIAL_TIMEOUT", "--dial-timeout"},
 		"a file that is not there":                   {[]string{"--config=/nonexistent.yaml"}, nil, "/nonexistent.yaml", ""},
-		"a directory":                                   {[]string{"--config=" + t.TempDir()}, nil, "not a regular file", ""},
+		"a directory":                                {[]string{"--config=" + t.TempDir()}, nil, "not a regular file", ""},
 		"a device that never ends":                   {[]string{"--config=/dev/zero"}, nil, "not a regular file", ""},
 		"a file of a film's size":                    {[]string{"--config=" + writeConfig(t, strings.Repeat("# a\n", 1<<19))}, nil, "the file is larger than 1048576 bytes", ""},
 		"a context that does not exist":              {[]string{"--context=x", "--config=" + writeConfig(t, file)}, nil, `context "x" is not in`, "lab"},

@@ -136,8 +136,8 @@ func TestAManifestThatWasMovedByHand(t *testing.T) {
 		files         []string
 		taken, advice string
 	}{
-		"one directory up":       {files: []string{"etc/kubernetes" + etcd}, taken: "/etc/kubernetes/etcd.yaml"},
-		"with its directory":     {files: []string{"etc/kubernetes/manifests.off" + etcd}, taken: "/etc/kubernetes/manifests.off/etcd.yaml"},
+		"one directory up":    {files: []string{"etc/kubernetes" + etcd}, taken: "/etc/kubernetes/etcd.yaml"},
+		"with its directory":  {files: []string{"etc/kubernetes/manifests.off" + etcd}, taken: "/etc/kubernetes/manifests.off/etcd.yaml"},
 		"only a copy":         {files: []string{"etc/kubernetes" + etcd, "etc/kubernetes/manifests" + etcd}},
 		"where anybody could": {files: []string{"tmp" + etcd}, advice: "mv /tmp/etcd.yaml" + stopped},
 		"one of two":          {files: []string{"tmp" + etcd, "etc/kubernetes/old" + etcd}, advice: "/etc/kubernetes/old/etcd.yaml, /tmp/etcd.yaml"},

@@ -50,23 +50,23 @@ func TestWhetherASourceBelongsHere(t *testing.T) {
 		force    bool
 		want     []string
 	}{
-		"its own backup":           {own, restore, false, []string{"passes", "asks=false"}},
-		"new names and addresses":  {moved, restore, false, []string{"passes", "asks=false"}},
+		"its own backup":            {own, restore, false, []string{"passes", "asks=false"}},
+		"new names and addresses":   {moved, restore, false, []string{"passes", "asks=false"}},
 		"installed again":           {reinstalled, restore, false, []string{"warns", "--continues " + id, "asks=true", "!foreign:"}},
 		"installed again, declared": {reinstalled, continues, false, []string{"passes", "asks=false"}},
-		"a new disk":               {newDisk, restore, false, []string{"passes", "asks=true"}},
-		"foreign":                  {foreign, restore, false, []string{"refused: the source is foreign: cluster " + id + " (cp7)", "--continues " + id, "--force", "!stop", "!--lost"}},
-		"a foreign plain file":     {relation{members: members, nodeHasData: true}, restore, false, []string{"refused", "--force", "!--continues"}},
-		"foreign, named as lost":   {foreign, Job{Procedure: Restore, Lost: []string{"cp7"}}, false, []string{"refused"}},
-		"foreign, continued":       {foreign, continues, false, []string{"warns: the source is foreign", "asks=false copy=false foreign=1"}},
-		"foreign, forced":          {foreign, restore, true, []string{"warns: the source is foreign", "asks=false copy=true"}},
-		"forced and continued":     {foreign, continues, true, []string{"warns", "copy=false foreign=1"}},
-		"forced and lost":          {foreign, Job{Procedure: Restore, Lost: []string{"cp7"}}, true, []string{"warns", "copy=false foreign=1"}},
-		"a new machine":            {newMachine, restore, false, []string{"warns: the source is foreign", "asks=true copy=false foreign=1"}},
-		"a rebuild over old data":  {foreign, Job{Procedure: Rebuild}, false, []string{"warns", "asks=true copy=false foreign=1"}},
-		"a forced rebuild":         {newMachine, Job{Procedure: Rebuild}, true, []string{"warns", "copy=false foreign=1"}},
-		"events over the rest":     {relation{sharesMember: true, sourceRole: eventsOnly, nodeRole: mainStore}, continues, true, []string{"refused", "second etcd"}},
-		"events over events":       {relation{sharesMember: true, sourceRole: eventsOnly, nodeRole: eventsOnly}, restore, false, []string{"passes"}},
+		"a new disk":                {newDisk, restore, false, []string{"passes", "asks=true"}},
+		"foreign":                   {foreign, restore, false, []string{"refused: the source is foreign: cluster " + id + " (cp7)", "--continues " + id, "--force", "!stop", "!--lost"}},
+		"a foreign plain file":      {relation{members: members, nodeHasData: true}, restore, false, []string{"refused", "--force", "!--continues"}},
+		"foreign, named as lost":    {foreign, Job{Procedure: Restore, Lost: []string{"cp7"}}, false, []string{"refused"}},
+		"foreign, continued":        {foreign, continues, false, []string{"warns: the source is foreign", "asks=false copy=false foreign=1"}},
+		"foreign, forced":           {foreign, restore, true, []string{"warns: the source is foreign", "asks=false copy=true"}},
+		"forced and continued":      {foreign, continues, true, []string{"warns", "copy=false foreign=1"}},
+		"forced and lost":           {foreign, Job{Procedure: Restore, Lost: []string{"cp7"}}, true, []string{"warns", "copy=false foreign=1"}},
+		"a new machine":             {newMachine, restore, false, []string{"warns: the source is foreign", "asks=true copy=false foreign=1"}},
+		"a rebuild over old data":   {foreign, Job{Procedure: Rebuild}, false, []string{"warns", "asks=true copy=false foreign=1"}},
+		"a forced rebuild":          {newMachine, Job{Procedure: Rebuild}, true, []string{"warns", "copy=false foreign=1"}},
+		"events over the rest":      {relation{sharesMember: true, sourceRole: eventsOnly, nodeRole: mainStore}, continues, true, []string{"refused", "second etcd"}},
+		"events over events":        {relation{sharesMember: true, sourceRole: eventsOnly, nodeRole: eventsOnly}, restore, false, []string{"passes"}},
 	} {
 		p := &Plan{Job: &tc.job}
 		wantOutcome(t, name, p, tc.relation.judge(p, tc.force), tc.want...)

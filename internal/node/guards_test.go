@@ -171,11 +171,11 @@ func TestTheClusterThatARejoinSelects(t *testing.T) {
 		answered []answer
 		want     verdict
 	}{
-		"only a former peer":             {answered: []answer{old}},
-		"a member and a former peer":     {current: []Peer{cp(2)}, answered: []answer{restored, old}, want: verdict{refusal: "two clusters"}},
-		"the same, forced":               {current: []Peer{cp(2)}, force: true, answered: []answer{restored, old}, want: verdict{warning: "former peer cp3"}},
-		"two former peers, forced":       {force: true, answered: []answer{restored, old}, want: verdict{refusal: "two clusters"}},
-		"a reused address comes first":   {current: []Peer{cp(2), cp(3)}, answered: []answer{says(2, anyCluster, renamed(2)), old}, want: verdict{warning: "reused"}},
+		"only a former peer":              {answered: []answer{old}},
+		"a member and a former peer":      {current: []Peer{cp(2)}, answered: []answer{restored, old}, want: verdict{refusal: "two clusters"}},
+		"the same, forced":                {current: []Peer{cp(2)}, force: true, answered: []answer{restored, old}, want: verdict{warning: "former peer cp3"}},
+		"two former peers, forced":        {force: true, answered: []answer{restored, old}, want: verdict{refusal: "two clusters"}},
+		"a reused address comes first":    {current: []Peer{cp(2), cp(3)}, answered: []answer{says(2, anyCluster, renamed(2)), old}, want: verdict{warning: "reused"}},
 		"a member that has started again": {current: []Peer{cp(2), cp(3)}, answered: []answer{says(2, oldCluster, cp(2)), old}, want: verdict{refusal: "two clusters"}},
 	} {
 		t.Run(name, func(t *testing.T) {

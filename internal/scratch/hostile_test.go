@@ -27,8 +27,8 @@ func TestWhatIsNotOursIsLeftAlone(t *testing.T) {
 		root bool
 	}{
 		"a link to a directory that looks dead": {func(dir string) error { return os.Symlink(outside, dir) }, dirfd.ErrLink, false},
-		"a file":                             {func(dir string) error { return os.WriteFile(dir, nil, 0o600) }, ErrUnsafe, false},
-		"a pipe":                             {func(dir string) error { return unix.Mkfifo(dir, 0o600) }, ErrUnsafe, false},
+		"a file":                                {func(dir string) error { return os.WriteFile(dir, nil, 0o600) }, ErrUnsafe, false},
+		"a pipe":                                {func(dir string) error { return unix.Mkfifo(dir, 0o600) }, ErrUnsafe, false},
 		"a pipe as its marker": {func(dir string) error {
 			return errors.Join(os.Mkdir(dir, 0o700), unix.Mkfifo(filepath.Join(dir, kind.Marker), 0o600))
 		}, dirfd.ErrNotRegular, false},

@@ -30,9 +30,9 @@ func TestNothingBehindALinkIsChanged(t *testing.T) {
 	}
 	for name, change := range map[string]func() error{
 		"put behind a directory":    func() error { return put("cluster/new.db") },
-		"put over a file":        func() error { return put("cluster/a.db") },
+		"put over a file":           func() error { return put("cluster/a.db") },
 		"delete behind a directory": func() error { return folder.Delete(t.Context(), "cluster/a.db") },
-		"delete a file":          func() error { return folder.Delete(t.Context(), "b.db") },
+		"delete a file":             func() error { return folder.Delete(t.Context(), "b.db") },
 		"abort behind a directory":  func() error { return folder.Abort(t.Context(), store.Upload{Key: "cluster/a.db", ID: "x"}) },
 		"rename to a directory":     func() error { return folder.Rename("c.db", "cluster/a.db") },
 		"rename from a directory":   func() error { return folder.Rename("cluster/a.db", "d.db") },

@@ -239,9 +239,9 @@ func TestCopyBetweenStores(t *testing.T) {
 		from, to   store.Store
 		serverSide bool
 	}{
-		"directory to directory":            {folder, store.NewFolder(t.TempDir()), false},
-		"bucket to directory":            {s3a, store.NewFolder(t.TempDir()), false},
-		"directory to bucket":            {folder, openS3(t, server, "from-folder/"), false},
+		"directory to directory":      {folder, store.NewFolder(t.TempDir()), false},
+		"bucket to directory":         {s3a, store.NewFolder(t.TempDir()), false},
+		"directory to bucket":         {folder, openS3(t, server, "from-folder/"), false},
 		"bucket to bucket, one store": {s3a, s3b, true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -402,7 +402,7 @@ func TestAFailingSpoolIsBypassed(t *testing.T) {
 func TestASharedSpoolIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, share := range map[string]func(spool, inside string) error{
-		"the directory":    func(_, inside string) error { return os.Chmod(inside, 0o777) },
+		"the directory": func(_, inside string) error { return os.Chmod(inside, 0o777) },
 		"the one above": func(spool, _ string) error { return os.Chmod(spool, 0o777) },
 	} {
 		opts := options([]string{"127.0.0.1:1"}, store.NewFolder(t.TempDir()))

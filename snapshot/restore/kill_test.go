@@ -66,11 +66,11 @@ func TestARestoreThatIsKilledLeavesAllOrNothing(t *testing.T) {
 		complete bool
 		refused  bool // the next run needs --move-aside
 	}{
-		"while it builds":                        {point: "1 added member"},
-		"while it builds, with a log outside":    {point: "1 added member", wal: true},
-		"between the log and the member":         {point: "1 moved into place", wal: true, refused: true},
-		"after the member is in place":           {point: "1 moved into place", complete: true, refused: true},
-		"after both are in place":                {point: "2 moved into place", wal: true, complete: true, refused: true},
+		"while it builds":                           {point: "1 added member"},
+		"while it builds, with a log outside":       {point: "1 added member", wal: true},
+		"between the log and the member":            {point: "1 moved into place", wal: true, refused: true},
+		"after the member is in place":              {point: "1 moved into place", complete: true, refused: true},
+		"after both are in place":                   {point: "2 moved into place", wal: true, complete: true, refused: true},
 		"before the temporary directory is removed": {point: "1 restored snapshot", complete: true, refused: true},
 	} {
 		t.Run(name, func(t *testing.T) {

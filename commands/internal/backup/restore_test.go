@@ -57,13 +57,13 @@ func TestBackupsAreRestored(t *testing.T) {
 		args []string
 		want string // of the error
 	}{
-		"the latest of a bucket":  {append(append([]string{bucket + "latest"}, withKey...), s3...), ""},
-		"a bucket":                {append(append([]string{bucket}, withKey...), s3...), ""},
-		"the latest of a directory":  {append([]string{folder + "latest"}, withKey...), ""},
-		"an armoured file":        {append([]string{armoured}, withKey...), ""},
-		"without the identity":    {append([]string{bucket + "latest"}, s3...), "hint: pass --identity FILE"},
-		"armoured, without it":    {[]string{armoured}, "hint: pass --identity FILE"},
-		"a bucket with no backup": {append(append([]string{"s3://" + server.Bucket(t) + "/none/latest"}, withKey...), s3...), "no such backup"},
+		"the latest of a bucket":    {append(append([]string{bucket + "latest"}, withKey...), s3...), ""},
+		"a bucket":                  {append(append([]string{bucket}, withKey...), s3...), ""},
+		"the latest of a directory": {append([]string{folder + "latest"}, withKey...), ""},
+		"an armoured file":          {append([]string{armoured}, withKey...), ""},
+		"without the identity":      {append([]string{bucket + "latest"}, s3...), "hint: pass --identity FILE"},
+		"armoured, without it":      {[]string{armoured}, "hint: pass --identity FILE"},
+		"a bucket with no backup":   {append(append([]string{"s3://" + server.Bucket(t) + "/none/latest"}, withKey...), s3...), "no such backup"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			target := filepath.Join(t.TempDir(), "d")

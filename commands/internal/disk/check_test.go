@@ -49,16 +49,16 @@ func TestDiskCheckJudges(t *testing.T) {
 		out  string
 		err  string
 	}{
-		"limits that any disk meets":        {[]string{"--require", "p99=1h,iops=0.01"}, 0, "verdict: ok", ""},
-		"a slow disk has a next step":       {[]string{"--require", "p99=1ns"}, 3, "(your limit)", "an SSD of its own"},
-		"limits that no disk meets":         {[]string{"--require", "p99=1ns"}, 3, "verdict: slow", "disk is too slow: p99 "},
-		"a limit on what was not measured":  {[]string{"--require", "read=1GB"}, 4, "", "read is required"},
-		"a limit that is none":              {[]string{"--require", "p99=soon"}, 2, "", `invalid time "soon"`},
-		"an unknown pattern":                {[]string{"--pattern", "vinyl"}, 2, "", "unknown pattern"},
-		"a size that is none":               {[]string{"--size", "huge"}, 2, "", "want a positive number with a unit"},
-		"a directory that does not exist yet":  {[]string{"--require", "p99=1h", "/var/lib/etcd"}, 0, "does not exist yet", ""},
-		"a format that it does not have":    {[]string{"-w", "protobuf"}, 2, "", "this command supports"},
-		"fewer writes than a p99 is due to": {[]string{"--size", "23000"}, 4, "", "too few to judge"},
+		"limits that any disk meets":          {[]string{"--require", "p99=1h,iops=0.01"}, 0, "verdict: ok", ""},
+		"a slow disk has a next step":         {[]string{"--require", "p99=1ns"}, 3, "(your limit)", "an SSD of its own"},
+		"limits that no disk meets":           {[]string{"--require", "p99=1ns"}, 3, "verdict: slow", "disk is too slow: p99 "},
+		"a limit on what was not measured":    {[]string{"--require", "read=1GB"}, 4, "", "read is required"},
+		"a limit that is none":                {[]string{"--require", "p99=soon"}, 2, "", `invalid time "soon"`},
+		"an unknown pattern":                  {[]string{"--pattern", "vinyl"}, 2, "", "unknown pattern"},
+		"a size that is none":                 {[]string{"--size", "huge"}, 2, "", "want a positive number with a unit"},
+		"a directory that does not exist yet": {[]string{"--require", "p99=1h", "/var/lib/etcd"}, 0, "does not exist yet", ""},
+		"a format that it does not have":      {[]string{"-w", "protobuf"}, 2, "", "this command supports"},
+		"fewer writes than a p99 is due to":   {[]string{"--size", "23000"}, 4, "", "too few to judge"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := tempdir.New(t)
@@ -159,8 +159,8 @@ func TestDiskCheckRefusesFilesItCannotUse(t *testing.T) {
 	}
 	for name, args := range map[string][]string{
 		"a page in a directory that is not there": {"--report", filepath.Join(dir, "no", "page.html")},
-		"an old run that is not there":         {"--compare", filepath.Join(dir, "no.json")},
-		"an old run that is none":              {"--compare", text},
+		"an old run that is not there":            {"--compare", filepath.Join(dir, "no.json")},
+		"an old run that is none":                 {"--compare", text},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, out, errs := diskCheck(t, append([]string{dir}, args...)...)

@@ -109,8 +109,8 @@ func TestDocumentedCronJobsWork(t *testing.T) {
 	server := s3test.Start(t, s3test.Options{})
 	folder := t.TempDir() + "/"
 	for name, c := range map[string]struct{ bin, repo, keys string }{
-		"package, directory":  {"usr/bin", folder, ""},
-		"make install, S3": {"usr/local/bin", "s3://" + server.Bucket(t) + "/", strings.Join(server.Environ(), "\n") + "\nAWS_ENDPOINT_URL_S3=" + server.URL + "\n"},
+		"package, directory": {"usr/bin", folder, ""},
+		"make install, S3":   {"usr/local/bin", "s3://" + server.Bucket(t) + "/", strings.Join(server.Environ(), "\n") + "\nAWS_ENDPOINT_URL_S3=" + server.URL + "\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

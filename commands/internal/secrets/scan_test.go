@@ -135,7 +135,7 @@ func TestSourcesThatCannotBeScanned(t *testing.T) {
 		"an empty file":                           {[]string{fileWith(t, "")}, 4, "", "empty"},
 		"another prefix":                          {[]string{db, "--etcd-prefix", "/other"}, 4, "", "no Kubernetes objects found under /other"},
 		"half a file":                             {[]string{fileWith(t, string(mixed[:150_000])), "--fail-on", "unknown"}, 4, "", "the file is truncated"},
-		"a directory that is none of etcd":           {[]string{dir}, 4, "", "member/snap"},
+		"a directory that is none of etcd":        {[]string{dir}, 4, "", "member/snap"},
 		"nobody listens":                          {[]string{"--endpoints", "127.0.0.1:1"}, 4, "", "127.0.0.1:1"},
 	} {
 		t.Run(name, tc.check)

@@ -64,7 +64,7 @@ func TestWhatOnlyHasTheJournalsNameIsLeftAlone(t *testing.T) {
 	for name, lay := range map[string]func(other, path string) error{
 		"a symbolic link":     os.Symlink,
 		"a second name":       os.Link,
-		"a directory":            func(_, path string) error { return os.Mkdir(path, 0o700) },
+		"a directory":         func(_, path string) error { return os.Mkdir(path, 0o700) },
 		"a link to nowhere":   func(other, path string) error { return os.Symlink(other+"-missing", path) },
 		"a pipe without peer": func(_, path string) error { return mkfifo(path) },
 	} {

@@ -44,7 +44,7 @@ func TestWriteReplacesAFileAndLeavesNothingBeside(t *testing.T) {
 func TestAFileThatIsNotKeptIsGone(t *testing.T) {
 	for name, end := range map[string]func(*wholefile.File) error{
 		"discarded":                       func(f *wholefile.File) error { return f.Discard() },
-		"in the place of a directory":        func(f *wholefile.File) error { return ignore(f.Keep()) },
+		"in the place of a directory":     func(f *wholefile.File) error { return ignore(f.Keep()) },
 		"ended before it could be synced": func(f *wholefile.File) error { _ = f.Close(); return ignore(f.Keep()) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestOnlyARegularFileIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, make := range map[string]func(path string) error{
-		"a link":   func(path string) error { return os.Symlink(file, path) },
+		"a link":      func(path string) error { return os.Symlink(file, path) },
 		"a directory": func(path string) error { return os.Mkdir(path, 0o700) },
 		"a socket": func(path string) error {
 			l, err := net.Listen("unix", path)
