@@ -69,7 +69,7 @@ func (m *machine) wantExit(want int, commands string, texts ...string) string {
 // await repeats commands until they succeed.
 func (m *machine) await(commands string) string {
 	m.t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Second) {
+	for deadline := time.Now().Add(patience / 2); time.Now().Before(deadline); time.Sleep(time.Second) {
 		if code, out := m.try(commands); code == 0 {
 			return strings.TrimSpace(out)
 		}
