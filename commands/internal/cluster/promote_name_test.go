@@ -15,7 +15,7 @@ import (
 func TestMemberPromoteWaitsForAName(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]int{"m2": 0, "other": 2} {
-		servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+		servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true})
 		client := etcdtest.Client(t, servers.Endpoints()...)
 		peer, clients := "http://"+porttest.Reserve(t), "http://"+porttest.Reserve(t)
 		if _, err := client.MemberAddAsLearner(t.Context(), []string{peer}); err != nil {

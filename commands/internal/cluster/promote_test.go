@@ -21,7 +21,7 @@ import (
 // gives up at its deadline.
 func TestMemberPromoteWaits(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: []string{"--snapshot-count=100"}})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true, Flags: []string{"--snapshot-count=100"}})
 	client := etcdtest.Client(t, servers.Endpoints()...)
 	etcdtest.Fill(t, client, "data/", 20_000, 2<<10)
 	etcdkit, state := clitest.Installed(t, t.TempDir()), t.TempDir()

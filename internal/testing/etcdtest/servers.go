@@ -158,7 +158,7 @@ func (s *Servers) Endpoints() []string {
 }
 
 // Start starts all members side by side and waits until each serves
-// linearizable reads.
+// linearizable reads and knows the version of the cluster.
 func (s *Servers) Start() {
 	for _, m := range s.Members {
 		m.startProcess()
@@ -168,6 +168,7 @@ func (s *Servers) Start() {
 		// A restored or full cluster may have an alarm raised: that is the
 		// test's business.
 		m.await("/health?exclude=NOSPACE&exclude=CORRUPT")
+		m.awaitClusterVersion()
 	}
 }
 
@@ -251,21 +252,35 @@ func cleanEnv() []string {
 // await polls the path until it answers 200.
 func (m *Server) await(path string) {
 	m.t.Helper()
-	m.process.Await(func(ctx context.Context) bool { return m.answers(ctx, path) })
+	m.process.Await(func(ctx context.Context) bool {
+		_, ok := m.get(ctx, path)
+		return ok
+	})
 }
 
-func (m *Server) answers(ctx context.Context, path string) bool {
+// awaitClusterVersion waits for a decision that can come four seconds after the first election. Until then, a
+// member that joins ends with "incompatible with current running cluster".
+func (m *Server) awaitClusterVersion() {
+	m.t.Helper()
+	m.process.Await(func(ctx context.Context) bool {
+		versions, _ := m.get(ctx, "/version")
+		return strings.Contains(versions, `"etcdcluster":"3.`)
+	})
+}
+
+// get returns the body of a response, and whether its status is 200.
+func (m *Server) get(ctx context.Context, path string) (body string, ok bool) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.Endpoint+path, nil)
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	resp, err := m.cluster.probe.Do(req)
 	if err != nil {
-		return false
+		return "", false
 	}
 	defer resp.Body.Close()
-	_, _ = io.Copy(io.Discard, resp.Body)
-	return resp.StatusCode == http.StatusOK
+	raw, _ := io.ReadAll(resp.Body)
+	return string(raw), resp.StatusCode == http.StatusOK
 }
 
 func (s *Servers) argsOf(t testing.TB, m *Server) []string {
