@@ -73,21 +73,17 @@ func TestLongCauses(t *testing.T) {
 				if in.mayBeUnnoticed && report.Totals.SlowRequests == 0 {
 					t.Skip("etcd has logged no slow request")
 				}
-				periods := report.Periods
-				if in.mayBeUnnoticed {
-					periods = report.Explained()
-				}
-				if len(periods) == 0 {
-					t.Fatalf("no cause is named:\n%s", text)
+				if len(report.Periods) == 0 {
+					t.Fatalf("no slow period:\n%s", text)
 				}
 				// A busy machine adds short periods of its own.
-				worst := slices.MaxFunc(periods, func(a, b slowlog.Period) int { return cmp.Compare(a.DelaySeconds, b.DelaySeconds) })
+				worst := slices.MaxFunc(report.Periods, func(a, b slowlog.Period) int { return cmp.Compare(a.DelaySeconds, b.DelaySeconds) })
 				if in.wasPausedOnlyInSyncs && strings.Contains(worst.Evidence, "a paused process") {
 					t.Log("each pause fell into a sync, and the report says that the log cannot show the cause")
 					return
 				}
 				t.Logf("%s: named %s for %d slow requests", in.program, worst.Cause, worst.SlowRequests)
-				for _, p := range periods {
+				for _, p := range report.Periods {
 					if !slices.Contains([]string{"", in.guiltyRange}, p.Range) || !slices.Contains([]string{"", in.guiltyClient}, p.Client) {
 						t.Errorf("a harmless client is blamed:\n%s", text)
 					}
