@@ -14,6 +14,8 @@ const (
 	guardedMark = "etcdkit_guarded"
 	// storedDataMark is set by ChangesStoredData.
 	storedDataMark = "etcdkit_stored_data"
+	// replacingFlagMark is set by ChangesStoredDataWith.
+	replacingFlagMark = "etcdkit_replacing_flag"
 	// contextsMark is set by ManagesContexts.
 	contextsMark = "etcdkit_contexts"
 	addsContexts = "adds"
@@ -53,6 +55,9 @@ func ChangesNothing() Marks { return Marks{changesMark: ""} }
 // ChangesStoredData returns the annotations of a command that changes no cluster, but deletes backups or
 // rewrites a data directory. ETCDKIT_READ_ONLY refuses it, like a command that changes a cluster.
 func ChangesStoredData() Marks { return Marks{changesMark: "", storedDataMark: "true"} }
+
+// ChangesStoredDataWith is ChangesStoredData for a command that replaces data only with this boolean flag.
+func ChangesStoredDataWith(flag string) Marks { return Marks{changesMark: "", replacingFlagMark: flag} }
 
 // ManagesContexts returns the annotations of a command that lists or edits contexts. It does not
 // use the selected context, so it also works if that context is broken.

@@ -18,10 +18,8 @@ func (a *App) ReadOnly() bool {
 
 // enforceReadOnly refuses a command that has declared that it changes a cluster or stored data.
 func (a *App) enforceReadOnly(cmd *cobra.Command) error {
-	changes := cmd.Annotations[changesMark] != "" || cmd.Annotations[storedDataMark] != ""
-	if moveAside, err := cmd.Flags().GetBool("move-aside"); err == nil && moveAside {
-		changes = true // the flag declares that existing data is replaced
-	}
+	replaces, _ := cmd.Flags().GetBool(cmd.Annotations[replacingFlagMark]) // false without such a flag
+	changes := cmd.Annotations[changesMark] != "" || cmd.Annotations[storedDataMark] != "" || replaces
 	if !changes || dryRun(cmd) || !a.ReadOnly() {
 		return nil
 	}

@@ -81,7 +81,7 @@ func NewCmd(a *app.App) *cobra.Command { return NewCmdWith(a, nil) }
 func NewCmdWith(a *app.App, backups Backups) *cobra.Command {
 	o := restoreOptions{from: &Flags{other: backups}}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSource).
+		Annotations: app.ChangesStoredDataWith("move-aside").Takes(app.ArgSource).
 			CommonFlags("data-dir dry-run name initial-cluster identity move-aside").
 			FlagGroup("New member", "data-dir name initial-cluster initial-advertise-peer-urls dry-run move-aside owner wal-dir").
 			FlagGroup("What to restore", "to-revision to-time files-to any-quorum older-ok source-wal-dir identity trust").
