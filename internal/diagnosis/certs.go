@@ -183,7 +183,7 @@ func (f Facts) renewCA(ca certificateFile) hint.Steps {
 	extend := hint.Step{Why: lead + "issue the CA again with the same key and name, so that they stay valid"}
 	if ca.key != "" {
 		old := ca.path + ".until-" + ca.NotAfter.Format(time.DateOnly)
-		extend.Command = hint.ShellLine("cp", ca.path, old) + " && " +
+		extend.Command = keepCopy(ca.path, old) + " && " +
 			hint.ShellLine("openssl", "x509", "-in", old, "-signkey", ca.key, "-days", "3650", "-out", ca.path)
 	}
 	return hint.Steps{extend, {Why: "copy it to all members and clients; restart etcd and the API server on one node at a time, and check again"}}
