@@ -78,8 +78,11 @@ const packageDefaults = "default"
 
 // Title returns what was found, for a sentence.
 func (n Node) Title() string {
-	if n.Name == packageDefaults {
+	switch n.Name {
+	case packageDefaults:
 		return "a packaged etcd"
+	case running:
+		return "an etcd"
 	}
 	return n.Name
 }

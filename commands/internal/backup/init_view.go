@@ -264,7 +264,7 @@ func (s *setup) isSystemFolder() bool {
 
 // moveKey returns the step that only the operator can take. Its mkdir fails if the copy could replace another key.
 func (s *setup) moveKey() string {
-	const why = "without the key, the backups are lost. Check that your password manager has a copy, and move it to a machine outside the cluster"
+	const why = "without the key, the backups are lost. Check that your password manager has a copy. Now or later, move it to a machine outside the cluster"
 	if !s.isSystemFolder() || filepath.Dir(s.key) != s.folder {
 		return why + ". That machine needs " + s.key + " and the files above, under the same paths."
 	}
