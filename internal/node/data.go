@@ -127,8 +127,8 @@ func (m *Machine) oldestKeys(ctx context.Context) (oldest []mvccdb.Origin) {
 	return oldest
 }
 
-// highestRevision returns the highest revision in any data of this node.
-func (m *Machine) highestRevision(ctx context.Context) (highest int64) {
+// HighestRevision returns the highest revision in any data of this node.
+func (m *Machine) HighestRevision(ctx context.Context) (highest int64) {
 	for _, dir := range m.generations() {
 		readDatabase(dir, func(wreck *mvccdb.Wreck) {
 			for _, db := range wreck.Trees {

@@ -119,7 +119,7 @@ func (m *Machine) restoreData(ctx context.Context, job *Job, source Source) erro
 	target := Target{
 		DataDir: job.staged(m.data().Member), Name: m.MemberName, PeerURLs: m.PeerURLs, Owner: m.dataOwner(),
 		InitialCluster: m.initialCluster(nil), Token: "node-" + rand.Text(), HasAPIServer: m.APIServer.Manager != distro.Unmanaged,
-		HighestRevision: m.highestRevision(ctx), OldClusterID: m.identity(ctx).clusterID, OldDatabase: m.data().Database(),
+		HighestRevision: m.HighestRevision(ctx), OldClusterID: m.identity(ctx).clusterID, OldDatabase: m.data().Database(),
 	}
 	if m.WALDir != "" {
 		target.WALDir = job.staged(m.WALDir)

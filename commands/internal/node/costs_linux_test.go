@@ -21,7 +21,9 @@ func TestARestoreWithoutKubernetes(t *testing.T) {
 	m.await("put state first")
 	m.leaveLock(time.Hour)
 	m.want(0, save)
-	m.want(0, restore+" --dry-run", "!lease", "!quota")
+	m.want(0, restore+" --dry-run", "!lease", "!quota", "!goes back", "!bumped")
+	m.want(0, "put state second")
+	m.await(restore+" --dry-run", "goes back from") // etcd commits a moment after the write
 	m.want(0, "node restore /var/lib/etcd --dry-run", "!API server")
 
 	lease := strings.Fields(m.want(0, "lease grant 3600"))[1]

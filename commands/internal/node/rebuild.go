@@ -118,7 +118,7 @@ func (o *rebuildOptions) rebuild(ctx context.Context, a *app.App, m *node.Machin
 	if p == nil || (refusal != nil && !o.dryRun) {
 		return refusal
 	}
-	if err := o.askToContinue(a, p); err != nil {
+	if err := o.planSuccession(a, p); err != nil {
 		return err
 	}
 	return errors.Join(o.run(ctx, a, m, p, o.view()), refusal)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strconv"
@@ -149,10 +150,12 @@ func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machin
 	if err := o.confirmAPIServers(ctx, a, m, p); err != nil {
 		return err
 	}
-	if err := o.askToContinue(a, p); err != nil {
+	if err := o.planSuccession(a, p); err != nil {
 		return err
 	}
-	return errors.Join(o.run(ctx, a, m, p, o.view()), refusal)
+	source := o.view()
+	source.revisionChange = o.revisionChange(ctx, m, job)
+	return errors.Join(o.run(ctx, a, m, p, source), refusal)
 }
 
 // begin returns the job of this command. Only its first run resolves the source.
@@ -273,10 +276,6 @@ func (o *restoreOptions) write(ctx context.Context, a *app.App, job *node.Job, t
 	for _, alarm := range r.Report.State.Alarms {
 		a.Warn("the source has the alarm %s, so etcd refuses writes; when it runs, follow the advice of:%s", alarm.Type, hint.Command("etcdkit", "health"))
 	}
-	if to.OldClusterID == 0 && len(job.Continues) == 0 && o.pinned.Backup != "" {
-		a.Note("this node had no data, so the backups do not follow the new cluster; unless this is a rehearsal, run this afterwards:%s",
-			hint.Command("etcdkit", "snapshot", "save", "REPO", "--continues", o.pinned.ClusterID))
-	}
 	claim := continuation.Restore{
 		DataDir: to.DataDir, ClusterID: r.ClusterID, Replaced: to.OldClusterID, ReplacedDB: to.OldDatabase,
 		Continues: job.Continues, BackupTime: o.pinned.BackupTime, Now: a.Now(),
@@ -293,6 +292,22 @@ func (o *restoreOptions) bump(job *node.Job, to node.Target) restore.Bump {
 		by = max(by, uint64(max(own, to.HighestRevision, o.pinned.Highest)-own)+restore.KubernetesBump)
 	}
 	return restore.Bump{By: by, Compacted: by > 0}
+}
+
+// revisionChange says for the plan what happens to the revision. It returns "" if it stays, or if the source has not been read.
+func (o *restoreOptions) revisionChange(ctx context.Context, m *node.Machine, job *node.Job) string {
+	if o.checked == nil {
+		return ""
+	}
+	to := node.Target{HighestRevision: m.HighestRevision(ctx), HasAPIServer: m.APIServer.Manager != distro.Unmanaged}
+	reached := max(to.HighestRevision, o.pinned.Highest)
+	switch revision := o.checked.SourceRevision + int64(o.bump(job, to).By); {
+	case revision < reached:
+		return fmt.Sprintf("goes back from %d to %d, so clients that watch need a restart; --bump-revision prevents that", reached, revision)
+	case revision > o.checked.SourceRevision:
+		return fmt.Sprintf("is bumped to %d or more; older ones count as compacted", revision)
+	}
+	return ""
 }
 
 func (o *restoreOptions) view() *sourceView {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/node"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
@@ -44,6 +46,25 @@ func (o *restoreOptions) nodeFiles(ctx context.Context, a *app.App) ([]bundle.Fi
 		return nil, nil
 	}
 	return files, err
+}
+
+// planSuccession lets the backups of the source follow the new cluster, or else adds the step that does so later.
+func (o *restoreOptions) planSuccession(a *app.App, p *node.Plan) error {
+	if err := o.askToContinue(a, p); err != nil {
+		return err
+	}
+	isUndecided := len(p.Job.Continues) == 0 && (p.MayContinue || p.Job.Procedure == node.Rebuild)
+	if !isUndecided || o.pinned.Backup == "" {
+		return nil
+	}
+	step := hint.Step{If: "this is not a rehearsal", Why: "let the backups follow the new cluster"}
+	if repo, _, _ := strings.Cut(o.pinned.Source, "/"); strings.HasPrefix(repo, "@") {
+		step.Command = hint.ShellLine("etcdkit", "snapshot", "save", repo, "--continues", o.pinned.ClusterID)
+	} else { // only the job knows how to encrypt and sign
+		step.Why += ": run the save of your backup job once with --continues " + o.pinned.ClusterID
+	}
+	p.Next = append(p.Next, step)
+	return nil
 }
 
 // askToContinue asks whether the backups of the source follow the new cluster, if the data of this node does not

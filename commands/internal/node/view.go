@@ -44,6 +44,8 @@ type sourceView struct {
 	Revision int64     `json:"revision"`      // 0 if unknown
 	Keys     int       `json:"keys"`          // 0 unless it was checked
 	Time     time.Time `json:"time,omitzero"` // of its data
+
+	revisionChange string
 }
 
 type stepView struct {
@@ -125,6 +127,9 @@ func (v nodeView) facts(w io.Writer) {
 func (v nodeView) plan(w io.Writer) {
 	output.Lead(w, 2, output.Strong, "Plan", fmt.Sprintf(": %s %s", v.Command, v.subject()))
 	v.facts(w)
+	if v.Source != nil {
+		row(w, "revision", v.Source.revisionChange)
+	}
 	fmt.Fprintln(w)
 	for i, step := range v.Steps {
 		if step.Done {
