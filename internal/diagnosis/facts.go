@@ -66,6 +66,7 @@ type Facts struct {
 	manifest         string // the text of etcd's manifest, if the kubelet sees one
 	isKubeletStopped bool
 	failure          failure
+	wasEmptiedSince  bool // the data was removed after the failure
 	ending           ending
 	handshakes       failedHandshakes
 	disks            []disk
@@ -99,6 +100,7 @@ func Gather(ctx context.Context, root fs.FS, known Known) Facts {
 	inFile := lastFailure(filed)
 	inFile.isPast = inFile.isPast || !f.isStopped // above the level info, the file does not show a start
 	f.failure = lastFailure(printed).withFile(inFile)
+	f.wasEmptiedSince = known.wasEmptiedAfter(f.failure.time)
 	f.disks = disksOf(n)
 	f.denied = deniedFiles(n)
 	f.oldData = spareOldData(n)

@@ -56,6 +56,9 @@ func (f Facts) explain(obstacles []health.Problem) (why string, next hint.Steps)
 	switch {
 	case len(obstacles) > 0:
 		why, next = obstacles[0].Evidence, obstacles[0].Advice()
+	case f.wasEmptiedSince, f.Data.IsEmpty && !f.hasFailed():
+		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
+		next = f.withoutData()
 	case f.hasFailed() && cause.What == fullDisk().What && len(f.disks) > 0: // without room, there would be an obstacle
 		why = "the disk was full, and now has " + output.Bytes(f.fullest().free) + " free"
 		next = append(f.start(""), hint.Step{
@@ -65,9 +68,6 @@ func (f Facts) explain(obstacles []health.Problem) (why string, next hint.Steps)
 		why, next = cause.What, cause.nextOn(f)
 	case f.hasFailed():
 		next = append(hint.Steps{readMessages(f.Node)}, f.start("when the cause is repaired, ")...)
-	case f.Data.IsEmpty:
-		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
-		next = f.withoutData()
 	default:
 		why = "etcd is stopped"
 		next = append(f.adviseOnEnding(), f.start("on this node, ")...)

@@ -1,6 +1,12 @@
 package diagnosis
 
 import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -17,7 +23,7 @@ func (f Facts) withoutData() hint.Steps {
 	steps := hint.Steps{{If: "the disk with its data is not mounted", Why: "mount it, and check again"}}
 	steps = steps.Or(f.rejoin().If(distro.OthersHaveData)...)
 	if !f.HasQuorum {
-		steps = steps.Or(f.restoreBackup()...)
+		steps = steps.Or(f.restoreFrom(f.Backups.Latest)...)
 	}
 	return steps.Or(f.startWithoutData()...)
 }
@@ -28,18 +34,31 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 	if !f.Data.IsEmpty {
 		return steps
 	}
-	return steps.If(distro.OthersHaveData).Or(f.restoreBackup()...)
+	return steps.If(distro.OthersHaveData).Or(f.restoreFrom(f.Backups.Latest)...)
 }
 
-// restoreBackup returns the steps for a cluster whose data is gone.
-func (f Facts) restoreBackup() hint.Steps {
+// restoreFrom returns the steps for a cluster whose data is gone. source may include flags of "node restore".
+func (k Known) restoreFrom(source ...string) hint.Steps {
 	const why = "restore a backup; the writes since that backup are lost"
-	if f.Backups.Repository == "" || !f.Node.Operable() {
+	if k.Backups.Repository == "" || !k.Node.Operable() {
 		return hint.Steps{{If: distro.AllDataIsLost, Why: why + "; see", Command: "etcdkit help recovery"}}
 	}
-	steps := hint.Steps{{If: distro.AllDataIsLost, Why: why + "; list the backups", Command: hint.ShellLine("etcdkit", "snapshot", "list", f.Backups.Repository)}}
-	if f.Backups.MissingKey != "" {
-		steps = append(steps, hint.Step{Why: "copy the key of the backups to " + f.Backups.MissingKey + " for the restore", Chore: distro.FetchKey})
+	steps := hint.Steps{{If: distro.AllDataIsLost, Why: why + "; list the backups", Command: hint.ShellLine("etcdkit", "snapshot", "list", k.Backups.Repository)}}
+	if k.Backups.MissingKey != "" {
+		steps = append(steps, hint.Step{Why: "copy the key of the backups to " + k.Backups.MissingKey + " for the restore", Chore: distro.FetchKey})
 	}
-	return append(steps, f.Node.ToRestore(f.Backups.Latest)...)
+	return append(steps, k.Node.ToRestore(source...)...)
+}
+
+// wasEmptiedAfter reports whether the member has no data, and its directory has changed after a time. A message from
+// before then was about data that is gone.
+func (k Known) wasEmptiedAfter(t time.Time) bool {
+	if !k.Data.IsEmpty {
+		return false
+	}
+	dir, err := os.Stat(k.Node.DataDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		dir, err = os.Stat(filepath.Dir(k.Node.DataDir))
+	}
+	return err == nil && dir.ModTime().Sub(t) > time.Second // some messages have no fraction of a second
 }

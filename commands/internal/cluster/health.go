@@ -258,6 +258,7 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 		err = a.AdviseCertificates(err)
 	}
 	err = askNode(ctx, a, &report, opts, err)
+	err = compareWithBackups(ctx, a, &report, opts, err)
 	err = lookBack(a, &report, opts, before, err)
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		if upgradeErr := opts.upgrade.judge(ctx, a, &report); upgradeErr != nil {

@@ -32,6 +32,16 @@ func TestAMachineIsGone(t *testing.T) {
 
 func TestAllDataIsGone(t *testing.T) {
 	nightly(t)
+	// The first node of kubeadm starts an empty cluster, unless a restore or a rejoin has told it not to.
+	t.Run("the first node starts empty", func(t *testing.T) {
+		must(t, os.RemoveAll(inRig("passed"))) // so that the site is reset to its first settings and its first cluster ID
+		loseAllData(t, "new", "ready to serve client requests")
+	})
+	t.Run("no node starts", func(t *testing.T) { loseAllData(t, "existing", "cannot fetch cluster info") })
+}
+
+// loseAllData boots the first node with this --initial-cluster-state, and calls the operator when it has logged the message.
+func loseAllData(t *testing.T, state, message string) {
 	s := useSite(t)
 	s.addSchedulers()
 	backedUp := s.mark()
@@ -41,14 +51,14 @@ func TestAllDataIsGone(t *testing.T) {
 	for _, n := range s.nodes {
 		must(t, os.RemoveAll(n.path("/var/lib/etcd/member")))
 	}
-	// As after any restore or rejoin. Otherwise the first node starts an empty cluster: see TestFirstNodeLosesItsData.
+	must(t, os.RemoveAll(s.cp1.path("/var/log/pods")))
 	settings, err := os.ReadFile(s.cp1.path(manifest))
 	must(t, err)
 	if !strings.Contains(string(settings), "--initial-cluster-state") {
-		s.cp1.write(manifest, strings.Replace(string(settings), "    - etcd\n", "    - etcd\n    - --initial-cluster-state=existing\n", 1))
+		s.cp1.write(manifest, strings.Replace(string(settings), "    - etcd\n", "    - etcd\n    - --initial-cluster-state="+state+"\n", 1))
 	}
 	rig(t, "boot", "cp1", "cp2", "cp3")
-	s.cp1.await("grep -q 'cannot fetch cluster info' /var/log/pods/*_etcd-*/etcd/*.log")
+	s.cp1.await("grep -q '" + message + "' /var/log/pods/*_etcd-*/etcd/*.log")
 
 	o.backedUp = backedUp
 	o.facts[distro.AllDataIsLost] = true

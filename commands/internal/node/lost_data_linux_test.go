@@ -1,0 +1,81 @@
+package node_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+const quickHealth = "health --sample 0 --max-latency 1m"
+
+// withBackups returns a cluster of one that has a backup in @main.
+func withBackups(t *testing.T) *machine {
+	m := newCluster(t, 1, false)[0]
+	m.write("/etc/etcdkit/config.yaml", "repositories:\n  main:\n    url: /var/lib/backups/\n")
+	for i := range 20 {
+		m.want(0, fmt.Sprint("put count ", i))
+	}
+	m.want(0, "snapshot save @main")
+	return m
+}
+
+func (m *machine) startEmpty() {
+	m.powerOff()
+	must(m.t, os.RemoveAll(m.root+ownData))
+	m.reboot()
+	m.await("get state")
+}
+
+// takeStep runs the step that has this command of etcdkit.
+func (m *machine) takeStep(steps hint.Steps, command string) {
+	m.t.Helper()
+	for _, step := range steps {
+		if arguments, ok := strings.CutPrefix(step.Command, "etcdkit "+command); ok {
+			m.want(0, command+arguments+" --yes")
+			return
+		}
+	}
+	m.t.Fatalf("no step has %q:\n%s", command, steps)
+}
+
+func TestHealthNoticesAClusterThatHasStartedEmpty(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := withBackups(t)
+	m.want(0, quickHealth, "HEALTHY", "!LOST", "!not compared")
+	must(t, os.Rename(m.root+"/var/lib/backups", m.root+"/var/lib/unmounted"))
+	m.want(0, quickHealth, "HEALTHY", "not compared with the backups")
+	must(t, os.Rename(m.root+"/var/lib/unmounted", m.root+"/var/lib/backups"))
+
+	m.startEmpty()
+	var report struct{ Problems []struct{ Steps hint.Steps } }
+	must(t, json.Unmarshal([]byte(m.want(3, quickHealth+" --strict -o json", "DATA WAS LOST")), &report))
+	m.want(0, "snapshot save @main") // the job does not wait for the operator
+	m.want(0, quickHealth, "DEGRADED", "may have lost data")
+
+	m.takeStep(report.Problems[0].Steps, "node restore")
+	m.want(0, "get state", "first")
+	m.want(0, quickHealth, "HEALTHY")
+	m.want(0, "snapshot save @main", "!ANOTHER CLUSTER")
+}
+
+func TestTheBackupsFollowARestoreOnAnEmptyNode(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := withBackups(t)
+	m.want(0, "node stop --yes")
+	must(t, os.RemoveAll(m.root+ownData))
+	m.want(0, "node restore @main/latest --dry-run", "is bumped to 10000000")
+	var restored struct{ Next hint.Steps }
+	must(t, json.Unmarshal([]byte(m.want(0, "node restore @main/latest --yes -o json")), &restored))
+	m.want(0, "put state second")
+	m.takeStep(restored.Next, "snapshot save")
+	m.want(0, "node restore @main/latest --yes", "!--continues")
+	m.want(0, "get state", "second")
+}
