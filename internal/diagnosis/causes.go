@@ -131,7 +131,10 @@ func (f Facts) start(lead string) hint.Steps {
 
 // startWithoutData overrides the guard against a second cluster, so it must never be printed without its condition.
 func (f Facts) startWithoutData() hint.Steps {
-	const lead = "only for a new member or cluster, "
+	lead := "only for a new member or cluster, "
+	if f.Node.EtcdFlags[distro.FlagClusterState] == "existing" {
+		lead = "only for a new member, or for a new cluster after you have set --" + distro.FlagClusterState + "=new, "
+	}
 	if f.manifest == "" && f.Node.Operable() {
 		return hint.Steps{{Why: lead + "start etcd without data", Command: f.Node.Advice.Start + " --force"}}
 	}

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"os"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -13,10 +14,10 @@ import (
 
 // Backup is the latest backup of the cluster.
 type Backup struct {
-	Source    string // names exactly this backup, because a job may save the empty cluster at any time
-	ClusterID string
-	Revision  int64
-	Time      time.Time
+	Source   string   // names exactly this backup, because a job may save the empty cluster at any time
+	Clusters []string // the IDs that a restored cluster continues
+	Revision int64
+	Time     time.Time
 }
 
 // MayHaveStartedEmpty reports whether a working cluster is worth comparing with its backups, which costs requests to the store.
@@ -43,7 +44,7 @@ func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 	}
 	steps := hint.Steps{{If: "the disks with the data are not mounted", Why: "stop etcd on all nodes, mount them, and start it again"}}
 	steps = steps.Or(hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of", Command: "etcdkit health"})
-	steps = steps.Or(k.restoreFrom(b.Source, "--continues", b.ClusterID)...)
+	steps = steps.Or(k.restoreFrom(b.Source, "--continues", strings.Join(b.Clusters, ","))...)
 	steps = steps.Or(hint.Step{
 		If: "you have reinstalled the cluster on purpose", Why: "take a backup, which prints how to accept the new data",
 		Command: hint.ShellLine("etcdkit", "snapshot", "save", k.Backups.Repository),

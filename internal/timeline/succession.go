@@ -91,6 +91,21 @@ func (s Succession) Successor(old string) string {
 	return last[0]
 }
 
+// LastClaimant returns the cluster with the newest backup among those that have claimed the place of an old one, or "".
+// Unlike for Successor, a void claim counts, until the old cluster has claimed its place back.
+func (s Succession) LastClaimant(old string) string {
+	var last Cluster
+	for _, c := range s {
+		if isClaimed(c.Claims, old) && c.Last.After(last.Last) {
+			last = c
+		}
+	}
+	if isClaimed(s.chain(old), last.ID) {
+		return ""
+	}
+	return last.ID
+}
+
 // Continued returns the clusters of which one is the Successor.
 func (s Succession) Continued(id string) (old []string) {
 	claims := s.chain(id)

@@ -49,7 +49,11 @@ func findLoss(ctx context.Context, a *app.App, flags *sources.RepoFlags, known d
 	if err != nil {
 		return nil, err
 	}
-	listing, err := repository.ReadListing(ctx, repo.Store, cluster)
+	lastID, err := lastIDOf(ctx, repo.Store, cluster)
+	if err != nil {
+		return nil, err
+	}
+	listing, err := repository.ReadListing(ctx, repo.Store, lastID)
 	if err != nil || len(listing.Manifests) == 0 {
 		return nil, err
 	}
@@ -70,8 +74,20 @@ func findLoss(ctx context.Context, a *app.App, flags *sources.RepoFlags, known d
 		return nil, err
 	}
 	return known.CompareWith(revision, diagnosis.Backup{
-		Source: location + repository.ShortID(latest.Name), ClusterID: cluster, Revision: latest.EarliestRevision(), Time: latest.CreatedAt,
+		Source: location + repository.ShortID(latest.Name), Revision: latest.EarliestRevision(), Time: latest.CreatedAt,
+		Clusters: slices.Compact([]string{cluster, lastID}),
 	}), nil
+}
+
+// lastIDOf returns the ID that a cluster had in its last restore, or else its present one. A restored cluster gets its
+// first ID back if it starts empty with its first settings.
+func lastIDOf(ctx context.Context, repo store.Store, cluster string) (string, error) {
+	listing, err := repository.ReadListing(ctx, repo, "")
+	if err != nil {
+		return "", err
+	}
+	succession, err := listing.Succession(ctx)
+	return cmp.Or(succession.LastClaimant(cluster), cluster), err
 }
 
 // currentRevision returns the revision of a linearizable read.

@@ -30,6 +30,13 @@ func (m *machine) startEmpty() {
 	m.await("get state")
 }
 
+func (m *machine) stepsForLostData() hint.Steps {
+	m.t.Helper()
+	var report struct{ Problems []struct{ Steps hint.Steps } }
+	must(m.t, json.Unmarshal([]byte(m.want(3, quickHealth+" --strict -o json", "DATA WAS LOST")), &report))
+	return report.Problems[0].Steps
+}
+
 // takeStep runs the step that has this command of etcdkit.
 func (m *machine) takeStep(steps hint.Steps, command string) {
 	m.t.Helper()
@@ -53,15 +60,33 @@ func TestHealthNoticesAClusterThatHasStartedEmpty(t *testing.T) {
 	must(t, os.Rename(m.root+"/var/lib/unmounted", m.root+"/var/lib/backups"))
 
 	m.startEmpty()
-	var report struct{ Problems []struct{ Steps hint.Steps } }
-	must(t, json.Unmarshal([]byte(m.want(3, quickHealth+" --strict -o json", "DATA WAS LOST")), &report))
+	steps := m.stepsForLostData()
 	m.want(0, "snapshot save @main") // the job does not wait for the operator
 	m.want(0, quickHealth, "DEGRADED", "may have lost data")
 
-	m.takeStep(report.Problems[0].Steps, "node restore")
+	m.takeStep(steps, "node restore")
 	m.want(0, "get state", "first")
 	m.want(0, quickHealth, "HEALTHY")
 	m.want(0, "snapshot save @main", "!ANOTHER CLUSTER")
+}
+
+func TestARestoredClusterStartsEmptyWithItsFirstID(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := withBackups(t)
+	firstSettings := m.read(m.settings())
+	m.want(0, "node restore @main/latest --yes")
+	m.want(0, "put state second")
+	m.want(0, "snapshot save @main")
+	m.write(m.settings(), firstSettings)
+	m.startEmpty()
+	m.want(0, "snapshot save @main")
+
+	m.takeStep(m.stepsForLostData(), "node restore")
+	m.want(0, "get state", "second")
+	m.want(0, "snapshot save @main")
+	m.want(0, "snapshot age @main")
 }
 
 func TestTheBackupsFollowARestoreOnAnEmptyNode(t *testing.T) {
