@@ -42,7 +42,7 @@ func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 	if revision >= b.Revision {
 		return nil
 	}
-	steps := hint.Steps{{If: "the disks with the data are not mounted", Why: "stop etcd on all nodes, mount them, and start it again"}}
+	steps := hint.Steps{{If: "the data disks are not mounted", Why: "stop etcd on all nodes, mount them, and start it again"}}
 	steps = steps.Or(hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of", Command: "etcdkit health"})
 	steps = steps.Or(k.restoreFrom(b.Source, "--continues", strings.Join(b.Clusters, ","))...)
 	steps = steps.Or(hint.Step{

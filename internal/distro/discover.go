@@ -82,7 +82,7 @@ func (n Node) Title() string {
 	case packageDefaults:
 		return "a packaged etcd"
 	case running:
-		return "an etcd"
+		return "running etcd"
 	}
 	return n.Name
 }
