@@ -57,14 +57,18 @@ func apiServerFailure(r etcdlog.Run) string {
 	return ""
 }
 
-// AfterAPIServerCrash returns the step for an API server that has ended with an error.
-func AfterAPIServerCrash(s distro.Service) hint.Step {
+// AfterAPIServerCrash returns the steps for an API server that has ended with an error. A kubelet that has reached no
+// API server since its start does not replace a pod, so it would ignore the corrected manifest.
+func AfterAPIServerCrash(s distro.Service) hint.Steps {
 	if s.Manager == distro.Systemd {
-		return hint.Step{Why: "read its messages", Command: hint.ShellLine("journalctl", "-n", "50", "-u", s.Unit())}
+		return hint.Steps{{Why: "read its messages", Command: hint.ShellLine("journalctl", "-n", "50", "-u", s.Unit())}}
 	}
-	return hint.Step{
-		Why:     "check its settings in " + s.Manifest() + ", and read its messages",
-		Command: "tail -n 30 /var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log",
+	return hint.Steps{
+		{
+			Why:     "check its settings in " + s.Manifest() + ", and read its messages",
+			Command: "tail -n 30 /var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log",
+		},
+		{Why: "when you have corrected the cause, make the kubelet load the manifest again", Command: "systemctl restart kubelet"},
 	}
 }
 
@@ -85,5 +89,5 @@ func (f Facts) apiCrashes() []health.Problem {
 	if f.apiCrash == "" {
 		return nil
 	}
-	return advise(health.Info, hint.Steps{AfterAPIServerCrash(f.Node.APIServer)}, "the API server is down; its last run ended with: %s", f.apiCrash)
+	return advise(health.Info, AfterAPIServerCrash(f.Node.APIServer), "the API server is down; its last run ended with: %s", f.apiCrash)
 }

@@ -61,7 +61,7 @@ func (m *Machine) awaitAPIServer(ctx context.Context, try func(context.Context) 
 			return err
 		}
 		if crashes > 1 {
-			giveUp(hint.WithSteps(fmt.Errorf("the API server exits at each start: %s", message), diagnosis.AfterAPIServerCrash(m.APIServer)))
+			giveUp(hint.WithSteps(fmt.Errorf("the API server exits at each start: %s", message), diagnosis.AfterAPIServerCrash(m.APIServer)...))
 		}
 		return fmt.Errorf("%w; its last run ended with: %s", err, message)
 	})

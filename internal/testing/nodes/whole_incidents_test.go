@@ -105,5 +105,6 @@ func TestAnAPIServerCrashesAtEachStart(t *testing.T) {
 	}
 	m.run(advised(t, out, "tail "), message)
 	m.run("sed -i /misspelled/d " + apiManifest)
+	m.run(advised(t, out, "systemctl "))
 	m.await(m.kubectl("get --raw /readyz"))
 }
