@@ -82,7 +82,7 @@ func TestTroubleshooting(t *testing.T) {
 	m.run(removeAPIServer)
 	m = s.cp1
 	m.run("cd /etc/kubernetes/pki/etcd; openssl x509 -in ca.crt -signkey ca.key -days -1 -out new; mv new ca.crt")
-	r.follow(m, cannotTell, `the CA \S+ \S+ expired`, "cp ")
+	r.follow(m, cannotTell, `the CA \S+ \S+ expired`, "(test -e ")
 
 	m.run(`cd /etc/kubernetes/pki; openssl req -new -config /dev/null -key apiserver-etcd-client.key -subj /CN=kube-apiserver-etcd-client |
 		openssl x509 -req -CA etcd/ca.crt -CAkey etcd/ca.key -days -1 -extfile <(echo extendedKeyUsage=clientAuth) -out apiserver-etcd-client.crt`)
