@@ -229,13 +229,19 @@ func (c listKillingClient) MemberList(ctx context.Context, opts ...clientv3.OpOp
 	return c.Client.MemberList(ctx, opts...)
 }
 
-// checkKnown measures once, and checks that the tick has the names of all members, but no good verdict.
+// checkKnown measures once, and passes the tick to wantKnown.
 func checkKnown(t *testing.T, m *live.Monitor, members int) {
 	t.Helper()
 	tick, err := m.Measure(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+	wantKnown(t, tick, members)
+}
+
+// wantKnown checks that a tick has the names of all members, but no good verdict.
+func wantKnown(t *testing.T, tick *live.Tick, members int) {
+	t.Helper()
 	if len(tick.Listed()) != members || len(tick.Members) != members || tick.ClusterID() == 0 || tick.Verdict == health.Healthy || tick.Verdict == health.Degraded {
 		t.Fatalf("%s with %+v, want a bad verdict and %d known members", tick.Verdict, tick.Members, members)
 	}
@@ -304,7 +310,18 @@ func loseTheVoter(t *testing.T, killing func(health.Client, func()) health.Clien
 		client, err := plain(ctx, endpoint)
 		return killing(client, voter.Kill), err
 	}
-	checkKnown(t, m, 2)
+	// On a busy machine, a measurement can time out before the request that kills the voter.
+	etcdtest.Until(t, "the end of the voter", func(context.Context) bool {
+		tick, err := m.Measure(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if voter.Running() {
+			return false
+		}
+		wantKnown(t, tick, 2)
+		return true
+	})
 	m.Doors.Dial = plain
 	checkKnown(t, m, 2)
 	checkKnown(t, m, 2)
