@@ -165,12 +165,12 @@ func (s *remote) retry(ctx context.Context, req request, fn func(context.Context
 			if errors.Is(err, ErrForeign) { // a proxy's page seldom disappears by itself
 				giveUp = now.Add(min(s.opts.RetryFor, foreignPatience))
 			}
-			if s.opts.Retrying != nil && isTransient(err) {
-				s.opts.Retrying(s.explain(req, err))
-			}
 		}
 		if !isTransient(err) || now.Add(wait).After(giveUp) {
 			return s.explain(req, err)
+		}
+		if wait == firstWait && s.opts.Retrying != nil {
+			s.opts.Retrying(s.explain(req, err))
 		}
 		_ = sleep.For(ctx, wait) // the next request sees the end of ctx
 	}
