@@ -38,6 +38,7 @@ type Listing struct {
 	others          []store.Object            // not written by this program
 	overlaps        archive.Overlaps          // that an index remembers; it can be nil
 	whole           *Listing                  // of all clusters, nil if only one was listed
+	only            string                    // the cluster that Of has selected; Data still has those of the others
 	// Brief leaves out the fingerprints, which are the largest part of a manifest. A smaller form remains for comparing them.
 	Brief bool
 }
@@ -106,6 +107,7 @@ func (l *Listing) Of(cluster string) *Listing {
 	}
 	other := func(o Object) bool { return o.Cluster != cluster }
 	part := *l
+	part.only = cluster
 	part.Manifests = slices.DeleteFunc(slices.Clone(l.Manifests), other)
 	part.Seen = slices.DeleteFunc(slices.Clone(l.Seen), other)
 	part.Logs = map[string][]store.Object{}
@@ -150,7 +152,9 @@ func (l *Listing) withUnlisted(ctx context.Context) *Listing {
 	}
 	missing := map[string]Object{}
 	for key := range l.Data {
-		if o, ok := ParseKey(key); ok && !listed[o.Cluster+"/"+o.Base] && !o.At.Before(newest) {
+		o, ok := ParseKey(key)
+		isSelected := ok && (l.only == "" || o.Cluster == l.only)
+		if isSelected && !listed[o.Cluster+"/"+o.Base] && !o.At.Before(newest) {
 			missing[o.Cluster+"/"+o.Base+ManifestSuffix] = o
 		}
 	}
