@@ -20,22 +20,21 @@ type Backup struct {
 	Time     time.Time
 }
 
-// MayHaveStartedEmpty reports whether a working cluster is worth comparing with its backups, which costs requests to the store.
+// MayHaveStartedEmpty reports whether the etcd of a node is worth comparing with its backups, which costs requests to the store.
 //
 // Only a start can lose the data, and etcd touches its member directory at each start. A day later, the backup job and
-// "snapshot age" have reported the loss. A restored cluster is behind its backups on purpose: it shows by a revision above
-// its raft index, because an entry creates at most one revision.
-func (k Known) MayHaveStartedEmpty() bool {
-	if k.Backups.Repository == "" || !k.HasQuorum {
+// "snapshot age" have reported the loss.
+func MayHaveStartedEmpty(n distro.Node, now time.Time) bool {
+	if n.LocalURL == "" {
 		return false
 	}
-	status := k.Member.Status
-	if status == nil || uint64(status.Revision) > status.Index {
-		return false
-	}
-	member, err := os.Stat(datadir.At(k.Node.DataDir).Member)
-	return err == nil && k.Now.Sub(member.ModTime()) < 24*time.Hour
+	member, err := os.Stat(datadir.At(n.DataDir).Member)
+	return err == nil && now.Sub(member.ModTime()) < 24*time.Hour
 }
+
+// WasRestored reports whether a cluster has begun with the data of a snapshot, so that it is behind its backups on purpose.
+// An entry of raft creates at most one revision.
+func WasRestored(revision int64, raftIndex uint64) bool { return uint64(revision) > raftIndex }
 
 // CompareWith returns a problem if the revision of the cluster is below that of its backup.
 func (k Known) CompareWith(revision int64, b Backup) []health.Problem {

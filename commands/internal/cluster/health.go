@@ -241,7 +241,7 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 	defer answered()
 	reading, stopReading := context.WithCancel(ctx)
 	defer stopReading()
-	before := beginLookBack(reading, a, opts)
+	before := beginLookBack(reading, a, doors, endpoints[0], opts)
 	report, err := checkFromNode(ctx, a, doors, endpoints, opts.Options)
 	answered()
 	if ctx.Err() != nil {
@@ -258,8 +258,7 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 		err = a.AdviseCertificates(err)
 	}
 	err = askNode(ctx, a, &report, opts, err)
-	err = compareWithBackups(ctx, a, &report, opts, err)
-	err = lookBack(a, &report, opts, before, err)
+	err = lookBack(ctx, a, &report, opts, before, err)
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		if upgradeErr := opts.upgrade.judge(ctx, a, &report); upgradeErr != nil {
 			err = upgradeErr

@@ -5,101 +5,148 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// compareWithBackups reports a cluster whose members have all started empty, and returns the new verdict. Such a
-// cluster works and has its old ID, so only its backups show the loss.
-func compareWithBackups(ctx context.Context, a *app.App, report *health.Report, opts healthOptions, verdict error) error {
-	known, own := knownOf(a, *report, opts)
-	known.Backups = backupsOf(a)
-	if opts.watch > 0 || opts.judgesOnlyPresent() || !known.MayHaveStartedEmpty() {
-		return verdict
-	}
-	ctx, cancel := a.Timeout(ctx)
-	defer cancel()
-	found, err := findLoss(ctx, a, opts.upgrade.repo, known, report.Cluster.IDHex)
-	if err != nil {
-		reason := "the data was not compared with the backups in " + known.Backups.Repository + ": " + err.Error()
-		report.Gaps = append(report.Gaps, health.Gap{Member: own, Check: health.KindHistory, Reason: reason})
-	}
-	if len(found) == 0 {
-		return verdict
-	}
-	// It comes last, because another problem may lead to members that still have the data.
-	report.Problems = slices.Concat(report.Problems, found)
-	health.SortProblems(report.Problems)
-	if report.Verdict == health.Healthy {
-		report.Verdict = health.Degraded
-	}
-	return cmp.Or(verdict, report.Err(opts.Strict))
+// A comparison finds out whether all members have started empty. Such a cluster works and has its old ID, so only its
+// backups show the loss. It runs beside the check, because the store can be slow or down.
+type comparison struct {
+	backups  diagnosis.Backups
+	patience time.Duration // from began, if the check ends earlier
+	began    time.Time
+
+	done     chan struct{} // closed when the fields below are final
+	err      error
+	setback  *repository.SetbackError // a job has already saved the empty cluster
+	latest   diagnosis.Backup         // zero if there is nothing to compare
+	revision int64                    // of the cluster
 }
 
-// findLoss returns a problem if a backup in the default repository has a higher revision than the cluster.
-func findLoss(ctx context.Context, a *app.App, flags *sources.RepoFlags, known diagnosis.Known, cluster string) ([]health.Problem, error) {
-	repo, err := flags.Resolve(ctx, a, known.Backups.Repository, sources.Repositories)
-	if err != nil {
-		return nil, err
+// beginComparison starts to read the default repository, until ctx ends. It returns nil if there is no reason to.
+func beginComparison(ctx context.Context, a *app.App, doors health.Doors, endpoint string, opts healthOptions) *comparison {
+	if opts.upgrade.repo == nil { // the command has no settings for a store
+		return nil
 	}
-	lastID, err := lastIDOf(ctx, repo.Store, cluster)
-	if err != nil {
-		return nil, err
+	if opts.watch > 0 || opts.judgesOnlyPresent() || !diagnosis.MayHaveStartedEmpty(a.Global.Found, a.Now()) {
+		return nil
 	}
-	listing, err := repository.ReadListing(ctx, repo.Store, lastID)
-	if err != nil || len(listing.Manifests) == 0 {
-		return nil, err
+	c := &comparison{backups: backupsOf(a), patience: live.Patience(opts.Timeout), began: time.Now(), done: make(chan struct{})}
+	if c.backups.Repository == "" {
+		return nil
+	}
+	location, err := opts.upgrade.repo.Locate(a, c.backups.Repository) // it sets flags, so it cannot run beside the check
+	if err != nil {
+		c.err = err
+		close(c.done)
+		return c
+	}
+	flags := *opts.upgrade.repo
+	flags.RetryFor = time.Nanosecond // no retries; 0 selects the default
+	open := func() (*sources.Source, error) { return flags.Resolve(ctx, a, location, sources.Repositories) }
+	go func() {
+		defer close(c.done)
+		c.err = c.read(ctx, doors, endpoint, open)
+	}()
+	return c
+}
+
+// read finds the latest backup and then the revision of the cluster. In the other order, a new backup could look like a loss.
+func (c *comparison) read(ctx context.Context, doors health.Doors, endpoint string, open func() (*sources.Source, error)) error {
+	client, err := doors.Dial(ctx, endpoint)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	status, err := client.Status(ctx, endpoint)
+	if err != nil || diagnosis.WasRestored(status.Header.GetRevision(), status.RaftIndex) {
+		return err
+	}
+	repo, err := open()
+	if err != nil {
+		return err
+	}
+	if err := c.readLatest(ctx, repo.Store, output.ID(status.Header.GetClusterId())); err != nil || c.latest.Revision == 0 {
+		return err
+	}
+	resp, err := client.Get(ctx, health.ProbeKey, clientv3.WithCountOnly())
+	if err != nil {
+		return err
+	}
+	c.revision = resp.Header.GetRevision()
+	return nil
+}
+
+// readLatest sets c.latest or c.setback, if the cluster has a backup.
+func (c *comparison) readLatest(ctx context.Context, repo store.Store, cluster string) error {
+	listing, err := repository.ReadListing(ctx, repo, "")
+	if err != nil {
+		return err
+	}
+	succession, err := listing.Succession(ctx)
+	if err != nil {
+		return err
+	}
+	// A restored cluster gets its first ID back if it starts empty with its first settings.
+	lastID := cmp.Or(succession.LastClaimant(cluster), cluster)
+	listing = listing.Of(lastID)
+	if len(listing.Manifests) == 0 {
+		return nil
 	}
 	latest, _, err := listing.Choose(ctx, repository.Choice{Name: "latest", OlderOK: true})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	location := store.WithSlash(known.Backups.Repository)
 	err = listing.CheckSetback(ctx, latest)
-	if setback, ok := errors.AsType[*repository.SetbackError](err); ok { // a job has already saved the empty cluster
-		return []health.Problem{{Severity: health.Warning, Check: diagnosis.KindNode, Evidence: setback.Error(), Next: setback.Advice(location)}}, nil
+	if errors.As(err, &c.setback) {
+		return nil
 	}
-	if err != nil {
-		return nil, err
+	c.latest = diagnosis.Backup{
+		Source: store.WithSlash(c.backups.Repository) + repository.ShortID(latest.Name), Revision: latest.EarliestRevision(),
+		Time: latest.CreatedAt, Clusters: slices.Compact([]string{cluster, lastID}),
 	}
-	revision, err := currentRevision(ctx, a) // the backup can be newer than the report
-	if err != nil {
-		return nil, err
-	}
-	return known.CompareWith(revision, diagnosis.Backup{
-		Source: location + repository.ShortID(latest.Name), Revision: latest.EarliestRevision(), Time: latest.CreatedAt,
-		Clusters: slices.Compact([]string{cluster, lastID}),
-	}), nil
+	return err
 }
 
-// lastIDOf returns the ID that a cluster had in its last restore, or else its present one. A restored cluster gets its
-// first ID back if it starts empty with its first settings.
-func lastIDOf(ctx context.Context, repo store.Store, cluster string) (string, error) {
-	listing, err := repository.ReadListing(ctx, repo, "")
-	if err != nil {
-		return "", err
+// await returns nil if the comparison has succeeded within the patience.
+func (c *comparison) await(ctx context.Context) error {
+	select {
+	case <-c.done:
+	case <-ctx.Done():
+	case <-time.After(c.patience - time.Since(c.began)):
 	}
-	succession, err := listing.Succession(ctx)
-	return cmp.Or(succession.LastClaimant(cluster), cluster), err
+	select {
+	case <-c.done:
+		return c.err
+	default:
+		return errors.New("they were not read in time; a longer --sample, such as 30s, gives the store more time")
+	}
 }
 
-// currentRevision returns the revision of a linearizable read.
-func currentRevision(ctx context.Context, a *app.App) (int64, error) {
-	client, err := a.Client(ctx)
-	if err != nil {
-		return 0, err
+// problems returns the loss, if there is one. If the backups were not read, it adds a gap to the report. c can be nil.
+func (c *comparison) problems(ctx context.Context, report *health.Report, known diagnosis.Known, own string) []health.Problem {
+	if c == nil || !known.HasQuorum || known.Member.Status == nil {
+		return nil
 	}
-	defer client.Close()
-	resp, err := client.Get(ctx, "health", clientv3.WithCountOnly())
-	if err != nil {
-		return 0, err
+	if err := c.await(ctx); err != nil {
+		reason := "the data was not compared with the backups in " + c.backups.Repository + ": " + err.Error()
+		report.Gaps = append(report.Gaps, health.Gap{Member: own, Check: health.KindHistory, Reason: reason})
+		return nil
 	}
-	return resp.Header.GetRevision(), nil
+	if c.setback != nil {
+		next := c.setback.Advice(store.WithSlash(c.backups.Repository))
+		return []health.Problem{{Severity: health.Warning, Check: diagnosis.KindNode, Evidence: c.setback.Error(), Next: next}}
+	}
+	known.Backups = c.backups
+	return known.CompareWith(c.revision, c.latest)
 }

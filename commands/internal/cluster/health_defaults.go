@@ -8,6 +8,7 @@ import (
 )
 
 // CheckHealth returns the report that the command health would print without flags, and its verdict as an error.
+// It does not read the backups, because the caller has no settings for a store.
 func CheckHealth(ctx context.Context, a *app.App) (health.Report, error) {
 	doors, endpoints, err := a.Doors(ctx, nil)
 	if err != nil {

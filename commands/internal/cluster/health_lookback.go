@@ -19,26 +19,28 @@ func (o healthOptions) judgesOnlyPresent() bool { return o.wait > 0 || o.upgrade
 type nodeEvidence struct {
 	process lookback.Process
 	recent  func() lookback.Recent // nil if the messages of this node's etcd do not count
+	backups *comparison
 }
 
-// beginLookBack reads the process of this node's etcd, and starts to read its messages, until ctx ends.
-func beginLookBack(ctx context.Context, a *app.App, opts healthOptions) nodeEvidence {
+// beginLookBack reads the process of this node's etcd, and starts to read its messages and its backups, until ctx ends.
+func beginLookBack(ctx context.Context, a *app.App, doors health.Doors, endpoint string, opts healthOptions) nodeEvidence {
 	root, node := a.Global.NodeRoot(), a.Global.Found
-	evidence := nodeEvidence{process: lookback.ReadProcess(root, node)}
+	evidence := nodeEvidence{process: lookback.ReadProcess(root, node), backups: beginComparison(ctx, a, doors, endpoint, opts)}
 	if node.LocalURL != "" && !opts.judgesOnlyPresent() {
 		evidence.recent = lookback.StartRecent(ctx, root, node, a.Now())
 	}
 	return evidence
 }
 
-// lookBack adds the findings of package lookback to a report, and returns the new verdict.
-func lookBack(a *app.App, report *health.Report, opts healthOptions, before nodeEvidence, verdict error) error {
+// lookBack adds the findings of the backups and of package lookback to a report, and returns the new verdict.
+func lookBack(ctx context.Context, a *app.App, report *health.Report, opts healthOptions, before nodeEvidence, verdict error) error {
 	known, own := knownOf(a, *report, opts)
-	var found []health.Problem
+	// A loss comes after the problems of the check, because those may lead to members that still have the data.
+	found := before.backups.problems(ctx, report, known, own)
 	var after lookback.Process
 	if own != "" {
 		after = lookback.ReadProcess(a.Global.NodeRoot(), known.Node)
-		found = lookback.Limits(own, before.process, after)
+		found = append(found, lookback.Limits(own, before.process, after)...)
 	}
 	if !opts.judgesOnlyPresent() {
 		if known.State == diagnosis.Answers && before.recent != nil { // otherwise askNode has explained its silence

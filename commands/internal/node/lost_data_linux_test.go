@@ -1,13 +1,17 @@
 package node_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
 const quickHealth = "health --sample 0 --max-latency 1m"
@@ -68,6 +72,41 @@ func TestHealthNoticesAClusterThatHasStartedEmpty(t *testing.T) {
 	m.want(0, "get state", "first")
 	m.want(0, quickHealth, "HEALTHY")
 	m.want(0, "snapshot save @main", "!ANOTHER CLUSTER")
+}
+
+func TestHealthReadsTheBackupsDuringItsSample(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	asked, markAsked := context.WithCancel(t.Context())
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		markAsked()
+		<-r.Context().Done()
+	}))
+	defer silent.Close()
+	m := newCluster(t, 1, false)[0]
+	m.write("/.aws/credentials", "[default]\naws_access_key_id = test\naws_secret_access_key = test\n")
+	m.write("/etc/etcdkit/config.yaml", "repositories:\n  main:\n    url: s3://backups/\n    profile: default\n    endpoint: "+silent.URL+"\n")
+
+	check := m.command(self(t), "health", "--sample", "1h")
+	check.Env = append(check.Env, asProgram+"=1")
+	must(t, check.Start())
+	defer func() { _, _ = check.Process.Kill(), check.Wait() }()
+	etcdtest.Until(t, "a request to the store", func(context.Context) bool { return asked.Err() != nil })
+	must(t, check.Process.Kill())
+
+	m.want(0, quickHealth, "HEALTHY", "not read in time")
+	silent.Close()
+	m.want(0, quickHealth, "HEALTHY", "not compared with the backups", "refused", "!retrying")
+}
+
+func TestSlowlogWritesItsReportOnANodeWithBackups(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := withBackups(t)
+	m.write("/run/etcd.log", `{"level":"warn","ts":"2026-03-01T10:00:05Z","msg":"slow fdatasync","took":"2s"}`)
+	m.want(0, "slowlog /run/etcd.log --report /run/slow.html", "Likely cause: disk", "!no verdict")
 }
 
 func TestARestoredClusterStartsEmptyWithItsFirstID(t *testing.T) {
