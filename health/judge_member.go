@@ -170,8 +170,9 @@ func (j *judge) fewSyncs(m Member) {
 		return
 	}
 	total, typical := m.Metrics.WALFsync.TotalCount, median(m.Metrics.Last.histogram(metricFsync, ""))
+	sampleWarns := j.hasSlowSyncs(m) && j.opts.SlowSyncs != Info // it shows the present speed
 	switch {
-	case total >= j.limits.SampleCount && typical > j.limits.Fsync.Seconds():
+	case !sampleWarns && total >= j.limits.SampleCount && typical > j.limits.Fsync.Seconds():
 		j.find(Warning, m.Label(), KindMetrics, diskNext, "WAL fsyncs take about %s, above the limit of %s (the median of %d since the start, because the sample has too few)",
 			output.Seconds(typical), output.Duration(j.limits.Fsync), total)
 	case j.hasSlowSyncs(m):

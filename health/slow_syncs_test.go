@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -63,6 +64,26 @@ func TestADiskThatTurnsSlow(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASlowDiskThatTurnsSlowerShowsItsPresentSpeed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		doors := diskAfterFastSyncs([][]float64{slices.Repeat([]float64{30}, 5000), {200, 200, 200}})
+		_, _ = doors.Scrape(t.Context(), "") // the syncs of 30 ms are then before the sample
+		opts, facts := Options{Sample: time.Second, SlowSyncs: Warning}, sound()
+		m, err := new(probe).scrape(t.Context(), doors, opts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		facts.Members[0].Metrics = m
+		if got := Judge(facts, opts).Problems; len(got) != 1 || !strings.Contains(got[0].Evidence, "200 ms on average") {
+			t.Errorf("got %+v", got)
+		}
+		if got := Judge(facts, Options{SlowSyncs: Info}).Verdict; got != Degraded {
+			t.Errorf("a note about the sample replaces the warning about the median: %s", got)
+		}
+	})
 }
 
 func TestReadsCoverTheSample(t *testing.T) {
