@@ -17,8 +17,7 @@ func nextStep(p Period) string {
 	case CauseDefrag:
 		return "defragment at a quiet time, one member after the other and the leader last:" + hint.Command("etcdkit", "defrag-all", "--dry-run")
 	case CauseDisk:
-		return "find out what else uses that member's disk, and test the disk on that node; DIR is etcd's data directory:" +
-			hint.Command("etcdkit", "disk", "check", "DIR", "--gentle")
+		return "find out what else uses that member's disk, and test the disk on that node:" + hint.Command("etcdkit", "disk", "check", "--gentle")
 	case CauseRestart:
 		return "if the restart was not planned, run this on that member's node:" + hint.Command("etcdkit", "health")
 	case CauseLargeReads:
