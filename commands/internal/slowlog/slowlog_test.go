@@ -26,6 +26,15 @@ func largeRead(prefix string) string {
 		`"request":"key:\"%s\" range_end:\"z\" ","response":"range_response_count:7000 size:13000000"}`+"\n", prefix)
 }
 
+// isolatedWaits returns ten hours of a log, in each of which one request has waited for a commit.
+func isolatedWaits() string {
+	var log strings.Builder
+	for hour := range 10 {
+		fmt.Fprintf(&log, `{"level":"info","ts":"2026-03-01T%02d:00:00Z","msg":"trace","duration":"300ms","steps":["'compare'  (duration: 300ms)"]}`+"\n", hour)
+	}
+	return log.String()
+}
+
 func writeFile(t *testing.T, dir, name, content string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
@@ -42,6 +51,7 @@ func TestInputs(t *testing.T) {
 	m2 := writeFile(t, dir, "m2.log", largeRead("/registry/minions/"))
 	waits := writeFile(t, dir, "waits.log", strings.Repeat(`{"level":"info","ts":"2026-03-01T10:00:00Z","msg":"trace","duration":"4s",`+
 		`"steps":["'process raft request'  (duration: 1s)","'compare'  (duration: 3s)"]}`+"\n", 100))
+	isolated := writeFile(t, dir, "isolated.log", isolatedWaits())
 	other := writeFile(t, dir, "other.log", "one\ntwo\n")
 	var newestFirst strings.Builder
 	for _, minute := range "654321" {
@@ -80,6 +90,9 @@ func TestInputs(t *testing.T) {
 		"the shares":                 {args: []string{waits, m2}, want: "time: 25% raft, 75% commit or lock"},
 		"each member":                {args: []string{waits, m2}, want: "m2.log: no traces"},
 		"a sampled log":              {args: []string{waits}, want: "at least 100 slow requests"},
+		"isolated requests":          {args: []string{isolated}, want: "for 9 h: disk, now and then"},
+		"those in a table":           {args: []string{isolated, "-o", "table"}, want: "disk, now and then"},
+		"those beside a period":      {args: []string{isolated, m2}, want: "large reads. Likely cause of 10 isolated slow requests: disk."},
 		"a node":                     {root: pod, want: "/var/log/pods/kube-system_etcd-cp1_0a1b/etcd"},
 		"no node":                    {root: fstest.MapFS{}, code: 4, want: "etcdkit slowlog FILE"},
 	} {

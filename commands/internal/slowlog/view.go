@@ -58,7 +58,7 @@ func view(f findings) output.Result {
 	return output.Result{
 		JSON:   f,
 		Simple: func(w io.Writer) { writeText(w, f) },
-		Table:  func() ([]string, [][]string) { return periodTable(f.Periods) },
+		Table:  func() ([]string, [][]string) { return periodTable(f.Explained()) },
 	}
 }
 
@@ -69,9 +69,9 @@ func writeText(w io.Writer, f findings) {
 		fmt.Fprintln(w)
 		writeTimeline(w, f)
 	}
-	if periods := f.Explained(); len(periods) > 0 {
+	if len(f.Explained()) > 0 {
 		fmt.Fprintln(w)
-		writePeriods(w, periods)
+		writePeriods(w, f)
 	}
 	if len(f.Histograms) > 0 {
 		fmt.Fprintln(w)
@@ -86,12 +86,17 @@ func writeText(w io.Writer, f findings) {
 	}
 }
 
-// summary names the causes, the one with the largest delay first.
 func summary(f findings) string {
+	text := summarizePeriods(f)
 	if p := f.Scattered; p != nil {
 		requests := output.Count(int(p.SlowRequests), "isolated slow request")
-		return "No slow period was found. Likely cause of " + requests + ": " + causeName(p.Cause) + alternativeOf(*p) + "."
+		text += " Likely cause of " + requests + ": " + causeName(p.Cause) + alternativeOf(*p) + "."
 	}
+	return text
+}
+
+// summarizePeriods names the causes, the one with the largest delay first.
+func summarizePeriods(f findings) string {
 	if len(f.Periods) == 0 {
 		return "No slow period was found."
 	}
@@ -186,12 +191,15 @@ func selectPeriods(periods []slowlog.Period, number int) []slowlog.Period {
 	return selected
 }
 
-func writePeriods(w io.Writer, periods []slowlog.Period) {
-	selected := selectPeriods(periods, shownPeriods)
-	if len(selected) < len(periods) {
-		output.Heading(w, fmt.Sprintf("Why? The worst %d of %d periods; -o table lists all", len(selected), len(periods)))
+func writePeriods(w io.Writer, f findings) {
+	selected := selectPeriods(f.Periods, shownPeriods)
+	if len(selected) < len(f.Periods) {
+		output.Heading(w, fmt.Sprintf("Why? The worst %d of %d periods; -o table lists all", len(selected), len(f.Periods)))
 	} else {
 		output.Heading(w, "Why?")
+	}
+	if f.Scattered != nil {
+		selected = append(selected, *f.Scattered)
 	}
 	var advised []string
 	for _, p := range selected {
@@ -222,7 +230,11 @@ func culprit(p slowlog.Period) string {
 	if p.Client != "" {
 		text += " by " + p.Client
 	}
-	return text + alternativeOf(p)
+	text += alternativeOf(p)
+	if p.IsScattered {
+		text += ", now and then"
+	}
+	return text
 }
 
 func effectOf(p slowlog.Period) string {

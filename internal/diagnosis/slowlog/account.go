@@ -80,9 +80,11 @@ func (a *account) commits() tally {
 }
 
 // scanning returns the work in the index. A range has waited there for as long as the small requests beside it,
-// unless those have waited for the ranges.
+// unless those have waited for the ranges, or are too few to speak for them.
 func (a *account) scanning(i item) time.Duration {
-	if a.isIndexBusy() {
+	const rangesPerWait = 20
+	isChance := !a.waitsForCommits() && a.items[i].count > rangesPerWait*a.commits().count
+	if isChance || a.isIndexBusy() {
 		return a.items[i].total
 	}
 	return a.items[i].beyond(a.commits().mean())
@@ -109,6 +111,13 @@ func (a *account) waitsForCommits() bool {
 	return total > a.items[traced].total/20 || total >= 2*time.Second
 }
 
+// waitsOnlyForCommits reports whether nothing but the disk fits an account that has no slow sync. A commit has two
+// syncs, and etcd reports a sync of its WAL from one second, so a slow disk seldom explains a longer wait.
+func (a *account) waitsOnlyForCommits() bool {
+	commits := a.commits()
+	return a.waitsForCommits() && a.withoutCPU().total < commits.total/2 && commits.mean() <= 2*time.Second
+}
+
 // withoutCPU returns the delays that no lock explains.
 func (a *account) withoutCPU() tally {
 	sum := a.items[slowSteps]
@@ -124,10 +133,11 @@ func (a *account) lacksCPU() bool {
 }
 
 // isThrottled reports the signs of a CPU quota. A throttled disk has its rhythm, too, but delays only the commits.
+// It compares only traces, because the warning about a slow write does not say in which step it was held up.
 func (a *account) isThrottled() bool {
 	const usualList = 50 * time.Millisecond
 	delays := a.withoutCPU().total + a.items[listValues].beyond(usualList)
-	return a.rhythm.isSteady() && delays > a.commits().total/2
+	return a.rhythm.isSteady() && delays > a.items[commitWaits].total/2
 }
 
 // quotaPeriod is the default period of a CPU quota in Linux, systemd and Kubernetes.

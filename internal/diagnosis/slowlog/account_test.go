@@ -48,6 +48,8 @@ func TestTheCauseFollowsFromTheAccount(t *testing.T) {
 	}
 	commit, raft := get(steps{Index: wait}), get(steps{Raft: wait})
 	blocked := etcdlog.Event{Kind: etcdlog.Trace, Took: wait, Steps: steps{IndexLock: wait}}
+	page := list(500, steps{Index: wait})
+	applied := events{{Kind: etcdlog.SlowApply, Took: wait, Request: etcdlog.Request{IsWrite: true}}}
 	alone := slices.Clone(raft)
 	alone[1].IsAlone = true
 	manyWrites := at(0, 70, etcdlog.Event{Kind: etcdlog.SlowCall, Took: wait, Request: etcdlog.Request{IsWrite: true, Key: "/a/"}})
@@ -56,25 +58,29 @@ func TestTheCauseFollowsFromTheAccount(t *testing.T) {
 		events events
 		want   string // the cause, the alternative and the range
 	}{
-		"commits":                     {every(uneven, commit, raft), "disk"},
-		"commits in a rhythm":         {every(wait, commit, raft), "disk"},
-		"only raft":                   {every(uneven, raft), "network disk"},
-		"one stall in raft":           {every(0, raft), "disk network"},
-		"only raft, without peers":    {every(uneven, alone), "disk processor"},
-		"a quota":                     {slices.Concat(every(wait, raft), at(0, 1, get(steps{Computing: quotaPeriod})[1])), "processor"},
-		"pages":                       {every(uneven, list(500, steps{Index: wait}), raft), "large-reads /registry/pods/"},
-		"pages below 300 ms":          {every(uneven, list(500, steps{Index: wait / 2})), "large-reads /registry/pods/"},
-		"pages that block the index":  {slices.Concat(every(uneven, list(500, steps{Index: wait})), at(0, 1, commit[1]), at(0, 3, blocked)), "large-reads /registry/pods/"},
-		"a short compaction":          {slices.Concat(begin, every(0, commit)[:len(commit)], end), "compaction disk"},
-		"counts":                      {every(uneven, list(0, steps{Index: wait})), "large-reads /registry/pods/"},
-		"counts below 300 ms":         {every(uneven, list(0, steps{Index: wait / 2})), "disk large-reads"},
-		"pages that wait for commits": {every(uneven, list(500, steps{Index: wait + 40*millisecond}), commit), "disk"},
-		"pages on a slow network":     {every(uneven, list(500, steps{Raft: wait, Index: 40 * millisecond})), "network disk"},
-		"writes on a slow disk":       {every(uneven, manyWrites, commit, events{{Kind: etcdlog.Backlog, Took: wait}}), "disk"},
-		"writes on a slow network":    {every(uneven, manyWrites, raft), "network disk"},
-		"a compaction":                {slices.Concat(begin, every(uneven, commit)), "compaction disk"},
-		"a compaction on a slow disk": {slices.Concat(begin, end, every(uneven, commit)), "disk"},
-		"logins":                      {at(0, 20, etcdlog.Event{Kind: etcdlog.SlowCall, Took: wait, Request: etcdlog.Request{Call: "Authenticate"}}), "processor"},
+		"commits":                       {every(uneven, commit, raft), "disk"},
+		"commits in a rhythm":           {every(wait, commit, raft), "disk"},
+		"only raft":                     {every(uneven, raft), "network disk"},
+		"one stall in raft":             {every(0, raft), "disk network"},
+		"only raft, without peers":      {every(uneven, alone), "disk processor"},
+		"a quota":                       {slices.Concat(every(wait, raft), at(0, 1, get(steps{Computing: quotaPeriod})[1])), "processor"},
+		"pages":                         {every(uneven, list(500, steps{Index: wait}), raft), "large-reads /registry/pods/"},
+		"pages below 300 ms":            {every(uneven, list(500, steps{Index: wait / 2})), "large-reads /registry/pods/"},
+		"pages that block the index":    {slices.Concat(every(uneven, list(500, steps{Index: wait})), at(0, 1, commit[1]), at(0, 3, blocked)), "large-reads /registry/pods/"},
+		"pages beside one wait":         {slices.Concat(every(uneven, page, page, page), at(0, 1, commit[1])), "large-reads /registry/pods/"},
+		"a quota with many writes":      {slices.Concat(every(wait, raft, applied), at(0, 1, get(steps{Computing: quotaPeriod})[1])), "processor"},
+		"long waits without slow syncs": {every(uneven, get(steps{Index: 3 * second})), "disk processor"},
+		"lists that outlast a sync":     {every(uneven, list(7000, steps{Values: 30 * second}), events{{Kind: etcdlog.SlowSync, Took: second}}), "large-reads disk /registry/pods/"},
+		"a short compaction":            {slices.Concat(begin, every(0, commit)[:len(commit)], end), "compaction disk"},
+		"counts":                        {every(uneven, list(0, steps{Index: wait})), "large-reads /registry/pods/"},
+		"counts below 300 ms":           {every(uneven, list(0, steps{Index: wait / 2})), "disk large-reads"},
+		"pages that wait for commits":   {every(uneven, list(500, steps{Index: wait + 40*millisecond}), commit), "disk"},
+		"pages on a slow network":       {every(uneven, list(500, steps{Raft: wait, Index: 40 * millisecond})), "network disk"},
+		"writes on a slow disk":         {every(uneven, manyWrites, commit, events{{Kind: etcdlog.Backlog, Took: wait}}), "disk"},
+		"writes on a slow network":      {every(uneven, manyWrites, raft), "network disk"},
+		"a compaction":                  {slices.Concat(begin, every(uneven, commit)), "compaction disk"},
+		"a compaction on a slow disk":   {slices.Concat(begin, end, every(uneven, commit)), "disk"},
+		"logins":                        {at(0, 20, etcdlog.Event{Kind: etcdlog.SlowCall, Took: wait, Request: etcdlog.Request{Call: "Authenticate"}}), "processor"},
 	} {
 		p := reportOf(tc.events).Periods[0]
 		if got := strings.Fields(fmt.Sprintln(p.Cause, p.Alternative, p.Range)); strings.Join(got, " ") != tc.want {
@@ -93,6 +99,21 @@ func TestScatteredRequestsHaveACauseButAreNoPeriod(t *testing.T) {
 	withoutTraces := every(10*time.Minute, commit[:1])
 	if p := reportOf(withoutTraces).Scattered; p != nil {
 		t.Errorf("a cause is named without evidence: %+v", p)
+	}
+}
+
+func TestAShortPeriodDoesNotHideADiskThatIsAlwaysALittleSlow(t *testing.T) {
+	t.Parallel()
+	allDay := every(time.Hour, get(steps{Index: 150 * millisecond}))
+	stall := func(took time.Duration) events {
+		return at(30*time.Minute, 1, etcdlog.Event{Kind: etcdlog.LateHeartbeat, Took: took})
+	}
+	r := reportOf(allDay, stall(2*second))
+	if p := r.Scattered; len(r.Periods) != 1 || p == nil || p.Cause != CauseDisk || p.SlowRequests != 20 {
+		t.Errorf("got the periods %+v and the scattered requests %+v", r.Periods, p)
+	}
+	if p := reportOf(allDay, stall(time.Minute)).Scattered; p != nil {
+		t.Errorf("a few requests distract from a long stall: %+v", p)
 	}
 }
 

@@ -38,6 +38,8 @@ func causeOf(s, around *slot, length time.Duration) Cause {
 	switch {
 	case s.wasBlockedByDefrag():
 		return CauseDefrag
+	case s.hasLargeReads(scale) && s.sum(listValues).mean() > 2*s.signs[syncs].longest: // no sync explains such work
+		return CauseLargeReads
 	case s.signs[syncs].isNear && !s.hasPausedSync() && !around.has((*account).isThrottled):
 		return CauseDisk
 	case s.hasLargeReads(scale):
@@ -100,19 +102,20 @@ func (s *slot) alternativeTo(cause Cause) Cause {
 	switch {
 	case cause == CauseDisk && !s.signs[syncs].isNear:
 		return s.alternativeToDisk()
-	case cause == CauseCompaction,
-		cause == CauseNetwork && !s.signs[silentPeers].isNear && !s.signs[isolations].isNear,
-		cause == CauseManyWrites && s.has((*account).waitsForCommits):
-		return CauseDisk
 	case cause == CauseLargeReads && s.has((*account).isThrottled):
 		return CauseProcessor
+	case cause == CauseCompaction,
+		cause == CauseNetwork && !s.signs[silentPeers].isNear && !s.signs[isolations].isNear,
+		cause == CauseLargeReads && s.signs[syncs].isNear,
+		cause == CauseManyWrites && s.has((*account).waitsForCommits):
+		return CauseDisk
 	}
 	return ""
 }
 
 func (s *slot) alternativeToDisk() Cause {
 	switch {
-	case s.has(func(a *account) bool { return a.waitsForCommits() && a.withoutCPU().total < a.commits().total/2 }):
+	case s.has((*account).waitsOnlyForCommits):
 		return ""
 	case s.has((*account).waitsForCommits), s.hasLateHeartbeats():
 		return CauseProcessor

@@ -63,16 +63,22 @@ func (a *Analysis) join(causes map[int64]Cause, pause time.Duration) []Period {
 	return periods
 }
 
-// scattered explains the slow requests of a log without a slow period. It adds up the slots by their cause, and returns
-// the cause with the largest delay, or nil if there is no evidence.
-func (a *Analysis) scattered() *Period {
-	causes := a.slots.causes(func(s *slot) bool { return s.requests().count > 0 })
+// scattered explains the slow requests outside the periods. It adds up their slots by cause, and returns the cause
+// with the largest delay. It returns nil if there is no evidence, or if the periods have cost more time.
+func (a *Analysis) scattered(periods []Period) *Period {
+	var inPeriods float64
+	for _, p := range periods {
+		inPeriods += p.DelaySeconds
+	}
+	causes := a.slots.causes(func(s *slot) bool { return s.requests().count > 0 && !s.isBad(a.slots.length) })
 	const anyPause = math.MaxInt64
-	known := slices.DeleteFunc(a.join(causes, anyPause), func(p Period) bool { return p.Cause == CauseUnknown })
+	known := slices.DeleteFunc(a.join(causes, anyPause), func(p Period) bool { return p.Cause == CauseUnknown || p.DelaySeconds < inPeriods })
 	if len(known) == 0 {
 		return nil
 	}
-	return new(slices.MaxFunc(known, func(a, b Period) int { return cmp.Compare(a.DelaySeconds, b.DelaySeconds) }))
+	worst := slices.MaxFunc(known, func(a, b Period) int { return cmp.Compare(a.DelaySeconds, b.DelaySeconds) })
+	worst.IsScattered = true
+	return &worst
 }
 
 func (a *Analysis) periodOf(cause Cause, sum *slot) Period {

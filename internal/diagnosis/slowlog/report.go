@@ -20,7 +20,7 @@ type Report struct {
 	Partial bool     `json:"partial"` // there were too many ranges or clients to count all, so their sums are lower bounds
 	Sampled bool     `json:"sampled"` // etcd has reached its limit of 100 equal messages per second, so the counts are lower bounds
 
-	// the most likely cause of slow requests that are too few for a slow period; null if there are periods or no evidence
+	// the most likely cause of slow requests that are too few for a slow period; null if there is no evidence, or if the periods have a larger delay
 	Scattered *Period `json:"scattered"`
 }
 
@@ -57,6 +57,8 @@ type Period struct {
 	Sampled bool             `json:"sampled"` // etcd has dropped messages in this period, so its counts are lower bounds
 	Shares  *Shares          `json:"shares"`  // null if the log has no traces
 	Members []MemberEvidence `json:"members"`
+
+	IsScattered bool `json:"-"` // it is Report.Scattered
 }
 
 // Shares says where the slow requests have spent their time. The five shares add up to 1.
@@ -116,9 +118,7 @@ func (a *Analysis) Report() (Report, bool) {
 		From: a.first, To: a.last, Periods: a.periods(),
 		Ranges: []Range{}, Clients: []Client{}, Partial: a.ranges.isPartial || a.clients.isPartial,
 	}
-	if len(r.Periods) == 0 {
-		r.Scattered = a.scattered()
-	}
+	r.Scattered = a.scattered(r.Periods)
 	a.addTimeline(&r)
 	ranges := a.ranges.sorted()
 	for _, entry := range ranges[:min(len(ranges), maxListed)] {
@@ -131,10 +131,10 @@ func (a *Analysis) Report() (Report, bool) {
 	return r, true
 }
 
-// Explained returns the slow periods, or else the scattered slow requests.
+// Explained returns the slow periods, and the scattered slow requests.
 func (r Report) Explained() []Period {
 	if r.Scattered != nil {
-		return []Period{*r.Scattered}
+		return append(slices.Clip(r.Periods), *r.Scattered)
 	}
 	return r.Periods
 }

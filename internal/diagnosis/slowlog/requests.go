@@ -58,7 +58,9 @@ func (m *member) addApply(e *etcdlog.Event) {
 	if e.Time.Before(m.compactsUntil) {
 		s.duringCompaction += e.Took
 	}
-	switch a := s.accountOf(m.name); {
+	a := s.accountOf(m.name)
+	m.addBeat(a, e.Time) // a write that came through another member has no trace
+	switch {
 	case e.Request.IsWrite:
 		a.book(slowWrites, e.Took)
 	case isList(e.Request):
@@ -100,16 +102,21 @@ func (m *member) addCall(e *etcdlog.Event) {
 func (m *member) addTrace(e *etcdlog.Event) {
 	a := m.countDelay(traces, e).accountOf(m.name)
 	a.isAlone = e.IsAlone
-	if e.Time.Sub(m.lastBeat).Abs() > quotaPeriod/3 { // requests that end together are one beat
-		a.rhythm.add(e.Time)
-		m.lastBeat = e.Time
-	}
+	m.addBeat(a, e.Time)
 	if e.Request.IsRange {
 		m.bookPending()
 		m.pending = *e
 		m.pending.Request.Key = strings.Clone(e.Request.Key)
 	} else {
 		m.bookTrace(a, e)
+	}
+}
+
+// addBeat notes the end of a slow request. Requests that end together are one beat.
+func (m *member) addBeat(a *account, end time.Time) {
+	if end.Sub(m.lastBeat).Abs() > quotaPeriod/3 {
+		a.rhythm.add(end)
+		m.lastBeat = end
 	}
 }
 
