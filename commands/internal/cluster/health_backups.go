@@ -23,8 +23,7 @@ import (
 // backups show the loss. It runs beside the check, because the store can be slow or down.
 type comparison struct {
 	backups  diagnosis.Backups
-	patience time.Duration // from began, if the check ends earlier
-	began    time.Time
+	deadline time.Time // a check that ends earlier waits until then
 
 	done     chan struct{} // closed when the fields below are final
 	err      error
@@ -33,7 +32,7 @@ type comparison struct {
 	revision int64                    // of the cluster
 }
 
-// beginComparison starts to read the default repository, until ctx ends. It returns nil if there is no reason to.
+// beginComparison starts to read the default repository, until ctx ends. It returns nil if the comparison is skipped.
 func beginComparison(ctx context.Context, a *app.App, doors health.Doors, endpoint string, opts healthOptions) *comparison {
 	if opts.upgrade.repo == nil { // the command has no settings for a store
 		return nil
@@ -41,7 +40,7 @@ func beginComparison(ctx context.Context, a *app.App, doors health.Doors, endpoi
 	if opts.watch > 0 || opts.judgesOnlyPresent() || !diagnosis.MayHaveStartedEmpty(a.Global.Found, a.Now()) {
 		return nil
 	}
-	c := &comparison{backups: backupsOf(a), patience: live.Patience(opts.Timeout), began: time.Now(), done: make(chan struct{})}
+	c := &comparison{backups: backupsOf(a), deadline: time.Now().Add(live.Patience(opts.Timeout)), done: make(chan struct{})}
 	if c.backups.Repository == "" {
 		return nil
 	}
@@ -118,12 +117,12 @@ func (c *comparison) readLatest(ctx context.Context, repo store.Store, cluster s
 	return err
 }
 
-// await returns nil if the comparison has succeeded within the patience.
+// await returns nil if the comparison has succeeded by its deadline, or by now if that is later.
 func (c *comparison) await(ctx context.Context) error {
 	select {
 	case <-c.done:
 	case <-ctx.Done():
-	case <-time.After(c.patience - time.Since(c.began)):
+	case <-time.After(time.Until(c.deadline)):
 	}
 	select {
 	case <-c.done:

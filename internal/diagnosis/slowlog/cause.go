@@ -35,15 +35,15 @@ func (s *slot) isBad(length time.Duration) bool {
 // includes its neighbors.
 func causeOf(s, around *slot, length time.Duration) Cause {
 	scale := int64(length / shortestSlot) // the limits for amounts are those for the shortest slot
+	hasSlowDisk := s.signs[syncs].isNear && !s.hasPausedSync() && !around.has((*account).isThrottled)
+	listsOutlastSyncs := s.sum(listValues).mean() > 2*s.signs[syncs].longest
 	switch {
 	case s.wasBlockedByDefrag():
 		return CauseDefrag
-	case s.hasLargeReads(scale) && s.sum(listValues).mean() > 2*s.signs[syncs].longest: // no sync explains such work
+	case (!hasSlowDisk || listsOutlastSyncs) && s.hasLargeReads(scale):
 		return CauseLargeReads
-	case s.signs[syncs].isNear && !s.hasPausedSync() && !around.has((*account).isThrottled):
+	case hasSlowDisk:
 		return CauseDisk
-	case s.hasLargeReads(scale):
-		return CauseLargeReads
 	case s.hasRestart():
 		return CauseRestart
 	case s.hasManyWrites(scale):

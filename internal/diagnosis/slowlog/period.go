@@ -64,7 +64,7 @@ func (a *Analysis) join(causes map[int64]Cause, pause time.Duration) []Period {
 }
 
 // scattered explains the slow requests outside the periods. It adds up their slots by cause, and returns the cause
-// with the largest delay. It returns nil if there is no evidence, or if the periods have cost more time.
+// with the largest delay. It returns nil if the log shows no cause, or if the periods have cost more time.
 func (a *Analysis) scattered(periods []Period) *Period {
 	var inPeriods float64
 	for _, p := range periods {

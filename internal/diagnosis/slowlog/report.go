@@ -20,7 +20,7 @@ type Report struct {
 	Partial bool     `json:"partial"` // there were too many ranges or clients to count all, so their sums are lower bounds
 	Sampled bool     `json:"sampled"` // etcd has reached its limit of 100 equal messages per second, so the counts are lower bounds
 
-	// the most likely cause of slow requests that are too few for a slow period; null if there is no evidence, or if the periods have a larger delay
+	// the most likely cause of slow requests that are too few for a slow period; null if the log shows no cause, or if the periods have a larger delay
 	Scattered *Period `json:"scattered"`
 }
 
