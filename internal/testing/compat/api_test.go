@@ -18,7 +18,7 @@ func TestTheGoAPIStaysCompatible(t *testing.T) {
 }
 
 // newestRelease is the release to which testdata/additions.txt refers.
-const newestRelease = "dc4653d8"
+const newestRelease = "5feb9816"
 
 func TestTheGoAPIGrowsOnlyWithAReason(t *testing.T) {
 	t.Parallel()

@@ -10,6 +10,8 @@
 //   - stored.tar.gz has repositories that the release wrote, their keys, and the data directory of their cluster.
 //   - machine.tar.gz has the files of a machine after "snapshot init" and an unfinished "node restore". To record or
 //     to check them needs root. Releases before b58bb226 had neither command.
+//   - jobs.tar.gz has a machine with cron and one with systemd, each with a jobs.yaml, the state of its jobs, and their
+//     cron lines or units. It needs root, too. Releases before 5feb9816 had no such file.
 //   - api.zip is the exported Go API, as apidiff writes it. Releases before 0c34fda5 promised none.
 //
 // To add a release, create its folder with a config.yaml, and run "make compat-record RELEASE=TAG". Never

@@ -47,6 +47,9 @@ func TestRecord(t *testing.T) {
 	if has("snapshot init") {
 		recordMachine(t, b, release)
 	}
+	if has("job set") {
+		recordJobs(t, b, release)
+	}
 }
 
 // recordAPI leaves out the internal packages, which apidiff writes but does not compare.

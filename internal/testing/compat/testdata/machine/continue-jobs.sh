@@ -1,0 +1,30 @@
+# Lists, runs, changes and removes the jobs that record-jobs.sh has installed.
+. "$SCRIPTS/boot.sh"
+use_scheduler
+start_etcd
+etcdkit job list -o json >/var/lib/jobs-listed-today.json
+
+# saves checks that a job stores an encrypted backup of the present state.
+saves() {
+  local job=$1 repository=$2 state=$RANDOM
+  etcdkit put state $state
+  run_scheduled "$job"
+  test "$(etcdkit db get "${repository}latest" state --identity /etc/etcdkit/backup.key)" = $state
+  if etcdkit db get "${repository}latest" state --config none; then false; fi
+}
+saves backup /var/backups/etcd/
+saves local /var/backups/copy/
+etcdkit snapshot show /var/backups/copy/ latest | grep copy=local
+etcdkit del /registry/secrets/default/plain
+etcdkit put /registry/secrets/default/sealed k8s:enc:aescbc:v1:key1:0123456789abcdef0123456789abcdef
+for job in verify age health scan defrag; do run_scheduled $job; done
+etcdkit job list -o json >/run/listed.json
+test "$(grep -o '"result": *"succeeded"' /run/listed.json | wc -l)" = 7
+
+# A change finds the units and lines of the release, and adds no second ones.
+etcdkit job set local --schedule 6h
+test "$(scheduled local | wc -l)" = 1
+saves local /var/backups/copy/
+etcdkit job remove local
+test -z "$(scheduled local)"
+saves backup /var/backups/etcd/

@@ -1,0 +1,21 @@
+# Sets up a job of each kind under $SCHEDULER, and leaves the state of a passed run, a failed run and no run.
+. "$SCRIPTS/boot.sh"
+use_scheduler
+install_etcd
+etcdkit put state saved
+etcdkit put /registry/secrets/default/plain '{"apiVersion":"v1","kind":"Secret","metadata":{"name":"plain"}}'
+
+etcdkit snapshot init /var/backups/etcd/ --schedule hourly
+(umask 077 && echo http://127.0.0.1:9/ping >/etc/etcdkit/ping-url)
+etcdkit job set local --kind backup --schedule 'daily 04:30' --repository /var/backups/copy/ --time-limit 30m \
+  -- --keep-last 6 --label site=a --label copy=local
+etcdkit job set verify --schedule 'sun 04:30'
+etcdkit job set age --ping-url file:/etc/etcdkit/ping-url
+etcdkit job set health --schedule 10m
+etcdkit job set scan
+etcdkit job set defrag
+etcdkit job set paused --kind health --schedule off
+
+for job in backup local verify age; do run_scheduled $job; done
+run_scheduled scan || [ $? = 3 ] # the Secret is not encrypted
+etcdkit job list -o json >/var/lib/jobs-listed.json
