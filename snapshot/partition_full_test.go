@@ -57,7 +57,7 @@ func TestAPartitionedFollowerIsNotSelected(t *testing.T) {
 		}
 		return saved
 	}
-	c.Isolate(stale)
+	stale.SetCutOff(true)
 	old := revision(t.Context(), t, stale)
 	write(t, fresh[0].Endpoint(), 20)
 
@@ -70,7 +70,7 @@ func TestAPartitionedFollowerIsNotSelected(t *testing.T) {
 		t.Errorf("from the one that lags alone: %+v, warnings %q; want it marked, and in the lineage", m, alone.Warnings)
 	}
 
-	c.Isolate(fresh[0]) // now no member has quorum
+	fresh[0].SetCutOff(true) // now no member has quorum
 	lost := save(stale, fresh[0], fresh[1])
 	if m := lost.Manifest; m.Endpoint == stale.Endpoint() || m.Quorum || m.Revision < old+20 || len(lost.Warnings) == 0 {
 		t.Errorf("without quorum: taken from %s at revision %d, quorum %t, warnings %q; want the most advanced, marked", m.Endpoint, m.Revision, m.Quorum, lost.Warnings)

@@ -87,7 +87,7 @@ func TestAMemberThatIsCutOffGetsNoRequests(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
 	cutOff, all := cluster.Members[0], cluster.Endpoints()
-	cluster.Isolate(cutOff)
+	cutOff.SetCutOff(true)
 	asking := etcdtest.Client(t, all...)
 	etcdtest.Until(t, "only the others have a leader", func(ctx context.Context) bool {
 		alone, err := asking.Status(ctx, all[0])
@@ -103,7 +103,7 @@ func TestAMemberThatIsCutOffGetsNoRequests(t *testing.T) {
 		if got := client.Endpoints(); slices.Contains(got, all[0]) {
 			return fmt.Errorf("connected to %q", got)
 		}
-		cluster.Rejoin(cutOff)
+		cutOff.SetCutOff(false)
 		etcdtest.Until(t, "the member is used again", func(context.Context) bool { return len(client.Endpoints()) == len(all) })
 		return nil
 	}, all...)

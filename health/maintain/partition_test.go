@@ -27,7 +27,7 @@ func TestAPartitionedMemberStopsTheDefragmentation(t *testing.T) {
 			if s.Member == alone.Name() {
 				alone = cluster.Members[(leads+2)%3]
 			}
-			cluster.Isolate(alone)
+			alone.SetCutOff(true)
 		}
 	}
 	// The pause gives the member time to notice that it has no quorum.
@@ -41,7 +41,7 @@ func TestAPartitionedMemberStopsTheDefragmentation(t *testing.T) {
 	})
 	writesThrough := healthtest.Connect(t, cluster.Members[leads].Endpoint())
 	healthtest.Put(t, writesThrough, "written", "meanwhile")
-	cluster.Rejoin(alone)
+	alone.SetCutOff(false)
 	healthtest.Poll(t, "a run that succeeds", func() (bool, any) {
 		out, err := maintain.Defrag(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), maintain.DefragOptions{All: true})
 		return err == nil, out

@@ -11,10 +11,6 @@ const (
 	Upstream
 )
 
-// FlagBeatsVariable reports whether a flag silently wins over its environment
-// variable. Upstream refuses to run when both are set.
-func (d Dialect) FlagBeatsVariable() bool { return d == Native }
-
 // RefusesEarly reports whether a format that a command cannot show is refused
 // before anything is sent. Upstream executes the request first.
 func (d Dialect) RefusesEarly() bool { return d == Native }

@@ -105,7 +105,6 @@ func (failing) Read([]byte) (int, error) { return 0, io.ErrClosedPipe }
 func TestWhereTheDialectsDiffer(t *testing.T) {
 	t.Parallel()
 	for name, onlyNative := range map[string]func(cli.Dialect) bool{
-		"a flag beats its variable":            cli.Dialect.FlagBeatsVariable,
 		"a wrong format is refused early":      cli.Dialect.RefusesEarly,
 		"a failed connection is explained":     cli.Dialect.DiagnosesConnections,
 		"a new member is a learner":            cli.Dialect.AddsLearners,

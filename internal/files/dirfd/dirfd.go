@@ -65,26 +65,6 @@ func checkName(name string) error {
 	return nil
 }
 
-// Walk returns the folder at a relative path below d, opened one name at a time
-// without following a link. The caller closes it, d itself included.
-func (d *Dir) Walk(rel string) (*Dir, error) {
-	at, err := d.Dup()
-	if err != nil {
-		return nil, err
-	}
-	for name := range strings.SplitSeq(filepath.ToSlash(filepath.Clean(rel)), "/") {
-		if name == "." {
-			continue
-		}
-		next, err := at.OpenDir(name)
-		if err = errors.Join(err, at.Close()); err != nil {
-			return nil, err
-		}
-		at = next
-	}
-	return at, nil
-}
-
 // Follow is OpenDir, but follows a symbolic link if no other user can have put it there:
 // the folder with the link belongs to root or to the caller, and nobody else can write to
 // it.

@@ -35,7 +35,7 @@ func TestNoLinkIsFollowed(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer d.Close()
-			for name, open := range map[string]func(string) (*Dir, error){"OpenDir": d.OpenDir, "Enter": d.Enter, "Walk": d.Walk} {
+			for name, open := range map[string]func(string) (*Dir, error){"OpenDir": d.OpenDir, "Enter": d.Enter} {
 				if sub, err := open("link"); !errors.Is(err, ErrLink) {
 					t.Errorf("%s opened %v, %v", name, sub, err)
 				}
