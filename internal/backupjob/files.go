@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
-	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
 // readText returns "" for a file that cannot be read.
@@ -29,21 +28,7 @@ func ReplaceFile(path, content string, mode fs.FileMode) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
-	f, err := wholefile.Create(path)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(content)
-	if ids := owner.Of(path); err == nil && ids != nil {
-		err = f.Chown(ids.UID, ids.GID)
-	}
-	if err == nil {
-		err = f.Chmod(mode)
-	}
-	if err != nil {
-		return errors.Join(err, f.Discard())
-	}
-	return f.Keep()
+	return wholefile.Rewrite(path, []byte(content), mode)
 }
 
 // contents are the files of a scheduler, by path. An empty one does not exist.

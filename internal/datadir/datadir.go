@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
 // ErrNotFound means that a path exists, but is not a data directory.
@@ -70,3 +71,14 @@ func (d Dir) Received() ([]string, error) { return regular.WithEnding(d.Snap(), 
 
 // RaftSnapshots returns the files TERM-INDEX.snap, the oldest first.
 func (d Dir) RaftSnapshots() ([]string, error) { return regular.WithEnding(d.Snap(), ".snap") }
+
+// IsInUse reports whether a running etcd has locked a database file.
+func IsInUse(database string) bool {
+	f, err := regular.Open(database)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	held, _ := mvccdb.IsHeldAlone(f) // a filesystem without locks holds none
+	return held
+}

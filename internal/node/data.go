@@ -163,15 +163,7 @@ func (m *Machine) hasWAL() bool {
 	return len(segments) > 0
 }
 
-func (m *Machine) isDataInUse() bool {
-	f, err := regular.Open(m.data().Database())
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	held, _ := mvccdb.IsHeldAlone(f) // a filesystem without locks holds none
-	return held
-}
+func (m *Machine) isDataInUse() bool { return datadir.IsInUse(m.data().Database()) }
 
 // dataOwner returns who must own the files of etcd, or nil for the user of this process.
 func (m *Machine) dataOwner() *owner.IDs {

@@ -123,13 +123,7 @@ func InUse(path string) bool {
 	if parts, err := datadir.Find(path); err == nil {
 		path = parts.Database()
 	}
-	f, err := regular.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	held, _ := mvccdb.IsHeldAlone(f) // a filesystem without locks holds none
-	return held
+	return datadir.IsInUse(path)
 }
 
 // Ranges describes the first ranges of revisions or entries.

@@ -46,9 +46,9 @@ func (s *source) extractFiles(ctx context.Context, a *app.App, o restoreOptions)
 	}
 	switch {
 	case o.onlyFiles && s.hasOnlySnapshot():
-		files, err = snapshot.WithoutFiles(absolute(o.filesTo))
+		files, err = snapshot.WithoutFiles(repository.Absolute(o.filesTo))
 	default:
-		files, err = snapshot.ExtractFiles(ctx, s.opened, absolute(o.filesTo))
+		files, err = snapshot.ExtractFiles(ctx, s.opened, repository.Absolute(o.filesTo))
 	}
 	switch {
 	case errors.Is(err, bundle.ErrNotEmpty):

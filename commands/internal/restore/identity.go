@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
@@ -106,6 +107,6 @@ func (o *restoreOptions) notePlace(a *app.App, r *restore.Restored) {
 		a.Warn("the peer URL of this node is unknown, and no other member can reach %s; restore again with --initial-advertise-peer-urls", peers)
 	}
 	if used := a.Global.Node().DataDir; used != "" && o.node.DataDir == "" {
-		a.Note("the etcd of this node will NOT use %s: its data directory is %s", absolute(o.dataDir), used)
+		a.Note("the etcd of this node will NOT use %s: its data directory is %s", repository.Absolute(o.dataDir), used)
 	}
 }

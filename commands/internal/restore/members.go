@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
@@ -122,9 +123,9 @@ func dirOf(dir string, opts restore.Options, m restore.Member) string {
 		return dir
 	}
 	if inside, err := filepath.Rel(opts.DataDir, dir); err == nil && filepath.IsLocal(inside) {
-		return filepath.Join(absolute(opts.DataDir)+"-"+m.Name, inside)
+		return filepath.Join(repository.Absolute(opts.DataDir)+"-"+m.Name, inside)
 	}
-	return absolute(dir) + "-" + m.Name
+	return repository.Absolute(dir) + "-" + m.Name
 }
 
 // withClientURLs adds the stored client URLs to start, or else a port that no other member on its host uses.

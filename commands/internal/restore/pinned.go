@@ -43,7 +43,7 @@ func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, er
 		return nil, err
 	}
 	if from.Kind == sources.DataDir {
-		return &Pinned{Source: absolute(from.Path), DataDir: true}, nil
+		return &Pinned{Source: repository.Absolute(from.Path), DataDir: true}, nil
 	}
 	src, err := f.open(ctx, a, from, repository.OpenOptions{})
 	if err != nil {
@@ -54,7 +54,7 @@ func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, er
 	src.later.warnBefore(a)
 	p = &Pinned{Source: src.pinned.Text, Revision: src.opened.Revision, Taken: from.Taken(src.opened)}
 	if from.Location == from.Path && !store.IsRemote(from.Path) { // @NAME stays, because it has the settings
-		p.Source = absolute(p.Source)
+		p.Source = repository.Absolute(p.Source)
 	}
 	if from.Single != nil {
 		p.Modified = from.Single.Modified

@@ -44,7 +44,7 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 	source := src.location()
 	remote := strings.Contains(source, "://")
 	if !remote {
-		source = absolute(source)
+		source = repository.Absolute(source)
 	}
 	access := sources.EffectiveFlags(a, o.flags, source, func(flag string) bool { return sources.IsAccess(flag) && flag != "config" })
 	files := append(filesOnNodes(o, src), sources.FilesIn(access)...)
@@ -132,15 +132,15 @@ func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (
 		return nil, nil, err
 	}
 	opts.InitialCluster = plannedCluster(a, o, facts.State, false)
-	plan = planSteps(o, opts, facts, absolute(path), nil)
+	plan = planSteps(o, opts, facts, repository.Absolute(path), nil)
 	node := o.nodeWithSteps(a)
 	return plan, func(w io.Writer) {
 		if node.Name != "" {
-			printSteps(w, node.ToRestore(absolute(path)))
+			printSteps(w, node.ToRestore(repository.Absolute(path)))
 			return
 		}
 		var text strings.Builder
-		printPlan(&text, a, plan, []string{absolute(path)}, opts.DataDir, output.IsScreen(w))
+		printPlan(&text, a, plan, []string{repository.Absolute(path)}, opts.DataDir, output.IsScreen(w))
 		output.Script(w, strings.TrimSuffix(text.String(), "\n"))
 	}, nil
 }
@@ -172,7 +172,7 @@ func printPlan(w io.Writer, a *app.App, plan []PlanStep, files []string, dataDir
 		}
 	}
 	for _, s := range plan {
-		if s.start.DataDir == absolute(dataDir)+"-"+s.Member {
+		if s.start.DataDir == repository.Absolute(dataDir)+"-"+s.Member {
 			fmt.Fprint(w, "# members that share a host cannot share --data-dir, so their names are appended\n\n")
 			break
 		}
@@ -203,7 +203,7 @@ func printPlan(w io.Writer, a *app.App, plan []PlanStep, files []string, dataDir
 func filesOnNodes(o restoreOptions, src *source) []string {
 	files := []string{}
 	if stored := src.location(); !strings.Contains(stored, "://") {
-		path := absolute(stored)
+		path := repository.Absolute(stored)
 		switch {
 		case src.Changes != nil: // the folder of the cluster, with the backup and the log
 			path = filepath.Dir(path) + string(filepath.Separator)
@@ -215,17 +215,9 @@ func filesOnNodes(o restoreOptions, src *source) []string {
 		files = append(files, path)
 	}
 	if o.from.SourceWALDir != "" {
-		files = append(files, absolute(o.from.SourceWALDir))
+		files = append(files, repository.Absolute(o.from.SourceWALDir))
 	}
 	return files
-}
-
-// absolute returns a path that does not depend on the current folder.
-func absolute(path string) string {
-	if full, err := filepath.Abs(path); err == nil {
-		return full
-	}
-	return path
 }
 
 // PlanStep holds the commands for one member.
@@ -266,7 +258,7 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 		lines = append(lines, hint.ShellLine("--wal-dir", dirOf(o.walDir, opts, m)))
 	}
 	if o.from.SourceWALDir != "" {
-		lines = append(lines, hint.ShellLine("--source-wal-dir", absolute(o.from.SourceWALDir)))
+		lines = append(lines, hint.ShellLine("--source-wal-dir", repository.Absolute(o.from.SourceWALDir)))
 	}
 	args = []string{"--move-aside"}
 	if o.owner != "" {
@@ -304,9 +296,9 @@ func startOf(opts restore.Options, m restore.Member) etcd.Start {
 // folder.
 func startHere(opts restore.Options) etcd.Start {
 	start := etcd.Start{Name: opts.Name, DataDir: opts.DataDir, WALDir: opts.WALDir, InitialCluster: opts.InitialCluster, PeerURLs: opts.PeerURLs}
-	start.DataDir = absolute(start.DataDir)
+	start.DataDir = repository.Absolute(start.DataDir)
 	if start.WALDir != "" {
-		start.WALDir = absolute(start.WALDir)
+		start.WALDir = repository.Absolute(start.WALDir)
 	}
 	return start
 }

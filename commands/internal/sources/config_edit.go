@@ -18,7 +18,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -62,21 +61,11 @@ func writeConfig(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	f, err := wholefile.Create(path)
-	if err != nil {
-		return err
+	mode := fs.FileMode(0o600)
+	if info, err := os.Stat(path); err == nil {
+		mode = info.Mode().Perm()
 	}
-	_, err = f.Write(content)
-	if ids := owner.Of(path); err == nil && ids != nil {
-		err = f.Chown(ids.UID, ids.GID)
-	}
-	if info, statErr := os.Stat(path); err == nil && statErr == nil {
-		err = f.Chmod(info.Mode().Perm())
-	}
-	if err != nil {
-		return errors.Join(err, f.Discard())
-	}
-	return f.Keep()
+	return wholefile.Rewrite(path, content, mode)
 }
 
 // StorableURL checks the location of a repository, and returns it as the configuration file stores it.

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
 // File is an unfinished file. Call Keep or Discard to finish it.
@@ -79,11 +80,23 @@ func (f *File) Discard() error {
 
 // Write replaces the file at path with one that has this content.
 func Write(path string, content []byte, mode fs.FileMode) error {
+	return write(path, content, mode, nil)
+}
+
+// Rewrite is Write for a file that may belong to another user, who stays its owner.
+func Rewrite(path string, content []byte, mode fs.FileMode) error {
+	return write(path, content, mode, owner.Of(path))
+}
+
+func write(path string, content []byte, mode fs.FileMode, ids *owner.IDs) error {
 	f, err := Create(path)
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(content)
+	if err == nil && ids != nil {
+		err = f.Chown(ids.UID, ids.GID)
+	}
 	if err == nil {
 		err = f.Chmod(mode)
 	}
