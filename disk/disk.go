@@ -56,7 +56,7 @@ func Check(ctx context.Context, opts Options) (*Report, error) {
 	if err := refuseMemory(fs, opts); err != nil {
 		return nil, err
 	}
-	seen := lookAround(fs, opts.at, opts.Dir)
+	seen := lookAround(fs, opts)
 	if opts.Dir != path {
 		seen.lookAtOriginal(path)
 	}

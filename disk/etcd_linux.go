@@ -1,10 +1,10 @@
 package disk
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	iofs "io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -13,25 +13,30 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // survey is a look at the processes and the listeners of this machine. It opens no connection.
 type survey struct {
 	sight
-	fs Filesystem
+	root iofs.FS
+	fs   Filesystem
 	// listeners are the ports of etcd that no known process listens on, by the name of the socket.
-	listeners map[string]uint64
+	listeners map[string]uint16
 }
 
 // inspectProcesses finds the running etcds whose data is on fs, including programs that embed one.
 // Processes that this user cannot inspect are judged by their name and command line.
-func inspectProcesses(fs Filesystem) sight {
-	s := survey{fs: fs, listeners: etcdListeners()}
-	processes, _ := os.ReadDir("/proc") // without it, only the folder can show an etcd
-	for _, p := range processes {
-		if pid, err := strconv.Atoi(p.Name()); err == nil {
-			s.inspectProcess(pid)
+func inspectProcesses(root iofs.FS, fs Filesystem) sight {
+	s := survey{root: root, fs: fs, listeners: map[string]uint16{}}
+	for _, socket := range machine.Sockets(root) {
+		if port := socket.Local.Port(); socket.IsListening && (port == 2379 || port == 2380) {
+			s.listeners[socket.Name] = port
 		}
+	}
+	for _, p := range machine.Processes(root) { // without them, only the folder can show an etcd
+		s.inspectProcess(p)
 	}
 	if len(s.listeners) > 0 {
 		s.signs = append(s.signs, fmt.Sprintf("a process that cannot be inspected listens on etcd's port %d", slices.Min(slices.Collect(maps.Values(s.listeners)))))
@@ -40,15 +45,12 @@ func inspectProcesses(fs Filesystem) sight {
 }
 
 // inspectProcess looks for etcd's data in one process.
-func (s *survey) inspectProcess(pid int) {
-	name := strconv.Itoa(pid)
-	raw, cmdErr := os.ReadFile(filepath.Join("/proc", name, "cmdline"))
-	comm, _ := os.ReadFile(filepath.Join("/proc", name, "comm")) // the process may have ended
-	n := Neighbour{PID: pid, Args: strings.Split(string(bytes.TrimRight(raw, "\x00")), "\x00")}
-	isEtcd := filepath.Base(n.Args[0]) == "etcd" || string(comm) == "etcd\n"
-	isKernels := cmdErr == nil && len(raw) == 0 // a thread of the kernel, or a process that has ended
+func (s *survey) inspectProcess(p machine.Process) {
+	n := Neighbour{PID: p.PID, Args: p.Args()}
+	isEtcd := (n.Args != nil && filepath.Base(n.Args[0]) == "etcd") || p.Name() == "etcd"
+	isKernels := n.Args == nil && p.Name() != "" // a thread of the kernel, or a process that has ended
 	var err error
-	n.Data, err = s.openData(name)
+	n.Data, err = s.openData(p)
 	if n.Data == "" && isEtcd {
 		n.Data = flaggedData(s.fs, n)
 	}
@@ -56,8 +58,8 @@ func (s *survey) inspectProcess(pid int) {
 	switch {
 	case n.Data != "":
 		s.found = append(s.found, n)
-	case denied && isEtcd && !storesElsewhere(s.fs, n):
-		s.signs = append(s.signs, fmt.Sprintf("process %d is an etcd whose files cannot be inspected", pid))
+	case denied && isEtcd && !storesElsewhere(s.fs, p, n):
+		s.signs = append(s.signs, fmt.Sprintf("process %d is an etcd whose files cannot be inspected", p.PID))
 	}
 	if denied && n.Data == "" {
 		s.unseen++
@@ -67,36 +69,15 @@ func (s *survey) inspectProcess(pid int) {
 	}
 }
 
-// etcdListeners returns the sockets that listen on etcd's client and peer port.
-func etcdListeners() map[string]uint64 {
-	const listening = "0A"
-	sockets := map[string]uint64{}
-	for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		table, _ := os.ReadFile(name) // IPv6 may be off
-		for line := range strings.Lines(string(table)) {
-			columns := strings.Fields(line)
-			if len(columns) < 10 || columns[3] != listening {
-				continue
-			}
-			_, hex, _ := strings.Cut(columns[1], ":")
-			if port, _ := strconv.ParseUint(hex, 16, 16); port == 2379 || port == 2380 {
-				sockets["socket:["+columns[9]+"]"] = port
-			}
-		}
-	}
-	return sockets
-}
-
 // openData returns a file of etcd's data that a process has open on the filesystem, and forgets the
 // listeners of the process. The error says that not all of its files could be seen.
-func (s *survey) openData(pid string) (data string, denied error) {
-	dir := filepath.Join("/proc", pid, "fd")
-	fds, err := os.ReadDir(dir)
+func (s *survey) openData(p machine.Process) (data string, denied error) {
+	fds, err := iofs.ReadDir(s.root, p.Dir+"/fd")
 	if err != nil {
 		return "", err
 	}
 	for _, fd := range fds {
-		path, err := os.Readlink(filepath.Join(dir, fd.Name()))
+		path, err := iofs.ReadLink(s.root, p.Dir+"/fd/"+fd.Name())
 		if errors.Is(err, os.ErrPermission) {
 			denied = err
 		}
@@ -104,7 +85,7 @@ func (s *survey) openData(pid string) (data string, denied error) {
 		if data != "" || !isData(path) {
 			continue
 		}
-		if n, err := strconv.Atoi(fd.Name()); err == nil && onFilesystem(s.fs, pid, n) {
+		if n, err := strconv.Atoi(fd.Name()); err == nil && onFilesystem(s.fs, p, n) {
 			data = path
 		}
 	}
@@ -117,11 +98,11 @@ func isData(path string) bool {
 		(strings.HasSuffix(path, ".wal") && filepath.Base(filepath.Dir(path)) == "wal" && !strings.Contains(path, "/"+scratchPrefix))
 }
 
-func onFilesystem(fs Filesystem, pid string, fd int) bool {
-	if m, ok := mountOf(pid, fd); ok {
+func onFilesystem(fs Filesystem, p machine.Process, fd int) bool {
+	if m, ok := mountOf(p, fd); ok {
 		return m.device == fs.id
 	}
-	return deviceOf(filepath.Join("/proc", pid, "fd", strconv.Itoa(fd))) == fs.id
+	return deviceOf(filepath.Join("/", p.Dir, "fd", strconv.Itoa(fd))) == fs.id
 }
 
 // deviceOf returns the device number of a file's filesystem in the format of mountinfo, or "" if it is
@@ -147,9 +128,8 @@ func flaggedData(fs Filesystem, n Neighbour) string {
 
 // storesElsewhere reports whether the folders on an etcd's command line are on other filesystems
 // than fs. It asks the mounts of that process, which every user may read, because it may run in a container.
-func storesElsewhere(fs Filesystem, n Neighbour) bool {
-	table, _ := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", n.PID)) // without it, no device is found
-	mounts := parseMounts(table)
+func storesElsewhere(fs Filesystem, p machine.Process, n Neighbour) bool {
+	mounts := parseMounts([]byte(p.Text("mountinfo"))) // without it, no device is found
 	isElsewhere := func(dir string) bool {
 		var on mount
 		for _, m := range mounts {

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // dsync makes every write return only when its data is on the disk.
@@ -39,7 +41,7 @@ func StatFilesystem(dir string) (Filesystem, error) {
 		TotalBytes: int64(st.Blocks) * int64(st.Bsize), // the same
 	}
 	// All below comes from /proc and /sys, which a container may hide.
-	m, ok := mountOf("self", int(f.Fd()))
+	m, ok := mountOf(machine.Self(machine.Local), int(f.Fd()))
 	if !ok {
 		return fs, nil
 	}
@@ -50,21 +52,10 @@ func StatFilesystem(dir string) (Filesystem, error) {
 }
 
 // mountOf returns the mount behind an open file of a process.
-func mountOf(pid string, fd int) (mount, bool) {
-	info, err := os.ReadFile(fmt.Sprintf("/proc/%s/fdinfo/%d", pid, fd))
-	if err != nil {
-		return mount{}, false
-	}
-	_, rest, ok := strings.Cut(string(info), "mnt_id:")
-	if !ok {
-		return mount{}, false
-	}
+func mountOf(p machine.Process, fd int) (mount, bool) {
+	_, rest, _ := strings.Cut(p.Text("fdinfo/"+strconv.Itoa(fd)), "mnt_id:")
 	id, _, _ := strings.Cut(strings.TrimSpace(rest), "\n")
-	table, err := os.ReadFile("/proc/" + pid + "/mountinfo")
-	if err != nil {
-		return mount{}, false
-	}
-	for _, m := range parseMounts(table) {
+	for _, m := range parseMounts([]byte(p.Text("mountinfo"))) {
 		if m.id == id {
 			return m, true
 		}

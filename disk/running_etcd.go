@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
@@ -27,9 +28,12 @@ type sight struct {
 
 // lookAround looks for running etcds on the filesystem of a folder: in all
 // processes, and at the lock of the database in the folder itself.
-func lookAround(on Filesystem, at *dirfd.Dir, dir string) sight {
-	s := inspectProcesses(on)
-	s.lookAtLock(at, dir)
+func lookAround(on Filesystem, opts Options) sight {
+	if opts.Root == nil {
+		opts.Root = machine.Local
+	}
+	s := inspectProcesses(opts.Root, on)
+	s.lookAtLock(opts.at, opts.Dir)
 	return s
 }
 

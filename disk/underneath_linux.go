@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // maxLayers bounds how far down filesystems and devices are followed.
@@ -55,7 +57,7 @@ func mountOfPath(path string) (mount, bool) {
 		return mount{}, false
 	}
 	defer unix.Close(fd)
-	return mountOf("self", fd)
+	return mountOf(machine.Self(machine.Local), fd)
 }
 
 // deviceLayers follows a block device to the devices that it is made of, and a

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/genkube"
 )
@@ -70,7 +71,7 @@ func writeMetrics(t *testing.T) string {
 			line = fmt.Sprintf(line, answer.Header.Revision)
 		}
 		cmd := exec.CommandContext(t.Context(), "./etcdkit", strings.Fields(line)...)
-		cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, rootVariable + "=" + dir, "ETCDKIT_ENDPOINTS=" + cluster.Endpoints()[0], "ETCDKIT_COMMAND_TIMEOUT=1m"}
+		cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, machine.Variable + "=" + dir, "ETCDKIT_ENDPOINTS=" + cluster.Endpoints()[0], "ETCDKIT_COMMAND_TIMEOUT=1m"}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", line, err, out)
 		}

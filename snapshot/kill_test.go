@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
@@ -47,7 +48,7 @@ func TestMain(m *testing.M) {
 	default:
 		os.Exit(victim())
 	}
-	os.Exit(m.Run())
+	machinetest.Main(m)
 }
 
 // victim saves, prunes, and is killed with SIGKILL at the selected point.

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync"
@@ -31,6 +32,9 @@ type App struct {
 	Dialect cli.Dialect
 	Global  config.Flags
 	Format  output.Format
+
+	Root    fs.FS  // Deprecated: it has no effect. Machine has the files of the node.
+	RootDir string // Deprecated: it has no effect. Machine is the root directory.
 
 	// Line is the command line, and Rerun runs another one in this process.
 	Line  []string
@@ -69,7 +73,7 @@ func New(name string, dialect cli.Dialect, env *cli.Env) *App {
 		}
 	}
 	a := &App{Env: env, Name: name, Dialect: dialect, Format: output.Simple}
-	a.Global.Root = env.Root
+	a.Global.Root = env.Machine
 	if open := env.TTY; open != nil && dialect == cli.Native {
 		env.TTY = func() (cli.Terminal, error) {
 			a.MuteWaiting() // a person who thinks about a question is not waiting

@@ -39,6 +39,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		return health.Doors{}, nil, etcd.Diagnose(ctx, conn, err)
 	}
 	found := a.Global.Found
+	past := sync.OnceValue(func() distro.Past { return node.PastOf(ctx, a.Machine, found) }) // few checks need it
 	return health.Doors{
 		Dial: func(ctx context.Context, endpoint string) (health.Client, error) {
 			return a.dialMember(ctx, conn, endpoint)
@@ -53,16 +54,8 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Knock:     health.Knocker(cfg.TLS, conn.DialContext),
 		AskPeer:   peerAsker(conn, cfg.TLS, found.PeerTLS),
 		Now:       a.Now,
-		Local:     health.Local{Endpoint: found.LocalURL, PeerURLs: found.PeerURLs, Node: found, Past: a.pastOf(ctx, found)},
+		Local:     health.Local{Endpoint: found.LocalURL, PeerURLs: found.PeerURLs, Node: found, Past: past},
 	}, conn.Endpoints, nil
-}
-
-// pastOf returns a Local.Past that reads the files of this node once, and only for a check that needs them.
-func (a *App) pastOf(ctx context.Context, found distro.Node) func() distro.Past {
-	if a.Root != nil { // its paths are not those of this machine
-		return nil
-	}
-	return sync.OnceValue(func() distro.Past { return node.PastOf(ctx, found) })
 }
 
 // peerAsker returns a Doors.AskPeer. It shows the peer certificate of this node if it can read it, and else that of the client.

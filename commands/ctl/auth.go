@@ -56,7 +56,7 @@ func (t *tree) warnOfLockout(ctx context.Context) {
 	if !health.SharesURL(c.Endpoints, own) {
 		return
 	}
-	if lockout := diagnosis.FindLockout(ctx, t.Global.NodeRoot(), node); lockout != nil {
+	if lockout := diagnosis.FindLockout(ctx, t.Machine, node); lockout != nil {
 		t.Warn("%s\n%s", lockout.Evidence, lockout.Next)
 	}
 }

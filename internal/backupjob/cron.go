@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 const cronFile = "/etc/cron.d/etcdkit"
@@ -34,7 +33,7 @@ type cronTable struct {
 }
 
 func (m Machine) systemTable(ctx context.Context, j Job) (*cronTable, error) {
-	t := &cronTable{machine: m, job: j, path: m.Root + cronFile}
+	t := &cronTable{machine: m, job: j, path: m.Root.Path(cronFile)}
 	return t, t.read(ctx)
 }
 
@@ -54,7 +53,7 @@ func (t *cronTable) read(ctx context.Context) error {
 		content = string(raw)
 	} else {
 		var err error
-		content, err = run(ctx, "", "crontab", "-l")
+		content, err = t.machine.run(ctx, "", "crontab", "-l")
 		if err != nil && !regexp.MustCompile(`no crontab|No such file`).MatchString(err.Error()) {
 			return err
 		}
@@ -83,7 +82,7 @@ func (t *cronTable) edit(ctx context.Context, change func() []string) error {
 	if t.path != "" {
 		return contents{t.path: content}.write()
 	}
-	_, err := run(ctx, content, "crontab", "-")
+	_, err := t.machine.run(ctx, content, "crontab", "-")
 	return err
 }
 
@@ -235,13 +234,8 @@ func (t *cronTable) Status(_ context.Context, now time.Time) (Status, error) {
 
 // lacksCronProcess reports whether it is certain that no cron runs. Whoever sees the first process sees those of root.
 func (m Machine) lacksCronProcess() bool {
-	processes, err := os.ReadDir(m.Root + "/proc")
-	if err != nil || readText(m.Root+"/proc/1/comm") == "" {
-		return false
-	}
-	return !slices.ContainsFunc(processes, func(p fs.DirEntry) bool {
-		return strings.Contains(readText(filepath.Join(m.Root+"/proc", p.Name(), "comm")), "cron")
-	})
+	isCron := func(p machine.Process) bool { return strings.Contains(p.Name(), "cron") }
+	return machine.ProcessOf(m.Root, 1).Name() != "" && !slices.ContainsFunc(machine.Processes(m.Root), isCron)
 }
 
 // Plan implements Scheduler. It refuses to add a second job beside a line that somebody else has written for the same settings.
@@ -311,6 +305,7 @@ func (t *cronTable) Try(ctx context.Context, f Form) (string, error) {
 	}
 	command = strings.ReplaceAll(regexp.MustCompile(`([^\\])%.*`).ReplaceAllString(command, "$1"), `\%`, "%")
 	variables := map[string]string{"HOME": t.machine.Home, "LOGNAME": t.machine.User, "PATH": "/usr/bin:/bin", "SHELL": "/bin/sh"}
+	variables[machine.Variable] = t.machine.Root.Path("/")
 	setting := regexp.MustCompile(`^\s*(\w+)\s*=\s*["']?(.*?)["']?\s*$`)
 	for _, line := range t.lines[:i] {
 		if parts := setting.FindStringSubmatch(line); parts != nil {

@@ -55,7 +55,7 @@ func (t *timer) editedFile(ctx context.Context) (string, error) {
 	if !t.isInstalled(t.service()) {
 		return "", nil
 	}
-	definition, err := run(ctx, "", t.command("systemctl", "cat", t.service())...)
+	definition, err := t.machine.run(ctx, "", t.command("systemctl", "cat", t.service())...)
 	if err != nil {
 		return "", err
 	}
@@ -107,7 +107,7 @@ func (t *timer) directSettings() (lines string) {
 		lines += "EnvironmentFile=\nEnvironmentFile=" + withoutSpecifiers(j.Variables()) + "\n"
 	}
 	lines += t.writablePaths()
-	isUsualProgram := j.Program == root+"/usr/local/bin/etcdkit" || j.Program == root+"/usr/bin/etcdkit"
+	isUsualProgram := j.Program == root.Path("/usr/local/bin/etcdkit") || j.Program == root.Path("/usr/bin/etcdkit")
 	if hasOwnUnits || !isUsualProgram {
 		lines += t.directCommand()
 	}

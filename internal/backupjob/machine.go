@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // Machine is where a job is installed, and for whom.
 type Machine struct {
-	Root       string // stands for the root folder; "" means that of this machine
+	Root       machine.Root
 	IsRoot     bool
 	User       string
 	Home       string // as in the account, which is what cron uses
@@ -38,7 +38,7 @@ func (m Machine) Scheduler(ctx context.Context, j Job) (Scheduler, error) {
 	}
 	mayUseTimer := hasSystemd && !m.IsRoot
 	lingers := mayUseTimer && m.User != "" && m.has("/var/lib/systemd/linger/"+m.User)
-	if _, err := exec.LookPath("crontab"); err == nil {
+	if m.Root.Command(ctx, "crontab").Err == nil {
 		table, err := m.userTable(ctx, j)
 		usesCron := err == nil && table.keepsJob()
 		if usesCron || (!lingers && !m.timer(j).hasJob()) {
@@ -65,11 +65,11 @@ func (t *cronTable) keepsJob() bool {
 	return slices.ContainsFunc(t.lines, t.isOwn)
 }
 
-func (m Machine) has(path string) bool { return exists(m.Root + path) }
+func (m Machine) has(path string) bool { return exists(m.Root.Path(path)) }
 
 // run runs a program of a scheduler, and returns its output. Its messages are in English, and its times in UTC.
-func run(ctx context.Context, input string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+func (m Machine) run(ctx context.Context, input string, args ...string) (string, error) {
+	cmd := m.Root.Command(ctx, args[0], args[1:]...)
 	var complaint strings.Builder
 	cmd.Env = append(cmd.Environ(), "LC_ALL=C", "TZ=UTC")
 	cmd.Stdin = strings.NewReader(input)

@@ -19,7 +19,7 @@ const unitPrefix = "etcdkit-"
 // isUsual reports whether a job is in the default directory of this user. It ignores XDG_CONFIG_HOME, which cron does not set.
 func (m Machine) isUsual(j Job) bool {
 	if m.IsRoot {
-		return j.Directory() == filepath.Clean(m.Root+SystemFolder)
+		return j.Directory() == filepath.Clean(m.Root.Path(SystemFolder))
 	}
 	return j.Directory() == filepath.Join(m.Home, ".config", "etcdkit")
 }
@@ -58,7 +58,7 @@ func (m Machine) Label(j Job) string {
 // StateDirectory returns where jobs keep their results. No variable changes it, so a shell and a scheduler agree.
 func (m Machine) StateDirectory() string {
 	if m.IsRoot {
-		return m.Root + "/var/lib/etcdkit"
+		return m.Root.Path("/var/lib/etcdkit")
 	}
 	return filepath.Join(m.Home, ".local", "state", "etcdkit")
 }
@@ -75,7 +75,7 @@ func (m Machine) MetricsFile(j Job) string {
 // ScratchDirectory returns a directory on a disk for the drills of a job, because /tmp is often in memory.
 func (m Machine) ScratchDirectory(j Job) string {
 	if m.IsRoot {
-		return m.Root + "/var/cache/etcdkit/" + m.ID(j)
+		return m.Root.Path("/var/cache/etcdkit/") + m.ID(j)
 	}
 	return filepath.Join(m.Home, ".cache", "etcdkit", m.ID(j))
 }

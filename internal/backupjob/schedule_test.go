@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
@@ -42,7 +43,7 @@ func TestSystemdKeepsTheFormOfEveryInterval(t *testing.T) {
 		forms[s.calendar()] = s
 	}
 	for form, s := range forms {
-		out, err := run(t.Context(), "", analyze, "calendar", "--base-time=2026-01-05 00:00:00", form)
+		out, err := Machine{Root: machine.Local}.run(t.Context(), "", analyze, "calendar", "--base-time=2026-01-05 00:00:00", form)
 		next := time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC).Add(s.Interval()).Format(time.DateTime)
 		if err != nil || !strings.Contains(out, "Normalized form: "+s.calendar()+"\n") || !strings.Contains(out, next) {
 			t.Errorf("%s: %v\n%s", s, err, out)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // newMachine returns a machine of root with these files. Its systemctl records its calls, and enables timers. The tests
@@ -33,7 +34,7 @@ esac
 	for _, path := range files {
 		write(t, root+path, "# mine")
 	}
-	return Machine{Root: root, IsRoot: true, User: "ada", Home: root, ConfigHome: root + "/home"}
+	return Machine{Root: machine.Root(root), IsRoot: true, User: "ada", Home: root, ConfigHome: root + "/home"}
 }
 
 const withSystemd = "/run/systemd/system/.keep"
@@ -83,14 +84,14 @@ func TestAJobIsInstalledOnceChangedAndEnded(t *testing.T) {
 			m.IsRoot = c.isRoot
 			install(t, m, job, Daily)
 			install(t, m, job, Daily)
-			wantIn(t, m.Root+c.file, c.daily)
+			wantIn(t, m.Root.Path(c.file), c.daily)
 			install(t, m, job, sixHours)
-			wantIn(t, m.Root+c.file, c.other)
-			if got := readText(m.Root + c.file); strings.Contains(got, c.daily) || strings.Count(got, "job run") > 1 {
+			wantIn(t, m.Root.Path(c.file), c.other)
+			if got := readText(m.Root.Path(c.file)); strings.Contains(got, c.daily) || strings.Count(got, "job run") > 1 {
 				t.Errorf("the old schedule is still there:\n%s", got)
 			}
 			must(t, schedulerOf(t, m, job).Remove(t.Context()))
-			if got := readText(m.Root + c.file); got != "" && got != "# mine\n" {
+			if got := readText(m.Root.Path(c.file)); got != "" && got != "# mine\n" {
 				t.Errorf("the job is still there:\n%s", got)
 			}
 		})
@@ -101,9 +102,9 @@ func TestEachFolderHasUnitsOfItsOwn(t *testing.T) {
 	shipped, err := filepath.Abs("../../packaging/systemd/etcdkit-backup.service")
 	must(t, err)
 	m := newMachine(t, withSystemd, SystemFolder+"/"+VariablesFile)
-	units := m.Root + unitFolder
+	units := m.Root.Path(unitFolder)
 	jobIn := func(folder string) Job {
-		return Job{Program: m.Root + "/usr/bin/etcdkit", Name: Main, Config: m.Root + folder + "/config.yaml"}
+		return Job{Program: m.Root.Path("/usr/bin/etcdkit"), Name: Main, Config: m.Root.Path(folder) + "/config.yaml"}
 	}
 	names := map[string]bool{}
 	for range 2 {
@@ -114,7 +115,7 @@ func TestEachFolderHasUnitsOfItsOwn(t *testing.T) {
 	if len(names) != 3 || !names["etcdkit-backup.timer"] || readText(units+"etcdkit-backup.service") != readText(shipped) {
 		t.Errorf("want three timers, and the shipped one as it is: %v", names)
 	}
-	wantIn(t, units+"etcdkit-backup-two.service"+dropIn, m.Root+"/etc/etcdkit-two/config.yaml")
+	wantIn(t, units+"etcdkit-backup-two.service"+dropIn, m.Root.Path("/etc/etcdkit-two/config.yaml"))
 	if path := m.MetricsFile(jobIn("/etc/etcdkit-two")); filepath.Base(path) != "backup-two.prom" {
 		t.Errorf("the second cluster writes %s", path)
 	}
@@ -140,20 +141,20 @@ func TestEachFolderHasUnitsOfItsOwn(t *testing.T) {
 // Earlier builds gave the shipped units to a job in any folder.
 func TestTheShippedUnitsStayWithTheJobThatHasThem(t *testing.T) {
 	m := newMachine(t, withSystemd, SystemFolder+"/"+VariablesFile)
-	write(t, m.Root+unitFolder+"etcdkit-backup.service"+dropIn, "[Service]\nEnvironmentFile=\nEnvironmentFile=/etc/100%%/backup.env\n")
+	write(t, m.Root.Path(unitFolder)+"etcdkit-backup.service"+dropIn, "[Service]\nEnvironmentFile=\nEnvironmentFile=/etc/100%%/backup.env\n")
 	if name := install(t, m, Job{Name: Main, Config: "/etc/100%/config.yaml"}, Daily); name != "etcdkit-backup.timer" {
 		t.Errorf("the job has moved to %s", name)
 	}
-	if name := install(t, m, Job{Name: Main, Config: m.Root + "/etc/etcdkit/config.yaml"}, Daily); name == "etcdkit-backup.timer" {
+	if name := install(t, m, Job{Name: Main, Config: m.Root.Path("/etc/etcdkit/config.yaml")}, Daily); name == "etcdkit-backup.timer" {
 		t.Error("another job has taken the units")
 	}
 }
 
 func TestTheServiceMayWriteBehindALink(t *testing.T) {
 	m := newMachine(t, withSystemd, "/mnt/disk/file", "/var/backups/file")
-	must(t, os.Symlink(m.Root+"/mnt/disk", "var/backups/link"))
-	install(t, m, Job{Name: Main, Config: m.Root + "/etc/etcdkit/config.yaml", Writes: []string{m.Root + "/var/backups/link/etcd/"}}, Hourly)
-	wantIn(t, m.Root+unitFolder+"etcdkit-backup.service"+dropIn, `ReadWritePaths="-`+m.Root+`/mnt/disk/etcd"`)
+	must(t, os.Symlink(m.Root.Path("/mnt/disk"), "var/backups/link"))
+	install(t, m, Job{Name: Main, Config: m.Root.Path("/etc/etcdkit/config.yaml"), Writes: []string{m.Root.Path("/var/backups/link/etcd/")}}, Hourly)
+	wantIn(t, m.Root.Path(unitFolder)+"etcdkit-backup.service"+dropIn, `ReadWritePaths="-`+m.Root.Path(`/mnt/disk/etcd"`))
 }
 
 func TestAFailedTestRunChangesNoUnit(t *testing.T) {
@@ -162,15 +163,15 @@ func TestAFailedTestRunChangesNoUnit(t *testing.T) {
 	job.Program = "/opt/bad"
 	s, failure := schedulerOf(t, m, job), errors.New("failed")
 	err := s.Install(t.Context(), Hourly, Managed, func(ctx context.Context) error {
-		wantIn(t, m.Root+unitFolder+"etcdkit-backup.service"+dropIn, "/opt/good")
+		wantIn(t, m.Root.Path(unitFolder)+"etcdkit-backup.service"+dropIn, "/opt/good")
 		_, err := s.Try(ctx, Managed)
 		return errors.Join(err, failure)
 	})
 	if !errors.Is(err, failure) {
 		t.Errorf("got %v", err)
 	}
-	wantIn(t, m.Root+unitFolder+"etcdkit-backup.service"+dropIn, "/opt/good")
-	wantIn(t, m.Root+unitFolder+"etcdkit-backup.timer"+timesDropIn, "00:00:00")
+	wantIn(t, m.Root.Path(unitFolder)+"etcdkit-backup.service"+dropIn, "/opt/good")
+	wantIn(t, m.Root.Path(unitFolder)+"etcdkit-backup.timer"+timesDropIn, "00:00:00")
 	wantIn(t, "started", `ExecStart="/opt/bad" job run backup --test --draft`)
 	if strings.Contains(readText("started"), "OnFailure") || exists("run/systemd/system/test-etcdkit-backup.service") {
 		t.Error("the test run raises an alert, or its unit stays")
@@ -187,29 +188,29 @@ func TestTheDropInRunsTheShippedCommand(t *testing.T) {
 
 func TestAnEditedCronLineKeepsItsEdits(t *testing.T) {
 	m := newMachine(t, "/usr/sbin/cron")
-	job := Job{Program: "/opt/other", Name: Main, Config: m.Root + "/100%/config.yaml"}
+	job := Job{Program: "/opt/other", Name: Main, Config: m.Root.Path("/100%/config.yaml")}
 	write(t, job.Variables(), "OF_FILE=1\n")
 	write(t, "bin/etcdkit", "#!/bin/sh\necho $OF_FILE $ABOVE $BELOW $OF_SHELL $*\n")
 	t.Setenv("OF_SHELL", "4")
-	above := "PATH=" + m.Root + "/bin\nABOVE = '2'\n#0 * * * * root etcdkit snapshot save @main\n"
+	above := "PATH=" + m.Root.Path("/bin\nABOVE = '2'\n#0 * * * * root etcdkit snapshot save @main\n")
 	command := " * * * root set -a; . " + escapeForCron(hint.ShellLine(job.Variables())) + "; etcdkit snapshot save @main --keep # mine\nBELOW=3\n"
-	write(t, m.Root+cronFile, above+"5 3"+command)
+	write(t, m.Root.Path(cronFile), above+"5 3"+command)
 
 	if out, err := schedulerOf(t, m, job).Try(t.Context(), Direct); err != nil || out != "1 2 snapshot save @main --no-prune --keep\n" {
 		t.Errorf("the test run prints %q: %v", out, err)
 	}
 	install(t, m, job, Daily)
-	wantIn(t, m.Root+cronFile, above+"5 3"+command)
+	wantIn(t, m.Root.Path(cronFile), above+"5 3"+command)
 	install(t, m, job, Hourly)
-	wantIn(t, m.Root+cronFile, above+"0 *"+command)
+	wantIn(t, m.Root.Path(cronFile), above+"0 *"+command)
 
 	must(t, schedulerOf(t, m, job).Remove(t.Context()))
-	wantIn(t, m.Root+cronFile, above+"#off# 0 *"+command)
+	wantIn(t, m.Root.Path(cronFile), above+"#off# 0 *"+command)
 	if status, err := schedulerOf(t, m, job).Status(t.Context(), time.Now()); err != nil || status.Schedule != Off {
 		t.Errorf("the ended job has the status %+v: %v", status, err)
 	}
 	install(t, m, job, Daily)
-	wantIn(t, m.Root+cronFile, above+"0 0"+command)
+	wantIn(t, m.Root.Path(cronFile), above+"0 0"+command)
 }
 
 func TestTheCronLineOfSomebodyElseIsNotDoubled(t *testing.T) {
@@ -222,7 +223,7 @@ func TestTheCronLineOfSomebodyElseIsNotDoubled(t *testing.T) {
 		"root etcdkit snapshot save @main --config /other/config.yaml --quiet": false,
 		"root etcdkit snapshot save @mainframe":                                false,
 	} {
-		write(t, m.Root+cronFile, "0 * * * * "+line+"\n")
+		write(t, m.Root.Path(cronFile), "0 * * * * "+line+"\n")
 		if _, err := schedulerOf(t, m, Job{Name: Main, Config: "/e/config.yaml"}).Plan(t.Context(), Hourly, Managed); errors.Is(err, ErrOtherJob) != isRefused {
 			t.Errorf("%s: %v", line, err)
 		}

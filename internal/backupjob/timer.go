@@ -23,7 +23,7 @@ type timer struct {
 
 func (m Machine) unitDirectory() string {
 	if m.IsRoot {
-		return m.Root + unitFolder
+		return m.Root.Path(unitFolder)
 	}
 	return m.ConfigHome + "/systemd/user/"
 }
@@ -31,7 +31,7 @@ func (m Machine) unitDirectory() string {
 func (m Machine) timer(j Job) *timer {
 	t := &timer{machine: m, job: j, folder: m.unitDirectory(), scratch: m.unitDirectory()}
 	if m.IsRoot {
-		t.scratch = m.Root + "/run/systemd/system/"
+		t.scratch = m.Root.Path("/run/systemd/system/")
 	}
 	t.unit = t.chooseUnit()
 	return t
@@ -68,13 +68,13 @@ func (t *timer) command(program string, args ...string) []string {
 }
 
 func (t *timer) systemctl(ctx context.Context, args ...string) error {
-	_, err := run(ctx, "", t.command("systemctl", args...)...)
+	_, err := t.machine.run(ctx, "", t.command("systemctl", args...)...)
 	return err
 }
 
 // properties returns properties of a unit. The lines of one that has several are joined.
 func (t *timer) properties(ctx context.Context, unit, names string) (map[string]string, error) {
-	out, err := run(ctx, "", t.command("systemctl", "show", "--property", names, unit)...)
+	out, err := t.machine.run(ctx, "", t.command("systemctl", "show", "--property", names, unit)...)
 	values := map[string]string{}
 	for line := range strings.Lines(out) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
@@ -208,7 +208,7 @@ func (t *timer) Remove(ctx context.Context) error {
 // The service itself is not changed, so it still prunes if this process is killed. The copy does not report a
 // failure, and its name does not begin with etcdkit-, because systemd would apply sandbox.conf again, after the other drop-ins.
 func (t *timer) Try(ctx context.Context, f Form) (output string, err error) {
-	definition, err := run(ctx, "", t.command("systemctl", "cat", t.service())...)
+	definition, err := t.machine.run(ctx, "", t.command("systemctl", "cat", t.service())...)
 	if err != nil {
 		return "", err
 	}
@@ -234,8 +234,8 @@ func (t *timer) Try(ctx context.Context, f Form) (output string, err error) {
 	}
 	since := fmt.Sprintf("@%.3f", float64(time.Now().UnixMilli())/1000)
 	err = t.systemctl(ctx, "start", trial)
-	_, _ = run(ctx, "", "journalctl", "--sync") // only root may
-	journal, _ := run(ctx, "", t.command("journalctl", "--unit", trial, "--since", since, "--output", "cat", "--quiet")...)
+	_, _ = t.machine.run(ctx, "", "journalctl", "--sync") // only root may
+	journal, _ := t.machine.run(ctx, "", t.command("journalctl", "--unit", trial, "--since", since, "--output", "cat", "--quiet")...)
 	if err != nil && journal != "" { // the error of systemctl only points to the journal of a unit that is about to be deleted
 		err = errors.New("the service has failed")
 	}

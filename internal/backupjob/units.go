@@ -55,7 +55,7 @@ func (t *timer) variablesOf(name string) string {
 }
 
 // systemVariables returns the file that the shipped units read.
-func (m Machine) systemVariables() string { return filepath.Join(m.Root+SystemFolder, VariablesFile) }
+func (m Machine) systemVariables() string { return m.Root.Path(SystemFolder + "/" + VariablesFile) }
 
 // isInstalled reports whether the machine has a unit or a drop-in.
 func (t *timer) isInstalled(name string) bool {
@@ -142,7 +142,7 @@ func timerLines(s Schedule) string {
 func (t *timer) checkSandbox() error {
 	root := t.machine.Root
 	for _, path := range append([]string{t.job.Program, t.job.Variables()}, t.job.Writes...) {
-		if t.machine.IsRoot && isBelow(resolveLinks(path), root+"/tmp", root+"/var/tmp") {
+		if t.machine.IsRoot && isBelow(resolveLinks(path), root.Path("/tmp"), root.Path("/var/tmp")) {
 			return hint.With(fmt.Errorf("cannot schedule the job: the service cannot see %s", path), "move it out of the temporary directory")
 		}
 	}
@@ -170,7 +170,7 @@ func (t *timer) managedSettings() string {
 // writablePaths returns the lines that open the sandbox for the directories of the job.
 func (t *timer) writablePaths() (lines string) {
 	for _, directory := range slices.Compact(slices.Sorted(slices.Values(t.job.Writes))) {
-		if resolved := resolveLinks(directory); t.machine.IsRoot && !isBelow(resolved, t.machine.Root+"/var/backups", t.machine.Root+"/var/cache/etcdkit") {
+		if resolved := resolveLinks(directory); t.machine.IsRoot && !isBelow(resolved, t.machine.Root.Path("/var/backups"), t.machine.Root.Path("/var/cache/etcdkit")) {
 			lines += "ReadWritePaths=" + unitWord("-"+resolved) + "\n"
 		}
 	}

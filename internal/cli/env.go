@@ -4,17 +4,19 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"strings"
 	"time"
 
 	"golang.org/x/term"
 	"google.golang.org/grpc/grpclog"
+
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // Env is everything that a command can access of its process. Tests build their own.
@@ -30,8 +32,7 @@ type Env struct {
 	ErrWidth int  // columns of the terminal behind Err, 0 when there is none
 	Environ  []string
 	Now      func() time.Time
-	Root     fs.FS  // the files of this node; nil means its root folder
-	RootDir  string // the path of Root, for writing; "" means the root folder
+	Machine  machine.Root
 	// TTY opens the user's terminal for a question, even if the standard streams are redirected. It fails
 	// without a terminal, as under cron.
 	TTY func() (Terminal, error)
@@ -75,6 +76,7 @@ func System() *Env {
 		ErrWidth: widthOf(os.Stderr),
 		Environ:  os.Environ(),
 		Now:      time.Now,
+		Machine:  cmp.Or(machine.Root(os.Getenv(machine.Variable)), machine.Local),
 		TTY:      openTerminal,
 		Notify:   NotifyContext,
 

@@ -23,11 +23,11 @@ func (e *Env) StateDir() string {
 		home = e.Getenv("USERPROFILE")
 	}
 	if home == "" || home == "/" {
-		return systemState
+		return e.Machine.Path(systemState)
 	}
 	info, err := os.Stat(home)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || (err == nil && !info.IsDir()) {
-		return systemState // etcdkit never creates a home directory
+		return e.Machine.Path(systemState) // etcdkit never creates a home directory
 	}
 	return filepath.Join(home, ".local", "state", "etcdkit")
 }

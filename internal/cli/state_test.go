@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // The home of many service users is /dev/null. etcdkit neither creates a home nor requires one.
@@ -24,7 +25,7 @@ func TestStateDir(t *testing.T) {
 		"a container whose home is the /": {[]string{"HOME=/"}, "/var/lib/etcdkit"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := (&cli.Env{Environ: tc.environ}).StateDir(); got != tc.want {
+			if got := (&cli.Env{Environ: tc.environ, Machine: machine.Local}).StateDir(); got != tc.want {
 				t.Errorf("got %s, want %s", got, tc.want)
 			}
 		})

@@ -60,14 +60,10 @@ func (f *Flags) Changes(isNew bool) (Context, error) {
 
 // addDiscovered adds the certificates of this node, and its endpoints unless others are set.
 func (f *Flags) addDiscovered(changes Context) error {
-	name := f.Discover
-	switch name {
-	case discoverNone:
+	if f.Discover == discoverNone {
 		return nil
-	case discoverAuto:
-		name = ""
 	}
-	c, err := distro.Discover(f.NodeRoot(), name)
+	c, err := distro.Find(f.Root, f.Discover)
 	switch {
 	case err != nil && changes.namesCluster():
 		return hint.With(err, "set --cacert, --cert and --key, or run the command with sudo on a node of the cluster")

@@ -347,7 +347,7 @@ func TestDiscoveryMixesOnlyOnRequest(t *testing.T) {
 		"it is turned off by default":      {nil, []string{"ETCDKIT_DISCOVER=none"}, "127.0.0.1:2379", "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := config.Flags{Root: kubeadmNode()}
+			f := config.Flags{Root: kubeadmNode(t)}
 			fs := pflag.NewFlagSet("", pflag.ContinueOnError)
 			f.Bind(fs, cli.Native)
 			if err := fs.Parse(tc.args); err != nil {
@@ -359,7 +359,7 @@ func TestDiscoveryMixesOnlyOnRequest(t *testing.T) {
 				t.Fatal(err)
 			}
 			c, err := f.Connection(env)
-			if err != nil || c.Endpoints[0] != tc.endpoint || c.TLS.Cert != tc.cert || !strings.Contains(stderr.String(), tc.note) || (tc.note == "") != (stderr.Len() == 0) {
+			if err != nil || c.Endpoints[0] != tc.endpoint || c.TLS.Cert != f.Root.Path(tc.cert) || !strings.Contains(stderr.String(), tc.note) || (tc.note == "") != (stderr.Len() == 0) {
 				t.Errorf("endpoint %s with %q, %v, note %q; want %s with %q, %q", c.Endpoints[0], c.TLS.Cert, err, stderr.String(), tc.endpoint, tc.cert, tc.note)
 			}
 		})

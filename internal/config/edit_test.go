@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 func setEndpoints(e *config.Edit) error {
@@ -76,7 +77,7 @@ func FuzzEdit(f *testing.F) {
 func TestOnlyANewContextGetsTheEtcdOfTheNode(t *testing.T) {
 	t.Parallel()
 	const pki = "etc/kubernetes/pki/etcd/"
-	f := config.Flags{Root: fstest.MapFS{pki + "ca.crt": {}, pki + "healthcheck-client.crt": {}, pki + "healthcheck-client.key": {}}}
+	f := config.Flags{Root: machinetest.New(t, fstest.MapFS{pki + "ca.crt": {}, pki + "healthcheck-client.crt": {}, pki + "healthcheck-client.key": {}})}
 	f.Bind(pflag.NewFlagSet("", pflag.ContinueOnError), cli.Native)
 	changes, err := f.Changes(true)
 	if err != nil || len(changes.Files()) != 3 || changes["endpoints"].Values[0] != "https://127.0.0.1:2379" {

@@ -146,7 +146,7 @@ func defaultPaths(env *cli.Env) []string {
 	return []string{filepath.Join(dir, "etcdkit", "config.yaml"), systemPath(env)}
 }
 
-func systemPath(env *cli.Env) string { return env.RootDir + systemFile }
+func systemPath(env *cli.Env) string { return env.Machine.Path(systemFile) }
 
 // Parse decodes the content of a configuration file at path.
 func Parse(path string, content []byte) (*File, error) {

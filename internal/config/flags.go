@@ -5,7 +5,6 @@
 package config
 
 import (
-	"io/fs"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // Flags are the global flags: etcdctl's, and in the native dialect a few more. Their
@@ -50,8 +50,8 @@ type Flags struct {
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool
 
-	Root  fs.FS       // the files that discovery looks at, nil means the machine's
-	Found distro.Node // what discovery found, after Connection
+	Root  machine.Root // where discovery looks
+	Found distro.Node  // what discovery found, after Connection
 
 	discoveryErr error // why the etcd of this node cannot be used
 

@@ -17,7 +17,7 @@ import (
 
 // The values of --discover that are not names of layouts.
 const (
-	discoverAuto = "auto"
+	discoverAuto = distro.Auto
 	discoverNone = "none"
 )
 
@@ -32,15 +32,12 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 	if f.directed() && !onlyCertificates {
 		return f.refuseIgnoredDiscovery()
 	}
-	name := f.Discover
-	if name == discoverAuto {
-		name = ""
-	}
-	found, err := distro.Discover(f.NodeRoot(), name)
+	found, err := distro.Find(f.Root, f.Discover)
+	isNamed := f.Discover != discoverAuto && f.Discover != ""
 	switch {
-	case errors.Is(err, distro.ErrNothingFound) && name == "":
+	case errors.Is(err, distro.ErrNothingFound) && !isNamed:
 		return nil
-	case err != nil && name == "":
+	case err != nil && !isNamed:
 		f.discoveryErr = err
 		f.notify(env, "warning: %v; trying %s without certificates", err, c.Endpoints[0])
 		return nil
@@ -96,7 +93,7 @@ func (f *Flags) ReachNext() string {
 	if f.Discover != discoverAuto || !f.onlyEndpointsSet() {
 		return ""
 	}
-	found, err := distro.Discover(f.NodeRoot(), "")
+	found, err := distro.Find(f.Root, "")
 	flags := "--discover " + found.Name
 	if variable := f.Variable("endpoints"); variable != "" { // only typed endpoints get the certificates
 		flags += ` --endpoints "$` + variable + `"`
@@ -150,7 +147,7 @@ func (f *Flags) directed() bool {
 func (f *Flags) NodeAt(dataDir string) distro.Node {
 	found := f.Node()
 	if found.DataDir == "" {
-		found.DataDir = distro.UsualDataDir(f.NodeRoot(), found.Name)
+		found.DataDir = f.Root.Path(distro.UsualDataDir(f.Root, found.Name))
 	}
 	if found.DataDir == "" || !isSameFolder(dataDir, found.DataDir) {
 		return distro.Node{}
@@ -173,17 +170,9 @@ func (f *Flags) Node() distro.Node {
 	if f.Discover == discoverNone {
 		return distro.Node{}
 	}
-	found, err := distro.Discover(f.NodeRoot(), "")
+	found, err := distro.Find(f.Root, "")
 	if err != nil {
 		return distro.Node{}
 	}
 	return found
-}
-
-// NodeRoot returns the files of this node.
-func (f *Flags) NodeRoot() fs.FS {
-	if f.Root != nil {
-		return f.Root
-	}
-	return os.DirFS("/")
 }

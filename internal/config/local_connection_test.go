@@ -1,7 +1,6 @@
 package config_test
 
 import (
-	"io/fs"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -12,25 +11,23 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
-func kubeadmNode() fs.FS {
+func kubeadmNode(t *testing.T) machine.Root {
 	node := fstest.MapFS{}
 	for _, file := range []string{"ca.crt", "healthcheck-client.crt", "healthcheck-client.key"} {
 		node["etc/kubernetes/pki/etcd/"+file] = &fstest.MapFile{}
 	}
-	return node
+	return machinetest.New(t, node)
 }
 
-// withoutRoot is a node whose private keys cannot be read.
-type withoutRoot struct{ fs.FS }
-
-func (n withoutRoot) Open(name string) (fs.File, error) {
-	f, err := n.FS.Open(name)
-	if err == nil && strings.HasSuffix(name, ".key") {
-		return nil, fs.ErrPermission
-	}
-	return f, err
+// withoutRoot returns a node whose private key cannot be read.
+func withoutRoot(t *testing.T) machine.Root {
+	root := kubeadmNode(t)
+	machinetest.Forbid(t, root, "/etc/kubernetes/pki/etcd/healthcheck-client.key")
+	return root
 }
 
 // connectOn returns what a command line prints while it finds its connection.
@@ -52,16 +49,16 @@ func connectOn(t *testing.T, f *config.Flags, args string) (string, error) {
 
 func TestTheNextStepLeadsToTheCertificatesOfTheNode(t *testing.T) {
 	for name, tc := range map[string]struct {
-		node       fs.FS
+		node       machine.Root
 		args, want string
 	}{
-		"root":                         {kubeadmNode(), "", ""},
-		"no root":                      {withoutRoot{kubeadmNode()}, "", "with sudo"},
-		"no root, by name":             {withoutRoot{kubeadmNode()}, "--discover kubeadm", "with sudo"},
-		"another member":               {kubeadmNode(), "--endpoints a:1", "add --discover kubeadm"},
-		"another member, without root": {withoutRoot{kubeadmNode()}, "--endpoints a:1", "sudo and --discover kubeadm"},
-		"certificates are set":         {kubeadmNode(), "--endpoints a:1 --cacert x", ""},
-		"not a node":                   {fstest.MapFS{}, "--endpoints a:1", ""},
+		"root":                         {kubeadmNode(t), "", ""},
+		"no root":                      {withoutRoot(t), "", "with sudo"},
+		"no root, by name":             {withoutRoot(t), "--discover kubeadm", "with sudo"},
+		"another member":               {kubeadmNode(t), "--endpoints a:1", "add --discover kubeadm"},
+		"another member, without root": {withoutRoot(t), "--endpoints a:1", "sudo and --discover kubeadm"},
+		"certificates are set":         {kubeadmNode(t), "--endpoints a:1 --cacert x", ""},
+		"not a node":                   {machinetest.New(t), "--endpoints a:1", ""},
 	} {
 		f := &config.Flags{Root: tc.node}
 		_, err := connectOn(t, f, tc.args)
@@ -76,7 +73,7 @@ func TestTheNextStepLeadsToTheCertificatesOfTheNode(t *testing.T) {
 }
 
 func TestTheDiscoveryNoticeIsOneLineAndPrintedOnce(t *testing.T) {
-	outer, inner := &config.Flags{Root: kubeadmNode()}, &config.Flags{Root: kubeadmNode()}
+	outer, inner := &config.Flags{Root: kubeadmNode(t)}, &config.Flags{Root: kubeadmNode(t)}
 	if notice, err := connectOn(t, outer, ""); err != nil || strings.Count(notice, "\n") != 1 || len(notice) > 80 {
 		t.Errorf("got %q, %v; want one line of at most 80 columns", notice, err)
 	}

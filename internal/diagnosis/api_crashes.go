@@ -5,18 +5,18 @@ import (
 	"io/fs"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // APIServerCrashes returns the message with which the API server of a node has ended, or "" if its latest run has
 // not failed. count is the number of failed runs that began after since.
-func APIServerCrashes(ctx context.Context, root fs.FS, s distro.Service, since time.Time) (message string, count int) {
+func APIServerCrashes(ctx context.Context, root machine.Root, s distro.Service, since time.Time) (message string, count int) {
 	for _, r := range apiServerRuns(ctx, root, s) {
 		message = apiServerFailure(r)
 		if message != "" && r[0].Time.After(since) {
@@ -27,7 +27,7 @@ func APIServerCrashes(ctx context.Context, root fs.FS, s distro.Service, since t
 }
 
 // apiServerRuns returns the runs that have left messages, the oldest first.
-func apiServerRuns(ctx context.Context, root fs.FS, s distro.Service) (runs []etcdlog.Run) {
+func apiServerRuns(ctx context.Context, root machine.Root, s distro.Service) (runs []etcdlog.Run) {
 	if s.Manager == distro.Systemd {
 		ctx, cancel := context.WithTimeout(ctx, programTime)
 		defer cancel()
@@ -74,14 +74,10 @@ func AfterAPIServerCrash(s distro.Service) hint.Steps {
 
 // shouldRun reports whether the node has a service, and no node command has stopped it.
 func shouldRun(root fs.FS, s distro.Service) bool {
-	exists := func(name string) bool {
-		_, err := fs.Stat(root, strings.TrimPrefix(name, "/"))
-		return err == nil
-	}
 	if s.Manager == distro.Systemd {
-		return !exists(s.StopFile())
+		return !exists(root, s.StopFile())
 	}
-	return s.Manager == distro.Kubelet && exists(s.Manifest())
+	return s.Manager == distro.Kubelet && exists(root, s.Manifest())
 }
 
 // apiCrashes is only a note, because the verdict is about etcd.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 // unitRun returns a run with messages of systemd.
@@ -72,7 +73,7 @@ func TestAPodThatIsStoppedAfterEachStart(t *testing.T) {
 			root[fmt.Sprintf("var/log/pods/kube-system_etcd-a_01/etcd/%d.log", number)] = &fstest.MapFile{Data: []byte(text), ModTime: now.Add(-age)}
 		}
 		known := Known{State: Silent, Now: now}
-		got := Judge(Facts{Known: known, isStopped: true, manifest: tc.manifest, ending: endingOf(readRuns(t.Context(), root, known), podRestarts(root, known))})
+		got := Judge(Facts{Known: known, isStopped: true, manifest: tc.manifest, ending: endingOf(readRuns(t.Context(), machinetest.New(t, root), known), podRestarts(root, known))})
 		namesLoop := strings.Contains(got.Why, "(signal: terminated); it was restarted 41 times") && strings.Contains(got.Next.String(), "cgroup driver")
 		if namesLoop != tc.isLoop || (!tc.isLoop && got.Why != "etcd is stopped") {
 			t.Errorf("%s: got %v", name, got)

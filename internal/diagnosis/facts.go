@@ -22,6 +22,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // State is what a check of the cluster has found out about the member of this node.
@@ -87,7 +88,7 @@ type Facts struct {
 }
 
 // Gather reads the facts of the node whose files are below root.
-func Gather(ctx context.Context, root fs.FS, known Known) Facts {
+func Gather(ctx context.Context, root machine.Root, known Known) Facts {
 	f, n := Facts{Known: known, lacksRoot: os.Geteuid() > 0}, known.Node
 	f.certificates, f.apiFault = readCertificates(root, known), apiFault(ctx, root, n)
 	f.leaves = readLeaves(root, n)

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -26,7 +27,7 @@ type failure struct {
 
 // readRuns returns the last runs of the node's etcd, the oldest first. If etcd answers, only recent messages matter,
 // and a slow journal must not delay the check.
-func readRuns(ctx context.Context, root fs.FS, k Known) []etcdlog.Run {
+func readRuns(ctx context.Context, root machine.Root, k Known) []etcdlog.Run {
 	timeout, since := 5*time.Second, time.Time{}
 	if k.State == Answers {
 		timeout, since = 300*time.Millisecond, k.Now.Add(-recently)

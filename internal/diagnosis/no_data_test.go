@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 func TestAMessageAboutRemovedDataIsNoCause(t *testing.T) {
@@ -15,7 +16,7 @@ func TestAMessageAboutRemovedDataIsNoCause(t *testing.T) {
 		ended := time.Now().Add(-age).UTC().Format(time.RFC3339Nano)
 		root := fstest.MapFS{"var/log/pods/kube-system_etcd-cp1_01/etcd/0.log": {Data: []byte(ended + " stderr F panic: walpb: crc mismatch\n")}}
 		node := distro.Node{DataDir: t.TempDir(), Etcd: distro.Service{Manager: distro.Kubelet}}
-		got := Judge(Gather(t.Context(), root, Known{Node: node, Now: time.Now(), State: Silent, Data: Data{IsEmpty: true}}))
+		got := Judge(Gather(t.Context(), machinetest.New(t, root), Known{Node: node, Now: time.Now(), State: Silent, Data: Data{IsEmpty: true}}))
 		if !strings.Contains(got.Why, want) || !strings.Contains(got.Why, "crc mismatch") {
 			t.Errorf("etcd has ended %s before its directory changed: %q lacks %q or the message", age, got.Why, want)
 		}

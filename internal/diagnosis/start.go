@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"io/fs"
 	"os/exec"
 	"path"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
@@ -21,7 +21,7 @@ import (
 const programTime = 5 * time.Second
 
 // IsKubeletInactive reports whether systemd says that the kubelet of the node below root does not run.
-func IsKubeletInactive(ctx context.Context, root fs.FS) bool {
+func IsKubeletInactive(ctx context.Context, root machine.Root) bool {
 	const inactive = 3
 	kubelet := distro.KubeletOf(root)
 	if kubelet.Manager != distro.Systemd {
@@ -29,14 +29,14 @@ func IsKubeletInactive(ctx context.Context, root fs.FS) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, programTime)
 	defer cancel()
-	exit, ok := errors.AsType[*exec.ExitError](exec.CommandContext(ctx, "systemctl", "is-active", "--quiet", kubelet.Unit()).Run())
+	exit, ok := errors.AsType[*exec.ExitError](root.Command(ctx, "systemctl", "is-active", "--quiet", kubelet.Unit()).Run())
 	return ok && exit.ExitCode() == inactive
 }
 
 // EtcdVersion returns the minor version of the etcd that a node would start, such as 3.6, or "" if it is unknown.
-func EtcdVersion(ctx context.Context, root fs.FS, n distro.Node) string {
+func EtcdVersion(ctx context.Context, root machine.Root, n distro.Node) string {
 	if n.Etcd.Manager == distro.Systemd {
-		return programVersion(ctx, n.Etcd.UnitProgram(root))
+		return programVersion(ctx, root.Path(n.Etcd.UnitProgram(root)))
 	}
 	if len(n.SettingsFiles) == 0 {
 		return ""
@@ -82,7 +82,7 @@ func isBinary(program string) bool {
 
 // FailureSince returns the message with which the etcd of a node has ended after a time, with its cause and the next
 // step. It returns nil if etcd has not ended, or runs again.
-func FailureSince(ctx context.Context, root fs.FS, n distro.Node, since time.Time) error {
+func FailureSince(ctx context.Context, root machine.Root, n distro.Node, since time.Time) error {
 	last := lastFailure(readRuns(ctx, root, Known{Node: n})).withFile(lastFailure(etcdlog.FileRuns(root, n)))
 	if last.text == "" || last.isPast {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // Files of kubeadm.
@@ -70,7 +71,7 @@ func OutdatedControllers(root fs.FS, now time.Time) (outdated []Service) {
 			continue
 		}
 		isOlder := func(pid int) bool {
-			start, isKnown := h.startOf(pid)
+			start, isKnown := machine.ProcessOf(root, pid).Start()
 			return isKnown && info.ModTime().After(start) && info.ModTime().Before(now) // no restart would cure a date in the future
 		}
 		if slices.ContainsFunc(ControllerPIDs(root, s), isOlder) {

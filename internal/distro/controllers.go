@@ -2,8 +2,9 @@ package distro
 
 import (
 	"io/fs"
-	"strconv"
 	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // ControllersOf returns the controller manager and the scheduler, as far as the node below root starts them.
@@ -30,16 +31,10 @@ func ControllerPIDs(root fs.FS, s Service) (pids []int) {
 	const nameBytes = 15 // the kernel cuts longer names of programs
 	h := &host{root: root}
 	own, _, _ := h.readSettings(s.Manifest(), s.Program) // the kubelet cannot start an invalid manifest either
-	entries, _ := fs.ReadDir(root, "proc")               // other systems have none
-	for _, entry := range entries {
-		pid, err := strconv.Atoi(entry.Name())
-		dir := "/proc/" + entry.Name()
-		if err != nil || strings.TrimSpace(h.text(dir+"/comm")) != s.Program[:min(nameBytes, len(s.Program))] {
-			continue
-		}
-		flags := parseFlags(strings.Split(h.text(dir+"/cmdline"), "\x00"))
-		if flags["kubeconfig"] == own["kubeconfig"] && h.isService(dir) {
-			pids = append(pids, pid)
+	for _, p := range machine.Processes(root) {
+		isProgram := p.Name() == s.Program[:min(nameBytes, len(s.Program))]
+		if isProgram && parseFlags(p.Args())["kubeconfig"] == own["kubeconfig"] && h.isService(p) {
+			pids = append(pids, p.PID)
 		}
 	}
 	return pids

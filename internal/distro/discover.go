@@ -9,6 +9,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // ErrNothingFound means that no description fits the node.
@@ -107,6 +109,18 @@ func AdviceOf(name string) Advice {
 		}
 	}
 	return Advice{}
+}
+
+// Auto is the name under which Find looks for any distribution.
+const Auto = "auto"
+
+// Find is Discover for the machine on which this process runs.
+func Find(root machine.Root, name string) (Node, error) {
+	if name == Auto {
+		name = ""
+	}
+	n, err := Discover(root, name)
+	return n.On(root), err
 }
 
 // Discover looks for an etcd in the files below root: that of the distribution called name, or of

@@ -284,7 +284,7 @@ func TestDiscoverFindsNothing(t *testing.T) {
 		"in a proxy":                   node(process("7", "0", "etcd grpc-proxy start")...),
 		"in another network":           node(append(process("7", "0", "etcd --data-dir /srv/e"), "proc/7/ns/net -> net:[2]")...),
 		"if a tunnel has the default port": node(append(process("7", "0", "etcd --data-dir /srv/e --listen-client-urls http://127.0.0.1:4001"),
-			"proc/net/tcp\n 0: 0100007F:094B 00000000:0000 0A 0")...),
+			"proc/net/tcp\n 0: 0100007F:094B 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 4711")...),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got, err := distro.Discover(root, ""); !errors.Is(err, distro.ErrNothingFound) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // Node is the etcd that was found on this node. In the zero value, everything is unknown.
@@ -61,6 +62,18 @@ type Node struct {
 	Files []string
 
 	Advice Advice
+
+	// FoundOn is the machine of the node, if it is the one on which this process runs.
+	FoundOn machine.Root
+}
+
+// On returns the node of a machine, with the paths at which this process can open its data and its certificates.
+func (n Node) On(root machine.Root) Node {
+	n.FoundOn = root
+	for _, name := range []*string{&n.DataDir, &n.WALDir, &n.TLS.CACert, &n.TLS.Cert, &n.TLS.Key, &n.PeerTLS.CACert, &n.PeerTLS.Cert, &n.PeerTLS.Key} {
+		*name = root.Path(*name)
+	}
+	return n
 }
 
 // Advice is how a distribution is operated. An empty field means that the usual way of etcd or

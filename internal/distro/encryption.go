@@ -3,9 +3,6 @@ package distro
 import (
 	"io/fs"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -99,22 +96,8 @@ func (n Node) HasUnloadedEncryption(root fs.FS) bool {
 		if p.program != programAPIServer || apiAddress(p.flags) != n.APIAddress {
 			return false
 		}
-		start, isKnown := h.startOf(p.pid)
+		start, isKnown := p.Start()
 		isOutdated := isKnown && info.ModTime().After(start) && !p.flags.IsOn(flagEncryption+"-automatic-reload")
 		return p.flags[flagEncryption] == "" || isOutdated
 	})
-}
-
-// startOf returns when a process has started, at the latest. Source: proc_pid_stat(5).
-func (h *host) startOf(pid int) (start time.Time, ok bool) {
-	const startField, tick = 21, 10 * time.Millisecond
-	fields := strings.Fields(h.text("/proc/" + strconv.Itoa(pid) + "/stat")) // the name of the program has no space
-	if len(fields) <= startField {
-		return start, false
-	}
-	_, rest, _ := strings.Cut(h.text("/proc/stat"), "\nbtime ")
-	seconds, _, _ := strings.Cut(rest, "\n")
-	boot, bootErr := strconv.ParseInt(seconds, 10, 64)
-	ticks, err := strconv.ParseInt(fields[startField], 10, 64)
-	return time.Unix(boot+1, 0).Add(time.Duration(ticks+1) * tick), err == nil && bootErr == nil // both are rounded down
 }

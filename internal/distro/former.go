@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prometheus/procfs"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // maxCallers limits the hosts that are taken for peers. A cluster has fewer members.
@@ -29,7 +29,7 @@ func (n Node) PossiblePeers() []string {
 	urls := n.ConfiguredPeers()
 	for _, peerURL := range n.PeerURLs {
 		if own, err := url.Parse(peerURL); err == nil {
-			for _, host := range callersOf(own.Port()) {
+			for _, host := range n.callersOf(own.Port()) {
 				urls = append(urls, own.Scheme+"://"+net.JoinHostPort(host, own.Port()))
 			}
 		}
@@ -38,18 +38,11 @@ func (n Node) PossiblePeers() []string {
 	return slices.DeleteFunc(slices.Compact(urls), func(u string) bool { return slices.Contains(n.PeerURLs, u) })
 }
 
-// callersOf returns the hosts that have a connection to a port of this one, or had one a moment ago. Only Linux tells.
-func callersOf(port string) (hosts []string) {
-	proc, err := procfs.NewDefaultFS()
-	if err != nil {
-		return nil
-	}
-	// Either protocol can be turned off.
-	v4, _ := proc.NetTCP()  //nolint:staticcheck // netlink is faster, but one reading is not worth another library
-	v6, _ := proc.NetTCP6() //nolint:staticcheck // as above
-	for _, socket := range slices.Concat(v4, v6) {
-		calls := strconv.FormatUint(socket.LocalPort, 10) == port && socket.RemPort != 0
-		if host := socket.RemAddr.String(); calls && len(hosts) < maxCallers && !slices.Contains(hosts, host) {
+// callersOf returns the hosts that have a connection to a port of this one, or had one a moment ago.
+func (n Node) callersOf(port string) (hosts []string) {
+	for _, socket := range machine.Sockets(n.FoundOn) {
+		calls := strconv.Itoa(int(socket.Local.Port())) == port && socket.Remote.Port() != 0
+		if host := socket.Remote.Addr().String(); calls && len(hosts) < maxCallers && !slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
 		}
 	}

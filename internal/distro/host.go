@@ -76,6 +76,12 @@ func (h *host) read(name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxFileBytes))
 }
 
+// line returns a file of one line, or "".
+func (h *host) line(name string) string {
+	raw, _ := h.read(name)
+	return strings.TrimSpace(string(raw))
+}
+
 // pair is a certificate and its key.
 type pair struct{ cert, key string }
 

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // process is an etcd or an API server that runs on the node.
 type process struct {
-	pid     int
+	machine.Process
 	program string
 	flags   Settings // with the paths of the node
 }
@@ -24,33 +26,16 @@ func (h *host) running() []process {
 		return h.processes
 	}
 	h.listed = true
-	entries, _ := fs.ReadDir(h.root, "proc") // other systems have none
-	for _, entry := range entries {
-		pid, err := strconv.Atoi(entry.Name())
-		if err != nil {
+	for _, p := range machine.Processes(h.root) {
+		program := p.Name()
+		if (program != programEtcd && program != programAPIServer) || !h.isService(p) {
 			continue
 		}
-		dir := "/proc/" + entry.Name()
-		program := strings.TrimSpace(h.text(dir + "/comm"))
-		if (program != programEtcd && program != programAPIServer) || !h.isService(dir) {
-			continue
-		}
-		if flags := h.flagsOf(dir, program); flags != nil {
-			h.processes = append(h.processes, process{pid, program, flags})
+		if flags := h.flagsOf(p, program); flags != nil {
+			h.processes = append(h.processes, process{p, program, flags})
 		}
 	}
 	return h.processes
-}
-
-// text returns a file below /proc, or "" if its process has ended or belongs to another user.
-func (h *host) text(name string) string {
-	raw, _ := fs.ReadFile(h.root, inRoot(name))
-	return string(raw)
-}
-
-func (h *host) link(name string) string {
-	target, _ := fs.ReadLink(h.root, inRoot(name)) // "" like text
-	return target
 }
 
 // firstHumanUID is the lowest ID that systems give to people.
@@ -58,26 +43,26 @@ const firstHumanUID = 1000
 
 // isService reports whether a process belongs to the system and uses the network of this one.
 // Anybody can start a program called etcd, and must not be able to redirect a backup with it.
-func (h *host) isService(dir string) bool {
-	_, ids, _ := strings.Cut(h.text(dir+"/status"), "\nUid:\t")
+func (h *host) isService(p machine.Process) bool {
+	_, ids, _ := strings.Cut(p.Text("status"), "\nUid:\t")
 	owner, _, _ := strings.Cut(ids, "\t")
 	uid, err := strconv.Atoi(owner)
-	ofSystem := (err == nil && uid < firstHumanUID) || strings.Contains(h.text(dir+"/cgroup"), "::/system.slice/etcd")
-	network := h.link(dir + "/ns/net")
-	return ofSystem && network != "" && network == h.link("/proc/self/ns/net")
+	ofSystem := (err == nil && uid < firstHumanUID) || strings.Contains(p.Text("cgroup"), "::/system.slice/etcd")
+	network := p.Link("ns/net")
+	return ofSystem && network != "" && network == machine.Self(h.root).Link("ns/net")
 }
 
 // flagsOf returns the flags of a process, or nil if it is a proxy or an experiment.
-func (h *host) flagsOf(dir, program string) Settings {
-	line := h.text(dir + "/cmdline")
-	if line == "" { // the process is just starting or ending, so its flags are unknown, and not the defaults
+func (h *host) flagsOf(p machine.Process, program string) Settings {
+	line := p.Args()
+	if line == nil { // the process is just starting or ending, so its flags are unknown, and not the defaults
 		return nil
 	}
-	args := strings.Split(strings.TrimSuffix(line, "\x00"), "\x00")[1:]
+	args := line[1:]
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") { // grpc-proxy, gateway
 		return nil
 	}
-	flags, onNode := parseFlags(args), func(name string) string { return h.onNode(dir, name) }
+	flags, onNode := parseFlags(args), func(name string) string { return h.onNode(p, name) }
 	if program == programAPIServer {
 		flags.movePaths(onNode)
 		if isTemporary(flags["cert-dir"]) {
@@ -85,7 +70,7 @@ func (h *host) flagsOf(dir, program string) Settings {
 		}
 		return flags
 	}
-	all := parseVariables(strings.Split(h.text(dir+"/environ"), "\x00"))
+	all := parseVariables(strings.Split(p.Text("environ"), "\x00"))
 	maps.Copy(all, flags)
 	if file := all["config-file"]; file != "" {
 		all, _ = h.readYAML(onNode(file))
@@ -113,11 +98,11 @@ func isTemporary(name string) bool {
 }
 
 // onNode returns where a path of a process is on the node. The process may run in a container.
-func (h *host) onNode(dir, name string) string {
+func (h *host) onNode(p machine.Process, name string) string {
 	if !path.IsAbs(name) {
-		name = path.Join("/", h.link(dir+"/cwd"), name)
+		name = path.Join("/", p.Link("cwd"), name)
 	}
-	inside := dir + "/root" + name
+	inside := "/" + p.Dir + "/root" + name
 	seen, err := fs.Stat(h.root, inRoot(inside))
 	if err != nil || isTemporary(name) {
 		return name
@@ -178,15 +163,7 @@ func (h *host) isDefaultTaken(n Node) bool {
 
 // hasDefaultListener reports whether a program listens on port 2379 of loopback.
 func (h *host) hasDefaultListener() bool {
-	const port, listening = ":094B", "0A" // 2379
-	for line := range strings.Lines(h.text("/proc/net/tcp") + h.text("/proc/net/tcp6")) {
-		fields := strings.Fields(line)
-		if len(fields) < 4 || fields[3] != listening {
-			continue
-		}
-		if address, ok := strings.CutSuffix(fields[1], port); ok && (address == "0100007F" || strings.Trim(address, "0") == "") {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(machine.Sockets(h.root), func(s machine.Socket) bool {
+		return s.IsListening && (s.Local.String() == "127.0.0.1:2379" || (s.Local.Port() == 2379 && s.Local.Addr().IsUnspecified()))
+	})
 }

@@ -63,7 +63,7 @@ func (n Node) PIDs(root fs.FS, s Service) (pids []int) {
 			isOwn = slices.ContainsFunc(p.flags.peerURLs(), func(u string) bool { return slices.Contains(peerURLs, u) })
 		}
 		if p.program == s.Program && isOwn {
-			pids = append(pids, p.pid)
+			pids = append(pids, p.PID)
 		}
 	}
 	return pids

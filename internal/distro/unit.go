@@ -63,11 +63,11 @@ func (h *host) readUnit(program string) unit {
 
 // specifiers replaces what systemd replaces in the unit of a program.
 func (h *host) specifiers(program string) *strings.Replacer {
-	hostname := strings.TrimSpace(h.text("/proc/sys/kernel/hostname"))
+	hostname := h.line("/proc/sys/kernel/hostname")
 	shortName, _, _ := strings.Cut(hostname, ".")
 	return strings.NewReplacer(
 		"%n", program+".service", "%N", program, "%p", program, "%j", program,
-		"%H", hostname, "%l", shortName, "%m", strings.TrimSpace(h.text("/etc/machine-id")),
+		"%H", hostname, "%l", shortName, "%m", h.line("/etc/machine-id"),
 		"%S", "/var/lib", "%E", "/etc", "%L", "/var/log", "%C", "/var/cache", "%t", "/run", "%%", "%")
 }
 

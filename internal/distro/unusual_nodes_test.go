@@ -15,7 +15,7 @@ import (
 const (
 	// plainUnit sets what the unit in etcd's repository sets.
 	plainUnit  = "lib/systemd/system/etcd.service\n[Service]\nUser=etcd\nEnvironment=ETCD_DATA_DIR=/data\nEnvironment=ETCD_NAME=%m\nExecStart=/usr/bin/etcd\n"
-	listens    = "proc/net/tcp\n 0: 0100007F:094B 00000000:0000 0A 0"
+	listens    = "proc/net/tcp\n 0: 0100007F:094B 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 4711"
 	apiOfLocal = "spec: {containers: [{name: kube-apiserver, command: [kube-apiserver, '--etcd-servers=https://127.0.0.1:2379']}]}"
 )
 

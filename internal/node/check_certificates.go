@@ -16,7 +16,7 @@ import (
 func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
 	n := m.Node
 	n.TLS = m.Client.TLS
-	faults, repair := diagnosis.UnusableCertificates(ctx, root(), n, m.Now())
+	faults, repair := diagnosis.UnusableCertificates(ctx, m.Root, n, m.Now())
 	if faults == nil {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
 	next := hint.Steps{{Why: "then check the cluster, which may need no " + string(p.Job.Procedure), Command: checkHealth().Command}}
 	if p.Job.Procedure == Start {
 		repeat := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "repeat the start", Command: startCommand}}
-		next = append(repeat, diagnosis.AfterReissue(ctx, root(), n)...)
+		next = append(repeat, diagnosis.AfterReissue(ctx, m.Root, n)...)
 	}
 	return hint.WithSteps(refuse("%s", evidence), append(repair, next...)...)
 }
@@ -54,7 +54,7 @@ func (m *Machine) diagnosed(ctx context.Context, endpoints []string, answers []a
 
 // outdatedControllerSteps restart the controllers if a renewal or a new address has changed their kubeconfig files.
 func (m *Machine) outdatedControllerSteps(p *Plan) []Step {
-	if distro.OutdatedControllers(root(), m.Now()) == nil {
+	if distro.OutdatedControllers(m.Root, m.Now()) == nil {
 		return nil
 	}
 	return m.controllerSteps(p)

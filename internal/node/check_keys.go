@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -35,7 +34,7 @@ func (m *Machine) encryption() encryption {
 	case e.file == "":
 		e.unknown = errors.New("the flags of the API server are unknown")
 	default:
-		raw, err := regular.ReadFile(e.file, maxFileBytes)
+		raw, err := m.readFile(e.file)
 		if err == nil {
 			e.config, err = kube.ParseEncryptionConfig(raw)
 		}

@@ -21,7 +21,7 @@ import (
 // kubeletRuns refuses to rely on a kubelet that would start no pod.
 func (m *Machine) kubeletRuns(ctx context.Context, _ *Plan) error {
 	hasPods := m.Etcd.Manager == distro.Kubelet || m.APIServer.Manager == distro.Kubelet
-	if !hasPods || !diagnosis.IsKubeletInactive(ctx, root()) {
+	if !hasPods || !diagnosis.IsKubeletInactive(ctx, m.Root) {
 		return nil
 	}
 	return hint.With(refuse("the kubelet does not run, so it would start no static pod"),
@@ -143,7 +143,7 @@ type versions struct {
 }
 
 func (m *Machine) versionsFor(ctx context.Context, subject string, bootsIn []string) versions {
-	v := versions{subject: subject, bootsIn: bootsIn, installed: diagnosis.EtcdVersion(ctx, root(), m.Node)}
+	v := versions{subject: subject, bootsIn: bootsIn, installed: diagnosis.EtcdVersion(ctx, m.Root, m.Node)}
 	if v.installed != "" {
 		return v
 	}

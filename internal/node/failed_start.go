@@ -30,7 +30,7 @@ func (m *Machine) awaitEtcd(ctx context.Context, try func(context.Context) error
 			return err
 		}
 		lastLook = time.Now()
-		if failure := diagnosis.FailureSince(ctx, root(), m.Node, since); failure != nil {
+		if failure := diagnosis.FailureSince(ctx, m.Root, m.Node, since); failure != nil {
 			if hasFailedBefore {
 				giveUp(failure)
 			}
@@ -54,7 +54,7 @@ func (m *Machine) awaitAPIServer(ctx context.Context, try func(context.Context) 
 			return err
 		}
 		if time.Since(lastLook) >= failureInterval {
-			message, crashes = diagnosis.APIServerCrashes(ctx, root(), m.APIServer, since)
+			message, crashes = diagnosis.APIServerCrashes(ctx, m.Root, m.APIServer, since)
 			lastLook = time.Now()
 		}
 		if message == "" {

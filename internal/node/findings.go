@@ -24,8 +24,8 @@ func (m *Machine) Findings(ctx context.Context, known diagnosis.Known) []health.
 		return nil
 	}
 	const held = "the API server of this node is held stopped"
-	isStopped := exists(m.APIServer.StoppedManifest()) || exists(m.APIServer.StopFile())
-	apiServerIsHeld := isStopped && isHeld(m.APIServer)
+	isStopped := m.has(m.APIServer.StoppedManifest()) || m.has(m.APIServer.StopFile())
+	apiServerIsHeld := isStopped && m.isHeld(m.APIServer)
 	job, _, err := m.openJob(ctx)
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrPermission):
@@ -40,7 +40,7 @@ func (m *Machine) Findings(ctx context.Context, known diagnosis.Known) []health.
 			found[0].Severity = health.Critical // the other nodes were stopped for it, so it must come before the advice to start them
 		}
 		return found
-	case apiServerIsHeld && !isHeld(m.Etcd): // a stopped etcd is a problem of its own, with the same next step
+	case apiServerIsHeld && !m.isHeld(m.Etcd): // a stopped etcd is a problem of its own, with the same next step
 		return warning(held, hint.Steps{{Where: hint.On(hint.ThisNode), Why: "start it", Command: startCommand}})
 	case known.State == diagnosis.Answers:
 		return m.learnerFinding(ctx)

@@ -320,14 +320,14 @@ func TestTheVersionOfAJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job, err := parseJob(jobFile, released)
+	job, err := parseJob("", jobFile, released)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !job.IsDone(distro.SetAside) || namesOf(job.ownPeers()) != "cp1, cp2" || len(job.OldData) != 1 {
 		t.Errorf("got %+v", *job)
 	}
-	_, err = parseJob(jobFile, []byte(`{"version": 2, "done": {"stop-etcd": true}}`))
+	_, err = parseJob("", jobFile, []byte(`{"version": 2, "done": {"stop-etcd": true}}`))
 	verdict{refusal: "with the newer etcdkit"}.check(t, &Plan{}, err)
 }
 

@@ -11,7 +11,7 @@ import (
 // Inspect completes the machine with what its settings do not show, before any plan is made. It changes no file, and
 // returns what the operator should know.
 func (m *Machine) Inspect(ctx context.Context) (warnings []string) {
-	warnings = m.MovedManifests(root())
+	warnings = m.MovedManifests(m.Root)
 	if !m.Operable() {
 		return warnings
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/node/kubeadm"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
@@ -77,6 +78,7 @@ type Job struct {
 	OldData     []Kept `json:"oldData,omitempty"`
 	OldSettings []Kept `json:"oldSettings,omitempty"`
 
+	root   machine.Root
 	closes *Job // an outdated job that ends before the first step, or nil
 	// onlyWaits means that a restore has started everything, and that the API server is not ready yet.
 	onlyWaits bool
@@ -89,8 +91,8 @@ type Kept struct {
 }
 
 // Lock keeps other node commands from running until unlock is called.
-func Lock() (unlock func() error, err error) {
-	dir, err := dirfd.Open("/run") // it has room even if the disk is full
+func Lock(root machine.Root) (unlock func() error, err error) {
+	dir, err := dirfd.Open(root.Path("/run")) // it has room even if the disk is full
 	if err != nil {
 		return nil, err
 	}
@@ -105,24 +107,24 @@ func Lock() (unlock func() error, err error) {
 }
 
 // unfinished returns the job that an earlier run has left, or nil.
-func unfinished() (*Job, error) {
-	job, err := readJob(jobFile)
+func unfinished(root machine.Root) (*Job, error) {
+	job, err := readJob(root, jobFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	return job, err
 }
 
-func readJob(path string) (*Job, error) {
-	raw, err := regular.ReadFile(path, maxFileBytes)
+func readJob(root machine.Root, path string) (*Job, error) {
+	raw, err := regular.ReadFile(root.Path(path), maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
-	return parseJob(path, raw)
+	return parseJob(root, path, raw)
 }
 
-func parseJob(path string, raw []byte) (*Job, error) {
-	var job Job
+func parseJob(root machine.Root, path string, raw []byte) (*Job, error) {
+	job := Job{root: root}
 	err := json.Unmarshal(raw, &job)
 	if job.Version > jobVersion { // its other fields may have changed
 		return nil, hint.With(refuse("%s has version %d, but this binary knows only version %d", path, job.Version, jobVersion),
@@ -148,7 +150,7 @@ func (j *Job) String() string {
 func (j *Job) IsDone(a distro.Action) bool { return slices.Contains(j.Done, a) }
 
 // folder has the old settings, and the record of the job after its end.
-func (j *Job) folder() string { return filepath.Join(stateDir, j.Stamp) }
+func (j *Job) folder() string { return filepath.Join(j.root.Path(stateDir), j.Stamp) }
 
 // aside and staged return where the old and the new content of a folder of etcd are.
 func (j *Job) aside(folder string) string  { return folder + asideInfix + j.Stamp }
@@ -162,20 +164,20 @@ func (j *Job) save() error {
 	if err != nil {
 		return err
 	}
-	return writeFile(jobFile, raw, 0o600)
+	return writeFile(j.root.Path(jobFile), raw, 0o600)
 }
 
 // forget deletes a job that has changed nothing, so that no later command takes it for unfinished.
 func (j *Job) forget() error {
 	j.Stamp = ""
-	return errors.Join(os.Remove(jobFile), wholefile.SyncDir(stateDir))
+	return errors.Join(os.Remove(j.root.Path(jobFile)), wholefile.SyncDir(j.root.Path(stateDir)))
 }
 
 func (j *Job) finish() error {
 	if j.Stamp == "" {
 		return nil
 	}
-	return move(jobFile, filepath.Join(j.folder(), filepath.Base(jobFile)))
+	return move(j.root.Path(jobFile), filepath.Join(j.folder(), filepath.Base(jobFile)))
 }
 
 // WayBack returns the commands that put the old data and settings back, or nil if nothing was replaced.

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
@@ -33,9 +34,9 @@ func hasAddress(peers []Peer, p Peer) bool {
 }
 
 // PastOf returns what a node has known. It leaves out the files that this user cannot read.
-func PastOf(ctx context.Context, n distro.Node) distro.Past {
-	past := (&Machine{Node: n}).knownPeers(ctx, nil).past
-	past.Restored = restoredCluster(records())
+func PastOf(ctx context.Context, root machine.Root, n distro.Node) distro.Past {
+	past := (&Machine{Root: root, Node: n}).knownPeers(ctx, nil).past
+	past.Restored = restoredCluster(records(root))
 	return past
 }
 
@@ -62,7 +63,7 @@ func (m *Machine) knownPeers(ctx context.Context, current []Peer) knownPeers {
 		}
 	}
 	members = append(members, m.configuredPeers()...)
-	for _, job := range records() {
+	for _, job := range records(m.Root) {
 		members = append(members, job.ownPeers()...)
 		clusterIDs = append(clusterIDs, job.ClusterID)
 	}
@@ -108,14 +109,14 @@ func (m *Machine) walOf(dir datadir.Dir) string {
 }
 
 // records returns the jobs of this node that can be read, the newest first.
-func records() (jobs []*Job) {
-	entries, _ := os.ReadDir(stateDir) // a node that has had no job lacks the folder
+func records(root machine.Root) (jobs []*Job) {
+	entries, _ := os.ReadDir(root.Path(stateDir)) // a node that has had no job lacks the folder
 	var finished []string
 	for _, entry := range entries {
 		finished = append(finished, filepath.Join(stateDir, entry.Name(), filepath.Base(jobFile)))
 	}
 	for _, path := range slices.Backward(append(finished, jobFile)) {
-		if job, err := readJob(path); err == nil {
+		if job, err := readJob(root, path); err == nil {
 			jobs = append(jobs, job)
 		}
 	}

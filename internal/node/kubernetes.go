@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/node/apiserver"
 )
@@ -23,7 +22,7 @@ const (
 // apiServerSteps end a procedure that has started etcd.
 func (m *Machine) apiServerSteps(p *Plan) []Step {
 	return stepFor(m.APIServer, Step{distro.StartAPIServer, "start the API server", func(ctx context.Context) error {
-		if err := start(ctx, m.APIServer); err != nil {
+		if err := m.start(ctx, m.APIServer); err != nil {
 			return err
 		}
 		if p.lacksQuorum {
@@ -43,12 +42,11 @@ func (m *Machine) apiServerSteps(p *Plan) []Step {
 
 // awaitKubernetes waits until the API server is ready and reads Secrets. It warns of what it cannot check.
 func (m *Machine) awaitKubernetes(ctx context.Context, p *Plan) error {
-	read := func(file string) ([]byte, error) { return regular.ReadFile(file, maxFileBytes) }
 	var verdict apiserver.Verdict
 	patience := time.Now().Add(m.Deadline / 2) // a denial must not make the step fail
 	var firstDenial time.Time
 	err := m.awaitAPIServer(ctx, func(ctx context.Context) (err error) {
-		verdict, err = apiserver.Check(ctx, m.APIAddress, read)
+		verdict, err = apiserver.Check(ctx, m.APIAddress, m.readFile)
 		if err != nil || !verdict.MayBeStarting {
 			return withLogs(m.APIServer, err)
 		}
@@ -82,7 +80,7 @@ func (p *Plan) warnUnchecked(what, obstacle string) {
 // they remember from before a restore. They must do so before the API server starts. Without leader election, they do
 // not end by themselves while it is away.
 func (m *Machine) controllerSteps(p *Plan) []Step {
-	controllers := distro.ControllersOf(root())
+	controllers := distro.ControllersOf(m.Root)
 	if len(controllers) == 0 {
 		return nil
 	}
@@ -100,16 +98,16 @@ func (m *Machine) controllerSteps(p *Plan) []Step {
 // interruption can leave the controller stopped.
 func (m *Machine) restartController(ctx context.Context, p *Plan, s distro.Service) error {
 	if s.Manager == distro.Systemd {
-		return withLogs(s, systemctl(ctx, "try-restart", s.Unit()))
+		return withLogs(s, m.systemctl(ctx, "try-restart", s.Unit()))
 	}
-	old := distro.ControllerPIDs(root(), s)
+	old := distro.ControllerPIDs(m.Root, s)
 	if len(old) == 0 {
 		return nil
 	}
 	p.restarting = append(p.restarting, s)
 	end := podEnd{orphaned: time.Now()}
 	return m.await(ctx, func(context.Context) error {
-		left := slices.DeleteFunc(distro.ControllerPIDs(root(), s), func(pid int) bool { return !slices.Contains(old, pid) })
+		left := slices.DeleteFunc(distro.ControllerPIDs(m.Root, s), func(pid int) bool { return !slices.Contains(old, pid) })
 		if len(left) == 0 {
 			return nil
 		}
@@ -123,7 +121,7 @@ func (m *Machine) awaitControllers(ctx context.Context, p *Plan) error {
 	limited, cancel := context.WithTimeout(ctx, controllerTime)
 	defer cancel()
 	for _, s := range p.restarting {
-		isDown := func() bool { return len(distro.ControllerPIDs(root(), s)) == 0 }
+		isDown := func() bool { return len(distro.ControllerPIDs(m.Root, s)) == 0 }
 		_ = m.await(limited, func(context.Context) error { // the look below decides
 			if isDown() {
 				return fmt.Errorf("%s has not started again", s.Program)

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -67,7 +68,7 @@ func afterARemoval(t *testing.T, opts etcdtest.ServerOptions) (first, removed *e
 
 func wantInPast(t *testing.T, n distro.Node, removed *etcdtest.Server) {
 	t.Helper()
-	past := PastOf(t.Context(), n)
+	past := PastOf(t.Context(), machinetest.New(t), n)
 	if !slices.Contains(past.PeerURLs, removed.PeerURL) || !slices.Contains(past.Names, removed.Name) {
 		t.Errorf("got %+v, want %s at %s", past, removed.Name, removed.PeerURL)
 	}

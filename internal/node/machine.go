@@ -24,6 +24,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -37,6 +38,7 @@ func refuse(format string, args ...any) error {
 
 // Machine is the node on which this process runs.
 type Machine struct {
+	Root machine.Root
 	distro.Node
 	// Client has the credentials for the members. Its endpoints are those that the operator has named, if any.
 	Client   etcd.Config
@@ -103,7 +105,7 @@ func (m *Machine) refuseForcedCluster(context.Context, *Plan) error {
 // canSet requires that the settings of etcd can be given these flags.
 func (m *Machine) canSet(flags map[string]string) precondition {
 	return func(context.Context, *Plan) error {
-		_, err := m.WithFlags(root(), flags)
+		_, err := m.WithFlags(m.Root, flags)
 		return err
 	}
 }

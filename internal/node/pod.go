@@ -33,12 +33,12 @@ type podEnd struct {
 // since its start, as after a reboot during an outage, ignores the removal: it would go on starting etcd with
 // the old flags, even from an empty directory. A new one does not know the pod, and leaves its process to us.
 func (m *Machine) removePod(ctx context.Context, s distro.Service, address string) (end podEnd, err error) {
-	if moved := s.MovedManifest(root()); moved != "" {
-		if err := move(moved, s.StoppedManifest()); err != nil {
+	if moved := s.MovedManifest(m.Root); moved != "" {
+		if err := m.moveFile(moved, s.StoppedManifest()); err != nil {
 			return end, err
 		}
 	}
-	if exists(s.Manifest()) {
+	if m.has(s.Manifest()) {
 		if m.knock(ctx, address) != listening { // a pod that crashes may be about to start
 			end.settled = time.Now().Add(kubeletLag)
 		}
@@ -46,23 +46,23 @@ func (m *Machine) removePod(ctx context.Context, s distro.Service, address strin
 			return end, err
 		}
 	}
-	kubelet := distro.KubeletOf(root())
+	kubelet := distro.KubeletOf(m.Root)
 	if kubelet.Manager != distro.Systemd {
 		return end, nil
 	}
 	// systemd finishes a restart in any case. If we ended before it, a repeated command would find no kubelet.
-	err = systemctl(context.WithoutCancel(ctx), "try-restart", kubelet.Unit())
+	err = m.systemctl(context.WithoutCancel(ctx), "try-restart", kubelet.Unit())
 	now := time.Now()
 	return podEnd{settled: now.Add(kubeletLag), orphaned: now, signalled: now}, withLogs(kubelet, err)
 }
 
 func (m *Machine) moveManifest(s distro.Service) error {
-	if stale := s.StoppedManifest(); exists(stale) { // somebody has written a new manifest since the last stop
-		if err := move(stale, stale+asideInfix+m.Now().UTC().Format(stampLayout)); err != nil {
+	if stale := s.StoppedManifest(); m.has(stale) { // somebody has written a new manifest since the last stop
+		if err := m.moveFile(stale, stale+asideInfix+m.Now().UTC().Format(stampLayout)); err != nil {
 			return err
 		}
 	}
-	return move(s.Manifest(), s.StoppedManifest())
+	return m.moveFile(s.Manifest(), s.StoppedManifest())
 }
 
 // signal ends the processes of an orphaned pod, if it is time. The old kubelet may have sent a first SIGTERM.
@@ -90,11 +90,11 @@ func (m *Machine) checkPods(p *Plan) error {
 	if m.Etcd.Manager != distro.Kubelet && m.APIServer.Manager != distro.Kubelet {
 		return nil
 	}
-	if copies := slices.Concat(m.APIServer.Copies(root()), m.Etcd.Copies(root())); len(copies) > 0 {
+	if copies := slices.Concat(m.APIServer.Copies(m.Root), m.Etcd.Copies(m.Root)); len(copies) > 0 {
 		return hint.With(refuse("the kubelet would start the pod again from %s", strings.Join(copies, ", ")),
 			"check that the manifest has the settings that you want, and move each copy away:%s", hint.Command(slices.Concat([]string{"mv"}, copies, []string{"/etc/kubernetes/"})...))
 	}
-	if distro.KubeletOf(root()).Manager != distro.Systemd {
+	if distro.KubeletOf(m.Root).Manager != distro.Systemd {
 		p.warn("there is no kubelet.service to restart; if the kubelet has reached no API server since its start, it ignores a stop: then reboot after the stop")
 	}
 	return nil

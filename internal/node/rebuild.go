@@ -13,12 +13,13 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/node/kubeadm"
 )
 
 // IsRebuilding reports whether a rebuild is unfinished. Until it has written the manifests, discovery finds no node.
-func IsRebuilding() bool {
-	job, _ := unfinished() // the next command reports the error
+func IsRebuilding(root machine.Root) bool {
+	job, _ := unfinished(root) // the next command reports the error
 	return job != nil && job.Procedure == Rebuild
 }
 
@@ -26,7 +27,7 @@ func IsRebuilding() bool {
 // certificates may exist for them.
 func (j *Job) HostOfRebuild(wanted kubeadm.Host) (kubeadm.Host, error) {
 	if !j.IsDone(distro.PlaceFiles) {
-		if file := kubeadm.Trace(root()); file != "" {
+		if file := kubeadm.Trace(j.root); file != "" {
 			return wanted, hint.With(refuse("this machine is a node already: it has %s", file),
 				"restore it instead:%s\nif it is not a working control-plane node, save its data, and empty it with \"kubeadm reset\"", hint.Command("etcdkit", "node", "restore", j.Source))
 		}
@@ -106,19 +107,20 @@ func (m *Machine) configurePlane(ctx context.Context, job *Job, plane *kubeadm.C
 	if err := plane.IssueCertificates(ctx); err != nil {
 		return err
 	}
-	if old := job.aside(distro.StoppedManifests); exists(distro.StoppedManifests) && !exists(old) { // kubeadm reset leaves them
-		if err := move(distro.StoppedManifests, old); err != nil {
+	stopped := m.Root.Path(distro.StoppedManifests)
+	if old := job.aside(stopped); exists(stopped) && !exists(old) { // kubeadm reset leaves them
+		if err := move(stopped, old); err != nil {
 			return err
 		}
 	}
 	for program, manifest := range plane.Manifests() {
-		if err := writeFile(staticPod(program).StoppedManifest(), manifest, 0o600); err != nil {
+		if err := writeFile(m.Root.Path(staticPod(program).StoppedManifest()), manifest, 0o600); err != nil {
 			return err
 		}
 	}
-	edited, err := m.WithFlags(root(), map[string]string{distro.FlagClusterState: existing})
+	edited, err := m.WithFlags(m.Root, map[string]string{distro.FlagClusterState: existing})
 	for path, content := range edited {
-		err = errors.Join(err, rewrite(path, content))
+		err = errors.Join(err, rewrite(m.Root.Path(path), content))
 	}
 	return err
 }
@@ -131,7 +133,7 @@ func (m *Machine) startPlane(ctx context.Context, p *Plan, plane *kubeadm.Contro
 		return err
 	}
 	for program := range plane.Manifests() {
-		if err := start(ctx, staticPod(program)); err != nil {
+		if err := m.start(ctx, staticPod(program)); err != nil {
 			return err
 		}
 	}

@@ -41,7 +41,7 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 	if err := j.guardRestore(j.ask(ctx, Peer{PeerURLs: j.PeerURLs}), j.replacedClusters(), answered); err != nil {
 		return err
 	}
-	if _, err := j.WithFlags(root(), j.flagsToJoin(cluster.members)); err != nil {
+	if _, err := j.WithFlags(j.Root, j.flagsToJoin(cluster.members)); err != nil {
 		return err
 	}
 	err = withClient(ctx, j.voters, func(client *clientv3.Client) error {

@@ -39,7 +39,7 @@ func (m *Machine) notRepeated(source Source) precondition {
 
 // restoreOfData returns the restore that has made the cluster of this node, or nil.
 func (m *Machine) restoreOfData(ctx context.Context) *Job {
-	jobs, cluster := records(), m.identity(ctx).clusterID
+	jobs, cluster := records(m.Root), m.identity(ctx).clusterID
 	i := slices.IndexFunc(jobs, func(j *Job) bool {
 		return j.Procedure == Restore && j.IsDone(distro.PlaceData) && j.ClusterID == cluster
 	})

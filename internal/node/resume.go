@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/node/apiserver"
 )
@@ -28,7 +27,7 @@ func (m *Machine) Begin(ctx context.Context, procedure Procedure, source string)
 		return nil, err
 	}
 	for now := m.Now(); ; now = now.Add(time.Second) {
-		job := &Job{Version: jobVersion, Procedure: procedure, Source: source, Stamp: now.UTC().Format(stampLayout), closes: outdated}
+		job := &Job{root: m.Root, Version: jobVersion, Procedure: procedure, Source: source, Stamp: now.UTC().Format(stampLayout), closes: outdated}
 		isTaken := exists(job.folder()) || exists(job.aside(m.dataFolders()[0]))
 		if !isTaken && (outdated == nil || outdated.Stamp != job.Stamp) {
 			return job, nil
@@ -38,7 +37,7 @@ func (m *Machine) Begin(ctx context.Context, procedure Procedure, source string)
 
 // openJob returns the job that an earlier run has left: as open if it can go on, and otherwise as outdated. Both can be nil.
 func (m *Machine) openJob(ctx context.Context) (open, outdated *Job, err error) {
-	job, err := unfinished()
+	job, err := unfinished(m.Root)
 	if job == nil {
 		return nil, nil, err
 	}
@@ -76,7 +75,7 @@ type situation struct {
 }
 
 func (m *Machine) situation(ctx context.Context, job *Job) situation {
-	s := situation{etcdIsHeld: isHeld(m.Etcd), apiServerIsHeld: isHeld(m.APIServer)}
+	s := situation{etcdIsHeld: m.isHeld(m.Etcd), apiServerIsHeld: m.isHeld(m.APIServer)}
 	if !m.Operable() {
 		return s
 	}
@@ -109,7 +108,7 @@ func (m *Machine) awaitsAPIServer(ctx context.Context) bool {
 	if err != nil && !isDenied(err) {
 		return false
 	}
-	_, err = apiserver.Check(ctx, m.APIAddress, func(file string) ([]byte, error) { return regular.ReadFile(file, maxFileBytes) })
+	_, err = apiserver.Check(ctx, m.APIAddress, m.readFile)
 	return err != nil
 }
 

@@ -6,9 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -28,7 +27,7 @@ import (
 func (m *Machine) stop(ctx context.Context, s distro.Service, address string) (err error) {
 	var pod podEnd
 	if s.Manager == distro.Systemd {
-		err = stopUnit(ctx, s)
+		err = m.stopUnit(ctx, s)
 	} else {
 		pod, err = m.removePod(ctx, s, address)
 	}
@@ -37,7 +36,7 @@ func (m *Machine) stop(ctx context.Context, s distro.Service, address string) (e
 	}
 	return m.await(ctx, func(ctx context.Context) error {
 		// The API server serves its watches after it has closed the port.
-		listens, pids := m.knock(ctx, address) == listening, m.PIDs(root(), s)
+		listens, pids := m.knock(ctx, address) == listening, m.PIDs(m.Root, s)
 		pod.signal(pids, listens)
 		if listens || len(pids) > 0 || time.Now().Before(pod.settled) || (s == m.Etcd && m.isDataInUse()) {
 			return withLogs(s, fmt.Errorf("%s still runs", s.Program))
@@ -47,40 +46,40 @@ func (m *Machine) stop(ctx context.Context, s distro.Service, address string) (e
 }
 
 // stopUnit uses an assertion, because a disabled unit starts when another one wants it, and a unit in /etc cannot be masked.
-func stopUnit(ctx context.Context, s distro.Service) error {
+func (m *Machine) stopUnit(ctx context.Context, s distro.Service) error {
 	text := "# Written by etcdkit, whose \"node start\" removes this file.\n[Unit]\nAssertPathExists=!" + s.StopFile() + "\n"
-	if err := writeFile(s.StopFile(), []byte(text), 0o644); err != nil {
+	if err := writeFile(m.Root.Path(s.StopFile()), []byte(text), 0o644); err != nil {
 		return err
 	}
-	if err := systemctl(ctx, "daemon-reload"); err != nil {
+	if err := m.systemctl(ctx, "daemon-reload"); err != nil {
 		return err
 	}
-	return systemctl(ctx, "stop", s.Unit())
+	return m.systemctl(ctx, "stop", s.Unit())
 }
 
 // start tells the manager of a service to start it, and does not wait.
-func start(ctx context.Context, s distro.Service) error {
+func (m *Machine) start(ctx context.Context, s distro.Service) error {
 	if s.Manager == distro.Kubelet {
-		if exists(s.Manifest()) {
+		if m.has(s.Manifest()) {
 			return nil
 		}
-		return move(cmp.Or(s.MovedManifest(root()), s.StoppedManifest()), s.Manifest())
+		return m.moveFile(cmp.Or(s.MovedManifest(m.Root), s.StoppedManifest()), s.Manifest())
 	}
-	if exists(s.StopFile()) {
-		if err := errors.Join(os.Remove(s.StopFile()), wholefile.SyncDir(filepath.Dir(s.StopFile()))); err != nil {
+	if file := m.Root.Path(s.StopFile()); exists(file) {
+		if err := errors.Join(os.Remove(file), wholefile.SyncDir(filepath.Dir(file))); err != nil {
 			return err
 		}
 	}
-	if err := systemctl(ctx, "daemon-reload"); err != nil {
+	if err := m.systemctl(ctx, "daemon-reload"); err != nil {
 		return err
 	}
 	// A unit that has crashed too often does not start. The reset fails for a unit that is not loaded.
-	_ = systemctl(ctx, "reset-failed", s.Unit())
-	return systemctl(ctx, "start", "--no-block", s.Unit()) // etcd reports its start only when it has quorum
+	_ = m.systemctl(ctx, "reset-failed", s.Unit())
+	return m.systemctl(ctx, "start", "--no-block", s.Unit()) // etcd reports its start only when it has quorum
 }
 
-func systemctl(ctx context.Context, args ...string) error {
-	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
+func (m *Machine) systemctl(ctx context.Context, args ...string) error {
+	out, err := m.Root.Command(ctx, "systemctl", args...).CombinedOutput()
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
 	}
@@ -96,7 +95,14 @@ func withLogs(s distro.Service, err error) error {
 		filepath.Dir(s.Manifest()), hint.Command("systemctl", "status", "kubelet"))
 }
 
-func root() fs.FS { return os.DirFS("/") }
+// has and moveFile are exists and move for the system paths of the machine.
+func (m *Machine) has(path string) bool { return exists(m.Root.Path(path)) }
+
+func (m *Machine) moveFile(from, to string) error { return move(m.Root.Path(from), m.Root.Path(to)) }
+
+func (m *Machine) readFile(path string) ([]byte, error) {
+	return regular.ReadFile(m.Root.Path(path), maxFileBytes)
+}
 
 func (m *Machine) stopAPIServer(ctx context.Context) error {
 	return m.stop(ctx, m.APIServer, m.APIAddress)
@@ -108,7 +114,7 @@ func (m *Machine) stopEtcd(ctx context.Context) error {
 
 // startEtcd starts etcd, and waits until it answers its peers, for which it needs no quorum. A clusterID of 0 accepts any cluster.
 func (m *Machine) startEtcd(ctx context.Context, clusterID uint64) error {
-	if err := start(ctx, m.Etcd); err != nil {
+	if err := m.start(ctx, m.Etcd); err != nil {
 		return err
 	}
 	return m.awaitEtcd(ctx, func(ctx context.Context) error {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -9,18 +8,17 @@ import (
 	"strconv"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
-	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
 // configure sets flags of etcd, and keeps each file as it was before the job.
 func (m *Machine) configure(job *Job, flags map[string]string) error {
-	files, err := m.WithFlags(root(), flags)
+	files, err := m.WithFlags(m.Root, flags)
 	if err != nil {
 		return err
 	}
-	for _, path := range slices.Sorted(maps.Keys(files)) {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		path := m.Root.Path(name)
 		if !exists(path) { // a new drop-in; the way back empties it
 			if err := writeFile(path, nil, 0o644); err != nil {
 				return err
@@ -29,7 +27,7 @@ func (m *Machine) configure(job *Job, flags map[string]string) error {
 		if err := m.keepSettings(job, path); err != nil {
 			return err
 		}
-		if err := rewrite(path, files[path]); err != nil {
+		if err := rewrite(path, files[name]); err != nil {
 			return err
 		}
 	}
@@ -39,13 +37,13 @@ func (m *Machine) configure(job *Job, flags map[string]string) error {
 // keepSettings copies a file into the folder of the job, unless an earlier run has done so.
 func (m *Machine) keepSettings(job *Job, path string) error {
 	kept := Kept{Path: path}
-	if m.Etcd.Manager == distro.Kubelet && path == m.Etcd.Manifest() { // the way back begins with a stop
-		kept.Path = m.Etcd.StoppedManifest()
+	if m.Etcd.Manager == distro.Kubelet && path == m.Root.Path(m.Etcd.Manifest()) { // the way back begins with a stop
+		kept.Path = m.Root.Path(m.Etcd.StoppedManifest())
 	}
 	if slices.ContainsFunc(job.OldSettings, func(k Kept) bool { return k.Path == kept.Path }) {
 		return nil
 	}
-	old, err := regular.ReadFile(path, maxFileBytes)
+	old, err := m.readFile(path)
 	if err != nil {
 		return err
 	}
@@ -77,16 +75,5 @@ func rewrite(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	f, err := wholefile.Create(path)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if ids := owner.Of(path); ids != nil {
-		err = errors.Join(err, f.Chown(ids.UID, ids.GID))
-	}
-	if err := errors.Join(err, f.Chmod(info.Mode().Perm())); err != nil {
-		return errors.Join(err, f.Discard())
-	}
-	return f.Keep()
+	return wholefile.Rewrite(path, content, info.Mode().Perm())
 }

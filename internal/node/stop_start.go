@@ -20,7 +20,7 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 		job = outdated
 		outdated = nil
 	}
-	p := &Plan{Job: &Job{Procedure: Stop, closes: outdated}, Steps: m.stopSteps()}
+	p := &Plan{Job: &Job{root: m.Root, Procedure: Stop, closes: outdated}, Steps: m.stopSteps()}
 	if err := p.require(ctx, m.canStop); err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 	if err := job.refuseOtherCommand(); err != nil && !job.onlyWaits {
 		return nil, err
 	}
-	p := &Plan{Job: &Job{Procedure: Start, closes: outdated}, Next: hint.Steps{checkHealth()}}
+	p := &Plan{Job: &Job{root: m.Root, Procedure: Start, closes: outdated}, Next: hint.Steps{checkHealth()}}
 	if !m.Operable() { // it has only an API server
 		if err := p.require(ctx, m.kubeletRuns); err != nil {
 			return nil, err

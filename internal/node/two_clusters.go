@@ -177,7 +177,7 @@ func (m *Machine) isAlone(members []Peer) bool { return len(m.others(members)) =
 // stopAgain takes back a start, also across a reboot. A signal does not end it, because it would leave two clusters.
 func (m *Machine) stopAgain(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
-	if m.APIServer.Manager != distro.Unmanaged && !isHeld(m.APIServer) {
+	if m.APIServer.Manager != distro.Unmanaged && !m.isHeld(m.APIServer) {
 		if err := m.stopAPIServer(ctx); err != nil {
 			return err
 		}
@@ -186,12 +186,12 @@ func (m *Machine) stopAgain(ctx context.Context) error {
 }
 
 // isHeld reports whether a service is kept from starting, also after a reboot.
-func isHeld(s distro.Service) bool {
+func (m *Machine) isHeld(s distro.Service) bool {
 	switch s.Manager {
 	case distro.Kubelet:
-		return !exists(s.Manifest())
+		return !m.has(s.Manifest())
 	case distro.Systemd:
-		return exists(s.StopFile())
+		return m.has(s.StopFile())
 	}
 	return false
 }

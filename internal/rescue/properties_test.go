@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"  //nolint:depguard // the test combines the restore with the judge, as the command does
 	"github.com/etcdkit/etcdkit/snapshot/restore" //nolint:depguard // the test combines the restore with the judge, as the command does
 )
@@ -345,7 +346,7 @@ func (q *inquest) rescueWith(program string, paths []string) outcome {
 	snapshot := filepath.Join(home, "rescued.db")
 	cmd := exec.CommandContext(q.t.Context(), program, append([]string{"snapshot", "rescue", "--to", snapshot, "--accept", "partial", "-o", "json"}, paths...)...)
 	var complaint strings.Builder
-	cmd.Env = []string{"ETCDKIT_DISCOVER=none", "AWS_EC2_METADATA_DISABLED=true", "HOME=" + home, "TMPDIR=" + os.TempDir()}
+	cmd.Env = append(machinetest.Environ(machinetest.New(q.t)), "ETCDKIT_DISCOVER=none", "HOME="+home, "TMPDIR="+os.TempDir())
 	cmd.Stderr = &complaint
 	out, err := cmd.Output()
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -48,7 +49,7 @@ const (
 
 func TestMain(m *testing.M) {
 	if os.Getenv(repoVariable) == "" {
-		os.Exit(m.Run())
+		machinetest.Main(m)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()

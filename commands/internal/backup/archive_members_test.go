@@ -5,12 +5,10 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
@@ -24,7 +22,7 @@ func TestLongAnArchiveOutlivesItsOnlyEndpoint(t *testing.T) {
 	need.SecondTier(t)
 	servers, repo := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), t.TempDir()+"/"
 	args := []string{"etcdkit", "snapshot", "archive", repo, "--cluster", "--interval", "1s", "--endpoints", servers.Endpoints()[0]}
-	env := &cli.Env{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Now: time.Now, Environ: clitest.Environ(t, args)}
+	env := clitest.NewEnv(t, args, io.Discard, io.Discard)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan int)
 	go func() { ended <- commands.Main(ctx, args, env) }()

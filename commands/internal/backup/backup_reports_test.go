@@ -5,12 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -22,10 +19,8 @@ func TestASnapshotGoesToAPipeAndToNoTerminal(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for terminal, want := range map[bool]int{false: 0, true: 2} {
 		var out, errs bytes.Buffer
-		env := &cli.Env{
-			In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now, OutTTY: terminal,
-			Environ: []string{"HOME=" + t.TempDir(), "XDG_STATE_HOME=" + t.TempDir()},
-		}
+		env := clitest.NewEnv(t, nil, &out, &errs)
+		env.OutTTY = terminal
 		code := commands.Main(t.Context(), []string{"etcdkit", "snapshot", "save", "-", "--endpoints", cluster.Endpoints()[0]}, env)
 		if code != want || out.Len() > 0 == terminal {
 			t.Errorf("terminal %t: exit code %d, %d bytes; %s", terminal, code, out.Len(), errs.String())

@@ -5,10 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -50,8 +48,8 @@ func TestAURLReachesTheStoreOfItsRepositoryButDoesNotDeleteThere(t *testing.T) {
 	} {
 		var out strings.Builder
 		args := strings.Fields(places.Replace("etcdkit snapshot " + c.line))
-		env := &cli.Env{In: strings.NewReader(""), Out: &out, Err: &out, Now: time.Now}
-		env.Environ = append(clitest.Environ(t, args), "AWS_EC2_METADATA_DISABLED=true", "ETCDKIT_CONFIG="+config, "ETCDKIT_ENDPOINTS="+endpoint, places.Replace(c.variable))
+		env := clitest.NewEnv(t, args, &out, &out)
+		env.Environ = append(env.Environ, "ETCDKIT_CONFIG="+config, "ETCDKIT_ENDPOINTS="+endpoint, places.Replace(c.variable))
 		code := commands.Main(t.Context(), args, env)
 		if code != c.code || !strings.Contains(out.String(), places.Replace(c.want)) || (c.not != "" && strings.Contains(out.String(), c.not)) {
 			t.Errorf("%s %s: exit code %d, want %d and %q:\n%s", c.variable, c.line, code, c.code, c.want, strings.ReplaceAll(out.String(), server.SecretKey, "SECRET"))

@@ -68,8 +68,8 @@ func (s *setup) checkConnection() error {
 
 // isOfThisNode reports whether a job would find this connection by itself. Without a context, the folder fits every node.
 func (s *setup) isOfThisNode(given config.Context) bool {
-	node, root := s.a.Global.Node(), s.directory.Machine.Root
-	found := map[string][]string{"endpoints": node.Endpoints, "cacert": {root + node.TLS.CACert}, "cert": {root + node.TLS.Cert}, "key": {root + node.TLS.Key}}
+	node := s.a.Global.Node()
+	found := map[string][]string{"endpoints": node.Endpoints, "cacert": {node.TLS.CACert}, "cert": {node.TLS.Cert}, "key": {node.TLS.Key}}
 	for name, setting := range given {
 		if !strings.HasSuffix(name, "-timeout") && !slices.Equal(setting.Values, found[name]) {
 			return false

@@ -10,8 +10,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
-	"github.com/etcdkit/etcdkit/internal/headroom"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -81,10 +82,10 @@ func (s *setup) shortage(memory, files int64) string {
 	if free, lacks := freespace.Lacks(dir, uint64(files)); lacks {
 		return fmt.Sprintf("a drill needs %s in %s, which has %s free (TMPDIR selects another directory)", output.Bytes(files), dir, output.Bytes(int64(free)))
 	}
-	if headroom.IsInMemory(dir) {
+	if on, err := disk.StatFilesystem(dir); err == nil && on.Type == "tmpfs" {
 		memory += files
 	}
-	if available, isKnown := headroom.Memory(s.a.Global.NodeRoot()); isKnown && available < memory {
+	if available, isKnown := machine.AvailableMemory(s.a.Machine); isKnown && available < memory {
 		return fmt.Sprintf("a drill may need %s of memory, and only %s is available", output.Bytes(memory), output.Bytes(available))
 	}
 	return ""

@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
@@ -30,7 +31,7 @@ func cronNode(t *testing.T) func(code int, commands string, texts ...string) str
 	root := t.TempDir()
 	clitest.Installed(t, root)
 	sh := &clitest.GuideShell{Dir: root, Env: []string{
-		"PATH=" + root + ":/usr/bin:/bin", "HOME=" + root, "R=" + root, clitest.RootVariable + "=" + root,
+		"PATH=" + root + ":/usr/bin:/bin", "HOME=" + root, "R=" + root, machine.Variable + "=" + root,
 		"AWS_EC2_METADATA_DISABLED=true", "ETCDKIT_COMMAND_TIMEOUT=" + clitest.Patience,
 	}}
 	run := func(want int, commands string, texts ...string) string {
@@ -131,8 +132,8 @@ func TestANewerEtcdDoesNotStopTheBackups(t *testing.T) {
 func TestOtherUsersGetNoWarningAboutTheFileOfRoot(t *testing.T) {
 	t.Parallel()
 	home, run := asUser(t)
-	out := run("mkdir -p etc/etcdkit; chmod 0 etc/etcdkit; export " + clitest.RootVariable + "=$HOME; etcdkit get a")
-	advice := run("export " + clitest.RootVariable + "=$HOME; ! etcdkit snapshot list @main")
+	out := run("mkdir -p etc/etcdkit; chmod 0 etc/etcdkit; export " + machine.Variable + "=$HOME; etcdkit get a")
+	advice := run("export " + machine.Variable + "=$HOME; ! etcdkit snapshot list @main")
 	if err := os.Chmod(home+"/etc/etcdkit", 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -307,7 +307,7 @@ func (s *setup) planDefaults() {
 	if len(paths) == 0 || s.has("node-files") {
 		return
 	}
-	if _, omitted := bundle.Collect(s.a.Root, paths); len(omitted) > 0 {
+	if _, omitted := bundle.Collect(s.a.Machine, paths); len(omitted) > 0 {
 		s.a.Warn("the backups will lack the files of this node: %v", omitted[0])
 		return
 	}

@@ -259,7 +259,7 @@ func (j *setupJob) starterName() string {
 }
 
 func (s *setup) isSystemFolder() bool {
-	return s.folder == s.directory.Machine.Root+backupjob.SystemFolder
+	return s.folder == s.a.Machine.Path(backupjob.SystemFolder)
 }
 
 // moveKey returns the step that only the operator can take. Its mkdir fails if the copy could replace another key.

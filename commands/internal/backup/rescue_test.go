@@ -15,10 +15,12 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/guide"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 )
@@ -200,11 +202,12 @@ func TestRescue(t *testing.T) {
 		if os.MkdirAll(root+"/etc/default", 0o700) != nil || os.WriteFile(root+"/etc/default/etcd", []byte(settings), 0o600) != nil {
 			t.Fatal("cannot write the settings")
 		}
+		machinetest.Share(t, machine.Root(root), dir)
 		clitest.Installed(t, root)
 		health := exec.CommandContext(t.Context(), root+"/etcdkit", "health")
-		health.Env = []string{clitest.RootVariable + "=" + root, "HOME=" + root}
+		health.Env = []string{machine.Variable + "=" + root, "HOME=" + root}
 		out, _ := health.CombinedOutput()
-		if !regexp.MustCompile(`(?s)data directory is damaged.*systemctl stop etcd.*etcdkit snapshot rescue ` + dir).Match(out) {
+		if !regexp.MustCompile(`(?s)data directory is damaged.*systemctl stop etcd.*etcdkit snapshot rescue ` + root + dir).Match(out) {
 			t.Errorf("health names neither the damage nor the rescue:\n%s", out)
 		}
 	})
@@ -218,7 +221,7 @@ func TestRescue(t *testing.T) {
 			}
 			clitest.Installed(t, root)
 			cmd := exec.CommandContext(t.Context(), root+"/etcdkit", "snapshot", "rescue", dir, "--to", root+"/r.db", "-o", "json")
-			cmd.Env = []string{clitest.RootVariable + "=" + root, "HOME=" + root}
+			cmd.Env = []string{machine.Variable + "=" + root, "HOME=" + root}
 			out, err := cmd.CombinedOutput()
 			if _, plan, _ := strings.Cut(string(out), `"plan"`); err != nil || !strings.Contains(plan, want) {
 				t.Errorf("%v; the plan does not name %s:\n%s", err, want, out)

@@ -24,7 +24,7 @@ type nodeEvidence struct {
 
 // beginLookBack reads the process of this node's etcd, and starts to read its messages and its backups, until ctx ends.
 func beginLookBack(ctx context.Context, a *app.App, doors health.Doors, endpoint string, opts healthOptions) nodeEvidence {
-	root, node := a.Global.NodeRoot(), a.Global.Found
+	root, node := a.Machine, a.Global.Found
 	evidence := nodeEvidence{process: lookback.ReadProcess(root, node), backups: beginComparison(ctx, a, doors, endpoint, opts)}
 	if node.LocalURL != "" && !opts.judgesOnlyPresent() {
 		evidence.recent = lookback.StartRecent(ctx, root, node, a.Now())
@@ -39,7 +39,7 @@ func lookBack(ctx context.Context, a *app.App, report *health.Report, opts healt
 	found := before.backups.problems(ctx, report, known, own)
 	var after lookback.Process
 	if own != "" {
-		after = lookback.ReadProcess(a.Global.NodeRoot(), known.Node)
+		after = lookback.ReadProcess(a.Machine, known.Node)
 		found = append(found, lookback.Limits(own, before.process, after)...)
 	}
 	if !opts.judgesOnlyPresent() {

@@ -11,6 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
@@ -52,7 +53,7 @@ func (n *loggedNode) await(code int, flags string, texts ...string) {
 		n.write("etcd.log", n.servers.Members[0].Log())
 		args := strings.Fields("health --sample 1ms --max-latency 1m --max-fsync 1m --max-commit 1m " + flags)
 		cmd := exec.CommandContext(clitest.Bounded(n.t), n.program, args...)
-		cmd.Env = append(clitest.Environ(n.t, args), clitest.RootVariable+"="+n.root, "ETCDKIT_DISCOVER=default")
+		cmd.Env = append(clitest.Environ(n.t, args), machine.Variable+"="+n.root, "ETCDKIT_DISCOVER=default")
 		out, _ = cmd.CombinedOutput()
 		return cmd.ProcessState.ExitCode() == code && hasAll(strings.Join(strings.Fields(string(out)), " "), texts)
 	})

@@ -29,14 +29,12 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 		known.Data = damage.Examine(ctx, a, known.Node)
 		known.Backups = backupsOf(a)
 	}
-	facts := diagnosis.Gather(ctx, a.Global.NodeRoot(), known)
+	facts := diagnosis.Gather(ctx, a.Machine, known)
 	result := diagnosis.Judge(facts)
-	if a.Root == nil { // otherwise its files are not those that the node commands change
-		machine := machineOf(a, known.Node)
-		result.Findings = append(result.Findings, machine.Findings(ctx, known)...)
-		if examinesData && !result.HasCause {
-			machine.AddPeersView(ctx, &result)
-		}
+	machine := machineOf(a, known.Node)
+	result.Findings = append(result.Findings, machine.Findings(ctx, known)...)
+	if examinesData && !result.HasCause {
+		machine.AddPeersView(ctx, &result)
 	}
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		result.Findings = append(result.Findings, diagnosis.JudgeUpgrade(known.Node, opts.upgrade.to)...)
@@ -86,7 +84,7 @@ func backupsOf(a *app.App) diagnosis.Backups {
 func machineOf(a *app.App, found distro.Node) *node.Machine {
 	client := etcd.Config{DialTimeout: a.Global.Conn.DialTimeout, TLS: found.TLS, Log: a.Logger()}
 	client.TLS.InsecureTransport = true // unless the endpoint or a certificate asks for TLS
-	return &node.Machine{Node: found, Client: client, Timeout: a.Global.CommandTimeout}
+	return &node.Machine{Root: a.Machine, Node: found, Client: client, Timeout: a.Global.CommandTimeout}
 }
 
 // knownOf returns what a report says about this node, and the label of its member.

@@ -6,13 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
@@ -32,9 +31,9 @@ func TestHealthSaysTheReasonOnceOnATerminal(t *testing.T) {
 	}
 	for _, terminal := range []bool{true, false} {
 		var out, errs strings.Builder
-		code := commands.Main(t.Context(), []string{"etcdkit", "--endpoints", cluster.Endpoints()[0], "health"}, &cli.Env{
-			In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now, OutTTY: terminal, OneTTY: terminal,
-		})
+		env := clitest.NewEnv(t, nil, &out, &errs)
+		env.OutTTY, env.OneTTY = terminal, terminal
+		code := commands.Main(t.Context(), []string{"etcdkit", "--endpoints", cluster.Endpoints()[0], "health"}, env)
 		if code != 3 || !strings.Contains(out.String(), "NOSPACE") || strings.Contains(errs.String(), "error: the cluster is not healthy") == terminal {
 			t.Errorf("one terminal: %v: exit code %d, want 3\n%s\nstandard error:\n%s", terminal, code, out.String(), errs.String())
 		}
@@ -54,9 +53,9 @@ func TestFirstAttemptsGetOneErrorWithTheNextStep(t *testing.T) {
 		"playground -d --members 3": "etcdkit playground -- bash",
 	} {
 		var out, errs strings.Builder
-		code := commands.Main(t.Context(), append([]string{"etcdkit", "--config", file}, strings.Fields(line)...), &cli.Env{
-			In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now, OutTTY: true, OneTTY: true,
-		})
+		env := clitest.NewEnv(t, nil, &out, &errs)
+		env.OutTTY, env.OneTTY = true, true
+		code := commands.Main(t.Context(), append([]string{"etcdkit", "--config", file}, strings.Fields(line)...), env)
 		if code == 0 || out.Len() > 0 || strings.Count(errs.String(), want) != 1 {
 			t.Errorf("%s: exit code %d\n%s%s", line, code, out.String(), errs.String())
 		}
@@ -73,7 +72,7 @@ func TestALoginWithoutQuorumIsExplained(t *testing.T) {
 	cluster.Members[2].Stop()
 	var out strings.Builder
 	line := []string{"etcdkit", "health", "--endpoints", endpoint, "--user", "root:pw", "--dial-timeout", "1s", "--command-timeout", "2s"}
-	commands.Main(t.Context(), line, &cli.Env{In: strings.NewReader(""), Out: &out, Err: io.Discard, Now: time.Now})
+	commands.Main(t.Context(), line, clitest.NewEnv(t, line, &out, io.Discard))
 	if !strings.Contains(out.String(), "a login needs quorum") {
 		t.Error(out.String())
 	}

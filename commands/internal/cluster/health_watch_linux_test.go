@@ -64,7 +64,11 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 	clitest.Shows(t, watch, "DEGRADED")
 	watch.Type("q")
 	const room = 24 - 2 - 3 // without two prompts, and the news of an election
-	once := strings.TrimPrefix(clitest.OnTerminal(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)), "\n")
+	var once string
+	etcdtest.Until(t, "a check without the slow requests of a busy machine", func(context.Context) bool {
+		once = strings.TrimPrefix(clitest.OnTerminal(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)), "\n")
+		return !strings.Contains(once, "took longer than")
+	})
 	if strings.Count(once, "\n") > room || !strings.Contains(once, "next: "+etcd.HungNext) {
 		t.Errorf("want at most %d lines, with the advice of the live views:\n%s", room, once)
 	}

@@ -14,7 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
@@ -147,8 +149,16 @@ func (n *node) kill(server *exec.Cmd) {
 
 // run runs a command line without any settings, and returns both streams with single spaces.
 func (n *node) run(line string) (code int, out string) {
-	code, stdout, stderr := clitest.Run(n.t, append([]string{"etcdkit"}, strings.Fields(line)...)...)
+	code, stdout, stderr := n.etcdkit(line)
 	return code, strings.Join(strings.Fields(stdout+" "+stderr), " ")
+}
+
+func (n *node) etcdkit(line string) (code int, stdout, stderr string) {
+	var out, errs clitest.LockedBuffer
+	args := strings.Fields("etcdkit " + line)
+	env := clitest.NewEnv(n.t, args, &out, &errs)
+	env.Machine = machine.Local // enterNode has changed the root directory of this process
+	return commands.Main(n.t.Context(), args, env), out.String(), errs.String()
 }
 
 func hasAll(out string, texts []string) bool {

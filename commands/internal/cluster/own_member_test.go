@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
@@ -17,6 +19,7 @@ func TestTheOtherMembersAreAskedIfThatOfTheNodeIsDown(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	own, root, etcdkit := servers.Members[0], t.TempDir(), clitest.Installed(t, t.TempDir())
+	machinetest.Share(t, machine.Root(root), own.DataDir)
 	describe := func(peerURL string) {
 		t.Helper()
 		settings := fmt.Sprintf("ETCD_NAME=%s\nETCD_DATA_DIR=%s\nETCD_LISTEN_CLIENT_URLS=%s\nETCD_INITIAL_ADVERTISE_PEER_URLS=%s\n", own.Name, own.DataDir, own.Endpoint, peerURL)
@@ -31,7 +34,7 @@ func TestTheOtherMembersAreAskedIfThatOfTheNodeIsDown(t *testing.T) {
 		t.Helper()
 		args := strings.Fields(line)
 		cmd := exec.CommandContext(clitest.Bounded(t), etcdkit, args...)
-		cmd.Dir, cmd.Env = t.TempDir(), append(clitest.Environ(t, args), clitest.RootVariable+"="+root, "ETCDKIT_DISCOVER=default")
+		cmd.Dir, cmd.Env = t.TempDir(), append(clitest.Environ(t, args), machine.Variable+"="+root, "ETCDKIT_DISCOVER=default")
 		out, _ := cmd.CombinedOutput()
 		if code := cmd.ProcessState.ExitCode(); code != want || !strings.Contains(string(out), says) {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", line, code, want, says, out)

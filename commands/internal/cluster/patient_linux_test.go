@@ -122,7 +122,7 @@ func (n *node) firstStep(code int, line string, texts ...string) string {
 	var out string
 	defer func() { n.t.Log(out) }()
 	etcdtest.Until(n.t, strings.Join(texts, ", "), func(context.Context) bool {
-		got, stdout, stderr := clitest.Run(n.t, strings.Fields("etcdkit "+line)...)
+		got, stdout, stderr := n.etcdkit(line)
 		out = stdout + stderr
 		return got == code && hasAll(strings.Join(strings.Fields(out), " "), append(texts, "etcdkit "))
 	})

@@ -147,12 +147,13 @@ func (f diskFlags) options(a *app.App, args []string) (disk.Options, error) {
 		}
 		opts.Require = required
 	}
+	opts.Root = a.Machine
 	if len(args) == 1 {
 		opts.Dir = args[0]
 		return opts, nil
 	}
 	_, _ = a.Settings() // only to discover the data directory of this node, which it skips if endpoints are set
-	opts.Dir = cmp.Or(a.Global.Found.DataDir, a.Global.Node().DataDir, usualDataDir)
+	opts.Dir = cmp.Or(a.Global.Found.DataDir, a.Global.Node().DataDir, a.Machine.Path(usualDataDir))
 	return opts, nil
 }
 

@@ -10,7 +10,8 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
@@ -18,9 +19,8 @@ import (
 // diskCheck runs etcdkit disk check with few small writes.
 func diskCheck(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
-	env := cli.System()
 	var stdout, stderr strings.Builder
-	env.In, env.Out, env.Err, env.Live, env.OutTTY, env.Environ = strings.NewReader(""), &stdout, &stderr, false, false, nil
+	env := clitest.NewEnv(t, args, &stdout, &stderr)
 	args = append([]string{"etcdkit", "disk", "check", "--size", "276000", "--rounds", "1", "--duration", "10m", "--skip-bandwidth", "--force"}, args...)
 	code = commands.Main(t.Context(), args, env)
 	return code, stdout.String(), stderr.String()
@@ -32,9 +32,10 @@ func TestDiskCheckFindsTheDataDirectoryDespiteEndpoints(t *testing.T) {
 	manifest := `{kind: Pod, spec: {volumes: [{name: data, hostPath: {path: "` + dir + `"}}], containers: [{name: etcd,
   command: [etcd, --data-dir=/data, "--listen-client-urls=http://127.0.0.1:1"], volumeMounts: [{name: data, mountPath: /data}]}]}}`
 	var out, errs strings.Builder
-	env := cli.System()
-	env.Out, env.Err, env.Environ = &out, &errs, []string{"ETCDCTL_ENDPOINTS=http://127.0.0.1:1"}
-	env.Root = fstest.MapFS{"etc/kubernetes/manifests/etcd.yaml": {Data: []byte(manifest)}}
+	env := clitest.NewEnv(t, nil, &out, &errs)
+	env.Environ = append(env.Environ, "ETCDCTL_ENDPOINTS=http://127.0.0.1:1")
+	env.Machine = machinetest.New(t, fstest.MapFS{"etc/kubernetes/manifests/etcd.yaml": {Data: []byte(manifest)}})
+	machinetest.Share(t, env.Machine, dir)
 	args := strings.Fields("etcdkit disk check --size 276000 --rounds 1 --duration 10m --skip-bandwidth --force --require p99=1h -o json")
 	if code := commands.Main(t.Context(), args, env); code != 0 || !strings.Contains(out.String(), dir) {
 		t.Errorf("exit code %d, want 0 and a result for %s:\n%s%s", code, dir, &out, &errs)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
@@ -79,7 +78,8 @@ func TestAnEndpointThatIsNoneIsWrongUsageAndShowsNoPassword(t *testing.T) {
 	} {
 		state := t.TempDir()
 		var errs bytes.Buffer
-		env := &cli.Env{In: strings.NewReader(""), Out: &errs, Err: &errs, Now: time.Now, Environ: []string{"XDG_STATE_HOME=" + state}}
+		env := clitest.NewEnv(t, nil, &errs, &errs)
+		env.Environ = []string{"XDG_STATE_HOME=" + state}
 		code := commands.Main(t.Context(), []string{"etcdkit", "put", "a", "b", "--endpoints", endpoints}, env)
 		journal, err := os.ReadFile(filepath.Join(state, "etcdkit", "journal.jsonl"))
 		if err != nil || code != 2 || !strings.Contains(errs.String(), want) || !strings.Contains(errs.String(), "hint: ") {

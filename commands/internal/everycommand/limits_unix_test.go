@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 )
 
@@ -58,8 +57,8 @@ func TestEveryInputHasALimit(t *testing.T) {
 		"snapshot list s3://b/ --s3-endpoint " + noHost: "read credentials",
 	} {
 		var stderr strings.Builder
-		env := cli.System()
-		env.In, env.Out, env.Err, env.InTTY, env.Live = &endless{}, &stderr, &stderr, false, false
+		env := clitest.NewEnv(t, nil, &stderr, &stderr)
+		env.In = &endless{}
 		env.Environ = []string{"HOME=" + dir, "ETCDKIT_ENDPOINTS=" + s.Endpoint, "AWS_EC2_METADATA_DISABLED=true", "AWS_SHARED_CREDENTIALS_FILE=" + huge}
 		args := strings.Fields(strings.NewReplacer("HUGE", huge, "DIR", dir).Replace("etcdkit " + line))
 		if code := commands.Main(t.Context(), args, env); code == 0 || !strings.Contains(stderr.String(), want) {

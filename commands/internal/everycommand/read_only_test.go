@@ -2,7 +2,6 @@ package everycommand_test
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 // commandsBelow returns all commands that have no subcommands.
@@ -41,7 +41,7 @@ func TestReadOnlyRefusesAllOtherCommands(t *testing.T) {
 	for _, cmd := range commandsBelow(commands.Tree("etcdkit", &cli.Env{})) {
 		var messages strings.Builder
 		env := &cli.Env{
-			In: strings.NewReader(""), Out: &messages, Err: &messages, Now: time.Now, Root: os.DirFS(home), RootDir: home,
+			In: strings.NewReader(""), Out: &messages, Err: &messages, Now: time.Now, Machine: machinetest.New(t),
 			Environ: []string{"HOME=" + home, "ETCDKIT_READ_ONLY=true", "ETCDKIT_ENDPOINTS=127.0.0.1:1", "ETCDKIT_DISCOVER=none"},
 		}
 		path := app.PathOf(cmd)

@@ -9,10 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -22,10 +20,8 @@ import (
 func secretive(t *testing.T, variables []string, args ...string) (code int, shown string) {
 	t.Helper()
 	var out bytes.Buffer
-	env := &cli.Env{
-		In: strings.NewReader(""), Out: &out, Err: &out, Now: time.Now,
-		Environ: append(clitest.Environ(t, args), variables...),
-	}
+	env := clitest.NewEnv(t, args, &out, &out)
+	env.Environ = append(env.Environ, variables...)
 	code = commands.Main(t.Context(), append([]string{"etcdkit"}, args...), env)
 	for _, secret := range []string{"hunter2", "t0ken"} {
 		if strings.Contains(out.String(), secret) {

@@ -17,7 +17,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
@@ -135,7 +134,8 @@ func sourceForms(t *testing.T) (run func(line string) (int, string), forms map[s
 		"ETCDKIT_CONFIG="+dir+"config.yaml", "ETCDKIT_ENDPOINTS="+endpoint)
 	run = func(line string) (int, string) {
 		var out clitest.LockedBuffer
-		env := &cli.Env{In: strings.NewReader(""), Out: &out, Err: &out, Now: time.Now, Environ: environ}
+		env := clitest.NewEnv(t, nil, &out, &out)
+		env.Environ = environ
 		return commands.Main(t.Context(), strings.Fields("etcdkit "+line), env), out.String()
 	}
 	do := func(line string) {

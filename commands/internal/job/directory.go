@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -39,7 +40,7 @@ func DirectoryOf(a *app.App) (Directory, error) {
 	switch {
 	case d.Config != "":
 	case d.Machine.IsRoot:
-		d.Config = filepath.Join(d.Machine.Root+backupjob.SystemFolder, backupjob.ConfigFile)
+		d.Config = filepath.Join(a.Machine.Path(backupjob.SystemFolder), backupjob.ConfigFile)
 	case d.Machine.ConfigHome != "":
 		d.Config = filepath.Join(d.Machine.ConfigHome, "etcdkit", backupjob.ConfigFile)
 	default:
@@ -50,14 +51,15 @@ func DirectoryOf(a *app.App) (Directory, error) {
 }
 
 func machineOf(a *app.App) backupjob.Machine {
-	m := backupjob.Machine{Root: a.RootDir, ConfigHome: a.Getenv("XDG_CONFIG_HOME"), Home: a.Getenv("HOME")}
-	m.IsRoot = os.Geteuid() == 0 || m.Root != "" // whoever has a root directory of their own is root in it
+	m := backupjob.Machine{Root: a.Machine, ConfigHome: a.Getenv("XDG_CONFIG_HOME"), Home: a.Getenv("HOME")}
+	rootOwner := owner.Of(m.Root.Path("/"))
+	m.IsRoot = os.Geteuid() == 0 || (rootOwner != nil && rootOwner.UID == os.Geteuid())
 	if m.ConfigHome == "" && m.Home != "" {
 		m.ConfigHome = filepath.Join(m.Home, ".config")
 	}
 	if u, err := user.Current(); err == nil {
 		m.User = u.Username
-		m.Home = m.Root + u.HomeDir
+		m.Home = m.Root.Path(u.HomeDir)
 	}
 	return m
 }

@@ -57,7 +57,7 @@ func (d Directory) environmentOf(s settings) *cli.Env {
 	return &cli.Env{
 		In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Environ: backupjob.Environ(d.variablesOf(s)),
 		TTY: func() (cli.Terminal, error) { return nil, cli.ErrNoTerminal },
-		Now: d.a.Now, Root: d.a.Root, RootDir: d.a.RootDir, GCPercent: d.a.GCPercent, LowerPriority: d.a.LowerPriority,
+		Now: d.a.Now, Machine: d.a.Machine, GCPercent: d.a.GCPercent, LowerPriority: d.a.LowerPriority,
 	}
 }
 

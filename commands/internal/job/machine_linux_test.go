@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m) }
@@ -54,7 +55,7 @@ func newMachine(t *testing.T, scheduler, endpoint string) *machine {
 export R=%s %s=%[1]s XDG_STATE_HOME=%[1]s/var/lib AWS_EC2_METADATA_DISABLED=true ETCDKIT_COMMAND_TIMEOUT=%[3]s
 . $R/may-kill
 exec %s/etcdkit "$@"
-`, root, clitest.RootVariable, clitest.Patience, binaries))
+`, root, machinetest.Variable, clitest.Patience, binaries))
 	m.write("usr/local/bin/journalctl", "#!/bin/sh\n")
 	m.write("usr/local/bin/crontab", "#!/bin/sh\n")
 	m.write(map[string]string{"cron": "usr/sbin/cron", "systemd": "run/systemd/system/.keep"}[scheduler], "")

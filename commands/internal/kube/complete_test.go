@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -57,10 +56,8 @@ func TestCompletionOffersWhatExists(t *testing.T) {
 		var out bytes.Buffer
 		offersAll := func(context.Context) bool {
 			out.Reset()
-			env := &cli.Env{
-				In: strings.NewReader(""), Out: &out, Err: io.Discard, Now: time.Now, Environ: append(clitest.Environ(t, args), "ETCDKIT_ENDPOINTS="+endpoint),
-				CompletionTimeout: time.Minute,
-			}
+			env := clitest.NewEnv(t, args, &out, io.Discard)
+			env.Environ, env.CompletionTimeout = append(env.Environ, "ETCDKIT_ENDPOINTS="+endpoint), time.Minute
 			code := commands.Main(t.Context(), append(args, typed), env)
 			offered := strings.Fields(out.String())
 			return code == 0 && !slices.ContainsFunc(strings.Fields(want), func(word string) bool { return !slices.Contains(offered, word) })

@@ -6,10 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -124,7 +122,8 @@ func TestADifferenceHasNoErrorLabelOnATerminal(t *testing.T) {
 	for _, line := range []string{"etcdkit db diff", "etcdkit kube diff --resource configmap/app"} {
 		var errs strings.Builder
 		args := append(strings.Fields(line), clitest.MixedKeyspace, clitest.MixedKeyspace, "--rev", "200")
-		env := &cli.Env{In: strings.NewReader(""), Out: io.Discard, Err: &errs, Now: time.Now, Environ: clitest.Environ(t, args), Live: true}
+		env := clitest.NewEnv(t, args, io.Discard, &errs)
+		env.Live = true
 		if code := commands.Main(t.Context(), args, env); code != 3 || !strings.Contains(errs.String(), "differ") || strings.Contains(errs.String(), "error") {
 			t.Errorf("%s: exit code %d: %s", line, code, errs.String())
 		}

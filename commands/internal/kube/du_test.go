@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -56,9 +55,8 @@ func (closedPipe) Write([]byte) (int, error) {
 func TestAClosedPipeIsNoError(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{"kube du --from", "kube du -o json --from", "kube history cm app -n team-a --from", "kube get ns --from", "db du", "db info", "db keys"} {
-		env := cli.System()
 		var errs strings.Builder
-		env.Out, env.Err, env.Live, env.OutTTY, env.Environ = closedPipe{}, &errs, false, false, nil
+		env := clitest.NewEnv(t, nil, closedPipe{}, &errs)
 		code := commands.Main(t.Context(), append(append([]string{"etcdkit"}, strings.Fields(args)...), clitest.MixedKeyspace), env)
 		if code != 128+int(syscall.SIGPIPE) || errs.Len() > 0 {
 			t.Errorf("%s: exit code %d, want that of SIGPIPE;\n%s", args, code, errs.String())

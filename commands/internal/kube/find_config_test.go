@@ -2,21 +2,19 @@ package kube_test
 
 import (
 	"encoding/base64"
-	"io/fs"
 	"os"
 	"strings"
 	"testing"
 	"testing/fstest"
-	"time"
 
 	"filippo.io/age"
 	"golang.org/x/crypto/nacl/secretbox"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 func TestTheEncryptionConfigurationIsFoundOnTheNodeOrInTheBackup(t *testing.T) {
@@ -51,7 +49,7 @@ func TestTheEncryptionConfigurationIsFoundOnTheNodeOrInTheBackup(t *testing.T) {
 	node, rotated, laptop := nodeWith(key), nodeWith([32]byte{2}), fstest.MapFS{}
 	const get, auto, backup = "kube get secret s -n a -o yaml", " --encryption-config auto", " --identity DIR/key --from DIR/repo/"
 	for _, c := range []struct {
-		root fs.FS
+		root fstest.MapFS
 		line string
 		code int
 		want string
@@ -72,7 +70,8 @@ func TestTheEncryptionConfigurationIsFoundOnTheNodeOrInTheBackup(t *testing.T) {
 	} {
 		var out clitest.LockedBuffer
 		args := strings.Fields("etcdkit --endpoints " + endpoint + " " + strings.ReplaceAll(c.line, "DIR", dir))
-		env := &cli.Env{In: strings.NewReader(""), Out: &out, Err: &out, Now: time.Now, Root: c.root, Environ: clitest.Environ(t, args)}
+		env := clitest.NewEnv(t, args, &out, &out)
+		env.Machine = machinetest.New(t, c.root)
 		if code := commands.Main(t.Context(), args, env); code != c.code || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", c.line, code, c.code, c.want, out.String())
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
@@ -64,7 +65,7 @@ exec "$2" "%s/${1#root@}/etc/${3##*/}"
 // newMachine returns a machine with etcdkit, cron and an empty home folder.
 func (s *site) newMachine(name string) *machine {
 	m := &machine{site: s, name: name, root: filepath.Join(s.dir, name), client: "https://" + porttest.Reserve(s.t), peer: "https://" + porttest.Reserve(s.t)}
-	m.write("/usr/local/bin/etcdkit", fmt.Sprintf(etcdkitScript, m.root, m.client, clitest.Patience, clitest.RootVariable, s.program), 0o700)
+	m.write("/usr/local/bin/etcdkit", fmt.Sprintf(etcdkitScript, m.root, m.client, clitest.Patience, machinetest.Variable, s.program), 0o700)
 	m.write("/usr/local/bin/scp", fmt.Sprintf(scpScript, s.dir), 0o700)
 	m.write("/usr/local/bin/ssh", fmt.Sprintf(sshScript, s.dir), 0o700)
 	m.write("/usr/sbin/cron", "", 0o700)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -71,22 +70,12 @@ const useSudo = "run the command with sudo"
 
 // discover returns the etcd of this machine, whatever the connection settings are.
 func discover(a *app.App) (distro.Node, error) {
-	name, root := a.Global.Discover, a.Root
-	switch name {
-	case "none":
+	if a.Global.Discover == "none" {
 		return distro.Node{}, cli.Usage(hint.With(errors.New("--discover none hides the etcd of this node"), "add --discover auto"))
-	case "auto":
-		name = ""
 	}
-	if root == nil {
-		root = os.DirFS("/")
-	}
-	found, err := distro.Discover(root, name)
+	found, err := distro.Find(a.Machine, a.Global.Discover)
 	if errors.Is(err, fs.ErrPermission) {
 		return found, cli.Usage(hint.Replace(err, useSudo))
-	}
-	if a.Root != nil { // its files are not those that the steps would change
-		found.Etcd, found.APIServer = distro.Service{}, distro.Service{}
 	}
 	return found, cli.Usage(hint.With(err, "run the command on a machine where etcd is a static pod or a systemd service"))
 }
@@ -111,12 +100,12 @@ func (o *options) onMachine(ctx context.Context, a *app.App, found distro.Node, 
 	if o.deadline <= 0 {
 		return cli.Usagef("--deadline must be positive")
 	}
-	unlock, err := node.Lock()
+	unlock, err := node.Lock(a.Machine)
 	if errors.Is(err, fs.ErrPermission) {
 		return cli.Usage(hint.With(err, useSudo))
 	}
 	if err == nil {
-		m := &node.Machine{Node: found, Client: clientOf(a, found), Timeout: a.Global.CommandTimeout, Deadline: o.deadline, Force: a.Global.Force, Now: a.Now}
+		m := &node.Machine{Root: a.Machine, Node: found, Client: clientOf(a, found), Timeout: a.Global.CommandTimeout, Deadline: o.deadline, Force: a.Global.Force, Now: a.Now}
 		for _, warning := range m.Inspect(ctx) {
 			a.Warn("%s", warning)
 		}

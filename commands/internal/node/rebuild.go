@@ -62,12 +62,9 @@ func newRebuildCmd(a *app.App) *cobra.Command {
 		}
 		access := sources.AccessFlags(cmd.Flags())
 		found, err := discover(a)
-		switch {
-		case err == nil && found.Name != "kubeadm":
+		if err == nil && found.Name != "kubeadm" {
 			err = fmt.Errorf("nothing was changed: rebuild is for a new kubeadm node, but this machine has an etcd already (%s)", found.Name)
 			return cli.Guard(hint.With(err, "%s", found.ToRestore(append([]string{"SOURCE"}, access...)...)))
-		case a.Root != nil: // its files are not those that the steps would change
-			return cli.Usagef("rebuild needs the root directory of this machine")
 		}
 		return explainRebuild(o.onMachine(ctx, a, distro.Node{}, func(m *node.Machine) error { return o.rebuild(ctx, a, m, args[0]) }), access)
 	})
@@ -130,7 +127,7 @@ func (o *rebuildOptions) prepare(ctx context.Context, a *app.App, m *node.Machin
 	if err != nil {
 		return nil, err
 	}
-	o.machine.Root, o.machine.Scratch, o.machine.Program = "/", o.from.Scratch, kubeadm.Installed
+	o.machine.Root, o.machine.Scratch, o.machine.Program = a.Machine, o.from.Scratch, kubeadm.InstalledOn(a.Machine)
 	err = o.inspect(ctx, a, m, func(keys keyspace.Source) (err error) {
 		plane, err = kubeadm.Prepare(ctx, kubeadm.Backup{Files: files, Keys: keys, ToJSON: objectToJSON}, o.machine)
 		return err

@@ -66,7 +66,7 @@ func (o *options) switchServices(ctx context.Context, a *app.App, procedure node
 		return err
 	}
 	found, err := discover(a)
-	isHalfBuilt := procedure == node.Stop && a.Root == nil && !found.Operable() && node.IsRebuilding() // nothing runs yet, but the job can be given up
+	isHalfBuilt := procedure == node.Stop && !found.Operable() && node.IsRebuilding(a.Machine) // nothing runs yet, but the job can be given up
 	if err != nil && !isHalfBuilt {
 		return err
 	}

@@ -35,7 +35,7 @@ func judgeAPIServer(a *app.App, r *secrets.Report) error {
 			})
 		}
 		return cli.Verdict(errNoConfig)
-	case node.HasUnloadedEncryption(a.Global.NodeRoot()):
+	case node.HasUnloadedEncryption(a.Machine):
 		a.Warn("the API server of this node has not loaded %s since its last change", node.EncryptionConfig)
 		restart := secrets.Step{Why: "restart the API server, which has not loaded this configuration; first check that the file has every key in use, and that the other API servers know its first key"}
 		if node.APIServer.Manager != distro.Unmanaged {

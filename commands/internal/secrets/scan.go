@@ -226,7 +226,7 @@ func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options,
 	if err := f.checkSource(source, opts.Places, failOn); err != nil {
 		return opts, nil, err
 	}
-	node, found, err := sources.NodeOf(a, source)
+	found, err := sources.NodeOf(a, source)
 	if err != nil {
 		return opts, nil, err
 	}
@@ -235,7 +235,7 @@ func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options,
 	if found.Advice.Encrypt != nil || hasOwnSteps {
 		opts.Distribution = found.Name
 	}
-	opts.Config, err = f.encryptionConfig(a, node, found)
+	opts.Config, err = f.encryptionConfig(a, found)
 	if err == nil && opts.Config == nil && f.decrypt {
 		err = errors.New("--decrypt-check requires --encryption-config")
 	}

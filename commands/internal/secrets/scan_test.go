@@ -11,7 +11,6 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -24,9 +23,8 @@ import (
 // value got out.
 func secretsScan(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
-	env := cli.System()
 	var stdout, stderr strings.Builder
-	env.In, env.Out, env.Err, env.Live, env.OutTTY, env.Environ = strings.NewReader(""), &stdout, &stderr, false, false, clitest.Environ(t, args)
+	env := clitest.NewEnv(t, args, &stdout, &stderr)
 	code = commands.Main(t.Context(), append([]string{"etcdkit", "secrets", "scan"}, args...), env)
 	for _, marker := range []string{"MARKER", "9/lsj6P", "xeyrpkHa", "Gu0W1Aga"} {
 		if strings.Contains(stdout.String()+stderr.String(), marker) {
@@ -201,8 +199,7 @@ func TestSecretsScanOfBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	repo, scratch := filepath.Join(dir, "repo")+"/", t.TempDir()
-	env := cli.System()
-	env.Out, env.Err, env.Environ = io.Discard, io.Discard, []string{"XDG_STATE_HOME=" + dir}
+	env := clitest.NewEnv(t, nil, io.Discard, io.Discard)
 	server := s3test.Start(t, s3test.Options{})
 	server.Setenv(t)
 	bucket := "s3://" + server.Bucket(t) + "/etcd/"

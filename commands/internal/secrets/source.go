@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -57,11 +56,11 @@ func (f *secretsFlags) checkSource(source string, places []secrets.Place, failOn
 
 // encryptionConfig reads the file of --encryption-config, or the one that the
 // node's API server uses. It returns nil if neither exists.
-func (f *secretsFlags) encryptionConfig(a *app.App, node fs.FS, found distro.Node) (*kube.EncryptionConfig, error) {
+func (f *secretsFlags) encryptionConfig(a *app.App, found distro.Node) (*kube.EncryptionConfig, error) {
 	if f.config != "" {
 		return sources.ReadEncryptionConfig(a, f.config)
 	}
-	config, err := sources.FoundEncryptionConfig(a, node, found)
+	config, err := sources.FoundEncryptionConfig(a, found)
 	if errors.Is(err, sources.ErrConfigUnreadable) {
 		a.Warn("%v, so the scan does not know what must be encrypted", err)
 		return nil, nil

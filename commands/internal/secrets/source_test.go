@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 const nodeConfig = `apiVersion: apiserver.config.k8s.io/v1
@@ -50,10 +51,10 @@ func TestTheConfigurationOfThisNodeIsTaken(t *testing.T) {
 		"nothing on a machine that is no node": {"", "auto", fstest.MapFS{}, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard})
+			a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard, Machine: machinetest.New(t, tc.root)})
 			a.Global.Bind(pflag.NewFlagSet("scan", pflag.ContinueOnError), cli.Native)
-			a.Global.Root, a.Global.Discover = tc.root, tc.discover
-			opts, _, err := (&secretsFlags{failOn: []string{"plain"}}).options(a, tc.source)
+			a.Global.Discover = tc.discover
+			opts, _, err := (&secretsFlags{failOn: []string{"plain"}}).options(a, a.Machine.Path(tc.source))
 			if (opts.Config != nil) != tc.found || (err != nil) != tc.bad {
 				t.Errorf("got %v, %v; want found %v, bad %v", opts.Config, err, tc.found, tc.bad)
 			}
@@ -67,10 +68,10 @@ func TestTheConfigurationOfThisNodeIsTaken(t *testing.T) {
 func TestTheScanKnowsThatItRunsOnMinikube(t *testing.T) {
 	t.Parallel()
 	const certs = "var/lib/minikube/certs/etcd/"
-	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard})
+	root := machinetest.New(t, fstest.MapFS{certs + "ca.crt": {}, certs + "server.crt": {}, certs + "server.key": {}})
+	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard, Machine: root})
 	a.Global.Bind(pflag.NewFlagSet("scan", pflag.ContinueOnError), cli.Native)
 	a.Global.Discover = "auto"
-	a.Global.Root = fstest.MapFS{certs + "ca.crt": {}, certs + "server.crt": {}, certs + "server.key": {}}
 	opts, _, err := (&secretsFlags{failOn: []string{"plain"}}).options(a, "")
 	if err != nil || opts.Distribution != "minikube" {
 		t.Errorf("the steps are those of %q: %v", opts.Distribution, err)

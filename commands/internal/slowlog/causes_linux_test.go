@@ -1,14 +1,11 @@
 package slowlog_test
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -22,21 +19,21 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 var (
-	seeds      = flag.Int("seeds", 1, "number of times that TestLongCauses brings about each cause; with three, each cause meets all versions of etcd")
+	seeds      = flag.Int("seeds", 0, "number of times that TestLongCausesOfNewLogs brings about each cause; with three, each cause meets all versions of etcd")
 	firstSeed  = flag.Int("first-seed", 0, "seed of the first time")
-	withMatrix = flag.Bool("matrix", false, "TestLongCauses also brings about the common causes at three strengths; this needs an idle machine")
-	keepLogs   = flag.String("keep-logs", "", "directory in which TestLongCauses keeps the logs of the members")
+	withMatrix = flag.Bool("matrix", false, "TestLongCausesOfNewLogs also brings about the common causes at three strengths; this needs an idle machine")
+	keepLogs   = flag.String("keep-logs", "", "directory in which TestLongCausesOfNewLogs keeps the logs of the members")
 )
 
 type scenario struct {
@@ -45,10 +42,13 @@ type scenario struct {
 	bringAbout func(*incident)
 }
 
-// TestLongCauses brings about each cause on real servers, and gives the command only their logs.
+// TestLongCausesOfNewLogs brings about each cause on real servers, and gives the command only their logs.
 // Its cases do not run side by side, because each would be a cause for the others.
-func TestLongCauses(t *testing.T) {
+func TestLongCausesOfNewLogs(t *testing.T) {
 	need.SecondTier(t)
+	if *seeds == 0 {
+		t.Skip("runs in make test-seeds")
+	}
 	scenarios := []scenario{
 		{"slow disk", slowlog.CauseDisk, (*incident).slowDisk},
 		{"partition", slowlog.CauseNetwork, (*incident).partition},
@@ -69,29 +69,8 @@ func TestLongCauses(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/seed=%d", c.name, seed), func(t *testing.T) {
 				in := newIncident(t, seed+i) // so that even one seed uses all versions
 				c.bringAbout(in)
-				report, text := in.analyze()
-				if in.mayBeUnnoticed && report.Totals.SlowRequests == 0 {
-					t.Skip("etcd has logged no slow request")
-				}
-				if len(report.Periods) == 0 {
-					t.Fatalf("no slow period:\n%s", text)
-				}
-				// A busy machine adds short periods of its own.
-				worst := slices.MaxFunc(report.Periods, func(a, b slowlog.Period) int { return cmp.Compare(a.DelaySeconds, b.DelaySeconds) })
-				if in.wasPausedOnlyInSyncs && strings.Contains(worst.Evidence, "a paused process") {
-					t.Log("each pause fell into a sync, and the report says that the log cannot show the cause")
-					return
-				}
-				t.Logf("%s: named %s for %d slow requests", in.program, worst.Cause, worst.SlowRequests)
-				for _, p := range report.Periods {
-					if !slices.Contains([]string{"", in.guiltyRange}, p.Range) || !slices.Contains([]string{"", in.guiltyClient}, p.Client) {
-						t.Errorf("a harmless client is blamed:\n%s", text)
-					}
-				}
-				got := [...]string{string(worst.Cause), worst.Range, worst.Client}
-				if want := [...]string{string(c.want), in.guiltyRange, in.guiltyClient}; got != want {
-					t.Errorf("got %q, want %q:\n%s", got, want, text)
-				}
+				t.Log(in.program)
+				judge(t, in.keep(c.want))
 			})
 		}
 	}
@@ -278,7 +257,8 @@ func (in *incident) mildDisk() {
 		"etc/etcd/etcd.conf": {Data: []byte("ETCD_NAME=m1\nETCD_LOG_OUTPUTS=/etcd.log\nETCD_LISTEN_CLIENT_URLS=" + m.Endpoint + "\n")},
 		"etcd.log":           {Data: []byte(m.Log()), ModTime: time.Now()},
 	}
-	env := &cli.Env{Out: &out, Err: &out, Root: node, Environ: []string{"HOME=" + in.t.TempDir()}, Now: time.Now}
+	env := clitest.NewEnv(in.t, nil, &out, &out)
+	env.Machine = machinetest.New(in.t, node)
 	commands.Main(in.t.Context(), []string{"etcdkit", "slowlog", "--discover", "etcd.conf"}, env)
 	if want := "commits took more than 32 ms, which points to the disk"; !strings.Contains(out.String(), want) {
 		in.t.Errorf("the result on the node lacks %q:\n%s", want, out.String())
@@ -382,27 +362,17 @@ func (in *incident) crash() {
 	leader.Start()
 }
 
-// analyze runs the command on the logs of all members.
-func (in *incident) analyze() (report slowlog.Report, text string) {
-	dir := in.t.TempDir()
+// keep returns a directory with the truth and the logs of all members.
+func (in *incident) keep(cause slowlog.Cause) (dir string) {
+	dir = in.t.TempDir()
 	if *keepLogs != "" {
-		dir = filepath.Join(*keepLogs, in.t.Name())
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			in.t.Fatal(err)
-		}
+		_, scenario, _ := strings.Cut(in.t.Name(), "/")
+		dir = filepath.Join(*keepLogs, strings.NewReplacer("/", "_", "=", "").Replace(scenario))
 	}
-	writeFile(in.t, dir, "since", in.since.Format(time.RFC3339Nano))
-	args := []string{"slowlog", "--since", in.since.Format(time.RFC3339Nano)}
+	logs := map[string]string{}
 	for _, m := range in.servers.Members {
-		args = append(args, writeFile(in.t, dir, m.Name+".log", m.Log()))
+		logs[m.Name] = m.Log()
 	}
-	_, text, _ = clitest.Kit(in.t, args...)
-	code, out, errs := clitest.Kit(in.t, append(args, "-o", "json")...)
-	if in.mayBeUnnoticed && strings.Contains(errs, "found no message of etcd since") {
-		return report, text
-	}
-	if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 {
-		in.t.Fatalf("exit code %d, %v: %s", code, err, errs)
-	}
-	return report, text
+	keep(in.t, dir, truth{cause, in.since, in.guiltyRange, in.guiltyClient, in.wasPausedOnlyInSyncs, in.mayBeUnnoticed}, logs)
+	return dir
 }

@@ -92,15 +92,11 @@ func (l *logs) findNode() (distro.Node, error) {
 	if global.Typed("endpoints") || global.Typed("context") {
 		l.app.Note("slowlog reads the messages on this machine; --endpoints and --context only select the cluster for --report")
 	}
-	layout := global.Discover
-	switch layout {
-	case "none":
+	if global.Discover == "none" {
 		return distro.Node{}, etcdlog.ErrNoLog
-	case "auto":
-		layout = ""
 	}
-	node, err := distro.Discover(global.NodeRoot(), layout)
-	if err != nil && layout != "" {
+	node, err := distro.Find(l.app.Machine, global.Discover)
+	if err != nil && global.Discover != distro.Auto {
 		return node, cli.Usage(err)
 	}
 	return node, nil
@@ -116,7 +112,7 @@ func (l *logs) readNode(ctx context.Context) error {
 		since = l.app.Now().Add(-24 * time.Hour)
 	}
 	reader := etcdlog.Reader{Since: since, Visit: l.analysis.Member(cmp.Or(node.MemberName, "this node"))}
-	place, err := reader.ReadNode(ctx, l.app.Global.NodeRoot(), node)
+	place, err := reader.ReadNode(ctx, l.app.Machine, node)
 	switch {
 	case errors.Is(err, etcdlog.ErrNoLog):
 		return err

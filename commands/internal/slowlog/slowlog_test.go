@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/porttest"
 )
 
@@ -98,10 +98,9 @@ func TestInputs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out clitest.LockedBuffer
-			env := &cli.Env{
-				In: strings.NewReader(slowSync), Out: &out, Err: &out, Root: tc.root, Environ: []string{"HOME=" + dir},
-				Now: func() time.Time { return time.Date(2026, 3, 1, 11, 0, 0, 0, time.UTC) },
-			}
+			env := clitest.NewEnv(t, tc.args, &out, &out)
+			env.In, env.Machine = strings.NewReader(slowSync), machinetest.New(t, tc.root)
+			env.Now = func() time.Time { return time.Date(2026, 3, 1, 11, 0, 0, 0, time.UTC) }
 			code := commands.Main(t.Context(), append([]string{"etcdkit", "slowlog"}, tc.args...), env)
 			if code != tc.code || !strings.Contains(out.String(), tc.want) {
 				t.Errorf("exit code %d, want %d and %q:\n%s", code, tc.code, tc.want, out.String())

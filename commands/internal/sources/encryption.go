@@ -30,12 +30,12 @@ func ReadEncryptionConfig(a *app.App, name string) (*kube.EncryptionConfig, erro
 
 // FoundEncryptionConfig reads the file that the API server of this node uses. It
 // returns nil if there is none.
-func FoundEncryptionConfig(a *app.App, node fs.FS, found distro.Node) (*kube.EncryptionConfig, error) {
+func FoundEncryptionConfig(a *app.App, found distro.Node) (*kube.EncryptionConfig, error) {
 	name := found.EncryptionConfig
 	if name == "" {
 		return nil, nil
 	}
-	file, err := node.Open(strings.TrimPrefix(name, "/"))
+	file, err := a.Machine.Open(strings.TrimPrefix(name, "/"))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfigUnreadable, err)
 	}
@@ -60,13 +60,12 @@ func parseEncryptionConfig(file io.ReadCloser, name string) (*kube.EncryptionCon
 
 // NodeOf discovers the etcd and the API server of this node, if the source is the
 // etcd of this node.
-func NodeOf(a *app.App, source string) (root fs.FS, found distro.Node, err error) {
-	root = a.Global.NodeRoot()
+func NodeOf(a *app.App, source string) (distro.Node, error) {
 	if source == "" {
 		_, err := a.Settings()
-		return root, a.Global.Found, err
+		return a.Global.Found, err
 	}
-	return root, a.Global.NodeAt(source), nil
+	return a.Global.NodeAt(source), nil
 }
 
 // Plugins are connections to key management plugins. Only they know which key is

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -29,7 +28,7 @@ func (f *RepoFlags) BindInclude() {
 
 // Included returns the files that the flags name.
 func (f *includeFlags) Included(a *app.App) (snapshot.Include, error) {
-	include := snapshot.Include{Root: a.Global.Root}
+	include := snapshot.Include{Root: a.Machine}
 	for _, path := range f.include {
 		full, err := filepath.Abs(path)
 		if err != nil {
@@ -38,7 +37,7 @@ func (f *includeFlags) Included(a *app.App) (snapshot.Include, error) {
 		include.Paths = append(include.Paths, full)
 	}
 	if f.nodeFiles {
-		include.Node = func() (string, []string, error) { return nodeFiles(a.Global.Root, a.Global.Discover) }
+		include.Node = func() (string, []string, error) { return nodeFiles(a.Machine, a.Global.Discover) }
 	}
 	return include, nil
 }
@@ -46,9 +45,6 @@ func (f *includeFlags) Included(a *app.App) (snapshot.Include, error) {
 // nodeFiles returns the distribution of this node, and the paths that its restore needs. It looks at the node even if a
 // setting selects the endpoints. discover is the value of --discover.
 func nodeFiles(root fs.FS, discover string) (distribution string, paths []string, err error) {
-	if root == nil {
-		root = os.DirFS("/")
-	}
 	if !slices.Contains(distro.Names(), discover) { // auto or none
 		discover = ""
 	}

@@ -26,7 +26,7 @@ func EncryptionConfigOf(a *app.App, config string) (*kube.EncryptionConfig, erro
 	if node.EncryptionConfig == "" {
 		node = a.Global.Node()
 	}
-	parsed, err := FoundEncryptionConfig(a, a.Global.NodeRoot(), node)
+	parsed, err := FoundEncryptionConfig(a, node)
 	if err == nil && parsed == nil {
 		err = errNoConfig
 	}

@@ -17,11 +17,11 @@ func RunnerOf(a *app.App) (top.Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	environ, now, run := a.Environ, a.Now, a.RunWith
+	environ, now, root, run := a.Environ, a.Now, a.Machine, a.RunWith
 	return func(ctx context.Context, args []string, clusterID string, terminal cli.Terminal, columns int) int {
 		env := &cli.Env{
 			In: strings.NewReader(""), Out: terminal, Err: terminal, TTY: func() (cli.Terminal, error) { return terminal, nil },
-			Live: true, InTTY: true, OutTTY: true, OneTTY: true, Width: columns, ErrWidth: columns, Environ: environ, Now: now,
+			Live: true, InTTY: true, OutTTY: true, OneTTY: true, Width: columns, ErrWidth: columns, Environ: environ, Now: now, Machine: root,
 		}
 		inner := app.New("etcdkit", cli.Native, env)
 		inner.Global.Inherit(&a.Global, conn.Auth)

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
@@ -39,11 +40,11 @@ func TestScripts(t *testing.T) {
 func setUp(env *testscript.Env, upstreamEtcdutl string) error {
 	env.Values[tbKey{}] = env.T()
 	env.Values[spareKey{}] = &spareMember{}
-	// Nobody's own configuration, journal or terminal.
+	// Nobody's own machine, configuration, journal or terminal.
+	env.Vars = append(env.Vars, machinetest.Environ(machinetest.New(env.T().(testing.TB)))...)
 	env.Setenv("HOME", env.WorkDir)
 	env.Setenv("XDG_STATE_HOME", env.WorkDir+"/state")
 	env.Setenv("ETCDCTL_COMMAND_TIMEOUT", clitest.Patience)
-	env.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	env.Setenv("UPSTREAM_ETCDUTL", upstreamEtcdutl)
 	// A real Kubernetes keyspace.
 	snapshot, err := filepath.Abs("../../../internal/testing/snapshottest/testdata/kubernetes.db")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // ErrNoLog means that the node has no journal, log file or pod log of etcd.
@@ -25,12 +26,12 @@ const leadIn = time.Minute
 
 // ReadNode reads the log of the node's etcd: the file that --log-outputs names, the journal, or the files of the pod.
 // root has the files of the node. ReadNode returns where the log is, also with an error.
-func (r *Reader) ReadNode(ctx context.Context, root fs.FS, n distro.Node) (source string, err error) {
+func (r *Reader) ReadNode(ctx context.Context, root machine.Root, n distro.Node) (source string, err error) {
 	if name := n.LogFile(); name != "" {
 		return name, r.readFiles(ctx, root, withRotated(root, strings.TrimPrefix(name, "/")))
 	}
 	if n.Journal != "" {
-		return "the journal of " + n.Journal, r.readJournal(ctx, n.Journal)
+		return "the journal of " + n.Journal, r.readJournal(ctx, root, n.Journal)
 	}
 	var names []string
 	for _, log := range distro.PodLogs(root) {
@@ -135,17 +136,17 @@ func offsetBefore(ctx context.Context, file io.ReaderAt, size int64, t time.Time
 	return 0
 }
 
-func journalctl(ctx context.Context, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, "journalctl", slices.Concat(args, []string{"--quiet", "--no-pager"})...)
+func journalctl(ctx context.Context, root machine.Root, args ...string) *exec.Cmd {
+	return root.Command(ctx, "journalctl", slices.Concat(args, []string{"--quiet", "--no-pager"})...)
 }
 
 // readJournal asks for the bare messages, which is the fastest format. They contain their own times.
-func (r *Reader) readJournal(ctx context.Context, unit string) error {
+func (r *Reader) readJournal(ctx context.Context, root machine.Root, unit string) error {
 	args := []string{"--unit", unit, "--output", "cat", "--all"}
 	from := max(0, r.Since.Add(-leadIn).Unix())
 	if r.VisitEarlier != nil {
 		last := []string{fmt.Sprintf("--until=@%d", from), "--reverse", "--lines", "100"}
-		out, _ := journalctl(ctx, slices.Concat(args, last)...).Output() // the next call reports an error
+		out, _ := journalctl(ctx, root, slices.Concat(args, last)...).Output() // the next call reports an error
 		lines := strings.Split(string(out), "\n")
 		slices.Reverse(lines)
 		_ = r.earlier().Read(ctx, strings.NewReader(strings.Join(lines, "\n")))
@@ -153,7 +154,7 @@ func (r *Reader) readJournal(ctx context.Context, unit string) error {
 	if !r.Since.IsZero() {
 		args = append(args, fmt.Sprintf("--since=@%d", from))
 	}
-	cmd := journalctl(ctx, args...)
+	cmd := journalctl(ctx, root, args...)
 	var complaint strings.Builder
 	cmd.Stderr = &complaint
 	cmd.WaitDelay = time.Second
@@ -171,7 +172,7 @@ func (r *Reader) readJournal(ctx context.Context, unit string) error {
 	switch {
 	case readErr != nil:
 		return readErr
-	case r.Lines == before && isJournalHidden(ctx):
+	case r.Lines == before && isJournalHidden(ctx, root):
 		return cmp.Or(context.Cause(ctx), fs.ErrPermission)
 	case err != nil:
 		return fmt.Errorf("journalctl: %w: %s", err, strings.TrimSpace(complaint.String()))
@@ -181,10 +182,10 @@ func (r *Reader) readJournal(ctx context.Context, unit string) error {
 
 // isJournalHidden reports whether this user sees no message of the system at all. journalctl shows a user only
 // the files that it can open, so a unit without messages looks the same as a lack of permission.
-func isJournalHidden(ctx context.Context) bool {
+func isJournalHidden(ctx context.Context, root machine.Root) bool {
 	if os.Geteuid() <= 0 {
 		return false
 	}
-	last, _ := journalctl(ctx, "--system", "--lines", "1").Output() // it fails if it can open no file
+	last, _ := journalctl(ctx, root, "--system", "--lines", "1").Output() // it fails if it can open no file
 	return len(last) == 0
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -177,7 +178,7 @@ func TestReadNode(t *testing.T) {
 	for name, node := range map[string]distro.Node{"pod": {}, "file": {EtcdFlags: distro.Settings{"log-outputs": "stderr,/log/etcd.log"}}} {
 		var minutes []int
 		r := Reader{Since: noon, Visit: func(e Event) { minutes = append(minutes, e.Time.Minute()) }}
-		if _, err := r.ReadNode(t.Context(), root, node); err != nil || !slices.Equal(minutes, []int{1, 2, 3, 4}) {
+		if _, err := r.ReadNode(t.Context(), machinetest.New(t, root), node); err != nil || !slices.Equal(minutes, []int{1, 2, 3, 4}) {
 			t.Errorf("%s: got the minutes %v, %v", name, minutes, err)
 		}
 		if r.Lines.Understood > 20_000 || r.Lines.Unknown > 0 {

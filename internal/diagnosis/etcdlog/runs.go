@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // Run is what one process of etcd has printed.
@@ -31,7 +32,7 @@ const tailBytes = 1 << 20
 
 // PrintedRuns returns the last runs of the node's etcd from the journal or the pod's logs, the oldest first.
 // It leaves out runs that have printed nothing since the given time, which may be zero.
-func PrintedRuns(ctx context.Context, root fs.FS, n distro.Node, since time.Time) []Run {
+func PrintedRuns(ctx context.Context, root machine.Root, n distro.Node, since time.Time) []Run {
 	if n.Journal == "" {
 		return podRuns(root, since)
 	}
@@ -39,7 +40,7 @@ func PrintedRuns(ctx context.Context, root fs.FS, n distro.Node, since time.Time
 	if !since.IsZero() {
 		args = append(args, fmt.Sprintf("--since=@%d", since.Unix()))
 	}
-	out, err := journalctl(ctx, args...).Output()
+	out, err := journalctl(ctx, root, args...).Output()
 	if err != nil { // a part would lack the latest run
 		return nil
 	}

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // It changes the user of the process, so it must not be parallel.
@@ -33,7 +33,7 @@ func TestAJournalThatOnlyRootCanReadIsAGap(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Setenv("PATH", dir)
-		if got := ReadRecent(t.Context(), fstest.MapFS{}, distro.Node{Journal: "etcd.service"}, noon).Unread; got != tc.want {
+		if got := ReadRecent(t.Context(), machine.Root(dir), distro.Node{Journal: "etcd.service"}, noon).Unread; got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}

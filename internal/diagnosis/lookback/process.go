@@ -1,14 +1,13 @@
 package lookback
 
 import (
+	"cmp"
 	"io/fs"
-	"path"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -36,59 +35,15 @@ func ReadProcess(root fs.FS, n distro.Node) Process {
 }
 
 func readCgroup(root fs.FS, pid int) Process {
-	p := Process{pid: pid}
-	groups := readText(root, "proc/"+strconv.Itoa(pid)+"/cgroup")
-
-	dir := cgroupFolder(groups, "memory")
-	memory := readNumbers(root, dir+"/memory.stat")
-	if limit, isV1 := memory["hierarchical_memory_limit"]; isV1 {
-		p.memory = memory["total_rss"]
-		p.memoryLimit = limit
-	} else {
-		p.memory = memory["anon"]
-		p.memoryLimit, _ = strconv.ParseInt(strings.TrimSpace(readText(root, dir+"/memory.max")), 10, 64) // "max" means unlimited
+	p, kernel := Process{pid: pid}, machine.ProcessOf(root, pid)
+	p.periods, p.throttled = kernel.Throttling()
+	for _, group := range slices.Backward(kernel.Memory()) { // etcd's own group comes last
+		p.memory = group.Used
+		if group.Limit > 0 {
+			p.memoryLimit = min(cmp.Or(p.memoryLimit, group.Limit), group.Limit)
+		}
 	}
-
-	cpu := readNumbers(root, cgroupFolder(groups, "cpu")+"/cpu.stat")
-	p.periods = cpu["nr_periods"]
-	p.throttled = cpu["nr_throttled"]
 	return p
-}
-
-// cgroupFolder returns the folder with the files of a controller, or "". groups has lines "ID:CONTROLLERS:PATH". The
-// line of version 2 has no controllers, and applies to those that no other line names.
-func cgroupFolder(groups, controller string) (folder string) {
-	const mount = "sys/fs/cgroup"
-	for line := range strings.Lines(groups) {
-		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(fields) < 3 || strings.HasPrefix(fields[2], "/..") { // outside the cgroup namespace of this process
-			continue
-		}
-		if slices.Contains(strings.Split(fields[1], ","), controller) {
-			return path.Join(mount, controller, fields[2])
-		}
-		if fields[1] == "" {
-			folder = path.Join(mount, fields[2])
-		}
-	}
-	return folder
-}
-
-func readText(root fs.FS, name string) string {
-	text, _ := fs.ReadFile(root, name) // a missing file proves nothing
-	return string(text)
-}
-
-// readNumbers reads a file with lines "NAME NUMBER".
-func readNumbers(root fs.FS, name string) map[string]int64 {
-	numbers := map[string]int64{}
-	for line := range strings.Lines(readText(root, name)) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if n, err := strconv.ParseInt(value, 10, 64); err == nil {
-			numbers[key] = n
-		}
-	}
-	return numbers
 }
 
 // Limits judges a member by two readings of its process, from before and after a check.

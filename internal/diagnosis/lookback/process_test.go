@@ -31,6 +31,13 @@ func TestReadCgroup(t *testing.T) {
 			"sys/fs/cgroup/a/memory.stat": "anon 100\n",
 			"sys/fs/cgroup/a/memory.max":  "max\n",
 		}, Process{pid: 7, memory: 100}},
+		"version 2 with a limit on the parent": {map[string]string{
+			"proc/7/cgroup":                 "0::/a/b\n",
+			"sys/fs/cgroup/a/b/memory.stat": "anon 100\n",
+			"sys/fs/cgroup/a/b/memory.max":  "max\n",
+			"sys/fs/cgroup/a/memory.stat":   "anon 900\n",
+			"sys/fs/cgroup/a/memory.max":    "1000\n",
+		}, Process{pid: 7, memory: 100, memoryLimit: 1000}},
 		"version 1 beside version 2": {map[string]string{
 			"proc/7/cgroup":                      "5:cpuset:/x\n4:memory:/a\n3:cpu,cpuacct:/b\n0::/c\n",
 			"sys/fs/cgroup/memory/a/memory.stat": "total_cache 800\ntotal_rss 100\nhierarchical_memory_limit 1000\n",

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -34,12 +35,16 @@ type Recent struct {
 
 // StartRecent runs ReadRecent beside a check, until ctx ends. The result waits for it for at most another second, which
 // is enough for hundreds of megabytes on an idle machine.
-func StartRecent(ctx context.Context, root fs.FS, n distro.Node, now time.Time) (result func() Recent) {
+func StartRecent(ctx context.Context, root machine.Root, n distro.Node, now time.Time) (result func() Recent) {
+	return start(ctx, func(ctx context.Context) Recent { return ReadRecent(ctx, root, n, now) })
+}
+
+func start(ctx context.Context, read func(context.Context) Recent) (result func() Recent) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan Recent, 1)
 	go func() {
 		defer cancel()
-		done <- ReadRecent(ctx, root, n, now)
+		done <- read(ctx)
 	}()
 	return func() Recent {
 		defer time.AfterFunc(time.Second, cancel).Stop()
@@ -48,7 +53,7 @@ func StartRecent(ctx context.Context, root fs.FS, n distro.Node, now time.Time) 
 }
 
 // ReadRecent reads the messages of the etcd of the node below root.
-func ReadRecent(ctx context.Context, root fs.FS, n distro.Node, now time.Time) Recent {
+func ReadRecent(ctx context.Context, root machine.Root, n distro.Node, now time.Time) Recent {
 	var r Recent
 	reader := etcdlog.Reader{Since: now.Add(-window), Visit: r.add, VisitEarlier: r.restarts.addEarlier}
 	source, err := reader.ReadNode(ctx, root, n)

@@ -1,6 +1,7 @@
 package lookback
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 type events = []etcdlog.Event
@@ -94,7 +96,7 @@ func TestOnlyTheLast15MinutesAreRead(t *testing.T) {
 		text += fmt.Sprintf(`{"level":"warn","ts":%q,"msg":"slow fdatasync","took":"2s"}`+"\n", noon.Add(-minutes*time.Minute).Format(time.RFC3339))
 	}
 	root := fstest.MapFS{"etcd.log": {Data: []byte(text), ModTime: noon}}
-	r := ReadRecent(t.Context(), root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
+	r := ReadRecent(t.Context(), machinetest.New(t, root), distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
 	wantProblems(t, r.Problems("m1", noon), "info m1: etcd has stalled once in the last 15 minutes, most recently 14 min ago, for up to 2 s")
 }
 
@@ -110,26 +112,19 @@ func TestTheEndOfAQuietRunIsRead(t *testing.T) {
 		"ready to serve client requests": "info m1: etcd has restarted once in the last 15 minutes, most recently 1 min ago, after it had ended without a signal to stop",
 	} {
 		root := fstest.MapFS{pod + "0.log": log(time.Hour, last), pod + "1.log": log(time.Minute, "starting an etcd server")}
-		wantProblems(t, ReadRecent(t.Context(), root, distro.Node{}, noon).Problems("m1", noon), want)
+		wantProblems(t, ReadRecent(t.Context(), machinetest.New(t, root), distro.Node{}, noon).Problems("m1", noon), want)
 	}
-}
-
-// slowDisk takes its time to open etcd.log.
-type slowDisk struct{ fstest.MapFS }
-
-func (d slowDisk) Open(name string) (fs.File, error) {
-	if name == "etcd.log" {
-		time.Sleep(1500 * time.Millisecond)
-	}
-	return d.MapFS.Open(name)
 }
 
 func TestTheReadHasTheTimeOfTheCheckAndASecond(t *testing.T) {
 	t.Parallel()
 	for check, want := range map[time.Duration]string{time.Second: "", 0: "reading /etcd.log has taken too long"} {
 		synctest.Test(t, func(t *testing.T) {
-			root := slowDisk{fstest.MapFS{"etcd.log": {ModTime: noon}}}
-			result := StartRecent(t.Context(), root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
+			root := machinetest.New(t, fstest.MapFS{"etcd.log": {ModTime: noon}})
+			result := start(t.Context(), func(ctx context.Context) Recent {
+				time.Sleep(1500 * time.Millisecond) // a slow disk
+				return ReadRecent(ctx, root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
+			})
 			time.Sleep(check)
 			if got := result().Unread; got != want {
 				t.Errorf("after a check of %v: got %q, want %q", check, got, want)
@@ -138,13 +133,11 @@ func TestTheReadHasTheTimeOfTheCheckAndASecond(t *testing.T) {
 	}
 }
 
-type forbidden struct{}
-
-func (forbidden) Open(string) (fs.File, error) { return nil, fs.ErrPermission }
-
 func TestUnreadableMessagesAreReported(t *testing.T) {
 	t.Parallel()
-	if r := ReadRecent(t.Context(), forbidden{}, distro.Node{}, noon); r.Unread != "only root can read /var/log/pods" {
+	root := machinetest.New(t, fstest.MapFS{"var/log/pods": {Mode: fs.ModeDir}})
+	machinetest.Forbid(t, root, "/var/log/pods")
+	if r := ReadRecent(t.Context(), root, distro.Node{}, noon); r.Unread != "only root can read /var/log/pods" {
 		t.Errorf("got %q", r.Unread)
 	}
 }

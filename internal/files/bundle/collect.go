@@ -22,7 +22,7 @@ func Collect(root fs.FS, paths []string) (files []File, omitted []error) {
 	for _, p := range paths {
 		volume := filepath.VolumeName(p)
 		c.root = root
-		if root == nil {
+		if root == nil || volume != "" { // a root has only one drive of Windows
 			c.root = os.DirFS(volume + "/")
 		}
 		name := cmp.Or(strings.TrimPrefix(path.Clean(filepath.ToSlash(p[len(volume):])), "/"), ".")

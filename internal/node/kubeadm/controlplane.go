@@ -21,6 +21,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 const (
@@ -51,7 +52,7 @@ type Options struct {
 	Host
 	IgnoredChecks []string // of kubeadm's preflight
 
-	Root    string // stands for the root folder
+	Root    machine.Root
 	Scratch string // folder for temporary files
 	Program Program
 }
@@ -177,7 +178,7 @@ func (c *ControlPlane) Node() (distro.Node, error) {
 	if err != nil || !n.Operable() {
 		return n, fmt.Errorf("%w: its manifest of etcd lacks the data directory, the peer URL or kubeadm's certificates", ErrOtherKind)
 	}
-	return n, nil
+	return n.On(c.opts.Root), nil
 }
 
 // apiAddress returns the host and the port of this node's API server.

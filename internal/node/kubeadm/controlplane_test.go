@@ -27,6 +27,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // These tests play the part of kubeadm and of the API server. The tests of real nodes run both.
@@ -162,7 +163,7 @@ func (w *world) prepare(t *testing.T) (*ControlPlane, error) {
 			t.Fatal(err)
 		}
 	}
-	return Prepare(t.Context(), b, Options{Root: root, Scratch: t.TempDir(), Program: w.kubeadm})
+	return Prepare(t.Context(), b, Options{Root: machine.Root(root), Scratch: t.TempDir(), Program: w.kubeadm})
 }
 
 func TestTheNewNodeKeepsWhatWasSetByHand(t *testing.T) {
@@ -180,7 +181,7 @@ func TestTheNewNodeKeepsWhatWasSetByHand(t *testing.T) {
 	if !slices.Equal(c.Edits, wantEdits) || !c.HasEncryptedSecrets || len(c.Manifests()) != 4 {
 		t.Errorf("edits %q, want %q, encrypted Secrets and four manifests", c.Edits, wantEdits)
 	}
-	if n, err := c.Node(); err != nil || n.MemberName != "cp4" || n.DataDir != "/var/lib/etcd" || n.PeerURLs[0] != "https://10.0.0.4:2380" {
+	if n, err := c.Node(); err != nil || n.MemberName != "cp4" || n.DataDir != c.local("/var/lib/etcd") || n.PeerURLs[0] != "https://10.0.0.4:2380" {
 		t.Errorf("the new node is %+v, %v", n, err)
 	}
 	if err := c.Start(t.Context()); err != nil {

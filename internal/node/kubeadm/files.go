@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,7 +23,7 @@ const largestFile = 4 << 20
 // ErrOtherKeys means that the machine has the keys of another cluster.
 var ErrOtherKeys = errors.New("this machine has the keys of another cluster")
 
-func (c *ControlPlane) local(file string) string { return filepath.Join(c.opts.Root, file) }
+func (c *ControlPlane) local(file string) string { return c.opts.Root.Path(file) }
 
 func (c *ControlPlane) exists(file string) bool {
 	_, err := os.Stat(c.local(file))
@@ -86,7 +85,7 @@ func (c *ControlPlane) PlaceFiles() error {
 			if strings.HasSuffix(file, ".crt") != certificates {
 				continue
 			}
-			if err := c.files[file].Install(c.opts.Root); err != nil {
+			if err := c.files[file].Install(c.local("/")); err != nil {
 				return fmt.Errorf("restore %s: %w", file, err)
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 )
@@ -22,10 +23,15 @@ import (
 // Program runs kubeadm with further variables, and returns its standard output.
 type Program func(ctx context.Context, variables []string, args ...string) (string, error)
 
-// Installed runs the kubeadm in PATH.
-func Installed(ctx context.Context, variables []string, args ...string) (string, error) {
+// InstalledOn returns the kubeadm of a machine.
+func InstalledOn(root machine.Root) Program {
+	return func(ctx context.Context, variables []string, args ...string) (string, error) {
+		return run(ctx, root.Command(ctx, "kubeadm", args...), variables)
+	}
+}
+
+func run(ctx context.Context, cmd *exec.Cmd, variables []string) (string, error) {
 	const shownLines = 12
-	cmd := exec.CommandContext(ctx, "kubeadm", args...)
 	var stderr bytes.Buffer
 	cmd.Env, cmd.Stderr, cmd.WaitDelay = append(cmd.Environ(), variables...), &stderr, time.Second
 	out, err := cmd.Output()

@@ -5,8 +5,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +15,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
 
@@ -24,11 +24,11 @@ import (
 // through the users' argv[0] dispatch.
 func Main(m *testing.M) {
 	run := func() {
-		env := cli.System()
-		env.GRPCLog = grpclog.SetLoggerV2 // as main does
-		if root := os.Getenv(RootVariable); root != "" {
-			env.Root, env.RootDir = os.DirFS(root), root
+		if os.Getenv(machine.Variable) == "" { // only a test that asks for the real machine gets it
+			_ = os.Setenv(machine.Variable, machine.Root("").Path("/")) // it fails only for an invalid name
 		}
+		env := cli.System()
+		env.GRPCLog = grpclog.SetLoggerV2                                            // as main does
 		env.CompletionTimeout, _ = time.ParseDuration(os.Getenv(CompletionVariable)) // without it, the default applies
 		os.Exit(commands.Main(context.Background(), config.TakeArgs(), env))
 	}
@@ -37,37 +37,14 @@ func Main(m *testing.M) {
 	cobra.EnablePrefixMatching = true // before tests run side by side that read it
 	if programs[filepath.Base(os.Args[0])] == nil {
 		process.HeedSignals()
+		machinetest.ForgetOperator()
 		net.DefaultResolver = resolver()
 	}
 	testscript.Main(m, programs)
 }
 
-// RootVariable names a folder that stands for the root folder of the node on which the program runs.
-const RootVariable = "TEST_NODE_ROOT"
-
 // CompletionVariable gives the completion of a program under test another time limit.
 const CompletionVariable = "TEST_COMPLETION_TIMEOUT"
-
-// Patience is how long a command waits for an answer in a test that is not about
-// how long: the default is too short for a busy machine.
-const Patience = "2m"
-
-// Environ is the environment of a command line in a test: no home but an empty one, and
-// patience. etcdctl refuses the variable beside the flag.
-func Environ(t *testing.T, args []string) []string {
-	t.Helper()
-	env := []string{"HOME=" + t.TempDir(), "XDG_STATE_HOME=" + t.TempDir()}
-	hasFlag := func(name string) bool {
-		return slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, name) })
-	}
-	if !hasFlag("--command-timeout") {
-		env = append(env, "ETCDCTL_COMMAND_TIMEOUT="+Patience)
-	}
-	if hasFlag("--user") && !hasFlag("--dial-timeout") { // a login has the time limit of a connection
-		env = append(env, "ETCDCTL_DIAL_TIMEOUT="+Patience)
-	}
-	return env
-}
 
 // Bounded ends a process that a test would wait for for ever.
 func Bounded(t *testing.T) context.Context {

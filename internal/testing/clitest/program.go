@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 // Program returns a command line of one of the programs, as a process.
@@ -18,5 +20,6 @@ func Program(t *testing.T, name, endpoints, line string) *exec.Cmd {
 	cmd.Args[0] = name
 	home := t.TempDir()
 	cmd.Env = []string{"HOME=" + home, "XDG_STATE_HOME=" + home, "TERM=xterm", strings.ToUpper(name) + "_ENDPOINTS=" + endpoints, "ETCDCTL_COMMAND_TIMEOUT=" + Patience}
+	cmd.Env = append(cmd.Env, machinetest.Environ(machinetest.New(t))...)
 	return cmd
 }

@@ -5,12 +5,9 @@ import (
 	"context"
 	"io"
 	"os"
-	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -69,19 +66,19 @@ func (s *Session) Run(args ...string) Outcome {
 func (s *Session) RunIn(ctx context.Context, out *LockedBuffer, args ...string) Outcome {
 	s.T.Helper()
 	var errs LockedBuffer
-	stdin := s.Stdin
-	if stdin == nil {
-		stdin = strings.NewReader("")
-	}
-	env := &cli.Env{
-		In: stdin, Out: out, Err: &errs, Now: time.Now,
-		Environ: append([]string{"HOME=" + s.T.TempDir(), "PATH=" + os.Getenv("PATH"), "ETCDCTL_ENDPOINTS=" + s.Endpoint, "ETCDCTL_COMMAND_TIMEOUT=" + Patience}, s.Environ...),
-	}
-	if slices.Contains(args, "--user") { // a login has the limit of a connection
-		env.Environ = append(env.Environ, "ETCDCTL_DIAL_TIMEOUT="+Patience)
+	env := s.newEnv(args, out, &errs)
+	env.Environ = append(env.Environ, s.Environ...)
+	if s.Stdin != nil {
+		env.In = s.Stdin
 	}
 	code := commands.Main(ctx, append([]string{"etcdkit"}, args...), env)
 	return Outcome{code, out.String(), errs.String()}
+}
+
+func (s *Session) newEnv(args []string, out, errs io.Writer) *cli.Env {
+	env := NewEnv(s.T, args, out, errs)
+	env.Environ = append(env.Environ, "PATH="+os.Getenv("PATH"), "ETCDCTL_ENDPOINTS="+s.Endpoint)
+	return env
 }
 
 // Want runs a command line and compares its exit code and output.

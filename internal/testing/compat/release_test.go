@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 )
 
 const (
@@ -134,10 +136,10 @@ func (s shell) command(ctx context.Context, line string) *exec.Cmd {
 	words := strings.Fields(line)
 	cmd := exec.CommandContext(ctx, filepath.Join(s.build.bin, words[0]), words[1:]...)
 	cmd.Dir = s.dir
-	cmd.Env = []string{
-		"HOME=" + s.dir, "TMPDIR=" + s.t.TempDir(), "AWS_EC2_METADATA_DISABLED=true",
-		"ETCDKIT_CONFIG=empty.yaml", "ETCDKIT_ENDPOINTS=" + s.endpoint, "ETCDKIT_COMMAND_TIMEOUT=2m",
-	}
+	cmd.Env = append(machinetest.Environ(machinetest.New(s.t)),
+		"HOME="+s.dir, "TMPDIR="+s.t.TempDir(),
+		"ETCDKIT_CONFIG=empty.yaml", "ETCDKIT_ENDPOINTS="+s.endpoint, "ETCDKIT_COMMAND_TIMEOUT=2m",
+	)
 	return cmd
 }
 

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/parity"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
 	process.HeedSignals()
+	machinetest.ForgetOperator()
 	candidate = os.Getenv(candidateVariable)
 	flag.Parse()
 	if candidate != "" || testing.Short() {

@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 // defaultBound is generous: upstream's own timeouts end a line long before, and
@@ -166,7 +168,7 @@ func exitCode(ctx context.Context, cmd *exec.Cmd, err error) int {
 
 // environ is small, so that nothing of the developer's reaches a program.
 func (s *side) environ(line Line) []string {
-	env := []string{"PATH=" + s.bin + ":/usr/local/bin:/usr/bin:/bin", "HOME=" + s.dir, "TMPDIR=" + s.dir}
+	env := []string{"PATH=" + s.bin + ":/usr/local/bin:/usr/bin:/bin", "HOME=" + s.dir, "TMPDIR=" + s.dir, machine.Variable + "=" + s.dir}
 	if line.Args[0] == "etcdctl" && !strings.Contains(strings.Join(line.Args, " "), "--endpoints") {
 		env = append(env, "ETCDCTL_ENDPOINTS="+s.fill("{ep1}"))
 	}

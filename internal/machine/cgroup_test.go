@@ -1,10 +1,10 @@
-package headroom_test
+package machine_test
 
 import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/etcdkit/etcdkit/internal/headroom"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 func TestTheTightestLimitCounts(t *testing.T) {
@@ -20,11 +20,11 @@ func TestTheTightestLimitCounts(t *testing.T) {
 	}
 	for groups, want := range map[string]int64{"0::/": 8192, "0::/a/b": 4000, "0::/../a": 8192, "5:cpu:/a\n4:memory:/docker/x": 2500} {
 		root["proc/self/cgroup"] = file(groups)
-		if got, isKnown := headroom.Memory(root); got != want || !isKnown {
+		if got, isKnown := machine.AvailableMemory(root); got != want || !isKnown {
 			t.Errorf("in %q: got %d, %t; want %d", groups, got, isKnown, want)
 		}
 	}
-	if _, isKnown := headroom.Memory(fstest.MapFS{}); isKnown {
+	if _, isKnown := machine.AvailableMemory(fstest.MapFS{}); isKnown {
 		t.Error("the memory is known without /proc")
 	}
 }
