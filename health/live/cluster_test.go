@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -128,8 +129,16 @@ func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Patience: 200 * time.Millisecond, Options: health.Options{
 		Timeout: time.Hour, Sample: 10 * time.Millisecond, Limits: healthtest.Lenient(),
 	}}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	// After the cancellation, the goroutines would no longer show where they hang.
+	stacks := make(chan string, 1)
+	deadline := time.AfterFunc(time.Minute, func() {
+		var dump strings.Builder
+		_ = pprof.Lookup("goroutine").WriteTo(&dump, 2) // a Builder does not fail
+		stacks <- dump.String()
+		cancel()
+	})
 	first, second := servers.Members[0], servers.Members[1]
 	steps := []struct {
 		alive, silent int
@@ -157,6 +166,9 @@ func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 		}
 		return nil
 	})
+	if !deadline.Stop() {
+		t.Logf("the goroutines after a minute:\n%s", <-stacks)
+	}
 	if len(steps) > 0 {
 		t.Errorf("no measurement with %d alive and %d silent members: %v; the last had %s", steps[0].alive, steps[0].silent, err, last)
 	}
