@@ -23,9 +23,11 @@ linters:
         snapshot:
           files: ["${base-path}/snapshot/**", "!$test"]
           deny: &domain
-            - { pkg: github.com/spf13, desc: "only cmd, commands, completions and internal/config may use flags and configuration files" }
+            - pkg: github.com/spf13
+              desc: "only cmd, commands, completions and internal/config may use flags and configuration files"
             - { pkg: github.com/etcdkit/etcdkit/commands, desc: "commands import domain packages, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/completions, desc: "commands import domain packages, never the reverse" }
+            - pkg: github.com/etcdkit/etcdkit/completions
+              desc: "commands import domain packages, never the reverse"
             - { pkg: github.com/etcdkit/etcdkit/internal/cli, desc: "take a writer or a func, return data and errors" }
             - { pkg: github.com/etcdkit/etcdkit/internal/config, desc: "take options, return data and errors" }
             - { pkg: github.com/etcdkit/etcdkit/internal/testing, desc: "only for tests" }
@@ -33,25 +35,32 @@ linters:
         # deleting backups, then taking them, then archiving.
         dbfile:
           files: ["${base-path}/snapshot/dbfile/**", "!$test"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/snapshot, desc: "snapshot and restore import dbfile, never the reverse" }]
+          deny:
+            - pkg: github.com/etcdkit/etcdkit/snapshot
+              desc: "snapshot and restore import dbfile, never the reverse"
         restore:
           files: ["${base-path}/snapshot/restore/**", "!$test"]
           deny:
             - { pkg: github.com/etcdkit/etcdkit/snapshot$, desc: "snapshot imports restore, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/snapshot/archive, desc: "archive may import restore, never the reverse: restore takes a ChangeLog" }
-            - { pkg: github.com/etcdkit/etcdkit/snapshot/repository, desc: "repository imports restore, never the reverse" }
+            - pkg: github.com/etcdkit/etcdkit/snapshot/archive
+              desc: "archive may import restore, never the reverse: restore takes a ChangeLog"
+            - pkg: github.com/etcdkit/etcdkit/snapshot/repository
+              desc: "repository imports restore, never the reverse"
         archive:
           files: ["${base-path}/snapshot/archive/**", "${base-path}/snapshot/follower/**", "!$test"]
           deny:
             - { pkg: github.com/etcdkit/etcdkit/snapshot$, desc: "snapshot imports archive, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/snapshot/repository, desc: "repository imports archive, never the reverse" }
+            - pkg: github.com/etcdkit/etcdkit/snapshot/repository
+              desc: "repository imports archive, never the reverse"
             - { pkg: github.com/etcdkit/etcdkit/snapshot/archiver, desc: "archiver imports archive, never the reverse" }
         repository:
           files: ["${base-path}/snapshot/repository/**", "${base-path}/snapshot/stream/**", "!$test"]
           deny: &reading
             - { pkg: github.com/etcdkit/etcdkit/snapshot$, desc: "snapshot imports repository, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/snapshot/archiver, desc: "archiver imports repository, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/snapshot/retention, desc: "retention imports repository, never the reverse" }
+            - pkg: github.com/etcdkit/etcdkit/snapshot/archiver
+              desc: "archiver imports repository, never the reverse"
+            - pkg: github.com/etcdkit/etcdkit/snapshot/retention
+              desc: "retention imports repository, never the reverse"
             - { pkg: github.com/etcdkit/etcdkit/snapshot/verify, desc: "verify imports repository, never the reverse" }
         # They do not know each other either.
         verify:
@@ -59,20 +68,30 @@ linters:
           deny: *reading
         backups:
           files: ["${base-path}/snapshot/*.go", "!$test"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/snapshot/archiver, desc: "archiver imports snapshot, never the reverse" }]
+          deny:
+            - pkg: github.com/etcdkit/etcdkit/snapshot/archiver
+              desc: "archiver imports snapshot, never the reverse"
         health:
           files: ["${base-path}/health/**", "!$test"]
           deny: *domain
         # Judging, then keys and upgrades, then maintenance and the live view.
         judging:
           files: ["${base-path}/health/**", "!${base-path}/health/maintain/**", "!$test"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/health/maintain, desc: "maintain imports health, never the reverse" }]
+          deny:
+            - { pkg: github.com/etcdkit/etcdkit/health/maintain, desc: "maintain imports health, never the reverse" }
         checking:
-          files: ["${base-path}/health/*.go", "${base-path}/health/content/**", "${base-path}/health/upgrade/**", "!$test"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/health/, desc: "health imports no subpackage; content and upgrade import only health" }]
+          files:
+            - "${base-path}/health/*.go"
+            - "${base-path}/health/content/**"
+            - "${base-path}/health/upgrade/**"
+            - "!$test"
+          deny:
+            - pkg: github.com/etcdkit/etcdkit/health/
+              desc: "health imports no subpackage; content and upgrade import only health"
         maintenance:
           files: ["${base-path}/health/maintain/**", "!$test"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/health/live, desc: "maintain and live use health, but not each other" }]
+          deny:
+            - { pkg: github.com/etcdkit/etcdkit/health/live, desc: "maintain and live use health, but not each other" }
         disk:
           files: ["${base-path}/disk/**", "!$test"]
           deny: *domain
@@ -85,50 +104,173 @@ linters:
         # Reading objects, then writing them to files.
         reading:
           files: ["${base-path}/objects/**", "!${base-path}/objects/extract/**", "!$test"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/objects/extract, desc: "extract imports objects, never the reverse" }]
+          deny:
+            - { pkg: github.com/etcdkit/etcdkit/objects/extract, desc: "extract imports objects, never the reverse" }
         not-snapshot:
-          files: ["${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/snapshot, desc: "domain packages do not import each other: commands combine them" }]
+          files:
+            - "${base-path}/health/**"
+            - "${base-path}/disk/**"
+            - "${base-path}/secrets/**"
+            - "${base-path}/objects/**"
+            - "${base-path}/internal/**"
+            - "!${base-path}/internal/tools/gen/**"
+            - "!${base-path}/internal/testing/**"
+          deny:
+            - pkg: github.com/etcdkit/etcdkit/snapshot
+              desc: "domain packages do not import each other: commands combine them"
         not-health:
-          files: ["${base-path}/snapshot/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**", "!${base-path}/internal/node/**", "!${base-path}/internal/diagnosis/**"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/health, desc: "domain packages do not import each other: commands combine them" }]
+          files:
+            - "${base-path}/snapshot/**"
+            - "${base-path}/disk/**"
+            - "${base-path}/secrets/**"
+            - "${base-path}/objects/**"
+            - "${base-path}/internal/**"
+            - "!${base-path}/internal/tools/gen/**"
+            - "!${base-path}/internal/testing/**"
+            - "!${base-path}/internal/node/**"
+            - "!${base-path}/internal/diagnosis/**"
+          deny:
+            - pkg: github.com/etcdkit/etcdkit/health
+              desc: "domain packages do not import each other: commands combine them"
         # node, diagnosis and lookback are domains that build on health.
         not-node:
-          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!$test"]
+          files:
+            - "${base-path}/snapshot/**"
+            - "${base-path}/health/**"
+            - "${base-path}/disk/**"
+            - "${base-path}/secrets/**"
+            - "${base-path}/objects/**"
+            - "${base-path}/internal/**"
+            - "!${base-path}/internal/tools/gen/**"
+            - "!$test"
           deny: [{ pkg: github.com/etcdkit/etcdkit/internal/node$, desc: "only commands import node" }]
         not-disk:
-          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/disk, desc: "domain packages do not import each other: commands combine them" }]
-        not-secrets:
-          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/secrets, desc: "domain packages do not import each other: commands combine them" }]
-        not-objects:
-          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**"]
-          deny: [{ pkg: github.com/etcdkit/etcdkit/objects, desc: "domain packages do not import each other: commands combine them" }]
-        internal:
-          files: ["${base-path}/internal/**", "!${base-path}/internal/config/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/clitest/**", "!$test"]
-          deny:
-            - { pkg: github.com/spf13, desc: "below commands, only internal/config may use flags and configuration files" }
-            - { pkg: github.com/etcdkit/etcdkit/commands, desc: "commands import internal packages, never the reverse" }
-        # The families of commands build on these packages.
-        shared:
           files:
-            - "${base-path}/commands/internal/{damage,flagvalue,nextstep,stream,sources,histories,restore}/**"
+            - "${base-path}/snapshot/**"
+            - "${base-path}/health/**"
+            - "${base-path}/secrets/**"
+            - "${base-path}/objects/**"
+            - "${base-path}/internal/**"
+            - "!${base-path}/internal/tools/gen/**"
+          deny:
+            - pkg: github.com/etcdkit/etcdkit/disk
+              desc: "domain packages do not import each other: commands combine them"
+        not-secrets:
+          files:
+            - "${base-path}/snapshot/**"
+            - "${base-path}/health/**"
+            - "${base-path}/disk/**"
+            - "${base-path}/objects/**"
+            - "${base-path}/internal/**"
+            - "!${base-path}/internal/tools/gen/**"
+          deny:
+            - pkg: github.com/etcdkit/etcdkit/secrets
+              desc: "domain packages do not import each other: commands combine them"
+        not-objects:
+          files:
+            - "${base-path}/snapshot/**"
+            - "${base-path}/health/**"
+            - "${base-path}/disk/**"
+            - "${base-path}/secrets/**"
+            - "${base-path}/internal/**"
+            - "!${base-path}/internal/tools/gen/**"
+          deny:
+            - pkg: github.com/etcdkit/etcdkit/objects
+              desc: "domain packages do not import each other: commands combine them"
+        internal:
+          files:
+            - "${base-path}/internal/**"
+            - "!${base-path}/internal/config/**"
+            - "!${base-path}/internal/tools/gen/**"
+            - "!${base-path}/internal/testing/clitest/**"
             - "!$test"
           deny:
-            - { pkg: github.com/etcdkit/etcdkit/commands/internal/backup, desc: "families import what they share, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/commands/internal/cluster, desc: "families import what they share, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/commands/internal/config, desc: "families import what they share, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/commands/internal/db, desc: "families import what they share, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/commands/internal/disk, desc: "families import what they share, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/commands/internal/kube, desc: "families import what they share, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/commands/internal/playground, desc: "families import what they share, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/commands/internal/secrets, desc: "families import what they share, never the reverse" }
-            - { pkg: github.com/etcdkit/etcdkit/commands/internal/top, desc: "families import what they share, never the reverse" }
+            - pkg: github.com/spf13
+              desc: "below commands, only internal/config may use flags and configuration files"
+            - { pkg: github.com/etcdkit/etcdkit/commands, desc: "commands import internal packages, never the reverse" }
+        # Each directory of commands/internal is a family of commands, unless "allow" lists it as shared. Families
+        # do not import each other, and what they share imports no family. A new family needs no line here.
+        families:
+          files:
+            - "${base-path}/commands/internal/**"
+            - "!${base-path}/commands/internal/{backup,cluster,slowlog,top}/**" # the exceptions, with their rules below
+            - "!$test"
+          list-mode: lax
+          deny: &families
+            - pkg: github.com/etcdkit/etcdkit/commands/internal/
+              desc: "families of commands do not import each other: move what they share to a package of its own"
+          allow:
+            - &damage github.com/etcdkit/etcdkit/commands/internal/damage$
+            - &flagvalue github.com/etcdkit/etcdkit/commands/internal/flagvalue$
+            - &histories github.com/etcdkit/etcdkit/commands/internal/histories$
+            - &nextstep github.com/etcdkit/etcdkit/commands/internal/nextstep$
+            - &peers github.com/etcdkit/etcdkit/commands/internal/peers$
+            - &restore github.com/etcdkit/etcdkit/commands/internal/restore$
+            - &sources github.com/etcdkit/etcdkit/commands/internal/sources$
+            - &stream github.com/etcdkit/etcdkit/commands/internal/stream$
+        family-backup:
+          files: ["${base-path}/commands/internal/backup/**", "!$test"]
+          list-mode: lax
+          deny: *families
+          allow:
+            - github.com/etcdkit/etcdkit/commands/internal/job$ # snapshot init installs a job
+            - *damage
+            - *flagvalue
+            - *histories
+            - *nextstep
+            - *peers
+            - *restore
+            - *sources
+            - *stream
+        family-cluster:
+          files: ["${base-path}/commands/internal/cluster/**", "!$test"]
+          list-mode: lax
+          deny: *families
+          allow:
+            - github.com/etcdkit/etcdkit/commands/internal/top$ # health --watch shares the flag --bandwidth
+            - *damage
+            - *flagvalue
+            - *histories
+            - *nextstep
+            - *peers
+            - *restore
+            - *sources
+            - *stream
+        family-slowlog:
+          files: ["${base-path}/commands/internal/slowlog/**", "!$test"]
+          list-mode: lax
+          deny: *families
+          allow:
+            - github.com/etcdkit/etcdkit/commands/internal/cluster$ # the report includes a health check
+            - *damage
+            - *flagvalue
+            - *histories
+            - *nextstep
+            - *peers
+            - *restore
+            - *sources
+            - *stream
+        family-top:
+          files: ["${base-path}/commands/internal/top/**", "!$test"]
+          list-mode: lax
+          deny: *families
+          allow:
+            - github.com/etcdkit/etcdkit/commands/internal/backup$ # the screen offers the actions and views of these three
+            - github.com/etcdkit/etcdkit/commands/internal/config$
+            - github.com/etcdkit/etcdkit/commands/internal/kube$
+            - *damage
+            - *flagvalue
+            - *histories
+            - *nextstep
+            - *peers
+            - *restore
+            - *sources
+            - *stream
         timeline:
           files: ["${base-path}/internal/timeline/**"]
           deny:
-            - { pkg: github.com/etcdkit/etcdkit, desc: "timeline is pure: it gets facts, and has no store and no wording" }
+            - pkg: github.com/etcdkit/etcdkit
+              desc: "timeline is pure: it gets facts, and has no store and no wording"
             - { pkg: context, desc: "timeline sends no request" }
         program:
           files: ["${base-path}/cmd/**", "${base-path}/commands/**", "${base-path}/completions/**", "!$test"]
@@ -148,18 +290,24 @@ linters:
         - { pattern: '^fmt\.Print(f|ln)?$', msg: "write to a writer; a.Out is the command's" }
         - { pattern: '^context\.(Background|TODO)$', msg: "take the caller's context" }
         - { pattern: '^log\.', pkg: '^log$', msg: "return errors, or take a *zap.Logger" }
-        - { pattern: '^os\.(RemoveAll|MkdirTemp|CreateTemp)$', msg: "a folder that others can write to is hostile: use internal/scratch, or dirfd.Dir.RemoveAll" }
+        - pattern: '^os\.(RemoveAll|MkdirTemp|CreateTemp)$'
+          msg: "a folder that others can write to is hostile: use internal/scratch, or dirfd.Dir.RemoveAll"
         - { pattern: '^filepath\.Glob$', msg: "a path from outside may hold brackets: use regular.WithEnding" }
-        - { pattern: '^os\.(ReadFile|Open)$', msg: "a file from outside may be a pipe or endless: use internal/files/regular, or cli.Env.ReadFile for one that may be a pipe" }
+        - pattern: '^os\.(ReadFile|Open)$'
+          msg: >-
+            a file from outside may be a pipe or endless: use internal/files/regular, or cli.Env.ReadFile for one that
+            may be a pipe
         - { pattern: '^yaml\.Marshal$', msg: "it changes or refuses some characters of a text: use output.MarshalYAML" }
-        - { pattern: '^fileutil\.(TryLockFile|LockFile)$', msg: "it follows links and waits at a pipe: use internal/scratch" }
+        - pattern: '^fileutil\.(TryLockFile|LockFile)$'
+          msg: "it follows links and waits at a pipe: use internal/scratch"
     nolintlint:
       require-explanation: true
       require-specific: true
     revive:
       enable-default-rules: true
     staticcheck:
-      checks: [all, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, "-QF*"] # the defaults, without what is a matter of taste
+      # The defaults, without what is a matter of taste.
+      checks: [all, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, "-QF*"]
   exclusions:
     generated: strict
     presets: [std-error-handling]
