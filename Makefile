@@ -17,68 +17,30 @@ LINT = $(GO) tool -modfile=internal/tools/golangci-lint.mod golangci-lint
 ACTIONLINT = $(GO) tool -modfile=internal/tools/actionlint.mod actionlint
 VERSION ?= $(shell git describe --tags --dirty 2>/dev/null || echo devel-$$(git rev-parse --short HEAD 2>/dev/null))
 
-.PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-
 MODULE = github.com/etcdkit/etcdkit
 PROGRAM = bin/etcdkit
-
-# Without paths and the history, the same source gives the same bytes. goreleaser.yaml has the same flags.
-.PHONY: build
-build: ## build bin/etcdkit, one static binary
-	$(GO) build -trimpath -buildvcs=false -ldflags '-s -w -X $(MODULE)/internal/version.stamped=$(VERSION)' -o '$(PROGRAM)' ./cmd/etcdkit
-
-# PREFIX is where make install puts the files. DESTDIR is for packagers.
-PREFIX ?= /usr/local
-
-# The program is built only if it is missing, so that root needs no Go.
-bin/etcdkit:
-	$(MAKE) build
-
-.PHONY: install
-install: bin/etcdkit ## install the program, guides, man pages, completions and systemd units below PREFIX
-	internal/tools/install '$(PREFIX)' '$(DESTDIR)'
-
-# ARCH is the processor of the nodes, such as amd64 or arm64.
-ARCH ?= $(or $(GOARCH),$(shell $(GO) env GOARCH))
-
-.PHONY: dist
-dist: ## build the tarball, the .deb and the .rpm for Linux on ARCH, with checksums, in dist
-	internal/tools/dist '$(VERSION)' '$(ARCH)'
-
-.PHONY: demo
-demo: build ## watch etcdkit at work on a temporary cluster that loses members and runs full
-	./demo/run
-
-.PHONY: picture
-picture: reference ## draw docs/top.svg from a running cluster
-	$(GO) test -count=1 -tags picture -run TestDrawThePictureOfTop -timeout 10m ./commands/internal/top
-
-.PHONY: reference
-reference: ## build the upstream programs that tests compare with
-	@$(GO) run ./internal/testing/reference/build >/dev/null
-
-.PHONY: newest-reference
-newest-reference:
-	@$(GO) run ./internal/testing/reference/build -newest >/dev/null
 
 # Most tests wait for servers, so more of them run at the same time than there are processors.
 # Without debug information, the test programs are linked faster. make lint runs vet.
 TEST = $(GO) test -vet=off -ldflags=-w -p 4 -parallel 6
 
 # SUMMARY turns the JSON of go test into a report that ends with the skipped tests and their reasons. With PRIVILEGED=1, a
-# skip for lack of root or namespaces is a failure. SLOWEST=20 lists the tests that took longest.
-SUMMARY = $(GO) run ./internal/testing/summary $(if $(PRIVILEGED),-privileged) $(if $(SLOWEST),-slowest $(SLOWEST))
+# skip for lack of root or namespaces is a failure. SLOWEST=20 lists the tests that took longest, VERBOSE=1 shows what
+# they have logged, and FAILED names a file for .ci/retry.
+SUMMARY = $(GO) run ./internal/testing/summary $(if $(PRIVILEGED),-privileged) $(if $(SLOWEST),-slowest $(SLOWEST)) \
+	$(if $(VERBOSE),-v) $(if $(FAILED),-failed '$(FAILED)')
 
 # Tests whose names begin with TestLong are the second tier: repetitions, long waits and older versions of etcd.
 LONG = ^TestLong
 WITH_LONG_TESTS = $(filter $(shell $(GO) list $(PKG)),$(patsubst ./%/,$(MODULE)/%,$(dir \
 	$(shell grep -rl --include='*_test.go' '^func TestLong' .))))
 
-.PHONY: test-short
-test-short: ## run the tests that start no server and build no program
-	$(TEST) -short $(PKG)
+##@ Daily work
+
+# Without paths and the history, the same source gives the same bytes. goreleaser.yaml has the same flags.
+.PHONY: build
+build: ## build bin/etcdkit, one static binary
+	$(GO) build -trimpath -buildvcs=false -ldflags '-s -w -X $(MODULE)/internal/version.stamped=$(VERSION)' -o '$(PROGRAM)' ./cmd/etcdkit
 
 # Linking a test program takes up to five seconds, so make test selects by package. It runs the packages of WHOLE,
 # the tests of DECIDING that start no server, and the recoveries that use each node command.
@@ -103,6 +65,25 @@ else
 test: test-all
 endif
 
+.PHONY: lint
+lint: ## run the linters
+	$(LINT) run --allow-parallel-runners $(PKG)
+	$(GO) run ./internal/tools/conditions
+	$(ACTIONLINT)
+
+.PHONY: fmt
+fmt: ## format the code
+	$(LINT) fmt
+
+.PHONY: check
+check: lint fmt-check gen-check compat test-all ## run everything that a change must pass
+
+##@ More tests
+
+.PHONY: test-short
+test-short: ## run the tests that start no server and build no program
+	$(TEST) -short $(PKG)
+
 WITHOUT_PASSED = -exec '"$(CURDIR)/internal/testing/summary/skip-passed" "$(PASSED)" "$(LONG)"'
 
 .PHONY: test-all
@@ -111,7 +92,39 @@ test-all: newest-reference ## run the first tier of tests in all packages, or in
 
 .PHONY: test-long
 test-long: reference ## run the second tier of tests: repetitions, long waits and older versions of etcd
-	$(if $(WITH_LONG_TESTS),$(TEST) -json -timeout 30m -run '$(LONG)' $(sort $(WITH_LONG_TESTS)) | $(SUMMARY))
+	$(if $(WITH_LONG_TESTS),$(TEST) -json -timeout 30m -run '$(or $(RUN),$(LONG))' $(sort $(WITH_LONG_TESTS)) | $(SUMMARY))
+
+# RUN selects scenarios, and INCIDENTS=all adds those that run only before a release. If RIG names a folder, the cluster is kept there for the next run.
+.PHONY: test-nodes
+test-nodes: build ## run the commands of the guides on real kubeadm nodes (needs root on Debian 12)
+	$(TEST) -count=1 -tags nodes -timeout $(if $(INCIDENTS),120m,55m) -json -run '$(RUN)' ./internal/testing/nodes | $(SUMMARY)
+
+.PHONY: compat
+compat: ## check that programs and data of earlier releases still work
+	$(TEST) -json -count=1 -tags compat -skip '^TestRecord$$' ./internal/testing/compat | $(SUMMARY)
+
+.PHONY: test-race
+test-race: reference ## run both tiers under the race detector (needs a C compiler)
+	CGO_ENABLED=1 $(TEST) -timeout 45m -parallel 4 -race -json -run . $(RACEFLAGS) $(PKG) | $(SUMMARY)
+
+# Packages whose own goroutines share data, for the race step of CI. One that only calls them adds time, and finds nothing new.
+SHARING = ./commands/top ./disk ./health ./health/live ./secrets ./snapshot ./snapshot/archive ./snapshot/archiver ./snapshot/follower \
+	./snapshot/repository ./snapshot/restore ./snapshot/verify ./internal/cli ./internal/codec ./internal/diagnosis/lookback \
+	./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./internal/etcd/load ./internal/etcd/mirror ./internal/keyspace \
+	./internal/mvccdb ./internal/progress ./internal/store ./objects
+
+# The check of unsafe pointers finds no races, but slows down bbolt.
+NO_CHECKPTR = -gcflags=all=-d=checkptr=0
+
+# The model tests only repeat what others do.
+.PHONY: test-race-sharing
+test-race-sharing: ## run the first tier with -race for packages whose goroutines share data
+	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='$(NO_CHECKPTR) -skip "$(LONG)|^TestModel"'
+
+# CI compiles for test-race-sharing while other tests wait.
+.PHONY: race-build
+race-build:
+	@CGO_ENABLED=1 $(GO) list -race $(NO_CHECKPTR) -export -test $(SHARING) >/dev/null
 
 .PHONY: test-full
 test-full: reference ## run both tiers, and the tests that take many minutes or need other programs
@@ -127,43 +140,8 @@ test-seeds: reference ## run the generated tests with the seeds of today, or fro
 	$(TEST) -timeout 90m -run '^TestLongRandomOperator$$' ./commands/internal/node -first-seed $(SEED) -seeds 100
 	$(TEST) -timeout 90m -run '^TestLong(Accidents|RescueNeverClaimsMoreThanIsTrue)$$' ./internal/rescue -rescue.seed $(SEED)
 	$(TEST) -timeout 90m -run '^TestLongRandomJobs$$' ./commands/internal/job -first-seed $(SEED) -seeds 200
-	$(TEST) -timeout 90m -run '^TestLongCauses$$' ./commands/internal/slowlog -first-seed $(SEED) -seeds 6 -matrix
+	$(TEST) -timeout 90m -run '^TestLongCausesOfNewLogs$$' ./commands/internal/slowlog -first-seed $(SEED) -seeds 6 -matrix
 	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./internal/testing/parity
-
-# RUN selects scenarios, and INCIDENTS=all adds those that CI omits. If RIG names a folder, the cluster is kept there for the next run.
-.PHONY: test-nodes
-test-nodes: build ## run the commands of the guides on real kubeadm nodes (needs root on Debian 12)
-	$(TEST) -count=1 -tags nodes -timeout $(if $(INCIDENTS),120m,55m) -v -failfast -run '$(RUN)' ./internal/testing/nodes
-
-.PHONY: test-race
-test-race: reference ## run both tiers under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(TEST) -timeout 45m -parallel 4 -race -json -run . $(RACEFLAGS) $(PKG) | $(SUMMARY)
-
-# Packages in which goroutines share data, for the race step of CI. The excluded ones start no
-# goroutines, or mostly run other processes.
-SHARING = $(shell $(GO) list ./commands/top ./disk/... ./health/... ./secrets/... ./snapshot/... ./internal/... | \
-	grep -Ev '/(gen(/.*)?|hint|repack|snapshot/dbfile|testing/(mutate|parity))$$')
-
-# The check of unsafe pointers finds no races, but slows down bbolt.
-NO_CHECKPTR = -gcflags=all=-d=checkptr=0
-
-# The model tests only repeat what others do.
-.PHONY: test-race-sharing
-test-race-sharing: ## run the first tier with -race for packages whose goroutines share data
-	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='$(NO_CHECKPTR) -skip "$(LONG)|^TestModel"'
-
-# CI compiles for test-race-sharing while other tests wait.
-.PHONY: race-build
-race-build:
-	@CGO_ENABLED=1 $(GO) list -race $(NO_CHECKPTR) -export -test $(SHARING) >/dev/null
-
-.PHONY: compat
-compat: ## check that programs and data of earlier releases still work
-	$(TEST) -json -count=1 -tags compat -skip '^TestRecord$$' ./internal/testing/compat | $(SUMMARY)
-
-.PHONY: compat-record
-compat-record: ## write the record of the tag RELEASE for make compat
-	$(TEST) -count=1 -tags compat -v -run '^TestRecord$$' ./internal/testing/compat -release '$(or $(RELEASE),$(error set RELEASE to a tag))'
 
 # RUNS is how often test-stress runs the tests.
 RUNS ?= 5
@@ -189,37 +167,11 @@ mutants: ## change the code in many small ways and list what no test notices
 bench: build reference ## run benchmarks against upstream's programs
 	$(GO) test -timeout 60m -tags bench -run '^$$' -bench . $(PKG)
 
-.PHONY: lint
-lint: ## run the linters
-	$(LINT) run --allow-parallel-runners $(PKG)
-	$(GO) run ./internal/tools/conditions
-	$(ACTIONLINT)
-
-# The tag leaves out the clients of all clouds.
-PROMTOOL = $(GO) run -modfile=internal/tools/promtool.mod -tags=remove_all_sd github.com/prometheus/prometheus/cmd/promtool
-
-.PHONY: alerts
-alerts: ## check and test the alerts for Prometheus (the first run takes minutes)
-	$(PROMTOOL) check rules --lint=all --lint-fatal packaging/prometheus/rules.yaml
-	$(PROMTOOL) test rules packaging/prometheus/rules_test.yaml
-
-.PHONY: fmt
-fmt: ## format the code
-	$(LINT) fmt
+##@ More checks
 
 .PHONY: fmt-check
 fmt-check: ## fail if make fmt would change anything
 	$(LINT) fmt --diff
-
-.PHONY: gen
-gen: ## regenerate the generated docs and completions
-	$(GO) run ./internal/tools/gen
-
-.PHONY: gen-kube
-gen-kube: ## regenerate the tables of Kubernetes resources and objects (downloads Kubernetes' modules)
-	cd internal/kube/gen && $(GO) run . ../resources_generated.go
-	cd internal/kube/schema/gen && $(GO) run . ../schema.txt
-	cd internal/kube/sample/gen && $(GO) run . ../cluster.zst
 
 .PHONY: gen-check
 gen-check: ## fail if generated docs or completions are out of date
@@ -238,6 +190,54 @@ cross-windows: ## vet for the system that differs most
 vuln: ## check the dependencies for known vulnerabilities
 	internal/tools/vuln
 
+# The tag leaves out the clients of all clouds.
+PROMTOOL = $(GO) run -modfile=internal/tools/promtool.mod -tags=remove_all_sd github.com/prometheus/prometheus/cmd/promtool
+
+.PHONY: alerts
+alerts: ## check and test the alerts for Prometheus (the first run takes minutes)
+	$(PROMTOOL) check rules --lint=all --lint-fatal packaging/prometheus/rules.yaml
+	$(PROMTOOL) test rules packaging/prometheus/rules_test.yaml
+
+##@ Generated files
+
+.PHONY: gen
+gen: ## regenerate the generated docs and completions
+	$(GO) run ./internal/tools/gen
+
+.PHONY: gen-kube
+gen-kube: ## regenerate the tables of Kubernetes resources and objects (downloads Kubernetes' modules)
+	cd internal/kube/gen && $(GO) run . ../resources_generated.go
+	cd internal/kube/schema/gen && $(GO) run . ../schema.txt
+	cd internal/kube/sample/gen && $(GO) run . ../cluster.zst
+
+.PHONY: picture
+picture: reference ## draw docs/top.svg from a running cluster
+	$(GO) test -count=1 -tags picture -run TestDrawThePictureOfTop -timeout 10m ./commands/internal/top
+
+##@ Install and release
+
+.PHONY: demo
+demo: build ## watch etcdkit at work on a temporary cluster that loses members and runs full
+	./demo/run
+
+# PREFIX is where make install puts the files. DESTDIR is for packagers.
+PREFIX ?= /usr/local
+
+# The program is built only if it is missing, so that root needs no Go.
+bin/etcdkit:
+	$(MAKE) build
+
+.PHONY: install
+install: bin/etcdkit ## install the program, guides, man pages, completions and systemd units below PREFIX
+	internal/tools/install '$(PREFIX)' '$(DESTDIR)'
+
+# ARCH is the processor of the nodes, such as amd64 or arm64.
+ARCH ?= $(or $(GOARCH),$(shell $(GO) env GOARCH))
+
+.PHONY: dist
+dist: ## build the tarball, the .deb and the .rpm for Linux on ARCH, with checksums, in dist
+	internal/tools/dist '$(VERSION)' '$(ARCH)'
+
 # IMAGE is the folder of the image, and PLATFORMS are those that it supports.
 IMAGE ?= dist/image
 PLATFORMS ?= linux/$(shell $(GO) env GOARCH)
@@ -245,13 +245,6 @@ PLATFORMS ?= linux/$(shell $(GO) env GOARCH)
 .PHONY: image
 image: ## build the container image as an OCI layout, without a container engine
 	internal/tools/image/build $(IMAGE) $(VERSION) $(PLATFORMS)
-
-.PHONY: check
-check: lint fmt-check gen-check compat test-all ## run everything that a change must pass
-
-.PHONY: clean
-clean: ## remove build results
-	rm -rf bin dist .release
 
 .PHONY: release-check
 release-check: ## build and test a release without publishing it (takes long)
@@ -269,3 +262,33 @@ release-files: ## generate the extra files of a release
 	cp -R .release/guides .release/guide-folders
 	find .release/guide-folders -type f -delete
 	find .release/guide-folders -exec touch -r .release/guides {} +
+
+.PHONY: compat-record
+compat-record: ## write the record of the tag RELEASE for make compat
+	$(TEST) -count=1 -tags compat -v -run '^TestRecord$$' ./internal/testing/compat -release '$(or $(RELEASE),$(error set RELEASE to a tag))'
+
+##@ Housekeeping
+
+.PHONY: reference
+reference: ## build the upstream programs that tests compare with
+	@$(GO) run ./internal/testing/reference/build >/dev/null
+
+.PHONY: newest-reference
+newest-reference:
+	@$(GO) run ./internal/testing/reference/build -newest >/dev/null
+
+# The decoy on which CI runs the tests has no network. A system that does not ship etcd 3.4 skips its tests.
+.PHONY: downloads
+downloads: reference ## fetch and build all that both tiers need, so that they run without a network
+	$(GO) mod download
+	$(GO) tool -n -modfile=internal/tools/kustomize.mod kustomize >/dev/null
+	if command -v apt-get >/dev/null; then $(GO) run ./internal/testing/reference/build etcd-3.4 >/dev/null; fi
+
+.PHONY: clean
+clean: ## remove build results
+	rm -rf bin dist .release
+
+.PHONY: help
+help: ## list the targets
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
+		/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)

@@ -59,6 +59,7 @@ func (m *machine) expireControlPlane() {
 
 // The cluster has run for a year, so only the kubelets have renewed their certificates.
 func TestExpiredCertificates(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	s.addSchedulers()
 	o := s.operator(s.mark())
@@ -89,7 +90,7 @@ func singleNode(t *testing.T) (*machine, *operator) {
 
 // The machine has been off for a year, so not even its kubelet starts.
 func TestExpiredCertificatesAfterAShutdown(t *testing.T) {
-	nightly(t)
+	beforeARelease(t)
 	m, o := singleNode(t)
 	m.expireControlPlane()
 	m.expire(kubeadmPKI+"ca", "/var/lib/kubelet/pki/kubelet-client-current.pem")
@@ -112,7 +113,7 @@ const (
 )
 
 func TestExpiredCertificatesOfAnOwnCA(t *testing.T) {
-	nightly(t)
+	beforeARelease(t)
 	rig(t, "wipe", "m1", "m2", "m3")
 	rig(t, "boot", "m1", "m2", "m3")
 	members := []*machine{{t: t, name: "m1"}, {t: t, name: "m2"}, {t: t, name: "m3"}}
@@ -165,7 +166,7 @@ func (m *machine) wantNoTraceOf(address string) {
 }
 
 func TestNewAddressOfOneNode(t *testing.T) {
-	nightly(t)
+	beforeARelease(t)
 	s := useSite(t)
 	s.addSchedulers()
 	o := s.operator(s.mark())
@@ -178,7 +179,7 @@ func TestNewAddressOfOneNode(t *testing.T) {
 
 // Without a control-plane endpoint, the address is in all kubeconfig files. It changes while etcd runs.
 func TestNewAddressOfASingleNode(t *testing.T) {
-	nightly(t)
+	beforeARelease(t)
 	m, o := singleNode(t)
 	m.moveToSpareAddress()
 	o.follow()

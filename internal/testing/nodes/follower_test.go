@@ -51,14 +51,6 @@ func (s *site) operator(mark string) *operator {
 	return o
 }
 
-// nightly marks an incident for which CI has no time.
-func nightly(t *testing.T) {
-	t.Helper()
-	if os.Getenv("INCIDENTS") != "all" {
-		t.Skip("runs with INCIDENTS=all")
-	}
-}
-
 // advice is the first problem that health reports on a machine.
 type advice struct {
 	Severity, Check, Evidence, Next string

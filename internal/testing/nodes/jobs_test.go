@@ -36,8 +36,25 @@ func TestBackupJobs(t *testing.T) {
 	s.cp2.run(second + "--schedule off")
 	s.cp2.run("etcdkit snapshot init --dry-run", "hourly, by etcdkit-backup.timer", ", succeeded", "not on this machine")
 	s.cp2.defragJob()
+	s.cp2.cronJob()
 	s.cp2.run("etcdkit snapshot init --schedule off; rm -r /etc/etcdkit /etc/etcdkit-two /srv/disk /var/backups/etcd")
 	s.cp2.wantNoBackupUnits()
+}
+
+// cronJob installs a job as on a machine without systemd, and waits until Debian's cron has run it.
+func (m *machine) cronJob() {
+	m.run(`mkdir -p /etc/{cron.d,pam.d} /var/spool/cron/crontabs
+		printf '%s required pam_permit.so\n' auth account session >/etc/pam.d/cron
+		systemd-run --unit cron-of-the-test cron -f
+		unshare --mount sh -ec 'mount -t tmpfs none /run/systemd; etcdkit job set copy --kind backup --repository /var/backups/copy/'`, "/etc/cron.d/etcdkit")
+	const newest = "etcdkit snapshot list /var/backups/copy/ -o name | tail -1"
+	before := m.run(newest)
+	m.run(`sed -i -E 's/^[0-9]+ /* /' /etc/cron.d/etcdkit`) // every minute
+	m.await("etcdkit job list copy | grep 'last run:.*succeeded'")
+	if m.run(newest) == before {
+		m.t.Error("the cron line has stored no backup")
+	}
+	m.run("systemctl stop cron-of-the-test; etcdkit job remove copy; rm -r /var/backups/copy; ! grep -s 'job run' /etc/cron.d/etcdkit")
 }
 
 // defragJob installs that job, and runs it in the sandbox of its service: once with success, and once with a mistake in the file.
@@ -52,6 +69,7 @@ func (m *machine) defragJob() {
 }
 
 func TestBackupJobWithAPassword(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	node := s.cp3
 	// The API servers log in with the name in their certificate.

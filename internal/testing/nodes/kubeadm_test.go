@@ -102,6 +102,7 @@ func TestStopHoldsAcrossAReboot(t *testing.T) {
 }
 
 func TestInterruptedRejoin(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	mark, rejoin := s.mark(), block(t, disasterGuide, "node rejoin")
 	r := beginRecovery(t)
@@ -148,6 +149,7 @@ func TestLostQuorum(t *testing.T) {
 }
 
 func TestRescue(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	mark := s.mark()
 	rig(t, "off", "cp1", "cp2", "cp3")

@@ -71,6 +71,15 @@ func withRig(tests func()) (err error) {
 	return nil
 }
 
+// beforeARelease marks a scenario for which CI has no time. Those without the mark must together run each node
+// command, a timer, a cron line and the CronJobs.
+func beforeARelease(t *testing.T) {
+	t.Helper()
+	if os.Getenv("INCIDENTS") != "all" {
+		t.Skip("runs with INCIDENTS=all")
+	}
+}
+
 // inRig returns a path in the folder of the machines.
 func inRig(path ...string) string { return filepath.Join(os.Getenv("RIG"), filepath.Join(path...)) }
 

@@ -8,6 +8,7 @@ import (
 )
 
 func TestMinikube(t *testing.T) {
+	beforeARelease(t)
 	rig(t, "wipe", "minikube")
 	rig(t, "boot", "minikube")
 	m := &machine{t: t, name: "minikube"}

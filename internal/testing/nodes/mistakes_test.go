@@ -9,6 +9,7 @@ import (
 )
 
 func TestTwoRestoresAtOnce(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	mark := s.mark()
 	s.cp1.run("rm -f both.db; etcdkit snapshot save both.db; scp both.db cp2:")
@@ -71,6 +72,7 @@ func atOnce(t *testing.T, commands string, machines ...*machine) []outcome {
 
 // The node stands for one that was installed anew. Its API server would never get ready with these Secrets.
 func TestEncryptedBackupOnANodeWithoutTheKey(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	const config, restore = "/etc/kubernetes/enc/enc.yaml", "etcdkit node restore /root/keyed/latest"
 	s.cp1.run("rm -rf keyed keyed.key; etcdkit snapshot save keyed/ --node-files --encrypt-to $(etcdkit snapshot keygen keyed.key 2>&1 | grep -om1 'age1[a-z0-9]*')")

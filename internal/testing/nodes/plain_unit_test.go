@@ -19,6 +19,7 @@ WantedBy=multi-user.target
 `
 
 func TestRejoinWithAPlainUnit(t *testing.T) {
+	beforeARelease(t)
 	rig(t, "wipe", "m1", "m2", "m3")
 	rig(t, "boot", "m1", "m2", "m3")
 	m1, m2, m3 := &machine{t: t, name: "m1"}, &machine{t: t, name: "m2"}, &machine{t: t, name: "m3"}

@@ -14,6 +14,7 @@ import (
 )
 
 func TestStatefulSet(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	s.startStatefulSet()
 	page := guide.Follow(t, project+"docs/kubernetes.md#etcd-in-a-statefulset")

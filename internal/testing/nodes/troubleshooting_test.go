@@ -55,6 +55,7 @@ func (r *recovery) search(m *machine, s search) {
 }
 
 func TestTroubleshooting(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	s.cp2.run(removeAPIServer)
 	r, m := beginRecovery(t), s.cp3
@@ -97,6 +98,7 @@ func TestTroubleshooting(t *testing.T) {
 
 // With its first manifest and no data, the first node starts a cluster of its own, with its first member ID.
 func TestFirstNodeLosesItsData(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	r, m, mark := beginRecovery(t), s.cp1, s.mark()
 	m.run("grep -x '.*--initial-cluster=[^,]*' " + manifest + "; cp " + manifest + " /root/first.yaml; etcdkit move-leader cp2")

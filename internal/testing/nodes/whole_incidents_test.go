@@ -11,6 +11,7 @@ import (
 )
 
 func TestAMachineIsGone(t *testing.T) {
+	beforeARelease(t)
 	s := useSite(t)
 	o := s.operator(s.mark())
 	rig(t, "wipe", "cp3")
@@ -31,7 +32,7 @@ func TestAMachineIsGone(t *testing.T) {
 }
 
 func TestAllDataIsGone(t *testing.T) {
-	nightly(t)
+	beforeARelease(t)
 	// The first node of kubeadm starts an empty cluster, unless a restore or a rejoin has told it not to.
 	t.Run("the first node starts empty", func(t *testing.T) {
 		must(t, os.RemoveAll(inRig("passed"))) // so that the site is reset to its first settings and its first cluster ID
@@ -68,7 +69,7 @@ func loseAllData(t *testing.T, state, message string) {
 }
 
 func TestAConnectionDropsInARestore(t *testing.T) {
-	nightly(t)
+	beforeARelease(t)
 	const stopped = "[ ! -e " + manifest + " ]"
 	for name, isLate := range map[string]bool{"while etcd stops": false, "in the last step": true} {
 		t.Run(name, func(t *testing.T) {
@@ -94,7 +95,7 @@ func TestAConnectionDropsInARestore(t *testing.T) {
 }
 
 func TestAnAPIServerCrashesAtEachStart(t *testing.T) {
-	nightly(t)
+	beforeARelease(t)
 	m := useSite(t).cp3
 	const stoppedManifest, message = distro.StoppedManifests + "/kube-apiserver.yaml", "unknown flag: --misspelled"
 	m.run(`etcdkit node stop --yes; sed -i 's/^    - kube-apiserver$/&\n    - --misspelled/' ` + stoppedManifest)

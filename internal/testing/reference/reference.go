@@ -126,6 +126,9 @@ func Build(ctx context.Context, p Program) (string, error) {
 
 // BuildWith is Build, and calls step with each module that is downloaded and each package that is compiled.
 func BuildWith(ctx context.Context, p Program, step func(string)) (string, error) {
+	if p == Etcd34 {
+		return fetchPackaged(ctx)
+	}
 	files, err := filesOf(p)
 	if err != nil {
 		return "", err

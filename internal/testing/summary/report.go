@@ -21,6 +21,8 @@ type options struct {
 	isPrivileged bool // the run is meant to have all privileges
 	slowest      int
 	passedDir    string
+	failedFile   string
+	isVerbose    bool // print what passed tests have logged, too
 }
 
 // An event is one line of "go test -json"; see "go doc test2json".
@@ -39,20 +41,22 @@ func (e event) id() testID { return testID{e.Package, e.Test} }
 func (id testID) String() string { return strings.TrimPrefix(id.pkg, module) + " " + id.name }
 
 type report struct {
-	out io.Writer
+	out       io.Writer
+	isVerbose bool
 
 	// output has the lines of the tests and packages that have not ended yet.
 	output map[testID][]string
 
 	packages       int
 	failedPackages int
+	hasCrash       bool // a package has failed before its last test had ended
 	passed         []event
 	failed         []testID
 	skipped        map[string][]testID // by reason
 }
 
 func summarize(in io.Reader, out io.Writer, opts options) error {
-	r := &report{out: out, output: map[testID][]string{}, skipped: map[string][]testID{}}
+	r := &report{out: out, isVerbose: opts.isVerbose, output: map[testID][]string{}, skipped: map[string][]testID{}}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 64<<20)
 	for lines.Scan() {
@@ -65,7 +69,7 @@ func summarize(in io.Reader, out io.Writer, opts options) error {
 	}
 	r.printSlowest(opts.slowest)
 	r.printTotals()
-	return errors.Join(lines.Err(), r.listPassed(opts.passedDir), r.verdict(opts))
+	return errors.Join(lines.Err(), r.listPassed(opts.passedDir), r.listFailed(opts.failedFile), r.verdict(opts))
 }
 
 func (r *report) add(e event) {
@@ -90,6 +94,9 @@ func (r *report) endTest(e event) {
 	switch e.Action {
 	case "pass":
 		r.passed = append(r.passed, e)
+		if r.isVerbose {
+			r.print(e.id())
+		}
 	case "fail":
 		r.failed = append(r.failed, e.id())
 		r.print(e.id())
@@ -105,6 +112,7 @@ func (r *report) endPackage(e event) {
 	switch {
 	case e.Action == "fail":
 		r.failedPackages++
+		r.hasCrash = r.hasCrash || !slices.Contains(lines, "FAIL\n") // package testing prints this line last
 		r.printUnfinished(e.Package)
 		r.print(e.id())
 	case e.Action == "pass" && len(lines) > 0:

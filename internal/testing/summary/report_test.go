@@ -2,7 +2,10 @@ package main
 
 import (
 	"bytes"
+	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -42,5 +45,23 @@ func TestSummaryOfRealRuns(t *testing.T) {
 				t.Errorf("the report has the output of a test that did not fail:\n%s", &out)
 			}
 		})
+	}
+}
+
+func TestOnlyOrdinaryFailuresAreListedForASecondRun(t *testing.T) {
+	t.Parallel()
+	need.FirstTier(t)
+	for args, want := range map[string]string{
+		"./testdata/fails ./testdata/skips":             module + "internal/testing/summary/testdata/fails TestFails\n",
+		"./testdata/fails ./testdata/panics":            "",
+		"./testdata/fails ./testdata/broken":            "",
+		"./testdata/fails ./testdata/hangs -timeout 1s": "",
+	} {
+		events, _ := exec.CommandContext(t.Context(), "go", strings.Fields("test -json -vet=off "+args)...).Output()
+		file := filepath.Join(t.TempDir(), "failed")
+		err := summarize(bytes.NewReader(events), io.Discard, options{failedFile: file})
+		if got, _ := os.ReadFile(file); err == nil || string(got) != want {
+			t.Errorf("%s: listed %q with the error %v, want %q", args, got, err, want)
+		}
 	}
 }
