@@ -33,7 +33,11 @@ func TestLongEtcdctlFlagsAndVariables(t *testing.T) {
 		variable := "ETCDCTL_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 		with("etcdctl get a --command-timeout=3s", variable+"=not-a-value")
 		with("etcdctl get a", variable+"="+good)
-		with("etcdctl get a", variable+"=")
+		if flag == "endpoints" { // without the flag, both programs would ask the etcd of this machine
+			with("etcdctl get a --endpoints="+good, variable+"=")
+		} else {
+			with("etcdctl get a", variable+"=")
+		}
 		with("etcdctl get a --"+flag+"="+good, variable+"="+good)
 		with("etcdctl get a --" + flag + "=not-a-value --command-timeout=2s")
 		with("etcdctl get a --" + flag + "=" + good)
