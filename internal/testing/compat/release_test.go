@@ -136,7 +136,9 @@ func (s shell) command(ctx context.Context, line string) *exec.Cmd {
 	words := strings.Fields(line)
 	cmd := exec.CommandContext(ctx, filepath.Join(s.build.bin, words[0]), words[1:]...)
 	cmd.Dir = s.dir
-	cmd.Env = append(machinetest.Environ(machinetest.New(s.t)),
+	host := machinetest.New(s.t)
+	machinetest.Share(s.t, host, s.dir) // for --include
+	cmd.Env = append(machinetest.Environ(host),
 		"HOME="+s.dir, "TMPDIR="+s.t.TempDir(),
 		"ETCDKIT_CONFIG=empty.yaml", "ETCDKIT_ENDPOINTS="+s.endpoint, "ETCDKIT_COMMAND_TIMEOUT=2m",
 	)
