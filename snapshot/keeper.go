@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
@@ -181,8 +182,9 @@ func (k *keeper) serves(b *repository.Backup) bool {
 		}
 	}
 	lacksKeep := k.opts.Keep && !b.Keep
+	isOnlyATest := b.Labels[timeline.TestLabel] != k.opts.Labels[timeline.TestLabel] // the next prune may delete it
 	lacksSignature := repository.IsSigning(k.repo) && !b.IsSigned()
-	return !lacksKeep && !lacksSignature && slices.Equal(b.Recipients, k.opts.RecipientNames())
+	return !isOnlyATest && !lacksKeep && !lacksSignature && slices.Equal(b.Recipients, k.opts.RecipientNames())
 }
 
 // extendLock locks an earlier backup for as long as this run would lock a new one.

@@ -15,6 +15,10 @@ type Facts struct {
 	Succession SuccessionFacts
 }
 
+// TestLabel marks a backup that was taken only to test the settings of a job. No retention rule counts it, so it displaces
+// no other backup, and it is deleted when a newer one exists.
+const TestLabel = "etcdkit/test"
+
 // Backup is a backup that was read. If its manifest is unusable, only its name and its times are set.
 type Backup struct {
 	ID      int // the caller's

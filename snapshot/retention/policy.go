@@ -56,6 +56,9 @@ type Decision struct {
 	tooBig  bool            // it is the newest good backup, and exceeds MaxSize by itself
 }
 
+// isTest reports whether the backup comes from a test run. The decisions about all other backups are as if it did not exist.
+func (d *Decision) isTest() bool { return d.Backup.Labels[timeline.TestLabel] != "" }
+
 func (d *Decision) keep(reason string) {
 	d.Keep = true
 	d.Reasons = append(d.Reasons, reason)
@@ -97,6 +100,8 @@ func (p Policy) Split(all []*repository.Backup, now time.Time) []*Decision {
 	for _, d := range decisions {
 		switch {
 		case d.Keep || len(d.Reasons) > 0:
+		case d.isTest():
+			d.drop("taken by a test run, so no rule counts it")
 		case d.Backup.Good():
 			d.drop("not kept by any rule")
 		default:
@@ -129,7 +134,7 @@ func selections() []selection {
 
 // apply applies the rules to one group, which is sorted newest first.
 func (p Policy) apply(group []*Decision, now time.Time) {
-	byTime := slices.DeleteFunc(slices.Clone(group), func(d *Decision) bool { return d.future })
+	byTime := slices.DeleteFunc(slices.Clone(group), func(d *Decision) bool { return d.future || d.isTest() })
 	slices.SortStableFunc(byTime, func(a, b *Decision) int { return b.Backup.CreatedAt.Compare(a.Backup.CreatedAt) })
 	for _, r := range p.rules() {
 		for _, s := range selections() {
@@ -142,7 +147,7 @@ func (p Policy) apply(group []*Decision, now time.Time) {
 			d.keep("its time is in the future, so a clock is wrong")
 			continue
 		}
-		if p.Within > 0 && now.Sub(d.notBefore) < p.Within {
+		if p.Within > 0 && now.Sub(d.notBefore) < p.Within && !d.isTest() {
 			d.keep("within " + output.Duration(p.Within))
 		}
 		if p.onlyLog() {
@@ -197,9 +202,19 @@ func (p Policy) rules() []rule {
 	}
 }
 
-// protectNewest keeps the newest good backup and all newer ones, whatever the rules say. If
-// times and revisions disagree about which good backup is the newest, it keeps both.
+// protectNewest keeps the newest backups, whatever the rules say. That of a test run stays as long as it is the newest, or the
+// newest verified one, but the backup before it stays too.
 func (p Policy) protectNewest(decisions []*Decision) {
+	p.protectNewestOf(slices.DeleteFunc(slices.Clone(decisions), (*Decision).isTest))
+	protect(decisions, "newest good backup, from a test run", (*repository.Backup).Good)
+	protect(decisions, "newest verified backup, from a test run", isVerified)
+}
+
+func isVerified(b *repository.Backup) bool { return b.Good() && b.VerifiedDeep() }
+
+// protectNewestOf keeps the newest good backup and all newer ones. If times and revisions disagree
+// about which good backup is the newest, it keeps both.
+func (p Policy) protectNewestOf(decisions []*Decision) {
 	newest := newestOf(decisions, (*repository.Backup).Good)
 	if newest != nil {
 		newest.newest = true
@@ -207,7 +222,7 @@ func (p Policy) protectNewest(decisions []*Decision) {
 		newest.keep("newest good backup")
 	}
 	protect(decisions, "newest backup with checked content", (*repository.Backup).Proven)
-	protect(decisions, "newest verified backup", func(b *repository.Backup) bool { return b.Good() && b.VerifiedDeep() })
+	protect(decisions, "newest verified backup", isVerified)
 	for _, d := range slices.Backward(decisions) {
 		switch {
 		case d.future:
@@ -288,6 +303,9 @@ func (p Policy) limitSize(decisions []*Decision) {
 	var total [3]int64 // by minimum rank
 	protected := true  // up to the last good backup
 	for _, d := range slices.Backward(decisions) {
+		if d.isTest() {
+			continue
+		}
 		if !d.Keep && p.onlySize() {
 			d.keep("within --max-size")
 		}
