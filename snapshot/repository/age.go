@@ -99,6 +99,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 		proven = v.withoutNeededAhead(ctx, proven, verifiedLimit, now)
 	}
 	f.Notes = append(f.Notes, clockNotes...)
+	f.Notes = append(f.Notes, KeyWarnings(all)...)
 	f.noteUnusable(newer)
 	f.noteLostQuorum(all)
 	ofGood := judgeAge("good backup", good, limit, now).withWayOut(repo)

@@ -4,13 +4,17 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // ParseRecipients parses age recipients, one per line.
@@ -43,4 +47,24 @@ func RecipientOf(raw []byte) string {
 		}
 	}
 	return ""
+}
+
+// KeyWarnings returns a warning if no recipient is common to the newest encrypted backups of all hosts, because no single
+// secret key then restores each node. The backups are sorted oldest first.
+func KeyWarnings(all []*Backup) []string {
+	newest := map[string][]string{} // recipients by host
+	for _, b := range all {
+		if b.Encrypted() && b.Writer.Host != "" {
+			newest[b.Writer.Host] = b.Recipients
+		}
+	}
+	hosts := slices.Sorted(maps.Keys(newest))
+	isCommon := func(recipient string) bool {
+		return !slices.ContainsFunc(hosts, func(host string) bool { return !slices.Contains(newest[host], recipient) })
+	}
+	if len(hosts) < 2 || slices.ContainsFunc(newest[hosts[0]], isCommon) {
+		return nil
+	}
+	return []string{"the newest backups of " + output.Printable(strings.Join(hosts, ", ")) + " have no recipient in common, so no single key " +
+		"decrypts them all; keep the secret key of each host, and give all hosts the same --encrypt-to"}
 }
