@@ -21,7 +21,7 @@ func TestEveryArgumentAndFlagIsCompleted(t *testing.T) {
 	t.Parallel()
 	freeFlags := strings.Fields(`auth-jwt-token azure-endpoint dest-password dest-prefix dest-user discovery-srv discovery-srv-name expect-cluster-id
 		initial-advertise-peer-urls initial-cluster initial-cluster-token label lock-until metrics-urls min-free name new-user-password
-		owner password peer-urls ping-url prefix quota resolve s3-endpoint s3-profile s3-proxy s3-region user`)
+		owner password peer-urls ping-fail-url ping-url prefix quota resolve s3-endpoint s3-profile s3-proxy s3-region user`)
 	eachCommand(Tree("etcdkit", &cli.Env{}), func(cmd *cobra.Command) {
 		path := app.PathOf(cmd)
 		takesArguments := strings.Contains(cmd.Use, " ") && !cmd.HasSubCommands()

@@ -42,6 +42,14 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit snapshot delete REPO ID\nor, to delete by --keep-* rules:\n  etcdkit snapshot prune REPO"
 	case "etcdkit init":
 		return "etcdkit snapshot init REPO"
+	case "etcdkit job status", "etcdkit job ls", "etcdkit job show", "etcdkit job logs", "etcdkit jobs", "etcdkit schedule", "etcdkit cron":
+		return "etcdkit job list"
+	case "etcdkit job add", "etcdkit job create", "etcdkit job edit", "etcdkit job enable":
+		return "etcdkit job set NAME --schedule SCHEDULE"
+	case "etcdkit job disable":
+		return "etcdkit job set NAME --schedule off"
+	case "etcdkit job rm", "etcdkit job delete":
+		return "etcdkit job remove NAME"
 	case "etcdkit defragment", "etcdkit defrag all":
 		return "etcdkit defrag-all"
 	case "etcdkit member rm", "etcdkit member del", "etcdkit member delete":

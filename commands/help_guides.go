@@ -25,7 +25,7 @@ func guidesSection() string {
 // guideNames returns the guides that "help" knows without ".md". The others have the name of a command.
 func guideNames() []string {
 	return []string{
-		"backups", "connect", "inspect", "install", "kubernetes", "limits", "maintenance", "migrating", "monitoring", "outage",
+		"backups", "connect", "inspect", "install", "jobs", "kubernetes", "limits", "maintenance", "migrating", "monitoring", "outage",
 		"point-in-time-recovery", "retention", "scripting", "stores", "tutorial", "upgrade",
 	}
 }

@@ -144,10 +144,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 // runContext runs this command line for one context and returns what it prints.
 func (a *App) runContext(ctx context.Context, name string) contextRun {
 	var out, errs bytes.Buffer
-	env := *a.Env
-	env.In, env.Out, env.Err = strings.NewReader(""), &out, &errs
-	env.Live, env.OutTTY, env.InTTY, env.Width, env.ErrWidth = false, false, false, 0, 0
-	env.TTY, env.Editor, env.Notify = nil, nil, nil
+	env := cli.Unattended(a.Env, &out, &errs)
 	line := make([]string, 0, len(a.Line)+3)
 	for _, arg := range a.Line {
 		line = append(line, strings.ReplaceAll(arg, ContextVariable, name))
@@ -157,7 +154,7 @@ func (a *App) runContext(ctx context.Context, name string) contextRun {
 		end = len(line)
 	}
 	line = slices.Insert(line, end, "--context="+config.NoContexts, "--context="+name, "--all-contexts=false", "--no-headers=false", "--write-out=json") // the last value of a flag counts
-	run := contextRun{Context: name, ExitCode: a.Rerun(ctx, &env, line)}
+	run := contextRun{Context: name, ExitCode: a.Rerun(ctx, env, line)}
 	if result := bytes.TrimSpace(out.Bytes()); json.Valid(result) {
 		run.Result = result
 	}
@@ -180,9 +177,7 @@ func (a *App) runContext(ctx context.Context, name string) contextRun {
 // the command in fs. Other typed flags and the password in the variables do not apply to it, because they
 // belong to this cluster. It never reads from the terminal.
 func (a *App) InContext(name string, fs *pflag.FlagSet) (*App, error) {
-	env := *a.Env
-	env.In, env.InTTY, env.TTY, env.Editor = strings.NewReader(""), false, nil, nil
-	other := New(a.Name, a.Dialect, &env)
+	other := New(a.Name, a.Dialect, cli.Unattended(a.Env, a.Out, a.Err))
 	other.Global.Bind(fs, a.Dialect)
 	other.Global.SecondCluster = true
 	line := []string{"--context=" + name}
@@ -192,7 +187,7 @@ func (a *App) InContext(name string, fs *pflag.FlagSet) (*App, error) {
 	if err := fs.Parse(line); err != nil {
 		return nil, err
 	}
-	if err := other.Global.Fill(fs, &env); err != nil {
+	if err := other.Global.Fill(fs, other.Env); err != nil {
 		return nil, err
 	}
 	return other, checkValues(fs)

@@ -17,6 +17,7 @@ func (a *App) Print(r output.Result) error { return a.PrintTo(a.Out, r) }
 
 // PrintTo is Print to w, which must lead to standard output.
 func (a *App) PrintTo(w io.Writer, r output.Result) error {
+	a.Witness.Note(func(o *cli.Outcome) { o.Result = r.JSON })
 	if r.Routine && a.Global.Quiet && a.Format == output.Simple {
 		return nil
 	}
@@ -99,7 +100,9 @@ func (a *App) Remind(format string, args ...any) {
 
 // Warn prints a warning on standard error. --quiet does not hide it.
 func (a *App) Warn(format string, args ...any) {
-	a.printMessage("warning: ", a.NextStep(fmt.Sprintf(format, args...)))
+	text := a.NextStep(fmt.Sprintf(format, args...))
+	a.Witness.Note(func(o *cli.Outcome) { o.Warnings = append(o.Warnings, text) })
+	a.printMessage("warning: ", text)
 }
 
 // TimeMessages makes all further messages begin with the time, unless the journal of systemd adds it.

@@ -42,6 +42,7 @@ func (a *App) Report(cmd string, err error) int {
 		return child.Code
 	}
 	code := a.exitCode(err)
+	a.Witness.Note(func(o *cli.Outcome) { o.Err, o.Message = err, errorText(err) })
 	if _, ok := cli.Core(err).(shownError); ok { //nolint:errorlint // a wrapped one has more to say
 		return code
 	}

@@ -257,7 +257,10 @@ func (r *maintenance) defragmentAll(ctx context.Context, facts health.Facts, pla
 		}
 	}
 	if len(pending) == 0 && len(failures) == 0 {
-		_, err := r.waitUntilHealthy(ctx, facts, true) // wait for the last member too
+		after, err := r.waitUntilHealthy(ctx, facts, true) // wait for the last member too
+		if err == nil && !r.opts.recovers {                // a recovery goes on, and reports at its end
+			r.reportFull(after, health.RoomNext)
+		}
 		return err
 	}
 	return errors.Join(failures...)

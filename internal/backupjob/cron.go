@@ -140,11 +140,11 @@ func (t *cronTable) isOwn(line string) bool {
 // isRival reports whether somebody else has written a line that does the work of the job, with the same settings.
 func (t *cronTable) isRival(line string) bool {
 	command, kind := t.entryIn(line).command, Kind(t.job.Name)
-	work := "etcdkit " + kind.Command()
-	if kind.UsesRepository() {
-		work = kind.Command() + " @" + Repository
+	work := "etcdkit " + kind.Traits().Command
+	if kind.Traits().UsesRepository {
+		work = kind.Traits().Command + " @" + Repository
 	}
-	doesWork := hasWords(command, t.job.runCommand()) || (IsKind(t.job.Name) && hasWords(command, work))
+	doesWork := hasWords(command, t.job.runCommand()) || ((IsReserved(t.job.Name) || t.job.Kind == kind) && hasWords(command, work))
 	namesSettings := strings.Contains(command, VariablesFile) || strings.Contains(command, "--config")
 	namesDirectory := strings.Contains(strings.ReplaceAll(command, "=", " "), " "+t.job.Directory()+"/")
 	return doesWork && !t.isOwn(line) && (!namesSettings || namesDirectory)
@@ -218,6 +218,10 @@ func (t *cronTable) Status(_ context.Context, now time.Time) (Status, error) {
 	runs := parseCronTimes(entry.times)
 	status := runs.status()
 	status.Times, status.Twice = entry.times, t.timer
+	status.Output = "cron mails it, if this machine can send mail"
+	if found := regexp.MustCompile(`(?:^|; )(?:(/[^\s'"$]+)|'(/[^']+)') (?:job run|snapshot save) `).FindStringSubmatch(entry.command); found != nil {
+		status.Program = strings.ReplaceAll(found[1]+found[2], `\%`, "%")
+	}
 	if t.isDirect(entry.command) {
 		status.Form = Direct
 	}
@@ -296,6 +300,16 @@ func (t *cronTable) Remove(ctx context.Context) error {
 	})
 }
 
+// Definition implements Scheduler. It includes the variables that the table sets above the line.
+func (t *cronTable) Definition(context.Context) (string, error) {
+	entry, i := t.entry()
+	isOtherLine := func(line string) bool { return !cronSetting().MatchString(line) }
+	return strings.Join(append(slices.DeleteFunc(slices.Clone(t.lines[:i]), isOtherLine), entry.command), "\n"), nil
+}
+
+// cronSetting matches a line that sets a variable. Its groups are the name and the value.
+func cronSetting() *regexp.Regexp { return regexp.MustCompile(`^\s*(\w+)\s*=\s*["']?(.*?)["']?\s*$`) }
+
 // Try implements Scheduler. As under cron, the command has only a few variables, and those that the table sets above its line.
 func (t *cronTable) Try(ctx context.Context, f Form) (string, error) {
 	entry, i := t.entryAs(f)
@@ -306,9 +320,8 @@ func (t *cronTable) Try(ctx context.Context, f Form) (string, error) {
 	command = strings.ReplaceAll(regexp.MustCompile(`([^\\])%.*`).ReplaceAllString(command, "$1"), `\%`, "%")
 	variables := map[string]string{"HOME": t.machine.Home, "LOGNAME": t.machine.User, "PATH": "/usr/bin:/bin", "SHELL": "/bin/sh"}
 	variables[machine.Variable] = t.machine.Root.Path("/")
-	setting := regexp.MustCompile(`^\s*(\w+)\s*=\s*["']?(.*?)["']?\s*$`)
 	for _, line := range t.lines[:i] {
-		if parts := setting.FindStringSubmatch(line); parts != nil {
+		if parts := cronSetting().FindStringSubmatch(line); parts != nil {
 			variables[parts[1]] = parts[2]
 		}
 	}

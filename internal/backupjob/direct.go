@@ -55,7 +55,7 @@ func (t *timer) editedFile(ctx context.Context) (string, error) {
 	if !t.isInstalled(t.service()) {
 		return "", nil
 	}
-	definition, err := t.machine.run(ctx, "", t.command("systemctl", "cat", t.service())...)
+	definition, err := t.Definition(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -81,6 +81,7 @@ func (t *timer) usualLines() (lines []string) {
 	all := strings.Join([]string{
 		packaging.Unit(unitPrefix + t.job.Name + ".service"), packaging.Unit(sandboxFile),
 		t.serviceDropIn(Managed), t.directCommand(), t.plainService(Direct),
+		"EnvironmentFile=-" + withoutSpecifiers(t.job.Variables()),
 	}, "\n")
 	for line := range strings.SplitSeq(all, "\n") {
 		lines = append(lines, comparableLine(line))

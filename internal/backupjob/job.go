@@ -82,6 +82,8 @@ type Scheduler interface {
 	// Try makes a test run of the job in a form, and returns what it has printed. A managed job reads the draft of
 	// the JobsFile. Try works in prove, and for a scheduled job.
 	Try(ctx context.Context, f Form) (output string, err error)
+	// Definition returns the text from which the scheduler starts the job, with the operator's additions, but without its times.
+	Definition(ctx context.Context) (string, error)
 	// Remove ends the job. It does nothing if there is none.
 	Remove(ctx context.Context) error
 }
@@ -95,6 +97,11 @@ type Status struct {
 	Times    string    // in the words of the scheduler
 	Next     time.Time // zero if it is unknown
 	Problem  string    // why the scheduler will not run the job, or ""
+	Output   string    // how to read what the job prints, in words
+	Program  string    // the absolute path of the binary that it starts; "" if it is unknown
+
+	IsHalted       bool // the timer is stopped or disabled, which Install ends
+	LoadsVariables bool // systemd reads the VariablesFile, and logs each line that it does not accept
 
 	RecordsRuns bool      // cron does not
 	Last        time.Time // zero without a run
@@ -117,7 +124,7 @@ func (s Status) Has(schedule Schedule) bool {
 func (j Job) asTest(text string, f Form) (string, error) {
 	command, flags := j.runCommand(), " --test --draft"
 	if f == Direct {
-		command, flags = saveCommand, " "+NoPrune
+		command, flags = saveCommand, " "+NoPrune+" "+TestBackup
 	}
 	if !strings.Contains(text, command) {
 		return "", fmt.Errorf("the job does not run %s", command)

@@ -65,6 +65,12 @@ func (t *cronTable) keepsJob() bool {
 	return slices.ContainsFunc(t.lines, t.isOwn)
 }
 
+// HasOtherServices reports whether a shipped service that is no job loads the variables of the usual directory.
+func (m Machine) HasOtherServices(j Job) bool {
+	isInUse := m.has(SystemFolder+"/on-failure") || m.has(unitFolder+"multi-user.target.wants/etcdkit-archive.service")
+	return m.IsRoot && m.isUsual(j) && m.has("/run/systemd/system") && isInUse
+}
+
 func (m Machine) has(path string) bool { return exists(m.Root.Path(path)) }
 
 // run runs a program of a scheduler, and returns its output. Its messages are in English, and its times in UTC.

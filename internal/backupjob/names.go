@@ -41,7 +41,7 @@ func (m Machine) ID(j Job) string {
 	switch word, sum := j.directoryWords(); {
 	case !m.isUsual(j):
 		return "job-" + j.Name + "_" + word + "-" + sum
-	case IsKind(j.Name):
+	case IsReserved(j.Name):
 		return j.Name
 	}
 	return "job-" + j.Name

@@ -55,7 +55,7 @@ func ParseSchedule(text string) (Schedule, error) {
 	if s := parseDayAndTime(words); s != "" {
 		return s, nil
 	}
-	return "", fmt.Errorf("%q: want hourly, daily, weekly, off, a day with a time such as 'daily 03:30' or 'sun 03:30', "+
+	return "", fmt.Errorf("%q: want hourly, daily, weekly, off, a day with a time such as 'daily 04:30' or 'sun 04:30', "+
 		"or an interval from 5m that divides an hour or a day, such as 15m or 6h", text)
 }
 

@@ -196,7 +196,7 @@ func TestAnEditedCronLineKeepsItsEdits(t *testing.T) {
 	command := " * * * root set -a; . " + escapeForCron(hint.ShellLine(job.Variables())) + "; etcdkit snapshot save @main --keep # mine\nBELOW=3\n"
 	write(t, m.Root.Path(cronFile), above+"5 3"+command)
 
-	if out, err := schedulerOf(t, m, job).Try(t.Context(), Direct); err != nil || out != "1 2 snapshot save @main --no-prune --keep\n" {
+	if out, err := schedulerOf(t, m, job).Try(t.Context(), Direct); err != nil || out != "1 2 snapshot save @main --no-prune --label=etcdkit/test=true --keep\n" {
 		t.Errorf("the test run prints %q: %v", out, err)
 	}
 	install(t, m, job, Daily)

@@ -106,6 +106,9 @@ func (t *timer) Status(ctx context.Context, _ time.Time) (Status, error) {
 	if !t.callsJobRun() {
 		status.Form = Direct
 	}
+	status.Output = hint.ShellLine(t.command("journalctl", "-u", t.service())...)
+	status.IsHalted = !isActive || !t.isEnabled(t.unit)
+	status.Program, status.LoadsVariables = t.program(), t.loadsVariables()
 	if !isActive {
 		status.Problem = t.Name() + " is stopped"
 	}
@@ -203,12 +206,17 @@ func (t *timer) Remove(ctx context.Context) error {
 	return t.load(ctx, files)
 }
 
+// Definition implements Scheduler.
+func (t *timer) Definition(ctx context.Context) (string, error) {
+	return t.machine.run(ctx, "", t.command("systemctl", "cat", t.service())...)
+}
+
 // Try implements Scheduler. It starts a copy of the service with all its drop-ins, including those of the operator.
 //
 // The service itself is not changed, so it still prunes if this process is killed. The copy does not report a
 // failure, and its name does not begin with etcdkit-, because systemd would apply sandbox.conf again, after the other drop-ins.
 func (t *timer) Try(ctx context.Context, f Form) (output string, err error) {
-	definition, err := t.machine.run(ctx, "", t.command("systemctl", "cat", t.service())...)
+	definition, err := t.Definition(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -44,14 +44,40 @@ func (t *timer) variablesOf(name string) string {
 	if t.machine.IsRoot {
 		service += dropIn
 	}
-	if line := regexp.MustCompile(`(?m)^EnvironmentFile=-?(.+)$`).FindStringSubmatch(readText(service)); line != nil {
+	text := readText(service)
+	if line := environmentFile().FindStringSubmatch(text); line != nil {
 		return strings.ReplaceAll(line[1], "%%", "%")
+	}
+	if config := unitWordIn(text, `.* job run \S+ --config `); config != "" {
+		return Job{Config: strings.ReplaceAll(config, "$$", "$")}.Variables()
 	}
 	isShipped := t.machine.IsRoot && name == shippedUnit
 	if isShipped && (exists(t.machine.systemVariables()) || t.isEnabled(name)) {
 		return t.machine.systemVariables()
 	}
 	return ""
+}
+
+// environmentFile matches a line that makes systemd load a file of variables. Its group is the path.
+func environmentFile() *regexp.Regexp { return regexp.MustCompile(`(?m)^EnvironmentFile=-?(.+)$`) }
+
+// loadsVariables reports whether systemd reads the variables of the job. For root, sandbox.conf has it do so unless the drop-in objects.
+func (t *timer) loadsVariables() bool {
+	own := readText(t.folder + t.service() + dropIn)
+	return !strings.Contains(own, "\nEnvironmentFile=\n") || environmentFile().MatchString(own)
+}
+
+// program returns the binary in the drop-in of the service. Without one, systemd searches for it.
+func (t *timer) program() string { return unitWordIn(readText(t.folder+t.service()+dropIn), "") }
+
+// unitWordIn returns the word that unitWord has written into ExecStart, after what a pattern matches, or "".
+func unitWordIn(unit, before string) string {
+	found := regexp.MustCompile(`(?m)^ExecStart=` + before + `("(?:[^"\\]|\\.)*")`).FindStringSubmatch(unit)
+	if found == nil {
+		return ""
+	}
+	word, _ := strconv.Unquote(found[1]) // "" if somebody has edited it
+	return strings.ReplaceAll(word, "%%", "%")
 }
 
 // systemVariables returns the file that the shipped units read.
@@ -116,7 +142,7 @@ func (t *timer) settings(s Schedule, f Form) contents {
 	switch {
 	case f == Managed:
 		files[timer+timesDropIn] = t.unitSection() + "\n[Timer]\nOnCalendar=\nRandomizedDelaySec=10min\n" + timerLines(s)
-		if t.job.Kind == Defrag { // a missed run must not block a member right after a reboot, at any time of day
+		if t.job.Kind.Traits().SkipsMissedRuns {
 			files[timer+timesDropIn] += "Persistent=no\n"
 		}
 	case !t.machine.IsRoot:
@@ -160,11 +186,11 @@ func (t *timer) serviceDropIn(f Form) string {
 }
 
 // managedSettings returns the lines that call job run, which has a time limit of its own. It also reads its variables
-// itself; their file is named because it shows whose units these are.
+// itself. systemd must not, because it would log each line that begins with "export", including its secret.
 func (t *timer) managedSettings() string {
 	j := t.job
-	return fmt.Sprintf("EnvironmentFile=-%s\nExecStart=%s %s --config %s\nTimeoutStartSec=infinity\n",
-		withoutSpecifiers(j.Variables()), unitWord(j.Program), j.runCommand(), unitWord(strings.ReplaceAll(j.Config, "$", "$$")))
+	return fmt.Sprintf("ExecStart=%s %s --config %s\nTimeoutStartSec=infinity\n",
+		unitWord(j.Program), j.runCommand(), unitWord(strings.ReplaceAll(j.Config, "$", "$$")))
 }
 
 // writablePaths returns the lines that open the sandbox for the directories of the job.

@@ -51,6 +51,16 @@ func (v *Variables) CheckPortable() error {
 	return nil
 }
 
+// CheckForSystemd returns an error if systemd would write a line of the file to the journal. It does not quote that line.
+func (v *Variables) CheckForSystemd() error {
+	i := slices.IndexFunc(strings.Split(v.raw, "\n"), regexp.MustCompile(`^\s*export\s`).MatchString)
+	if i < 0 {
+		return nil
+	}
+	return hint.With(fmt.Errorf(`%s: line %d begins with "export", so systemd ignores it, and writes it to the journal`, v.Path, i+1),
+		`delete "export" from each line; if such a line has a secret, replace that secret`)
+}
+
 // VariablesOf returns the variables of the job that uses a configuration file, for a command outside that job. They
 // are empty if there is no such job.
 //

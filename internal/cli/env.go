@@ -33,6 +33,7 @@ type Env struct {
 	Environ  []string
 	Now      func() time.Time
 	Machine  machine.Root
+	Witness  *Witness // nil unless another command runs this one
 	// TTY opens the user's terminal for a question, even if the standard streams are redirected. It fails
 	// without a terminal, as under cron.
 	TTY func() (Terminal, error)

@@ -3,7 +3,6 @@ package backup
 import (
 	"bytes"
 	"context"
-	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -23,8 +22,12 @@ import (
 const initHelp = `Sets up encrypted backups to URL: a directory, s3://BUCKET/PREFIX/ or
 azblob://CONTAINER/PREFIX/. It checks the store, creates a key, takes the first
 backup, and proves that it can be restored. It then runs the job once as its
-scheduler will, and fails if that fails. It never prunes, overwrites no key and
-no setting, and can be repeated, then also without URL.
+scheduler will, and fails if that fails. It never prunes, and overwrites no key
+and no setting. Of several machines that run it at once, only one creates a key.
+
+It can be repeated, then also without URL. If nothing has changed, it verifies
+the last backup of this machine again, and takes none. No retention rule counts
+the backup of a repetition or of a test run.
 
 On a machine that is set up, --schedule changes or disables the job. Its name
 is backup: job list shows it, and job set changes its other settings.
@@ -88,7 +91,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	for _, name := range config.RepositorySettings() {
 		fs.AddFlag(f.FlagSet.Lookup(name))
 	}
-	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, weekly, an interval such as 6h, 'daily 03:30', or off")
+	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', or off")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
 	fs.BoolVar(&f.noPrune, "no-prune", false, "set no retention rules, and accept credentials that cannot delete or can only write")
 	config.Filled(fs, "schedule")
@@ -104,7 +107,10 @@ func (s *setup) apply(ctx context.Context) error {
 	if err := s.checkStore(ctx); err != nil {
 		return err
 	}
-	if err := s.write(ctx); err != nil {
+	if err := s.claimKey(ctx); err != nil {
+		return err
+	}
+	if err := s.write(ctx); err != nil { // a key may exist now, so its claim stays
 		return err
 	}
 	if err := s.saveAndDrill(ctx); err != nil {
@@ -129,31 +135,31 @@ func (s *setup) write(ctx context.Context) error {
 		}
 		s.setDefault("encrypt-to", recipient)
 	}
+	hasNewVariables := len(s.variables.Changed) > 0
 	if err := s.variables.Write(); err != nil {
 		return err
 	}
-	_, _, err := sources.EditConfigAt(ctx, s.a, s.file.Path, s.edit)
+	_, isEdited, err := sources.EditConfigAt(ctx, s.a, s.file.Path, s.edit)
+	s.hasNewSettings = hasNewVariables || isEdited
 	return err
 }
 
 // asJob runs a command as the job would: with its variables, a configuration file, and nobody to ask. Its result
 // is shown only if it fails.
 func (s *setup) asJob(ctx context.Context, file string, command func(*app.App) *cobra.Command, args ...string) error {
-	env := *s.a.Env
-	env.InTTY, env.TTY = false, func() (cli.Terminal, error) { return nil, errors.New("a job has no terminal") }
-	env.In = strings.NewReader("")
 	var result bytes.Buffer
-	env.Out = &result
+	env := cli.Unattended(s.a.Env, &result, s.a.Err)
+	env.Live, env.Piped, env.ErrWidth = s.a.Live, s.a.Piped, s.a.ErrWidth // the operator sees the progress
 	env.Environ = slices.DeleteFunc(slices.Clone(env.Environ), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
 		_, isStored := s.variables.Values[name]
 		return isStored
 	})
 	env.Environ = append(env.Environ, backupjob.Environ(s.variables.Values)...)
-	if err := cli.Export(&env, s.variables.Values); err != nil {
+	if err := cli.Export(env, s.variables.Values); err != nil {
 		return err
 	}
-	a := app.New(s.a.Name, s.a.Dialect, &env)
+	a := app.New(s.a.Name, s.a.Dialect, env)
 	a.Tree = s.a.Tree
 	cmd := command(a)
 	a.Global.Bind(cmd.Flags(), a.Dialect)

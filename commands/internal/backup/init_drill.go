@@ -11,26 +11,26 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// saveAndDrill takes the first backup, and verifies it as far as this machine can.
-func (s *setup) saveAndDrill(ctx context.Context) error {
-	flags := &saveFlags{isFirst: true}
-	var job *app.App
-	save := func(a *app.App) *cobra.Command {
-		job = a
-		return newSnapshotSaveCmd(a, flags)
+// saveAndDrill takes a backup unless the last one still proves the settings, and verifies it as far as this machine can.
+func (s *setup) saveAndDrill(ctx context.Context) (err error) {
+	saved := s.reusableBackup(ctx)
+	s.isReused = saved != nil
+	if saved == nil {
+		saved, err = s.save(ctx)
+		if err != nil {
+			return fmt.Errorf("take the first backup: %w", err)
+		}
 	}
-	if err := s.asJob(ctx, s.file.Path, save, mainRepository, "--cluster", "--require-quorum", "--no-prune"); err != nil {
-		return fmt.Errorf("take the first backup: %w", err)
-	}
-	saved := flags.saved.Manifest
+	s.releaseClaim(ctx)
 	s.backup = repository.ShortID(saved.Name)
-	warnOfV2Keys(ctx, job, saved.EtcdVersion, saved.Endpoint)
+	s.warnOfMixedKeys(ctx, saved.ClusterID)
 	if s.cannotRead {
 		s.addUnproven("that the backup can be read and restored, because these credentials may not read it")
 		return nil
@@ -45,6 +45,42 @@ func (s *setup) saveAndDrill(ctx context.Context) error {
 	}
 	s.drill = drill.results[0]
 	return nil
+}
+
+// reusableBackup returns the newest backup of this machine if this run changes nothing, and else nil.
+func (s *setup) reusableBackup(ctx context.Context) *repository.Manifest {
+	j := &s.job
+	if s.hasNewSettings || s.cannotRead || !j.Existed() || !j.IsToRun() {
+		return nil
+	}
+	if err := j.Compare(ctx); err != nil || j.IsChanged() { // applyJob reports the error
+		return nil
+	}
+	own := newestOfThisHost(ctx, s.listing.Of(s.clusterID))
+	if own == nil || !own.Good() || !own.Encrypted() {
+		return nil
+	}
+	return &own.Manifest
+}
+
+// save takes a backup. Only the first one of a machine counts for the retention rules, so that repetitions displace none.
+func (s *setup) save(ctx context.Context) (*repository.Manifest, error) {
+	flags := &saveFlags{isFirst: true}
+	var job *app.App
+	save := func(a *app.App) *cobra.Command {
+		job = a
+		return newSnapshotSaveCmd(a, flags)
+	}
+	args := []string{mainRepository, "--cluster", "--require-quorum", backupjob.NoPrune}
+	if hasSaved := newestOfThisHost(ctx, s.listing.Of(s.clusterID)) != nil; hasSaved || (s.wasSetUp && s.cannotRead) {
+		args = append(args, backupjob.TestBackup)
+	}
+	if err := s.asJob(ctx, s.file.Path, save, args...); err != nil {
+		return nil, err
+	}
+	saved := flags.saved.Manifest
+	warnOfV2Keys(ctx, job, saved.EtcdVersion, saved.Endpoint)
+	return saved, nil
 }
 
 // warnOfV2Keys asks the member that has sent the backup, and then the endpoints of the job. etcd 3.6 has no such keys.

@@ -46,7 +46,7 @@ func (s *setup) planJob(ctx context.Context, schedule backupjob.Schedule) (err e
 	case err != nil:
 		return err
 	}
-	if err := s.variables.CheckPortable(); err != nil && j.Form == backupjob.Direct && j.isToRun() && !j.Before.RecordsRuns {
+	if err := s.variables.CheckPortable(); err != nil && j.Form == backupjob.Direct && j.IsToRun() && !j.Before.RecordsRuns {
 		return cli.Usage(err) // a shell reads the file for this job
 	}
 	j.lastRun = s.directory.LastRun(backupjob.Main, j.Before)
@@ -54,11 +54,11 @@ func (s *setup) planJob(ctx context.Context, schedule backupjob.Schedule) (err e
 	if j.Installs() {
 		j.files, err = j.Plan(ctx)
 	}
+	if err == nil && s.flags.dryRun && s.wasSetUp {
+		_ = j.Compare(ctx) // only for the field changed; the real run reports what is wrong with the job
+	}
 	return err
 }
-
-// isToRun reports whether the machine has a job after this run.
-func (j *setupJob) isToRun() bool { return j.Installs() || (j.Existed() && j.Schedule == "") }
 
 // planJobSettings decides the changes of jobs.yaml. The other settings of the job are the operator's.
 func (s *setup) planJobSettings() {
@@ -77,30 +77,29 @@ func (j *setupJob) needsLastBackup() bool {
 	return j.Existed() && !j.Before.RecordsRuns && j.lastRun == nil
 }
 
-// findLastBackup looks for the newest backup from this machine among the newest backups of a repository.
-func (j *setupJob) findLastBackup(ctx context.Context, listing *repository.Listing) {
+// newestOfThisHost looks for a backup from this machine among the newest backups of a repository. It can return nil.
+func newestOfThisHost(ctx context.Context, listing *repository.Listing) (own *repository.Backup) {
 	const batch, most = 8, 100
 	host, _ := os.Hostname()
 	isOwn := func(b *repository.Backup) bool { return b.Writer.Host == host }
-	newest, _ := listing.Newest(ctx, batch, func(read []*repository.Backup) bool { // after an error, the time is shown as unknown
+	newest, _ := listing.Newest(ctx, batch, func(read []*repository.Backup) bool { // after an error, none is known
 		return len(read) >= most || slices.ContainsFunc(read, isOwn)
 	})
 	for _, b := range newest {
-		if isOwn(b) && b.CreatedAt.After(j.lastBackup) {
-			j.lastBackup = b.CreatedAt
+		if isOwn(b) && (own == nil || b.CreatedAt.After(own.CreatedAt)) {
+			own = b
 		}
 	}
+	return own
 }
 
-// applyJob gives the job the wanted schedule. A job that is to stay is tested, too.
+// applyJob gives the job the wanted schedule. A job that is to stay is tested, too, if something has changed.
 func (s *setup) applyJob(ctx context.Context) (err error) {
 	j := &s.job
 	if j.Scheduler == nil {
 		return nil
 	}
-	if j.isToRun() && s.cannotRead {
-		s.addUnproven("that the test run of the job has stored a backup, because these credentials cannot read; it has ended without an error")
-	} else if j.isToRun() { // the exit code is not enough, because the operator's own additions can hide a failure
+	if j.IsToRun() && !s.cannotRead { // the exit code is not enough, because the operator's own additions can hide a failure
 		before, err := repository.ReadListing(ctx, s.store, "")
 		if err != nil {
 			return err
@@ -109,6 +108,9 @@ func (s *setup) applyJob(ctx context.Context) (err error) {
 	}
 	if err := j.Apply(ctx); err != nil {
 		return hint.Append(err, s.adviseAfterJobFailure())
+	}
+	if j.IsTested && s.cannotRead {
+		s.addUnproven("that the test run of the job has stored a backup, because these credentials cannot read; it has ended without an error")
 	}
 	if j.Installs() && j.Form == backupjob.Managed && !j.After.Has(j.Schedule) {
 		s.a.Warn("your own drop-in for %s overrides the schedule %s", j.Scheduler.Name(), j.Schedule)

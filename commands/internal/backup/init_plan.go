@@ -35,28 +35,33 @@ type setup struct {
 	flags     *initFlags
 	directory job.Directory
 
-	folder    string
-	file      *config.File // as it was before
-	content   []byte       // of file
-	variables *backupjob.Variables
-	wasSetUp  bool // an earlier run has written these files
+	folder         string
+	file           *config.File // as it was before
+	content        []byte       // of file
+	variables      *backupjob.Variables
+	hasNewSettings bool // this run has changed these files
+	wasSetUp       bool // an earlier run has written these files
 
 	repository config.Repository
 	context    string // "" if the job finds its etcd by itself
 	connection config.Context
+	clusterID  string // "" if the cluster was not asked
 	key        string // the file with the secret key; "" if this machine has none
 	createsKey bool
+	claim      string // the object that reserves the creation of the key; see claimKey
 
 	// keepsSettings means that the machine is set up, and this run only shows or ends its job.
 	keepsSettings bool
 
-	job     setupJob
-	store   store.Store
-	listing *repository.Listing
-	backup  string                   // the ID of the first one
-	drill   *repository.Verification // of that backup; nil without the key
+	job      setupJob
+	store    store.Store
+	listing  *repository.Listing
+	backup   string                   // the ID of the one that this run has taken or reused
+	isReused bool                     // nothing has changed, so this run has taken no backup
+	drill    *repository.Verification // of that backup; nil without the key
 
 	cannotRead   bool // the credentials may not list or not read the backups
+	cannotList   bool
 	cannotDelete bool
 	lacksRoom    bool // for a drill
 	unproven     []string
@@ -266,9 +271,11 @@ func (s *setup) newReachCmd(a *app.App) *cobra.Command {
 	var f sources.RepoFlags
 	cmd := &cobra.Command{Annotations: app.ChangesNothing(), RunE: a.Run(func(ctx context.Context, _ []string) error {
 		if !s.keepsSettings {
-			if _, err := a.AskClusterID(ctx); err != nil {
+			id, err := a.AskClusterID(ctx)
+			if err != nil {
 				return err
 			}
+			s.clusterID = fmt.Sprintf("%016x", id)
 		}
 		location, err := f.Locate(a, mainRepository)
 		if err != nil {
@@ -280,7 +287,9 @@ func (s *setup) newReachCmd(a *app.App) *cobra.Command {
 		}
 		err = s.listStore(ctx)
 		if err == nil && s.job.needsLastBackup() {
-			s.job.findLastBackup(ctx, s.listing)
+			if own := newestOfThisHost(ctx, s.listing); own != nil {
+				s.job.lastBackup = own.CreatedAt
+			}
 		}
 		return sources.StoreKind(err)
 	})}
@@ -336,10 +345,10 @@ func (s *setup) planKey() error {
 		s.setDefault("encrypt-to", recipient)
 	case !isMissing || isNamed:
 		return cli.Guard(hint.With(fmt.Errorf("found no secret key in %s", path), "name the public key with --encrypt-to"))
-	case slices.ContainsFunc(slices.Collect(maps.Keys(s.listing.Data)), func(key string) bool { return strings.HasSuffix(key, ".age") }):
-		return cli.Guard(hint.With(fmt.Errorf("refusing to create a second key: %s has encrypted backups", s.repository.URL),
-			"copy %s from the machine that takes them, or add --encrypt-to with the public key in your key file", s.folder))
 	default:
+		if err := s.refuseSecondKey(s.listing); err != nil {
+			return err
+		}
 		s.createsKey = true
 	}
 	s.key = path

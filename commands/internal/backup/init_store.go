@@ -30,7 +30,7 @@ func (s *setup) listStore(ctx context.Context) (err error) {
 	case !s.neverPrunes():
 		return hint.Append(err, noPruneHint)
 	}
-	s.listing, s.cannotRead = repository.NewListing(s.store, nil), true
+	s.listing, s.cannotList, s.cannotRead = repository.NewListing(s.store, nil), true, true
 	s.addUnproven("that this is the right prefix, and that it has no backups for another key, because these credentials may not list it")
 	return nil
 }

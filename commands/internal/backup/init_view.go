@@ -21,6 +21,7 @@ import (
 // setupReport is the result of snapshot init.
 type setupReport struct {
 	DryRun     bool              `json:"dryRun"`
+	Changed    bool              `json:"changed"` // this run has changed a setting or the job, or would without --dry-run
 	URL        string            `json:"url"`
 	Settings   map[string]string `json:"settings"`           // of the repository, by flag
 	Context    string            `json:"context,omitempty"`  // missing if the job finds its etcd by itself
@@ -28,7 +29,7 @@ type setupReport struct {
 	Variables  []string          `json:"variables"`          // the names of those that the job gets
 	Key        string            `json:"key,omitempty"`      // the file with the secret key, if this machine has it
 	NewKey     bool              `json:"newKey"`             // this run creates the key
-	Backup     string            `json:"backup,omitempty"`   // the ID of the backup that was taken
+	Backup     string            `json:"backup,omitempty"`   // the ID of the backup that was taken, or of the last one if nothing has changed
 	Drilled    bool              `json:"drilled"`            // an etcd has started from that backup
 	Schedule   string            `json:"schedule,omitempty"` // as --schedule takes it; missing without a job, or if its times are uneven
 	Job        *jobReport        `json:"job,omitempty"`      // missing without a job
@@ -50,7 +51,8 @@ type jobReport struct {
 
 func (s *setup) result() output.Result {
 	r := setupReport{
-		DryRun: s.flags.dryRun, URL: s.repository.URL, Settings: config.Context(s.repository.Settings).Shown(), Context: s.context,
+		DryRun: s.flags.dryRun, Changed: s.hasNewSettings || s.job.IsChanged() || (s.flags.dryRun && !s.keepsSettings),
+		URL: s.repository.URL, Settings: config.Context(s.repository.Settings).Shown(), Context: s.context,
 		Files: append([]string{s.file.Path, s.variables.Path}, s.job.files...), Variables: slices.Sorted(maps.Keys(s.variables.Values)),
 		Key: s.key, NewKey: s.createsKey, Backup: s.backup, Drilled: s.drill != nil && s.drill.Level == repository.LevelRestored,
 		CheckLines:   backupjob.CheckLines(s.file.Path, s.limit()),
@@ -194,6 +196,8 @@ func (s *setup) writeReport(w io.Writer, r setupReport) {
 	switch endsJob := s.keepsSettings && s.job.Schedule == backupjob.Off; {
 	case s.showsOnly():
 		output.Text(w, 2, place+" is set up")
+	case s.isReused || (r.DryRun && !r.Changed && !endsJob):
+		output.Text(w, 2, place+" is set up; nothing differs")
 	case endsJob && !s.job.Existed():
 		output.Text(w, 2, place+" has no job on this machine")
 	case endsJob && r.DryRun:

@@ -13,16 +13,15 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // NewCmd returns the group of config commands.
-func NewCmd(a *app.App) *cobra.Command {
+func NewCmd(a *app.App, jobs JobChecks) *cobra.Command {
 	return a.Group("config", "Manage contexts and repositories, and check the configuration",
-		newConfigViewCmd(a), newConfigValidateCmd(a), newConfigExampleCmd(a),
+		newConfigViewCmd(a), newConfigValidateCmd(a, jobs), newConfigExampleCmd(a),
 		newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a),
 		newConfigRenameContextCmd(a), newConfigDeleteContextCmd(a),
 		newConfigRepositoriesCmd(a), newConfigSetRepositoryCmd(a), newConfigDeleteRepositoryCmd(a))
@@ -117,58 +116,6 @@ func orNone(s string) string {
 		return "none"
 	}
 	return s
-}
-
-func newConfigValidateCmd(a *app.App) *cobra.Command {
-	return &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgFile),
-		Use:         "validate [FILE]",
-		Short:       "Check a configuration file",
-		Long: `Checks that the file contains no unknown keys, that all values are valid, and
-that the secrets it refers to are readable. Without FILE, checks the
-configuration file that other commands use.
-
-Exit codes: 0 valid; 2 invalid or missing.`,
-		Example: "  etcdkit config validate /etc/etcdkit/config.yaml",
-		Args:    app.Named(cobra.MaximumNArgs(1)),
-		RunE:    a.Run(func(_ context.Context, args []string) error { return runConfigValidate(a, args) }),
-	}
-}
-
-func runConfigValidate(a *app.App, args []string) error {
-	path := a.Global.File.Path
-	if len(args) == 1 {
-		path = args[0]
-	}
-	if path == "" {
-		return cli.Usagef("no configuration file found; name the file to check")
-	}
-	file, err := config.Load(path, a.Env)
-	if err != nil {
-		return cli.Usage(err)
-	}
-	if err := file.Validate(a.Env); err != nil {
-		return cli.Usage(err)
-	}
-	if err := sources.CheckRepositories(file); err != nil {
-		return err
-	}
-	for _, warning := range file.Warnings {
-		if a.Global.Quiet || !slices.Contains(a.Global.File.Warnings, warning) { // otherwise it is printed already
-			a.Warn("%s", warning)
-		}
-	}
-	return a.Print(output.Result{
-		Routine: true,
-		JSON:    map[string]any{"ok": true, "file": path, "valid": true, "warnings": append([]string{}, file.Warnings...)},
-		Simple: func(w io.Writer) {
-			verdict := "valid"
-			if len(file.Warnings) > 0 {
-				verdict += ", with " + output.Count(len(file.Warnings), "warning")
-			}
-			fmt.Fprintf(w, "%s is %s: %s, %s\n", path, verdict, output.Count(len(file.Contexts), "context"), output.Count(len(file.Repositories), "repository"))
-		},
-	})
 }
 
 // Example is a configuration file that explains all settings. The packages install the same file.

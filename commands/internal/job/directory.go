@@ -128,10 +128,7 @@ func (d Directory) locate(ctx context.Context, j backupjob.Job) (backupjob.Sched
 	off := backupjob.Status{Schedule: backupjob.Off}
 	var err error
 	j.Host, _ = os.Hostname()
-	j.Program, err = exec.LookPath("etcdkit") // unlike the target of a link, this path outlasts an upgrade
-	if err != nil {
-		j.Program, err = os.Executable()
-	}
+	j.Program, err = program()
 	if err != nil {
 		return nil, off, err
 	}
@@ -146,9 +143,21 @@ func (d Directory) locate(ctx context.Context, j backupjob.Job) (backupjob.Sched
 	return scheduler, status, nil
 }
 
+// program returns the binary that a new job starts.
+func program() (string, error) {
+	if path, err := exec.LookPath("etcdkit"); err == nil { // unlike the target of a link, this path outlasts an upgrade
+		return path, nil
+	}
+	return os.Executable()
+}
+
 // command returns a job command for this directory, as a next step.
 func (d Directory) command(args ...string) string {
-	words := append([]string{"etcdkit", "job"}, args...)
+	return d.withConfig(append([]string{"etcdkit", "job"}, args...)...)
+}
+
+// withConfig returns any command for this directory, as a next step.
+func (d Directory) withConfig(words ...string) string {
 	if d.a.Global.ConfigFile != "" {
 		words = append(words, "--config", d.Config)
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -54,11 +56,9 @@ func (d Directory) exportVariables(s settings) error {
 
 // environmentOf returns the process as a job sees it: with its own variables, and nobody to ask.
 func (d Directory) environmentOf(s settings) *cli.Env {
-	return &cli.Env{
-		In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Environ: backupjob.Environ(d.variablesOf(s)),
-		TTY: func() (cli.Terminal, error) { return nil, cli.ErrNoTerminal },
-		Now: d.a.Now, Machine: d.a.Machine, GCPercent: d.a.GCPercent, LowerPriority: d.a.LowerPriority,
-	}
+	env := cli.Unattended(d.a.Env, io.Discard, io.Discard)
+	env.Environ = backupjob.Environ(d.variablesOf(s))
+	return env
 }
 
 // transcript collects the output of a command, which may still write after its time limit.
@@ -90,19 +90,18 @@ func (e *commandError) Error() string {
 }
 func (e *commandError) Unwrap() error { return e.exit }
 
-// messagesIn returns the messages with a label, such as "warning", in the output of etcdkit.
-func messagesIn(printed, label string) (messages []string) {
-	// A line that ends with a colon continues with an indented command.
-	message := regexp.MustCompile(`(?m)^etcdkit: ` + label + `: (.*:\n` + hint.Indent + `.*|.*)`)
-	for _, match := range message.FindAllStringSubmatch(printed, -1) {
-		messages = append(messages, strings.TrimSpace(match[1]))
-	}
-	return messages
+// attempt is one run of a job's command.
+type attempt struct {
+	cli.Outcome
+	code          int
+	isOverdue     bool        // the time limit has ended it
+	out, messages *transcript // what a quiet run has held back
 }
 
-// execute runs the command of a job. A quiet run shows its output only after a failure, because cron mails it.
-func (d Directory) execute(ctx context.Context, s settings, flags ...string) error {
+// try runs the command of a job with the caller's format. A quiet run holds its output back, because cron mails it.
+func (d Directory) try(ctx context.Context, s settings, limit time.Time, flags ...string) attempt {
 	a := d.a
+	flags = slices.Clone(flags)
 	if a.Global.Typed("write-out") {
 		flags = append(flags, "--write-out="+a.Global.WriteOut)
 	}
@@ -110,42 +109,62 @@ func (d Directory) execute(ctx context.Context, s settings, flags ...string) err
 		flags = append(flags, "--debug")
 	}
 	if !a.Global.Quiet {
-		return d.call(ctx, s, a.Out, a.Err, flags...)
+		return d.call(ctx, s, limit, a.Out, a.Err, flags...)
 	}
-	var out, messages transcript
-	err := d.call(ctx, s, &out, &messages, append(flags, "--quiet")...)
-	if err != nil || a.Global.Typed("write-out") {
-		output.Raw(a.Out, out.String())
-	}
-	if err != nil || s.kind == backupjob.Backup { // a save succeeds, but warns, if the cluster has lost its data
-		output.Raw(a.Err, messages.String())
-	}
-	return err
+	out, messages := &transcript{}, &transcript{}
+	t := d.call(ctx, s, limit, out, messages, append(flags, "--quiet")...)
+	t.out, t.messages = out, messages
+	return t
 }
 
-// call runs the command of a job in this process, within its time limit.
-func (d Directory) call(ctx context.Context, s settings, out, errs io.Writer, flags ...string) error {
-	var messages transcript
+// call runs the command of a job in this process, until a time limit.
+func (d Directory) call(ctx context.Context, s settings, limit time.Time, out, errs io.Writer, flags ...string) attempt {
 	env := d.environmentOf(s)
-	env.Out, env.Err = out, io.MultiWriter(&messages, errs)
+	env.Out, env.Err = out, errs
 	inner := app.New(d.a.Name, d.a.Dialect, env)
 	inner.Global.IgnoreCurrent = true
 
-	limited, cancel := context.WithTimeout(ctx, s.timeLimit)
+	limited, cancel := context.WithDeadline(ctx, limit)
 	defer cancel()
 	ended := make(chan int, 1)
 	go func() { ended <- d.a.RunWith(limited, inner, slices.Concat(s.arguments, flags)) }()
 	code := app.ExitFailed
 	select {
 	case code = <-ended:
-	case <-time.After(s.timeLimit + cleanupTime):
+	case <-time.After(time.Until(limit) + cleanupTime):
+	}
+	return attempt{Outcome: env.Witness.Outcome(), code: code, isOverdue: ctx.Err() == nil && limited.Err() != nil}
+}
+
+// conclude shows what the last try of a run has held back, if somebody should read it, and returns the error of the run.
+func (d Directory) conclude(s settings, t attempt) error {
+	hasFailed := t.code != app.ExitOK
+	if t.out != nil && (hasFailed || d.a.Global.Typed("write-out")) {
+		output.Raw(d.a.Out, t.out.String())
+	}
+	if t.messages != nil && (hasFailed || s.kind.Traits().ShowsWarnings) {
+		output.Raw(d.a.Err, t.messages.String())
 	}
 	switch {
-	case code == app.ExitOK:
+	case !hasFailed:
+		d.warnOfFullMembers(t)
 		return nil
-	case ctx.Err() == nil && limited.Err() != nil:
+	case t.isOverdue:
 		return hint.With(fmt.Errorf("job %s has exceeded its time limit of %s", s.name, output.Duration(s.timeLimit)),
 			"check that the cluster and the store answer; if the job needs more time, raise --time-limit with job set")
 	}
-	return &commandError{exit: &cli.ChildExit{Code: code}, message: strings.Join(messagesIn(messages.String(), "error"), "; ")}
+	return &commandError{exit: &cli.ChildExit{Code: t.code}, message: t.Message}
+}
+
+// warnOfFullMembers says what a quiet defragmentation has held back: that it could not make enough room.
+func (d Directory) warnOfFullMembers(t attempt) {
+	outcome, isDefrag := t.Result.(*maintain.Outcome)
+	if !isDefrag || t.out == nil {
+		return
+	}
+	for _, p := range outcome.Problems {
+		if p.Check == health.KindQuota {
+			d.a.Warn("%s: %s, also after this job\n%s", p.Member, p.Evidence, p.Next)
+		}
+	}
 }

@@ -21,9 +21,9 @@ import (
 
 // flagsOf returns the flags of a kind's command, with the global ones. They belong to a tree that never runs.
 func flagsOf(a *app.App, kind backupjob.Kind) *pflag.FlagSet {
-	cmd, _, err := a.Tree().Find(strings.Fields(kind.Command()))
+	cmd, _, err := a.Tree().Find(strings.Fields(kind.Traits().Command))
 	app.Must(err)
-	flags := pflag.NewFlagSet(kind.Command(), pflag.ContinueOnError)
+	flags := pflag.NewFlagSet(kind.Traits().Command, pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.AddFlagSet(cmd.Flags())
 	flags.AddFlagSet(cmd.Root().PersistentFlags())
@@ -59,7 +59,7 @@ func parseFlags(a *app.App, kind backupjob.Kind, words []string) (jobfile.Values
 		return values, unknownFlag(flags, unknown.GetSpecifiedName())
 	}
 	if _, isMalformed := errors.AsType[*pflag.InvalidSyntaxError](err); isMalformed || flags.NArg() > 0 || errors.Is(err, pflag.ErrHelp) {
-		return values, fmt.Errorf("want only flags of %s, each as --NAME or --NAME=VALUE", kind.Command())
+		return values, fmt.Errorf("want only flags of %s, each as --NAME or --NAME=VALUE", kind.Traits().Command)
 	}
 	return values, err
 }
@@ -90,7 +90,7 @@ func refuseFlags(values jobfile.Values) error {
 
 // argumentsOf returns the command line of a job. Each flag checks the type of its own value.
 func argumentsOf(a *app.App, s settings) ([]string, error) {
-	line, flags := strings.Fields(s.kind.Command()), flagsOf(a, s.kind)
+	line, flags := strings.Fields(s.kind.Traits().Command), flagsOf(a, s.kind)
 	if repository := s.repository(); strings.HasPrefix(repository, "@") {
 		line = append(line, repository)
 	} else if repository != "" {

@@ -18,8 +18,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// Installation changes one job, for job set and snapshot init. It tests the new settings, stores them, and then changes
-// the scheduler. So wherever it is killed, a scheduled job has settings that have worked.
+// Installation changes one job, for job apply, job set and snapshot init. It compares what is wanted with what is there, and
+// does nothing if they agree. Otherwise it tests the new settings, stores them, and then changes the scheduler. So wherever
+// it is killed, a scheduled job has settings that have worked.
 type Installation struct {
 	Scheduler     backupjob.Scheduler // nil if this machine has none
 	Before, After backupjob.Status
@@ -30,13 +31,17 @@ type Installation struct {
 	// Confirm looks for the effect of a test run that has ended without an error. It may be nil.
 	Confirm func(context.Context) error
 
-	IsTested bool
-	Warnings []string // of the test run
-	NewLimit string   // of the age check, if it has replaced another one
+	Differences []string // in words; see Compare
+	IsTested    bool
+	Warnings    []string // of the test run
+	NewLimit    string   // of the age check, if it has replaced another one
 
 	d       Directory
 	name    string
-	creates bool // the test run may create the repository
+	program string
+	applyOptions
+	creates bool   // the test run may create the repository
+	tested  *basis // of the test run that has passed
 }
 
 // Installation finds a job, and returns an installation that keeps its form. It is usable even after an error. The job
@@ -53,7 +58,9 @@ func (d Directory) Installation(ctx context.Context, name string, writes ...stri
 
 func (d Directory) installationOf(ctx context.Context, j backupjob.Job) (*Installation, error) {
 	scheduler, status, err := d.locate(ctx, j)
-	return &Installation{Scheduler: scheduler, Before: status, After: status, Form: status.Form, Changes: jobfile.Values{}, d: d, name: j.Name}, err
+	in := &Installation{Scheduler: scheduler, Before: status, After: status, Form: status.Form, Changes: jobfile.Values{}, d: d, name: j.Name}
+	in.program, _ = program() // locate has returned this error
+	return in, err
 }
 
 // Installs reports whether the job gets a schedule.
@@ -62,12 +69,23 @@ func (in *Installation) Installs() bool { return in.Schedule != "" && in.Schedul
 // Existed reports whether the job was scheduled before.
 func (in *Installation) Existed() bool { return in.Before.Schedule != backupjob.Off }
 
-// Plan returns the files that Apply would write to install the job, or why it would refuse.
-func (in *Installation) Plan(ctx context.Context) ([]string, error) {
+// IsToRun reports whether the machine has the job afterwards.
+func (in *Installation) IsToRun() bool { return in.Installs() || (in.Existed() && in.Schedule == "") }
+
+// IsChanged reports whether Compare has found a difference.
+func (in *Installation) IsChanged() bool { return len(in.Differences) > 0 }
+
+func (in *Installation) schedulerFiles(ctx context.Context) ([]string, error) {
 	files, err := in.Scheduler.Plan(ctx, in.Schedule, in.Form)
 	if errors.Is(err, backupjob.ErrOtherJob) {
 		return nil, cli.Guard(err)
 	}
+	return files, err
+}
+
+// Plan returns the files that Apply would write to install the job, or why it would refuse.
+func (in *Installation) Plan(ctx context.Context) ([]string, error) {
+	files, err := in.schedulerFiles(ctx)
 	if err != nil || in.Form == backupjob.Direct {
 		return files, err
 	}
@@ -97,11 +115,14 @@ func (in *Installation) store() error {
 	if err != nil || after.Equal(before) {
 		return err
 	}
-	return after.Write()
+	return cmp.Or(os.MkdirAll(filepath.Dir(after.Path), 0o700), after.Write())
 }
 
-// Apply gives the job its settings and its schedule.
+// Apply gives the job its settings and its schedule, unless it has them.
 func (in *Installation) Apply(ctx context.Context) error {
+	if err := in.Compare(ctx); err != nil || in.dryRun || (!in.IsChanged() && !in.retest) {
+		return err
+	}
 	unlock, err := in.d.a.LockConfig(ctx)
 	if err != nil {
 		return err
@@ -110,7 +131,7 @@ func (in *Installation) Apply(ctx context.Context) error {
 	switch {
 	case in.Schedule == backupjob.Off:
 		err = in.disable(ctx)
-	case in.Installs():
+	case in.Installs() && in.IsChanged():
 		err = in.Scheduler.Install(ctx, in.Schedule, in.Form, in.testAndStore)
 	case in.Existed():
 		err = in.testAndStore(ctx)
@@ -122,7 +143,23 @@ func (in *Installation) Apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := in.recordTest(ctx); err != nil {
+		in.d.a.Warn("cannot record the test run of job %s, so the next one will be repeated: %v", in.name, err)
+	}
 	return in.writeLimit()
+}
+
+// recordTest comes last, so that an installation that was killed is repeated.
+func (in *Installation) recordTest(ctx context.Context) error {
+	if in.tested == nil {
+		return nil
+	}
+	definition, err := in.Scheduler.Definition(ctx)
+	if err != nil {
+		return err
+	}
+	in.tested.addSecret(factDefinition, definition)
+	return in.d.stateOf(in.name).writeBasis(*in.tested)
 }
 
 // disable ends the job. The results of a managed one are deleted, or the alerts would report that it has stopped.
@@ -148,14 +185,18 @@ func (in *Installation) disable(ctx context.Context) error {
 // testAndStore runs the job as its scheduler will, and stores its settings if that works.
 func (in *Installation) testAndStore(ctx context.Context) error {
 	if in.Form == backupjob.Managed {
-		if err := in.writeDraft(); err != nil {
+		if err := in.prepareTest(); err != nil {
 			return err
 		}
 		defer os.Remove(in.d.path(draftFile))
 	}
+	state := in.d.stateOf(in.name)
+	s, settingsErr := in.wantedSettings() // before the test, so that an edit during it does not count as tested
+	relied := in.d.basisOf(s, in.program, state.readBasis().Salt)
 	done := in.d.a.Waiting(2*time.Second, "a test run of the job")
 	printed, err := in.Scheduler.Try(ctx, in.Form)
 	done()
+	in.Warnings = state.takeTrial().Warnings
 	if err == nil && in.Confirm != nil {
 		err = in.Confirm(ctx)
 	}
@@ -167,24 +208,38 @@ func (in *Installation) testAndStore(ctx context.Context) error {
 		return fmt.Errorf("the job fails as %s runs it: %w", in.Scheduler.Name(), err)
 	}
 	in.IsTested = true
-	in.Warnings = messagesIn(printed, "warning")
-	return in.store()
+	if err := in.store(); err != nil || settingsErr != nil { // only a direct job passes with settings that cannot be read
+		return err
+	}
+	in.tested = &relied
+	return state.rememberKey(s)
+}
+
+// prepareTest creates the directories that a job cannot create in its sandbox, and the draft of its settings.
+func (in *Installation) prepareTest() error {
+	s, err := in.wantedSettings()
+	if err != nil {
+		return cli.Usage(err)
+	}
+	switch {
+	case in.creates && s.localRepository() != "":
+		err = os.MkdirAll(s.localRepository(), 0o700)
+	case s.kind == backupjob.Verify:
+		err = os.MkdirAll(in.d.Machine.ScratchDirectory(in.d.job(in.name)), 0o700)
+	}
+	if err != nil {
+		return err
+	}
+	return in.writeDraft(s.kind)
 }
 
 // writeDraft writes a file with only this job, for its test run.
-func (in *Installation) writeDraft() error {
+func (in *Installation) writeDraft(kind backupjob.Kind) error {
 	_, file, err := in.edit()
 	if err != nil {
 		return err
 	}
-	if !file.Has(in.name) {
-		return in.d.unknownJob(in.name)
-	}
-	s, err := in.d.resolve(file, in.name, nil)
-	if err != nil {
-		return cli.Usage(err)
-	}
-	values := jobfile.Values{jobfile.KeyKind: {string(s.kind)}}
+	values := jobfile.Values{jobfile.KeyKind: {string(kind)}}
 	if in.creates {
 		values["no-create"] = []string{"false"}
 	}

@@ -19,10 +19,11 @@ func TestTheGuideWorks(t *testing.T) {
 	m.write("etc/etcdkit/ping-url", url)
 	here := strings.NewReplacer("/etc/", m.root+"/etc/", "/var/", m.root+"/var/")
 	for _, step := range []struct{ page, block string }{
-		{"reference/jobs.md", "job remove"},
+		{"jobs.md", "set health"},
+		{"jobs.md", "job remove"},
 		{"backups.md", "--ping-url"},
-		{"reference/jobs.md", "job run"},
-		{"reference/jobs.md", "job list"},
+		{"jobs.md", "job run"},
+		{"jobs.md", "job list"},
 		{"backups.md", "set verify"},
 		{"backups.md", "--kind backup"},
 		{"monitoring.md", "set health"},
@@ -31,14 +32,15 @@ func TestTheGuideWorks(t *testing.T) {
 		m.run(0, here.Replace(guide.Read(t, docs+step.page).Block(step.block)))
 	}
 	wantPings("ok ok")
-	_, example, _ := strings.Cut(guide.Text(t, docs+"reference/jobs.md"), "```yaml\n")
+	_, example, _ := strings.Cut(guide.Text(t, docs+"jobs.md"), "```yaml\n")
 	example, _, _ = strings.Cut(here.Replace(example), "```")
 	m.write(jobsFile, example)
-	m.run(0, "etcdkit job set local; cat "+cronFile, "0 2 * * * root")
+	m.run(0, here.Replace(guide.Read(t, docs+"jobs.md").Block("job apply"))+"cat "+cronFile, "30 4 * * * root")
 	if m.read(jobsFile) != example {
-		t.Error("job set without flags has changed the file")
+		t.Error("job apply has changed the file")
 	}
-	m.run(0, "etcdkit job list", "defrag: each run fails", `says "hourly"`)
+	m.run(0, "etcdkit job list", "defrag: each run fails")
+	m.run(0, "sed -i s/hourly/daily/ "+jobsFile+"; etcdkit job list", `says "daily"`)
 }
 
 func TestASecondCopyHasTheSameKeyAndItsOwnRulesAndMetrics(t *testing.T) {

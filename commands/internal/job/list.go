@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -13,31 +15,69 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/backupjob"
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 func newListCmd(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var isStrict bool
+	cmd := &cobra.Command{
 		Annotations: app.AddsContexts().Takes(app.ArgJob),
 		Use:         "list [NAME]",
 		Short:       "Show the jobs with their last and next runs",
 		Long: `Shows each job with its schedule, its last result and its next run, and whether
-it is installed and its scheduler runs. That includes the jobs of earlier
-releases. With NAME, it also shows the settings, but never a ping URL.
+it is installed, can start, and has run when it should have. That includes the
+jobs of earlier releases. With NAME, it also shows each setting and where it
+stands, but never a ping URL, and how to read the output of the job.
 
 Exit codes: 0 listed, also if a job has failed; 2 wrong usage, no such job, or
-jobs.yaml cannot be used.`,
+jobs.yaml cannot be used; 3 with --strict, there is no job, one is neither
+active nor off, or its last run or ping has failed.`,
 		Example: "  etcdkit job list\n  etcdkit job list backup -o json",
 		Args:    app.Named(cobra.MaximumNArgs(1)),
 		RunE: a.Run(inDirectory(a, func(ctx context.Context, d Directory, args []string) error {
-			if len(args) > 0 {
-				return d.show(ctx, args[0], false)
+			jobs, err := d.list(ctx, args)
+			if err != nil && len(jobs) == 0 {
+				return err
 			}
-			return d.list(ctx)
+			result := d.listResult(jobs)
+			if len(args) > 0 {
+				result = jobResult(jobs[0])
+			}
+			err = errors.Join(a.Print(result), err)
+			if leak := d.checkVariables(ctx); leak != nil {
+				a.Warn("%v; %s", leak, hint.Of(leak))
+			}
+			if isStrict {
+				err = cmp.Or(err, judge(jobs))
+			}
+			return err
 		})),
 	}
+	cmd.Flags().BoolVar(&isStrict, "strict", false, "exit 3 if a job is neither active nor off, or if its last run or ping has failed")
+	return cmd
+}
+
+// judge returns the verdict of --strict.
+func judge(jobs []report) error {
+	if len(jobs) == 0 {
+		return cli.Verdict(errors.New("no job is installed"))
+	}
+	var bad []string
+	for _, r := range jobs {
+		hasFailed := r.LastRun != nil && (r.LastRun.Error != "" || r.LastRun.PingError != "")
+		if r.Status != statusOff && (r.Status != statusActive || hasFailed) {
+			bad = append(bad, r.Name)
+		}
+	}
+	if bad == nil {
+		return nil
+	}
+	return cli.Verdict(fmt.Errorf("not all jobs work: %s", strings.Join(bad, ", ")))
 }
 
 // jobStatus says in a word whether a job will run.
@@ -48,6 +88,8 @@ const (
 	statusOff          jobStatus = "off"
 	statusNotInstalled jobStatus = "not installed"
 	statusStopped      jobStatus = "stopped"
+	statusBroken       jobStatus = "broken"
+	statusOverdue      jobStatus = "overdue"
 	statusInvalid      jobStatus = "invalid"
 	statusUnknown      jobStatus = "unknown"
 )
@@ -56,14 +98,17 @@ const (
 type report struct {
 	Name        string            `json:"name"`
 	Kind        backupjob.Kind    `json:"kind,omitempty"`
-	Status      jobStatus         `json:"status"`              // active, off, not installed, stopped (its scheduler), invalid (its settings) or unknown
+	Status      jobStatus         `json:"status"`              // active, off, not installed, stopped (its scheduler), broken (its binary or its repository is gone), overdue, invalid (its settings) or unknown
 	Schedule    string            `json:"schedule,omitempty"`  // that of the scheduler if the job is installed, else that of the file
 	Scheduler   string            `json:"scheduler,omitempty"` // the timer, or the place with the cron line; missing unless the job is installed
 	Managed     bool              `json:"managed"`             // false for a job that does not use jobs.yaml, such as one of an earlier release
 	LastRun     *Run              `json:"lastRun,omitempty"`
 	NextRun     time.Time         `json:"nextRun,omitzero"`
-	Cluster     string            `json:"cluster,omitempty"`  // what selects it, in words
-	Settings    map[string]string `json:"settings,omitempty"` // by flag, with the defaults; secrets are hidden
+	Cluster     string            `json:"cluster,omitempty"`   // what selects it, in words
+	Settings    map[string]string `json:"settings,omitempty"`  // by flag, with the defaults; secrets are hidden
+	Sources     map[string]string `json:"sources,omitempty"`   // where each of the settings stands, in words
+	ClearText   bool              `json:"clearText,omitempty"` // its backups are not encrypted
+	Output      string            `json:"output,omitempty"`    // how to read what its runs have printed, in words
 	MetricsFile string            `json:"metricsFile,omitempty"`
 	Notes       []note            `json:"notes,omitempty"`
 }
@@ -76,29 +121,31 @@ type note struct {
 
 func (r *report) note(text, next string) { r.Notes = append(r.Notes, note{Text: text, Next: next}) }
 
-func (d Directory) list(ctx context.Context) error {
+// list describes the named job, or all. It can return jobs together with the error of a file that cannot be used.
+func (d Directory) list(ctx context.Context, only []string) ([]report, error) {
 	file, fileErr := d.readJobs()
-	names := slices.Concat(d.Machine.PossibleNames(ctx), d.Names())
-	slices.Sort(names)
+	names := only
+	if len(only) == 0 {
+		names = slices.Concat(d.Machine.PossibleNames(ctx), d.Names())
+		slices.Sort(names)
+	}
 	jobs := []report{}
 	for _, name := range slices.Compact(names) {
 		if r, exists := d.describe(ctx, file, name); exists {
 			jobs = append(jobs, r)
 		}
 	}
-	if fileErr != nil && len(jobs) == 0 {
-		return fileErr
+	if len(only) > 0 && len(jobs) == 0 {
+		return nil, cmp.Or(fileErr, d.unknownJob(only[0]))
 	}
-	return errors.Join(d.a.Print(d.listResult(jobs)), fileErr)
+	return jobs, fileErr
 }
 
-func (d Directory) show(ctx context.Context, name string, isTested bool) error {
+// showSet prints a job after job set. After a dry run, it is still the old one, if there is any.
+func (d Directory) showSet(ctx context.Context, in *Installation) error {
 	file, fileErr := d.readJobs()
-	r, exists := d.describe(ctx, file, name)
-	if !exists {
-		return cmp.Or(fileErr, d.unknownJob(name))
-	}
-	return errors.Join(d.a.Print(jobResult(r, isTested)), fileErr)
+	r, _ := d.describe(ctx, file, in.name)
+	return errors.Join(d.a.Print(setResult(r, in.change(in.name), in.dryRun)), fileErr)
 }
 
 // describe joins what the file and the scheduler say about a job. file is nil if it cannot be used.
@@ -135,7 +182,44 @@ func (d Directory) describe(ctx context.Context, file *jobfile.File, name string
 		r.Status = statusInvalid
 		r.note("each run fails, because the job is not in "+file.Path, "add it there again, or remove it:"+d.command("remove", name))
 	}
+	if _, err := os.Stat(status.Program); isInstalled && status.Program != "" && errors.Is(err, os.ErrNotExist) {
+		r.Status = statusBroken
+		r.note("the job cannot start, because "+status.Program+" is gone", "install it with the present binary:"+d.command("set", name))
+	}
 	return r, exists
+}
+
+// addOverdue looks for a run that should have ended by now. The scheduler starts one in each interval, as long as the machine
+// is on and the job installed.
+func (d Directory) addOverdue(r *report, s settings, status backupjob.Status) {
+	const (
+		timerDelay = 11 * time.Minute // the longest random delay, and the accuracy
+		summerTime = time.Hour
+	)
+	interval := status.Schedule.Interval()
+	installed, err := os.Stat(d.stateOf(r.Name).basisFile())
+	if err != nil { // an earlier release has installed it
+		installed, err = os.Stat(d.path(backupjob.JobsFile))
+	}
+	if interval == 0 || err != nil { // the operator's own times can have any gaps
+		return
+	}
+	times := []time.Time{installed.ModTime()}
+	if boot, isKnown := machine.ProcessOf(d.Machine.Root, 1).Start(); isKnown {
+		times = append(times, boot)
+	}
+	if r.LastRun != nil {
+		times = append(times, r.LastRun.Start)
+	}
+	since := slices.MaxFunc(times, time.Time.Compare)
+	allowed := interval + timerDelay + s.timeLimit + cleanupTime
+	if interval > time.Hour {
+		allowed += summerTime
+	}
+	if age := d.a.Now().Sub(since); age > allowed {
+		r.Status = statusOverdue
+		r.note(fmt.Sprintf("no run has ended for %s, although its schedule is %s", output.Age(age), r.Schedule), "check its output ("+r.Output+"), or run it by hand:"+d.command("run", r.Name))
+	}
 }
 
 func (r *report) addScheduler(name string, status backupjob.Status) {
@@ -144,6 +228,7 @@ func (r *report) addScheduler(name string, status backupjob.Status) {
 	r.Schedule = cmp.Or(status.Schedule.String(), status.Times)
 	r.Managed = status.Form == backupjob.Managed
 	r.NextRun = status.Next.UTC()
+	r.Output = status.Output
 	if status.Problem != "" {
 		r.Status = statusStopped
 		next := "start the cron service of this machine"
@@ -163,7 +248,7 @@ func (d Directory) addSettings(r *report, file *jobfile.File, status backupjob.S
 	if r.Scheduler == "" || status.Has(s.schedule) {
 		r.Schedule = s.schedule.String()
 	}
-	install := "install what the file says:" + d.command("set", r.Name)
+	install := "install what the file says:" + d.command("apply")
 	switch {
 	case err != nil: // no setting is shown, because one with a mistyped name may be a secret
 		r.Status = statusInvalid
@@ -179,7 +264,19 @@ func (d Directory) addSettings(r *report, file *jobfile.File, status backupjob.S
 		}
 		r.note(fmt.Sprintf("%s says %q, but %s says %q", backupjob.JobsFile, s.schedule, r.Scheduler, r.Schedule), install)
 	}
-	if s.kind.UsesCluster() {
+	switch missing := d.checkRepositoryName(s); {
+	case r.Scheduler == "":
+	case missing != nil:
+		r.Status = statusBroken
+		r.note("each run fails, because "+missing.Error(), hint.Of(missing))
+	case d.stateOf(r.Name).hasLostKey(s):
+		r.Status = statusInvalid
+		r.note(d.lostKey(s).Error(), hint.Of(d.lostKey(s)))
+	case r.Status == statusActive:
+		d.addOverdue(r, s, status)
+	}
+	r.ClearText = s.storesClearText()
+	if s.kind.Traits().UsesCluster {
 		r.Cluster = cmp.Or(s.cluster(), "the etcd of this machine")
 	}
 	r.MetricsFile = d.Machine.MetricsFile(d.job(r.Name))
@@ -192,4 +289,6 @@ func (d Directory) addSettings(r *report, file *jobfile.File, status backupjob.S
 			r.Settings[name] = strings.Join(values, ",")
 		}
 	}
+	r.Sources = maps.Clone(s.sources)
+	maps.DeleteFunc(r.Sources, func(name, _ string) bool { return r.Settings[name] == "" })
 }

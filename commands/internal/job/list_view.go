@@ -88,6 +88,12 @@ func (r report) writeNotes(w io.Writer) {
 	if run := r.LastRun; run != nil && run.Error != "" && !slices.ContainsFunc(notes, func(n note) bool { return n.Text == run.Error }) {
 		notes = append([]note{{Text: "the last run failed: " + run.Error}}, notes...)
 	}
+	if run := r.LastRun; run != nil && run.PingError != "" {
+		notes = append(notes, note{Text: "the ping of the last run was not delivered, so nobody may be alerted: " + run.PingError})
+	}
+	if r.ClearText && r.Status != statusOff && r.Status != statusInvalid {
+		notes = append(notes, note{Text: "its backups are not encrypted"})
+	}
 	for _, n := range notes {
 		fmt.Fprintln(w)
 		output.Lead(w, 2, output.Warning, r.Name+": ", n.Text)
@@ -98,9 +104,13 @@ func (r report) writeNotes(w io.Writer) {
 }
 
 func (r report) rows() [][]string {
-	var settings []string
+	bySource := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(r.Settings)) {
-		settings = append(settings, name+"="+r.Settings[name])
+		bySource[r.Sources[name]] = append(bySource[r.Sources[name]], name+"="+r.Settings[name])
+	}
+	var settings []string
+	for _, source := range slices.Backward(slices.Sorted(maps.Keys(bySource))) { // jobs.yaml comes first
+		settings = append(settings, strings.Join(bySource[source], " ")+" ("+source+")")
 	}
 	last, next := r.withoutRun(), ""
 	if r.LastRun != nil {
@@ -115,26 +125,54 @@ func (r report) rows() [][]string {
 		{"schedule", r.Schedule},
 		{"scheduler", r.Scheduler},
 		{"cluster", r.Cluster},
-		{"settings", strings.Join(settings, " ")},
+		{"settings", strings.Join(settings, "; ")},
 		{"metrics", r.MetricsFile},
+		{"output", r.Output},
 		{"last run", last},
 		{"next run", next},
 	}, func(row []string) bool { return row[1] == "" })
 }
 
-func jobResult(r report, isTested bool) output.Result {
+func jobResult(r report) output.Result {
+	return output.Result{JSON: r, Table: r.table, Simple: r.write}
+}
+
+func (r report) table() ([]string, [][]string) { return []string{"name", "value"}, r.rows() }
+
+func (r report) write(w io.Writer) {
+	const width = len("scheduler: ")
+	for _, row := range r.rows() {
+		output.Lead(w, width, output.Neutral, fmt.Sprintf("%-*s", width, row[0]+":"), row[1])
+	}
+	r.writeNotes(w)
+}
+
+// setReport is the result of job set.
+type setReport struct {
+	report
+	DryRun      bool     `json:"dryRun"`
+	Changed     bool     `json:"changed"`               // the job has changed, or would change without --dry-run
+	Tested      bool     `json:"tested"`                // a test run has succeeded
+	Differences []string `json:"differences,omitempty"` // in words, without the value of a secret
+}
+
+func setResult(r report, c change, isDryRun bool) output.Result {
 	return output.Result{
-		JSON: r, Routine: isTested && len(r.Notes) == 0,
-		Table: func() ([]string, [][]string) { return []string{"name", "value"}, r.rows() },
+		JSON:    setReport{report: r, DryRun: isDryRun, Changed: c.Changed, Tested: c.Tested, Differences: c.Differences},
+		Routine: !isDryRun && r.Status == statusActive && len(r.Notes) == 0,
+		Table:   r.table,
 		Simple: func(w io.Writer) {
-			if isTested {
-				output.Lead(w, 2, output.Good, "Installed ", "job "+r.Name+"; a test run has succeeded")
+			switch {
+			case isDryRun && c.Changed:
+				output.Text(w, 2, "Job "+c.Name+" "+c.words(isDryRun))
+				writeDifferences(w, c.Differences)
+				return
+			case c.Changed && c.Tested:
+				output.Lead(w, 2, output.Good, "Installed ", "job "+c.Name+"; a test run has succeeded")
+			case !c.Changed:
+				output.Text(w, 2, "Job "+c.Name+" is "+c.words(isDryRun))
 			}
-			const width = len("scheduler: ")
-			for _, row := range r.rows() {
-				output.Lead(w, width, output.Neutral, fmt.Sprintf("%-*s", width, row[0]+":"), row[1])
-			}
-			r.writeNotes(w)
+			r.write(w)
 		},
 	}
 }

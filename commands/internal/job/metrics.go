@@ -34,7 +34,7 @@ func (d Directory) writeMetrics(s settings, run record) error {
 	if gauges == nil {
 		gauges = asFailed(metricsfile.Read(path))
 	}
-	if !backupjob.IsKind(d.Machine.ID(j)) {
+	if !backupjob.IsReserved(d.Machine.ID(j)) {
 		metricsfile.Label(gauges, nameLabel, name)
 	}
 	own := run.metrics()
@@ -72,6 +72,13 @@ func (r record) metrics() []metricsfile.Gauge {
 	}
 	if interval := r.Schedule.Interval(); interval > 0 {
 		gauges = append(gauges, metricsfile.One("etcdkit_job_interval_seconds", "Time between two scheduled runs.", interval.Seconds()))
+	}
+	if r.Ping != nil {
+		delivered := 0.0
+		if r.Ping.Error == "" {
+			delivered = 1
+		}
+		gauges = append(gauges, metricsfile.One("etcdkit_job_ping_success", "1 if the ping of the last run was delivered, else 0.", delivered))
 	}
 	success := 0.0
 	if r.Error == "" {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 )
 
 // pingTimeout bounds the ping of a monitoring service.
@@ -42,6 +43,27 @@ func Ping(ctx context.Context, env *cli.Env, reference string, ok bool) error {
 	if !ok {
 		u = u.JoinPath("fail")
 	}
+	return deliver(ctx, u)
+}
+
+// ping reports the outcome of a job's run, if the job has a URL for it.
+func (d Directory) ping(ctx context.Context, s settings, ok bool) (hasURL bool, err error) {
+	if reference := s.values.First(jobfile.KeyFailURL); reference != "" && !ok {
+		u, err := pingTarget(d.environmentOf(s), reference)
+		if err != nil {
+			return true, err
+		}
+		return true, deliver(ctx, u)
+	}
+	reference := s.values.First(jobfile.KeyPingURL)
+	if reference == "" {
+		return false, nil
+	}
+	return true, Ping(ctx, d.environmentOf(s), reference, ok)
+}
+
+// deliver calls a URL, and returns an error unless the service has accepted the call.
+func deliver(ctx context.Context, u *url.URL) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), http.NoBody)
@@ -55,10 +77,13 @@ func Ping(ctx context.Context, env *cli.Env, reference string, ok bool) error {
 	if err != nil {
 		return err
 	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 1<<16))
+	answer, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
 	err = resp.Body.Close()
 	if resp.StatusCode >= http.StatusBadRequest {
 		return fmt.Errorf("the server answered %s", resp.Status)
+	}
+	if strings.TrimSpace(string(answer)) == "OK (not found)" { // healthchecks.io sends this with the status 200
+		return errors.New("the service does not know this check; correct the URL")
 	}
 	return err
 }

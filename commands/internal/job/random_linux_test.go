@@ -143,6 +143,63 @@ func (m *machine) check(s step, isKilled bool, before, after map[string]entry) {
 	}
 }
 
+// repeat checks that a step which has succeeded changes nothing the second time.
+func (m *machine) repeat(s step) {
+	if strings.HasPrefix(s.command, "job remove") {
+		return
+	}
+	const files = "cat etc/etcdkit/*; find etc -type f -printf '%p %C@\n' | sort; " + allBackups
+	before := m.run(0, files)
+	m.run(0, "etcdkit "+s.command)
+	if after := m.run(0, files); after != before && s.schedule != "" {
+		m.t.Fatalf("the repetition of %s has changed\n%s\nto\n%s", s.command, before, after)
+	}
+}
+
+// allBackups prints the snapshots of both repositories.
+const allBackups = "find . -name '*.db*' ! -name '*.json' | sort"
+
+// moveTheBinary follows the advice for jobs that can no longer start.
+func (m *machine) moveTheBinary() {
+	m.run(0, "etcdkit job set backup --schedule hourly; mkdir -p usr/bin; mv usr/local/bin/etcdkit usr/bin/")
+	m.sh.Env = append(m.sh.Env, "PATH="+m.root+"/usr/local/bin:"+m.root+"/usr/bin:/usr/bin:/bin")
+	if code, _ := m.sh.Sh(m.t, m.scheduled()["backup"].start); code == 0 || m.list()["backup"].Status != "broken" {
+		m.t.Fatalf("the job ends with exit code %d, and the list shows %+v", code, m.list()["backup"])
+	}
+	m.run(0, "etcdkit job apply")
+	for name, e := range m.scheduled() {
+		m.run(0, e.start)
+		if status := m.list()[name].Status; status != "active" {
+			m.t.Fatalf("%s runs, but is %s", name, status)
+		}
+	}
+}
+
+// applyBesideOtherNodes sets up and tests the same jobs on this node and on two others at once, and then runs them.
+func (m *machine) applyBesideOtherNodes() {
+	m.run(0, "etcdkit job set backup -- --keep-last 100; etcdkit job run backup")
+	before := strings.Fields(m.run(0, allBackups+" | grep etcd/"))
+	nodes := []*machine{m, newMachine(m.t, "cron", m.endpoint), newMachine(m.t, "systemd", m.endpoint)}
+	var atOnce string
+	for _, n := range nodes {
+		n.run(0, "cp "+m.root+"/etc/etcdkit/config.yaml new; mv new etc/etcdkit/config.yaml")
+		n.writeJobs("jobs: {backup: {schedule: 6h, flags: {keep-last: 100}}}")
+		atOnce += fmt.Sprintf("(R=%[1]s; PATH=$R/usr/local/bin:$R/usr/bin:$PATH; etcdkit job apply; etcdkit job apply --test; etcdkit job run backup; echo done) &\n", n.root)
+	}
+	if out := m.run(0, atOnce+"wait"); strings.Count(out, "done\n") != len(nodes) {
+		m.t.Fatalf("not all nodes have succeeded:\n%s", out)
+	}
+	after := m.run(0, allBackups)
+	for _, backup := range before {
+		if !strings.Contains(after, backup) {
+			m.t.Errorf("%s is lost", backup)
+		}
+	}
+	if strings.Count(after, ".age\n") != strings.Count(after, "\n") {
+		m.t.Errorf("not all backups are encrypted:\n%s", after)
+	}
+}
+
 // No order of commands, edits and kills may lose or double a backup job.
 func TestLongRandomJobs(t *testing.T) {
 	t.Parallel()
@@ -161,8 +218,13 @@ func TestLongRandomJobs(t *testing.T) {
 				isKilled := m.take(r, s)
 				after := m.scheduled()
 				m.check(s, isKilled, before, after)
+				if !isKilled && s.code == 0 {
+					m.repeat(s)
+				}
 				before = after
 			}
+			m.moveTheBinary()
+			m.applyBesideOtherNodes()
 		})
 	}
 }

@@ -31,7 +31,7 @@ Exit codes: 0 removed; 1 failed; 2 wrong usage, or no such job.`,
 				return err
 			}
 			return a.Print(output.Result{
-				JSON: removal{Removed: args[0]}, Routine: true,
+				JSON: removal{Removed: args[0], Changed: true}, Routine: true,
 				Table:  func() ([]string, [][]string) { return []string{"removed"}, [][]string{args} },
 				Simple: func(w io.Writer) { output.Lead(w, 2, output.Good, "Removed ", "job "+args[0]) },
 			})
@@ -42,6 +42,7 @@ Exit codes: 0 removed; 1 failed; 2 wrong usage, or no such job.`,
 // removal is the result of job remove.
 type removal struct {
 	Removed string `json:"removed"` // the name of the job
+	Changed bool   `json:"changed"` // always true, because a job that does not exist is an error
 }
 
 // remove changes the scheduler first, so that it never starts a job without settings.
@@ -70,7 +71,11 @@ func (d Directory) remove(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := in.disable(ctx); err != nil || rest.Equal(file) {
+	state := d.stateOf(name) // before the units are gone, after which it is named
+	if err := in.disable(ctx); err != nil {
+		return err
+	}
+	if err := removeFiles(state.basisFile(), state.keyMark()); err != nil || rest.Equal(file) {
 		return err
 	}
 	return rest.Write()

@@ -30,7 +30,11 @@ func newRunCmd(a *app.App) *cobra.Command {
 the variables of backup.env; your own variables and the current context do not
 change its cluster or its store. It ends at its time limit, records its result
 for job list, writes its metrics, and calls its ping URL. With --quiet, a passing
-run prints nothing, except the warnings of a backup.
+run prints nothing, except the warnings of a backup, and of a defragmentation
+that leaves a quota nearly full.
+
+Unless it runs on a terminal, a backup, verify or scan job tries again while
+etcd or the store is away, for up to its retry-for.
 
 Exit codes: 0 passed; 1 failed, or the time limit has passed; 2 wrong usage or
 settings; 3 the job's command has found a problem; 4 no result; 5 it has
@@ -78,6 +82,8 @@ func (d Directory) run(ctx context.Context, name string, f runFlags) error {
 	if err = cmp.Or(fileErr, err); err != nil {
 		s.schedule = "" // it may be a default in place of an unread one
 		err = cli.Usage(err)
+	} else if !f.draft && d.stateOf(name).hasLostKey(s) { // job set has decided about a draft
+		err = cli.Usage(d.lostKey(s))
 	} else if conflict := d.checkRetention(file, s); conflict != nil && !f.draft && name != backupjob.Main { // the file was edited by hand
 		d.a.Warn("this run does not prune: %v; give each job its own repository", conflict)
 		s.arguments = append(s.arguments, backupjob.NoPrune)
@@ -88,7 +94,7 @@ func (d Directory) run(ctx context.Context, name string, f runFlags) error {
 	case err != nil:
 		return err
 	}
-	return d.testRun(ctx, s)
+	return d.testRun(ctx, s, f.draft)
 }
 
 // isExpected reports whether a scheduler calls job run with this name. A mistyped name must leave no metrics behind.
@@ -112,16 +118,20 @@ func (d Directory) runAndReport(ctx context.Context, s settings, failure error) 
 		return err
 	}
 	if failure == nil {
-		failure = d.execute(ctx, s, state.metricsFlag(s.kind)...)
+		stateErr = cmp.Or(stateErr, state.rememberKey(s))
+		failure = d.executeWithRetries(ctx, s, state.metricsFlag(s.kind)...)
 	}
 	run.finish(d.a.Now(), cmp.Or(failure, stateErr))
 	stateErr = cmp.Or(stateErr, d.writeMetrics(s, run))
 	run.finish(d.a.Now(), cmp.Or(failure, stateErr))
-	stateErr = cmp.Or(stateErr, state.write(run))
-	if url := s.values.First(jobfile.KeyPingURL); url != "" {
-		if err := Ping(ctx, d.environmentOf(s), url, failure == nil && stateErr == nil); err != nil {
+	stateErr = cmp.Or(stateErr, state.end(run))
+	if hasURL, err := d.ping(ctx, s, failure == nil && stateErr == nil); hasURL {
+		run.Ping = &pingRecord{}
+		if err != nil {
 			d.a.Warn("ping failed: %v", err)
+			run.Ping.Error = err.Error()
 		}
+		stateErr = cmp.Or(stateErr, errors.Join(d.writeMetrics(s, run), state.end(run)))
 	}
 	if failure != nil && stateErr != nil {
 		d.a.Warn("%v", stateErr)

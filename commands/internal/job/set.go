@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,21 +23,23 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-const setHelp = `Adds or changes a job, tests it as its scheduler will run it, and installs it.
-If the test fails, the job stays as it was. A test run does not prune,
-defragment or ping, and a check that finds a problem has passed the test.
-Without flags, it installs the job as jobs.yaml has it.
+const setHelp = `Adds or changes a job in jobs.yaml, and applies it. If something differs from
+the installed job, it tests the job as its scheduler will run it, and installs
+it. If the test fails, the job stays as it was. A test run does not prune,
+defragment or ping, no retention rule counts its backup, and a check that finds
+a problem has passed the test.
 
 The kinds are backup (snapshot save), verify (snapshot verify --drill), age
-(snapshot age), health, scan (secrets scan) and defrag (defrag-all). Flags for
-that command follow after --. Connection flags, such as --context, are stored
-too. Settings that you do not name stay.
+(snapshot age), prune (snapshot prune), health, scan (secrets scan) and defrag
+(defrag-all). Flags for that command follow after --. Connection flags, such as
+--context, are stored too. Settings that you do not name stay.
 
 A job of an earlier release is taken over, unless its command or its
 environment was edited.
 
-Exit codes: 0 installed; 1 the test or the installation failed; 2 wrong usage
-or settings; 5 an edited job or another cron line exists.`
+Exit codes: 0 installed or unchanged; 1 the test or the installation failed;
+2 wrong usage or settings; 5 an edited job or another cron line exists, or an
+encrypted job would store clear text.`
 
 func newSetCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
@@ -47,18 +48,22 @@ func newSetCmd(a *app.App) *cobra.Command {
 		Short:       "Add or change a job, test it, and install it",
 		Long:        setHelp,
 		Example: "  etcdkit job set backup --ping-url file:/etc/etcdkit/ping-url\n" +
-			"  etcdkit job set defrag --schedule 'sun 03:30' -- --compact\n" +
+			"  etcdkit job set defrag --schedule 'sun 04:30' -- --compact\n" +
 			"  etcdkit job set local --kind backup --repository /var/backups/copy/ \\\n      -- --keep-last 6",
 		Args: app.Named(cobra.MinimumNArgs(1)),
 	}
 	fs := cmd.Flags()
+	var opts applyOptions
+	opts.bind(cmd)
 	cmd.RunE = a.Run(inDirectory(a, func(ctx context.Context, d Directory, args []string) error {
-		return d.set(ctx, args[0], fs, args[1:])
+		return d.set(ctx, args[0], fs, args[1:], opts)
 	}))
 	fs.String(jobfile.KeyKind, "", "what the job does: "+strings.Join(backupjob.Kinds(), ", ")+" (default NAME)")
-	fs.String(jobfile.KeySchedule, "", "when the job runs: hourly, daily, weekly, an interval such as 6h, 'daily 03:30', 'sun 03:30', or off")
-	fs.String(jobfile.KeyRepository, "", "directory, bucket or @NAME of a backup, verify or age job (default @main)")
+	fs.String(jobfile.KeySchedule, "", "when the job runs: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', 'sun 04:30', or off")
+	fs.String(jobfile.KeyRepository, "", "directory, bucket or @NAME of a backup, verify, age or prune job (default @main)")
 	fs.String(jobfile.KeyPingURL, "", "URL to call after success, or with /fail appended after failure; may be env:NAME or file:PATH")
+	fs.String(jobfile.KeyFailURL, "", "URL to call after failure, in place of the ping URL with /fail; may be env:NAME or file:PATH")
+	fs.String(jobfile.KeyRetryFor, "", "how long a backup, verify or scan job tries again while etcd or the store is away, or off (default 10m)")
 	fs.String(jobfile.KeyMetricsFile, "", "write the metrics of each run also to this file")
 	fs.String(jobfile.KeyTimeLimit, "", "end a run after this time, such as 30m (default depends on the kind)")
 	fs.StringSlice("unset", nil, "settings or flags to remove from the job, such as ping-url")
@@ -66,37 +71,69 @@ func newSetCmd(a *app.App) *cobra.Command {
 	app.DeclareValues(cmd, jobfile.KeyKind, backupjob.Kinds()...)
 	app.DeclareValues(cmd, jobfile.KeySchedule, "hourly", "daily", "weekly", "6h", "off")
 	app.DeclareValues(cmd, jobfile.KeyTimeLimit, "10m", "2h")
+	app.DeclareValues(cmd, jobfile.KeyRetryFor, "10m", "off")
 	return cmd
 }
 
-func (d Directory) set(ctx context.Context, name string, fs *pflag.FlagSet, words []string) error {
-	if config.IsOfPlayground(d.Config) {
-		return cli.Guard(errors.New("refusing to schedule a job for a playground: the job would stay when the playground ends"))
-	}
+func (d Directory) set(ctx context.Context, name string, fs *pflag.FlagSet, words []string, opts applyOptions) error {
 	file, err := d.readJobs()
 	if err != nil {
 		return err
 	}
 	typed, err := d.typedSettings(file, name, fs, words)
+	if err == nil {
+		err = d.checkUnset(file, name, typed)
+	}
 	if err != nil {
 		return cli.Usage(err)
+	}
+	in, err := d.applyJob(ctx, file, name, typed, opts)
+	if err != nil {
+		return err
+	}
+	return d.showSet(ctx, in)
+}
+
+// applyJob makes one job agree with the file, after the typed changes. The installation is nil if it could not be planned.
+func (d Directory) applyJob(ctx context.Context, file *jobfile.File, name string, typed jobfile.Values, opts applyOptions) (*Installation, error) {
+	if config.IsOfPlayground(d.Config) {
+		return nil, cli.Guard(errors.New("refusing to schedule a job for a playground: the job would stay when the playground ends"))
 	}
 	in, s, err := d.planSet(ctx, file, name, typed)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := d.checkRetention(file, s); err != nil && in.Installs() {
-		return cli.Usage(err)
+	if err := cmp.Or(d.checkRepositoryName(s), d.checkRetention(file, s)); err != nil && in.Installs() {
+		return nil, cli.Usage(err)
 	}
-	d.warnOfOtherCluster(s)
-	if err := d.createDirectories(in, s); err != nil {
-		return err
-	}
+	in.applyOptions = opts
 	if err := in.Apply(ctx); err != nil {
-		return err
+		return in, err
 	}
-	d.warnAfterSet(in, s)
-	return d.show(ctx, name, in.IsTested)
+	if in.IsChanged() || in.IsTested {
+		d.warnOfOtherCluster(s)
+		d.warnAfterSet(in, s)
+	}
+	return in, nil
+}
+
+// checkUnset says where a setting stands that --unset cannot remove. That is an error if nothing at all would be removed.
+func (d Directory) checkUnset(file *jobfile.File, name string, typed jobfile.Values) error {
+	before, _ := d.resolve(file, name, nil) // planSet reports the mistakes
+	after, _ := d.resolve(file, name, typed)
+	for _, key := range slices.Sorted(maps.Keys(typed)) {
+		source := after.sources[key]
+		switch {
+		case typed[key] != nil || after.values[key] == nil:
+		case source == sourceDefault:
+			d.a.Note("%s has its default, %s", key, after.values.First(key))
+		case before.sources[key] == backupjob.JobsFile:
+			d.a.Warn("%s is still set, by %s", key, source)
+		default:
+			return hint.With(fmt.Errorf("%s is not set in %s, but by %s", key, backupjob.JobsFile, source), "remove it there, in %s", filepath.Dir(d.Config))
+		}
+	}
+	return nil
 }
 
 // typedSettings returns the changes on a command line.
@@ -143,8 +180,10 @@ func (d Directory) makeAbsolute(typed jobfile.Values) (err error) {
 			typed[flag][i] = repository.Absolute(path)
 		}
 	}
-	if path, ok := strings.CutPrefix(typed.First(jobfile.KeyPingURL), "file:"); ok {
-		typed[jobfile.KeyPingURL][0] = "file:" + repository.Absolute(path)
+	for _, key := range []string{jobfile.KeyPingURL, jobfile.KeyFailURL} {
+		if path, ok := strings.CutPrefix(typed.First(key), "file:"); ok {
+			typed[key][0] = "file:" + repository.Absolute(path)
+		}
 	}
 	if location := typed.First(jobfile.KeyRepository); location != "" && location[0] != '@' {
 		typed[jobfile.KeyRepository][0], err = sources.StorableURL(d.a, location)
@@ -173,14 +212,19 @@ func (d Directory) planSet(ctx context.Context, file *jobfile.File, name string,
 		return nil, s, cli.Usage(err)
 	}
 	in.Schedule = s.schedule
-	// The missing repository of a job that has worked may be an unmounted disk.
-	before, _ := d.resolve(file, name, nil)
-	isFromInit := s.repository() == mainRepository && s.variables[backupjob.ConfigVariable] != ""
-	in.creates = s.kind == backupjob.Backup && !isFromInit && (!in.Existed() || before.repository() != s.repository())
-	if in.Installs() {
-		_, err = in.Plan(ctx)
+	in.creates = s.kind == backupjob.Backup && in.hasNewPlace(file, s)
+	return in, s, nil
+}
+
+// hasNewPlace reports whether the job has not saved to its repository before. Only then may a test run create it: the
+// missing repository of a job that has worked may be an unmounted disk.
+func (in *Installation) hasNewPlace(file *jobfile.File, s settings) bool {
+	if tested := in.d.stateOf(s.name).readBasis().Facts[factPlace]; tested != "" {
+		return tested != s.place()
 	}
-	return in, s, err
+	before, _ := in.d.resolve(file, s.name, nil)
+	isFromInit := s.repository() == mainRepository && s.variables[backupjob.ConfigVariable] != ""
+	return !isFromInit && (!in.Existed() || before.repository() != s.repository())
 }
 
 // complete adds what a job needs in the file to stay the same: its kind, its schedule and its context.
@@ -200,7 +244,7 @@ func (in *Installation) complete(file *jobfile.File, s settings) error {
 		}
 		in.Changes[jobfile.KeySchedule] = []string{schedule.String()}
 	}
-	if !s.kind.UsesCluster() || s.cluster() != "" {
+	if !s.kind.Traits().UsesCluster || s.cluster() != "" {
 		return nil
 	}
 	var context string
@@ -216,34 +260,23 @@ func (in *Installation) complete(file *jobfile.File, s settings) error {
 	return nil
 }
 
-// createDirectories creates what a job cannot create in its sandbox.
-func (d Directory) createDirectories(in *Installation, s settings) error {
-	err := os.MkdirAll(filepath.Dir(d.Config), 0o700)
-	switch {
-	case err != nil || !in.Installs():
-		return err
-	case in.creates && s.localRepository() != "":
-		return os.MkdirAll(s.localRepository(), 0o700)
-	case s.kind == backupjob.Verify:
-		return os.MkdirAll(d.Machine.ScratchDirectory(d.job(s.name)), 0o700)
-	}
-	return nil
-}
-
 func (d Directory) warnOfOtherCluster(s settings) {
 	selected := cmp.Or(d.a.Global.Variable("endpoints"), d.a.Global.SelectedContext())
-	if s.kind.UsesCluster() && s.cluster() == "" && selected != "" {
+	if s.kind.Traits().UsesCluster && s.cluster() == "" && selected != "" {
 		d.a.Warn("the job uses the etcd of this machine, and not the cluster that your shell selects (%s); to change that, add --context or --endpoints", selected)
 	}
 }
 
 func (d Directory) warnAfterSet(in *Installation, s settings) {
 	for _, warning := range in.Warnings {
-		d.a.Warn("%s", warning)
+		d.a.Warn("job %s: %s", s.name, warning)
+	}
+	if in.Installs() && s.storesClearText() {
+		d.a.Warn("job %s stores all data of the cluster in clear text; to encrypt it, add --encrypt-to to its flags, or use snapshot init", s.name)
 	}
 	isSet := func(flag string) bool { return s.values[flag] != nil || s.configured().Settings[flag].Values != nil }
 	if in.creates && !isSet("no-prune") && !slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), isSet) {
-		d.a.Warn("the job has no retention rules, and never deletes a backup; to add one, append: -- --keep-last 24")
+		d.a.Warn("job %s has no retention rules, and never deletes a backup; to add one, run:%s", s.name, d.command("set", s.name)+" -- --keep-last 24")
 	}
 	if in.NewLimit != "" {
 		d.a.Note("if another machine checks the age of the backups, set %s=%s in its %s", backupjob.MaxAgeVariable, in.NewLimit, backupjob.VariablesFile)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,7 +26,9 @@ type settings struct {
 	kind      backupjob.Kind
 	schedule  backupjob.Schedule
 	timeLimit time.Duration
+	retryFor  time.Duration
 	values    jobfile.Values
+	sources   map[string]string // where each value stands
 	variables map[string]string
 	arguments []string // of the kind's command, with its name
 	config    *config.File
@@ -35,18 +36,16 @@ type settings struct {
 
 func (s settings) repository() string { return s.values.First(jobfile.KeyRepository) }
 
-// defaultsOf returns the defaults of a kind. They are those of the shipped units.
+// defaultsOf returns the defaults of a kind.
 func defaultsOf(kind backupjob.Kind) jobfile.Values {
-	const schedule, limit, repository = jobfile.KeySchedule, jobfile.KeyTimeLimit, jobfile.KeyRepository
-	on := []string{"true"}
-	return map[backupjob.Kind]jobfile.Values{
-		backupjob.Backup: {schedule: {"hourly"}, limit: {"2h"}, "cluster": on, "require-quorum": on, "no-create": on},
-		backupjob.Verify: {schedule: {"weekly"}, limit: {"4h"}, repository: {mainRepository}, "drill": on},
-		backupjob.Age:    {schedule: {"hourly"}, limit: {"10m"}, repository: {mainRepository}, "max": {"3h"}, "verified-max": {"8d"}},
-		backupjob.Health: {schedule: {"5m"}, limit: {"2m"}},
-		backupjob.Scan:   {schedule: {"daily"}, limit: {"2h"}},
-		backupjob.Defrag: {schedule: {"weekly"}, limit: {"2h"}, "wait-for-lock": {"30m"}},
-	}[kind]
+	defaults := jobfile.Values{}
+	for name, value := range kind.Traits().Defaults {
+		defaults[name] = []string{value}
+	}
+	if kind.Traits().Retries {
+		defaults[jobfile.KeyRetryFor] = []string{"10m"}
+	}
+	return defaults
 }
 
 // kindOf returns the kind of a job with these settings.
@@ -59,7 +58,7 @@ func kindOf(name string, own jobfile.Values) (backupjob.Kind, error) {
 		return "", hint.With(errors.New("kind is missing"), "set --kind to one of %s, or use one of these as the name", all)
 	case !backupjob.IsKind(kind):
 		return "", fmt.Errorf("invalid kind %q: want one of %s", kind, all)
-	case backupjob.IsKind(name):
+	case backupjob.IsReserved(name):
 		return "", fmt.Errorf("invalid kind %s: this name is reserved for a job of the kind %s", kind, name)
 	}
 	return backupjob.Kind(kind), nil
@@ -79,7 +78,11 @@ func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values
 	}
 	var configErr error
 	s.config, configErr = d.readConfig()
+	s.sources = map[string]string{}
 	defaults, defaultsErr := d.defaultsFor(s)
+	for name := range own {
+		s.sources[name] = backupjob.JobsFile
+	}
 	s.values, _ = file.Settings(name, defaults, typed)
 	err = cmp.Or(s.parseKeys(), refuseFlags(own))
 	if err == nil {
@@ -88,25 +91,35 @@ func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values
 	return s, cmp.Or(mistake, file.Fault(name, err), variablesErr, configErr, defaultsErr)
 }
 
-// defaultsFor adds what the other files of the directory say to the defaults of a kind. s has only the job's own values.
-func (d Directory) defaultsFor(s settings) (jobfile.Values, error) {
-	defaults := defaultsOf(s.kind)
-	maps.Copy(defaults, inheritedFromMain(s))
+// sourceDefault is the source of a setting that stands in no file.
+const sourceDefault = "default"
+
+// defaultsFor adds what the other files of the directory say to the defaults of a kind, and notes each source in s.
+// s has only the job's own values.
+func (d Directory) defaultsFor(s settings) (defaults jobfile.Values, err error) {
+	defaults = jobfile.Values{}
+	add := func(source string, values jobfile.Values) {
+		for name, value := range values {
+			defaults[name], s.sources[name] = value, source
+		}
+	}
+	add(sourceDefault, defaultsOf(s.kind))
+	add(mainRepository+" in "+filepath.Base(d.Config), inheritedFromMain(s))
 	switch limit := s.variables[backupjob.MaxAgeVariable]; {
 	case s.kind == backupjob.Age && limit != "":
-		defaults["max"] = []string{limit}
+		add(backupjob.MaxAgeVariable+" in "+backupjob.VariablesFile, jobfile.Values{"max": {limit}})
 	case s.kind == backupjob.Verify:
 		if s.values["level"] != nil || s.values["chain"] != nil {
 			delete(defaults, "drill")
 		}
 		scratch := d.Machine.ScratchDirectory(d.job(s.name))
 		if _, err := os.Stat(scratch); err == nil { // job set creates it
-			defaults["scratch"] = []string{scratch}
+			add(sourceDefault, jobfile.Values{"scratch": {scratch}})
 		}
 	case s.name == backupjob.Main:
-		defaults[jobfile.KeyRepository] = []string{mainRepository}
+		add(sourceDefault, jobfile.Values{jobfile.KeyRepository: {mainRepository}})
 		flags, err := parseFlags(d.a, s.kind, splitWords(s.variables[backupjob.FlagsVariable]))
-		maps.Copy(defaults, flags)
+		add(backupjob.FlagsVariable+" in "+backupjob.VariablesFile, flags)
 		if err != nil {
 			return defaults, fmt.Errorf("%s: %s: %w", d.path(backupjob.VariablesFile), backupjob.FlagsVariable, err)
 		}
@@ -122,11 +135,7 @@ func inheritedFromMain(s settings) jobfile.Values {
 		return nil
 	}
 	inherited := jobfile.Values{}
-	for _, flag := range map[backupjob.Kind][]string{
-		backupjob.Backup: {"encrypt-to", "compress", "node-files", "include", "sign-with", "sign-password-file", "trust"},
-		backupjob.Verify: {"identity", "sign-with", "sign-password-file", "trust"},
-		backupjob.Age:    {"trust"},
-	}[s.kind] {
+	for _, flag := range s.kind.Traits().Inherits {
 		if values := s.config.Repositories[backupjob.Repository].Settings[flag].Values; values != nil && own[flag].Values == nil {
 			inherited[flag] = values
 		}
@@ -144,9 +153,39 @@ func (s settings) configured() config.Repository {
 	return s.config.Repositories[s.config.RepositoryName(name)]
 }
 
+// encrypts reports whether a backup job has a recipient. A location also gets that of a configured repository at the same place.
+func (s settings) encrypts() bool {
+	const flag = "encrypt-to"
+	hasKey := s.effective(flag) != "" || s.variables["ETCDKIT_ENCRYPT_TO"] != ""
+	if s.config != nil && !strings.HasPrefix(s.repository(), "@") {
+		for _, r := range s.config.Repositories {
+			hasKey = hasKey || (r.Settings[flag].Values != nil && r.IsAt(store.WithSlash(s.repository())))
+		}
+	}
+	return s.kind == backupjob.Backup && hasKey
+}
+
+// storesClearText reports whether a backup job would save without encryption. One without a repository saves nothing.
+func (s settings) storesClearText() bool {
+	return s.kind == backupjob.Backup && s.configured().URL != "" && !s.encrypts()
+}
+
+// checkRepositoryName returns an error if the configuration lacks the repository that a job names with @.
+func (d Directory) checkRepositoryName(s settings) error {
+	if !s.kind.Traits().UsesRepository || s.configured().URL != "" {
+		return nil
+	}
+	err := fmt.Errorf("the repository %s is not in %s", s.repository(), d.Config)
+	if s.config == nil || len(s.config.Repositories) == 0 {
+		return hint.With(err, "set up encrypted backups first, to a directory or a bucket:%s",
+			d.withConfig("etcdkit", "snapshot", "init", "/var/backups/etcd/", "--schedule", "hourly"))
+	}
+	return hint.With(err, "name one of its repositories in %s, or with --repository:%s", backupjob.JobsFile, d.withConfig("etcdkit", "config", "get-repositories"))
+}
+
 // parseKeys reads and checks the settings that are not flags of the command.
 func (s *settings) parseKeys() (err error) {
-	s.schedule, err = backupjob.ParseSchedule(s.values.First(jobfile.KeySchedule))
+	s.schedule, err = backupjob.ParseSchedule(s.switchable(jobfile.KeySchedule, backupjob.Off.String()))
 	if err != nil {
 		return fmt.Errorf("invalid schedule %w", err)
 	}
@@ -155,12 +194,19 @@ func (s *settings) parseKeys() (err error) {
 	if err != nil || s.timeLimit <= 0 {
 		return fmt.Errorf("invalid time-limit %q: want a duration such as 30m or 2h", limit)
 	}
+	retry := s.switchable(jobfile.KeyRetryFor, "0s")
+	s.retryFor, err = duration.Parse(cmp.Or(retry, "0s"))
+	if err != nil || s.retryFor < 0 {
+		return fmt.Errorf("invalid retry-for %q: want a duration such as 10m, or off", retry)
+	}
 	switch repository, metrics := s.repository(), s.values.First(jobfile.KeyMetricsFile); {
+	case s.retryFor > 0 && !s.kind.Traits().Retries:
+		return fmt.Errorf("a job of the kind %s does not try again, so it has no retry-for", s.kind)
 	case metrics != "" && !filepath.IsAbs(metrics):
 		return errors.New("invalid metrics-file: want an absolute path")
-	case repository != "" && !s.kind.UsesRepository():
+	case repository != "" && !s.kind.Traits().UsesRepository:
 		return fmt.Errorf("a job of the kind %s has no repository", s.kind)
-	case repository == "" && s.kind.UsesRepository():
+	case repository == "" && s.kind.Traits().UsesRepository:
 		return hint.With(errors.New("repository is missing"), "set --repository to the directory or bucket for this copy")
 	case store.IsRemote(repository) && strings.Contains(repository, "@"):
 		return errors.New("invalid repository: want a URL without credentials")
@@ -168,6 +214,15 @@ func (s *settings) parseKeys() (err error) {
 		return errors.New(`invalid repository: want "@NAME", a bucket, or the absolute path of a directory`)
 	}
 	return nil
+}
+
+// switchable returns the value of a key, or whenOff if that is off. Ansible reads an unquoted off as a boolean, and writes false.
+func (s settings) switchable(key, whenOff string) string {
+	value := s.values.First(key)
+	if strings.EqualFold(value, "off") || strings.EqualFold(value, "false") {
+		return whenOff
+	}
+	return value
 }
 
 // localRepository returns the directory of the job's repository, or "".
@@ -181,7 +236,7 @@ func (s settings) localRepository() string {
 // writes returns the directories in which the job writes, besides those of its results.
 func (s settings) writes() []string {
 	directories := []string{s.values.First("stage"), s.values.First("scratch")}
-	if s.kind != backupjob.Age {
+	if s.kind.Traits().WritesRepository {
 		directories = append(directories, s.localRepository())
 	}
 	if metrics := s.values.First(jobfile.KeyMetricsFile); metrics != "" {

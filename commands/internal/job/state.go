@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,6 +27,11 @@ type record struct {
 	Start    time.Time          `json:"start"`
 	End      time.Time          `json:"end,omitzero"` // zero while it runs, and if it was killed
 	Error    string             `json:"error,omitempty"`
+	Ping     *pingRecord        `json:"ping,omitempty"` // nil if the run has called no URL
+}
+
+type pingRecord struct {
+	Error string `json:"error,omitempty"` // why it was not delivered
 }
 
 func (r record) exists() bool { return !r.Start.IsZero() }
@@ -51,7 +57,7 @@ func (s state) commandMetrics() string { return string(s) + ".metrics" }
 
 // metricsFlag returns the flag that names that file, if the command has metrics.
 func (s state) metricsFlag(kind backupjob.Kind) []string {
-	if kind == backupjob.Verify || kind == backupjob.Defrag {
+	if !kind.Traits().HasMetrics {
 		return nil
 	}
 	return []string{"--metrics-file=" + s.commandMetrics()}
@@ -80,10 +86,42 @@ func (s state) write(r record) error {
 // begin records that a run has started.
 func (s state) begin(r record) error { return errors.Join(removeFiles(s.commandMetrics()), s.write(r)) }
 
+// end records the result of a run. If it cannot, as on a full disk, it deletes the record of the start, which would say
+// that the run was killed.
+func (s state) end(r record) error {
+	if err := s.write(r); err != nil {
+		return errors.Join(err, removeFiles(s.recordFile()))
+	}
+	return nil
+}
+
+// keyMark exists as long as the job is meant to encrypt its backups.
+func (s state) keyMark() string { return string(s) + ".encrypted" }
+
+// rememberKey notes whether a job encrypts. Check hasLostKey first.
+func (s state) rememberKey(job settings) error {
+	if job.storesClearText() {
+		return removeFiles(s.keyMark())
+	}
+	if _, err := os.Lstat(s.keyMark()); err == nil || !job.encrypts() {
+		return nil
+	}
+	return cmp.Or(s.makeDirectory(), wholefile.Write(s.keyMark(), nil, 0o600))
+}
+
+// hasLostKey reports whether a job that has encrypted so far would now store clear text.
+func (s state) hasLostKey(job settings) bool {
+	_, err := os.Lstat(s.keyMark())
+	return err == nil && job.storesClearText()
+}
+
+// makeDirectory is open to all, because the node exporter reads the directory above.
+func (s state) makeDirectory() error { return os.MkdirAll(filepath.Dir(string(s)), 0o755) }
+
 // lock keeps other runs of the job away. It tries for a moment, because job list also takes the lock briefly.
 func (s state) lock(ctx context.Context) (unlock func(), err error) {
 	const tries, pause = 10, 100 * time.Millisecond
-	if err := os.MkdirAll(filepath.Dir(string(s)), 0o755); err != nil { // the node exporter reads the directory above
+	if err := s.makeDirectory(); err != nil {
 		return func() {}, fmt.Errorf("record the run: %w", err)
 	}
 	for range tries {
@@ -119,9 +157,10 @@ const (
 
 // Run is the last run of a job.
 type Run struct {
-	Start  time.Time `json:"start"`
-	Result Result    `json:"result,omitempty"` // succeeded, failed, running or killed; missing if it is unknown
-	Error  string    `json:"error,omitempty"`
+	Start     time.Time `json:"start"`
+	Result    Result    `json:"result,omitempty"` // succeeded, failed, running or killed; missing if it is unknown
+	Error     string    `json:"error,omitempty"`
+	PingError string    `json:"pingError,omitempty"` // why its ping was not delivered
 }
 
 // recorded returns the last run of job run, or nil.
@@ -140,10 +179,15 @@ func (s state) recorded() *Run {
 		return nil
 	case r.End.IsZero():
 		return &Run{Start: r.Start, Result: killed, Error: "the run did not finish: it was killed, or the machine has stopped"}
-	case r.Error != "":
-		return &Run{Start: r.Start, Result: failed, Error: r.Error}
 	}
-	return &Run{Start: r.Start, Result: succeeded}
+	run := &Run{Start: r.Start, Result: succeeded, Error: r.Error}
+	if r.Error != "" {
+		run.Result = failed
+	}
+	if r.Ping != nil {
+		run.PingError = r.Ping.Error
+	}
+	return run
 }
 
 // LastRun returns the last run of a job, or nil. Only systemd knows of a direct job, or of a service that could not start.
@@ -152,6 +196,8 @@ func (d Directory) LastRun(name string, status backupjob.Status) *Run {
 	isOwnNewer := own != nil && (own.Result == running || !status.Last.After(own.Start))
 	switch {
 	case isOwnNewer || status.Last.IsZero():
+		return own
+	case status.LastResult == "" && status.Form == backupjob.Managed: // systemd also stamps a timer when it is first started
 		return own
 	case status.LastResult == "":
 		return &Run{Start: status.Last}

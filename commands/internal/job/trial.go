@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,40 +9,65 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/config/jobfile"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 )
 
-// testRun runs a job without its lasting effects, except that a backup is stored. job set repeats its warnings.
-func (d Directory) testRun(ctx context.Context, s settings) error {
+// trialReport is what a test run leaves for the command that has started it through the scheduler.
+type trialReport struct {
+	Warnings []string `json:"warnings"`
+}
+
+func (s state) trialFile() string { return string(s) + ".trial" }
+
+// takeTrial returns the report of the last test run, and deletes it. A job of an earlier release leaves none.
+func (s state) takeTrial() (r trialReport) {
+	raw, _ := regular.ReadFile(s.trialFile(), config.MaxFileSize)
+	_ = errors.Join(json.Unmarshal(raw, &r), removeFiles(s.trialFile()))
+	return r
+}
+
+// testRun runs a job without its lasting effects. A backup is stored, but no retention rule counts it.
+func (d Directory) testRun(ctx context.Context, s settings, isDraft bool) error {
 	if err := d.checkMonitoring(s); err != nil {
 		return cli.Usage(err)
 	}
 	if err := d.exportVariables(s); err != nil {
 		return err
 	}
-	harmless := map[backupjob.Kind][]string{backupjob.Backup: {backupjob.NoPrune}, backupjob.Defrag: {"--dry-run"}}
-	err := d.execute(ctx, s, harmless[s.kind]...)
-	if failed, ok := errors.AsType[*commandError](err); ok && failed.exit.Code == app.ExitVerdict && s.kind != backupjob.Backup {
+	d.a.Witness = &cli.Witness{}
+	try := d.try(ctx, s, time.Now().Add(s.timeLimit), s.kind.Traits().TestFlags...)
+	err := d.conclude(s, try)
+	if failed, ok := errors.AsType[*commandError](err); ok && try.code == app.ExitVerdict && s.kind != backupjob.Backup {
 		d.a.Warn("the job works, and has found a problem: %v", failed)
 		err = nil
 	}
 	if err == nil && s.kind == backupjob.Defrag {
 		d.warnOfDefragRisks(ctx, s)
 	}
+	if state := d.stateOf(s.name); err == nil && isDraft {
+		raw, _ := json.Marshal(trialReport{Warnings: append(try.Warnings, d.a.Witness.Outcome().Warnings...)})
+		_ = cmp.Or(state.makeDirectory(), wholefile.Write(state.trialFile(), raw, 0o600)) // the test has passed all the same
+	}
 	return err
 }
 
 // checkMonitoring checks what a test run does not use.
 func (d Directory) checkMonitoring(s settings) error {
-	if url := s.values.First(jobfile.KeyPingURL); url != "" {
-		if _, err := pingTarget(d.environmentOf(s), url); err != nil {
-			return fmt.Errorf("%s: %w", jobfile.KeyPingURL, err)
+	for _, key := range []string{jobfile.KeyPingURL, jobfile.KeyFailURL} {
+		if url := s.values.First(key); url != "" {
+			if _, err := pingTarget(d.environmentOf(s), url); err != nil {
+				return fmt.Errorf("%s: %w", key, err)
+			}
 		}
 	}
 	path := s.values.First(jobfile.KeyMetricsFile)
@@ -57,11 +83,10 @@ func (d Directory) checkMonitoring(s settings) error {
 
 // warnOfDefragRisks looks at a plan for all members, because each of them will need a defragmentation some day.
 func (d Directory) warnOfDefragRisks(ctx context.Context, s settings) {
-	var printed transcript
-	var outcome maintain.Outcome
-	err := d.call(ctx, s, &printed, io.Discard, "--dry-run", "--all", "--write-out=json") // a refused plan is complete, too
-	if jsonErr := json.Unmarshal([]byte(printed.String()), &outcome); jsonErr != nil {
-		d.a.Warn("cannot find out which disks the job can check: %v", errors.Join(err, jsonErr))
+	try := d.call(ctx, s, time.Now().Add(s.timeLimit), io.Discard, io.Discard, "--dry-run", "--all") // a refused plan is complete, too
+	outcome, hasPlan := try.Result.(*maintain.Outcome)
+	if !hasPlan {
+		d.a.Warn("cannot find out which disks the job can check: %s", try.Message)
 		return
 	}
 	members := map[string]bool{}

@@ -22,7 +22,7 @@ type cronJob struct {
 	env            []string // the variables above it
 }
 
-// cronJobs returns the documented jobs that run etcdkit.
+// cronJobs returns the documented jobs that run etcdkit. Those that save and verify come first.
 func cronJobs(t *testing.T) (jobs []cronJob) {
 	t.Helper()
 	pages, err := filepath.Glob("../../../docs/*.md")
@@ -30,7 +30,7 @@ func cronJobs(t *testing.T) (jobs []cronJob) {
 		t.Fatal(err)
 	}
 	job, variable := regexp.MustCompile(`^(?:\S+ ){5}root (.*etcdkit .*)$`), regexp.MustCompile(`^[A-Z_]+=\S+$`)
-	for _, page := range append(pages, "../../../README.md") {
+	for _, page := range slices.Concat([]string{"../../../docs/reference/jobs.md", "../../../README.md"}, pages) {
 		raw, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

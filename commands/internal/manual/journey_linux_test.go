@@ -37,6 +37,7 @@ const encryptionConfig = "/etc/kubernetes/enc/enc.yaml"
 type journey struct {
 	*site
 	backups, restore *guide.Page
+	otherSchedulers  *guide.Page // the reference, with the cron lines and the timers for a monitoring host
 	nodes            []*machine
 	monitor          *machine
 	files            map[string]string // that exist only on the nodes, by path
@@ -50,8 +51,9 @@ func followTheGuides(t *testing.T, store journeyStore) {
 	j := &journey{site: s, monitor: s.newMachine("monitor")}
 	// The other sections run in the tests of the job commands, of cron lines, of saving by hand, and on real nodes.
 	j.backups = guide.Follow(t, docs+"backups.md",
-		"3-get-an-alert", "4-check-the-backups-regularly", "keep-a-second-copy", "use-your-own-cron-line", "save-and-verify-by-hand")
+		"3-get-an-alert", "4-check-the-backups-regularly", "keep-a-second-copy", "save-and-verify-by-hand")
 	j.restore = guide.Follow(t, docs+"restore.md", "restore-on-the-nodes", "if-all-nodes-are-lost")
+	j.otherSchedulers = guide.Read(t, docs+"reference/jobs.md")
 	j.startCluster()
 	first := j.nodes[0]
 
@@ -125,20 +127,21 @@ func (j *journey) setUpBackups(store journeyStore) {
 	if !strings.Contains(out, "configuration in the backup has their keys") || strings.Contains(out, "warning") {
 		j.t.Errorf("want a drill that decrypts the Secrets, and no warning:\n%s", out)
 	}
-	wantPrinted := func(step, out string) {
+	wantPrinted := func(block, out string) {
 		printed := strings.Join(strings.Fields(strings.ReplaceAll(out, first.root, "")), " ")
-		if want := strings.Join(strings.Fields(j.backups.Block(step)), " "); !strings.Contains(printed, want) {
+		if want := strings.Join(strings.Fields(block), " "); !strings.Contains(printed, want) {
 			j.t.Errorf("the guide has %q, but the command prints:\n%s", want, out)
 		}
 	}
-	wantPrinted("ssh ", out)
-	wantPrinted("snapshot age", first.run("etcdkit snapshot init --dry-run -o jsonpath='{.checkLines[*]}'"))
+	wantPrinted(j.backups.Block("ssh "), out)
+	wantPrinted(j.otherSchedulers.Block("snapshot age"), first.run("etcdkit snapshot init --dry-run -o jsonpath='{.checkLines[*]}'"))
 	if mode := first.run("stat -c %a /etc/etcdkit/backup.env /etc/etcdkit/backup.key"); mode != "600\n600\n" {
 		j.t.Errorf("the secrets have the modes %q", mode)
 	}
 	first.run(j.backups.Block("ssh "))
-	wantPrinted("systemctl enable", second.run(j.backups.Block("root@cp1")+"test ! -e /etc/etcdkit/backup.key")) // make test-nodes runs it
-	if out := second.run(j.backups.Block("--schedule 6h") + j.backups.Block("job list")); !strings.Contains(out, "every 6h") || !strings.Contains(out, "schedule:  6h") {
+	j.monitor.run(j.backups.Block("--all --level"))
+	wantPrinted(j.otherSchedulers.Block("systemctl enable"), second.run(j.backups.Block("root@cp1")+"test ! -e /etc/etcdkit/backup.key")) // make test-nodes runs it
+	if out := second.run(j.backups.Block("--schedule 6h") + j.backups.Block("job list")); !strings.Contains(out, "Installed job backup") || !strings.Contains(out, "schedule:  6h") {
 		j.t.Errorf("want a changed schedule:\n%s", out)
 	}
 	for _, n := range []*machine{first, second} {
@@ -171,14 +174,14 @@ func (j *journey) wantAWarningWithoutTheKeys() {
 // runJobs runs the backup job on a node, and then the checks. None may fail or print anything.
 func (j *journey) runJobs(node *machine) {
 	j.t.Helper()
-	if mails := node.cron(node.read("/etc/cron.d/etcdkit")) + j.monitor.cron(j.backups.Block("snapshot age")); mails != "" {
+	if mails := node.cron(node.read("/etc/cron.d/etcdkit")) + j.monitor.cron(j.otherSchedulers.Block("snapshot age")); mails != "" {
 		j.t.Fatalf("cron sends mails:\n%s", mails)
 	}
 }
 
 // wantAlertsToWork proves that the silence of the checks means something: without the key and with a short limit, both fail.
 func (j *journey) wantAlertsToWork() {
-	jobs := strings.NewReplacer("--drill", "--drill --identity /root/other.key", "--max 3h", "--max 1ms").Replace(j.backups.Block("snapshot age"))
+	jobs := strings.NewReplacer("--drill", "--drill --identity /root/other.key", "--max 3h", "--max 1ms").Replace(j.otherSchedulers.Block("snapshot age"))
 	j.monitor.run("etcdkit snapshot keygen /root/other.key")
 	if mails := j.monitor.cron(jobs); !strings.Contains(mails, "exit code 4") || !strings.Contains(mails, "exit code 3") {
 		j.t.Errorf("want two alerts:\n%s", mails)

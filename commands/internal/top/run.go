@@ -3,7 +3,6 @@ package top
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/top"
@@ -17,15 +16,15 @@ func RunnerOf(a *app.App) (top.Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	environ, now, root, run := a.Environ, a.Now, a.Machine, a.RunWith
+	outer := *a.Env // a later context of top changes a.Environ
 	return func(ctx context.Context, args []string, clusterID string, terminal cli.Terminal, columns int) int {
-		env := &cli.Env{
-			In: strings.NewReader(""), Out: terminal, Err: terminal, TTY: func() (cli.Terminal, error) { return terminal, nil },
-			Live: true, InTTY: true, OutTTY: true, OneTTY: true, Width: columns, ErrWidth: columns, Environ: environ, Now: now, Machine: root,
-		}
+		env := cli.Unattended(&outer, terminal, terminal)
+		env.GCPercent, env.LowerPriority = nil, nil // they would outlast the command
+		env.TTY = func() (cli.Terminal, error) { return terminal, nil }
+		env.Live, env.InTTY, env.OutTTY, env.OneTTY, env.Width, env.ErrWidth = true, true, true, true, columns, columns
 		inner := app.New("etcdkit", cli.Native, env)
 		inner.Global.Inherit(&a.Global, conn.Auth)
 		line := slices.Concat([]string{"--expect-cluster-id=" + clusterID}, args)
-		return run(ctx, inner, line)
+		return a.RunWith(ctx, inner, line)
 	}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,6 +31,8 @@ const (
 	KeySchedule    = "schedule"
 	KeyRepository  = "repository"
 	KeyPingURL     = "ping-url"
+	KeyFailURL     = "ping-fail-url"
+	KeyRetryFor    = "retry-for"
 	KeyMetricsFile = "metrics-file"
 	KeyTimeLimit   = "time-limit"
 
@@ -39,7 +42,7 @@ const (
 
 // Keys returns the keys of a job, except its flags.
 func Keys() []string {
-	return []string{KeyKind, KeySchedule, KeyRepository, KeyPingURL, KeyMetricsFile, KeyTimeLimit}
+	return []string{KeyKind, KeySchedule, KeyRepository, KeyPingURL, KeyFailURL, KeyMetricsFile, KeyTimeLimit, KeyRetryFor}
 }
 
 // Values are settings of one job, by key or by the name of a flag of its command. As a change, nil removes a setting.
@@ -93,6 +96,12 @@ func Read(path string) (*File, error) {
 		return nil, err
 	}
 	return Parse(path, raw)
+}
+
+// IsAt reports whether a file is meant to have jobs: by its name, or because it has their key at the top.
+func IsAt(path string) bool {
+	raw, _ := regular.ReadFile(path, config.MaxFileSize) // the caller reads it again, and reports the error
+	return filepath.Base(path) == backupjob.JobsFile || regexp.MustCompile(`(?m)^\{?"?`+keyJobs+`"?:`).Match(text.Decode(raw))
 }
 
 // CheckTrusted returns an error if another user can change a file that a job obeys.

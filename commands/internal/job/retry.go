@@ -1,0 +1,59 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot"
+)
+
+// The pause between two tries doubles from the first to the longest.
+const (
+	firstPause   = 2 * time.Second
+	longestPause = time.Minute
+)
+
+// executeWithRetries runs the command of a scheduled job, and repeats it while etcd or the store is away. All tries share the
+// time limit. A person at a terminal sees the first failure, and decides.
+func (d Directory) executeWithRetries(ctx context.Context, s settings, flags ...string) error {
+	limit := time.Now().Add(s.timeLimit)
+	lastTry := time.Now().Add(s.retryWindow())
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		try := d.try(ctx, s, limit, flags...)
+		if d.a.InTTY || d.a.OutTTY || !try.foundAway() || time.Now().Add(pause).After(lastTry) {
+			return d.conclude(s, try)
+		}
+		d.a.Note("trying again in %s: %s", output.Duration(pause), try.Message)
+		if err := sleep.For(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// retryWindow returns how long after its start a run may begin another try. Half of the interval leaves room for that try,
+// and for the random delay of a timer, before the next run.
+func (s settings) retryWindow() time.Duration {
+	window := min(s.retryFor, s.timeLimit/2)
+	if interval := s.schedule.Interval(); interval > 0 {
+		window = min(window, interval/2)
+	}
+	return window
+}
+
+// foundAway reports whether a try has failed only because etcd or the store did not answer. A try with a result is final:
+// it may have stored a backup, and a second one would displace an older one.
+func (t attempt) foundAway() bool {
+	if t.Err == nil || t.Result != nil || t.isOverdue || etcd.IsTLSError(t.Err) {
+		return false
+	}
+	_, isUnreachable := errors.AsType[*etcd.UnreachableError](t.Err)
+	wasInterrupted := errors.Is(t.Err, snapshot.ErrCut) || errors.Is(t.Err, snapshot.ErrStalled)
+	return isUnreachable || wasInterrupted || etcd.IsSilent(t.Err) || errors.Is(t.Err, rpctypes.ErrNoLeader) || store.IsTransient(t.Err)
+}

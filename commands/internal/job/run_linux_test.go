@@ -1,0 +1,62 @@
+package job_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+)
+
+func TestARunWaitsForEtcdAndPingsOnce(t *testing.T) {
+	t.Parallel()
+	proxy := faultproxy.NewTCP(t, strings.TrimPrefix(startEtcd(t), "http://"))
+	m := newMachine(t, "cron", "http://"+proxy.Addr())
+	url, wantPings := pingServer(t)
+	m.run(0, "etcdkit job set backup --ping-url "+url)
+	m.run(0, `printf '    flags: {dial-timeout: 1s, command-timeout: 5s}\n' >>`+jobsFile)
+
+	proxy.Set(faultproxy.Faults{Refuse: true})
+	m.run(0, "(set +e; etcdkit job run backup; echo code=$?) >out 2>&1 & until grep -qs -e 'trying again' -e code= out; do sleep 0.1; done")
+	wantPings("")
+	proxy.Set(faultproxy.Faults{})
+	m.run(0, "until grep -q code= out; do sleep 0.1; done; cat out", "trying again", "Saved", "code=0")
+	wantPings("ok")
+}
+
+func TestALostPingShows(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "cron", startEtcd(t))
+	healthchecks := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "OK (not found)") }))
+	t.Cleanup(healthchecks.Close)
+	url, wantPings := pingServer(t)
+	m.run(0, "etcdkit job set backup --ping-url "+healthchecks.URL+" --ping-fail-url "+url+"/fail; etcdkit job run backup")
+	m.run(3, "cat var/lib/etcdkit/backup.prom; etcdkit job list --strict", "does not know this check", `etcdkit_job_ping_success{job_name="backup",kind="backup"} 0`)
+	wantPings("")
+	m.run(1, "rm -r var/backups/etcd; etcdkit job run backup || exit 1")
+	wantPings("fail")
+}
+
+func TestTheListLooksAtTheMachine(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "cron", startEtcd(t))
+	wantStatus := func(after, want string) {
+		t.Helper()
+		m.run(0, after)
+		if got := m.list()["backup"].Status; got != want {
+			t.Errorf("after %s, the job is %s, want %s", after, got, want)
+		}
+	}
+	wantStatus("etcdkit job set backup", "active")
+	wantStatus("touch -d '2 hours ago' var/lib/etcdkit/jobs/backup.tested", "active")
+	wantStatus("touch -d '4 hours ago' var/lib/etcdkit/jobs/backup.tested", "overdue")
+	m.run(3, "etcdkit job list --strict")
+	wantStatus("etcdkit job run backup", "active")
+	wantStatus(`sed -i 's,[^ ]*/etcdkit job run,/gone/etcdkit job run,' `+cronFile, "broken")
+	wantStatus("etcdkit job apply; etcdkit job list --strict", "active")
+
+	m.run(0, "echo \"BACKUP_FLAGS='--label a=b'\" >>etc/etcdkit/backup.env; etcdkit job list backup", "BACKUP_FLAGS")
+	m.run(2, "etcdkit job set backup --unset label", "BACKUP_FLAGS")
+}
