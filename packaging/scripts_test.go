@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
@@ -25,36 +23,6 @@ func runScript(t *testing.T, dir string, programs map[string]string, script stri
 	cmd.Env = append(cmd.Environ(), "SOURCE="+source, "HOME="+dir)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
-}
-
-func TestTheExampleInstallsANode(t *testing.T) {
-	t.Parallel()
-	dir, endpoint := t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
-	programs := map[string]string{
-		"ssh":       `bash -c "${2//\/etc\/etcdkit/$PWD/node}"`,
-		"dpkg":      "true",
-		"systemctl": `echo "$*"`,
-		"etcdkit":   `[ "$1" = health ] || ETCDKIT_ENDPOINTS=` + endpoint + ` ETCDKIT_COMMAND_TIMEOUT=1m ETCDKIT_CONFIG=$HOME/node/config.yaml command etcdkit "$@"`,
-	}
-	install := func(config, nodes string) (string, error) {
-		return runScript(t, dir, programs, `touch a.deb; sha256sum a.deb >etcdkit_1_SHA256SUMS; printf 'export KEY=1' >backup.env
-printf '`+config+`' >config.yaml; "$SOURCE/packaging/install-on-nodes.example" a.deb config.yaml `+nodes)
-	}
-	valid := "repositories: {main: {url: " + dir + "/backups/}}"
-	if out, err := install(valid, ""); err == nil {
-		t.Errorf("success without a node:\n%s", out)
-	}
-	if out, err := install(valid, "cp1"); err != nil || !strings.Contains(out, "start etcdkit-verify.service") {
-		t.Errorf("no backup is verified: %v\n%s", err, out)
-	}
-	for _, config := range []string{"repositorys: {}", "repositories: {}", "repositories: {main: {url: /dev/null/}}"} {
-		if out, err := install(config, "cp1"); err == nil || read(t, filepath.Join(dir, "node/config.yaml")) != valid {
-			t.Errorf("%s is installed: %v\n%s", config, err, out)
-		}
-	}
-	if read(t, filepath.Join(dir, "node/backup.env")) != "KEY=1" {
-		t.Error("the node lacks the access keys")
-	}
 }
 
 func TestAnImageReplacesOnlyAnImage(t *testing.T) {

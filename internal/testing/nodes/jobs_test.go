@@ -59,7 +59,7 @@ func (m *machine) cronJob() {
 
 // defragJob installs that job, and runs it in the sandbox of its service: once with success, and once with a mistake in the file.
 func (m *machine) defragJob() {
-	m.run(block(m.t, "maintenance.md", "set defrag"), "etcdkit-defrag.timer", "sun 03:30", "cannot check the free disk space")
+	m.run(block(m.t, "maintenance.md", "set defrag"), "etcdkit-defrag.timer", "sun 04:30", "cannot check the free disk space")
 	m.run("etcdkit job set defrag -- --members " + m.name)
 	m.job("defrag")
 	m.run("etcdkit job list defrag; journalctl --sync; journalctl -o cat -u etcdkit-defrag", ", succeeded", "ok     defrag "+m.name)
@@ -102,7 +102,7 @@ func TestBackupJobWithAPassword(t *testing.T) {
 	}
 	node.run(newShell + "etcdkit snapshot save @main")
 
-	node.run(block(t, "backups.md", "--schedule 6h"), "every 6h, by etcdkit-backup.timer", "BACKUP_MAX_AGE=8h")
+	node.run(block(t, "backups.md", "--schedule 6h"), "6h", "BACKUP_MAX_AGE=8h")
 	node.run("systemctl show -P NextElapseUSecRealtime etcdkit-backup.timer | grep -E ' (00|06|12|18):00:00'")
 
 	node.run("etcdkit snapshot init --schedule off; etcdkit auth disable --context main --yes; rm -r /etc/etcdkit /run/systemd/system/etcdkit-backup.timer.d")

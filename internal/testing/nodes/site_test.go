@@ -70,7 +70,7 @@ func (s *site) setUpBackups() {
 	s.cp1.run(initCommand(s.t), "configuration in the backup has their keys")
 	s.cp1.endTimer("backup")
 	s.cp1.run(step("ssh "))
-	s.vault.run(step("systemctl enable"))
+	s.vault.run(block(s.t, "reference/jobs.md", "systemctl enable"))
 	s.vault.endTimer("verify")
 	s.vault.endTimer("age")
 }

@@ -20,16 +20,23 @@ ETCD_INITIAL_CLUSTER="m1=http://10.99.0.21:2380,m2=http://10.99.0.22:2380,m3=htt
 ETCD_INITIAL_CLUSTER_STATE="new"
 `
 
-func TestRestoreUnderSystemd(t *testing.T) {
-	rig(t, "wipe", "m1", "m2", "m3")
-	rig(t, "boot", "m1", "m2", "m3")
-	m1, m2, m3 := &machine{t: t, name: "m1"}, &machine{t: t, name: "m2"}, &machine{t: t, name: "m3"}
-	members := []*machine{m1, m2, m3}
+// startDebiansEtcd makes a cluster of m1, m2 and m3, and waits until it takes writes.
+func startDebiansEtcd(t *testing.T) []*machine {
+	members := []*machine{{t: t, name: "m1"}, {t: t, name: "m2"}, {t: t, name: "m3"}}
 	for i, m := range members {
 		m.write("/etc/default/etcd", fmt.Sprintf(settingsOfEtcd, fmt.Sprintf("10.99.0.%d", 21+i)))
 		m.run("install -d -m 700 -o etcd -g etcd /var/lib/etcd; systemctl enable --now --no-block etcd")
 	}
-	m1.await("etcdkit put mark saved")
+	members[0].await("etcdkit put mark started")
+	return members
+}
+
+func TestRestoreUnderSystemd(t *testing.T) {
+	rig(t, "wipe", "m1", "m2", "m3")
+	rig(t, "boot", "m1", "m2", "m3")
+	members := startDebiansEtcd(t)
+	m1, m2, m3 := members[0], members[1], members[2]
+	m1.run("etcdkit put mark saved")
 	m1.run("etcdkit snapshot save /var/backups/etcd/; etcdkit put mark mistake")
 
 	const restore = "etcdkit node restore /var/backups/etcd/latest --api-servers-stopped"

@@ -1,0 +1,36 @@
+# A setting that is null or an empty string is left out of the files.
+
+# The .deb, the .rpm or the binary, as a path on the controller, and its SHA-256.
+etcdkit_file: ""
+etcdkit_sha256: ""
+# Where a binary is installed. A package has its own path.
+etcdkit_binary: /usr/local/bin/etcdkit
+
+# The repository @main, with the keys of config.yaml. It needs at least url.
+etcdkit_repository: {}
+# The settings that etcdkit_repository does not name. They are those of "etcdkit snapshot init".
+etcdkit_repository_defaults:
+  compress: zstd
+  nodeFiles: true
+# The retention rules, unless etcdkit_repository has one. Set this to {} if the credentials cannot delete.
+etcdkit_retention:
+  keepWithin: 24h
+  keepHourly: 48
+  keepDaily: 14
+  keepWeekly: 8
+  keepLog: 7d
+# What "etcdkit snapshot keygen" has printed. Each of their secret keys decrypts the backups.
+etcdkit_public_keys: []
+
+# How to reach etcd, with the keys of a context. Leave it empty to use the etcd of each node.
+etcdkit_context: {}
+
+# The variables of backup.env, such as the credentials for the store.
+etcdkit_variables: {}
+
+# The content of jobs.yaml.
+etcdkit_jobs:
+  backup:
+    schedule: hourly
+# Whether to remove an installed job that etcdkit_jobs lacks.
+etcdkit_remove_unlisted: false

@@ -1,0 +1,41 @@
+- name: Choose the paths
+  vars:
+    format: "{{ etcdkit_file | splitext | last }}"
+  ansible.builtin.set_fact:
+    etcdkit_source: "{{ lookup('ansible.builtin.first_found', etcdkit_file) }}"
+    etcdkit_package: "{{ '/var/cache/etcdkit-package' ~ format if format in ['.deb', '.rpm'] else '' }}"
+    etcdkit_program: "{{ '/usr/bin/etcdkit' if format in ['.deb', '.rpm'] else etcdkit_binary }}"
+
+- name: Check the checksum
+  ansible.builtin.stat:
+    path: "{{ etcdkit_source }}"
+    follow: true
+    checksum_algorithm: sha256
+  delegate_to: localhost
+  become: false
+  register: etcdkit_found
+  failed_when: etcdkit_found.stat.checksum != etcdkit_sha256 | lower
+
+- name: Copy the binary or the package
+  ansible.builtin.copy:
+    src: "{{ etcdkit_source }}"
+    dest: "{{ etcdkit_package or etcdkit_program }}"
+    owner: root
+    mode: "{{ '0644' if etcdkit_package else '0755' }}"
+
+- name: Install the .deb
+  when: etcdkit_package.endswith('.deb')
+  ansible.builtin.command: dpkg --skip-same-version --install {{ etcdkit_package }}
+  environment:
+    LC_ALL: C
+  register: etcdkit_dpkg
+  changed_when: "'Setting up' in etcdkit_dpkg.stdout"
+
+- name: Install the .rpm
+  when: etcdkit_package.endswith('.rpm')
+  ansible.builtin.command: rpm --upgrade --oldpackage {{ etcdkit_package }}
+  environment:
+    LC_ALL: C
+  register: etcdkit_rpm
+  changed_when: etcdkit_rpm.rc == 0
+  failed_when: etcdkit_rpm.rc != 0 and 'is already installed' not in etcdkit_rpm.stdout + etcdkit_rpm.stderr

@@ -1,0 +1,18 @@
+- name: Check the variables
+  ansible.builtin.assert:
+    that:
+      - etcdkit_file | length > 0
+      - etcdkit_sha256 | length == 64
+      - etcdkit_repository.url | default('') | length > 0
+      - etcdkit_public_keys | length > 0 and etcdkit_public_keys is not string
+      - etcdkit_public_keys | reject('match', 'age1[a-z0-9]+$') | list | length == 0
+    fail_msg: >-
+      Set etcdkit_file, its etcdkit_sha256, and the url of etcdkit_repository.
+      etcdkit_public_keys is a list of public keys, which begin with age1; never give it a secret key.
+    quiet: true
+
+- name: Install etcdkit
+  ansible.builtin.import_tasks: install.yaml
+
+- name: Set up the jobs
+  ansible.builtin.import_tasks: jobs.yaml
