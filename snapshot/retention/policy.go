@@ -147,7 +147,8 @@ func (p Policy) apply(group []*Decision, now time.Time) {
 			d.keep("its time is in the future, so a clock is wrong")
 			continue
 		}
-		if p.Within > 0 && now.Sub(d.notBefore) < p.Within && !d.isTest() {
+		escapesSize := d.isTest() && p.MaxSize > 0 // that limit does not count it, so it must go first
+		if p.Within > 0 && now.Sub(d.notBefore) < p.Within && !escapesSize {
 			d.keep("within " + output.Duration(p.Within))
 		}
 		if p.onlyLog() {

@@ -34,11 +34,14 @@ func TestTheBackupOfATestRunChangesNoDecision(t *testing.T) {
 		}
 		return ordinary, tests
 	}
-	for _, p := range []retention.Policy{{Last: 1}, {Last: 3}, {Hourly: 2}, {Daily: 3}, {Yearly: 1}, {Within: time.Minute}, {Within: 30 * time.Hour}, {MaxSize: 250}} {
+	for _, p := range []retention.Policy{{Last: 1}, {Last: 3}, {Hourly: 2}, {Daily: 3}, {Yearly: 1}, {Within: time.Minute}, {Within: 30 * time.Hour, MaxSize: 350}, {MaxSize: 250}} {
 		want, _ := kept(p, "72h 48h 24h 2h 1h")
 		got, tests := kept(p, "72h 48h 47h 24h 23h 2h 100m 1h 20m 10m")
 		if !slices.Equal(got, want) || !slices.Equal(tests, []string{"10m"}) {
 			t.Errorf("%+v keeps %q and the test backups %q, want %q and the newest one", p, got, tests, want)
 		}
+	}
+	if _, tests := kept(retention.Policy{Within: time.Hour}, "23h 2h 20m 10m"); !slices.Equal(tests, []string{"20m", "10m"}) {
+		t.Errorf("--keep-within 1h keeps the test backups %q", tests)
 	}
 }
