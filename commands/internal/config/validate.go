@@ -24,7 +24,7 @@ import (
 
 // JobChecks are what the commands for jobs know about the files beside a configuration file.
 type JobChecks struct {
-	Jobs      func(a *app.App, path, configFile string) (jobs int, err error)
+	Jobs      func(a *app.App, path, configFile string) (jobs int, warnings []error, err error)
 	Variables func(ctx context.Context, a *app.App, configFile string) error
 }
 
@@ -77,7 +77,8 @@ func validate(ctx context.Context, a *app.App, jobs JobChecks, args []string) (v
 		if _, err := os.Stat(beside); err != nil || a.Global.ConfigFile != "" {
 			beside = cmp.Or(a.Global.File.Path, beside)
 		}
-		count, err := jobs.Jobs(a, v.File, beside)
+		count, warnings, err := jobs.Jobs(a, v.File, beside)
+		v.warn(a, warnings...)
 		v.JobsFile, v.content = v.File, output.Count(count, "job")
 		return v, cli.Usage(err)
 	}
@@ -85,19 +86,27 @@ func validate(ctx context.Context, a *app.App, jobs JobChecks, args []string) (v
 		return v, err
 	}
 	if leak := jobs.Variables(ctx, a, v.File); leak != nil {
-		v.Warnings = append(v.Warnings, fmt.Sprintf("%v; %s", leak, hint.Of(leak)))
-		a.Warn("%s", v.Warnings[len(v.Warnings)-1])
+		v.warn(a, leak)
 	}
 	if filepath.Base(v.File) != backupjob.ConfigFile && v.File != a.Global.File.Path { // a draft, for which no job is meant yet
 		return v, nil
 	}
 	path := filepath.Join(filepath.Dir(v.File), backupjob.JobsFile)
-	count, err := jobs.Jobs(a, path, v.File)
+	count, warnings, err := jobs.Jobs(a, path, v.File)
+	v.warn(a, warnings...)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) { // it is root's, and the result does not name it
 		return v, nil
 	}
 	v.JobsFile, v.content = path, v.content+", "+output.Count(count, "job")
 	return v, cli.Usage(err)
+}
+
+func (v *validation) warn(a *app.App, problems ...error) {
+	for _, problem := range problems {
+		warning := fmt.Sprintf("%v; %s", problem, hint.Of(problem))
+		v.Warnings = append(v.Warnings, warning)
+		a.Warn("%s", warning)
+	}
 }
 
 func (v *validation) addConfig(a *app.App) error {

@@ -1,7 +1,6 @@
 package job
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -15,29 +14,33 @@ import (
 )
 
 // Validate checks a file of jobs, for config validate, and returns their number. The file need not be installed. Its jobs
-// get the other settings from the directory of configFile.
-func Validate(a *app.App, path, configFile string) (jobs int, err error) {
+// get the other settings from the directory of configFile. A repository that is missing there is only a warning, because
+// the two files may be installed one after the other.
+func Validate(a *app.App, path, configFile string) (jobs int, warnings []error, err error) {
 	d := Directory{Machine: machineOf(a), Config: repository.Absolute(configFile), a: a}
 	raw, err := regular.ReadFile(path, config.MaxFileSize)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	file, err := jobfile.Parse(path, raw)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	var mistakes []error
 	for _, name := range file.Names() {
 		s, err := d.resolve(file, name, nil)
 		if err == nil {
-			err = cmp.Or(file.Fault(name, d.checkRepositoryName(s)), d.checkRetention(file, s))
+			if missing := file.Fault(name, d.checkRepositoryName(s)); missing != nil {
+				warnings = append(warnings, missing)
+			}
+			err = d.checkRetention(file, s)
 		}
 		isKnown := func(known error) bool { return known.Error() == err.Error() } // all jobs share the other files
 		if err != nil && !slices.ContainsFunc(mistakes, isKnown) {
 			mistakes = append(mistakes, err)
 		}
 	}
-	return len(file.Names()), errors.Join(mistakes...)
+	return len(file.Names()), warnings, errors.Join(mistakes...)
 }
 
 // CheckVariables returns an error if systemd would write a line of the variables beside a configuration file to the journal.
