@@ -125,6 +125,7 @@ func TestAnEncryptedJobNeverFallsBackToClearText(t *testing.T) {
 	m := newMachine(t, "cron", startEtcd(t))
 	m.writeJobs(twoJobs)
 	m.run(0, "etcdkit job apply; sed -i 's/^  main:/  prod:/' etc/etcdkit/config.yaml")
+	m.run(0, "etcdkit config validate", "job backup: the repository @main is not in")
 	m.run(2, "etcdkit job run local", "installed as encrypted")
 	m.run(5, "etcdkit job set local", "--allow-clear-text")
 	m.run(3, "etcdkit job list --strict", "broken", "invalid")
@@ -146,11 +147,16 @@ func TestNodesThatStartAtOnceGetOneKey(t *testing.T) {
 		"ls n4/config.yaml n5/config.yaml; etcdkit snapshot verify shared/ --all --level decoded --identity $key")
 }
 
-func TestAPruneJobDeletesNothingInItsTest(t *testing.T) {
+func TestAPruneJobRespectsTheRulesOfABackupJob(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "cron", startEtcd(t))
-	const count = "; echo count=$(ls var/backups/etcd/*/*.age | wc -l)"
-	m.run(0, "etcdkit snapshot save @main; etcdkit job set prune -- --keep-last 1 --keep-within 0s --keep-hourly 0 --keep-daily 0 --keep-weekly 0"+count, "count=2")
-	m.run(0, "etcdkit job run prune"+count, "count=1")
+	const count, set = "; echo count=$(ls copy/*/*.age | wc -l)", "etcdkit job set prune --repository copy -- --keep-last 1"
+	m.run(0, "etcdkit job set local --kind backup --repository copy -- --keep-last 3; etcdkit job run local; etcdkit job run local")
+	m.run(2, set, "jobs prune and local")
+	m.run(0, "etcdkit job set local --unset keep-last; "+set+count, "count=3")
+	m.run(0, "cp "+jobsFile+" good")
+	m.writeJobs(twoJobs + "  prune: {repository: ROOT/copy/, flags: {keep-last: 1}}")
+	m.run(2, "etcdkit job run prune", "jobs prune and local")
+	m.run(0, "cat good >"+jobsFile+count+"; etcdkit job run prune"+count, "count=3", "count=2") // the newest is that of a test run
 	m.run(0, "etcdkit job remove prune; etcdkit job set prune --kind health; etcdkit job list prune", "health")
 }

@@ -89,7 +89,7 @@ func (r report) writeNotes(w io.Writer) {
 		notes = append([]note{{Text: "the last run failed: " + run.Error}}, notes...)
 	}
 	if run := r.LastRun; run != nil && run.PingError != "" {
-		notes = append(notes, note{Text: "the ping of the last run was not delivered, so nobody may be alerted: " + run.PingError})
+		notes = append(notes, note{Text: "the ping of the last run was not delivered, so the alert may not work: " + run.PingError})
 	}
 	if r.ClearText && r.Status != statusOff && r.Status != statusInvalid {
 		notes = append(notes, note{Text: "its backups are not encrypted"})

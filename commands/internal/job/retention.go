@@ -13,25 +13,34 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// checkRetention returns an error if another backup job saves to the same repository with other retention rules.
+// checkRetention returns an error if another job uses the same repository with other retention rules.
 // Pruning does not know which job has saved a backup, so the stricter rules would apply to the backups of both.
 func (d Directory) checkRetention(file *jobfile.File, s settings) error {
-	if s.kind != backupjob.Backup {
-		return nil
-	}
 	for _, name := range append(file.Names(), backupjob.Main) { // a job of an earlier release is not in the file
 		other, _ := d.resolve(file, name, nil) // a job with a mistake still has its backups
-		if name == s.name || other.kind != backupjob.Backup || !s.sharesRepository(other) {
+		if name == s.name || !s.competesWith(other) || !s.sharesRepository(other) {
 			continue
 		}
 		differs := func(flag string) bool { return s.effective(flag) != other.effective(flag) }
 		if slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), differs) {
-			return hint.With(fmt.Errorf("the jobs %s and %s save to the same repository with different retention rules, "+
+			return hint.With(fmt.Errorf("the jobs %s and %s use the same repository with different retention rules, "+
 				"so one would delete backups that the other keeps", s.name, name),
 				"give each job its own --repository, or give both the same rules in %s", file.Path)
 		}
 	}
 	return nil
+}
+
+// competesWith reports whether two jobs must agree on their rules. A prune job is meant for the backups of a job that has none.
+func (s settings) competesWith(other settings) bool {
+	bothSave := s.kind == backupjob.Backup && other.kind == backupjob.Backup
+	return bothSave || (s.prunes() && other.prunes())
+}
+
+// prunes reports whether the job deletes backups.
+func (s settings) prunes() bool {
+	hasRule := slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), func(flag string) bool { return s.effective(flag) != "" })
+	return (s.kind == backupjob.Backup || s.kind == backupjob.Prune) && hasRule && s.effective("no-prune") != "true"
 }
 
 // sharesRepository reports whether two jobs name the same place. An endpoint that is not set may be any.

@@ -85,8 +85,12 @@ func (d Directory) run(ctx context.Context, name string, f runFlags) error {
 	} else if !f.draft && d.stateOf(name).hasLostKey(s) { // job set has decided about a draft
 		err = cli.Usage(d.lostKey(s))
 	} else if conflict := d.checkRetention(file, s); conflict != nil && !f.draft && name != backupjob.Main { // the file was edited by hand
-		d.a.Warn("this run does not prune: %v; give each job its own repository", conflict)
-		s.arguments = append(s.arguments, backupjob.NoPrune)
+		if s.kind == backupjob.Prune {
+			err = cli.Usage(conflict)
+		} else {
+			d.a.Warn("this run does not prune: %v; give each job its own repository", conflict)
+			s.arguments = append(s.arguments, backupjob.NoPrune)
+		}
 	}
 	switch {
 	case !f.test && !f.draft:
