@@ -20,6 +20,6 @@
     etcdkit_jobs:
       backup:
         schedule: hourly
-        ping-url: "{{ vault_ping_url | default('') }}"
+        ping-url: "{{ vault_ping_url }}" # an empty value means no ping
       health:
         schedule: 5m

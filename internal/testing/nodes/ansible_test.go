@@ -80,6 +80,7 @@ m[2:3] %s etcdkit_binary=/usr/bin/etcdkit
 ansible_python_interpreter=/usr/bin/python3
 ansible_pipelining=true
 ansible_ssh_transfer_method=piped
+vault_ping_url=
 vault_access_key_id=reader
 vault_secret_access_key=of-the-guides
 `, source("/root/etcdkit.deb"), source("/usr/local/bin/etcdkit")))

@@ -8,10 +8,10 @@ etcdkit_binary: /usr/local/bin/etcdkit
 
 # The repository @main, with the keys of config.yaml. It needs at least url.
 etcdkit_repository: {}
-# The settings that etcdkit_repository does not name. They are those of "etcdkit snapshot init".
+# The settings that etcdkit_repository does not name. Node files exist only where etcdkit finds the etcd of the node.
 etcdkit_repository_defaults:
   compress: zstd
-  nodeFiles: true
+  nodeFiles: "{{ not etcdkit_context }}"
 # The retention rules, unless etcdkit_repository has one. Set this to {} if the credentials cannot delete.
 etcdkit_retention:
   keepWithin: 24h
