@@ -92,6 +92,7 @@ test-all: newest-reference ## run the first tier of tests in all packages, or in
 
 .PHONY: test-long
 test-long: reference ## run the second tier of tests: repetitions, long waits and older versions of etcd
+	@$(GO) list $(PKG) >/dev/null
 	$(if $(WITH_LONG_TESTS),$(TEST) -json -timeout 30m -run '$(or $(RUN),$(LONG))' $(sort $(WITH_LONG_TESTS)) | $(SUMMARY))
 
 # RUN selects scenarios, and INCIDENTS=all adds those that run only before a release. If RIG names a folder, the cluster is kept there for the next run.
