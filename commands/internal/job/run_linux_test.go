@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
 )
 
@@ -59,4 +60,20 @@ func TestTheListLooksAtTheMachine(t *testing.T) {
 
 	m.run(0, "echo \"BACKUP_FLAGS='--label a=b'\" >>etc/etcdkit/backup.env; etcdkit job list backup", "BACKUP_FLAGS")
 	m.run(2, "etcdkit job set backup --unset label", "BACKUP_FLAGS")
+}
+
+func TestADefragJobSaysThatTheQuotaIsStillNear(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=8388608"}})
+	m := newMachine(t, "cron", servers.Endpoints()[0])
+	m.run(0, "etcdkit job set defrag -- --all")
+	if mail := m.run(0, m.scheduled()["defrag"].start); mail != "" {
+		t.Errorf("with enough room, cron sends a mail:\n%s", mail)
+	}
+	client := etcdtest.Client(t, m.endpoint)
+	for i := range 900 { // about 88% of the quota
+		_, err := client.Put(t.Context(), fmt.Sprintf("%03d", i), strings.Repeat("x", 8000))
+		must(t, err)
+	}
+	m.run(0, m.scheduled()["defrag"].start, "quota", "also after this job")
 }
