@@ -49,7 +49,8 @@ func (m *machine) cronJob() {
 		unshare --mount sh -ec 'mount -t tmpfs none /run/systemd; etcdkit job set copy --kind backup --repository /var/backups/copy/'`, "/etc/cron.d/etcdkit")
 	const newest = "etcdkit snapshot list /var/backups/copy/ -o name | tail -1"
 	before := m.run(newest)
-	m.run(`sed -i -E 's/^[0-9]+ /* /' /etc/cron.d/etcdkit`) // every minute
+	// The job is to run every minute. Cron misses an edit from the second in which it has started, so it starts again.
+	m.run(`sed -i -E 's/^[0-9]+ /* /' /etc/cron.d/etcdkit; systemctl restart cron-of-the-test`)
 	m.await("etcdkit job list copy | grep 'last run:.*succeeded'")
 	if m.run(newest) == before {
 		m.t.Error("the cron line has stored no backup")
