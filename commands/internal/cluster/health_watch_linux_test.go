@@ -55,7 +55,8 @@ func TestHealthWatchHasAPageOfItsOwn(t *testing.T) {
 
 func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	// The hung member is to be the only fault. On a busy machine, the others would also count slow requests.
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--warning-apply-duration=1h"}})
 	const line = "health --sample 1ms --max-latency 1m --command-timeout 3s"
 	servers.Members[2].Pause()
 	watch := pty.Start(t, 200, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line+" --watch 100ms"))
@@ -64,11 +65,7 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 	clitest.Shows(t, watch, "DEGRADED")
 	watch.Type("q")
 	const room = 24 - 2 - 3 // without two prompts, and the news of an election
-	var once string
-	etcdtest.Until(t, "a check without the slow requests of a busy machine", func(context.Context) bool {
-		once = strings.TrimPrefix(clitest.OnTerminal(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)), "\n")
-		return !strings.Contains(once, "took longer than")
-	})
+	once := strings.TrimPrefix(clitest.OnTerminal(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)), "\n")
 	if strings.Count(once, "\n") > room || !strings.Contains(once, "next: "+etcd.HungNext) {
 		t.Errorf("want at most %d lines, with the advice of the live views:\n%s", room, once)
 	}
