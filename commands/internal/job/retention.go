@@ -16,6 +16,9 @@ import (
 // checkRetention returns an error if another job uses the same repository with other retention rules.
 // Pruning does not know which job has saved a backup, so the stricter rules would apply to the backups of both.
 func (d Directory) checkRetention(file *jobfile.File, s settings) error {
+	if s.kind != backupjob.Backup && !s.prunes() {
+		return nil
+	}
 	for _, name := range append(file.Names(), backupjob.Main) { // a job of an earlier release is not in the file
 		other, _ := d.resolve(file, name, nil) // a job with a mistake still has its backups
 		if name == s.name || !s.competesWith(other) || !s.sharesRepository(other) {
