@@ -25,6 +25,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -275,7 +276,7 @@ func (s *setup) newReachCmd(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s.clusterID = fmt.Sprintf("%016x", id)
+			s.clusterID = output.ID(id)
 		}
 		location, err := f.Locate(a, mainRepository)
 		if err != nil {
