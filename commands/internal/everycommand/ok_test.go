@@ -35,6 +35,9 @@ var checkRuns = []checkRun{
 	{"config validate", "DIR/config.yaml", true},
 	{"disk check", "DIR --rounds 1 --size 256KiB --skip-bandwidth --force --require p99=1m", true},
 	{"disk check", "DIR --rounds 1 --size 256KiB --skip-bandwidth --force --require p99=1ns", false},
+	{"job list", "--strict --config DIR/config.yaml", true},
+	{"job list", "health --strict --config DIR/config.yaml", true},
+	{"job list", "--strict --config DIR/other/config.yaml", false},
 	{"secrets scan", "--etcd-prefix /registry", true},
 	{"secrets scan", clitest.MixedKeyspace, false},
 	{"snapshot age", "DIR/a/", true},
@@ -51,7 +54,7 @@ var checkRuns = []checkRun{
 // Exit code 3 means that a check has failed, so a command that has it is a check, unless it is listed here.
 func TestAllChecksAreListed(t *testing.T) {
 	t.Parallel()
-	others := regexp.MustCompile(`^((db|kube) .*|alarm recover|defrag-all|get|hashkv|job (list|run)|playground|snapshot (init|rescue)|check perf)$`)
+	others := regexp.MustCompile(`^((db|kube) .*|alarm recover|defrag-all|get|hashkv|job run|playground|snapshot (init|rescue)|check perf)$`)
 	for _, cmd := range commandsBelow(commands.Tree("etcdkit", &cli.Env{})) {
 		path := app.PathOf(cmd)
 		isCheck := regexp.MustCompile(`(?s)Exit codes:.*\s3\s`).MatchString(cmd.Long) && !others.MatchString(path)
@@ -71,6 +74,7 @@ func TestOKAndQuietFollowTheExitCode(t *testing.T) {
 	for _, line := range []string{
 		"snapshot save DIR/good.db", "snapshot archive DIR/a/ --once", "put a 1", "snapshot archive DIR/a/ --once",
 		"config set-context a --config DIR/config.yaml --endpoints ENDPOINT", "config set-context b --config DIR/config.yaml --endpoints ENDPOINT",
+		"job set health --schedule off --config DIR/config.yaml",
 	} {
 		if got := run(line); got.Code != 0 {
 			t.Fatalf("%s: %+v", line, got)

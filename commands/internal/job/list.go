@@ -35,8 +35,8 @@ jobs of earlier releases. With NAME, it also shows each setting and where it
 stands, but never a ping URL, and how to read the output of the job.
 
 Exit codes: 0 listed, also if a job has failed; 2 wrong usage, no such job, or
-jobs.yaml cannot be used; 3 with --strict, there is no job, one is neither
-active nor off, or its last run or ping has failed.`,
+jobs.yaml cannot be used; 3 --strict has found a job that does not work, or no
+job at all.`,
 		Example: "  etcdkit job list\n  etcdkit job list backup -o json",
 		Args:    app.Named(cobra.MaximumNArgs(1)),
 		RunE: a.Run(inDirectory(a, func(ctx context.Context, d Directory, args []string) error {
@@ -44,16 +44,19 @@ active nor off, or its last run or ping has failed.`,
 			if err != nil && len(jobs) == 0 {
 				return err
 			}
-			result := d.listResult(jobs)
-			if len(args) > 0 {
-				result = jobResult(jobs[0])
+			var v verdict
+			if isStrict {
+				err = cmp.Or(err, judge(jobs))
+				v.OK = new(err == nil)
 			}
+			result := d.listResult(jobs, v)
+			if len(args) > 0 {
+				result = jobResult(jobs[0], v)
+			}
+			result.Routine = isStrict && err == nil
 			err = errors.Join(a.Print(result), err)
 			if leak := d.checkVariables(ctx); leak != nil {
 				a.Warn("%v; %s", leak, hint.Of(leak))
-			}
-			if isStrict {
-				err = cmp.Or(err, judge(jobs))
 			}
 			return err
 		})),

@@ -13,15 +13,27 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
+// verdict is what --strict adds to a result of job list.
+type verdict struct {
+	OK *bool `json:"ok,omitempty"` // only with --strict: the exit code is 0
+}
+
+// judgedReport is the result of job list NAME.
+type judgedReport struct {
+	verdict
+	report
+}
+
 // listing is the result of job list.
 type listing struct {
+	verdict
 	File string   `json:"file"` // the path of jobs.yaml, which may be missing
 	Jobs []report `json:"jobs"`
 }
 
-func (d Directory) listResult(jobs []report) output.Result {
+func (d Directory) listResult(jobs []report, v verdict) output.Result {
 	result := output.Result{
-		JSON:     listing{File: d.path(backupjob.JobsFile), Jobs: jobs},
+		JSON:     listing{verdict: v, File: d.path(backupjob.JobsFile), Jobs: jobs},
 		WideOnly: []string{"scheduler"}, Widens: true, Optional: []string{"kind"},
 		Table: func() (header []string, rows [][]string) {
 			for _, r := range jobs {
@@ -133,8 +145,8 @@ func (r report) rows() [][]string {
 	}, func(row []string) bool { return row[1] == "" })
 }
 
-func jobResult(r report) output.Result {
-	return output.Result{JSON: r, Table: r.table, Simple: r.write}
+func jobResult(r report, v verdict) output.Result {
+	return output.Result{JSON: judgedReport{v, r}, Table: r.table, Simple: r.write}
 }
 
 func (r report) table() ([]string, [][]string) { return []string{"name", "value"}, r.rows() }
