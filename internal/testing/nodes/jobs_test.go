@@ -103,7 +103,7 @@ func TestBackupJobWithAPassword(t *testing.T) {
 	}
 	node.run(newShell + "etcdkit snapshot save @main")
 
-	node.run(block(t, "backups.md", "--schedule 6h"), "6h", "BACKUP_MAX_AGE=8h")
+	node.run(block(t, "backups.md", "--schedule 6h"), "schedule:  6h", "scheduler: etcdkit-backup.timer", "BACKUP_MAX_AGE=8h")
 	node.run("systemctl show -P NextElapseUSecRealtime etcdkit-backup.timer | grep -E ' (00|06|12|18):00:00'")
 
 	node.run("etcdkit snapshot init --schedule off; etcdkit auth disable --context main --yes; rm -r /etc/etcdkit /run/systemd/system/etcdkit-backup.timer.d")
