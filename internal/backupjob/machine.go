@@ -65,7 +65,7 @@ func (t *cronTable) keepsJob() bool {
 	return slices.ContainsFunc(t.lines, t.isOwn)
 }
 
-// HasOtherServices reports whether a shipped service that is no job loads the variables of the usual directory.
+// HasOtherServices reports whether the archiver or the failure handler is in use. Both load the variables of the usual directory.
 func (m Machine) HasOtherServices(j Job) bool {
 	isInUse := m.has(SystemFolder+"/on-failure") || m.has(unitFolder+"multi-user.target.wants/etcdkit-archive.service")
 	return m.IsRoot && m.isUsual(j) && m.has("/run/systemd/system") && isInUse

@@ -8,7 +8,7 @@ import (
 )
 
 // Unattended returns the Env of a command that runs inside the command of outer. It has the same machine and variables,
-// but streams of its own, no input, nobody to ask, and no signals.
+// but its own streams. It has no input and no terminal, and does not handle signals.
 func Unattended(outer *Env, out, errs io.Writer) *Env {
 	return &Env{
 		In: strings.NewReader(""), Out: out, Err: errs, Witness: &Witness{},

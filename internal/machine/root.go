@@ -20,7 +20,7 @@ type Root string
 // Local is the real machine.
 const Local Root = "/"
 
-// Variable names another root than Local. It is for tests and the demo, and is no promise to users.
+// Variable replaces Local with another root. It is for tests and the demo, and is not a supported interface.
 const Variable = "INTERNAL_ETCDKIT_ROOT"
 
 // nowhere stands for the zero Root. There is no process 0, and not even root can create this directory.
