@@ -42,7 +42,7 @@ func keepSettings(f *os.File) (restore func()) {
 			switch {
 			case err != nil || nowErr != nil || ownedByOtherJob(fd):
 			case before.Lflag&^now.Lflag&unix.ECHO != 0:
-				_ = unix.IoctlSetTermios(fd, flushAndSetTermios, before)
+				discardInputAndSet(fd, before)
 			default:
 				_ = unix.IoctlSetTermios(fd, setTermios, before)
 			}
