@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // behindBalancerNext is the next step if a member behind a load balancer fails.
@@ -160,7 +162,7 @@ func (m Member) Serves() bool {
 func (j *judge) balancers() {
 	for _, m := range j.facts.Members {
 		if m.Balancer && m.Reachable {
-			j.find(Warning, "", KindReach, balancerNext, "%s is a load balancer: several members answer there, so none can be checked through it", m.Endpoint)
+			j.find(Warning, "", problem.LoadBalancer, balancerNext, "%s is a load balancer: several members answer there, so none can be checked through it", m.Endpoint)
 		}
 	}
 }

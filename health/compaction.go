@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Names of the metrics about the history. The time of the last compaction exists since etcd 3.5,
@@ -58,11 +59,8 @@ func Uncompacted(page Samples, now time.Time) (Problem, bool) {
 	default:
 		return Problem{}, false
 	}
-	return Problem{
-		Severity: Warning, Check: KindSpace,
-		Evidence: fmt.Sprintf("the history %s (%s, %s), so it fills the database", when, output.Count(int(kept), "revision"), output.Count(int(page.Value(metricKeys)), "live key")),
-		Next:     distro.Node{}.ToCompact(),
-	}, true
+	evidence := fmt.Sprintf("the history %s (%s, %s), so it fills the database", when, output.Count(int(kept), "revision"), output.Count(int(page.Value(metricKeys)), "live key"))
+	return NewProblem(Warning, problem.HistoryFills, evidence, distro.Node{}.ToCompact()), true
 }
 
 // compaction names the cause of a quota that is nearly used up, if nobody compacts.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // firstCluster is the cluster that a repeated check has seen first. A member that has lost its disk can look like a
@@ -171,16 +172,16 @@ func (j *judge) sameCluster() {
 	first := j.facts.first
 	if members := j.facts.displaced(); members != nil && j.facts.Cluster.HasList() {
 		members = slices.SortedStableFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Label(), b.Label()) })
-		j.find(Critical, "", KindMembers, next,
+		j.find(Critical, "", problem.AnotherCluster, next,
 			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(first.id), Names(members))
 	} else if first != nil && first.fellTo > 0 {
 		j.lostRevisions(first)
 	} else if first != nil && first.restoredAfter > 0 {
-		j.find(Warning, "", KindMembers, "if you have restored the cluster, start this command again",
+		j.find(Warning, "", problem.ClusterRestored, "if you have restored the cluster, start this command again",
 			"the cluster was restored from a backup after revision %d: any changes after that backup are lost", first.restoredAfter)
 	}
 	for _, o := range j.facts.others {
-		j.find(Critical, "", KindMembers, "find out which cluster has the data, because one may have started with an empty disk; otherwise, check --endpoints",
+		j.find(Critical, "", problem.AnotherCluster, "find out which cluster has the data, because one may have started with an empty disk; otherwise, check --endpoints",
 			"ANOTHER CLUSTER answers at %s: %s", o.URL, o.ClusterIDHex)
 	}
 }
@@ -191,9 +192,9 @@ func (j *judge) lostRevisions(first *firstCluster) {
 	find := "stop the members that lack the data, and find its newest copy: on a member that is down, on a volume that was not mounted, or in a backup; " +
 		"see \"Quorum is lost\" in:" + hint.Topic("recovery")
 	if first.latest < first.revision {
-		j.find(Critical, "", KindMembers, find+"\n"+again, "DATA WAS LOST: the revision went back from %d to %d", first.revision, first.fellTo)
+		j.find(Critical, "", problem.DataLost, find+"\n"+again, "DATA WAS LOST: the revision went back from %d to %d", first.revision, first.fellTo)
 		return
 	}
-	j.find(Critical, "", KindMembers, again+"\notherwise, "+find,
+	j.find(Critical, "", problem.DataLost, again+"\notherwise, "+find,
 		"DATA MAY BE LOST: the revision went back from %d to %d, and has reached %d again", first.revision, first.fellTo, first.revision)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // relation is what the cluster at the address of a former peer has to do with this node.
@@ -103,11 +104,11 @@ func (j *judge) formerPeers() {
 		case unanswered: // a retired machine stays silent forever, so --require members does not ask for it
 			j.gap("", KindQuorum, "whether another cluster runs at "+oneLine(s.url)+": this former peer did not answer in time")
 		case leftBehind:
-			j.advise(Critical, "", KindMembers, j.endSplit(s.sighting), "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, cluster)
+			j.advise(Critical, "", problem.AnotherCluster, j.endSplit(s.sighting), "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, cluster)
 		case knownCluster:
-			j.advise(Critical, "", KindMembers, j.endSplit(s.sighting), "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", s.url, cluster)
+			j.advise(Critical, "", problem.AnotherCluster, j.endSplit(s.sighting), "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", s.url, cluster)
 		default:
-			j.find(Info, "", KindMembers, "nothing, if that address was given to another machine", "an unrelated cluster answers at %s, the address of a former peer: %s", s.url, cluster)
+			j.find(Info, "", problem.UnrelatedCluster, "nothing, if that address was given to another machine", "an unrelated cluster answers at %s, the address of a former peer: %s", s.url, cluster)
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Sentinels for callers that choose an exit code.
@@ -74,7 +75,6 @@ const (
 	KindResources Kind = "resources"
 	KindHistory   Kind = "history"
 	KindSettings  Kind = "settings"
-	kindNetwork   Kind = "network"
 
 	kindFsync Kind = "fsync" // only of gaps; requiring the metrics does not require writes
 )
@@ -84,12 +84,19 @@ type Problem struct {
 	Severity Severity `json:"severity"`
 	Member   string   `json:"member"` // name, or endpoint if the name is unknown; "" for the cluster
 	Check    Kind     `json:"check"`
-	Evidence string   `json:"evidence"`
-	Next     string   `json:"next"` // a command or an instruction
+	// Code says which problem it is. Unlike the evidence, it stays the same in later releases.
+	Code     problem.Code `json:"code"`
+	Evidence string       `json:"evidence"`
+	Next     string       `json:"next"` // a command or an instruction
 	// Steps are the next step as values. Only the problems of common incidents have them.
 	Steps hint.Packed `json:"steps,omitzero"`
 	// Ended means that a monitor still lists the problem, although it no longer counts.
 	Ended bool `json:"-"`
+}
+
+// NewProblem returns a problem of the cluster, with the check that belongs to its code.
+func NewProblem(s Severity, code problem.Code, evidence, next string) Problem {
+	return Problem{Severity: s, Check: Kind(code.Check()), Code: code, Evidence: evidence, Next: next}
 }
 
 // WithSteps returns the problem with these steps, and with their text as Next.

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Limits are the thresholds of the judgement. A zero field means that of DefaultLimits.
@@ -70,15 +71,16 @@ type judge struct {
 	lost     bool     // quorum is lost, which explains failed reads and missing leaders
 }
 
-func (j *judge) find(s Severity, member string, c Kind, next, evidence string, args ...any) {
-	j.problems = append(j.problems, Problem{
-		Severity: s, Member: member, Check: c, Evidence: fmt.Sprintf(evidence, args...), Next: next,
-	})
+func (j *judge) find(s Severity, member string, code problem.Code, next, evidence string, args ...any) {
+	found := NewProblem(s, code, fmt.Sprintf(evidence, args...), next)
+	found.Member = member
+	j.problems = append(j.problems, found)
 }
 
 // advise is find for a problem with steps.
-func (j *judge) advise(s Severity, member string, c Kind, steps hint.Steps, evidence string, args ...any) {
-	found := Problem{Severity: s, Member: member, Check: c, Evidence: fmt.Sprintf(evidence, args...)}
+func (j *judge) advise(s Severity, member string, code problem.Code, steps hint.Steps, evidence string, args ...any) {
+	found := NewProblem(s, code, fmt.Sprintf(evidence, args...), "")
+	found.Member = member
 	j.problems = append(j.problems, found.WithSteps(steps...))
 }
 
@@ -167,13 +169,13 @@ func (j *judge) leader() {
 			continue
 		}
 		if m.Balancer && m.Reads.served() && (m.hidesCutOff || m.Status.LeaderID == 0) {
-			j.find(Warning, m.Label(), KindLeader, behindBalancerNext, "a member behind this load balancer has no leader: its clients get errors or old data")
+			j.find(Warning, m.Label(), problem.NoLeader, behindBalancerNext, "a member behind this load balancer has no leader: its clients get errors or old data")
 		}
 		switch {
 		case m.Status.LeaderID != 0:
 			leaders[m.Status.LeaderID] = append(leaders[m.Status.LeaderID], m.Label())
 		case !j.lost && !m.Balancer: // the reads of a load balancer have a problem of their own
-			j.find(Critical, m.Label(), KindLeader, cutOffNext, "the member has no leader but accepts clients: they get errors or old data")
+			j.find(Critical, m.Label(), problem.NoLeader, cutOffNext, "the member has no leader but accepts clients: they get errors or old data")
 		}
 	}
 	if len(leaders) > 1 {
@@ -182,7 +184,7 @@ func (j *judge) leader() {
 			views = append(views, fmt.Sprintf("%s according to %s", output.ID(id), strings.Join(who, ", ")))
 		}
 		slices.Sort(views)
-		j.find(Critical, "", KindLeader, "check the network between the members (peer URLs); if one was started with --force-new-cluster, stop it or all others",
+		j.find(Critical, "", problem.DifferentLeaders, "check the network between the members (peer URLs); if one was started with --force-new-cluster, stop it or all others",
 			"the members follow different leaders: %s", strings.Join(views, "; "))
 	}
 }
@@ -215,18 +217,18 @@ func (j *judge) alarm(a Alarm) {
 		if j.opts.NoSpace {
 			severity = Info
 		}
-		j.advise(severity, who, KindAlarms, j.spaceSteps(recoverSteps()...),
+		j.advise(severity, who, problem.AlarmNoSpace, j.spaceSteps(recoverSteps()...),
 			"alarm NOSPACE is active: the cluster refuses writes")
 	case AlarmCorrupt:
 		if slices.Contains(CorruptGone(j.facts), a.MemberID) {
-			j.find(Critical, who, KindAlarms, GoneNext,
+			j.find(Critical, who, problem.AlarmCorrupt, GoneNext,
 				"alarm CORRUPT is active for a removed member: the cluster refuses writes")
 			return
 		}
-		j.find(Critical, who, KindAlarms, compareNext,
+		j.find(Critical, who, problem.AlarmCorrupt, compareNext,
 			"alarm CORRUPT is active: this member's data differs from the other members, and the cluster refuses writes")
 	default:
-		j.find(Critical, who, KindAlarms, "list all alarms:\n  etcdkit alarm list", "alarm %s is active", a.Kind)
+		j.find(Critical, who, problem.AlarmUnknown, "list all alarms:\n  etcdkit alarm list", "alarm %s is active", a.Kind)
 	}
 }
 
@@ -239,14 +241,14 @@ func (j *judge) hash() {
 		return
 	}
 	if h.Result == HashesUnknown && j.answered() && !slices.Contains(j.opts.Require, KindHash) {
-		j.find(Warning, "", KindHash, "repair the cause that is listed as not checked, or try again; with --require hash, this makes the verdict UNKNOWN",
+		j.find(Warning, "", problem.NotCompared, "repair the cause that is listed as not checked, or try again; with --require hash, this makes the verdict UNKNOWN",
 			"the members' data could not be compared")
 	}
 	if h.Result != HashesDiffer {
 		return
 	}
 	if h.Ahead != "" {
-		j.find(Critical, "", KindHash, compareNext, "the members' data differs: %s", h.Ahead)
+		j.find(Critical, "", problem.DataDiffers, compareNext, "the members' data differs: %s", h.Ahead)
 		return
 	}
 	var parts []string
@@ -255,7 +257,7 @@ func (j *judge) hash() {
 			parts = append(parts, fmt.Sprintf("%s %08x (compacted at %d)", m.Member, m.Hash, m.CompactRevision))
 		}
 	}
-	j.find(Critical, "", KindHash, compareNext, "the members' data differs at revision %d: %s",
+	j.find(Critical, "", problem.DataDiffers, compareNext, "the members' data differs at revision %d: %s",
 		h.Revision, strings.Join(parts, ", "))
 }
 
@@ -280,7 +282,7 @@ func (j *judge) tolerance() {
 			next = r.next()
 		}
 	}
-	j.find(Info, "", KindQuorum, next, "2 voters tolerate 0 failures: a quorum of 2 needs both")
+	j.find(Info, "", problem.TwoVoters, next, "2 voters tolerate 0 failures: a quorum of 2 needs both")
 }
 
 // evenVoters reports a voter that adds no tolerance. Two voters have a note of their own, and a replacement passes
@@ -293,7 +295,7 @@ func (j *judge) evenVoters() {
 		return
 	}
 	if v.Alive == v.Voters { // otherwise a removal could cost the quorum
-		j.find(Info, "", KindQuorum, "add or remove a member, so that the number of voters is odd",
+		j.find(Info, "", problem.EvenVoters, "add or remove a member, so that the number of voters is odd",
 			"%d voters tolerate %s, like %d, but each write waits for one more", v.Voters, output.Count(v.CanLose(), "failure"), v.Voters-1)
 	}
 }
@@ -303,7 +305,7 @@ func (j *judge) evenVoters() {
 func (j *judge) downgrade() {
 	for _, m := range j.facts.Members {
 		if m.Status != nil && m.Status.DowngradeTarget != "" {
-			j.find(Info, "", KindVersion, "finish the downgrade on every member, or cancel it:\n  etcdkit downgrade cancel",
+			j.find(Info, "", problem.DowngradeEnabled, "finish the downgrade on every member, or cancel it:\n  etcdkit downgrade cancel",
 				"a downgrade to %s is enabled", m.Status.DowngradeTarget)
 			return
 		}

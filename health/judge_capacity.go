@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 const (
@@ -27,7 +28,7 @@ func (j *judge) openFiles(m Member) {
 	}
 	const next = "on its host, find the client with the most connections (ss -tn), and restart it\n" +
 		"if the clients need them, raise etcd's limit of open files (LimitNOFILE)"
-	j.find(Warning, m.Label(), KindResources, next, "etcd has %d open files of %d, and accepts only %d client connections",
+	j.find(Warning, m.Label(), problem.OpenFiles, next, "etcd has %d open files of %d, and accepts only %d client connections",
 		m.Metrics.OpenFiles, m.Metrics.OpenFilesLimit, forClients)
 }
 
@@ -92,7 +93,7 @@ func (j *judge) roundTrips() {
 	}
 	const next = "check the network between the two; if they are that far apart, set --heartbeat-interval of all members " +
 		"to about the round trip, and --election-timeout to ten times that"
-	j.find(severity, from, kindNetwork, next, "round trips to %s take at least %s, too long for %s heartbeat interval of %s and election timeout of %s",
+	j.find(severity, from, problem.LongRoundTrips, next, "round trips to %s take at least %s, too long for %s heartbeat interval of %s and election timeout of %s",
 		to, output.Seconds(longest), whose, output.Duration(timers.heartbeat), output.Duration(timers.election))
 }
 

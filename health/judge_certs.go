@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // certs judges the dates of the certificates that the handshakes with a member have shown.
@@ -27,12 +28,12 @@ func (j *judge) certs(m Member) {
 		local, date := j.facts.local, c.NotAfter.Format(time.DateOnly)
 		switch left := c.NotAfter.Sub(j.facts.Time); {
 		case c.isAutomatic() && left <= 0:
-			j.advise(Info, who, KindCerts, local.Node.ToRenewAutomatic(), "the certificate of --peer-auto-tls expired on %s, but etcd does not check it", date)
+			j.advise(Info, who, problem.AutomaticCertificateExpired, local.Node.ToRenewAutomatic(), "the certificate of --peer-auto-tls expired on %s, but etcd does not check it", date)
 		case c.isAutomatic():
 		case left <= 0:
-			j.advise(Critical, who, KindCerts, local.renewal(), "%s (%s) expired on %s", what, c.Subject, date)
+			j.advise(Critical, who, problem.CertificateExpires, local.renewal(), "%s (%s) expired on %s", what, c.Subject, date)
 		case left < j.limits.CertExpiry:
-			j.advise(Warning, who, KindCerts, local.renewal(), "%s (%s) expires in %s, on %s", what, c.Subject, output.Count(int(left/day), "day"), date)
+			j.advise(Warning, who, problem.CertificateExpires, local.renewal(), "%s (%s) expires in %s, on %s", what, c.Subject, output.Count(int(left/day), "day"), date)
 		}
 	}
 }

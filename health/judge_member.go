@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // member judges the facts about one member.
@@ -37,16 +38,16 @@ func (j *judge) reads(m Member) {
 	switch {
 	case m.Reads == nil, j.lost && m.Listed:
 	case m.Reads.elsewhere && j.opts.Only:
-		j.find(Warning, m.Label(), KindReach, balancerNext, "another member has answered the read, so the endpoint is probably a load balancer")
+		j.find(Warning, m.Label(), problem.LoadBalancer, balancerNext, "another member has answered the read, so the endpoint is probably a load balancer")
 	case m.Reads.Error != "" && m.Balancer:
-		j.find(Critical, m.Label(), KindReads, behindBalancerNext, "a linearizable read failed: %s", m.Reads.Error)
+		j.find(Critical, m.Label(), problem.ReadFailed, behindBalancerNext, "a linearizable read failed: %s", m.Reads.Error)
 	case m.Reads.Error != "" && !j.lost && m.Status != nil && m.Status.LeaderID == 0: // reported with its cause
 	case m.Reads.Error != "" && m.Status != nil && m.Status.unapplied() >= j.limits.Lag: // the read waits for those entries
-		j.find(Critical, m.Label(), KindReads, j.backlogNext(), "a linearizable read failed: %s", m.Reads.Error)
+		j.find(Critical, m.Label(), problem.ReadFailed, j.backlogNext(), "a linearizable read failed: %s", m.Reads.Error)
 	case m.Reads.Error != "":
-		j.find(Critical, m.Label(), KindReads, cutOffNext, "a linearizable read failed: %s", m.Reads.Error)
+		j.find(Critical, m.Label(), problem.ReadFailed, cutOffNext, "a linearizable read failed: %s", m.Reads.Error)
 	case m.Reads.MedianSeconds > j.limits.Latency.Seconds():
-		j.find(Warning, m.Label(), KindReads, j.slowNext(),
+		j.find(Warning, m.Label(), problem.SlowReads, j.slowNext(),
 			"linearizable reads take %s (median of %d), above the limit of %s",
 			output.Seconds(m.Reads.MedianSeconds), m.Reads.Count, output.Duration(j.limits.Latency))
 	}
@@ -90,12 +91,12 @@ func (j *judge) lag(m Member) {
 	far := highest - min(highest, s.Applied)
 	switch {
 	case behind >= criticalLag:
-		j.find(Critical, m.Label(), KindLag, j.backlogNext(), "%d committed entries are not applied: etcd refuses writes at %d or more",
+		j.find(Critical, m.Label(), problem.UnappliedEntries, j.backlogNext(), "%d committed entries are not applied: etcd refuses writes at %d or more",
 			behind, criticalLag)
 	case behind >= j.limits.Lag:
-		j.find(Warning, m.Label(), KindLag, j.backlogNext(), "%d committed entries are not applied", behind)
+		j.find(Warning, m.Label(), problem.UnappliedEntries, j.backlogNext(), "%d committed entries are not applied", behind)
 	case far >= criticalLag:
-		j.find(Warning, m.Label(), KindLag, j.slowNext(), "%d entries behind the other members", far)
+		j.find(Warning, m.Label(), problem.MemberBehind, j.slowNext(), "%d entries behind the other members", far)
 	}
 }
 
@@ -107,15 +108,15 @@ func (j *judge) space(m Member) {
 		j.gap(m.Label(), KindQuota, "etcd "+s.Version+
 			" reports its quota only in its metrics; make them readable, or pass --quota-backend-bytes")
 	case used >= j.limits.QuotaCritical && !j.opts.NoSpace:
-		j.advise(Critical, m.Label(), KindQuota, next,
+		j.advise(Critical, m.Label(), problem.QuotaNearlyFull, next,
 			"%.0f%% of the quota is used (%s of %s)", 100*used, output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes))
 	case used >= j.limits.QuotaWarning && !j.opts.NoSpace:
-		j.advise(Warning, m.Label(), KindQuota, next,
+		j.advise(Warning, m.Label(), problem.QuotaNearlyFull, next,
 			"%.0f%% of the quota is used (%s of %s)", 100*used, output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes))
 	}
 	free := s.SizeBytes - s.InUseBytes
 	if s.Fragmented() >= j.limits.Fragmentation && free >= j.limits.FragmentedSize {
-		j.advise(Warning, m.Label(), KindSpace, j.spaceSteps(hint.Step{Why: "free the unused space; show the plan first", Command: "etcdkit defrag-all --dry-run"}),
+		j.advise(Warning, m.Label(), problem.FreePages, j.spaceSteps(hint.Step{Why: "free the unused space; show the plan first", Command: "etcdkit defrag-all --dry-run"}),
 			"%.0f%% of the database file is unused (%s)", 100*s.Fragmented(), output.Bytes(free))
 	}
 }
@@ -133,32 +134,32 @@ func (j *judge) metrics(m Member) {
 	if m.Metrics == nil {
 		return
 	}
-	j.timing(m, "WAL fsync", m.Metrics.WALFsync, j.limits.Fsync, diskNext)
+	j.timing(m, problem.SlowSyncs, "WAL fsync", m.Metrics.WALFsync, j.limits.Fsync)
 	j.fewSyncs(m)
-	j.timing(m, "backend commit", m.Metrics.BackendCommit, j.limits.Commit, diskNext)
+	j.timing(m, problem.SlowCommits, "backend commit", m.Metrics.BackendCommit, j.limits.Commit)
 	if n := m.Metrics.LeaderChanges.Sample; n > 0 {
-		j.find(Warning, m.Label(), KindMetrics, j.slowNext(),
+		j.find(Warning, m.Label(), problem.LeaderChanges, j.slowNext(),
 			"the leader changed %s within %s", output.Times(int(n)), output.Seconds(m.Metrics.SampleSeconds))
 	}
 	// A voter that is not alive has its own problem, which explains the failed proposals of the others.
 	isDown := func(other Member) bool { return other.Listed && !other.Learner && !other.Life().Alive }
 	if n := m.Metrics.FailedProposals.Sample; n > 0 && !slices.ContainsFunc(j.facts.Members, isDown) {
-		j.find(Warning, m.Label(), KindMetrics, j.slowNext(),
+		j.find(Warning, m.Label(), problem.FailedProposals, j.slowNext(),
 			"%s failed within %s", output.Count(int(n), "proposal"), output.Seconds(m.Metrics.SampleSeconds))
 	}
 	if n := m.Metrics.SlowApplies.Sample; n > 0 && n*slowApply.Seconds() >= slowShare*m.Metrics.SampleSeconds {
-		j.find(Info, m.Label(), KindMetrics, busyNext+diskNext, "%.0f requests took longer than %s each to apply, within %s", n, output.Duration(slowApply), output.Seconds(m.Metrics.SampleSeconds))
+		j.find(Info, m.Label(), problem.SlowApplies, busyNext+diskNext, "%.0f requests took longer than %s each to apply, within %s", n, output.Duration(slowApply), output.Seconds(m.Metrics.SampleSeconds))
 	}
 }
 
-func (j *judge) timing(m Member, what string, t *Timing, limit time.Duration, next string) {
+func (j *judge) timing(m Member, code problem.Code, what string, t *Timing, limit time.Duration) {
 	switch {
 	case t == nil:
 		j.gap(m.Label(), KindMetrics, "the metrics contain no value for "+what)
 	case t.SampleCount < j.limits.SampleCount:
 		// Too few events for a meaningful percentile.
 	case *t.SampleP99Seconds > limit.Seconds():
-		j.find(Warning, m.Label(), KindMetrics, next, "%s p99 is %s for %d events in the sample, above the limit of %s (since the start: %s for %d events)",
+		j.find(Warning, m.Label(), code, diskNext, "%s p99 is %s for %d events in the sample, above the limit of %s (since the start: %s for %d events)",
 			what, output.Seconds(*t.SampleP99Seconds), t.SampleCount, output.Duration(limit), output.Seconds(*t.TotalP99Seconds), t.TotalCount)
 	}
 }
@@ -173,7 +174,7 @@ func (j *judge) fewSyncs(m Member) {
 	sampleWarns := j.hasSlowSyncs(m) && j.opts.SlowSyncs != Info // it shows the present speed
 	switch {
 	case !sampleWarns && total >= j.limits.SampleCount && typical > j.limits.Fsync.Seconds():
-		j.find(Warning, m.Label(), KindMetrics, diskNext, "WAL fsyncs take about %s, above the limit of %s (the median of %d since the start, because the sample has too few)",
+		j.find(Warning, m.Label(), problem.SlowSyncs, diskNext, "WAL fsyncs take about %s, above the limit of %s (the median of %d since the start, because the sample has too few)",
 			output.Seconds(typical), output.Duration(j.limits.Fsync), total)
 	case j.hasSlowSyncs(m):
 		j.reportSlowSyncs(m)
@@ -190,18 +191,18 @@ func (j *judge) membership(m Member) {
 	switch {
 	case m.Balancer:
 	case len(j.facts.Members) > 0 && !m.Listed && j.facts.Cluster.Voters > 0:
-		j.find(Critical, m.Label(), KindMembers, "check --endpoints: "+oneLine(m.Endpoint)+" belongs to another cluster or to a removed member",
+		j.find(Critical, m.Label(), problem.NotListed, "check --endpoints: "+oneLine(m.Endpoint)+" belongs to another cluster or to a removed member",
 			"%s answers as member %s, which is not in the member list", m.Endpoint, m.IDHex)
 	case m.Status != nil && m.Listed && m.Status.Learner != m.Learner:
-		j.find(Warning, m.Label(), KindMembers, "restart the member, then check again",
+		j.find(Warning, m.Label(), problem.RoleDiffers, "restart the member, then check again",
 			"the member list has learner=%v, but the member reports learner=%v", m.Learner, m.Status.Learner)
 	case m.Listed && m.Learner && m.Status != nil && !m.Life().Alive:
-		j.find(Warning, m.Label(), KindLag, "check its etcd log and the network between it and the leader (peer URLs)", "the learner is not alive: %s", m.Life().Evidence)
+		j.find(Warning, m.Label(), problem.MemberBehind, "check its etcd log and the network between it and the leader (peer URLs)", "the learner is not alive: %s", m.Life().Evidence)
 	case m.Listed && m.Learner && j.facts.Cluster.replacement(m) != nil:
 		r := j.facts.Cluster.replacement(m)
-		j.find(Info, m.Label(), KindMembers, r.next(), "the member is a learner that replaces %s", r.OldName)
+		j.find(Info, m.Label(), problem.Learner, r.next(), "the member is a learner that replaces %s", r.OldName)
 	case m.Listed && m.Learner:
-		j.find(Info, m.Label(), KindMembers, "give it a vote when it has caught up:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait"), "the member is a learner and has no vote")
+		j.find(Info, m.Label(), problem.Learner, "give it a vote when it has caught up:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait"), "the member is a learner and has no vote")
 	}
 }
 
@@ -219,7 +220,7 @@ func (j *judge) versions() {
 			continue
 		}
 		if why, fixed := knownBad(v); why != "" {
-			j.find(Warning, m.Label(), KindVersion, "upgrade to "+fixed+" or newer", "etcd %s: %s", v, why)
+			j.find(Warning, m.Label(), problem.FaultyVersion, "upgrade to "+fixed+" or newer", "etcd %s: %s", v, why)
 		}
 		minor := fmt.Sprintf("%d.%d", v.Major, v.Minor)
 		minors[minor] = append(minors[minor], m.Label())
@@ -243,7 +244,7 @@ func (j *judge) versions() {
 	if highest.Major != lowest.Major || highest.Minor > lowest.Minor+1 {
 		severity = Critical
 	}
-	j.find(severity, "", KindVersion, "finish the upgrade or the downgrade", "the members run different minor versions: %s",
+	j.find(severity, "", problem.MixedVersions, "finish the upgrade or the downgrade", "the members run different minor versions: %s",
 		strings.Join(parts, "; "))
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // loginNext is the next step for a silent member if no login has succeeded. It may be the last member that runs.
@@ -37,7 +38,7 @@ func (j *judge) reach() {
 			m.hint = m.Next()
 		}
 		if leader := j.facts.Cluster.Leader; m.wasLeader && leader != "" {
-			j.find(Info, "", KindReach, "the election needs no action", "the leader changed from %s to %s during this check", m.Label(), leader)
+			j.find(Info, "", problem.LeaderReplaced, "the election needs no action", "the leader changed from %s to %s during this check", m.Label(), leader)
 		}
 		switch {
 		case !m.Asked():
@@ -49,39 +50,39 @@ func (j *judge) reach() {
 			j.waiting(m)
 		case m.Reachable:
 			for _, o := range m.OtherAnswers {
-				j.find(Info, m.Label(), KindReach, "no action is needed if members share this URL on purpose; etcdkit asks each member at its own URL",
+				j.find(Info, m.Label(), problem.SharedURL, "no action is needed if members share this URL on purpose; etcdkit asks each member at its own URL",
 					"at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))
 			}
 		case len(m.OtherAnswers) > 0 && !slices.ContainsFunc(m.OtherAnswers, func(o OtherAnswer) bool { return WithoutScheme(o.URL) == WithoutScheme(m.Endpoint) }):
-			j.find(Critical, m.Label(), KindReach, m.advice(), "%s; at %s, which this member also advertises, another member answers: %s",
+			j.find(Critical, m.Label(), problem.OtherMemberAnswers, m.advice(), "%s; at %s, which this member also advertises, another member answers: %s",
 				noAnswer(m), m.OtherAnswers[0].URL, j.who(m.OtherAnswers[0]))
 		case len(m.OtherAnswers) > 0 && j.isBehindBalancer(m):
-			j.find(Critical, m.Label(), KindReach, "if this endpoint is a load balancer, pass the address of each member with --endpoints",
+			j.find(Critical, m.Label(), problem.OtherMemberAnswers, "if this endpoint is a load balancer, pass the address of each member with --endpoints",
 				"not seen: at %s, another member answers now: %s", m.OtherAnswers[0].URL, j.who(m.OtherAnswers[0]))
 		case len(m.OtherAnswers) > 0:
 			o, next := m.OtherAnswers[0], "give the member its own client URL (--advertise-client-urls); until then, pass its address with --endpoints"
 			if o.ClusterIDHex != "" && o.ClusterIDHex != j.facts.Cluster.IDHex {
 				next = "clients of this URL use ANOTHER CLUSTER: if the member was started with an empty disk, " + j.secondClusterNext(m) + "\notherwise, " + next
 			}
-			j.find(Critical, m.Label(), KindReach, next,
+			j.find(Critical, m.Label(), problem.OtherMemberAnswers, next,
 				"not seen: at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))
 		case m.Listed && len(m.ClientURLs) == 0:
 			j.neverStarted(m)
 		case m.cause == causeBalanced:
-			j.find(Warning, m.Label(), KindReach, balancerNext, "not seen: %s", m.Error)
+			j.find(Warning, m.Label(), problem.LoadBalancer, balancerNext, "not seen: %s", m.Error)
 		case m.Listed && j.facts.HasBalancer():
-			j.find(Warning, m.Label(), KindReach, balancerNext, "%s", noAnswer(m))
+			j.find(Warning, m.Label(), problem.NoAnswer, balancerNext, "%s", noAnswer(m))
 		case m.Listed && j.facts.Cluster.replacedBy(m) != nil:
 			r := j.facts.Cluster.replacedBy(m)
-			j.find(Warning, m.Label(), KindReach, oneLine(r.Name)+" is replacing this member: "+r.next(), "%s", noAnswer(m))
+			j.find(Warning, m.Label(), problem.NoAnswer, oneLine(r.Name)+" is replacing this member: "+r.next(), "%s", noAnswer(m))
 		case m.Listed:
 			j.missing(m)
 		case m.LoginFailed:
-			j.find(Warning, m.Label(), KindReach, m.hint, "%s", noAnswer(m))
+			j.find(Warning, m.Label(), problem.LoginRefused, m.hint, "%s", noAnswer(m))
 		case j.facts.Cluster.Voters == 0: // no member is known
-			j.find(Warning, m.Label(), KindReach, cmp.Or(m.hint, "check --endpoints"), "no answer: %s", m.Error)
+			j.find(Warning, m.Label(), problem.NoAnswer, cmp.Or(m.hint, "check --endpoints"), "no answer: %s", m.Error)
 		default:
-			j.find(Warning, m.Label(), KindReach, cmp.Or(m.hint, "check --endpoints"),
+			j.find(Warning, m.Label(), problem.NoAnswer, cmp.Or(m.hint, "check --endpoints"),
 				"no answer, and the endpoint belongs to no known member: %s", m.Error)
 		}
 	}
@@ -165,7 +166,7 @@ func (j *judge) askedAll() bool {
 // hidden reports a quorum that this host cannot see. It comes first, because it explains why members do not answer.
 func (j *judge) hidden() {
 	if voting := VotingOf(j.facts.Members); voting.Voters > 0 && !voting.Serves() && ReadsServed(j.facts) && j.askedAll() && !j.lacksList() && !j.facts.HasBalancer() {
-		j.find(Warning, "", KindQuorum, ElsewhereNext, "linearizable reads succeed, but this host sees only %s", voting)
+		j.find(Warning, "", problem.QuorumHidden, ElsewhereNext, "linearizable reads succeed, but this host sees only %s", voting)
 	}
 }
 
@@ -175,12 +176,12 @@ func (j *judge) quorum() {
 	if voting.Voters == 0 {
 		j.gap("", KindReach, "no endpoint returned the member list")
 		if j.answered() && !j.facts.VoterAnswered() {
-			j.find(Warning, "", KindReach, "pass the endpoint of a voter with --endpoints", "only a learner answers, and a learner does not return the member list")
+			j.find(Warning, "", problem.OnlyALearner, "pass the endpoint of a voter with --endpoints", "only a learner answers, and a learner does not return the member list")
 		}
 	}
 	if voting.Voters == 0 || j.lacksList() {
 		if slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.cause == causeNoUser }) {
-			j.find(Warning, "", KindReach, "set --user and a password, or use a client certificate whose common name is a user", "authentication is enabled, but no user was given")
+			j.find(Warning, "", problem.LoginRefused, "set --user and a password, or use a client certificate whose common name is a user", "authentication is enabled, but no user was given")
 		}
 		return
 	}
@@ -189,7 +190,7 @@ func (j *judge) quorum() {
 		if j.opts.Shown == "" {
 			next += "; then watch:\n  etcdkit health --watch"
 		}
-		j.find(Warning, "", KindQuorum, next, "the quorum needs every voter that is still alive: the next failure stops the cluster")
+		j.find(Warning, "", problem.QuorumNeedsAll, next, "the quorum needs every voter that is still alive: the next failure stops the cluster")
 	}
 }
 
@@ -206,14 +207,14 @@ func (j *judge) namesApart() {
 	}
 	for _, m := range j.facts.Members { // in the order of the list
 		if same := names[m.Name]; len(same) > 1 && same[0].ID == m.ID {
-			j.find(Warning, "", KindMembers, "use the IDs of these members in commands, and give each one a unique --name at its next restart",
+			j.find(Warning, "", problem.SameName, "use the IDs of these members in commands, and give each one a unique --name at its next restart",
 				"%d members have the name %q: %s", len(same), m.Name, Names(same))
 		}
 		if len(m.ClientURLs) != 1 {
 			continue
 		}
 		if same := urls[WithoutScheme(m.ClientURLs[0])]; len(same) > 1 && same[0].ID == m.ID {
-			j.find(Warning, "", KindMembers, "give each member its own client URL with --advertise-client-urls",
+			j.find(Warning, "", problem.SameClientURL, "give each member its own client URL with --advertise-client-urls",
 				"%d members advertise %s as their only client URL: %s", len(same), m.ClientURLs[0], Names(same))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // peersNext is the next step if members run, but do not reach each other.
@@ -23,7 +24,7 @@ const (
 // waiting reports a member that serves its peers, but no clients. It blames the peers only if one of them is silent.
 func (j *judge) waiting(m Member) {
 	if peer, hasMoved := m.movedPeer(); hasMoved {
-		j.find(Warning, m.Label(), KindReach, j.peerURLNext(m, peer), "%s: %s", servesNoClients, peer.failure())
+		j.find(Warning, m.Label(), problem.ServesNoClients, j.peerURLNext(m, peer), "%s: %s", servesNoClients, peer.failure())
 		return
 	}
 	a := m.awaited
@@ -35,27 +36,28 @@ func (j *judge) waiting(m Member) {
 	if len(a.silent) > 0 {
 		evidence += ": it " + waitsForPeers + "; this host gets no answer at " + oneLine(strings.Join(a.silent, ", "))
 	}
-	report := func(severity Severity, more, next string) {
-		j.find(severity, m.Label(), KindReach, next, "%s", evidence+more)
+	report := func(more, next string) {
+		j.find(Warning, m.Label(), problem.ServesNoClients, next, "%s", evidence+more)
 	}
 	switch {
 	case len(a.foreign) > 0 && !m.Listed: // with a member list, that is a problem of the other member
-		report(Critical, "; ANOTHER CLUSTER answers at "+oneLine(a.foreign[0].url)+": "+a.foreign[0].describe(a.own.Cluster),
-			"at a first start, all members need the same --initial-cluster and --initial-cluster-token, and empty data directories\n"+
-				"otherwise, find out which cluster has the data, and replace the members of the other one; see:"+hint.Topic("recovery"))
+		next := "at a first start, all members need the same --initial-cluster and --initial-cluster-token, and empty data directories\n" +
+			"otherwise, find out which cluster has the data, and replace the members of the other one; see:" + hint.Topic("recovery")
+		j.find(Critical, m.Label(), problem.WaitsBesideOtherCluster, next,
+			"%s; ANOTHER CLUSTER answers at %s: %s", evidence, oneLine(a.foreign[0].url), a.foreign[0].describe(a.own.Cluster))
 	case len(a.own.Members) == 1:
 		evidence = servesNoClients
-		report(Warning, ", although it is the only member; the cause is unknown", connectionsNext+"\notherwise, read its etcd log")
+		report(", although it is the only member; the cause is unknown", connectionsNext+"\notherwise, read its etcd log")
 	case len(a.otherScheme) > 0:
-		report(Warning, "; its member list has "+oneLine(strings.Join(a.otherScheme, ", "))+", but the other scheme is served there", listedURLsNext)
+		report("; its member list has "+oneLine(strings.Join(a.otherScheme, ", "))+", but the other scheme is served there", listedURLsNext)
 	case a.hasMoved():
-		report(Warning, "; it listens at "+a.own.url+", which is not in its member list",
+		report("; it listens at "+a.own.url+", which is not in its member list",
 			"if the members have moved, give a majority their old addresses back: etcd changes a peer URL only with quorum\n"+
 				"if that is impossible, restore the cluster from a data directory with the new URLs; see \"Quorum is lost\" in:"+hint.Topic("recovery"))
 	case len(a.silent) > 0:
-		report(Warning, "", j.silentPeersNext())
+		report("", j.silentPeersNext())
 	default:
-		report(Warning, peersAnswer, peersAnswerNext)
+		report(peersAnswer, peersAnswerNext)
 	}
 }
 
@@ -72,12 +74,12 @@ func (j *judge) waitingUnasked(m Member) {
 	}
 	switch listed := j.facts.Listed(); {
 	case len(listed) == 0:
-		j.find(Warning, m.Label(), KindReach, "if a majority of the members is stopped, "+startingNext+"\nif they run, "+peersNext+"\n"+connectionsNext,
+		j.find(Warning, m.Label(), problem.ServesNoClients, "if a majority of the members is stopped, "+startingNext+"\nif they run, "+peersNext+"\n"+connectionsNext,
 			"%s: perhaps it %s, but this host cannot ask for its member list", servesNoClients, waitsForPeers)
 	case slices.ContainsFunc(listed, isSilentPeer):
-		j.find(Warning, m.Label(), KindReach, j.silentPeersNext(), "%s: it %s", servesNoClients, waitsForPeers)
+		j.find(Warning, m.Label(), problem.ServesNoClients, j.silentPeersNext(), "%s: it %s", servesNoClients, waitsForPeers)
 	default:
-		j.find(Warning, m.Label(), KindReach, peersAnswerNext, "%s", servesNoClients+peersAnswer)
+		j.find(Warning, m.Label(), problem.ServesNoClients, peersAnswerNext, "%s", servesNoClients+peersAnswer)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // metricActivePeers is 1 for each peer to which a member has a connection. It stays 1 for minutes
@@ -113,9 +114,9 @@ func (s Samples) connects(from, to uint64) (connected, known bool) {
 func (j *judge) loopbackOnly(m Member) {
 	switch {
 	case m.Link == nil:
-		j.find(Warning, m.Label(), KindReach, "run this command on its node, or make the metrics of the local member readable with --metrics-urls", "not seen: %s", m.Error)
+		j.find(Warning, m.Label(), problem.OnlyOnItsNode, "run this command on its node, or make the metrics of the local member readable with --metrics-urls", "not seen: %s", m.Error)
 	case !m.Life().Seen:
-		j.find(Warning, m.Label(), KindReach, "check on its node that etcd runs, and that it reaches the other members (peer URLs)", "%s", m.Life().Evidence)
+		j.find(Warning, m.Label(), problem.NoAnswer, "check on its node that etcd runs, and that it reaches the other members (peer URLs)", "%s", m.Life().Evidence)
 	default:
 		j.gap(m.Label(), KindSpace, onItsNode)
 	}

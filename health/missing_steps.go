@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // missing reports a member of the member list that does not answer.
@@ -19,12 +20,12 @@ func (j *judge) missing(m Member) {
 	case mayBeHidden && !seemsDown:
 		next = m.advice() + elsewhere
 	case steps != nil:
-		j.advise(Warning, m.Label(), KindReach, steps, "%s", noAnswer(m))
+		j.advise(Warning, m.Label(), problem.NoAnswer, steps, "%s", noAnswer(m))
 		return
 	case mayBeHidden && !m.refused():
 		next = j.unlessLost(m.advice()+elsewhere, replace)
 	}
-	j.find(Warning, m.Label(), KindReach, next, "%s", noAnswer(m))
+	j.find(Warning, m.Label(), problem.NoAnswer, next, "%s", noAnswer(m))
 }
 
 // missingSteps returns the steps for a member that is stopped or unreachable while the others have quorum. It returns
@@ -58,15 +59,15 @@ func (j *judge) lostQuorum() {
 	j.lost = true
 	for _, s := range j.facts.rivals() {
 		if j.facts.sideOf(s).hasReplaced(j.ownSide()) { // to restore this quorum would revive the old cluster
-			j.advise(Critical, "", KindQuorum, j.endSplit(s), "%s; a restore has replaced this cluster", why)
+			j.advise(Critical, "", problem.QuorumLost, j.endSplit(s), "%s; a restore has replaced this cluster", why)
 			return
 		}
 	}
 	if steps := j.lastNodeSteps(); steps != nil {
-		j.advise(Critical, "", KindQuorum, steps, "%s", why)
+		j.advise(Critical, "", problem.QuorumLost, steps, "%s", why)
 		return
 	}
-	j.find(Critical, "", KindQuorum, next, "%s", why)
+	j.find(Critical, "", problem.QuorumLost, next, "%s", why)
 }
 
 // lastNodeSteps returns the steps for a node that reaches the machine of no other member, and otherwise nil.

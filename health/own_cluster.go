@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // The peer URL and the ID of every member that first starts with etcd's defaults.
@@ -69,6 +70,6 @@ func (j *judge) ownCluster() {
 			next += "only on the chosen node, correct the peer URL:" + updateCommand(m, strings.Join(own, ",")) + "\n"
 		}
 		next += "then add the other nodes to the chosen one with empty data directories; see:" + hint.Topic("troubleshooting")
-		j.find(Warning, m.Label(), KindMembers, next, "this etcd is a cluster of its own: %s", why)
+		j.find(Warning, m.Label(), problem.OwnCluster, next, "this etcd is a cluster of its own: %s", why)
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Peer is the result of a connection from this host to a peer URL of a member.
@@ -181,11 +182,11 @@ func (j *judge) peerURLs(m Member) {
 	isDead := peer.MovedTo != "" || (peer.refused && isDirect)
 	switch {
 	case j.isCutOff(m):
-		j.find(Warning, m.Label(), KindMembers, next, "%s; the other members cannot connect to it", evidence)
+		j.find(Warning, m.Label(), problem.DeadPeerURL, next, "%s; the other members cannot connect to it", evidence)
 	case isDead && !m.Life().Alive, isLocal && hasNewAddress:
-		j.find(Warning, m.Label(), KindMembers, next, "%s", evidence)
+		j.find(Warning, m.Label(), problem.DeadPeerURL, next, "%s", evidence)
 	case isDead && len(j.facts.Listed()) == 1:
-		j.find(Info, m.Label(), KindMembers, next, "%s; no other member could join", evidence)
+		j.find(Info, m.Label(), problem.DeadPeerURL, next, "%s; no other member could join", evidence)
 	}
 }
 
@@ -227,13 +228,13 @@ func (j *judge) peerCerts(m Member) {
 		switch {
 		case c.Use != certPeer || c.authority == "": // --peer-auto-tls verifies nothing
 		case c.wrongHost != "" && fails:
-			j.find(Warning, m.Label(), KindCerts, next, "the peer certificate at %s is for another host: %s", c.URL, c.wrongHost)
+			j.find(Warning, m.Label(), problem.WrongPeerCertificate, next, "the peer certificate at %s is for another host: %s", c.URL, c.wrongHost)
 		case c.wrongHost != "":
-			j.find(Info, m.Label(), KindCerts, next, "the peer certificate at %s is for another host, so the next connection may fail: %s", c.URL, c.wrongHost)
+			j.find(Info, m.Label(), problem.WrongPeerCertificate, next, "the peer certificate at %s is for another host, so the next connection may fail: %s", c.URL, c.wrongHost)
 		case fails && c.lacksUsage != "":
-			j.find(Warning, m.Label(), KindCerts, next, "the peer certificate at %s lacks the usage %s", c.URL, c.lacksUsage)
+			j.find(Warning, m.Label(), problem.WrongPeerCertificate, next, "the peer certificate at %s lacks the usage %s", c.URL, c.lacksUsage)
 		case fails && j.hasOtherAuthority(m, c):
-			j.find(Warning, m.Label(), KindCerts, next, "the peer certificate at %s is from another CA (%s) than those of the other members", c.URL, c.Issuer)
+			j.find(Warning, m.Label(), problem.WrongPeerCertificate, next, "the peer certificate at %s is from another CA (%s) than those of the other members", c.URL, c.Issuer)
 		}
 	}
 }

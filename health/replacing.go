@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // ReplacePrefix is the prefix of the keys in which `member replace` notes what it is doing.
@@ -78,12 +79,12 @@ func (j *judge) neverStarted(m Member) {
 	where := strings.Join(m.PeerURLs, ", ")
 	switch r := j.facts.Cluster.replacement(m); {
 	case r != nil:
-		j.find(Warning, m.Label(), KindReach, "start etcd there; the replacement then continues. If its command was interrupted, resume it:"+r.ResumeCommand(),
+		j.find(Warning, m.Label(), problem.NeverStarted, "start etcd there; the replacement then continues. If its command was interrupted, resume it:"+r.ResumeCommand(),
 			"%s is being added at %s to replace %s, and has never started", r.Name, where, r.OldName)
 	case m.Learner:
-		j.find(Warning, m.Label(), KindReach, j.unlessLost("start etcd there", ", and give it a vote when it has caught up:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")),
+		j.find(Warning, m.Label(), problem.NeverStarted, j.unlessLost("start etcd there", ", and give it a vote when it has caught up:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")),
 			"this learner is being added at %s, and has never started", where)
 	default:
-		j.find(Warning, m.Label(), KindReach, j.unlessLost("start the member", ", or remove it:"+removeCommand(m)), "%s", m.Error)
+		j.find(Warning, m.Label(), problem.NeverStarted, j.unlessLost("start the member", ", or remove it:"+removeCommand(m)), "%s", m.Error)
 	}
 }

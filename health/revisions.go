@@ -3,6 +3,8 @@ package health
 import (
 	"context"
 	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // divergence is the evidence that members have applied the same entries with different results.
@@ -57,7 +59,7 @@ func (j *judge) revisions() {
 		}
 	}
 	if agreed == 0 {
-		j.find(Critical, "", KindHash, compareNext, "the members' data differs: %s", d.evidence)
+		j.find(Critical, "", problem.DataDiffers, compareNext, "the members' data differs: %s", d.evidence)
 		return
 	}
 	for _, m := range j.facts.Listed() {
@@ -66,7 +68,7 @@ func (j *judge) revisions() {
 			next = "do not give it a vote; remove it:" + removeCommand(m)
 		}
 		if revision := d.revisions[m.ID]; revision != 0 && revision != agreed {
-			j.find(Critical, m.Label(), KindHash, next, "its data differs: it is at revision %d and the majority at %d, although they have applied the same entries", revision, agreed)
+			j.find(Critical, m.Label(), problem.DataDiffers, next, "its data differs: it is at revision %d and the majority at %d, although they have applied the same entries", revision, agreed)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
@@ -164,7 +165,7 @@ func askAsClient(ctx context.Context, doors Doors, endpoint string) sighting {
 
 // secondCluster reports another cluster at the address of a member.
 func (j *judge) secondCluster(m Member) {
-	j.advise(Critical, m.Label(), KindMembers, j.endSplit(*m.second),
+	j.advise(Critical, m.Label(), problem.AnotherCluster, j.endSplit(*m.second),
 		"ANOTHER CLUSTER answers at %s, the address of this member: %s", m.second.url, m.second.describe(j.facts.Cluster.ID))
 }
 

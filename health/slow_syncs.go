@@ -10,6 +10,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
@@ -102,7 +103,7 @@ func (j *judge) hasSlowSyncs(m Member) bool {
 func (j *judge) reportSlowSyncs(m Member) {
 	syncs := m.Metrics.WALFsync.SampleCount
 	seconds := m.Metrics.Last.histogram(metricFsync, "").GetSampleSum() - m.Metrics.First.histogram(metricFsync, "").GetSampleSum()
-	j.find(j.opts.SlowSyncs, m.Label(), KindMetrics, diskNext,
+	j.find(j.opts.SlowSyncs, m.Label(), problem.SlowSyncs, diskNext,
 		"the disk is slow: %d WAL fsyncs within %s took %s on average, and at least %d took more than twice the limit of %s",
 		syncs, output.Seconds(m.Metrics.SampleSeconds), output.Seconds(seconds/float64(syncs)), m.Metrics.slowSyncs(j.limits), output.Duration(j.limits.Fsync))
 }

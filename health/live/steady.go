@@ -109,5 +109,5 @@ func Ended(problems []health.Problem) (now, ended []health.Problem) {
 
 // isSame reports whether two problems differ at most in their measurements.
 func isSame(a, b health.Problem) bool {
-	return a.Member == b.Member && a.Check == b.Check && a.Next == b.Next
+	return a.Member == b.Member && a.Code == b.Code
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Operator is the part of *clientv3.Client that maintenance uses on one member.
@@ -141,7 +142,7 @@ func (r *maintenance) reportFull(facts health.Facts, next string) {
 	for _, m := range facts.Members {
 		if s := m.Status; s != nil && m.Listed && s.QuotaUsed() >= health.NearlyFull {
 			r.out.Problems = append(r.out.Problems, health.Problem{
-				Severity: health.Warning, Member: m.Label(), Check: health.KindQuota, Next: next,
+				Severity: health.Warning, Member: m.Label(), Check: health.KindQuota, Code: problem.QuotaNearlyFull, Next: next,
 				Evidence: fmt.Sprintf("%.0f%% of the quota is used (%s of %s)", 100*s.QuotaUsed(), output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes)),
 			})
 		}
@@ -153,7 +154,7 @@ func (r *maintenance) reportOtherNodes(facts health.Facts, command ...string) {
 	for _, m := range facts.Members {
 		if m.LoopbackOnly && !m.Learner {
 			r.out.Problems = append(r.out.Problems, health.Problem{
-				Severity: health.Info, Member: m.Label(), Check: health.KindReach, Evidence: "left out: " + m.Error,
+				Severity: health.Info, Member: m.Label(), Check: health.KindReach, Code: problem.OnlyOnItsNode, Evidence: "left out: " + m.Error,
 				Next: "repeat this on the other nodes, one at a time:" + hint.Command(append([]string{"etcdkit"}, command...)...),
 			})
 		}

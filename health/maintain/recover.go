@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
@@ -131,7 +132,7 @@ func (r *recovery) reportDown(facts health.Facts) {
 	for _, m := range facts.Members {
 		if isDown(facts, m) && len(m.ClientURLs) > 0 {
 			r.out.Problems = append(r.out.Problems, health.Problem{
-				Severity: health.Warning, Member: m.Label(), Check: health.KindReach,
+				Severity: health.Warning, Member: m.Label(), Check: health.KindReach, Code: problem.NoAnswer,
 				Evidence: "it is down, so it is not defragmented, and can arm NOSPACE when it returns",
 				Next:     "replace it; or start it, and then repeat this:" + hint.Command("etcdkit", "alarm", "recover"),
 			})

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Kind is the check for reasons against an upgrade. It runs only on request.
@@ -116,14 +117,14 @@ type judge struct {
 	blocked bool
 }
 
-func (u *judge) block(member, next, format string, args ...any) {
+func (u *judge) block(code problem.Code, member, next, format string, args ...any) {
 	u.blocked = true
-	u.find(health.Critical, member, next, format, args...)
+	u.find(health.Critical, code, member, next, format, args...)
 }
 
-func (u *judge) find(severity health.Severity, member, next, format string, args ...any) {
+func (u *judge) find(severity health.Severity, code problem.Code, member, next, format string, args ...any) {
 	u.report.Problems = append(u.report.Problems, health.Problem{
-		Severity: severity, Member: member, Check: Kind, Evidence: fmt.Sprintf(format, args...), Next: next,
+		Severity: severity, Member: member, Check: Kind, Code: code, Evidence: fmt.Sprintf(format, args...), Next: next,
 	})
 }
 
@@ -135,26 +136,26 @@ func (u *judge) versions() {
 			continue
 		}
 		if m.Status == nil {
-			u.block(m.Label(), "start the member, then check again", "the member does not answer, so its version is unknown")
+			u.block(problem.UpgradeVersion, m.Label(), "start the member, then check again", "the member does not answer, so its version is unknown")
 			continue
 		}
 		v, err := semver.NewVersion(m.Status.Version)
 		if err != nil {
-			u.block(m.Label(), "check the member:\n  etcdkit endpoint status --cluster", "the member reports the invalid version %q", m.Status.Version)
+			u.block(problem.UpgradeVersion, m.Label(), "check the member:\n  etcdkit endpoint status --cluster", "the member reports the invalid version %q", m.Status.Version)
 			continue
 		}
 		plain := semver.Version{Major: v.Major, Minor: v.Minor, Patch: v.Patch} // a pre-release of a patch is not that patch
 		next := fmt.Sprintf("upgrade it to the newest patch of %s first, at least %s", u.step.from, u.step.patch)
 		switch {
 		case v.Major == target.Major && v.Minor == target.Minor:
-			u.find(health.Info, m.Label(), "upgrade the others", "already runs %s", v)
+			u.find(health.Info, problem.UpgradeVersion, m.Label(), "upgrade the others", "already runs %s", v)
 		case target.LessThan(plain):
-			u.block(m.Label(), "choose a newer version to upgrade to", "it runs %s, which is newer", v)
+			u.block(problem.UpgradeVersion, m.Label(), "choose a newer version to upgrade to", "it runs %s, which is newer", v)
 		case v.Major != patch.Major || v.Minor != patch.Minor:
-			u.block(m.Label(), next+": one minor version at a time", "it runs %s; an upgrade to %s must start from %s", v, u.to, u.step.from)
+			u.block(problem.UpgradeVersion, m.Label(), next+": one minor version at a time", "it runs %s; an upgrade to %s must start from %s", v, u.to, u.step.from)
 			continue // no upgrade to that version has begun, so none is incomplete
 		case plain.LessThan(*patch) || v.PreRelease != "":
-			u.block(m.Label(), next, "it runs %s: %s", v, u.step.why)
+			u.block(problem.UpgradeVersion, m.Label(), next, "it runs %s: %s", v, u.step.why)
 		}
 		u.storage(m)
 	}
@@ -170,7 +171,7 @@ func (u *judge) storage(m health.Member) {
 	if stored == "" {
 		stored = "not set"
 	}
-	u.block(m.Label(), "finish the upgrade to "+u.step.from+" on every member, wait a minute, then check again",
+	u.block(problem.UpgradeChangeInProgress, m.Label(), "finish the upgrade to "+u.step.from+" on every member, wait a minute, then check again",
 		"its storage version is %s, not %s: the last upgrade is not complete", stored, u.step.from)
 }
 
@@ -178,10 +179,10 @@ func (u *judge) storage(m health.Member) {
 func (u *judge) members() {
 	for _, m := range u.report.Members {
 		if m.Listed && m.Learner {
-			u.block(m.Label(), "give it a vote:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")+"\nor remove it:"+hint.Command("etcdkit", "member", "remove", m.IDHex), "it is still a learner")
+			u.block(problem.UpgradeChangeInProgress, m.Label(), "give it a vote:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")+"\nor remove it:"+hint.Command("etcdkit", "member", "remove", m.IDHex), "it is still a learner")
 		}
 		if m.Status != nil && m.Status.DowngradeTarget != "" {
-			u.block(m.Label(), "cancel it:\n  etcdkit downgrade cancel", "a downgrade to %s is enabled", m.Status.DowngradeTarget)
+			u.block(problem.UpgradeChangeInProgress, m.Label(), "cancel it:\n  etcdkit downgrade cancel", "a downgrade to %s is enabled", m.Status.DowngradeTarget)
 		}
 	}
 }
@@ -198,7 +199,7 @@ func (u *judge) stored(evidence Evidence) {
 		return slices.ContainsFunc(u.report.Members, func(l health.Member) bool { return l.Listed && l.ID == m.ID })
 	}
 	if !slices.ContainsFunc(s.Members, listed) {
-		u.block("", "save a snapshot of this cluster:\n  etcdkit snapshot save now.db", "%s contains no member of this cluster", s.Source)
+		u.block(problem.UpgradeStoredMembers, "", "save a snapshot of this cluster:\n  etcdkit snapshot save now.db", "%s contains no member of this cluster", s.Source)
 		return
 	}
 	var stored []uint64
@@ -207,16 +208,16 @@ func (u *judge) stored(evidence Evidence) {
 		i := slices.IndexFunc(u.report.Members, func(l health.Member) bool { return l.Listed && l.ID == m.ID })
 		switch {
 		case i < 0:
-			u.block(m.Name, u.syncNext(), "%s contains member %s, which is not in the member list: it would come back after the upgrade to %s", s.Source, output.ID(m.ID), u.to)
+			u.block(problem.UpgradeStoredMembers, m.Name, u.syncNext(), "%s contains member %s, which is not in the member list: it would come back after the upgrade to %s", s.Source, output.ID(m.ID), u.to)
 		case m.Learner != u.report.Members[i].Learner:
-			u.block(u.report.Members[i].Label(), u.syncNext(), "%s contains the member with learner=%v, but the member list has learner=%v", s.Source, m.Learner, u.report.Members[i].Learner)
+			u.block(problem.UpgradeStoredMembers, u.report.Members[i].Label(), u.syncNext(), "%s contains the member with learner=%v, but the member list has learner=%v", s.Source, m.Learner, u.report.Members[i].Learner)
 		case slices.Contains(s.Removed, m.ID):
-			u.block(u.report.Members[i].Label(), u.syncNext(), "%s contains the member both as a member and as removed", s.Source)
+			u.block(problem.UpgradeStoredMembers, u.report.Members[i].Label(), u.syncNext(), "%s contains the member both as a member and as removed", s.Source)
 		}
 	}
 	for _, m := range u.report.Members {
 		if m.Listed && !slices.Contains(stored, m.ID) {
-			u.block(m.Label(), u.syncNext(), "%s does not contain the member: it would be missing after the upgrade to %s", s.Source, u.to)
+			u.block(problem.UpgradeStoredMembers, m.Label(), u.syncNext(), "%s does not contain the member: it would be missing after the upgrade to %s", s.Source, u.to)
 		}
 	}
 }
@@ -225,7 +226,7 @@ func (u *judge) stored(evidence Evidence) {
 func (u *judge) v2(keys V2Keys) {
 	switch keys {
 	case V2Present:
-		u.block("", "move their clients to the v3 API, delete the keys, and restart the members without --enable-v2",
+		u.block(problem.UpgradeV2Keys, "", "move their clients to the v3 API, delete the keys, and restart the members without --enable-v2",
 			"the cluster has keys of the v2 API: etcd 3.6 refuses to start with them")
 	case V2Unknown:
 		u.report.Gaps = append(u.report.Gaps, health.Gap{
@@ -249,10 +250,10 @@ func (u *judge) backup(b *BackupAge) {
 	next := "save a backup:" + hint.Command("etcdkit", "snapshot", "save", b.Where)
 	switch {
 	case b.Error != "":
-		u.block("", "check the repository", "cannot find the newest backup in %s: %s", b.Where, b.Error)
+		u.block(problem.UpgradeBackup, "", "check the repository", "cannot find the newest backup in %s: %s", b.Where, b.Error)
 	case b.Name == "":
-		u.block("", next, "there is no good backup in %s", b.Where)
+		u.block(problem.UpgradeBackup, "", next, "there is no good backup in %s", b.Where)
 	case b.Age > maxBackupAge:
-		u.block("", next, "the newest good backup in %s is %s old: %s", b.Where, output.Duration(b.Age), b.Name)
+		u.block(problem.UpgradeBackup, "", next, "the newest good backup in %s is %s old: %s", b.Where, output.Duration(b.Age), b.Name)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // move is a change of the IP address of this node. In the zero value, there is none.
@@ -151,13 +152,13 @@ func (f Facts) newAddress() []health.Problem {
 	case m.from == "":
 		return nil
 	case m.isInSettings:
-		return advise(health.Critical, f.completeMove(), "etcd's settings have the address %s, but its peer certificate is for %s", m.to, m.from)
+		return advise(health.Critical, problem.NewAddress, f.completeMove(), "etcd's settings have the address %s, but its peer certificate is for %s", m.to, m.from)
 	case m.to == "":
-		return advise(health.Critical, back.If(canGetAddressBack).Or(hint.Step{
+		return advise(health.Critical, problem.NewAddress, back.If(canGetAddressBack).Or(hint.Step{
 			Why: "give it a new address with a route to its peers, and print the steps for its settings and certificates", Command: "etcdkit health",
 		}), "this node no longer has the address %s in etcd's settings", m.from)
 	}
-	return advise(health.Critical, back.If(canGetAddressBack).Or(f.completeMove()...), "etcd's settings have the address %s, but this node now has %s", m.from, m.to)
+	return advise(health.Critical, problem.NewAddress, back.If(canGetAddressBack).Or(f.completeMove()...), "etcd's settings have the address %s, but this node now has %s", m.from, m.to)
 }
 
 // completeMove begins with the stop, while the settings still identify the processes.

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Lockout is an API server whose requests etcd refuses, because authentication is enabled.
@@ -82,11 +83,11 @@ func stoppedOverrides(ctx context.Context, n distro.Node) (stopped []string) {
 // apiAccess reports an API server that cannot work, although the etcd of its node does.
 func (f Facts) apiAccess() (all []health.Problem) {
 	if f.lockout != nil {
-		all = find(health.Critical, f.lockout.Next, "%s", f.lockout.Evidence)
+		all = find(health.Critical, problem.APIServerRefused, f.lockout.Next, "%s", f.lockout.Evidence)
 	}
 	for _, override := range f.stoppedOverrides {
 		resource, servers, _ := strings.Cut(override, "#")
-		all = append(all, find(health.Warning, "start that etcd, or take it out of --etcd-servers-overrides; an API server is not ready without it",
+		all = append(all, find(health.Warning, problem.SecondEtcdDown, "start that etcd, or take it out of --etcd-servers-overrides; an API server is not ready without it",
 			"the API server keeps %s in a second etcd at %s, where nothing listens", shown(strings.TrimPrefix(resource, "/")), shown(servers))...)
 	}
 	return all

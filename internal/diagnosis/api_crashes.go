@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // APIServerCrashes returns the message with which the API server of a node has ended, or "" if its latest run has
@@ -85,5 +86,5 @@ func (f Facts) apiCrashes() []health.Problem {
 	if f.apiCrash == "" {
 		return nil
 	}
-	return advise(health.Info, AfterAPIServerCrash(f.Node.APIServer), "the API server is down; its last run ended with: %s", f.apiCrash)
+	return advise(health.Info, problem.APIServerCrashes, AfterAPIServerCrash(f.Node.APIServer), "the API server is down; its last run ended with: %s", f.apiCrash)
 }

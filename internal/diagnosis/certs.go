@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Certificate is what the judgement needs of a certificate.
@@ -172,7 +173,7 @@ func describeCertificate(r role, file, subject string) string {
 }
 
 func certificateProblem(s health.Severity, steps hint.Steps, evidence string) health.Problem {
-	return health.Problem{Severity: s, Check: health.KindCerts, Evidence: evidence}.WithSteps(steps...)
+	return health.NewProblem(s, problem.CertificateFileExpires, evidence, "").WithSteps(steps...)
 }
 
 func (f Facts) renewCA(ca certificateFile) hint.Steps {

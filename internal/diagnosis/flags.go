@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/upgrade"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // removedFlag is a flag that etcd has given up.
@@ -68,10 +68,7 @@ func JudgeUpgrade(n distro.Node, to string) (all []health.Problem) {
 			continue
 		}
 		spelled := n.EtcdFlags.Spelling(name, name)
-		found := health.Problem{
-			Severity: health.Warning, Check: upgrade.Kind, Evidence: "etcd " + to + " ignores " + spelled,
-			Next: old.advice(name, n.EtcdFlags) + inSettings(n),
-		}
+		found := health.NewProblem(health.Warning, problem.UpgradeFlag, "etcd "+to+" ignores "+spelled, old.advice(name, n.EtcdFlags)+inSettings(n))
 		if n.EtcdFlags.IsFlag(name) {
 			found.Severity, found.Evidence = health.Critical, "etcd "+to+" does not start with "+spelled
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // handshakeFault is a reason for which members that run cannot connect to each other.
@@ -96,6 +97,6 @@ func (f Facts) peerConnections() []health.Problem {
 	if h.count == 0 || f.isDown() {
 		return nil
 	}
-	return find(health.Warning, h.next, "%s: in the last minute, etcd has logged %s with its peers: %s",
+	return find(health.Warning, problem.PeerHandshakes, h.next, "%s: in the last minute, etcd has logged %s with its peers: %s",
 		h.what, output.Count(h.count, "failed handshake"), shown(h.example))
 }

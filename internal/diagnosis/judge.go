@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // KindNode is the check that finds problems of the machine of a member.
@@ -59,7 +60,7 @@ func (f Facts) explain(obstacles []health.Problem) (why string, next hint.Steps)
 	case f.wasEmptiedSince, f.Data.IsEmpty && !f.hasFailed():
 		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
 		next = f.withoutData()
-	case f.hasFailed() && cause.What == fullDisk().What && len(f.disks) > 0: // without room, there would be an obstacle
+	case f.hasFailed() && containsAny(f.failure.text, fullDisk().Messages) && len(f.disks) > 0: // without room, there would be an obstacle
 		why = "the disk was full, and now has " + output.Bytes(f.fullest().free) + " free"
 		next = append(f.start(""), hint.Step{
 			If: "it ends again", Why: "free more space, and check the disk's quota and inodes", Command: hint.ShellLine("df", "-i", f.fullest().path),
@@ -87,20 +88,20 @@ func (f failure) String() string {
 	return fmt.Sprintf("etcd ended at %s UTC with: %s", f.time.UTC().Format(time.DateTime), f.text)
 }
 
-func find(s health.Severity, next, evidence string, args ...any) []health.Problem {
-	return []health.Problem{{Severity: s, Check: KindNode, Evidence: fmt.Sprintf(evidence, args...), Next: next}}
+func find(s health.Severity, code problem.Code, next, evidence string, args ...any) []health.Problem {
+	return []health.Problem{health.NewProblem(s, code, fmt.Sprintf(evidence, args...), next)}
 }
 
 // advise is find for a problem with steps.
-func advise(s health.Severity, steps hint.Steps, evidence string, args ...any) []health.Problem {
-	return []health.Problem{find(s, "", evidence, args...)[0].WithSteps(steps...)}
+func advise(s health.Severity, code problem.Code, steps hint.Steps, evidence string, args ...any) []health.Problem {
+	return []health.Problem{find(s, code, "", evidence, args...)[0].WithSteps(steps...)}
 }
 
 func (f Facts) damage() []health.Problem {
 	if f.Data.Damage == "" {
 		return nil
 	}
-	return find(health.Warning, f.Data.Repair, "its data directory is damaged: %s", f.Data.Damage)
+	return find(health.Warning, problem.DataDamaged, f.Data.Repair, "its data directory is damaged: %s", f.Data.Damage)
 }
 
 // segmentBytes is the size of a file of the WAL. etcd ends if it cannot reserve the next one.
@@ -110,7 +111,7 @@ func (f Facts) noSpace() []health.Problem {
 	if len(f.disks) == 0 || f.fullest().free >= segmentBytes {
 		return nil
 	}
-	return advise(health.Critical, fullDisk().nextOn(f), "the disk of %s is full: %s free, but the next WAL file needs %s",
+	return advise(health.Critical, problem.DiskFull, fullDisk().nextOn(f), "the disk of %s is full: %s free, but the next WAL file needs %s",
 		f.fullest().path, output.Bytes(f.fullest().free), output.Bytes(segmentBytes))
 }
 
@@ -118,7 +119,7 @@ func (f Facts) littleSpace() []health.Problem {
 	need := f.InUseBytes + segmentBytes
 	for _, d := range f.disks {
 		if d.path == f.Node.DataDir && segmentBytes <= d.free && d.free < need {
-			return advise(health.Warning, fullDisk().nextOn(f), "the disk of %s has %s free, but a defragmentation needs %s", d.path, output.Bytes(d.free), output.Bytes(need))
+			return advise(health.Warning, problem.DiskNearlyFull, fullDisk().nextOn(f), "the disk of %s has %s free, but a defragmentation needs %s", d.path, output.Bytes(d.free), output.Bytes(need))
 		}
 	}
 	return nil
@@ -128,7 +129,7 @@ func (f Facts) access() []health.Problem {
 	if len(f.denied) == 0 {
 		return nil
 	}
-	return advise(health.Warning, noAccess().nextOn(f), "etcd runs as %s, and cannot open files of another user: %s", f.Node.Etcd.User, strings.Join(f.denied, ", "))
+	return advise(health.Warning, problem.FilesDenied, noAccess().nextOn(f), "etcd runs as %s, and cannot open files of another user: %s", f.Node.Etcd.User, strings.Join(f.denied, ", "))
 }
 
 func (f Facts) version() []health.Problem {
@@ -136,7 +137,7 @@ func (f Facts) version() []health.Problem {
 	if !IsOlder(image, f.Data.Version) {
 		return nil
 	}
-	return advise(health.Warning, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
+	return advise(health.Warning, problem.DataIsNewer, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
 }
 
 // oldFlags needs no message: after a change of the manifest, the kubelet can take minutes to try it.
@@ -144,7 +145,7 @@ func (f Facts) oldFlags() (all []health.Problem) {
 	image, gone := imageVersion(f.manifest), removedFlags()
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
 		if image != "" && !IsOlder(image, gone[name].in) && f.Node.EtcdFlags.IsFlag(name) {
-			all = append(all, advise(health.Warning, f.dropRemoved(name, gone[name]), "etcd %s does not start with --%s", image, name)...)
+			all = append(all, advise(health.Warning, problem.RemovedFlag, f.dropRemoved(name, gone[name]), "etcd %s does not start with --%s", image, name)...)
 		}
 	}
 	return all
@@ -166,19 +167,17 @@ func (f Facts) restart() []health.Problem {
 	if cause, ok := causeOf(f.failure.text); ok {
 		next = cause.Next
 	}
-	return find(health.Info, "if it ends again: "+next, "before its last start, %s", f.failure)
+	return find(health.Info, problem.RecentFailure, "if it ends again: "+next, "before its last start, %s", f.failure)
 }
 
 func (f Facts) apiServer() (all []health.Problem) {
 	if f.isAPIAstray {
-		all = find(health.Critical, "set --etcd-servers of the API server to "+f.Node.LocalURL,
+		all = find(health.Critical, problem.APIServerAstray, "set --etcd-servers of the API server to "+f.Node.LocalURL,
 			"the API server looks for etcd at %s, where nothing listens", shown(f.Node.APIFlags["etcd-servers"]))
 	}
 	if f.apiFault != "" {
-		all = append(all, health.Problem{
-			Severity: health.Critical, Check: health.KindCerts, Evidence: "the API server cannot log in to etcd: " + f.apiFault,
-			Next: "give --etcd-certfile and --etcd-keyfile of the API server a certificate from etcd's CA, and its key",
-		})
+		const next = "give --etcd-certfile and --etcd-keyfile of the API server a certificate from etcd's CA, and its key"
+		all = append(all, find(health.Critical, problem.WrongClientCertificate, next, "the API server cannot log in to etcd: %s", f.apiFault)...)
 	}
 	return all
 }

@@ -54,7 +54,7 @@ func TestJudge(t *testing.T) {
 		want  string
 	}{
 		"waits for peers":  {Facts{Known: Known{State: Silent, Now: time.Unix(999, 0)}, failure: earlier}, "{  false [] }"},
-		"restarts":         {Facts{Known: Known{State: Answers, Now: time.Unix(9, 0)}, failure: earlier}, "{  false [{info  node before its last start"},
+		"restarts":         {Facts{Known: Known{State: Answers, Now: time.Unix(9, 0)}, failure: earlier}, "{  false [{info  node recent-failure before its last start"},
 		"stopped later":    {Facts{Known: Known{State: Silent, Now: time.Unix(999, 0)}, failure: earlier, isStopped: true}, "{etcd is stopped on this node, start etcd false [] }"},
 		"healthy, no root": {Facts{Known: Known{State: Answers}, lacksRoot: true}, "{  false [] }"},
 		"stopped, no root": {Facts{isStopped: true, lacksRoot: true}, "with sudo\non this node"},
@@ -64,7 +64,7 @@ func TestJudge(t *testing.T) {
 		"little space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes}}}, "a defragmentation needs"},
 		"old data":         {Facts{disks: []disk{{}}, oldData: old}, "delete the 2.0 KiB of old data"},
 		"old and damaged":  {Facts{Known: Known{Data: Data{Damage: "x"}}, disks: []disk{{}}, oldData: old}, "free space on that disk, but delete nothing in"},
-		"full WAL disk":    {Facts{disks: []disk{{free: 1 << 40}, {"/wal", segmentBytes - 1}}}, "critical  node the disk of /wal is full"},
+		"full WAL disk":    {Facts{disks: []disk{{free: 1 << 40}, {"/wal", segmentBytes - 1}}}, "critical  node disk-full the disk of /wal is full"},
 	} {
 		if got := fmt.Sprint(Judge(tc.facts)); !strings.Contains(got, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)

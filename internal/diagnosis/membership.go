@@ -8,6 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // membership compares the settings of the node with what the member list says about its member. etcd reads the flags
@@ -50,7 +51,7 @@ func (f Facts) changedScheme() []health.Problem {
 		next = "if all members have peer certificates, update the member list:" +
 			hint.Command("etcdkit", "member", "update", f.Member.IDHex, "--peer-urls", served)
 	}
-	return find(severity, next, "it listens for its peers with %s, but the member list has %s", shown(listeners[0].Scheme), shown(stored.String()))
+	return find(severity, problem.PeerScheme, next, "it listens for its peers with %s, but the member list has %s", shown(listeners[0].Scheme), shown(stored.String()))
 }
 
 // peerPortForClients reports a member that sends its clients to its peer port. Clients on its node do not notice that.
@@ -58,7 +59,7 @@ func (f Facts) peerPortForClients() []health.Problem {
 	for _, client := range f.Member.ClientURLs {
 		isSamePort := func(peer string) bool { return etcd.HostPort(peer) == etcd.HostPort(client) }
 		if slices.ContainsFunc(f.Member.PeerURLs, isSamePort) {
-			return find(health.Warning, "set --advertise-client-urls to an address of --listen-client-urls"+inSettings(f.Node)+", and restart the member",
+			return find(health.Warning, problem.PeerPortForClients, "set --advertise-client-urls to an address of --listen-client-urls"+inSettings(f.Node)+", and restart the member",
 				"it advertises its peer URL %s to clients", shown(client))
 		}
 	}
@@ -80,6 +81,6 @@ func (f Facts) sharedName() []health.Problem {
 	if count < 2 {
 		return nil
 	}
-	return find(health.Warning, f.edit("on each node, give the member a name of its own, both in --name and in --initial-cluster").String(),
+	return find(health.Warning, problem.RepeatedName, f.edit("on each node, give the member a name of its own, both in --name and in --initial-cluster").String(),
 		"--initial-cluster has the name %s %d times", shown(f.Node.MemberName), count)
 }

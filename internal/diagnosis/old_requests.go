@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // MayHaveOldRequests reports whether JudgeWAL applies to a member before an upgrade. A member that runs 3.5 is not ready
@@ -37,7 +38,7 @@ func JudgeWAL(ctx context.Context, n distro.Node, memberID uint64) ([]health.Pro
 		return nil, err
 	}
 	return []health.Problem{{
-		Severity: health.Critical, Check: upgrade.Kind,
+		Severity: health.Critical, Check: upgrade.Kind, Code: problem.UpgradeOldRequests,
 		Evidence: "etcd 3.7 would crash at each start: the WAL has " + output.Count(count, "request") + " of etcd 3.5 after its newest raft snapshot",
 		Next: "make a raft snapshot, on one member at a time: set " + n.EtcdFlags.Spelling("data-dir", "snapshot-count=1") + inSettings(n) +
 			", and restart the member with etcd 3.6\nwhen this check passes, restart it with its former settings",

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Conditions of a renewal without a distribution.
@@ -77,7 +77,7 @@ func (f Facts) unfinishedRenewal() (all []health.Problem) {
 	}
 	restart := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "restart the controllers; etcd and the API server keep running", Command: f.Node.Advice.Start}}
 	for _, s := range f.outdatedControllers {
-		all = append(all, advise(health.Warning, restart, "%s has not been restarted since its kubeconfig file changed, so it may use an old certificate", s.Program)...)
+		all = append(all, advise(health.Warning, problem.OutdatedController, restart, "%s has not been restarted since its kubeconfig file changed, so it may use an old certificate", s.Program)...)
 	}
 	return all
 }
@@ -88,5 +88,8 @@ func (f Facts) renewalBeforeStart() hint.Steps {
 	if f.Node.Advice.Renew == nil {
 		return f.renewWithOpenSSL()
 	}
-	return slices.DeleteFunc(f.renewal(), func(s hint.Step) bool { return s.Command == distro.RestartCommand })
+	if f.Node.Advice.RenewStopped == nil {
+		return f.renewal()
+	}
+	return slices.Concat(f.renewKubelet(hint.EachNode), f.Node.Advice.RenewStopped)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Backup is the latest backup of the cluster.
@@ -48,6 +49,8 @@ func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 		If: "you have reinstalled the cluster on purpose", Why: "take a backup, which prints how to accept the new data",
 		Command: hint.ShellLine("etcdkit", "snapshot", "save", k.Backups.Repository),
 	})
-	return advise(health.Warning, steps, "DATA WAS LOST: the cluster is at revision %d, but its backup of %s has revision %d",
+	found := advise(health.Warning, problem.DataLost, steps, "DATA WAS LOST: the cluster is at revision %d, but its backup of %s has revision %d",
 		revision, output.Time(b.Time), b.Revision)
+	found[0].Check = KindNode
+	return found
 }

@@ -37,7 +37,7 @@ func (n Node) ToRenew() hint.Steps {
 //
 // "kubeadm certs renew all" needs neither the cluster nor the internet. It covers all kubeconfig files except the
 // kubelet's, and keeps the names in each certificate. Source: cmd/kubeadm/app/cmd/certs.go in Kubernetes 1.34.
-func (h *host) kubeadmRenewal(certs string) hint.Steps {
+func (h *host) kubeadmRenewal(certs string) (running, stopped hint.Steps) {
 	renew := hint.Step{Where: hint.On(hint.EachNode), Why: "renew the certificates of the control plane", Command: "kubeadm certs renew all"}
 	if certs != kubeadmCerts {
 		renew.Command += " " + hint.ShellLine("--cert-dir", certs)
@@ -46,7 +46,7 @@ func (h *host) kubeadmRenewal(certs string) hint.Steps {
 		renew.Why += "; kubeadm skips those of etcd while " + key + " is missing"
 	}
 	restart := hint.Step{Where: hint.On(hint.EachNode), Why: "restart etcd, the API server, the controller manager and the scheduler", Command: RestartCommand}
-	return hint.Steps{renew, restart, CopyAdminKubeconfig()}
+	return hint.Steps{renew, restart, CopyAdminKubeconfig()}, hint.Steps{renew, CopyAdminKubeconfig()}
 }
 
 // ToRenewAutomatic returns how to get new certificates with --peer-auto-tls. etcd creates one at its start if the file

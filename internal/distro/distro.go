@@ -83,6 +83,8 @@ type Advice struct {
 	Stop, Start string
 	// Renew renews the certificates of etcd.
 	Renew hint.Steps
+	// RenewStopped is Renew without the restart of the members, if the distribution can leave that out.
+	RenewStopped hint.Steps
 	// Replace replaces a member. With OwnsMembers, a member that somebody else adds cannot be started.
 	Replace     hint.Steps
 	OwnsMembers bool

@@ -13,12 +13,13 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Findings returns what a node command has left undone, for health. It needs no Lock, and changes nothing.
 func (m *Machine) Findings(ctx context.Context, known diagnosis.Known) []health.Problem {
-	warning := func(evidence string, next hint.Steps) []health.Problem {
-		return []health.Problem{health.Problem{Severity: health.Warning, Check: diagnosis.KindNode, Evidence: evidence}.WithSteps(next...)}
+	warning := func(code problem.Code, evidence string, next hint.Steps) []health.Problem {
+		return []health.Problem{health.NewProblem(health.Warning, code, evidence, "").WithSteps(next...)}
 	}
 	if m.Etcd.Manager == distro.Unmanaged && m.APIServer.Manager == distro.Unmanaged {
 		return nil
@@ -29,19 +30,19 @@ func (m *Machine) Findings(ctx context.Context, known diagnosis.Known) []health.
 	job, _, err := m.openJob(ctx)
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrPermission):
-		return warning("the job of a node command is unreadable: "+err.Error(), hint.Prose(hint.Of(err)))
+		return warning(problem.UnfinishedJob, "the job of a node command is unreadable: "+err.Error(), hint.Prose(hint.Of(err)))
 	case job != nil:
 		evidence := fmt.Sprintf("the %s is unfinished", job)
 		if apiServerIsHeld {
 			evidence += ", and " + held
 		}
-		found := warning(evidence, job.ways().If(distro.NoCommandRuns))
+		found := warning(problem.UnfinishedJob, evidence, job.ways().If(distro.NoCommandRuns))
 		if job.Procedure == Restore && known.State == diagnosis.Answers && !known.HasQuorum {
 			found[0].Severity = health.Critical // the other nodes were stopped for it, so it must come before the advice to start them
 		}
 		return found
 	case apiServerIsHeld && !m.isHeld(m.Etcd): // a stopped etcd is a problem of its own, with the same next step
-		return warning(held, hint.Steps{{Where: hint.On(hint.ThisNode), Why: "start it", Command: startCommand}})
+		return warning(problem.APIServerHeld, held, hint.Steps{{Where: hint.On(hint.ThisNode), Why: "start it", Command: startCommand}})
 	case known.State == diagnosis.Answers:
 		return m.learnerFinding(ctx)
 	}
@@ -63,7 +64,7 @@ func (m *Machine) learnerFinding(ctx context.Context) []health.Problem {
 		Command: hint.ShellLine("etcdkit", "member", "promote", output.ID(own.ID)),
 	}}
 	const evidence = "the member of this node is a learner, so it takes no writes"
-	return []health.Problem{{Severity: health.Info, Check: diagnosis.KindNode, Evidence: evidence, Next: promote.String()}}
+	return []health.Problem{health.NewProblem(health.Info, problem.OwnLearner, evidence, promote.String())}
 }
 
 // AddPeersView adds to the diagnosis of a silent etcd that its peers no longer list it, or have formed another

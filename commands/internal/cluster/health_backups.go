@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -144,7 +145,7 @@ func (c *comparison) problems(ctx context.Context, report *health.Report, known 
 	}
 	if c.setback != nil {
 		next := c.setback.Advice(store.WithSlash(c.backups.Repository))
-		return []health.Problem{{Severity: health.Warning, Check: diagnosis.KindNode, Evidence: c.setback.Error(), Next: next}}
+		return []health.Problem{{Severity: health.Warning, Check: diagnosis.KindNode, Code: problem.DataLost, Evidence: c.setback.Error(), Next: next}}
 	}
 	known.Backups = c.backups
 	return known.CompareWith(c.revision, c.latest)

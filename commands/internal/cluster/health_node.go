@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/node"
+	"github.com/etcdkit/etcdkit/internal/problem"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -49,8 +50,11 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 		switch {
 		case isAboutCerts && result.RenewCA != nil:
 			*p = report.DeferRestart(p.WithSteps(result.RenewCA...))
-		case p.Steps == known.Node.ToRenew().Pack(): // the files of the node make the steps precise
+		case p.Code == problem.CertificateExpires: // the files of the node make the steps precise
 			*p = p.WithSteps(facts.RenewalFor(p.Member)...)
+			if p.Severity == health.Warning {
+				*p = report.DeferRestart(*p)
+			}
 		case p.Check == health.KindReach && !answers && a.DefaultEndpoint() != "" && a.Global.ReachNext() != "": // discovery may have failed
 			*p = p.WithSteps(hint.Prose(a.Global.ReachNext())...)
 		}
@@ -123,7 +127,7 @@ func explainSilence(report *health.Report, own string, result diagnosis.Result) 
 	}
 	i := slices.IndexFunc(report.Problems, func(p health.Problem) bool { return p.Check == health.KindReach && p.Member == own })
 	if i < 0 {
-		i, report.Problems = len(report.Problems), append(report.Problems, health.Problem{Severity: health.Warning, Member: own, Check: health.KindReach})
+		i, report.Problems = len(report.Problems), append(report.Problems, health.Problem{Severity: health.Warning, Member: own, Check: health.KindReach, Code: problem.NoAnswer})
 	}
 	p := &report.Problems[i]
 	p.Evidence = strings.TrimPrefix(p.Evidence+"; "+result.Why, "; ")

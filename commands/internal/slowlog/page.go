@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/output/htmlreport"
+	"github.com/etcdkit/etcdkit/internal/problem"
 	"github.com/etcdkit/etcdkit/internal/version"
 )
 
@@ -80,7 +81,7 @@ func headline(f findings, present *health.Report) string {
 	}
 	var members []string
 	for _, p := range present.Problems {
-		if p.Check == health.KindMetrics && strings.Contains(p.Evidence, "WAL fsync") {
+		if p.Code == problem.SlowSyncs {
 			members = append(members, output.Printable(p.Member))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 const (
@@ -81,5 +82,5 @@ func (c counter) note(what string) []health.Problem {
 	if c.uptime >= time.Second {
 		since += " " + output.Roughly(c.uptime) + " ago"
 	}
-	return find(health.Info, c.member, health.KindHistory, countersNext, "%s, %s", since, what)
+	return find(health.Info, c.member, problem.CountedTrouble, countersNext, "%s, %s", since, what)
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // IsNote reports whether a problem is a note of this package, which says nothing about the present state of its member.
@@ -17,8 +18,10 @@ func IsNote(p health.Problem) bool {
 	return isOwn && p.Severity == health.Info
 }
 
-func find(s health.Severity, member string, check health.Kind, next, evidence string, args ...any) []health.Problem {
-	return []health.Problem{{Severity: s, Member: member, Check: check, Evidence: fmt.Sprintf(evidence, args...), Next: next}}
+func find(s health.Severity, member string, code problem.Code, next, evidence string, args ...any) []health.Problem {
+	found := health.NewProblem(s, code, fmt.Sprintf(evidence, args...), next)
+	found.Member = member
+	return []health.Problem{found}
 }
 
 // often is the number of events from which chance is an unlikely explanation.

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Process is what the kernel has counted for the cgroup of the node's etcd. What cannot be read is 0.
@@ -58,7 +59,7 @@ func memoryLimit(member string, p Process) []health.Problem {
 	}
 	const next = "raise the limit (resources.limits.memory of a pod, MemoryMax of a service), or the kernel may kill etcd\n" +
 		"if the memory has grown, look for many watchers or large reads:\n  etcdkit top"
-	return find(health.Warning, member, health.KindResources, next, "etcd uses %s of its memory limit of %s, without the page cache",
+	return find(health.Warning, member, problem.MemoryLimit, next, "etcd uses %s of its memory limit of %s, without the page cache",
 		output.Bytes(p.memory), output.Bytes(p.memoryLimit))
 }
 
@@ -74,7 +75,7 @@ func cpuLimit(member string, before, after Process) []health.Problem {
 	if before.pid != after.pid || !isHeldUp {
 		return nil
 	}
-	return find(health.Warning, member, health.KindResources, cpuLimitNext, "the CPU limit has throttled etcd in %d of %d periods during this check", throttled, periods)
+	return find(health.Warning, member, problem.CPULimit, cpuLimitNext, "the CPU limit has throttled etcd in %d of %d periods during this check", throttled, periods)
 }
 
 // Throttled returns a note if the CPU limit has held etcd up in a quarter of the periods since its start. The start
@@ -84,5 +85,5 @@ func Throttled(member string, p Process) []health.Problem {
 	if p.periods < fewestPeriods || 4*p.throttled < p.periods {
 		return nil
 	}
-	return find(health.Info, member, health.KindResources, cpuLimitNext, "since its start, the CPU limit has throttled etcd in %d of %d periods", p.throttled, p.periods)
+	return find(health.Info, member, problem.CPULimitSinceStart, cpuLimitNext, "since its start, the CPU limit has throttled etcd in %d of %d periods", p.throttled, p.periods)
 }

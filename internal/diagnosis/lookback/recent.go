@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // window is how much of etcd's messages a check reads.
@@ -91,7 +92,7 @@ func (r *Recent) add(e etcdlog.Event) {
 
 // Problems returns a note for each kind of trouble, or a warning if it has happened often.
 func (r Recent) Problems(member string, now time.Time) (all []health.Problem) {
-	report := func(times []time.Time, what, more, next string) {
+	report := func(code problem.Code, times []time.Time, what, more, next string) {
 		if len(times) == 0 {
 			return
 		}
@@ -103,12 +104,12 @@ func (r Recent) Problems(member string, now time.Time) (all []health.Problem) {
 		if age := now.Sub(slices.MaxFunc(times, time.Time.Compare)); age >= time.Second {
 			last = output.Roughly(age) + " ago"
 		}
-		all = append(all, find(severity, member, health.KindHistory, next, "%s %s in the last 15 minutes, most recently %s%s", what, output.Times(len(times)), last, more)...)
+		all = append(all, find(severity, member, code, next, "%s %s in the last 15 minutes, most recently %s%s", what, output.Times(len(times)), last, more)...)
 	}
-	report(r.elections, "an election has changed the leader", "", slowlogNext)
+	report(problem.RecentElections, r.elections, "an election has changed the leader", "", slowlogNext)
 
 	ends, longest := r.stalls.unplanned()
-	report(ends, "etcd has stalled", ", for up to "+output.Duration(longest), slowlogNext)
+	report(problem.RecentStalls, ends, "etcd has stalled", ", for up to "+output.Duration(longest), slowlogNext)
 
 	// A signal to a service, or to a pod whose manifest has changed, comes from the operator.
 	stops := r.restarts.earlyStops
@@ -123,6 +124,6 @@ func (r Recent) Problems(member string, now time.Time) (all []health.Problem) {
 	if restarts := len(stops) + len(r.restarts.crashes); r.podRestarts > restarts {
 		cause += fmt.Sprintf("; the kubelet has restarted its pod %d times in all", r.podRestarts)
 	}
-	report(slices.Concat(stops, r.restarts.crashes), "etcd has restarted", cause, next)
+	report(problem.RecentRestarts, slices.Concat(stops, r.restarts.crashes), "etcd has restarted", cause, next)
 	return all
 }

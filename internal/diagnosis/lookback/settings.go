@@ -8,6 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // NoFsync returns a note if the settings of a member turn off its syncs.
@@ -16,7 +17,7 @@ func NoFsync(member string, flags distro.Settings) []health.Problem {
 	if !flags.IsOn(name) {
 		return nil
 	}
-	return find(health.Info, member, health.KindSettings, "unless the data is disposable, remove that setting and restart etcd",
+	return find(health.Info, member, problem.NoFsync, "unless the data is disposable, remove that setting and restart etcd",
 		"etcd runs with %s: a power failure can destroy its data", flags.Spelling(name, name))
 }
 
@@ -34,7 +35,7 @@ func OpenAccess(report health.Report, own string, flags distro.Settings) (notes 
 			urls = strings.Split(listen, ",")
 		}
 		if slices.ContainsFunc(urls, isPlainOnNetwork) {
-			notes = append(notes, find(health.Info, m.Label(), health.KindSettings,
+			notes = append(notes, find(health.Info, m.Label(), problem.OpenAccess,
 				"unless a firewall protects the client port, require client certificates (--client-cert-auth)",
 				"clients on the network can read and write all keys without TLS or a login")...)
 		}

@@ -1,4 +1,4 @@
-// gen generates the pages of commands, JSON fields and alerts in docs/reference, the man pages in docs/man
+// gen generates the pages of commands, JSON fields, problems and alerts in docs/reference, the man pages in docs/man
 // and the shell completions in completions. With -check, it writes nothing and fails if a file differs.
 package main
 
@@ -25,8 +25,9 @@ import (
 )
 
 const (
-	alertsFile = "docs/reference/alerts.md"
-	fieldsFile = "docs/reference/json.md"
+	alertsFile   = "docs/reference/alerts.md"
+	fieldsFile   = "docs/reference/json.md"
+	problemsFile = "docs/reference/problems.md"
 )
 
 func main() {
@@ -63,7 +64,7 @@ func run(check bool) error {
 	if check {
 		return compare(tmp)
 	}
-	for _, old := range append(append(commandPages(), alertsFile, fieldsFile, errorsFile, recoveryTopic), completionFiles()...) {
+	for _, old := range append(append(commandPages(), alertsFile, fieldsFile, problemsFile, errorsFile, recoveryTopic), completionFiles()...) {
 		if err := os.RemoveAll(old); err != nil {
 			return err
 		}
@@ -94,7 +95,7 @@ func generate(dir string) error {
 
 // tables writes the pages that do not belong to a command.
 func tables(dir string) error {
-	for name, page := range map[string]func() (string, error){alertsFile: alertsPage, fieldsFile: fieldsPage} {
+	for name, page := range map[string]func() (string, error){alertsFile: alertsPage, fieldsFile: fieldsPage, problemsFile: problemsPage} {
 		text, err := page()
 		if err != nil {
 			return err
