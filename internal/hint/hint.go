@@ -11,6 +11,7 @@ package hint
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -62,14 +63,22 @@ func StepsOf(err error) Steps {
 	return nil
 }
 
-// Append returns err with more lines after its next step.
+// Append returns err with more lines after its next step. If it has steps, the lines become the last one.
 func Append(err error, lines string) error {
-	return &hinted{error: err, next: strings.TrimPrefix(Of(err)+"\n"+lines, "\n")}
+	return Replace(err, "%s", strings.TrimPrefix(Of(err)+"\n"+lines, "\n"))
 }
 
 // Replace is With for an error whose hint is to be replaced. err must not be nil.
+//
+// If the new hint only adds lines around the old one, the steps of the old one stay among them. Otherwise they are
+// dropped, because a program must not follow other advice than a person reads.
 func Replace(err error, format string, args ...any) error {
-	return &hinted{error: err, next: fmt.Sprintf(format, args...)}
+	replaced := &hinted{error: err, next: fmt.Sprintf(format, args...)}
+	before, after, isKept := strings.Cut("\n"+replaced.next+"\n", "\n"+Of(err)+"\n")
+	if steps := StepsOf(err); steps != nil && isKept {
+		replaced.steps = slices.Concat(Prose(strings.TrimPrefix(before, "\n")), steps, Prose(strings.TrimSuffix(after, "\n")))
+	}
+	return replaced
 }
 
 // Of returns the next step that err carries anywhere in its chain, or "".

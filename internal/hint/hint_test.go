@@ -37,3 +37,25 @@ func TestWithKeepsTheCause(t *testing.T) {
 		t.Errorf("With(cause) = %q, Is(cause) %v", err, errors.Is(err, cause))
 	}
 }
+
+func TestStepsStayWhileTheirTextDoes(t *testing.T) {
+	step := hint.Step{Why: "start etcd", Command: "etcdkit node start"}
+	err := hint.WithSteps(errors.New("cause"), step)
+	for name, tc := range map[string]struct {
+		err  error
+		want hint.Steps
+	}{
+		"appended":        {hint.Append(err, "then check"), hint.Steps{step, {Why: "then check"}}},
+		"put before":      {hint.Replace(err, "look first\n%s", hint.Of(err)), hint.Steps{{Why: "look first"}, step}},
+		"other advice":    {hint.Replace(err, "stop etcd"), nil},
+		"text stays text": {hint.Append(hint.With(errors.New("cause"), "look"), "then check"), nil},
+	} {
+		got := hint.StepsOf(tc.err)
+		if got.Pack() != tc.want.Pack() {
+			t.Errorf("%s: got %v, want %v", name, got, tc.want)
+		}
+		if got != nil && got.String() != hint.Of(tc.err) {
+			t.Errorf("%s: the steps say %q, but the text %q", name, got, hint.Of(tc.err))
+		}
+	}
+}
