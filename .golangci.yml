@@ -193,7 +193,7 @@ linters:
         families:
           files:
             - "${base-path}/commands/internal/**"
-            - "!${base-path}/commands/internal/{backup,cluster,slowlog,top}/**" # the exceptions, with their rules below
+            - "!${base-path}/commands/internal/{backup,cluster,top}/**" # the exceptions, with their rules below
             - "!$test"
           list-mode: lax
           deny: &families
@@ -201,6 +201,7 @@ linters:
               desc: "families of commands do not import each other: move what they share to a package of its own"
           allow:
             - &damage github.com/etcdkit/etcdkit/commands/internal/damage$
+            - &examiner github.com/etcdkit/etcdkit/commands/internal/examiner$
             - &flagvalue github.com/etcdkit/etcdkit/commands/internal/flagvalue$
             - &histories github.com/etcdkit/etcdkit/commands/internal/histories$
             - &nextstep github.com/etcdkit/etcdkit/commands/internal/nextstep$
@@ -215,6 +216,7 @@ linters:
           allow:
             - github.com/etcdkit/etcdkit/commands/internal/job$ # snapshot init installs a job
             - *damage
+            - *examiner
             - *flagvalue
             - *histories
             - *nextstep
@@ -229,20 +231,7 @@ linters:
           allow:
             - github.com/etcdkit/etcdkit/commands/internal/top$ # health --watch shares the flag --bandwidth
             - *damage
-            - *flagvalue
-            - *histories
-            - *nextstep
-            - *peers
-            - *restore
-            - *sources
-            - *stream
-        family-slowlog:
-          files: ["${base-path}/commands/internal/slowlog/**", "!$test"]
-          list-mode: lax
-          deny: *families
-          allow:
-            - github.com/etcdkit/etcdkit/commands/internal/cluster$ # the report includes a health check
-            - *damage
+            - *examiner
             - *flagvalue
             - *histories
             - *nextstep
@@ -259,6 +248,7 @@ linters:
             - github.com/etcdkit/etcdkit/commands/internal/config$
             - github.com/etcdkit/etcdkit/commands/internal/kube$
             - *damage
+            - *examiner
             - *flagvalue
             - *histories
             - *nextstep

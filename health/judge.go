@@ -116,12 +116,13 @@ func Judge(facts Facts, opts Options) Report {
 	j.downgrade()
 	j.blameCertificates()
 	j.deferRestarts()
-	SortProblems(j.problems)
-	required := j.require()
+	j.require()
 	if j.facts.Gaps == nil {
 		j.facts.Gaps = []Gap{}
 	}
-	return Report{Verdict: j.verdict(required), Problems: j.problems, Facts: j.facts}
+	report := Report{Problems: j.problems, Facts: j.facts}
+	report.Conclude()
+	return report
 }
 
 // SortProblems puts the worst problems first.
@@ -131,34 +132,37 @@ func SortProblems(problems []Problem) {
 
 func rank(s Severity) int { return slices.Index([]Severity{Critical, Warning, Info}, s) }
 
-// require marks the gaps in required evidence, and reports whether there is one.
-func (j *judge) require() bool {
-	missing := false
+// require marks the gaps in required evidence.
+func (j *judge) require() {
 	for i := range j.facts.Gaps {
 		g := &j.facts.Gaps[i]
 		g.Required = slices.Contains([]Kind{KindReach, KindLeader, KindQuota, KindAlarms}, g.Check) ||
 			slices.Contains(j.opts.Require, g.Check) || g.isMemberList() // a recalled list may be outdated
-		missing = missing || g.Required
 	}
-	return missing
 }
 
-func (j *judge) verdict(missing bool) Verdict {
+// Conclude sorts the problems, and derives the verdict from them and from the missing evidence. Nothing else sets a
+// verdict, so call it after each change of the problems.
+func (r *Report) Conclude() {
+	SortProblems(r.Problems)
 	worst := Info
-	if len(j.problems) > 0 {
-		worst = j.problems[0].Severity
+	if len(r.Problems) > 0 {
+		worst = r.Problems[0].Severity
 	}
+	j := judge{facts: r.Facts}
+	lacksEvidence := slices.ContainsFunc(r.Gaps, func(g Gap) bool { return g.Required })
+	hasOnlyLearners := VotingOf(r.Members).Voters > 0 && !r.VoterAnswered() && j.askedAll() // a learner proves no quorum
 	switch {
 	case !j.answered():
-		return Unknown
+		r.Verdict = Unknown
 	case worst == Critical:
-		return Unhealthy
-	case missing, VotingOf(j.facts.Members).Voters > 0 && !j.facts.VoterAnswered() && j.askedAll(): // a learner proves no quorum
-		return Unknown
+		r.Verdict = Unhealthy
+	case lacksEvidence, hasOnlyLearners:
+		r.Verdict = Unknown
 	case worst == Warning:
-		return Degraded
+		r.Verdict = Degraded
 	default:
-		return Healthy
+		r.Verdict = Healthy
 	}
 }
 

@@ -130,7 +130,7 @@ func TestASlowMomentDoesNotChangeTheVerdict(t *testing.T) {
 		{20, []health.Problem{silent}, health.Degraded, "warning: no answer, info: recently: reads take 200 ms"},
 		{90, nil, health.Healthy, ""},
 	} {
-		r := report(tc.at)
+		r := report(tc.at, health.Member{Reachable: true})
 		r.Problems, r.Verdict = tc.problems, health.Healthy
 		if tc.problems != nil {
 			r.Verdict = health.Degraded

@@ -35,11 +35,7 @@ func (m *Monitor) steady(r *health.Report) {
 	known := m.sightings
 	m.sightings = nil
 	r.Problems = slices.Clone(r.Problems)
-	silent := r.Verdict == health.Unknown && !r.VoterAnswered()
 	for i, p := range r.Problems {
-		if silent && p.Check == health.KindReach && p.Severity == health.Warning {
-			r.Problems[i].Severity = health.Critical
-		}
 		if !isMomentary(p) {
 			continue
 		}
@@ -54,17 +50,20 @@ func (m *Monitor) steady(r *health.Report) {
 		}
 	}
 	r.Problems = append(r.Problems, m.recent(known, r.Time)...)
-	severities := []health.Severity{health.Critical, health.Warning, health.Info}
-	slices.SortStableFunc(r.Problems, func(a, b health.Problem) int {
-		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
-	})
-	warns := slices.ContainsFunc(r.Problems, func(p health.Problem) bool { return p.Severity == health.Warning })
-	switch {
-	case r.Verdict == health.Degraded && !warns:
-		r.Verdict = health.Healthy
-	case r.Verdict == health.Healthy && warns:
-		r.Verdict = health.Degraded
+	r.Conclude()
+	if r.Verdict == health.Unknown && !r.VoterAnswered() {
+		markOutage(r.Problems)
 	}
+}
+
+// markOutage shows the members that do not answer as critical. The verdict stays unknown, as in a single check.
+func markOutage(problems []health.Problem) {
+	for i, p := range problems {
+		if p.Check == health.KindReach && p.Severity == health.Warning {
+			problems[i].Severity = health.Critical
+		}
+	}
+	health.SortProblems(problems)
 }
 
 // recent returns the problems that this measurement does not have. A steady one remains a warning until enough

@@ -95,14 +95,12 @@ func Judge(report *health.Report, to string, evidence Evidence) error {
 	u.stored(evidence)
 	u.v2(evidence.V2)
 	u.backup(evidence.Backup)
-	health.SortProblems(report.Problems)
-	ready := report.Verdict != health.Unhealthy && report.Verdict != health.Unknown && !u.blocked
+	report.Conclude()
+
+	ready := report.Verdict != health.Unhealthy && report.Verdict != health.Unknown
 	report.Upgrade = &health.Upgrade{To: to, Ready: ready}
-	switch {
-	case ready:
+	if ready {
 		return nil
-	case u.blocked && report.Verdict != health.Unhealthy:
-		report.Verdict = health.Unhealthy
 	}
 	if report.Verdict == health.Unknown {
 		return fmt.Errorf("%w: cannot decide whether the cluster is ready for %s", health.ErrUnknown, to)
@@ -111,14 +109,12 @@ func Judge(report *health.Report, to string, evidence Evidence) error {
 }
 
 type judge struct {
-	report  *health.Report
-	to      string
-	step    requirements
-	blocked bool
+	report *health.Report
+	to     string
+	step   requirements
 }
 
 func (u *judge) block(code problem.Code, member, next, format string, args ...any) {
-	u.blocked = true
 	u.find(health.Critical, code, member, next, format, args...)
 }
 

@@ -196,6 +196,12 @@ func setFromFile(flag *pflag.Flag, value FileSetting, env *cli.Env) error {
 	return setFlag(flag, FileSetting{Values: []string{secret}, Line: value.Line})
 }
 
+// FillFromVariables sets flags that the command does not offer, as if it did and the user had not typed them.
+func (f *Flags) FillFromVariables(fs *pflag.FlagSet, env *cli.Env) error {
+	scratch := Flags{sources: map[string]string{}, File: f.File}
+	return scratch.fillAll(fs, env, contextChoice{})
+}
+
 // FillFrom sets the flag called name to a setting of a repository, unless the flag
 // already has a value. It ignores a flag that fs does not have, because the command
 // does not need it.

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"time"
@@ -19,6 +20,10 @@ type Backup struct {
 	Clusters []string // the IDs that a restored cluster continues
 	Revision int64
 	Time     time.Time
+
+	// Setback is set in place of the other fields if a job has already saved the empty cluster. It says which earlier
+	// backups are ahead, and SetbackNext how to restore them or to accept the new data.
+	Setback, SetbackNext string
 }
 
 // MayHaveStartedEmpty reports whether the etcd of a node is worth comparing with its backups, which costs requests to the store.
@@ -39,6 +44,9 @@ func WasRestored(revision int64, raftIndex uint64) bool { return uint64(revision
 
 // CompareWith returns a problem if the revision of the cluster is below that of its backup.
 func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
+	if b.Setback != "" {
+		return backupIsAhead(hint.Prose(b.SetbackNext), b.Setback)
+	}
 	if revision >= b.Revision {
 		return nil
 	}
@@ -49,8 +57,12 @@ func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 		If: "you have reinstalled the cluster on purpose", Why: "take a backup, which prints how to accept the new data",
 		Command: hint.ShellLine("etcdkit", "snapshot", "save", k.Backups.Repository),
 	})
-	found := advise(health.Warning, problem.DataLost, steps, "DATA WAS LOST: the cluster is at revision %d, but its backup of %s has revision %d",
-		revision, output.Time(b.Time), b.Revision)
-	found[0].Check = KindNode
-	return found
+	return backupIsAhead(steps, fmt.Sprintf("DATA WAS LOST: the cluster is at revision %d, but its backup of %s has revision %d", revision, output.Time(b.Time), b.Revision))
+}
+
+// backupIsAhead is only a warning, because a cluster that was reinstalled on purpose looks the same.
+func backupIsAhead(steps hint.Steps, evidence string) []health.Problem {
+	found := health.NewProblem(health.Warning, problem.DataLost, evidence, "").WithSteps(steps...)
+	found.Check = KindNode
+	return []health.Problem{found}
 }

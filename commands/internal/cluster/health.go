@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,12 +12,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/examiner"
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
-	"github.com/etcdkit/etcdkit/commands/internal/peers"
 	"github.com/etcdkit/etcdkit/commands/internal/top"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/examination"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
@@ -34,6 +36,8 @@ type healthOptions struct {
 	bandwidth   top.Bandwidth
 	minFree     string
 	upgrade     upgradeFlags
+
+	examiner *examination.Examiner // set when the command has connected
 }
 
 // maxReads limits the load that one check puts on a cluster.
@@ -105,7 +109,7 @@ node is down; 4 required evidence is missing, or no endpoint answered.`,
 	f.BoolVar(&opts.Only, "only-endpoints", false, "check only the given endpoints, not the other members")
 	f.StringSliceVar(&opts.require, "require", nil, "evidence without which the verdict is UNKNOWN: reads, metrics, certs, hash, version, members")
 	f.StringSliceVar(&opts.metricsURLs, "metrics-urls", nil, "URLs of the members' metrics, matched by host, or HOST:PORT=URL for one client URL (default /metrics at each client URL)")
-	f.DurationVar(&opts.Sample, "sample", defaultSample, "time between two readings of the metrics, which grows to 5s after a slow fsync unless you set it; 0 to read them only if they are the only source of the quota")
+	f.DurationVar(&opts.Sample, "sample", examiner.DefaultSample, "time between two readings of the metrics, which grows to 5s after a slow fsync unless you set it; 0 to read them only if they are the only source of the quota")
 	f.IntVar(&opts.Reads, "reads", health.DefaultReads, "number of linearizable reads through each member; with only --sample, two per second")
 	f.Int64Var(&opts.Quota, "quota-backend-bytes", 0, "quota in bytes of members that do not report one (etcd 3.5 without metrics)")
 	f.DurationVar(&opts.watch, "watch", 0, "repeat the check at this interval until Ctrl-C; without a value, every 5s; on a terminal, it opens top")
@@ -177,6 +181,11 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if err != nil {
 		return err
 	}
+	opts.examiner, err = examiner.New(a, opts.upgrade.repo)
+	if err != nil {
+		return err
+	}
+	opts.examiner.IsDeciding, opts.examiner.UpgradeTo, opts.examiner.IsLive = opts.judgesOnlyPresent(), opts.upgrade.to, opts.watch > 0
 	a.NoteOtherEtcds("health")
 	if opts.watch > 0 {
 		return watchHealth(ctx, a, doors, endpoints, opts)
@@ -217,56 +226,34 @@ func membersOf(r health.Report) *health.Facts {
 	return &r.Facts
 }
 
-// checkFromNode is health.Check, but asks the other members if that of this node does not answer. That is a failure, whatever they say.
-func checkFromNode(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts health.Options) (health.Report, error) {
-	report, err := health.Check(ctx, doors, endpoints, opts)
-	if opts.Only || !errors.Is(err, health.ErrUnknown) || slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Reachable }) {
-		return report, err
-	}
-	others := peers.Endpoints(ctx, a)
-	if len(others) == 0 {
-		return report, err
-	}
-	opts.Previous = nil
-	report, err = health.Check(ctx, doors, others, opts)
-	if err == nil {
-		err = cli.Verdict(fmt.Errorf("the etcd of this node does not answer at %s", endpoints[0]))
-	}
-	return report, err
-}
-
 // checkHealth returns the report with the next steps for this run, and the verdict as an error.
 func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts healthOptions) (health.Report, error) {
 	answered := a.Waiting(opts.Sample+2*time.Second, "all members to answer")
-	defer answered()
-	reading, stopReading := context.WithCancel(ctx)
-	defer stopReading()
-	before := beginLookBack(reading, a, doors, endpoints[0], opts)
-	report, err := checkFromNode(ctx, a, doors, endpoints, opts.Options)
+	report, err := opts.examiner.Examine(ctx, doors, endpoints, opts.Options)
 	answered()
 	if ctx.Err() != nil {
 		return report, context.Cause(ctx)
 	}
-	answers := slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Reachable })
-	if tried := a.DefaultEndpoint(); err != nil && !answers && tried != "" {
-		err = fmt.Errorf("%w: no endpoint is set, and %s does not answer", health.ErrUnknown, tried)
-		if next := a.UnselectedContexts(); next != "" {
-			err = hint.Append(err, next)
-		}
+	if err != nil && !slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Reachable }) {
+		err = explainNoAnswer(a, err)
 	}
-	if err != nil && !answers {
-		err = a.AdviseCertificates(err)
-	}
-	err = askNode(ctx, a, &report, opts, err)
-	err = lookBack(ctx, a, &report, opts, before, err)
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
-		if upgradeErr := opts.upgrade.judge(ctx, a, &report); upgradeErr != nil {
-			err = upgradeErr
-		}
+		err = cmp.Or(opts.upgrade.judge(ctx, a, &report), err)
 	}
 	if opts.metricsFile != "" {
 		err = errors.Join(err, metricsfile.Write(opts.metricsFile, healthMetrics(report)))
 	}
 	a.AdviseNext(&report, endpoints)
 	return report, err
+}
+
+// explainNoAnswer adds to a verdict which settings may be missing.
+func explainNoAnswer(a *app.App, verdict error) error {
+	if tried := a.DefaultEndpoint(); tried != "" {
+		verdict = fmt.Errorf("%w: no endpoint is set, and %s does not answer", health.ErrUnknown, tried)
+		if next := a.UnselectedContexts(); next != "" {
+			verdict = hint.Append(verdict, next)
+		}
+	}
+	return a.AdviseCertificates(verdict)
 }

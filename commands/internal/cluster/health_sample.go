@@ -1,15 +1,12 @@
 package cluster
 
 import (
-	"time"
-
+	"github.com/etcdkit/etcdkit/commands/internal/examiner"
 	"github.com/etcdkit/etcdkit/health"
 )
 
-const (
-	defaultSample = time.Second
-	longestSample = 5 * time.Second // if the default sample has a slow sync
-)
+// judgesOnlyPresent reports whether the caller decides about a next step, which must not be held up by trouble that is over.
+func (o *healthOptions) judgesOnlyPresent() bool { return o.wait > 0 || o.upgrade.to != "" }
 
 // planSample decides about the parts of the sample that the user has left open. isTyped reports whether a flag was given.
 func (o *healthOptions) planSample(isTyped func(flag string) bool) {
@@ -22,6 +19,6 @@ func (o *healthOptions) planSample(isTyped func(flag string) bool) {
 		o.SlowSyncs = health.Warning
 	default:
 		o.SlowSyncs = health.Warning
-		o.MaxSample = longestSample
+		o.MaxSample = examiner.LongestSample
 	}
 }

@@ -2,6 +2,9 @@ package slowlog
 
 import (
 	"context"
+
+	"github.com/etcdkit/etcdkit/commands/internal/examiner"
+
 	_ "embed"
 	"fmt"
 	"html/template"
@@ -11,7 +14,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/internal/cluster"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
@@ -41,7 +43,7 @@ func createReport(path string) (*htmlreport.File, error) {
 
 // writeReport writes the page, with the present health of the cluster if one answers.
 func writeReport(ctx context.Context, a *app.App, w io.Writer, f findings) error {
-	report, _ := cluster.CheckHealth(ctx, a) // the report contains the verdict
+	report, _ := examiner.Once(ctx, a) // the report contains the verdict
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

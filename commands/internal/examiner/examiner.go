@@ -1,0 +1,87 @@
+// Package examiner connects package examination to the settings of a run, and to the evidence of other domains.
+package examiner
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/damage"
+	"github.com/etcdkit/etcdkit/commands/internal/peers"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/examination"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/node"
+)
+
+// DefaultSample is the time between two readings of the metrics, unless the user chooses another.
+const DefaultSample = time.Second
+
+// LongestSample is how long the default sample of a single examination can become if it has a slow sync.
+const LongestSample = 5 * time.Second
+
+// New returns an examiner of the selected cluster. store has the command's flags for the default repository. If it is
+// nil, only variables and the configuration file apply.
+func New(a *app.App, store *sources.RepoFlags) (*examination.Examiner, error) {
+	conn, err := a.Connection()
+	if err != nil {
+		return nil, err
+	}
+	x := &examination.Examiner{
+		Root: a.Machine, Node: a.Global.Found, Now: a.Now,
+		MayBeOtherCluster: a.Global.Typed("endpoints"),
+		IsAnonymous:       conn.Auth == etcd.Auth{} && conn.TLS.Cert == "",
+		CAFile:            conn.TLS.CACert,
+		Sources:           &evidenceSources{a, store},
+	}
+	if a.DefaultEndpoint() != "" { // discovery may have failed
+		x.UnreachedNext = a.Global.ReachNext()
+	}
+	return x, nil
+}
+
+// Once returns the report that the command health would print without flags, and its verdict as an error.
+func Once(ctx context.Context, a *app.App) (health.Report, error) {
+	doors, endpoints, err := a.Doors(ctx, nil)
+	if err != nil {
+		return health.Report{}, err
+	}
+	x, err := New(a, nil)
+	if err != nil {
+		return health.Report{}, err
+	}
+	opts := health.Options{Sample: DefaultSample, MaxSample: LongestSample, SlowSyncs: health.Warning, Timeout: a.Global.CommandTimeout}
+	report, err := x.Examine(ctx, doors, endpoints, opts)
+	a.AdviseNext(&report, endpoints)
+	return report, err
+}
+
+// evidenceSources implements examination.Sources.
+type evidenceSources struct {
+	a     *app.App
+	store *sources.RepoFlags
+}
+
+func (s *evidenceSources) Peers(ctx context.Context) []string { return peers.Endpoints(ctx, s.a) }
+
+func (s *evidenceSources) Data(ctx context.Context, n distro.Node) diagnosis.Data {
+	return damage.Examine(ctx, s.a, n)
+}
+
+func (s *evidenceSources) Unfinished(ctx context.Context, known diagnosis.Known) []health.Problem {
+	return s.machineOf(known.Node).Findings(ctx, known)
+}
+
+func (s *evidenceSources) AddPeersView(ctx context.Context, n distro.Node, r *diagnosis.Result) {
+	s.machineOf(n).AddPeersView(ctx, r)
+}
+
+// machineOf returns this machine as the node commands see it.
+func (s *evidenceSources) machineOf(found distro.Node) *node.Machine {
+	client := etcd.Config{DialTimeout: s.a.Global.Conn.DialTimeout, TLS: found.TLS, Log: s.a.Logger()}
+	client.TLS.InsecureTransport = true // unless the endpoint or a certificate asks for TLS
+	return &node.Machine{Root: s.a.Machine, Node: found, Client: client, Timeout: s.a.Global.CommandTimeout}
+}

@@ -1,0 +1,99 @@
+package examination
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// LatestBackup returns the latest backup of a cluster, or the zero value if it has none.
+type LatestBackup func(ctx context.Context, clusterID string) (diagnosis.Backup, error)
+
+// A comparison shows whether all members have started empty. Such a cluster works and has its old ID, so only its
+// backups show the loss.
+type comparison struct {
+	backups  diagnosis.Backups
+	latest   diagnosis.Backup // zero if there is nothing to compare
+	revision int64            // of the cluster
+}
+
+// A pendingComparison runs beside the check, because the store can be slow or down.
+type pendingComparison struct {
+	backups  diagnosis.Backups
+	deadline time.Time // a check that ends earlier waits until then
+
+	done   chan struct{} // closed when the fields below are final
+	result comparison
+	err    error
+}
+
+// beginComparison starts to read the default repository, until ctx ends. It returns nil if the comparison is skipped.
+func (x *Examiner) beginComparison(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *pendingComparison {
+	if !diagnosis.MayHaveStartedEmpty(x.Node, x.Now()) {
+		return nil
+	}
+	p := &pendingComparison{backups: x.Sources.Backups(), deadline: time.Now().Add(live.Patience(opts.Timeout)), done: make(chan struct{})}
+	if p.backups.Repository == "" {
+		return nil
+	}
+	latest := x.Sources.LocateBackups(p.backups.Repository)
+	go func() {
+		defer close(p.done)
+		p.result, p.err = compare(ctx, doors, endpoint, latest)
+		p.result.backups = p.backups
+	}()
+	return p
+}
+
+// compare finds the latest backup and then the revision of the cluster. In the other order, a new backup could look like a loss.
+func compare(ctx context.Context, doors health.Doors, endpoint string, latest LatestBackup) (comparison, error) {
+	client, err := doors.Dial(ctx, endpoint)
+	if err != nil {
+		return comparison{}, err
+	}
+	defer client.Close()
+	status, err := client.Status(ctx, endpoint)
+	if err != nil || diagnosis.WasRestored(status.Header.GetRevision(), status.RaftIndex) {
+		return comparison{}, err
+	}
+	backup, err := latest(ctx, output.ID(status.Header.GetClusterId()))
+	if err != nil || backup.Revision == 0 {
+		return comparison{latest: backup}, err
+	}
+	resp, err := client.Get(ctx, health.ProbeKey, clientv3.WithCountOnly())
+	if err != nil {
+		return comparison{}, err
+	}
+	return comparison{latest: backup, revision: resp.Header.GetRevision()}, nil
+}
+
+// await returns the comparison if it has succeeded by its deadline, or by now if that is later.
+func (p *pendingComparison) await(ctx context.Context) (comparison, error) {
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+	case <-time.After(time.Until(p.deadline)):
+	}
+	select {
+	case <-p.done:
+		if p.err != nil {
+			return comparison{}, p.err
+		}
+		return p.result, nil
+	default:
+		return comparison{}, errors.New("they were not read in time; a longer --sample, such as 30s, gives the store more time")
+	}
+}
+
+func lostData(e *evidence) []health.Problem {
+	known := e.known
+	known.Backups = e.backup.backups
+	return known.CompareWith(e.backup.revision, e.backup.latest)
+}

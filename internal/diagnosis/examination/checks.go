@@ -1,0 +1,106 @@
+package examination
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/lookback"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
+)
+
+// A check finds problems in the evidence. It reads nothing else, and changes nothing.
+type check struct {
+	role role
+	find func(*evidence) []health.Problem
+}
+
+// A role says whether a check also runs for a caller that waits for the verdict, or decides about an upgrade.
+type role int
+
+const (
+	advises role = iota // it does not, so that a new check cannot hold up a script
+	blocks
+)
+
+// checks returns all checks. Problems of one severity keep this order, so causes come before their effects.
+func checks() []check {
+	return []check{
+		{blocks, nodeFaults},
+		{blocks, upgradeObstacles},
+		{blocks, memberProblems},
+		{advises, lostData}, // after the members, whose problems may lead to one that still has the data
+		{blocks, cgroupLimits},
+		{advises, pastTrouble},
+		{blocks, riskySettings},
+	}
+}
+
+func nodeFaults(e *evidence) []health.Problem {
+	return e.ofOwnMember(slices.Concat(e.diagnosis.Findings, e.unfinished))
+}
+
+// ofOwnMember gives problems to the member of this node.
+func (e *evidence) ofOwnMember(problems []health.Problem) []health.Problem {
+	for i, p := range problems {
+		p.Member = e.own
+		if p.Check == health.KindCerts && p.Severity == health.Warning {
+			p = e.members.DeferRestart(p)
+		}
+		problems[i] = p
+	}
+	return problems
+}
+
+// memberProblems returns what the answers of the members show, with the causes and steps that this node can add.
+func memberProblems(e *evidence) []health.Problem {
+	problems := slices.Clone(e.members.Problems)
+	for i, p := range problems {
+		problems[i] = e.withPreciseSteps(p)
+	}
+	if e.diagnosis.Why == "" {
+		return problems
+	}
+	i := slices.IndexFunc(problems, func(p health.Problem) bool { return p.Check == health.KindReach && p.Member == e.own })
+	if i < 0 {
+		i, problems = len(problems), append(problems, health.NewProblem(health.Warning, problem.NoAnswer, "", ""))
+	}
+	silence := problems[i].WithSteps(e.diagnosis.Next...)
+	silence.Member, silence.Evidence = e.own, strings.TrimPrefix(silence.Evidence+"; "+e.diagnosis.Why, "; ")
+	problems[i] = silence
+	return problems
+}
+
+func (e *evidence) withPreciseSteps(p health.Problem) health.Problem {
+	isUnreached := !hasAnswer(e.members.Facts)
+	hasShownCerts := func(m health.Member) bool { return m.Label() == p.Member && len(m.Certs) > 0 }
+	isAboutCerts := p.Check == health.KindCerts || (isUnreached && slices.ContainsFunc(e.members.Members, hasShownCerts))
+	switch {
+	case isAboutCerts && e.diagnosis.RenewCA != nil:
+		return e.members.DeferRestart(p.WithSteps(e.diagnosis.RenewCA...))
+	case p.Code == problem.CertificateExpires && p.Severity == health.Warning:
+		return e.members.DeferRestart(p.WithSteps(e.node.RenewalFor(p.Member)...))
+	case p.Code == problem.CertificateExpires:
+		return p.WithSteps(e.node.RenewalFor(p.Member)...)
+	case p.Check == health.KindReach && isUnreached && e.UnreachedNext != "":
+		return p.WithSteps(hint.Prose(e.UnreachedNext)...)
+	}
+	return p
+}
+
+func cgroupLimits(e *evidence) []health.Problem { return lookback.Limits(e.own, e.before, e.after) }
+
+func pastTrouble(e *evidence) []health.Problem {
+	return slices.Concat(e.recent.Problems(e.own, e.known.Now), lookback.Throttled(e.own, e.after), lookback.Counters(e.members))
+}
+
+func riskySettings(e *evidence) (notes []health.Problem) {
+	if e.own != "" {
+		notes = lookback.NoFsync(e.own, e.known.Node.EtcdFlags)
+	}
+	if e.IsAnonymous {
+		notes = append(notes, lookback.OpenAccess(e.members, e.own, e.known.Node.EtcdFlags)...)
+	}
+	return notes
+}
