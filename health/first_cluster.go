@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/problem"
@@ -188,13 +189,14 @@ func (j *judge) sameCluster() {
 
 // lostRevisions reports a revision that has gone back. If it is high again, either the data has returned or new writes have replaced it.
 func (j *judge) lostRevisions(first *firstCluster) {
-	const again = "if the data is back, or if you have restored the cluster, start this command again"
-	find := "stop the members that lack the data, and find its newest copy: on a member that is down, on a volume that was not mounted, or in a backup; " +
-		"see \"Quorum is lost\" in:" + hint.Topic("recovery")
+	again := hint.Steps{{If: "the data is back, or if you have restored the cluster", Why: "start this command again"}}
+	find := distro.AfterDataLoss(hint.Step{
+		If: distro.AllDataIsLost, Why: `stop the members, and restore a backup; see "Quorum is lost" in`, Command: recoveryHelp,
+	})
 	if first.latest < first.revision {
-		j.find(Critical, "", problem.DataLost, find+"\n"+again, "DATA WAS LOST: the revision went back from %d to %d", first.revision, first.fellTo)
+		j.advise(Critical, "", problem.DataLost, find.Or(again...), "DATA WAS LOST: the revision went back from %d to %d", first.revision, first.fellTo)
 		return
 	}
-	j.find(Critical, "", problem.DataLost, again+"\notherwise, "+find,
+	j.advise(Critical, "", problem.DataLost, again.Or(find...),
 		"DATA MAY BE LOST: the revision went back from %d to %d, and has reached %d again", first.revision, first.fellTo, first.revision)
 }

@@ -49,7 +49,7 @@ M_count{To="2"} %[1]d
 			f.local = Local{Endpoint: f.Members[0].Endpoint, Node: distro.Node{EtcdFlags: flags}}
 		}
 	}
-	network := []Kind{kindNetwork}
+	network := []Kind{"network"}
 	checkVerdicts(t, map[string]verdictCase{
 		"default timers":             {change: far(20, 0.3, distro.Settings{}), want: Degraded, checks: network},
 		"tuned timers":               {change: far(20, 0.3, distro.Settings{"heartbeat-interval": "200", "election-timeout": "3500"}), want: Healthy},

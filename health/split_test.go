@@ -85,7 +85,8 @@ func TestASlowFormerPeerIsAwaitedOrListedAsNotChecked(t *testing.T) {
 	late := askPeersWithin(t.Context(), doors, []string{slow.URL}, time.Millisecond)[0]
 	j := &judge{facts: Facts{former: []formerPeer{{sighting: late, relation: relate(late, &clientv3.MemberListResponse{}, distro.Past{}, nil)}}}}
 	j.formerPeers()
-	if len(j.problems) > 0 || len(j.facts.Gaps) != 1 || j.require() {
+	j.require()
+	if len(j.problems) > 0 || len(j.facts.Gaps) != 1 || j.facts.Gaps[0].Required {
 		t.Errorf("want only an optional gap, got %v and %v", j.problems, j.facts.Gaps)
 	}
 	for range 10 { // a starved machine may not connect in time

@@ -28,6 +28,8 @@ type Monitor struct {
 	Patience time.Duration
 	// Preview makes Run begin with a measurement that does not wait for a sample of the metrics.
 	Preview bool
+	// Check makes each measurement; nil means health.Check.
+	Check func(context.Context, health.Doors, []string, health.Options) (health.Report, error)
 
 	last   *Tick
 	newest int64 // the last known revision
@@ -101,7 +103,11 @@ func (m *Monitor) measureThrough(ctx context.Context, doors health.Doors, previe
 	if preview {
 		opts.Sample = 0
 	}
-	report, err := health.Check(ctx, doors, m.Endpoints, opts)
+	check := m.Check
+	if check == nil {
+		check = health.Check
+	}
+	report, err := check(ctx, doors, m.Endpoints, opts)
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 const (
@@ -26,7 +27,8 @@ type sighting struct {
 
 // isMomentary reports whether one measurement is not enough for a problem: a single one can be slow by chance.
 func isMomentary(p health.Problem) bool {
-	return p.Severity == health.Warning && (p.Check == health.KindReads || p.Check == health.KindMetrics)
+	isMeasured := p.Check == health.KindReads || p.Check == health.KindMetrics || p.Code == problem.CPULimit
+	return p.Severity == health.Warning && isMeasured
 }
 
 // steady lowers the problems of members that were slow only for a moment to infos, and adds those that ended recently.

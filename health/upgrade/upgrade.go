@@ -95,7 +95,10 @@ func Judge(report *health.Report, to string, evidence Evidence) error {
 	u.stored(evidence)
 	u.v2(evidence.V2)
 	u.backup(evidence.Backup)
-	report.Conclude()
+	health.SortProblems(report.Problems)
+	if u.blocked {
+		report.Conclude()
+	}
 
 	ready := report.Verdict != health.Unhealthy && report.Verdict != health.Unknown
 	report.Upgrade = &health.Upgrade{To: to, Ready: ready}
@@ -109,12 +112,14 @@ func Judge(report *health.Report, to string, evidence Evidence) error {
 }
 
 type judge struct {
-	report *health.Report
-	to     string
-	step   requirements
+	report  *health.Report
+	to      string
+	step    requirements
+	blocked bool
 }
 
 func (u *judge) block(code problem.Code, member, next, format string, args ...any) {
+	u.blocked = true
 	u.find(health.Critical, code, member, next, format, args...)
 }
 

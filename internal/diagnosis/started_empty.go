@@ -50,10 +50,7 @@ func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 	if revision >= b.Revision {
 		return nil
 	}
-	steps := hint.Steps{{If: "the data disks are not mounted", Why: "stop etcd on all nodes, mount them, and start it again"}}
-	steps = steps.Or(hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of", Command: "etcdkit health"})
-	steps = steps.Or(k.restoreFrom(b.Source, "--continues", strings.Join(b.Clusters, ","))...)
-	steps = steps.Or(hint.Step{
+	steps := k.restoreFrom(b.Source, "--continues", strings.Join(b.Clusters, ",")).Or(hint.Step{
 		If: "you have reinstalled the cluster on purpose", Why: "take a backup, which prints how to accept the new data",
 		Command: hint.ShellLine("etcdkit", "snapshot", "save", k.Backups.Repository),
 	})
@@ -61,8 +58,8 @@ func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 }
 
 // backupIsAhead is only a warning, because a cluster that was reinstalled on purpose looks the same.
-func backupIsAhead(steps hint.Steps, evidence string) []health.Problem {
-	found := health.NewProblem(health.Warning, problem.DataLost, evidence, "").WithSteps(steps...)
+func backupIsAhead(lastResort hint.Steps, evidence string) []health.Problem {
+	found := health.NewProblem(health.Warning, problem.DataLost, evidence, "").WithSteps(distro.AfterDataLoss(lastResort...)...)
 	found.Check = KindNode
 	return []health.Problem{found}
 }

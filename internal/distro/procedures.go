@@ -105,6 +105,14 @@ func (n Node) ToRestore(source ...string) hint.Steps {
 	return hint.Steps{{Why: "print the steps for all members", Command: hint.ShellLine(plan...)}}
 }
 
+// AfterDataLoss returns the ways forward for a cluster that runs, but has lost revisions. It looks for the data first.
+// lastResort restores a backup, or accepts the loss.
+func AfterDataLoss(lastResort ...hint.Step) hint.Steps {
+	steps := hint.Steps{{If: "the data disks are not mounted", Why: "stop etcd on all nodes, mount them, and start it again"}}
+	steps = steps.Or(hint.Step{If: OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of", Command: "etcdkit health"})
+	return steps.Or(lastResort...)
+}
+
 // WithSnapshot returns the steps of a restore with the path of the snapshot in their commands.
 func WithSnapshot(steps hint.Steps, snapshot string) hint.Steps {
 	paths := strings.NewReplacer("SNAPSHOT", hint.ShellLine(snapshot), "DIRECTORY", hint.ShellLine(filepath.Dir(snapshot)))

@@ -16,6 +16,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/backup"
+	"github.com/etcdkit/etcdkit/commands/internal/examiner"
+
 	configcmd "github.com/etcdkit/etcdkit/commands/internal/config"
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
 	"github.com/etcdkit/etcdkit/commands/top"
@@ -155,8 +157,13 @@ func (o Options) monitor(ctx context.Context, a *app.App) (*live.Monitor, error)
 	if err != nil {
 		return nil, err
 	}
+	x, err := examiner.New(a, nil)
+	if err != nil {
+		return nil, err
+	}
+	x.IsLive = true
 	const reads = 3 // for each member and measurement: they count as its requests, too
-	return &live.Monitor{Doors: doors, Endpoints: endpoints, Patience: live.Patience(a.Global.CommandTimeout), Options: health.Options{
+	return &live.Monitor{Doors: doors, Endpoints: endpoints, Check: x.Examine, Patience: live.Patience(a.Global.CommandTimeout), Options: health.Options{
 		Timeout: a.Global.CommandTimeout, Sample: time.Second, Reads: reads, Quota: o.Quota,
 	}}, nil
 }
@@ -277,7 +284,8 @@ func (o Options) source(ctx context.Context, a *app.App) (top.Source, error) {
 		Context:   a.Global.ContextInUse(),
 		Cluster: func(ctx context.Context, send func(func(*top.Data))) error {
 			// The history restarts when the user returns to this cluster.
-			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience, Preview: true}
+			m := *settings
+			m.Preview = true
 			return m.Run(ctx, o.Interval, func(t *live.Tick) error {
 				nextStep := adviseTick(a, t, m.Endpoints)
 				panels.tick.Store(t)

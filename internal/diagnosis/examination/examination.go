@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -21,7 +22,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
-// An Examiner examines one cluster, once or repeatedly. It is not safe for concurrent use.
+// An Examiner examines one cluster, once or repeatedly. Its examinations run one at a time.
 type Examiner struct {
 	Root machine.Root
 	Node distro.Node // the etcd that was found on this machine, or the zero value
@@ -44,6 +45,7 @@ type Examiner struct {
 
 	Sources Sources
 
+	mu      sync.Mutex
 	slow    slowEvidence     // of the last examination that has read it
 	process lookback.Process // at the end of the last examination
 }
@@ -67,6 +69,8 @@ type Sources interface {
 // Examine is health.Check with all the evidence. The report is complete even with an error, which is the verdict, or the
 // error that has ended the gathering.
 func (x *Examiner) Examine(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (health.Report, error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	e, err := x.gather(ctx, doors, endpoints, opts)
