@@ -23,5 +23,6 @@ const (
 	PasteCommand   hint.Chore = "paste-command" // that the previous step has printed
 	FetchKey       hint.Chore = "fetch-key"
 	DeleteFiles    hint.Chore = "delete-files"
+	OpenPort       hint.Chore = "open-port"
 	DeleteKeys     hint.Chore = "delete-keys"
 )

@@ -22,8 +22,9 @@ type host struct {
 	root   fs.FS
 	edited map[string][]byte // see Node.WithFlags
 
-	processes []process // see running
-	listed    bool
+	processes    []process // see running
+	listed       bool
+	onlyObserves bool // see Node.ObservedProcess
 }
 
 // maxFileBytes bounds the files that discovery reads.

@@ -49,7 +49,27 @@ func (h *host) isService(p machine.Process) bool {
 	uid, err := strconv.Atoi(owner)
 	ofSystem := (err == nil && uid < firstHumanUID) || strings.Contains(p.Text("cgroup"), "::/system.slice/etcd")
 	network := p.Link("ns/net")
+	if network == "" && h.onlyObserves {
+		return ofSystem && p.SharesNetworkFiles(machine.Self(h.root))
+	}
 	return ofSystem && network != "" && network == machine.Self(h.root).Link("ns/net")
+}
+
+// ObservedProcess returns the only process of a service, for a check that reads its figures. Unlike PIDs, it needs no
+// right to trace the process, which the scheduled jobs lack.
+func (n Node) ObservedProcess(root fs.FS, s Service) (p machine.Process, found bool) {
+	h := &host{root: root, onlyObserves: true}
+	own := slices.DeleteFunc(h.running(), func(p process) bool { return p.program != s.Program })
+	own = slices.DeleteFunc(own, func(p process) bool {
+		// Without that right, the variables of etcd are unreadable, and a node without a manifest has no known peer URL.
+		isUnit := n.Etcd.Manager == Systemd && strings.Contains(p.Text("cgroup"), "/"+s.Unit())
+		servesNode := n.PeerURLs == nil && p.flags.listensAt([]string{n.LocalURL})
+		return !n.owns(p) && !isUnit && !servesNode
+	})
+	if len(own) != 1 {
+		return p, false
+	}
+	return own[0].Process, true
 }
 
 // flagsOf returns the flags of a process, or nil if it is a proxy or an experiment.

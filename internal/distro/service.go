@@ -56,17 +56,21 @@ func (s Service) StopFile() string { return unitFolder + "/" + s.Unit() + ".d/" 
 
 // PIDs returns the processes of a service of the node below root. One with another address is not among them.
 func (n Node) PIDs(root fs.FS, s Service) (pids []int) {
-	peerURLs := slices.Concat(n.PeerURLs, n.EtcdFlags.list(flagPeerURLs)) // the flag may be outdated
 	for _, p := range (&host{root: root}).running() {
-		isOwn := apiAddress(p.flags) == n.APIAddress
-		if p.program == programEtcd {
-			isOwn = slices.ContainsFunc(p.flags.peerURLs(), func(u string) bool { return slices.Contains(peerURLs, u) })
-		}
-		if p.program == s.Program && isOwn {
+		if p.program == s.Program && n.owns(p) {
 			pids = append(pids, p.PID)
 		}
 	}
 	return pids
+}
+
+// owns reports whether a process has the address of this node's etcd or API server.
+func (n Node) owns(p process) bool {
+	if p.program != programEtcd {
+		return apiAddress(p.flags) == n.APIAddress
+	}
+	peerURLs := slices.Concat(n.PeerURLs, n.EtcdFlags.list(flagPeerURLs)) // the flag may be outdated
+	return slices.ContainsFunc(p.flags.peerURLs(), func(u string) bool { return slices.Contains(peerURLs, u) })
 }
 
 // KubeletOf returns what starts the kubelet of the node below root.

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"io/fs"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -39,6 +40,14 @@ func (p Process) Text(name string) string { return readText(p.root, p.Dir+"/"+na
 func (p Process) Link(name string) string {
 	target, _ := fs.ReadLink(p.root, p.Dir+"/"+name)
 	return target
+}
+
+// SharesNetworkFiles reports whether two processes use the same network. Each network has files of its own in /proc,
+// which everybody can see, while the link "ns/net" needs the right to trace the process.
+func (p Process) SharesNetworkFiles(other Process) bool {
+	own, err := fs.Stat(p.root, p.Dir+"/net/tcp")
+	others, otherErr := fs.Stat(other.root, other.Dir+"/net/tcp")
+	return err == nil && otherErr == nil && os.SameFile(own, others)
 }
 
 // Name returns the name of the program, which the kernel cuts after 15 bytes.

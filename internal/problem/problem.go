@@ -66,7 +66,9 @@ const (
 	CPULimit           Code = "cpu-limit"
 	CPULimitSinceStart Code = "cpu-limit-since-start"
 
-	LongRoundTrips Code = "long-round-trips"
+	LongRoundTrips   Code = "long-round-trips"
+	LargePacketsLost Code = "large-packets-lost"
+	PeerPortClosed   Code = "peer-port-closed"
 
 	RecentElections Code = "recent-elections"
 	RecentStalls    Code = "recent-stalls"

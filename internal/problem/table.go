@@ -78,6 +78,8 @@ func Table() []Row {
 		{CPULimitSinceStart, "resources", "the CPU limit has often throttled etcd since its start"},
 
 		{LongRoundTrips, "network", "two members are too far apart for the timers of raft"},
+		{LargePacketsLost, "network", "small answers of a member arrive, and large ones do not"},
+		{PeerPortClosed, "network", "new connections from this node reach the client port of a member, but not its peer port"},
 
 		{RecentElections, "history", "elections have changed the leader in the last 15 minutes"},
 		{RecentStalls, "history", "etcd has stalled in the last 15 minutes"},

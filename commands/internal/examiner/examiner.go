@@ -3,6 +3,9 @@ package examiner
 
 import (
 	"context"
+	"io"
+	"net/http"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -14,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/diagnosis/examination"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/node"
 )
 
@@ -66,6 +70,25 @@ type evidenceSources struct {
 }
 
 func (s *evidenceSources) Peers(ctx context.Context) []string { return peers.Endpoints(ctx, s.a) }
+
+func (s *evidenceSources) Fetch(ctx context.Context, endpoint, path string) error {
+	conn, _ := s.a.Connection() // New has used it
+	cfg, err := conn.Client()
+	if err != nil {
+		return err
+	}
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "http://" + endpoint
+	}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true, DialContext: conn.DialContext}}
+	page, err := metricsfile.Fetch(ctx, client, strings.TrimSuffix(endpoint, "/")+path)
+	if err != nil {
+		return err
+	}
+	defer page.Close()
+	_, err = io.Copy(io.Discard, page)
+	return err
+}
 
 func (s *evidenceSources) Data(ctx context.Context, n distro.Node) diagnosis.Data {
 	return damage.Examine(ctx, s.a, n)

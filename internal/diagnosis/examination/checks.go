@@ -29,6 +29,8 @@ func checks() []check {
 	return []check{
 		{blocks, nodeFaults},
 		{blocks, upgradeObstacles},
+		{advises, closedPeerPorts},
+		{advises, lostPackets},
 		{blocks, memberProblems},
 		{advises, lostData}, // after the members, whose problems may lead to one that still has the data
 		{blocks, cgroupLimits},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -37,6 +38,7 @@ type slowEvidence struct {
 	wal        []health.Problem // before an upgrade
 	recent     lookback.Recent
 	backup     comparison
+	looks      failedLooks
 	gaps       []health.Gap
 }
 
@@ -58,7 +60,8 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 	if !x.IsLive || x.Now().Sub(x.slow.readAt).Abs() >= renewal {
 		early = x.beginEarly(ctx, doors, endpoints[0], opts)
 	}
-	if err := e.askMembers(ctx, doors, endpoints, opts); err != nil {
+	var timedOut sync.Map
+	if err := e.askMembers(ctx, noteScrapeTimeouts(doors, &timedOut), endpoints, opts); err != nil {
 		return e, err
 	}
 	e.findOwnMember(opts)
@@ -75,6 +78,9 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 		e.slowEvidence = slowEvidence{readAt: x.Now(), readIn: now}
 		e.readNode(ctx, opts)
 		e.finishEarly(ctx, early)
+		if !x.IsDeciding {
+			e.looks = e.lookAgain(ctx, doors, &timedOut, cmp.Or(opts.Timeout, health.DefaultTimeout))
+		}
 	}
 	x.slow, x.process = e.slowEvidence, e.after
 	return e, context.Cause(ctx)

@@ -54,6 +54,8 @@ type Examiner struct {
 type Sources interface {
 	// Peers returns the endpoints of the other members of the node's cluster, as far as they answer.
 	Peers(ctx context.Context) []string
+	// Fetch reads a page at the client port of a member to its end.
+	Fetch(ctx context.Context, endpoint, path string) error
 	// Data looks into the data directory of a stopped member.
 	Data(ctx context.Context, n distro.Node) diagnosis.Data
 	// Unfinished returns what a node command has left undone.

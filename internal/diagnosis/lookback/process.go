@@ -28,11 +28,11 @@ func ReadProcess(root fs.FS, n distro.Node) Process {
 	if n.LocalURL == "" {
 		return Process{}
 	}
-	pids := n.PIDs(root, distro.Service{Program: "etcd"})
-	if len(pids) != 1 {
+	p, found := n.ObservedProcess(root, distro.Service{Program: "etcd"})
+	if !found {
 		return Process{}
 	}
-	return readCgroup(root, pids[0])
+	return readCgroup(root, p.PID)
 }
 
 func readCgroup(root fs.FS, pid int) Process {
