@@ -18,8 +18,8 @@ import (
 // APIServerCrashes returns the message with which the API server of a node has ended, or "" if its latest run has
 // not failed. count is the number of failed runs that began after since.
 func APIServerCrashes(ctx context.Context, root machine.Root, s distro.Service, since time.Time) (message string, count int) {
-	for _, r := range apiServerRuns(ctx, root, s) {
-		message = apiServerFailure(r)
+	for _, r := range kubernetesRuns(ctx, root, s, time.Time{}) {
+		message = kubernetesFailure(r)
 		if message != "" && r[0].Time.After(since) {
 			count++
 		}
@@ -27,15 +27,18 @@ func APIServerCrashes(ctx context.Context, root machine.Root, s distro.Service, 
 	return message, count
 }
 
-// apiServerRuns returns the runs that have left messages, the oldest first.
-func apiServerRuns(ctx context.Context, root machine.Root, s distro.Service) (runs []etcdlog.Run) {
+// kubernetesRuns returns the runs of the API server or of the kubelet that have left messages since a time, the oldest first.
+func kubernetesRuns(ctx context.Context, root machine.Root, s distro.Service, since time.Time) (runs []etcdlog.Run) {
 	if s.Manager == distro.Systemd {
 		ctx, cancel := context.WithTimeout(ctx, programTime)
 		defer cancel()
-		return etcdlog.PrintedRuns(ctx, root, distro.Node{Journal: s.Unit()}, time.Time{})
+		return etcdlog.PrintedRuns(ctx, root, distro.Node{Journal: s.Unit()}, since)
 	}
 	names, _ := fs.Glob(root, "var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log") // the pattern is valid
 	for _, name := range names {
+		if info, err := fs.Stat(root, name); err != nil || info.ModTime().Before(since) {
+			continue
+		}
 		text, _ := readEnd(root, name) // the kubelet may have deleted it
 		if r := etcdlog.ContainerRun(string(text)); len(r) > 0 {
 			runs = append(runs, r)
@@ -45,9 +48,9 @@ func apiServerRuns(ctx context.Context, root machine.Root, s distro.Service) (ru
 	return runs
 }
 
-// apiServerFailure returns the message after which the API server has ended, or "". It omits the details of a file that
+// kubernetesFailure returns the message after which a program of Kubernetes has ended, or "". It omits the details of a file that
 // cannot be parsed, because they can quote the keys of an encryption configuration.
-func apiServerFailure(r etcdlog.Run) string {
+func kubernetesFailure(r etcdlog.Run) string {
 	fatal := regexp.MustCompile(`^(?:Error: |panic: |F\d{4} [^\]]*\] |E\d{4} [^\]]*\] "command failed" err=)(.+)`)
 	details := regexp.MustCompile(`(error while parsing file|error decoding|is missing in).*`)
 	for _, l := range r {

@@ -116,6 +116,8 @@ func (f Facts) start(lead string) hint.Steps {
 	case f.Node.LacksManifest():
 		missing := hint.Step{Why: lead + "put the manifest back: " + f.Node.Obstacle.Why}
 		return slices.Concat(hint.Steps{missing}, f.Node.Obstacle.Next, hint.Steps{{Why: "then start etcd", Command: f.Node.Advice.Start}})
+	case f.manifest == "" && f.isKubeletStopped:
+		return hint.Steps{{Why: lead + "start the kubelet, which does not run", Command: "systemctl start kubelet"}, {Why: "then start etcd", Command: f.Node.Advice.Start}}
 	case f.manifest == "":
 		return hint.Steps{{Why: lead + "start etcd", Command: f.Node.Advice.Start}}
 	case !f.Node.Operable() || f.Data.IsEmpty: // "node start" needs data

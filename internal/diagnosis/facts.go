@@ -44,6 +44,7 @@ type Known struct {
 	InUseBytes int64 // of the member's database
 	Data       Data
 	Backups    Backups
+	Drift      Drift
 	HasPeers   bool          // the check has found other members
 	HasQuorum  bool          // a linearizable read has succeeded
 	Member     health.Member // of this node, as the check has seen it

@@ -34,6 +34,9 @@ type Result struct {
 // Judge returns what the facts mean.
 func Judge(f Facts) (r Result) {
 	obstacles := slices.Concat(f.damage(), f.noSpace(), f.newAddress(), f.access(), f.version(), f.oldFlags(), f.sharedName())
+	if f.isBlockedByDrift() {
+		obstacles = append(obstacles, f.driftOfEtcd()...)
+	}
 	if f.isDown() {
 		r.Why, r.Next = f.explain(obstacles)
 		r.HasCause = len(obstacles) > 0 || f.hasFailed()

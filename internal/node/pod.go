@@ -91,8 +91,7 @@ func (m *Machine) checkPods(p *Plan) error {
 		return nil
 	}
 	if copies := slices.Concat(m.APIServer.Copies(m.Root), m.Etcd.Copies(m.Root)); len(copies) > 0 {
-		return hint.With(refuse("the kubelet would start the pod again from %s", strings.Join(copies, ", ")),
-			"check that the manifest has the settings that you want, and move each copy away:%s", hint.Command(slices.Concat([]string{"mv"}, copies, []string{"/etc/kubernetes/"})...))
+		return hint.WithSteps(refuse("the kubelet would start the pod again from %s", strings.Join(copies, ", ")), distro.MoveCopies(copies))
 	}
 	if distro.KubeletOf(m.Root).Manager != distro.Systemd {
 		p.warn("there is no kubelet.service to restart; if the kubelet has reached no API server since its start, it ignores a stop: then reboot after the stop")

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/lookback"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/problem"
@@ -29,6 +30,7 @@ func checks() []check {
 	return []check{
 		{blocks, nodeFaults},
 		{blocks, upgradeObstacles},
+		{advises, nodeDrift},
 		{advises, closedPeerPorts},
 		{advises, lostPackets},
 		{blocks, memberProblems},
@@ -43,11 +45,14 @@ func nodeFaults(e *evidence) []health.Problem {
 	return e.ofOwnMember(slices.Concat(e.diagnosis.Findings, e.unfinished))
 }
 
+func nodeDrift(e *evidence) []health.Problem { return e.ofOwnMember(diagnosis.JudgeDrift(e.node)) }
+
 // ofOwnMember gives problems to the member of this node.
 func (e *evidence) ofOwnMember(problems []health.Problem) []health.Problem {
 	for i, p := range problems {
 		p.Member = e.own
-		if p.Check == health.KindCerts && p.Severity == health.Warning {
+		restartsMember := p.Check == health.KindCerts || p.Code == problem.ManifestNotApplied || p.Code == problem.APIServerOlderThanRestore
+		if restartsMember && p.Severity == health.Warning {
 			p = e.members.DeferRestart(p)
 		}
 		problems[i] = p

@@ -76,7 +76,7 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 	e.slowEvidence = x.slow
 	if early != nil {
 		e.slowEvidence = slowEvidence{readAt: x.Now(), readIn: now}
-		e.readNode(ctx, opts)
+		e.readNode(ctx, opts, <-early.drift)
 		e.finishEarly(ctx, early)
 		if !x.IsDeciding {
 			e.looks = e.lookAgain(ctx, doors, &timedOut, cmp.Or(opts.Timeout, health.DefaultTimeout))
@@ -146,8 +146,11 @@ func (e *evidence) findOwnMember(opts health.Options) {
 }
 
 // readNode reads the files of this node, and the data of its member if that is silent.
-func (e *evidence) readNode(ctx context.Context, opts health.Options) {
+func (e *evidence) readNode(ctx context.Context, opts health.Options, drift diagnosis.Drift) {
 	known := e.known
+	if known.Node.Name != "" { // otherwise the cluster is not that of this node
+		known.Drift = drift
+	}
 	isSilent := known.State == diagnosis.Silent
 	if isSilent {
 		known.Data, known.Backups = e.readData(ctx, opts), e.Sources.Backups()
@@ -180,12 +183,14 @@ func (e *evidence) readData(ctx context.Context, opts health.Options) diagnosis.
 
 // earlyEvidence is read while the members are asked, because it does not depend on their answers.
 type earlyEvidence struct {
+	drift  chan diagnosis.Drift
 	recent func() lookback.Recent // nil if the messages of this node's etcd do not count
 	backup *pendingComparison     // nil if the backups do not count
 }
 
 func (x *Examiner) beginEarly(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *earlyEvidence {
-	early := &earlyEvidence{}
+	early := &earlyEvidence{drift: make(chan diagnosis.Drift, 1)}
+	go func() { early.drift <- diagnosis.ReadDrift(ctx, x.Root, x.Node, x.Now()) }()
 	if x.Node.LocalURL != "" && !x.IsDeciding {
 		early.recent = lookback.StartRecent(ctx, x.Root, x.Node, x.Now())
 		early.backup = x.beginComparison(ctx, doors, endpoint, opts)
