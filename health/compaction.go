@@ -20,15 +20,6 @@ const (
 	metricStart       = "process_start_time_seconds"
 )
 
-// mayBeFullOfLiveKeys reports whether the pages in use nearly fill the quota, and no uncompacted history is known to
-// explain that. Only a read of all keys could tell for certain.
-func (f Facts) mayBeFullOfLiveKeys() bool {
-	_, isExplained := f.uncompacted()
-	return !isExplained && slices.ContainsFunc(f.Members, func(m Member) bool {
-		return m.Status != nil && m.Status.QuotaBytes > 0 && float64(m.Status.InUseBytes) >= NearlyFull*float64(m.Status.QuotaBytes)
-	})
-}
-
 // uncompacted asks the metrics of every member: all have the same history, but a full one may hide its metrics.
 func (f Facts) uncompacted() (Problem, bool) {
 	for _, m := range f.Members {

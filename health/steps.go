@@ -3,7 +3,6 @@ package health
 import (
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -63,12 +62,6 @@ func (j *judge) spaceSteps(steps ...hint.Step) hint.Steps {
 		}}
 	case len(full) > 0:
 		steps = recoverSteps()
-	}
-	if j.facts.mayBeFullOfLiveKeys() {
-		return append(hint.Steps{
-			{Why: "live keys may fill the quota, and no compaction frees them; show their sizes", Command: "etcdkit db du"},
-			{If: "they do", Why: "delete what you do not need", Chore: distro.DeleteKeys},
-		}, steps...)
 	}
 	return steps
 }

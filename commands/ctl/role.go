@@ -7,7 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/api/v3/authpb"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
 
@@ -105,7 +109,7 @@ Exit codes: 0 listed, 1 failed, 2 wrong usage.`),
 			return t.unbounded(ctx, func(ctx context.Context, client *clientv3.Client) error {
 				resp, err := client.RoleList(ctx)
 				if err != nil {
-					return err
+					return etcd.BlameCaller(err)
 				}
 				r := (*pb.AuthRoleListResponse)(resp)
 				return t.print(result{

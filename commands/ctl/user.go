@@ -8,7 +8,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -60,7 +64,7 @@ Exit codes: 0 listed, 1 failed, 2 wrong usage.`),
 			return t.unbounded(ctx, func(ctx context.Context, client *clientv3.Client) error {
 				resp, err := client.UserList(ctx)
 				if err != nil {
-					return err
+					return etcd.BlameCaller(err)
 				}
 				r := (*pb.AuthUserListResponse)(resp)
 				return t.print(result{json: r, proto: r, simple: lines(t.names(r.GetUsers())...), empty: ifEmpty(len(r.GetUsers()), "no users found")})

@@ -140,24 +140,41 @@ func (r *recovery) reportDown(facts health.Facts) {
 	}
 }
 
-// reportUncompacted names the cause if nobody compacts, because the quota would fill again.
+// reportUncompacted names the cause if the history has filled the quota, because it would do so again.
 func (r *recovery) reportUncompacted(ctx context.Context, facts health.Facts) {
+	p, isCause := r.uncompacted(ctx, facts)
+	if !isCause {
+		return
+	}
+	if !r.dry { // the problem is shown after the compaction of this run
+		p.Evidence = "nothing compacts the history regularly, so it will fill the database again"
+	}
+	p.Next = facts.BeforeRestart(health.LocalOf(facts).Node.ToCompact())
+	r.out.Problems = append(r.out.Problems, p)
+}
+
+// uncompacted also asks the survey, because the metrics take the compaction of an earlier recovery for a regular one.
+// Kubernetes compacts by itself.
+func (r *recovery) uncompacted(ctx context.Context, facts health.Facts) (health.Problem, bool) {
 	for _, m := range facts.Members {
 		if !m.Speaks() || (m.Status != nil && m.Status.QuotaAssumed) { // its metrics are hidden
 			continue
 		}
 		page := r.scrape(ctx, m.Endpoint)
 		if p, ok := health.Uncompacted(page, facts.Time); ok {
-			if !r.dry { // the problem is shown after the compaction of this run
-				p.Evidence = "nothing compacts the history regularly, so it will fill the database again"
-			}
-			p.Next = facts.BeforeRestart(health.LocalOf(facts).Node.ToCompact())
-			r.out.Problems = append(r.out.Problems, p)
+			return p, true
 		}
 		if page != nil {
-			return
+			break
 		}
 	}
+	use := r.result.Content
+	if use == nil || r.isKubernetes() {
+		return health.Problem{}, false
+	}
+	isInUse := func(m health.Member) bool { return m.Status != nil && m.Status.Fragmented() < 0.5 }
+	evidence := fmt.Sprintf("the history fills the quota: live keys use only %s of the %s in use", output.Bytes(r.liveBytes()), output.Bytes(use.InUseBytes))
+	return health.NewProblem(health.Warning, problem.HistoryFills, evidence, ""), 2*r.liveBytes() < use.InUseBytes && slices.ContainsFunc(facts.Members, isInUse)
 }
 
 // splitAlarms returns the members with alarm NOSPACE that this host can work on, and those that
@@ -261,7 +278,7 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 	if err != nil {
 		return err
 	}
-	next := makeRoomNext(facts)
+	next := r.makeRoomNext(facts)
 	if r.request.Keep > 0 {
 		next = dropNext
 	}

@@ -7,7 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/kube"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -56,7 +60,7 @@ func (r *recovery) survey(ctx context.Context, facts health.Facts, armed []uint6
 		concerned := m.Listed && (len(armed) == 0 || slices.ContainsFunc(armed, func(id uint64) bool { return decides(facts, m, id) }))
 		if s := m.Status; concerned && s != nil && s.QuotaBytes > 0 && float64(r.result.Content.LiveBytes) >= limit*float64(s.QuotaBytes) {
 			return hint.With(fmt.Errorf("%w: %w: live data alone uses %s of the quota of %s on %s; a compaction would only drop history",
-				ErrRefused, ErrNoRoom, output.Bytes(r.result.Content.LiveBytes), output.Bytes(s.QuotaBytes), m.Named()), "%s", makeRoomNext(facts))
+				ErrRefused, ErrNoRoom, output.Bytes(r.result.Content.LiveBytes), output.Bytes(s.QuotaBytes), m.Named()), "%s", r.makeRoomNext(facts))
 		}
 	}
 	return nil
@@ -108,18 +112,24 @@ func (r *recovery) noRoom(facts health.Facts, s health.Status) error {
 	}
 	if r.request.Keep > 0 {
 		return hint.With(full(" and the history of the newest "+output.Count(int(r.request.Keep), "revision")),
-			"%s\nif that is not enough, %s", dropNext, makeRoomNext(facts))
+			"%s\nif that is not enough, %s", dropNext, r.makeRoomNext(facts))
 	}
-	return hint.With(full(" alone"), "%s", makeRoomNext(facts))
+	return hint.With(full(" alone"), "%s", r.makeRoomNext(facts))
 }
 
 // dropNext is the next step if old revisions fill the quota.
 const dropNext = "delete all old revisions; the newest version of each key stays:\n  etcdkit alarm recover --keep 0"
 
 // makeRoomNext returns the next step if live keys fill the quota.
-func makeRoomNext(facts health.Facts) string {
-	return "delete keys that you do not need (etcd still allows this), then rerun this command\nor raise the quota: " +
+func (r *recovery) makeRoomNext(facts health.Facts) string {
+	return distro.ToDeleteLiveKeys(r.isKubernetes()).String() + "\nthen rerun this command\nor raise the quota: " +
 		facts.BeforeRestart("restart the members with a larger --quota-backend-bytes, one at a time"+health.LocalOf(facts).Node.WhereToSet())
+}
+
+// isKubernetes reports whether the survey has found keys of an API server.
+func (r *recovery) isKubernetes() bool {
+	isObjects := func(use content.PrefixUse) bool { return kube.IsBelowUsualPrefix(use.Prefix) }
+	return r.result.Content != nil && slices.ContainsFunc(r.result.Content.Prefixes, isObjects)
 }
 
 // prove writes a key and deletes it, to show that the cluster accepts writes again.

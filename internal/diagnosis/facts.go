@@ -49,7 +49,10 @@ type Known struct {
 	HasQuorum  bool          // a linearizable read has succeeded
 	Member     health.Member // of this node, as the check has seen it
 
-	CAFile    string        // with which the caller checks the servers
+	CAFile string // with which the caller checks the servers	ShowsNodeCertificate bool // the caller logs in only with the certificate that was found on the node
+
+	ShowsNodeCertificate bool // the caller logs in only with the certificate that was found on the node
+
 	Presented []Certificate // by the servers and the caller; they are judged already
 }
 
@@ -85,6 +88,7 @@ type Facts struct {
 
 	apiCrash         string // the last message of an API server that should run
 	lockout          *Lockout
+	clientCAKey      string // the key of the CA of etcd's clients, or ""
 	stoppedOverrides []string
 }
 
@@ -92,7 +96,7 @@ type Facts struct {
 func Gather(ctx context.Context, root machine.Root, known Known) Facts {
 	f, n := Facts{Known: known, lacksRoot: os.Geteuid() > 0}, known.Node
 	f.certificates, f.apiFault = readCertificates(root, known), apiFault(ctx, root, n)
-	f.leaves = readLeaves(root, n)
+	f.leaves, f.clientCAKey = readLeaves(root, n), keyBeside(root, n.EtcdFlags["trusted-ca-file"])
 	if known.State == NotAsked {
 		return f
 	}

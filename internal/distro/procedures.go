@@ -80,6 +80,24 @@ func (n Node) ToCompact() string {
 	return "restart the members one at a time with --auto-compaction-retention, such as 1h; otherwise the quota fills again" + n.WhereToSet()
 }
 
+// ToDeleteLiveKeys returns how to make room if live keys fill the quota.
+func ToDeleteLiveKeys(isKubernetes bool) hint.Steps {
+	if !isKubernetes {
+		return hint.Steps{
+			{Why: "show the sizes of the keys", Command: "etcdkit db du"},
+			{Why: "delete keys that you do not need (etcd still allows this)", Chore: DeleteKeys},
+		}
+	}
+	return hint.Steps{
+		{Why: "find the resource", Command: "etcdkit kube du"},
+		{Why: "find its writer, and stop that", Command: "etcdkit kube du --by manager"},
+		{
+			Why:   "delete the objects; under NOSPACE that still works, but deleting a namespace or scaling does not",
+			Chore: DeleteKeys, Command: "kubectl -n NAMESPACE delete RESOURCE NAME",
+		},
+	}
+}
+
 // WhereToSet returns a line to follow the advice to set a flag, if this node's etcd ignores flags. Otherwise it returns "".
 func (n Node) WhereToSet() string {
 	if !n.EtcdFlags.areFromFile() || n.Advice.OwnsMembers {

@@ -6,15 +6,28 @@ import (
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
+
+// lockedOutNext ends the next step for a caller whom authentication refuses.
+const lockedOutNext = "\nif you are locked out, a client certificate with the common name root gets in; see \"You are locked out\" in:\n  etcdkit help recovery"
+
+// BlameCaller explains the error of a request that names no user. If etcd does not find one, it means the caller.
+func BlameCaller(err error) error {
+	if !Is(err, rpctypes.ErrUserNotFound) {
+		return err
+	}
+	return hint.Replace(err, "no user has the common name of your client certificate: set --user and a password%s", lockedOutNext)
+}
 
 // hintFor returns the next step for an error that a server returned, or "".
 func hintFor(err error) string {
 	switch {
 	case errors.Is(err, rpctypes.ErrAuthFailed), Is(err, rpctypes.ErrAuthFailed):
-		return "check --user and --password"
+		return "check --user and --password" + lockedOutNext
 	case Is(err, rpctypes.ErrUserEmpty):
-		return "authentication is enabled: set --user and a password, or use a client certificate whose common name is a user"
+		return "authentication is enabled: set --user and a password, or use a client certificate whose common name is a user" + lockedOutNext
 	case Is(err, rpctypes.ErrPermissionDenied):
 		return "the user has no role that permits this key or request; as root, list its permissions:\n  etcdkit user get USER --detail"
 	case Is(err, rpctypes.ErrInvalidAuthToken):

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -57,6 +58,14 @@ func Discover(ctx context.Context, kv Getter) (prefixes []string, unjudged strin
 // UsualPrefixes returns the default prefixes of the API servers of Kubernetes and
 // OpenShift.
 func UsualPrefixes() []string { return []string{"/registry", "/kubernetes.io", openshiftPrefix} }
+
+// IsBelowUsualPrefix reports whether a key is below one of UsualPrefixes.
+func IsBelowUsualPrefix(key string) bool {
+	return slices.ContainsFunc(UsualPrefixes(), func(prefix string) bool {
+		rest, ok := strings.CutPrefix(key, prefix)
+		return ok && strings.HasPrefix(rest, "/")
+	})
+}
 
 const openshiftPrefix = "/openshift.io"
 

@@ -44,6 +44,7 @@ const (
 
 	FreePages    Code = "free-pages"
 	HistoryFills Code = "history-fills"
+	LiveKeysFill Code = "live-keys-fill"
 
 	AlarmNoSpace Code = "alarm-no-space"
 	AlarmCorrupt Code = "alarm-corrupt"
@@ -74,6 +75,7 @@ const (
 	RecentStalls    Code = "recent-stalls"
 	RecentRestarts  Code = "recent-restarts"
 	CountedTrouble  Code = "counted-trouble"
+	ClocksDiffer    Code = "clocks-differ"
 
 	NoFsync    Code = "no-fsync"
 	OpenAccess Code = "open-access"
@@ -119,6 +121,7 @@ const (
 	SecondEtcdDown            Code = "second-etcd-down"
 	UnfinishedJob             Code = "unfinished-job"
 	OwnLearner                Code = "own-learner"
+	LockedOut                 Code = "locked-out"
 
 	UpgradeVersion          Code = "upgrade-version"
 	UpgradeChangeInProgress Code = "upgrade-change-in-progress"
@@ -127,4 +130,10 @@ const (
 	UpgradeBackup           Code = "upgrade-backup"
 	UpgradeFlag             Code = "upgrade-flag"
 	UpgradeOldRequests      Code = "upgrade-old-requests"
+
+	LogFailure         Code = "log-failure"
+	LogNoQuorum        Code = "log-no-quorum"
+	LogOtherCluster    Code = "log-other-cluster"
+	LogPeerUnreachable Code = "log-peer-unreachable"
+	LogStopped         Code = "log-stopped"
 )

@@ -55,6 +55,7 @@ func Table() []Row {
 
 		{FreePages, "space", "much of the database file is unused"},
 		{HistoryFills, "space", "old revisions fill the database"},
+		{LiveKeysFill, "space", "live keys fill the database, so a compaction cannot make room"},
 
 		{AlarmNoSpace, "alarms", "the alarm NOSPACE is active"},
 		{AlarmCorrupt, "alarms", "the alarm CORRUPT is active"},
@@ -85,6 +86,7 @@ func Table() []Row {
 		{RecentStalls, "history", "etcd has stalled in the last 15 minutes"},
 		{RecentRestarts, "history", "etcd has restarted in the last 15 minutes"},
 		{CountedTrouble, "history", "a member has counted many leader changes, late heartbeats or slow requests since its start"},
+		{ClocksDiffer, "history", "etcd has measured that the clock of a peer differs from its own"},
 
 		{NoFsync, "settings", "etcd runs with --unsafe-no-fsync"},
 		{OpenAccess, "settings", "clients on the network need neither TLS nor a login"},
@@ -130,6 +132,7 @@ func Table() []Row {
 		{SecondEtcdDown, "node", "a second etcd that the API server needs does not run"},
 		{UnfinishedJob, "node", "a node command is unfinished, or its record is unreadable"},
 		{OwnLearner, "node", "the member of this node is a learner that no command is going to promote"},
+		{LockedOut, "node", "authentication refuses this command or the API server; the steps lead in without a password"},
 
 		{UpgradeVersion, "upgrade", "the version of a member does not fit the upgrade, or is already the new one"},
 		{UpgradeChangeInProgress, "upgrade", "a promotion, a downgrade or the last upgrade is not complete"},
@@ -138,5 +141,11 @@ func Table() []Row {
 		{UpgradeBackup, "upgrade", "there is no recent good backup"},
 		{UpgradeFlag, "upgrade", "the new version does not know a setting"},
 		{UpgradeOldRequests, "upgrade", "the WAL has requests on which the new version crashes"},
+
+		{LogFailure, "log", "the log shows the error with which etcd has ended"},
+		{LogNoQuorum, "log", "the log shows a member that finds no leader"},
+		{LogOtherCluster, "log", "the log shows a peer that belongs to another cluster"},
+		{LogPeerUnreachable, "log", "the log shows a peer to which the member cannot connect"},
+		{LogStopped, "log", "the log ends with a signal that has stopped etcd"},
 	}
 }

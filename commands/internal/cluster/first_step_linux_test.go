@@ -57,9 +57,9 @@ func TestLongTheFirstStepWorksForLiveKeysThatFillTheQuota(t *testing.T) {
 	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{})
 	p.fillWithLiveKeys()
-	p.run(0, p.firstStep("--sample 1ms", "NOSPACE is active", "live keys may fill", "alarm recover"), "/logs/")
+	p.run(0, p.firstStep("--sample 1ms", "NOSPACE is active", "live keys fill", "alarm recover"), "/logs/")
 	p.run(0, "etcdkit del --prefix /logs/ --yes")
-	step := p.firstStep("--sample 1ms", "NOSPACE is active", "!live keys may fill")
+	step := p.firstStep("--sample 1ms", "NOSPACE is active", "!live keys fill")
 	p.run(0, strings.Replace(step, "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
 }
 
@@ -73,7 +73,7 @@ func TestLongTheFirstStepWorksForLiveKeysBesideManySmallRevisions(t *testing.T) 
 	}
 	p.fillWithLiveKeys()
 	p.run(0, p.firstStep("", "NOSPACE is active"), "/logs/") // without metrics
-	steps := commandsIn(p.finds("--sample 1ms", "NOSPACE is active", "live keys may fill", "alarm recover"))
+	steps := commandsIn(p.finds("--sample 1ms", "NOSPACE is active", "live keys fill", "alarm recover"))
 	p.run(0, steps[0], "/logs/")
 	p.run(0, "etcdkit del --prefix /logs/ --yes")
 	p.run(0, strings.Replace(steps[1], "--dry-run", "--yes", 1)+" && etcdkit put after recovery")

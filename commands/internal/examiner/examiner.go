@@ -36,10 +36,11 @@ func New(a *app.App, store *sources.RepoFlags) (*examination.Examiner, error) {
 	}
 	x := &examination.Examiner{
 		Root: a.Machine, Node: a.Global.Found, Now: a.Now,
-		MayBeOtherCluster: a.Global.Typed("endpoints"),
-		IsAnonymous:       conn.Auth == etcd.Auth{} && conn.TLS.Cert == "",
-		CAFile:            conn.TLS.CACert,
-		Sources:           &evidenceSources{a, store},
+		MayBeOtherCluster:    a.Global.Typed("endpoints"),
+		IsAnonymous:          conn.Auth == etcd.Auth{} && conn.TLS.Cert == "",
+		ShowsNodeCertificate: conn.Auth == etcd.Auth{} && conn.TLS.Cert == a.Global.Found.TLS.Cert,
+		CAFile:               conn.TLS.CACert,
+		Sources:              &evidenceSources{a, store},
 	}
 	if a.DefaultEndpoint() != "" { // discovery may have failed
 		x.UnreachedNext = a.Global.ReachNext()

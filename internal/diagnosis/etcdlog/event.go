@@ -28,6 +28,7 @@ const (
 	Isolated                  // the member runs, but has asked for votes three times or more without finding a leader
 	PeerDown                  // a peer refuses connections
 	PeerClosed                // a connection to a peer has broken off, as when its process is killed
+	ClockDrift                // Took is how far the clock of a peer is behind; etcd reports it from one second
 )
 
 // Event is one message of etcd. Its strings are overwritten after Reader.Visit has returned, so clone those that you keep.

@@ -33,7 +33,10 @@ func checks() []check {
 		{advises, nodeDrift},
 		{advises, closedPeerPorts},
 		{advises, lostPackets},
+		{advises, liveKeysFillQuota},
 		{blocks, memberProblems},
+		{advises, wasteFillsQuota},
+		{advises, lockedOut},
 		{advises, lostData}, // after the members, whose problems may lead to one that still has the data
 		{blocks, cgroupLimits},
 		{advises, pastTrouble},
@@ -46,6 +49,8 @@ func nodeFaults(e *evidence) []health.Problem {
 }
 
 func nodeDrift(e *evidence) []health.Problem { return e.ofOwnMember(diagnosis.JudgeDrift(e.node)) }
+
+func lockedOut(e *evidence) []health.Problem { return e.ofOwnMember(diagnosis.JudgeLockout(e.node)) }
 
 // ofOwnMember gives problems to the member of this node.
 func (e *evidence) ofOwnMember(problems []health.Problem) []health.Problem {
@@ -96,7 +101,9 @@ func (e *evidence) withPreciseSteps(p health.Problem) health.Problem {
 	return p
 }
 
-func cgroupLimits(e *evidence) []health.Problem { return lookback.Limits(e.own, e.before, e.after) }
+func cgroupLimits(e *evidence) []health.Problem {
+	return lookback.Limits(e.own, e.before, e.after, lookback.RaftLogOf(e.known.Member, e.known.Node.EtcdFlags))
+}
 
 func pastTrouble(e *evidence) []health.Problem {
 	return slices.Concat(e.recent.Problems(e.own, e.known.Now), lookback.Throttled(e.own, e.after), lookback.Counters(e.members))

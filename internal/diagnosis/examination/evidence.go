@@ -39,6 +39,7 @@ type slowEvidence struct {
 	recent     lookback.Recent
 	backup     comparison
 	looks      failedLooks
+	quota      quotaUse
 	gaps       []health.Gap
 }
 
@@ -46,6 +47,7 @@ type slowEvidence struct {
 type situation struct {
 	own       diagnosis.State
 	hasQuorum bool
+	isFull    bool
 }
 
 // renewal is how long a live view keeps its slow evidence.
@@ -69,7 +71,7 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 		e.after = lookback.ReadProcess(x.Root, x.Node)
 	}
 
-	now := situation{e.known.State, e.known.HasQuorum}
+	now := situation{e.known.State, e.known.HasQuorum, slices.ContainsFunc(e.members.Problems, isAboutQuota)}
 	if early == nil && now != x.slow.readIn {
 		early = x.beginEarly(ctx, doors, endpoints[0], opts)
 	}
@@ -79,7 +81,8 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 		e.readNode(ctx, opts, <-early.drift)
 		e.finishEarly(ctx, early)
 		if !x.IsDeciding {
-			e.looks = e.lookAgain(ctx, doors, &timedOut, cmp.Or(opts.Timeout, health.DefaultTimeout))
+			timeout := cmp.Or(opts.Timeout, health.DefaultTimeout)
+			e.looks, e.quota = e.lookAgain(ctx, doors, &timedOut, timeout), e.measureQuota(ctx, doors, timeout)
 		}
 	}
 	x.slow, x.process = e.slowEvidence, e.after
@@ -119,7 +122,8 @@ func (ownMemberDown) Is(target error) bool { return target == health.ErrUnhealth
 // findOwnMember notes what the answers of the members say about this node.
 func (e *evidence) findOwnMember(opts health.Options) {
 	k := diagnosis.Known{
-		Now: e.Now(), CertExpiry: cmp.Or(opts.Limits.CertExpiry, health.DefaultLimits().CertExpiry), CAFile: e.CAFile,
+		Now: e.Now(), CertExpiry: cmp.Or(opts.Limits.CertExpiry, health.DefaultLimits().CertExpiry),
+		CAFile: e.CAFile, ShowsNodeCertificate: e.ShowsNodeCertificate,
 		HasPeers: len(e.members.Members) > 1, HasQuorum: health.ReadsServed(e.members.Facts),
 	}
 	for _, m := range e.members.Members {

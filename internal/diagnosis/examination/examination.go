@@ -29,9 +29,10 @@ type Examiner struct {
 	Now  func() time.Time
 
 	// MayBeOtherCluster means that the caller has named the endpoints. Node then counts only if its member is found there.
-	MayBeOtherCluster bool
-	IsAnonymous       bool   // the caller shows no credentials
-	CAFile            string // with which the caller checks the servers
+	MayBeOtherCluster    bool
+	IsAnonymous          bool   // the caller shows no credentials
+	ShowsNodeCertificate bool   // the caller logs in only with the certificate of Node
+	CAFile               string // with which the caller checks the servers
 	// UnreachedNext, if set, is the next step for a cluster of which no member answers.
 	UnreachedNext string
 

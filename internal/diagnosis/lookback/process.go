@@ -2,6 +2,7 @@ package lookback
 
 import (
 	"cmp"
+	"fmt"
 	"io/fs"
 	"slices"
 
@@ -48,19 +49,24 @@ func readCgroup(root fs.FS, pid int) Process {
 }
 
 // Limits judges a member by two readings of its process, from before and after a check.
-func Limits(member string, before, after Process) []health.Problem {
-	return slices.Concat(memoryLimit(member, after), cpuLimit(member, before, after))
+func Limits(member string, before, after Process, log RaftLog) []health.Problem {
+	return slices.Concat(memoryLimit(member, after, log), cpuLimit(member, before, after))
 }
 
-func memoryLimit(member string, p Process) []health.Problem {
+func memoryLimit(member string, p Process, log RaftLog) []health.Problem {
 	const nearlyAll = 0.9
 	if p.memoryLimit <= 0 || float64(p.memory) < nearlyAll*float64(p.memoryLimit) {
 		return nil
 	}
-	const next = "raise the limit (resources.limits.memory of a pod, MemoryMax of a service), or the kernel may kill etcd\n" +
-		"if the memory has grown, look for many watchers or large reads:\n  etcdkit top"
-	return find(health.Warning, member, problem.MemoryLimit, next, "etcd uses %s of its memory limit of %s, without the page cache",
-		output.Bytes(p.memory), output.Bytes(p.memoryLimit))
+	const raise = "raise the limit (resources.limits.memory of a pod, MemoryMax of a service), or the kernel may kill etcd\n"
+	evidence := fmt.Sprintf("etcd uses %s of its memory limit of %s, without the page cache", output.Bytes(p.memory), output.Bytes(p.memoryLimit))
+	next := "if the memory has grown, look for many watchers or large reads:\n  etcdkit top"
+	// Go lets its heap grow to twice the live data, so a quarter explains half of the memory.
+	if 4*log.bytes >= p.memory {
+		evidence += fmt.Sprintf("; the raft log keeps the latest writes in memory, which are up to %s", output.Bytes(log.bytes))
+		next = "to keep fewer of them, restart the members one at a time with " + log.remedy + "; a follower that lags then needs a snapshot sooner"
+	}
+	return find(health.Warning, member, problem.MemoryLimit, raise+next, "%s", evidence)
 }
 
 const cpuLimitNext = "raise or remove the limit (resources.limits.cpu of a pod, CPUQuota of a service)"

@@ -72,7 +72,7 @@ func TestLimits(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			wantProblems(t, Limits("m1", before, tc.after), tc.want)
+			wantProblems(t, Limits("m1", before, tc.after, RaftLog{}), tc.want)
 		})
 	}
 }

@@ -30,6 +30,7 @@ type Recent struct {
 	elections []time.Time
 	stalls    stalls
 	restarts  restarts
+	clocks    clocks
 	// podRestarts is how often the kubelet has restarted the pod since its manifest was last changed.
 	podRestarts int
 }
@@ -82,6 +83,7 @@ func (r *Recent) forgetPlannedStops(root fs.FS) {
 
 func (r *Recent) add(e etcdlog.Event) {
 	r.restarts.add(e)
+	r.clocks.add(e)
 	if e.Kind == etcdlog.Election {
 		r.elections = append(r.elections, e.Time)
 	}
@@ -125,5 +127,5 @@ func (r Recent) Problems(member string, now time.Time) (all []health.Problem) {
 		cause += fmt.Sprintf("; the kubelet has restarted its pod %d times in all", r.podRestarts)
 	}
 	report(problem.RecentRestarts, slices.Concat(stops, r.restarts.crashes), "etcd has restarted", cause, next)
-	return all
+	return append(all, r.clocks.note(member, now)...)
 }

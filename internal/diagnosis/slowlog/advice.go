@@ -1,6 +1,9 @@
 package slowlog
 
-import "github.com/etcdkit/etcdkit/internal/hint"
+import (
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
+)
 
 // behindAPIServer says how to find the program for which an API server has read. The API server reports each
 // request that takes more than half a second, with these fields.
@@ -22,12 +25,12 @@ func nextStep(p Period) string {
 		return "if the restart was not planned, run this on that member's node:" + hint.Command("etcdkit", "health")
 	case CauseLargeReads:
 		advice := "make the client list less often, read a smaller range, or use a watch instead"
-		if isKubernetes(p.Range) {
+		if kube.IsBelowUsualPrefix(p.Range) {
 			advice += behindAPIServer
 		}
 		return advice
 	case CauseManyWrites:
-		if isKubernetes(p.Range) {
+		if kube.IsBelowUsualPrefix(p.Range) {
 			return "the client is probably an API server; find the program behind it:" + hint.Command("etcdkit", "kube", "writers")
 		}
 		return "make the client write less, or use a faster disk; watch the writes with:" + hint.Command("etcdkit", "top")

@@ -103,7 +103,7 @@ func (m *member) add(e *etcdlog.Event) {
 		if m.silenceMatters(e) {
 			m.spread(silentPeers, e, settling)
 		}
-	case etcdlog.Other, etcdlog.Join, etcdlog.Ready:
+	case etcdlog.Other, etcdlog.Join, etcdlog.Ready, etcdlog.ClockDrift:
 	}
 	if e.Time.Sub(m.awake[1]) > awakeMargin {
 		m.awake = [2]time.Time{m.awake[1], e.Time}

@@ -25,7 +25,7 @@ func prefixOf(r etcdlog.Request) string {
 	for folders := 0; folders < 3 && end+1 < len(r.Key); folders++ {
 		length := strings.IndexByte(r.Key[end+1:], '/')
 		if length < 0 {
-			if r.IsRange || (folders == 1 && isKubernetes(r.Key)) { // a prefix without its last slash, or /registry/health
+			if r.IsRange || (folders == 1 && kube.IsBelowUsualPrefix(r.Key)) { // a prefix without its last slash, or /registry/health
 				end = len(r.Key)
 			}
 			break
@@ -44,11 +44,6 @@ func prefixOf(r etcdlog.Request) string {
 		return strings.ToValidUTF8(prefix[:maxBytes], "") + "..."
 	}
 	return prefix
-}
-
-// isKubernetes reports whether a key is below one of the usual prefixes of an API server.
-func isKubernetes(key string) bool {
-	return strings.HasPrefix(key, "/registry/") || strings.HasPrefix(key, "/kubernetes.io/") || strings.HasPrefix(key, "/openshift.io/")
 }
 
 // resourceOf returns the resource of Kubernetes that is stored below a prefix, or "".

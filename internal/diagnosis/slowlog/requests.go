@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
+	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
 // A read is a list from either of these sizes. The usual page of Kubernetes has 500 keys.
@@ -82,7 +83,7 @@ func (m *member) addCall(e *etcdlog.Event) {
 	if r.Client != "" {
 		client := m.clients.entry(subject{name: r.Client})
 		client.calls.add(one)
-		client.isKubernetes = client.isKubernetes || isKubernetes(r.Key)
+		client.isKubernetes = client.isKubernetes || kube.IsBelowUsualPrefix(r.Key)
 	}
 	switch {
 	case r.IsWrite:
