@@ -204,6 +204,7 @@ linters:
             - &examiner github.com/etcdkit/etcdkit/commands/internal/examiner$
             - &flagvalue github.com/etcdkit/etcdkit/commands/internal/flagvalue$
             - &histories github.com/etcdkit/etcdkit/commands/internal/histories$
+            - &logfiles github.com/etcdkit/etcdkit/commands/internal/logfiles$
             - &nextstep github.com/etcdkit/etcdkit/commands/internal/nextstep$
             - &peers github.com/etcdkit/etcdkit/commands/internal/peers$
             - &restore github.com/etcdkit/etcdkit/commands/internal/restore$
@@ -219,6 +220,7 @@ linters:
             - *examiner
             - *flagvalue
             - *histories
+            - *logfiles
             - *nextstep
             - *peers
             - *restore
@@ -234,6 +236,7 @@ linters:
             - *examiner
             - *flagvalue
             - *histories
+            - *logfiles
             - *nextstep
             - *peers
             - *restore
@@ -251,6 +254,7 @@ linters:
             - *examiner
             - *flagvalue
             - *histories
+            - *logfiles
             - *nextstep
             - *peers
             - *restore

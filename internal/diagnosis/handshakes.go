@@ -38,6 +38,15 @@ func handshakeFaults() []handshakeFault {
 	}
 }
 
+func handshakeFaultOf(failure string) (handshakeFault, bool) {
+	for _, fault := range handshakeFaults() {
+		if containsAny(failure, fault.errors) {
+			return fault, true
+		}
+	}
+	return handshakeFault{}, false
+}
+
 // failedHandshakes is a fault in etcd's recent warnings about its peers. Its count is 0 if there is none.
 type failedHandshakes struct {
 	handshakeFault

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -68,10 +69,13 @@ func (printed failure) withFile(filed failure) failure {
 	return filed
 }
 
-// shown returns a message as a short line, without the passwords of URLs.
+// shown returns a message as a short line, without passwords, the values of requests, and keys that are tokens.
 func shown(text string) string {
 	const half = 200 // the cause is often at the end
-	runes := []rune(regexp.MustCompile(`://[^/\s]*@`).ReplaceAllString(text, "://"))
+	text = regexp.MustCompile(`://[^/\s]*@`).ReplaceAllString(text, "://")
+	text = regexp.MustCompile(`\b(value|password|Value|Password): ?\\*["\[].*`).ReplaceAllString(text, "$1: ...")
+	text = regexp.MustCompile(`/[^\s"\\]+`).ReplaceAllStringFunc(text, func(key string) string { return kube.ShownKey([]byte(key)) })
+	runes := []rune(text)
 	if len(runes) > 2*half {
 		runes = slices.Concat(runes[:half], []rune(" ... "), runes[len(runes)-half:])
 	}

@@ -43,6 +43,7 @@ const (
 	AnotherNode Scope = "another"
 	AnyNode     Scope = "any"
 	NewNode     Scope = "new"
+	LogNode     Scope = "log" // the node that has written a log
 )
 
 // On returns the place of a scope.
@@ -60,6 +61,7 @@ func (p Place) String() string {
 		AnotherNode: "another node that runs",
 		AnyNode:     "any node",
 		NewNode:     "the new node",
+		LogNode:     "the node of that log",
 	}[p.Scope]
 }
 

@@ -30,6 +30,7 @@ type healthOptions struct {
 	health.Options
 	metricsURLs []string
 	metricsFile string
+	logs        []string
 	require     []string
 	watch       time.Duration
 	wait        time.Duration
@@ -75,9 +76,9 @@ func (o *healthOptions) checkLimits() error {
 func NewHealthCmd(a *app.App) *cobra.Command {
 	var opts healthOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Lists().
+		Annotations: app.ChangesNothing().Lists().FlagTakes("logs", app.ArgFile).
 			CommonFlags("endpoints watch strict hash upgrade-to output").
-			FlagGroup("What to check", "only-endpoints hash require strict wait watch").
+			FlagGroup("What to check", "only-endpoints hash require strict wait watch logs").
 			FlagGroup("Before an upgrade", "upgrade-to snapshot repository trust").
 			FlagGroup("Limits for warnings", "max-latency max-fsync max-commit min-events max-lag max-fragmentation min-free quota-warning quota-critical cert-expiry"),
 		Use:   "health",
@@ -92,6 +93,10 @@ round trips of each member.
 It also reports elections, stalls and restarts that are over. --wait and
 --upgrade-to judge only the present.
 
+With --logs, it reads only the logs of etcd, such as those of a support bundle,
+and names why etcd did not start, lost its quorum or met another cluster. It
+exits 3 if a problem lasts to the end of a log, and otherwise 4.
+
 If reachability, leader, quota or alarms cannot be checked, the verdict is
 UNKNOWN. Other missing evidence is listed, and changes the verdict only with
 --require.
@@ -99,10 +104,15 @@ UNKNOWN. Other missing evidence is listed, and changes the verdict only with
 Exit codes: 0 healthy, or degraded without --strict; 2 wrong usage; 3 unhealthy,
 degraded with --strict, not ready with --upgrade-to, or the etcd found on this
 node is down; 4 required evidence is missing, or no endpoint answered.`,
-		Example: "  etcdkit health\n  etcdkit health --hash --require metrics,certs --strict -o json\n  etcdkit health --wait 5m\n  etcdkit health --watch 30s\n  etcdkit health --upgrade-to 3.6 --snapshot now.db --repository @main",
-		Args:    watchInterval,
+		Example: "  etcdkit health\n  etcdkit health --hash --require metrics,certs --strict -o json\n  etcdkit health --wait 5m\n  etcdkit health --watch 30s\n  etcdkit health --logs m1.log m2.log\n  etcdkit health --upgrade-to 3.6 --snapshot now.db --repository @main",
+		Args:    logPaths,
 	}
-	cmd.RunE = a.Run(func(ctx context.Context, _ []string) error { return runHealthOrTop(ctx, a, cmd, opts) })
+	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
+		if opts.logs != nil {
+			return runHealthOfLogs(ctx, a, append(opts.logs, args...))
+		}
+		return runHealthOrTop(ctx, a, cmd, opts)
+	})
 	f := cmd.Flags()
 	f.BoolVar(&opts.Strict, "strict", false, "exit 3 if the cluster is degraded")
 	f.BoolVar(&opts.Hash, "hash", false, "compare the hashes of the members' data at one revision")
@@ -115,6 +125,7 @@ node is down; 4 required evidence is missing, or no endpoint answered.`,
 	f.DurationVar(&opts.watch, "watch", 0, "repeat the check at this interval until Ctrl-C; without a value, every 5s; on a terminal, it opens top")
 	f.Lookup("watch").NoOptDefVal = "5s"
 	f.DurationVar(&opts.wait, "wait", 0, "wait up to this long for HEALTHY; then DEGRADED exits 3, too")
+	f.StringArrayVar(&opts.logs, "logs", nil, "examine logs of etcd in place of a cluster: files, directories, or - for standard input; further paths may follow")
 	opts.bandwidth.Bind(f, "with --watch: ")
 	f.StringVar(&opts.metricsFile, "metrics-file", "", "write the verdict to this file, for the Prometheus textfile collector")
 	opts.bindLimits(f)

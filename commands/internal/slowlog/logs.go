@@ -7,21 +7,20 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/logfiles"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
-
-const standardInput = "-"
 
 // logs reads the logs of the members into one analysis.
 type logs struct {
@@ -30,6 +29,8 @@ type logs struct {
 	analysis   *slowlog.Analysis
 	sources    []source
 	histograms []slowlog.Histogram
+	problems   []diagnosis.LogProblem
+	examine    string // the command that explains them
 }
 
 // analyze reads the files, or else the log of this node.
@@ -52,7 +53,7 @@ func analyze(ctx context.Context, a *app.App, files []string, since time.Time) (
 	if !hasEvents {
 		return findings{}, cli.CannotTell(hint.With(fmt.Errorf("found no message of etcd since %s", output.Time(l.since)), "pass an earlier --since"))
 	}
-	return findings{Sources: l.sources, Report: report, Histograms: append([]slowlog.Histogram{}, l.histograms...)}, nil
+	return findings{Sources: l.sources, Report: report, Histograms: append([]slowlog.Histogram{}, l.histograms...), Fault: l.fault()}, nil
 }
 
 // readDefault reads the log of this node, or standard input. On a node, it does not read a pipe: ssh gives every
@@ -60,14 +61,14 @@ func analyze(ctx context.Context, a *app.App, files []string, since time.Time) (
 func (l *logs) readDefault(ctx context.Context) error {
 	input := inputMode(l.app.In)
 	if input.IsRegular() {
-		return l.readFiles(ctx, []string{standardInput})
+		return l.readFiles(ctx, []string{logfiles.StandardInput})
 	}
 	isPipe := input&fs.ModeNamedPipe != 0
 	err := l.readNode(ctx)
 	switch {
 	case errors.Is(err, etcdlog.ErrNoLog) && isPipe:
 		l.app.Note("this machine has no messages of etcd; reading standard input")
-		return l.readFiles(ctx, []string{standardInput})
+		return l.readFiles(ctx, []string{logfiles.StandardInput})
 	case errors.Is(err, etcdlog.ErrNoLog):
 		return cli.CannotTell(hint.With(err, "run the command on a node of the cluster, or pass the messages of its members:%s", hint.Command("etcdkit", "slowlog", "FILE")))
 	case isPipe:
@@ -111,7 +112,9 @@ func (l *logs) readNode(ctx context.Context) error {
 	if since.IsZero() {
 		since = l.app.Now().Add(-24 * time.Hour)
 	}
-	reader := etcdlog.Reader{Since: since, Visit: l.analysis.Member(cmp.Or(node.MemberName, "this node"))}
+	var story diagnosis.Story
+	label := cmp.Or(node.MemberName, "this node")
+	reader := etcdlog.Reader{Since: since, Visit: l.analysis.Member(label), VisitLine: story.Add}
 	place, err := reader.ReadNode(ctx, l.app.Machine, node)
 	switch {
 	case errors.Is(err, etcdlog.ErrNoLog):
@@ -128,64 +131,28 @@ func (l *logs) readNode(ctx context.Context) error {
 	if err != nil && ctx.Err() == nil {
 		l.app.Note("the metrics of this member were not read: %v", err)
 	}
-	l.since = since
+	l.since, l.examine = since, "etcdkit health"
+	l.problems = slices.DeleteFunc(story.Problems(node.MemberName, label), func(p diagnosis.LogProblem) bool { return !p.Lasts })
 	l.sources = append(l.sources, sourceOf(place, reader.Lines))
 	return nil
 }
 
-func (l *logs) readFiles(ctx context.Context, files []string) error {
-	for i, file := range files {
-		if file == "" {
-			return cli.Usagef("FILE is empty")
-		}
-		if slices.Contains(files[:i], file) {
-			return cli.Usagef("%s is given twice", file)
-		}
-	}
-	for _, file := range files {
-		name := memberName(file, files)
-		reader := etcdlog.Reader{Since: l.since, Visit: l.analysis.Member(name)}
-		err := l.readFile(ctx, &reader, file)
-		if errors.Is(err, io.ErrUnexpectedEOF) {
-			l.app.Warn("%s is cut off; only its beginning was read", name)
-		} else if err != nil {
-			return err
-		}
-		if reader.IsReversed() {
-			return cli.Usage(hint.With(fmt.Errorf("%s has its newest messages first", name), "run journalctl without -r or logcli with --forward, or reverse the lines with tac"))
-		}
-		l.sources = append(l.sources, sourceOf(name, reader.Lines))
-	}
-	return l.checkUnderstood()
-}
-
-func (l *logs) readFile(ctx context.Context, reader *etcdlog.Reader, name string) error {
-	if name == standardInput {
-		return reader.Read(ctx, l.app.Input())
-	}
-	file, err := os.Open(name) //nolint:gosec,forbidigo // the user names the file, which can be the pipe of <(kubectl logs)
+func (l *logs) readFiles(ctx context.Context, paths []string) error {
+	found, err := logfiles.Find(ctx, l.app, paths, false)
 	if err != nil {
 		return err
 	}
-	defer file.Close()
-	defer context.AfterFunc(ctx, func() { _ = file.Close() })() // this ends a read from a pipe
-	err = reader.Read(ctx, file)
-	if _, hasName := errors.AsType[*fs.PathError](err); err != nil && !hasName {
-		return fmt.Errorf("read %s: %w", name, err)
+	for _, log := range found {
+		reader := etcdlog.Reader{Since: l.since, Visit: l.analysis.Member(log.Label)}
+		problems, err := log.Read(ctx, l.app, &reader)
+		if err != nil {
+			return err
+		}
+		l.problems = append(l.problems, problems...)
+		l.sources = append(l.sources, sourceOf(log.Label, reader.Lines))
 	}
-	return err
-}
-
-// memberName returns the name of a file without its folder, unless that is ambiguous.
-func memberName(file string, all []string) string {
-	if file == standardInput {
-		return "standard input"
-	}
-	hasSameName := func(other string) bool { return other != file && filepath.Base(other) == filepath.Base(file) }
-	if slices.ContainsFunc(all, hasSameName) {
-		return file
-	}
-	return filepath.Base(file)
+	l.examine = hint.ShellLine(append([]string{"etcdkit", "health", "--logs"}, paths...)...)
+	return l.checkUnderstood()
 }
 
 // checkUnderstood fails if no file has a message of etcd, and warns of single files without one.
@@ -198,7 +165,23 @@ func (l *logs) checkUnderstood() error {
 		}
 		return nil
 	}
-	err := fmt.Errorf("found no message of etcd in %s of %s", output.Count(int(totalLines(l.sources).Unknown), "line"), sourceNames(l.sources))
-	return cli.CannotTell(hint.With(err, "pass the messages of an etcd server of 3.5 or later, as text or JSON (not CSV), plain or compressed with gzip; "+
-		"join indented messages with jq -c; etcd 3.4 needs --logger=zap"))
+	err := logfiles.NotUnderstood(totalLines(l.sources).Unknown, sourceNames(l.sources))
+	if fault := l.fault(); fault != nil { // a wrong flag ends etcd before its first message
+		return hint.Replace(err, "%s; for the cause, run:\n%s", fault.Evidence, hint.Indent+fault.Command)
+	}
+	return err
+}
+
+// fault returns the worst problem that is no slowness, or nil. A stop and a peer that is down are everyday events.
+func (l *logs) fault() *fault {
+	diagnosis.SortLogProblems(l.problems)
+	for _, p := range l.problems {
+		what := map[problem.Code]string{
+			problem.LogFailure: "a fatal error", problem.LogNoQuorum: "a member without a leader", problem.LogOtherCluster: "another cluster",
+		}[p.Code]
+		if what != "" && (p.Lasts || p.Code != problem.LogNoQuorum) { // an election that has ended is a slow period
+			return &fault{p.Code, "the log of " + p.Member + " shows " + what, l.examine}
+		}
+	}
+	return nil
 }

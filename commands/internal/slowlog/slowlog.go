@@ -33,7 +33,8 @@ slow period, and the ranges and clients of the slow requests. It prints no value
 Without a FILE, it reads the journal or the pod's files on this node, and the
 metrics of its member. Each FILE has the messages of one member, and - is
 standard input. A file can come from etcd, kubectl logs, journalctl, a container
-runtime or a log collector, and can be compressed with gzip.
+runtime or a log collector, and can be compressed with gzip. A directory, such
+as an unpacked support bundle, is searched for the logs of all members.
 
 Exit codes: 0 the messages were read, whether or not etcd was slow; 1 a file
 cannot be read; 2 wrong usage; 4 no message of etcd was found.`,

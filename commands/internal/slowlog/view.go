@@ -11,7 +11,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // findings is the result of slowlog.
@@ -19,6 +21,14 @@ type findings struct {
 	Sources []source `json:"sources"`
 	slowlog.Report
 	Histograms []slowlog.Histogram `json:"histograms"` // of the member of this node, since its start; empty for files
+	Fault      *fault              `json:"fault,omitempty"`
+}
+
+// fault is a problem in the logs that is worse than slowness.
+type fault struct {
+	Code     problem.Code `json:"code"`
+	Evidence string       `json:"evidence"`
+	Command  string       `json:"command"` // that explains it
 }
 
 // source is the log of one member.
@@ -64,6 +74,9 @@ func view(f findings) output.Result {
 
 func writeText(w io.Writer, f findings) {
 	output.Text(w, 0, summary(f))
+	if f.Fault != nil {
+		output.Advice(w, "", "But "+output.Printable(f.Fault.Evidence)+"; for the cause, run:\n"+hint.Indent+f.Fault.Command)
+	}
 	output.Remark(w, coverage(f))
 	if f.Totals != (slowlog.Counts{}) {
 		fmt.Fprintln(w)

@@ -1,6 +1,7 @@
 package etcdlog
 
 import (
+	"archive/tar"
 	"bufio"
 	"bytes"
 	"context"
@@ -34,6 +35,12 @@ func decoded(log io.Reader) (io.Reader, error) {
 			return nil, err
 		}
 		in = bufio.NewReader(plain)
+	}
+	if begins("PK\x03\x04") {
+		return nil, ErrArchive
+	}
+	if isTar(in) {
+		in = bufio.NewReader(&onlyFile{archive: tar.NewReader(in)})
 	}
 	if begins("\xff\xfe") || begins("\xfe\xff") { // a redirection in PowerShell writes UTF-16
 		utf16 := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder()
@@ -103,6 +110,7 @@ func (a *arraySplitter) follow(c byte) {
 func eachLine(ctx context.Context, in io.Reader, visit func(string)) error {
 	const blockBytes = 64 << 10 // it stays in the cache of the CPU
 	colors := regexp.MustCompile("\x1b\\[[0-9;]*[mK]")
+	lineEnds := strings.NewReplacer("\r\n", "\n", "\r", "\n")
 	buffer := make([]byte, 0, maxLineBytes)
 	isTooLong := false // the buffer begins with the rest of a line whose beginning was visited
 	for ctx.Err() == nil {
@@ -113,7 +121,10 @@ func eachLine(ctx context.Context, in io.Reader, visit func(string)) error {
 		if isCut || err != nil {
 			end = len(buffer)
 		}
-		block := strings.ReplaceAll(unsafe.String(unsafe.SliceData(buffer), end), "\r", "\n")
+		block := unsafe.String(unsafe.SliceData(buffer), end)
+		if strings.Contains(block, "\r") {
+			block = lineEnds.Replace(block)
+		}
 		if strings.Contains(block, "\x1b") {
 			block = colors.ReplaceAllString(block, "")
 		}

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// startMessage has the settings of the member.
+const startMessage = "starting an etcd server"
+
 // eventOf interprets a message. The texts are those in the source of etcd 3.5, 3.6 and 3.7.
 func eventOf(m *Message) Event {
 	f := m.fields
@@ -19,7 +22,7 @@ func eventOf(m *Message) Event {
 		return Event{Kind: SlowSync, Took: f.duration("took")}
 	case "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk":
 		return Event{Kind: LateHeartbeat, Took: f.duration("exceeded-duration"), Peer: f.raw("to")}
-	case "starting an etcd server":
+	case startMessage:
 		return Event{Kind: Start, IsFirstStart: f.value("member-initialized") == "false"}
 	case "ready to serve client requests":
 		return Event{Kind: Ready}
@@ -39,6 +42,8 @@ func eventOf(m *Message) Event {
 		return peerEvent(f.raw("peer-id"), f.raw("error"))
 	case "lost TCP streaming connection with remote peer", "prober detected unhealthy status":
 		return peerEvent(f.raw("remote-peer-id"), f.raw("error"))
+	case "prober found high clock drift":
+		return Event{Kind: ClockDrift, Took: f.duration("clock-drift"), Peer: f.raw("remote-peer-id")}
 	case "failed to reach the peer URL":
 		return peerEvent(f.raw("remote-member-id"), f.raw("error"))
 	}

@@ -13,6 +13,7 @@ type Message struct {
 	Text  string
 
 	logger string
+	caller string // only in the console format
 	fields fields
 }
 
@@ -119,8 +120,9 @@ func (p *parser) consoleMessage(at time.Time, level, text string) Message {
 	word, text := cutWord(text)
 	if isCaller := strings.Contains(word, ".go:"); !isCaller {
 		m.logger = word
-		_, text = cutWord(text)
+		word, text = cutWord(text)
 	}
+	m.caller = word
 	if end := strings.Index(text, `{"`); end >= 0 {
 		p.fields = scanFields(p.fields[:0], text[end:])
 		m.fields = p.fields

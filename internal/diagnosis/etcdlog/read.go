@@ -1,6 +1,7 @@
 package etcdlog
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -19,7 +20,9 @@ type Reader struct {
 	Visit func(Event) // is called for each message of etcd, in the order of the log
 	// VisitEarlier, if set, is called for the last events before Since, however old they are.
 	VisitEarlier func(Event)
-	Lines        Lines
+	// VisitLine, if set, is called for each line since then, before Visit.
+	VisitLine func(*Line)
+	Lines     Lines
 
 	parser    parser
 	samplers  [Trace + 1]sampler
@@ -27,7 +30,11 @@ type Reader struct {
 	leaders   leaders
 	previous  time.Time // of the last message
 	lead      int64     // how many more messages were newer than the one before them than were older
-	isRest    bool      // the next line continues one that the container runtime has split
+	line      Line      // the one that is visited
+	// repeatsUntil is the end of the earlier files, if this one may be a copy of them. isRepeating means that it is so far.
+	repeatsUntil time.Time
+	isRepeating  bool
+	isRest       bool // the next line continues one that the container runtime has split
 }
 
 // Read reads a log to its end. The log can be compressed with gzip, and in UTF-8 or UTF-16.
@@ -36,8 +43,13 @@ func (r *Reader) Read(ctx context.Context, log io.Reader) error {
 	if err != nil {
 		return err
 	}
+	r.line.Number = 0
 	return eachLine(ctx, in, r.readLine)
 }
+
+// SkipRepeats ignores the lines of the next file that are not newer than the files so far. A bundle can have the same
+// messages twice, such as from the file of a pod and from kubectl.
+func (r *Reader) SkipRepeats() { r.repeatsUntil, r.isRepeating = r.previous, false }
 
 // IsReversed reports whether the log has its newest messages first. Its elections and restarts are then misread.
 func (r *Reader) IsReversed() bool {
@@ -46,6 +58,7 @@ func (r *Reader) IsReversed() bool {
 }
 
 func (r *Reader) readLine(line string) {
+	r.line.Number++
 	line = strings.TrimSpace(line)
 	if line == "" {
 		return
@@ -62,6 +75,12 @@ func (r *Reader) readLine(line string) {
 	m := r.parser.find(line)
 	if m.Time.IsZero() || m.isOfClient() {
 		r.Lines.Unknown++
+		if r.VisitLine != nil && m.Time.IsZero() {
+			r.visitLine(plainLine(line, record.Time))
+		}
+		return
+	}
+	if r.isRepeated(m.Time) {
 		return
 	}
 	r.Lines.Understood++
@@ -70,7 +89,11 @@ func (r *Reader) readLine(line string) {
 	}
 	r.previous = m.Time
 	e := eventOf(&m)
-	if !r.lifecycle.admits(e.Kind, m.fields) {
+	isAdmitted := r.lifecycle.admits(e.Kind, m.fields)
+	if r.VisitLine != nil && !r.lifecycle.isTemporary {
+		r.visitLine(Line{Message: m})
+	}
+	if !isAdmitted {
 		return
 	}
 	if e.Kind == Start {
@@ -88,5 +111,22 @@ func (r *Reader) readLine(line string) {
 		r.Visit(e)
 	} else if r.VisitEarlier != nil {
 		r.VisitEarlier(e)
+	}
+}
+
+// isRepeated reports whether an earlier file had the line. A line without a time belongs to the one before it.
+func (r *Reader) isRepeated(at time.Time) bool {
+	if !r.repeatsUntil.IsZero() && !at.IsZero() {
+		r.isRepeating = !at.After(r.repeatsUntil)
+	}
+	return r.isRepeating
+}
+
+func (r *Reader) visitLine(l Line) {
+	l.Number = r.line.Number
+	r.line = l
+	isEarly := cmp.Or(l.Time, r.previous, r.Since).Before(r.Since)
+	if !isEarly && !r.isRepeated(l.Time) {
+		r.VisitLine(&r.line)
 	}
 }

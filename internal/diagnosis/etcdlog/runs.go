@@ -127,14 +127,17 @@ func FatalText(text string) string {
 			return first
 		}
 	}
-	entry := Parse(text)
+	return Parse(text).fatalText()
+}
+
+func (m Message) fatalText() string {
 	// etcd ends after these two warnings.
-	isLast := entry.Text == InvalidFlags || (entry.Text == "server error" && strings.Contains(entry.Field("error"), MemberRemoved))
+	isLast := m.Text == InvalidFlags || (m.Text == "server error" && strings.Contains(m.Field("error"), MemberRemoved))
 	switch {
-	case entry.Level != "fatal" && entry.Level != "panic" && !isLast:
+	case m.Level != "fatal" && m.Level != "panic" && !isLast:
 		return ""
-	case entry.Text == "discovery failed" && entry.Field("error") != "": // its words for every failed start
-		return entry.Field("error")
+	case m.Text == "discovery failed" && m.Field("error") != "": // its words for every failed start
+		return m.Field("error")
 	}
-	return strings.TrimSuffix(entry.Text+": "+cmp.Or(entry.Field("error"), entry.Field("panic")), ": ")
+	return strings.TrimSuffix(m.Text+": "+cmp.Or(m.Field("error"), m.Field("panic")), ": ")
 }

@@ -31,6 +31,7 @@ func resultTitles() map[string][]string {
 		"internal/backup/verify_view.go":        {"snapshot verify"},
 		"internal/cluster/alarm_recover.go":     {"alarm recover"},
 		"internal/cluster/check_consistency.go": {"check consistency"},
+		"internal/cluster/health_logs.go":       {"health --logs"},
 		"internal/cluster/health_view.go":       {"health"},
 		"internal/cluster/outcome.go":           {"defrag-all, member replace"},
 		"internal/config/config.go":             {"config view"},

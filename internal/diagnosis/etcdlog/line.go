@@ -1,0 +1,96 @@
+package etcdlog
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Line is a line of a log, for a reader that needs more than its Event. Its strings are overwritten after the visit.
+type Line struct {
+	Number int64 // in its file, from 1
+	// Message is what etcd's logger has written. Its Text is "" for other lines, and its Time may then be zero.
+	Message
+	// Plain is a line that is no such message, as from the Go runtime, without what the journal has put before it.
+	Plain string
+	// Program is the name of the program that has printed Plain, if the journal says so.
+	Program string
+}
+
+// plainLine removes the prefix of the journal, of syslog or of "kubectl logs --timestamps". at can be zero.
+func plainLine(text string, at time.Time) Line {
+	first, rest := cutWord(text)
+	if stamp := len("2006-01-02T15:04:05Z"); len(first) >= stamp && isDigit(first[0]) && !parseTime(first).IsZero() {
+		at, text = parseTime(first), strings.TrimSpace(rest)
+	}
+	l := Line{Message: Message{Time: at}, Plain: text}
+	before, after, ok := strings.Cut(text, "]: ")
+	if !ok {
+		return l
+	}
+	// "panic: index out of range [3]: ..." has no number directly behind a name.
+	name, pid, _ := strings.Cut(before[strings.LastIndexByte(before, ' ')+1:], "[")
+	if _, err := strconv.Atoi(pid); err == nil && name != "" && FatalText(text) == "" {
+		l.Program, l.Plain = name, after
+	}
+	return l
+}
+
+// Fatal returns the message and the error of a line after which etcd ends, or "".
+func (l *Line) Fatal() string {
+	if l.Text == "" {
+		return FatalText(l.Plain)
+	}
+	return l.fatalText()
+}
+
+// Identity is what the beginning of a log says about its member.
+type Identity struct {
+	IsServer bool // an etcd server has written it, and not another program with the same format
+	Name     string
+	// Keys are each the same in all logs of this member, and in no other. There may be none.
+	Keys  []string
+	First time.Time // of the first line that has a time
+}
+
+// Identify reads as much of a log as it takes to recognize its member.
+func Identify(ctx context.Context, log io.Reader) (id Identity, err error) {
+	reading, enough := context.WithCancel(ctx)
+	defer enough()
+	hasID := false
+	r := Reader{Visit: func(Event) {}}
+	r.VisitLine = func(l *Line) {
+		if id.First.IsZero() {
+			id.First = l.Time
+		}
+		id.IsServer = id.IsServer || l.isOfServer() || strings.Contains(l.Plain, "etcd [flags]") // the usage after a wrong flag
+		// Each etcd that starts without settings has the same name and ID.
+		if name := l.Field("name"); l.Text == startMessage && id.Name == "" && name != "default" {
+			id.Name = strings.Clone(name)
+			id.Keys = append(id.Keys, name+" at "+l.fields.value("listen-peer-urls"))
+		}
+		if member := l.Field("local-member-id"); member != "" && !hasID {
+			hasID = true
+			if member != "8e9e05c52164694d" {
+				id.Keys = append(id.Keys, strings.Clone(member))
+			}
+			enough()
+		}
+	}
+	err = r.Read(reading, log)
+	if hasID && ctx.Err() == nil {
+		return id, nil
+	}
+	return id, err
+}
+
+// isOfServer looks at the package that has written a message. The gRPC proxy shares etcdmain with the server.
+func (m Message) isOfServer() bool {
+	caller := cmp.Or(m.caller, m.fields.raw("caller"))
+	isIn := func(prefix string) bool { return strings.HasPrefix(caller, prefix) }
+	return m.logger == "raft" || slices.ContainsFunc([]string{"etcdserver/", "etcdmain/etcd.go", "embed/", "rafthttp/", "mvcc/", "wal/", "txn/", "traceutil/"}, isIn)
+}

@@ -1,0 +1,175 @@
+package diagnosis
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
+)
+
+// A Story follows the log of one member, to find out why etcd did not start, lost its quorum or met another cluster.
+// It keeps only the latest trouble of each kind, so its memory does not grow with the log.
+type Story struct {
+	File string // that is being read
+
+	end time.Time // of the last line that has a time
+	// followsOtherProgram means that a plain line may not be etcd's, as in the output of "minikube logs".
+	followsOtherProgram bool
+
+	failure    episode
+	isCrashing bool    // further fatal lines follow from the first one
+	signal     episode // that has stopped the present run
+
+	leaderless     episode
+	pastLeaderless episode
+	otherCluster   episode
+	peers          map[string]*episode // by the ID of the peer
+	rejections     episode             // of peers' certificates
+}
+
+// Quote says where a log shows something.
+type Quote struct {
+	File string    `json:"file"`
+	Line int64     `json:"line"`          // from 1
+	Time time.Time `json:"time,omitzero"` // absent if the line has none
+}
+
+// An episode is trouble that one or more lines show. Its count is 0 if there is none.
+type episode struct {
+	Quote         // the first line
+	text   string // of that line, or its error
+	count  int
+	last   time.Time
+	isOver bool
+}
+
+func (s *Story) extend(e *episode, l *etcdlog.Line, text string) {
+	if e.count == 0 || e.isOver {
+		*e = episode{Quote: Quote{s.File, l.Number, l.Time}, text: strings.Clone(text)}
+	}
+	e.count++
+	e.last = l.Time
+}
+
+// Add takes the next line.
+func (s *Story) Add(l *etcdlog.Line) {
+	if l.Time.After(s.end) {
+		s.end = l.Time
+	}
+	if l.Text == "" {
+		s.addPlain(l)
+		return
+	}
+	s.followsOtherProgram = false
+	if text := l.Fatal(); text != "" {
+		s.addFailure(l, text)
+		return
+	}
+	switch l.Text {
+	case "Running: ", "starting an etcd server":
+		s.isCrashing, s.signal = false, episode{}
+	case "received signal; shutting down":
+		s.extend(&s.signal, l, l.Field("signal"))
+	case "ready to serve client requests":
+		s.addLeader()
+		s.failure.isOver = s.failure.isOver || !s.isCrashing
+	case "failed to publish local member to cluster through raft": // after seven seconds without a leader
+		s.addAttempt(l, fewestElections)
+	case "request cluster ID mismatch", "request sent was ignored by remote peer due to cluster ID mismatch":
+		s.extend(&s.otherCluster, l, l.Field("remote-peer-cluster-id"))
+	case "prober detected unhealthy status", "failed to reach the peer URL":
+		s.addPeerError(l, cmp.Or(l.Field("remote-peer-id"), l.Field("remote-member-id")))
+	case "peer became active", "removed remote peer":
+		delete(s.peers, cmp.Or(l.Field("peer-id"), l.Field("removed-remote-peer-id")))
+	case "rejected connection on peer endpoint":
+		if _, isFault := handshakeFaultOf(l.Field("error")); isFault {
+			s.extend(&s.rejections, l, l.Field("error"))
+		}
+	default:
+		s.addRaft(l)
+	}
+}
+
+func (s *Story) addRaft(l *etcdlog.Line) {
+	switch {
+	case strings.HasPrefix(l.Text, "raft.node: ") && !strings.Contains(l.Text, " lost leader "):
+		s.addLeader()
+	case strings.Contains(l.Text, " is starting a new election at term "):
+		s.addAttempt(l, 1)
+	}
+}
+
+// fewestElections is the number of attempts that shows a lost quorum. Two are normal, because votes can split.
+const fewestElections = 3
+
+// addAttempt counts a search for a leader. A member that has come so far has got past an earlier failure.
+func (s *Story) addAttempt(l *etcdlog.Line, elections int) {
+	s.extend(&s.leaderless, l, l.Text)
+	s.leaderless.count += elections - 1
+	if s.leaderless.count >= fewestElections && !s.isCrashing {
+		s.failure.isOver = true
+	}
+}
+
+func (s *Story) addLeader() {
+	isFirstElection := strings.HasSuffix(s.leaderless.text, " at term 1") // the first member has to wait for the others
+	if s.leaderless.count >= fewestElections && !isFirstElection {
+		s.pastLeaderless = s.leaderless
+		s.pastLeaderless.isOver = true
+	}
+	s.leaderless = episode{}
+}
+
+func (s *Story) addPeerError(l *etcdlog.Line, peer string) {
+	const mostPeers = 16
+	failure := l.Field("error")
+	if failure == "" || (s.peers[peer] == nil && len(s.peers) >= mostPeers) {
+		return
+	}
+	if s.peers == nil {
+		s.peers = map[string]*episode{}
+	}
+	if s.peers[peer] == nil {
+		s.peers[strings.Clone(peer)] = &episode{}
+	}
+	e := s.peers[peer]
+	s.extend(e, l, failure)
+	if e.text != failure { // the first error is often only the end of a connection
+		e.Quote, e.text = Quote{s.File, l.Number, l.Time}, strings.Clone(failure)
+	}
+}
+
+// addPlain takes a line that is not from etcd's logger. A wrong flag, the Go runtime and systemd write such lines.
+func (s *Story) addPlain(l *etcdlog.Line) {
+	switch {
+	case l.Program == "systemd":
+		if text := unitFailure(l.Plain); text != "" && strings.HasPrefix(l.Plain, "etcd") {
+			s.addFailure(l, text)
+		}
+		s.isCrashing = s.isCrashing && !strings.HasPrefix(l.Plain, "Start")
+	case l.Program != "" && !strings.Contains(l.Program, "etcd"):
+	case isOfOtherProgram(l.Plain):
+		s.followsOtherProgram = true
+	case l.Program != "" || !s.followsOtherProgram:
+		if text := l.Fatal(); text != "" {
+			s.addFailure(l, text)
+		}
+	}
+}
+
+// isOfOtherProgram recognizes the formats of Kubernetes and of containerd, and the headings of a collection of logs.
+func isOfOtherProgram(line string) bool {
+	isKlog := len(line) > len("I0102 ") && strings.ContainsRune("IWEF", rune(line[0])) && line[5] == ' ' && strings.Trim(line[1:5], "0123456789") == ""
+	isHeading := strings.Contains(line, "==> ") && !strings.Contains(line, "etcd")
+	return isKlog || isHeading || strings.HasPrefix(line, `time="`)
+}
+
+func (s *Story) addFailure(l *etcdlog.Line, text string) {
+	isSameCrash := s.isCrashing && s.failure.File == s.File && (l.Time.IsZero() || l.Time.Sub(s.failure.last) <= etcdlog.SameCrash)
+	if isSameCrash || s.signal.count > 0 && l.Time.Sub(s.signal.last).Abs() <= etcdlog.SameCrash { // a stop can end with an error
+		return
+	}
+	s.failure, s.isCrashing, s.signal = episode{}, true, episode{}
+	s.extend(&s.failure, l, text)
+}
