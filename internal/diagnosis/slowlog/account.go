@@ -82,7 +82,6 @@ func (a *account) commits() tally {
 // scanning returns the work in the index. A range has waited there for as long as the small requests beside it,
 // unless those have waited for the ranges, or are too few to speak for them.
 func (a *account) scanning(i item) time.Duration {
-	const rangesPerWait = 20
 	isChance := !a.waitsForCommits() && a.items[i].count > rangesPerWait*a.commits().count
 	if isChance || a.isIndexBusy() {
 		return a.items[i].total
@@ -93,7 +92,7 @@ func (a *account) scanning(i item) time.Duration {
 // isIndexBusy reports whether lists have kept writes out of the index. A commit does not lock the index.
 func (a *account) isIndexBusy() bool {
 	waits := a.items[indexWaits]
-	return waits.count >= 2 && waits.total > a.commits().total/2 && a.items[listScans].count > 3*waits.count
+	return waits.count >= 2 && waits.total > a.commits().total/2 && a.items[listScans].count > scansOverWaits*waits.count
 }
 
 // listWork returns how long lists have worked, and not waited.
@@ -108,7 +107,7 @@ func (a *account) listWork() time.Duration {
 // queue behind a blocked write count that time as waiting for raft.
 func (a *account) waitsForCommits() bool {
 	total := a.commits().total
-	return total > a.items[traced].total/20 || total >= 2*time.Second
+	return total > a.items[traced].total/chancePart || total >= 2*time.Second
 }
 
 // waitsOnlyForCommits reports whether nothing but the disk fits an account that has no slow sync. A commit has two
@@ -128,8 +127,8 @@ func (a *account) withoutCPU() tally {
 // lacksCPU reports whether requests were held up at any step, and not mainly at those that wait for the disk.
 func (a *account) lacksCPU() bool {
 	delays := a.withoutCPU()
-	isMuch := delays.count >= 3 && delays.total > a.items[traced].total/20
-	return a.isThrottled() || (isMuch && delays.total > 2*a.commits().total)
+	isMuch := delays.count >= manyPauses && delays.total > a.items[traced].total/chancePart
+	return a.isThrottled() || (isMuch && delays.total > clearly*a.commits().total)
 }
 
 // isThrottled reports the signs of a CPU quota. A throttled disk has its rhythm, too, but delays only the commits.

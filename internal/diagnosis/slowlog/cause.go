@@ -26,8 +26,7 @@ const noticeable = time.Second
 func (s *slot) isBad(length time.Duration) bool {
 	isBlocked := s.signs[syncs].count > 0 || s.hasLostLeader()
 	delay := max(s.requests().total, s.signs[heartbeats].total)
-	// A compaction comes back every few minutes, so a smaller delay matters.
-	isCompacting := s.duringCompaction >= noticeable/4 && s.localCause() == CauseCompaction
+	isCompacting := s.duringCompaction >= noticeable/compactionPart && s.localCause() == CauseCompaction
 	return isBlocked || isCompacting || s.isDelayed || delay >= noticeable*(length/shortestSlot)
 }
 
@@ -36,7 +35,7 @@ func (s *slot) isBad(length time.Duration) bool {
 func causeOf(s, around *slot, length time.Duration) Cause {
 	scale := int64(length / shortestSlot) // the limits for amounts are those for the shortest slot
 	hasSlowDisk := s.signs[syncs].isNear && !s.hasPausedSync() && !around.has((*account).isThrottled)
-	listsOutlastSyncs := s.sum(listValues).mean() > 2*s.signs[syncs].longest
+	listsOutlastSyncs := s.sum(listValues).mean() > clearly*s.signs[syncs].longest
 	switch {
 	case s.wasBlockedByDefrag():
 		return CauseDefrag
@@ -64,7 +63,7 @@ func causeOf(s, around *slot, length time.Duration) Cause {
 func (s *slot) localCause() Cause {
 	isLocked := s.has((*account).waitsForCommits) || s.sum(indexWaits).count > 0
 	switch {
-	case isLocked && s.duringCompaction > s.signs[applies].total*2/3:
+	case isLocked && mostlyDuring(s.duringCompaction, s.signs[applies].total):
 		return CauseCompaction
 	case s.has((*account).lacksCPU):
 		return CauseProcessor
@@ -77,20 +76,21 @@ func (s *slot) localCause() Cause {
 // raftCause returns the more likely reason why requests have only waited for raft. A disk that is slow for long also
 // delays commits, while one short stall can hit only the WAL. A slow network delays no heartbeats of the leader.
 func (s *slot) raftCause() Cause {
-	const lasting = 8
 	switch {
 	case s.hasLateHeartbeats():
 		return CauseDisk
 	case s.sum(raftWaits).count == 0 && !s.hasUnexplainedScans():
 		return CauseUnknown
-	case !s.hasUnexplainedScans() && s.has(func(a *account) bool { return !a.isAlone && a.rhythm.beats >= lasting }):
+	case !s.hasUnexplainedScans() && s.has(func(a *account) bool { return !a.isAlone && a.rhythm.beats >= lastingBeats }):
 		return CauseNetwork
 	}
 	return CauseDisk
 }
 
 // hasLateHeartbeats ignores heartbeats that are too little late to explain the slow requests.
-func (s *slot) hasLateHeartbeats() bool { return s.signs[heartbeats].total > s.requests().total/50 }
+func (s *slot) hasLateHeartbeats() bool {
+	return s.signs[heartbeats].total > s.requests().total/heartbeatPart
+}
 
 // hasUnexplainedScans reports whether the time went to ranges of which the log does not say if they worked or waited.
 func (s *slot) hasUnexplainedScans() bool {
@@ -159,18 +159,18 @@ func (s *slot) hasRestart() bool {
 // slow only on a server that has other trouble.
 func (s *slot) hasLargeReads(scale int64) bool {
 	returned, counted := s.signs[lists], s.signs[listCalls]
-	isEachHuge := returned.bytes > 10*listBytes*returned.count
-	isMuch := isEachHuge || returned.bytes >= 50*listBytes*scale || max(returned.keys, counted.keys) >= 50_000*scale
+	isEachHuge := returned.bytes > hugeListBytes*returned.count
+	isMuch := isEachHuge || returned.bytes >= muchListBytes*scale || max(returned.keys, counted.keys) >= manyListKeys*scale
 	return s.has(func(a *account) bool {
 		// etcd says how many keys a page has counted only if it took 300 ms.
-		hasManyPages := a.items[listScans].count >= 15*scale && a.scanning(listScans) > a.items[listScans].total/2
-		enough := max(a.commits().total, a.items[slowLists].total/4, s.requests().longest/2, s.requests().total/10)
+		hasManyPages := a.items[listScans].count >= manyPages*scale && a.scanning(listScans) > a.items[listScans].total/2
+		enough := max(a.commits().total, a.items[slowLists].total/ownTimePart, s.requests().longest/2, s.requests().total/allTimePart)
 		return (isMuch || hasManyPages) && a.listWork() > enough
 	})
 }
 
 // readLoad weighs the keys and the size of reads together.
-func readLoad(keys, bytes int64) int64 { return keys*100 + bytes }
+func readLoad(keys, bytes int64) int64 { return keys*bytesPerKey + bytes }
 
 // hasManyWrites reports whether writes were large, or have queued for much longer than commits explain. Their number
 // alone proves nothing: a slow disk or network delays every write.
@@ -178,7 +178,7 @@ func (s *slot) hasManyWrites(scale int64) bool {
 	w := s.signs[writes]
 	limit := scale * writeLoad(manyWrites, 0)
 	hasQueued := s.has(func(a *account) bool {
-		return a.items[backlog].total >= noticeable && a.items[backlog].mean() > 4*a.commits().mean()
+		return a.items[backlog].total >= noticeable && a.items[backlog].mean() > queueOverCommit*a.commits().mean()
 	})
 	return w.bytes >= limit || (hasQueued && writeLoad(w.count, w.bytes) >= limit)
 }
@@ -186,15 +186,15 @@ func (s *slot) hasManyWrites(scale int64) bool {
 // hasManyLogins reports whether most of the time went to logins, which were also much slower than other requests.
 func (s *slot) hasManyLogins() bool {
 	m := s.signs[logins]
-	return m.count >= 10 && m.total > s.requests().total/2 && m.total/time.Duration(m.count) > 3*s.sum(traced).mean()
+	return m.count >= manyLogins && m.total > s.requests().total/2 && m.total/time.Duration(m.count) > loginOverRequest*s.sum(traced).mean()
 }
 
 // manyWrites is more slow writes in ten seconds than a short block leaves behind, because each client waits for its
 // answer before it writes again.
 const manyWrites = 1000
 
-// writeLoad weighs the number and the size of writes together: 20 KiB cost as much as one more write.
-func writeLoad(count, bytes int64) int64 { return count*20<<10 + bytes }
+// writeLoad weighs the number and the size of writes together.
+func writeLoad(count, bytes int64) int64 { return count*bytesPerWrite + bytes }
 
 // hasStall reports whether a leader has stood still for longer than a sync can take without being reported.
 func (s *slot) hasStall() bool { return s.signs[stalls].count > 0 || s.hasPausedSync() }
