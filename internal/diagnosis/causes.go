@@ -70,6 +70,10 @@ func Causes() []Cause {
 			"the member has keys of the v2 API", "run etcd 3.5 with --enable-v2 and --snapshot-count=1, delete those keys, and upgrade again", Facts.thenStart,
 		},
 		{
+			[]string{"disallowed v2 WAL"},
+			"the WAL has requests of the v2 API", "run etcd 3.5 with --snapshot-count=1 until it has made a raft snapshot, and upgrade again", Facts.thenStart,
+		},
+		{
 			[]string{"too many learner members"},
 			"the data lists more learners than this etcd allows", "raise --max-learners, and promote or remove the learners when the member runs", Facts.thenStart,
 		},

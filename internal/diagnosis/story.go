@@ -21,6 +21,7 @@ type Story struct {
 	isCrashing bool    // further fatal lines follow from the first one
 	signal     episode // that has stopped the present run
 
+	hasHadLeader   bool
 	leaderless     episode
 	pastLeaderless episode
 	otherCluster   episode
@@ -97,11 +98,18 @@ func (s *Story) addRaft(l *etcdlog.Line) {
 		s.addLeader()
 	case strings.Contains(l.Text, " is starting a new election at term "):
 		s.addAttempt(l, 1)
+	case s.leaderless.count == 0 && strings.Contains(l.Text, "Vote request to "): // an excerpt can begin in an election
+		s.addAttempt(l, 1)
 	}
 }
 
 // fewestElections is the number of attempts that shows a lost quorum. Two are normal, because votes can split.
 const fewestElections = 3
+
+// lacksLeader reports whether the log ends without a leader. One attempt is enough for an excerpt that shows none at all.
+func (s *Story) lacksLeader() bool {
+	return s.leaderless.count >= fewestElections || (s.leaderless.count > 0 && !s.hasHadLeader)
+}
 
 // addAttempt counts a search for a leader. A member that has come so far has got past an earlier failure.
 func (s *Story) addAttempt(l *etcdlog.Line, elections int) {
@@ -118,7 +126,7 @@ func (s *Story) addLeader() {
 		s.pastLeaderless = s.leaderless
 		s.pastLeaderless.isOver = true
 	}
-	s.leaderless = episode{}
+	s.leaderless, s.hasHadLeader = episode{}, true
 }
 
 func (s *Story) addPeerError(l *etcdlog.Line, peer string) {
@@ -148,7 +156,7 @@ func (s *Story) addPlain(l *etcdlog.Line) {
 			s.addFailure(l, text)
 		}
 		s.isCrashing = s.isCrashing && !strings.HasPrefix(l.Plain, "Start")
-	case l.Program != "" && !strings.Contains(l.Program, "etcd"):
+	case l.Program != "" && !strings.Contains(l.Program, "etcd") && !s.isCrashing: // a unit can run etcd through a shell
 	case isOfOtherProgram(l.Plain):
 		s.followsOtherProgram = true
 	case l.Program != "" || !s.followsOtherProgram:
@@ -165,10 +173,19 @@ func isOfOtherProgram(line string) bool {
 	return isKlog || isHeading || strings.HasPrefix(line, `time="`)
 }
 
+// addFailure keeps the first message of a crash, unless only a later one names a known cause.
 func (s *Story) addFailure(l *etcdlog.Line, text string) {
-	isSameCrash := s.isCrashing && s.failure.File == s.File && (l.Time.IsZero() || l.Time.Sub(s.failure.last) <= etcdlog.SameCrash)
-	if isSameCrash || s.signal.count > 0 && l.Time.Sub(s.signal.last).Abs() <= etcdlog.SameCrash { // a stop can end with an error
+	follows := func(e episode) bool {
+		return e.File == s.File && (l.Time.IsZero() || l.Time.Sub(e.last) <= etcdlog.SameCrash)
+	}
+	if s.signal.count > 0 && !l.Time.IsZero() && follows(s.signal) { // a stop can end with an error
 		return
+	}
+	if s.isCrashing && follows(s.failure) {
+		_, wasKnown := causeOf(s.failure.text)
+		if _, isKnown := causeOf(text); wasKnown || !isKnown {
+			return
+		}
 	}
 	s.failure, s.isCrashing, s.signal = episode{}, true, episode{}
 	s.extend(&s.failure, l, text)

@@ -54,7 +54,7 @@ func (s *Story) Problems(member, label string) (all []LogProblem) {
 	peers := s.unreachedPeers()
 	switch {
 	case hasFailed: // what it said of its peers before is no longer true
-	case s.leaderless.count >= fewestElections:
+	case s.lacksLeader():
 		what, steps := s.explainLostQuorum(peers)
 		report(health.Critical, problem.LogNoQuorum, s.leaderless, what, append(steps, commands)...)
 	default:

@@ -161,15 +161,6 @@ func (n *node) etcdkit(line string) (code int, stdout, stderr string) {
 	return commands.Main(n.t.Context(), args, env), out.String(), errs.String()
 }
 
-func hasAll(out string, texts []string) bool {
-	for _, text := range texts {
-		if absent, negated := strings.CutPrefix(text, "!"); strings.Contains(out, absent) == negated {
-			return false
-		}
-	}
-	return true
-}
-
 // want runs a command once. Its output must contain the texts, except those that begin with "!".
 func (n *node) want(code int, line string, texts ...string) {
 	n.t.Helper()

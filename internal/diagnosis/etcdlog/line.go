@@ -45,6 +45,9 @@ func (l *Line) Fatal() string {
 	if l.Text == "" {
 		return FatalText(l.Plain)
 	}
+	if l.Text == "creating peer listener failed" { // people quote this error, and cut off the fatal one after it
+		return l.Field("error")
+	}
 	return l.fatalText()
 }
 

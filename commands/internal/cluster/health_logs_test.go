@@ -1,0 +1,165 @@
+package cluster_test
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+)
+
+// logged returns a line of etcd, so many seconds after noon.
+func logged(second int, level, text, fields string) string {
+	return fmt.Sprintf(`{"level":%q,"ts":"2026-03-01T12:%02d:%02dZ","caller":"etcdserver/server.go:1","msg":%q%s}`+"\n", level, second/60, second%60, text, fields)
+}
+
+func writeLogs(t *testing.T, files map[string]string) (dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	for name, text := range files {
+		name = filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func wantOfLogs(t *testing.T, wantCode int, args []string, texts ...string) {
+	t.Helper()
+	code, out, errs := clitest.Kit(t, args...)
+	if code != wantCode || !hasAll(strings.Join(strings.Fields(out+errs), " "), texts) {
+		t.Errorf("%s: exit code %d, want %d and %q:\n%s%s", args, code, wantCode, texts, out, errs)
+	}
+}
+
+func TestWhatALogShows(t *testing.T) {
+	t.Parallel()
+	start := func(second int) string { return logged(second, "info", "starting an etcd server", `,"name":"m1"`) }
+	ready := func(second int) string { return logged(second, "info", "ready to serve client requests", "") }
+	elections := func(second, count, term int) string {
+		return strings.Repeat(logged(second, "info", fmt.Sprint("a is starting a new election at term ", term), ""), count)
+	}
+	probes := func(second int, failure string) string {
+		return strings.Repeat(logged(second, "warn", "prober detected unhealthy status", `,"remote-peer-id":"b","error":"`+failure+`"`), 3)
+	}
+	fullDisk := logged(1, "fatal", "failed to save Raft hard state and entries", `,"error":"no space left on device"`)
+	mismatch := logged(1, "warn", "request cluster ID mismatch", `,"remote-peer-cluster-id":"c1"`)
+	const ends, isOver, nothing = "the log ends in this state", "is over before the log ends", "!next:"
+	for name, tc := range map[string]struct {
+		log   string
+		code  int
+		texts []string
+	}{
+		"a well member":              {start(0) + ready(1), 4, []string{"UNKNOWN", nothing}},
+		"a fatal error":              {start(0) + fullDisk + "panic: later\n", 3, []string{"the disk is full", "2026-03-01 12:00:01 UTC, line 2 of", ends, "on m1, "}},
+		"the lines of Windows":       {strings.ReplaceAll(start(0)+fullDisk, "\n", "\r\n"), 3, []string{"line 2 of"}},
+		"an error that is repaired":  {start(0) + fullDisk + start(30) + ready(31), 4, []string{"the disk is full", isOver}},
+		"a start that is cut off":    {start(0) + fullDisk + start(30), 3, []string{"the disk is full", ends}},
+		"a wrong flag":               {"Mar 01 12:00:00 n etcd[7]: flag provided but not defined: -x\n", 3, []string{"does not know a flag", "on the node of that log"}},
+		"a unit that cannot run":     {"Mar 01 12:00:00 n systemd[1]: etcd.service: Main process exited, code=exited, status=203/EXEC\n", 3, []string{"cannot execute"}},
+		"the panic of a neighbor":    {ready(0) + "Mar 01 12:00:00 n kubelet[7]: panic: x\n==> kube-proxy <==\npanic: y\n", 4, []string{nothing}},
+		"a stop":                     {ready(0) + logged(9, "info", "received signal; shutting down", `,"signal":"terminated"`), 4, []string{"a signal has stopped etcd"}},
+		"peers that are down":        {ready(0) + probes(5, "connect: connection refused") + elections(6, 3, 2), 3, []string{"no quorum", "no etcd listens", ends}},
+		"a wrong certificate":        {probes(5, "x509: certificate signed by unknown authority") + elections(6, 1, 2), 3, []string{"each other's certificates"}},
+		"a split vote":               {ready(0) + elections(6, 2, 2), 4, []string{nothing}},
+		"a quorum that is back":      {elections(6, 3, 2) + logged(9, "info", "raft.node: a elected leader b at term 3", ""), 4, []string{"found no leader", isOver}},
+		"the first election":         {start(0) + elections(6, 9, 1) + ready(9), 4, []string{nothing}},
+		"one peer is gone":           {ready(0) + probes(5, "i/o timeout"), 3, []string{"DEGRADED", "firewall"}},
+		"that peer is back":          {probes(5, "i/o timeout") + logged(6, "info", "peer became active", `,"peer-id":"b"`), 4, []string{nothing}},
+		"another cluster":            {mismatch, 3, []string{"ANOTHER CLUSTER, c1", ends}},
+		"another cluster that ended": {mismatch + ready(300), 4, []string{"ANOTHER CLUSTER", isOver}},
+		"secrets in a message": {
+			"panic: at https://u:hunter2@h: key:\"/openshift.io/oauth/accesstokens/hunter2\" value:\"hunter2\"\n", 3, []string{"oauth/accesstokens/<7 bytes>", "!hunter2"},
+		},
+		"no log of etcd": {"one\ntwo\n", 4, []string{"no message of etcd in 2 lines", "!UNKNOWN"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wantOfLogs(t, tc.code, []string{"health", "--logs", filepath.Join(writeLogs(t, map[string]string{"a.log": tc.log}), "a.log")}, tc.texts...)
+		})
+	}
+}
+
+func TestAnArchiveOfSeveralLogsIsRefused(t *testing.T) {
+	t.Parallel()
+	line := logged(1, "warn", "slow fdatasync", `,"took":"2s"`)
+	pack := func(names ...string) string {
+		var packed bytes.Buffer
+		w := tar.NewWriter(&packed)
+		for _, name := range names {
+			_ = w.WriteHeader(&tar.Header{Name: name, Size: int64(len(line))}) // a buffer cannot fail
+			_, _ = w.Write([]byte(line))
+		}
+		_ = w.Close()
+		return packed.String()
+	}
+	var zipped bytes.Buffer
+	w := zip.NewWriter(&zipped)
+	_, _ = w.Create("m1.log")
+	_ = w.Close()
+	dir := writeLogs(t, map[string]string{"two.tar": pack("m1.log", "m2.log"), "one.tar": pack("._m1.log", "m1.log"), "a.zip": zipped.String()})
+	for _, name := range []string{"two.tar", "a.zip"} {
+		wantOfLogs(t, 4, []string{"health", "--logs", filepath.Join(dir, name)}, "unpack it")
+		wantOfLogs(t, 4, []string{"slowlog", filepath.Join(dir, name)}, "unpack it")
+	}
+	wantOfLogs(t, 0, []string{"slowlog", filepath.Join(dir, "one.tar")}, "1 slow sync")
+	wantOfLogs(t, 2, []string{"health", "--logs", dir, "--wait", "1m"}, "cannot be used with --wait")
+}
+
+// The logs are those of real servers, in the layout of a must-gather, with one run twice.
+func TestABundleOfAClusterWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--log-level=info"}})
+	m1, m2, m3 := servers.Members[0], servers.Members[1], servers.Members[2]
+	well := m1.Log()
+	m2.Kill()
+	m3.Kill()
+	etcdtest.Until(t, "elections without an answer", func(context.Context) bool {
+		since := strings.TrimPrefix(m1.Log(), well)
+		return strings.Count(since, "is starting a new election") >= 3 && strings.Contains(since, "connection refused")
+	})
+	lost := m1.Log()
+	const pods = "namespaces/openshift-etcd/pods/"
+	dir := writeLogs(t, map[string]string{
+		pods + "etcd-a/etcd/etcd/logs/current.log":  lost,
+		"nodes/a/copy.txt":                          lost,
+		pods + "etcd-b/etcd/etcd/logs/previous.log": m2.Log(),
+		pods + "etcd-b/etcd/etcd/logs/current.log":  "flag provided but not defined: -x\nUsage:\n\n  etcd [flags]\n",
+		pods + "etcd-c/etcd/etcd/logs/previous.log": "flag provided but not defined: -y\nUsage:\n\n  etcd [flags]\n",
+		pods + "etcd-c/etcd/etcd/logs/current.log":  m3.Log(),
+		pods + "operator/logs/current.log":          `{"level":"fatal","ts":"2026-03-01T12:00:00Z","caller":"main.go:1","msg":"permission denied"}` + "\npanic: x\n",
+	})
+	code, out, _ := clitest.Kit(t, "health", "--logs", dir, "-o", "json")
+	var report struct {
+		Logs     []struct{ Name string }
+		Problems []struct {
+			Member, Code string
+			Lasts        bool
+		}
+	}
+	if err := json.Unmarshal([]byte(out), &report); err != nil {
+		t.Fatal(err)
+	}
+	var lasting []string
+	for _, p := range report.Problems {
+		if p.Lasts && p.Code != "log-peer-unreachable" { // m3 may have seen the end of m2
+			lasting = append(lasting, p.Member+" "+p.Code)
+		}
+	}
+	slices.Sort(lasting)
+	if got, want := strings.Join(lasting, ", "), m1.Name+" log-no-quorum, "+m2.Name+" log-failure"; code != 3 || got != want || len(report.Logs) != 3 {
+		t.Errorf("exit code %d with %q, want 3 with %q, in three logs:\n%s", code, got, want, out)
+	}
+	wantOfLogs(t, 0, []string{"slowlog", dir}, "But the log of", "etcdkit health --logs", "!operator")
+}
