@@ -66,12 +66,8 @@ func Causes() []Cause {
 			"if you have just upgraded to 3.7, run 3.6 with --snapshot-count=1 until health --upgrade-to 3.7 passes; if you have not upgraded, " + replace, Facts.thenStart,
 		},
 		{
-			[]string{"disallowed custom content"},
+			[]string{"disallowed custom content", "disallowed v2 WAL"},
 			"the member has keys of the v2 API", "run etcd 3.5 with --enable-v2 and --snapshot-count=1, delete those keys, and upgrade again", Facts.thenStart,
-		},
-		{
-			[]string{"disallowed v2 WAL"},
-			"the WAL has requests of the v2 API", "run etcd 3.5 with --snapshot-count=1 until it has made a raft snapshot, and upgrade again", Facts.thenStart,
 		},
 		{
 			[]string{"too many learner members"},

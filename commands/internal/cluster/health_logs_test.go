@@ -122,7 +122,7 @@ func TestABundleOfAClusterWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--log-level=info"}})
 	m1, m2, m3 := servers.Members[0], servers.Members[1], servers.Members[2]
-	well := m1.Log()
+	well, second, third := m1.Log(), m2.Log(), m3.Log()
 	m2.Kill()
 	m3.Kill()
 	etcdtest.Until(t, "elections without an answer", func(context.Context) bool {
@@ -134,10 +134,10 @@ func TestABundleOfAClusterWithoutQuorum(t *testing.T) {
 	dir := writeLogs(t, map[string]string{
 		pods + "etcd-a/etcd/etcd/logs/current.log":  lost,
 		"nodes/a/copy.txt":                          lost,
-		pods + "etcd-b/etcd/etcd/logs/previous.log": m2.Log(),
+		pods + "etcd-b/etcd/etcd/logs/previous.log": second,
 		pods + "etcd-b/etcd/etcd/logs/current.log":  "flag provided but not defined: -x\nUsage:\n\n  etcd [flags]\n",
 		pods + "etcd-c/etcd/etcd/logs/previous.log": "flag provided but not defined: -y\nUsage:\n\n  etcd [flags]\n",
-		pods + "etcd-c/etcd/etcd/logs/current.log":  m3.Log(),
+		pods + "etcd-c/etcd/etcd/logs/current.log":  third,
 		pods + "operator/logs/current.log":          `{"level":"fatal","ts":"2026-03-01T12:00:00Z","caller":"main.go:1","msg":"permission denied"}` + "\npanic: x\n",
 	})
 	code, out, _ := clitest.Kit(t, "health", "--logs", dir, "-o", "json")
@@ -153,7 +153,7 @@ func TestABundleOfAClusterWithoutQuorum(t *testing.T) {
 	}
 	var lasting []string
 	for _, p := range report.Problems {
-		if p.Lasts && p.Code != "log-peer-unreachable" { // m3 may have seen the end of m2
+		if p.Lasts {
 			lasting = append(lasting, p.Member+" "+p.Code)
 		}
 	}

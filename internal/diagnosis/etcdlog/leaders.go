@@ -8,6 +8,9 @@ import (
 // voteWindow is how long a message about a vote or a transfer belongs to the next change of the leader.
 const voteWindow = 5 * time.Second
 
+// firstLeadersTerm is the term of the first election. A new cluster begins in term 1, without a leader.
+const firstLeadersTerm = 2
+
 // leaders follows the messages of raft on one member, to tell elections from planned changes of the leader.
 //
 // The old and the new leader both report a transfer. The other members report only the vote. They can recognize a
@@ -38,6 +41,7 @@ func (l *leaders) observe(m Message) Event {
 	case strings.HasPrefix(m.Text, "raft.node: ") && !has(" lost leader "):
 		return l.newLeader(m)
 	case has("is starting a new election"):
+		l.isStarting = l.isStarting || strings.HasSuffix(m.Text, " at term 1")
 		return l.campaign()
 	case has("starts to transfer leadership"), has("received MsgTimeoutNow"):
 		l.transfer = m.Time
@@ -82,7 +86,7 @@ func (l *leaders) newLeader(m Message) Event {
 	case e.Term == 0 || e.Term == l.term: // the member has found its leader again
 		l.campaigns = 0
 		return Event{}
-	case l.isStarting:
+	case l.isStarting, e.Term == firstLeadersTerm: // a log that is cut can lack the start
 		e.Kind = Join
 	case m.Time.Sub(l.transfer) <= voteWindow, hasMissedVote(m.Text) && l.lacksPreVote(m.Time):
 		e.Kind = Transfer

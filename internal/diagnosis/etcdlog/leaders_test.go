@@ -12,9 +12,11 @@ func TestALeaderWhoseEntryOvertakesTheVote(t *testing.T) {
 		texts []string
 		want  Kind
 	}{
-		"a follower":                  {[]string{"raft.node: a changed leader from b to c at term 3"}, Transfer},
-		"a follower after a pre-vote": {[]string{preVote, "raft.node: a changed leader from b to c at term 3"}, Election},
-		"a leader that has stalled":   {[]string{"raft.node: a changed leader from a to c at term 3"}, Election},
+		"a follower":                      {[]string{"raft.node: a changed leader from b to c at term 3"}, Transfer},
+		"a follower after a pre-vote":     {[]string{preVote, "raft.node: a changed leader from b to c at term 3"}, Election},
+		"the first leader, in a cut log":  {[]string{"raft.node: a elected leader a at term 2"}, Join},
+		"the first one after split votes": {[]string{"a is starting a new election at term 1", "raft.node: a elected leader a at term 4"}, Join},
+		"a leader that has stalled":       {[]string{"raft.node: a changed leader from a to c at term 3"}, Election},
 	} {
 		var l leaders
 		var last Event

@@ -1,8 +1,12 @@
 package lookback
 
 import (
+	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
 func filesOf(texts map[string]string) fstest.MapFS {
@@ -82,4 +86,27 @@ func TestThrottled(t *testing.T) {
 	wantProblems(t, Throttled("m1", Process{periods: 30, throttled: 30}), "")
 	wantProblems(t, Throttled("m1", Process{periods: 1000, throttled: 249}), "")
 	wantProblems(t, Throttled("m1", Process{periods: 1000, throttled: 250}), "info m1: since its start, the CPU limit has throttled etcd in 250 of 1000 periods")
+}
+
+func TestTheRaftLogIsBlamedOnlyIfItIsLarge(t *testing.T) {
+	t.Parallel()
+	page, err := health.ParseMetrics(strings.NewReader("etcd_debugging_mvcc_total_put_size_in_bytes 1e9\netcd_mvcc_put_total 1e5\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, tc := range map[string]struct {
+		version string
+		flags   distro.Settings
+		want    string
+	}{
+		"3.6":            {"3.6.4", nil, "--snapshot-catchup-entries"},
+		"3.5":            {"3.5.21", nil, "--snapshot-count"},
+		"a bounded log":  {"3.6.4", distro.Settings{"snapshot-catchup-entries": "100"}, "watchers"},
+		"bounded in 3.5": {"3.5.21", distro.Settings{"snapshot-count": "100", "experimental-snapshot-catchup-entries": "100"}, "watchers"},
+	} {
+		log := RaftLogOf(health.Member{Status: &health.Status{Version: tc.version}, Metrics: &health.Metrics{Last: page}}, tc.flags)
+		if next := Limits("m1", Process{}, Process{memory: 95 << 20, memoryLimit: 100 << 20}, log)[0].Next; !strings.Contains(next, tc.want) {
+			t.Errorf("%s: got %q, want %q", name, next, tc.want)
+		}
+	}
 }

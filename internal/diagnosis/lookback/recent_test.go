@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"testing"
 	"testing/fstest"
 	"testing/synctest"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
@@ -151,4 +153,20 @@ func TestARestartByTheNodeCommandsIsPlanned(t *testing.T) {
 			t.Errorf("%s after node start: %v", age, got)
 		}
 	}
+}
+
+func TestClocksThatDifferAreANote(t *testing.T) {
+	t.Parallel()
+	const line = `{"level":"warn","ts":%q,"msg":"prober found high clock drift","remote-peer-id":"b","clock-drift":"7.2s"}` + "\n"
+	note := func(count int, age time.Duration) []health.Problem {
+		var r Recent
+		log := strings.Repeat(fmt.Sprintf(line, noon.Add(-age).Format(time.RFC3339)), count)
+		if err := (&etcdlog.Reader{Visit: r.add}).Read(t.Context(), strings.NewReader(log)); err != nil {
+			t.Fatal(err)
+		}
+		return r.Problems("m1", noon)
+	}
+	wantProblems(t, note(4, time.Second), "info m1: its clock is 7 s ahead of that of member b")
+	wantProblems(t, note(2, time.Second), "")
+	wantProblems(t, note(4, 5*time.Minute), "")
 }

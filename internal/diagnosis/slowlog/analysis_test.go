@@ -105,6 +105,9 @@ func TestCauses(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
+	if got := reportOf(stall).Periods[0].Alternative; got != CauseDisk {
+		t.Errorf("late heartbeats alone have the alternative %q, want the disk", got)
+	}
 	planned := slices.Concat(at(0, 1, etcdlog.Event{Kind: etcdlog.Stop}), at(second, 1, etcdlog.Event{Kind: etcdlog.Start}))
 	killed := slices.Concat(election, at(2*second, 1, etcdlog.Event{Kind: etcdlog.Start}))
 	if got := reportOf(planned, killed).Periods[0].Evidence; !strings.Contains(got, "without a signal to stop (m2)") {

@@ -105,6 +105,7 @@ func (s *slot) alternativeTo(cause Cause) Cause {
 	case cause == CauseLargeReads && s.has((*account).isThrottled):
 		return CauseProcessor
 	case cause == CauseCompaction,
+		cause == CauseProcessor && s.hasOnlyLateHeartbeats(),
 		cause == CauseNetwork && !s.signs[silentPeers].isNear && !s.signs[isolations].isNear,
 		cause == CauseLargeReads && s.signs[syncs].isNear,
 		cause == CauseManyWrites && s.has((*account).waitsForCommits):
@@ -195,6 +196,10 @@ const manyWrites = 1000
 
 // writeLoad weighs the number and the size of writes together.
 func writeLoad(count, bytes int64) int64 { return count*bytesPerWrite + bytes }
+
+// hasOnlyLateHeartbeats reports whether nothing else speaks for the CPU. Two syncs of just under a second, which etcd
+// does not log, delay a heartbeat as much as a pause does.
+func (s *slot) hasOnlyLateHeartbeats() bool { return !s.has((*account).lacksCPU) && !s.hasManyLogins() }
 
 // hasStall reports whether a leader has stood still for longer than a sync can take without being reported.
 func (s *slot) hasStall() bool { return s.signs[stalls].count > 0 || s.hasPausedSync() }

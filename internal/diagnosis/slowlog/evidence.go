@@ -114,7 +114,7 @@ func cpuEvidence(s *slot) string {
 		return "slow requests ended in a rhythm of 100 ms, as under a CPU limit (" + a.member + ")"
 	}
 	if s.hasStall() {
-		return describe(s.signs[stalls], "stall") + ", in which the leader sent no heartbeats and waited for no slow sync"
+		return describe(s.signs[stalls], "stall") + ", in which the leader sent no heartbeats and logged no slow sync; etcd logs none below a second"
 	}
 	if s.hasManyLogins() {
 		return describe(s.signs[logins], "slow login") + "; etcd computes a costly hash of the password for each"

@@ -25,6 +25,8 @@ func TestMinikube(t *testing.T) {
 	m.run("first-start" + earlierFlag)
 	m.await("kubectl create secret generic db --from-literal color=red")
 
+	m.wantNoDrift()
+
 	r := beginRecovery(t)
 	out := r.wantExit(badVerdict, m, "etcdkit secrets scan", "found minikube")
 	step := func(beginning string) string { return advised(t, out, beginning) }
@@ -37,6 +39,7 @@ func TestMinikube(t *testing.T) {
 	r.run(m, step("kubectl get secrets"))
 	r.run(m, "etcdkit secrets scan --decrypt-check", "secretbox")
 	m.run(color, "red")
+	m.wantNoDrift()
 
 	r.run(m, "etcdkit snapshot save "+repository)
 	m.run("kubectl delete secret db")

@@ -54,6 +54,7 @@ func TestRestoreUnderSystemd(t *testing.T) {
 	m1.await("etcdkit put marked again")
 	for _, m := range members {
 		m.awaitRecovered()
+		m.wantNoDrift()
 		if got := m.await("etcdkit get mark --prefix --print-value-only 2>/dev/null"); got != "saved\nagain" {
 			t.Errorf("%s has %q", m.name, got)
 		}
