@@ -87,7 +87,8 @@ func Causes() []Cause {
 		},
 		{
 			[]string{"couldn't find local name", "but missing from --initial-", "--initial-cluster has"},
-			"--initial-cluster lacks this member", "make --name and --initial-advertise-peer-urls agree with --initial-cluster", Facts.edit,
+			"--initial-cluster does not fit the name or the peer URLs of this member",
+			"make --name and --initial-advertise-peer-urls agree with --initial-cluster, in which no two members may share a name", Facts.edit,
 		},
 		{
 			[]string{"crc mismatch", "max entry size", "wal: file not found", "freepages", "invalid database", "failed to find database snapshot file"},

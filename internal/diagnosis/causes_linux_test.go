@@ -65,13 +65,13 @@ var accidents = map[string][]string{
 
 	"--initial-cluster differs from the members of the cluster": {`one; fail $JOIN`},
 
-	"the new member reaches no other member":                 {`fail $JOIN`},
-	"--initial-cluster lacks this member":                    {`fail $B --name c`, `fail $A --initial-cluster a=http://127.0.0.1:9,a=http://localhost:2380`},
-	"the WAL or the database is damaged":                     {`one; down; sed -i s/stored-value/broken-value/ a/member/wal/*.wal; fail $A`, `one; down; seq 9999 >a/member/snap/db; fail $A`},
-	"a certificate or its key is invalid":                    {`echo >f; fail --listen-peer-urls https://127.0.0.1:2380 --peer-cert-file f --peer-key-file f`},
-	"a file is missing":                                      {`fail --config-file f`},
-	"a setting is invalid":                                   {`fail --heartbeat-interval 900`, `fail --snapshot-count x`},
-	"etcd cannot match its peer URLs with --initial-cluster": {`fail $A --initial-cluster a=http://localhost:2380,a=http://localhost:2380`},
+	"the new member reaches no other member":                                  {`fail $JOIN`},
+	"--initial-cluster does not fit the name or the peer URLs of this member": {`fail $B --name c`, `fail $A --initial-cluster a=http://127.0.0.1:9,a=http://localhost:2380`},
+	"the WAL or the database is damaged":                                      {`one; down; sed -i s/stored-value/broken-value/ a/member/wal/*.wal; fail $A`, `one; down; seq 9999 >a/member/snap/db; fail $A`},
+	"a certificate or its key is invalid":                                     {`echo >f; fail --listen-peer-urls https://127.0.0.1:2380 --peer-cert-file f --peer-key-file f`},
+	"a file is missing":                                                       {`fail --config-file f`},
+	"a setting is invalid":                                                    {`fail --heartbeat-interval 900`, `fail --snapshot-count x`},
+	"etcd cannot match its peer URLs with --initial-cluster":                  {`fail $A --initial-cluster a=http://localhost:2380,a=http://localhost:2380`},
 	"the member's data differs from that of another member": {`JOIN="$JOIN --snapshot-count 1" # without a raft snapshot, 3.5 knows no peers to ask
 		two; until port=3379 ctl get key --consistency s | grep stored; do sleep .2; done; down
 		sed -i s/stored-value/broken-value/g b/member/snap/db

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ type Story struct {
 	end time.Time // of the last line that has a time
 	// followsOtherProgram means that a plain line may not be etcd's, as in the output of "minikube logs".
 	followsOtherProgram bool
+	followsMessage      bool
 
 	failure    episode
 	isCrashing bool    // further fatal lines follow from the first one
@@ -62,7 +64,7 @@ func (s *Story) Add(l *etcdlog.Line) {
 		s.addPlain(l)
 		return
 	}
-	s.followsOtherProgram = false
+	s.followsOtherProgram, s.followsMessage = false, true
 	if text := l.Fatal(); text != "" {
 		s.addFailure(l, text)
 		return
@@ -77,7 +79,7 @@ func (s *Story) Add(l *etcdlog.Line) {
 		s.failure.isOver = s.failure.isOver || !s.isCrashing
 	case "failed to publish local member to cluster through raft": // after seven seconds without a leader
 		s.addAttempt(l, fewestElections)
-	case "request cluster ID mismatch", "request sent was ignored by remote peer due to cluster ID mismatch":
+	case "request cluster ID mismatch", "request sent was ignored due to cluster ID mismatch", "request sent was ignored by remote peer due to cluster ID mismatch":
 		s.extend(&s.otherCluster, l, l.Field("remote-peer-cluster-id"))
 	case "prober detected unhealthy status", "failed to reach the peer URL":
 		s.addPeerError(l, cmp.Or(l.Field("remote-peer-id"), l.Field("remote-member-id")))
@@ -150,13 +152,16 @@ func (s *Story) addPeerError(l *etcdlog.Line, peer string) {
 
 // addPlain takes a line that is not from etcd's logger. A wrong flag, the Go runtime and systemd write such lines.
 func (s *Story) addPlain(l *etcdlog.Line) {
+	// These programs embed or start etcd, so their line is probably etcd's if it comes directly after one of its messages.
+	mayHostEtcd := slices.Contains([]string{"k3s", "rke2", "bash", "sh"}, l.Program) && s.followsMessage
+	s.followsMessage = false
 	switch {
 	case l.Program == "systemd":
 		if text := unitFailure(l.Plain); text != "" && strings.HasPrefix(l.Plain, "etcd") {
 			s.addFailure(l, text)
 		}
 		s.isCrashing = s.isCrashing && !strings.HasPrefix(l.Plain, "Start")
-	case l.Program != "" && !strings.Contains(l.Program, "etcd") && !s.isCrashing: // a unit can run etcd through a shell
+	case l.Program != "" && !strings.Contains(l.Program, "etcd") && !mayHostEtcd:
 	case isOfOtherProgram(l.Plain):
 		s.followsOtherProgram = true
 	case l.Program != "" || !s.followsOtherProgram:

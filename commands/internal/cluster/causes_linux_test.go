@@ -173,6 +173,6 @@ func TestAllMembersHaveOneName(t *testing.T) {
 		flags := strings.NewReplacer("n2=", "n1=", "n3=", "n1=").Replace(member(1, "/good")) + " --log-outputs=/etcd.log"
 		n.configure(flags)
 		_ = n.etcd(flags).Wait()
-		n.want(4, lenient, "has the name n1 3 times", "a name of its own", "!lacks this member")
+		n.want(4, lenient, "has the name n1 3 times", "a name of its own", "!does not fit the name")
 	})
 }

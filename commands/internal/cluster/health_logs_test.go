@@ -69,6 +69,7 @@ func TestWhatALogShows(t *testing.T) {
 		"a wrong flag":               {"Mar 01 12:00:00 n etcd[7]: flag provided but not defined: -x\n", 3, []string{"does not know a flag", "on the node of that log"}},
 		"a unit that cannot run":     {"Mar 01 12:00:00 n systemd[1]: etcd.service: Main process exited, code=exited, status=203/EXEC\n", 3, []string{"cannot execute"}},
 		"the panic of a neighbor":    {ready(0) + "Mar 01 12:00:00 n kubelet[7]: panic: x\n==> kube-proxy <==\npanic: y\n", 4, []string{nothing}},
+		"a panic inside RKE2":        {start(0) + "Mar 01 12:00:00 n rke2[7]: panic: freepages: failed\n", 3, []string{"the database is damaged"}},
 		"a stop":                     {ready(0) + logged(9, "info", "received signal; shutting down", `,"signal":"terminated"`), 4, []string{"a signal has stopped etcd"}},
 		"peers that are down":        {ready(0) + probes(5, "connect: connection refused") + elections(6, 3, 2), 3, []string{"no quorum", "no etcd listens", ends}},
 		"a wrong certificate":        {probes(5, "x509: certificate signed by unknown authority") + elections(6, 1, 2), 3, []string{"each other's certificates"}},
