@@ -74,6 +74,7 @@ func shown(text string) string {
 	const half = 200 // the cause is often at the end
 	text = regexp.MustCompile(`://[^/\s]*@`).ReplaceAllString(text, "://")
 	text = regexp.MustCompile(`\b(value|password|Value|Password): ?\\*["\[].*`).ReplaceAllString(text, "$1: ...")
+	text = regexp.MustCompile(`["'].*["'] is not a valid flag`).ReplaceAllString(text, "a word without a dash is not a valid flag") // it can be half of a password
 	text = regexp.MustCompile(`/[^\s"\\]+`).ReplaceAllStringFunc(text, func(key string) string { return kube.ShownKey([]byte(key)) })
 	runes := []rune(text)
 	if len(runes) > 2*half {

@@ -19,6 +19,10 @@ type Story struct {
 	followsOtherProgram bool
 	followsMessage      bool
 
+	member       string // the ID in the last message that has one
+	hasRestarted bool   // since that message, and later than it
+	isOfSeveral  bool
+
 	failure    episode
 	isCrashing bool    // further fatal lines follow from the first one
 	signal     episode // that has stopped the present run
@@ -57,6 +61,7 @@ func (s *Story) extend(e *episode, l *etcdlog.Line, text string) {
 
 // Add takes the next line.
 func (s *Story) Add(l *etcdlog.Line) {
+	s.followMember(l)
 	if l.Time.After(s.end) {
 		s.end = l.Time
 	}
@@ -83,6 +88,8 @@ func (s *Story) Add(l *etcdlog.Line) {
 		s.extend(&s.otherCluster, l, l.Field("remote-peer-cluster-id"))
 	case "prober detected unhealthy status", "failed to reach the peer URL":
 		s.addPeerError(l, cmp.Or(l.Field("remote-peer-id"), l.Field("remote-member-id")))
+	case "peer became inactive (message send to peer failed)":
+		s.addPeerError(l, l.Field("peer-id"))
 	case "peer became active", "removed remote peer":
 		delete(s.peers, cmp.Or(l.Field("peer-id"), l.Field("removed-remote-peer-id")))
 	case "rejected connection on peer endpoint":
@@ -93,6 +100,23 @@ func (s *Story) Add(l *etcdlog.Line) {
 		s.addRaft(l)
 	}
 }
+
+// followMember notices the messages of a second member. The ID of one member changes only with a restart, as in a rejoin.
+func (s *Story) followMember(l *etcdlog.Line) {
+	if l.Text == "starting an etcd server" && !l.Time.Before(s.end) {
+		s.hasRestarted = true
+	}
+	if id := l.Field("local-member-id"); id != "" && id != "0" {
+		if id != s.member {
+			s.isOfSeveral = s.isOfSeveral || (s.member != "" && !s.hasRestarted)
+			s.member = strings.Clone(id)
+		}
+		s.hasRestarted = false
+	}
+}
+
+// IsOfSeveralMembers reports whether the log mixes members. The leader of one would then hide the lost quorum of another.
+func (s *Story) IsOfSeveralMembers() bool { return s.isOfSeveral }
 
 func (s *Story) addRaft(l *etcdlog.Line) {
 	switch {
@@ -171,11 +195,11 @@ func (s *Story) addPlain(l *etcdlog.Line) {
 	}
 }
 
-// isOfOtherProgram recognizes the formats of Kubernetes and of containerd, and the headings of a collection of logs.
+// isOfOtherProgram recognizes the formats of Kubernetes and of containerd, the headings of a collection of logs, and binary data.
 func isOfOtherProgram(line string) bool {
 	isKlog := len(line) > len("I0102 ") && strings.ContainsRune("IWEF", rune(line[0])) && line[5] == ' ' && strings.Trim(line[1:5], "0123456789") == ""
 	isHeading := strings.Contains(line, "==> ") && !strings.Contains(line, "etcd")
-	return isKlog || isHeading || strings.HasPrefix(line, `time="`)
+	return isKlog || isHeading || strings.HasPrefix(line, `time="`) || strings.ContainsRune(line, 0)
 }
 
 // addFailure keeps the first message of a crash, unless only a later one names a known cause.

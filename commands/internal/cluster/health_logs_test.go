@@ -53,6 +53,9 @@ func TestWhatALogShows(t *testing.T) {
 	probes := func(second int, failure string) string {
 		return strings.Repeat(logged(second, "warn", "prober detected unhealthy status", `,"remote-peer-id":"b","error":"`+failure+`"`), 3)
 	}
+	as := func(second int, id string) string {
+		return logged(second, "info", "published", `,"local-member-id":"`+id+`"`)
+	}
 	fullDisk := logged(1, "fatal", "failed to save Raft hard state and entries", `,"error":"no space left on device"`)
 	mismatch := logged(1, "warn", "request cluster ID mismatch", `,"remote-peer-cluster-id":"c1"`)
 	const ends, isOver, nothing = "the log ends in this state", "is over before the log ends", "!next:"
@@ -83,7 +86,12 @@ func TestWhatALogShows(t *testing.T) {
 		"secrets in a message": {
 			"panic: at https://u:hunter2@h: key:\"/openshift.io/oauth/accesstokens/hunter2\" value:\"hunter2\"\n", 3, []string{"oauth/accesstokens/<7 bytes>", "!hunter2"},
 		},
-		"no log of etcd": {"one\ntwo\n", 4, []string{"no message of etcd in 2 lines", "!UNKNOWN"}},
+		"a password with a space": {logged(0, "warn", "failed to verify flags", `,"error":"\"hunter2\" is not a valid flag"`), 3, []string{"not a valid flag", "!hunter2"}},
+		"the prefix of kubectl":   {"[pod/etcd-m1/etcd] flag provided but not defined: -x\n", 3, []string{"does not know a flag"}},
+		"a program":               {"\x7fELF\x00\nbad flag syntax: %s\n", 4, []string{"no message of etcd"}},
+		"two members in one file": {start(0) + as(9, "a") + start(1) + as(9, "b"), 2, []string{"several members"}},
+		"a member that rejoins":   {start(0) + as(9, "a") + start(20) + as(29, "b"), 4, []string{"UNKNOWN"}},
+		"no log of etcd":          {"one\ntwo\n", 4, []string{"no message of etcd in 2 lines", "!UNKNOWN"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

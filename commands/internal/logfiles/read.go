@@ -17,6 +17,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
+// ErrSeveralMembers means that a log was read to its end, but tells the story of no single member.
+var ErrSeveralMembers = errors.New("the messages of several members")
+
 // Read passes the files of a log to a reader, and returns what they show about starts, quorum and other clusters.
 func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]diagnosis.LogProblem, error) {
 	var story diagnosis.Story
@@ -36,6 +39,9 @@ func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]di
 	}
 	if reader.IsReversed() {
 		return nil, cli.Usage(hint.With(fmt.Errorf("%s has its newest messages first", l.Label), "run journalctl without -r or logcli with --forward, or reverse the lines with tac"))
+	}
+	if story.IsOfSeveralMembers() {
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s has %w", story.File, ErrSeveralMembers), "pass a file for each member, or a directory with them"))
 	}
 	return story.Problems(l.Member, l.Label), nil
 }

@@ -21,9 +21,13 @@ type Line struct {
 	Program string
 }
 
-// plainLine removes the prefix of the journal, of syslog or of "kubectl logs --timestamps". at can be zero.
+// plainLine removes the prefix of the journal, of syslog, or of "kubectl logs" with --prefix or --timestamps. at can be zero.
 func plainLine(text string, at time.Time) Line {
 	first, rest := cutWord(text)
+	if strings.HasPrefix(first, "[pod/") {
+		text = strings.TrimSpace(rest)
+		first, rest = cutWord(text)
+	}
 	if stamp := len("2006-01-02T15:04:05Z"); len(first) >= stamp && isDigit(first[0]) && !parseTime(first).IsZero() {
 		at, text = parseTime(first), strings.TrimSpace(rest)
 	}

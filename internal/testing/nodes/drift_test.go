@@ -52,10 +52,11 @@ func TestDrift(t *testing.T) {
 
 	m.run("systemctl stop kubelet; sed -i /quota-backend-bytes=3000000000/d " + manifest)
 	r.run(m, advised(t, m.awaitProblem("manifest-not-applied"), "systemctl restart"))
+	m.await("pidof etcd; if grep -q 3000000000 /proc/$(pidof etcd)/cmdline; then exit 1; fi")
 	m.awaitNoDrift()
 
-	m.run("cp /var/lib/kubelet/kubeadm-flags.env flags; sed -i 's/ARGS=\"/&--cgroup-driver=none /' /var/lib/kubelet/kubeadm-flags.env; systemctl restart kubelet")
-	m.await("out=$(etcdkit health --sample 0 -o json || :); grep 'kubelet ends at each start.*cgroup' <<<$out")
+	m.run("cp /var/lib/kubelet/kubeadm-flags.env flags; sed -i 's/ARGS=\"/&--no-such-flag /' /var/lib/kubelet/kubeadm-flags.env; systemctl restart kubelet")
+	m.await("out=$(etcdkit health --sample 0 -o json || :); grep 'kubelet ends at each start.*no-such-flag' <<<$out")
 	m.run("cp flags /var/lib/kubelet/kubeadm-flags.env")
 	m.awaitNoDrift()
 
