@@ -28,7 +28,8 @@ func (t *tree) openToJudge(ctx context.Context, path string) (*dbfile.File, erro
 	}
 	// A local database is checked as it is, whatever ETCDKIT_TRUST says about backups.
 	kind, _ := sources.KindAt(path)
-	if !t.upstream() && (!kind.Has(sources.File|sources.DataDir) || t.source.FlagSet.Changed("trust")) {
+	isDatabase := kind.Has(sources.File|sources.DataDir) && sources.SnapshotOfManifest(path) == ""
+	if !t.upstream() && (!isDatabase || t.source.FlagSet.Changed("trust")) {
 		f, err := t.openSource(ctx, path)
 		return f, sources.Unreachable(sources.Judged(err))
 	}

@@ -40,7 +40,7 @@ const (
 	headSize = 4096 + 32
 	// mostLayers limits formats inside each other. An encrypted tar.gz has three.
 	mostLayers = 4
-	// mostSkipped limits the unpacked bytes, and mostEntries the files, that precede the snapshot in an archive.
+	// mostSkipped limits the unpacked bytes, and mostEntries the files, that are beside the snapshot in an archive.
 	mostSkipped = 4 << 30
 	mostEntries = 100_000
 )
@@ -70,8 +70,8 @@ func formatOf(head []byte) Format {
 	return ""
 }
 
-// Unpack is Decode for a snapshot that any tool may have stored. Of an archive, it returns the first file that is a
-// database. It writes no file, and ignores the names in an archive.
+// Unpack is Decode for a snapshot that any tool may have stored. Of an archive, it returns the only file that is a
+// database; see archive. It writes no file.
 func Unpack(src io.Reader, identities []age.Identity) (plain io.ReadCloser, encoded bool, err error) {
 	u := &unpacker{stored: &source{Reader: src}, identities: identities, skippable: mostSkipped}
 	snapshot, err := u.unpack()
@@ -89,9 +89,11 @@ func Unpack(src io.Reader, identities []age.Identity) (plain io.ReadCloser, enco
 
 // Identify returns how a snapshot is stored, such as "tar+gzip", or "" if src does not begin like one. It reads only
 // the beginning, and takes all encrypted data for a snapshot.
-func Identify(src io.Reader) string {
+func Identify(src io.Reader) string { return identify(src, false) }
+
+func identify(src io.Reader, isInArchive bool) string {
 	const skippable = 16 << 20
-	u := &unpacker{stored: &source{Reader: src}, skippable: skippable}
+	u := &unpacker{stored: &source{Reader: src}, skippable: skippable, isInArchive: isInArchive}
 	defer u.Close()
 	snapshot, err := u.unpack()
 	if !errors.Is(err, ErrNoIdentity) && (err != nil || peekFormat(snapshot) != Database) {
@@ -114,6 +116,8 @@ type unpacker struct {
 	skippable  int64    // bytes of other files that may still be read
 	formats    []Format // the outermost first
 	closers    []io.Closer
+	// isInArchive means that the data is a file of an archive. Archives are searched to a depth of two.
+	isInArchive bool
 }
 
 func peekFormat(r *bufio.Reader) Format {
@@ -162,41 +166,17 @@ func (u *unpacker) open(format Format, r *bufio.Reader, head []byte) (io.Reader,
 	case Zlib:
 		return zlib.NewReader(r)
 	case Zip:
-		return u.findDatabase(func() (io.Reader, error) { return nextInZip(r) })
+		return u.openArchive(func() (string, io.Reader, error) { return nextInZip(r) })
 	default:
 		files := tar.NewReader(r)
-		return u.findDatabase(func() (io.Reader, error) {
-			_, err := files.Next()
-			return files, err
+		return u.openArchive(func() (string, io.Reader, error) {
+			header, err := files.Next()
+			if err != nil {
+				return "", nil, err
+			}
+			return header.Name, files, nil
 		})
 	}
-}
-
-// findDatabase returns the first file of an archive that is a database. next returns io.EOF after the last file.
-func (u *unpacker) findDatabase(next func() (io.Reader, error)) (io.Reader, error) {
-	file := bufio.NewReaderSize(nil, headSize)
-	for range mostEntries {
-		content, err := next()
-		if err == io.EOF { //nolint:errorlint // only the bare EOF is an end
-			return nil, u.noSnapshot()
-		}
-		if err != nil {
-			return nil, err
-		}
-		file.Reset(content)
-		if peekFormat(file) == Database {
-			return file, nil
-		}
-		skipped, err := io.Copy(io.Discard, io.LimitReader(file, u.skippable))
-		if err != nil {
-			return nil, err
-		}
-		u.skippable -= skipped
-		if u.skippable == 0 {
-			break
-		}
-	}
-	return nil, hint.With(fmt.Errorf("%w: too many other files precede a snapshot in the archive", ErrFormat), "unpack the snapshot first")
 }
 
 func (u *unpacker) noSnapshot() error {

@@ -37,31 +37,32 @@ type zipHeader struct {
 	NameSize, ExtraSize            uint16
 }
 
-// nextInZip returns the content of the next file, or io.EOF. The caller reads it to its end before the next call.
-func nextInZip(r *bufio.Reader) (io.Reader, error) {
+// nextInZip returns the name and the content of the next file, or io.EOF. The caller reads it to its end before the next call.
+func nextInZip(r *bufio.Reader) (string, io.Reader, error) {
 	var h zipHeader
 	if err := binary.Read(r, binary.LittleEndian, &h); err != nil {
-		return nil, unexpected(err)
+		return "", nil, unexpected(err)
 	}
 	if h.Mark != zipFileMark { // the directory follows the last file
-		return nil, io.EOF
+		return "", nil, io.EOF
 	}
-	if _, err := r.Discard(int(h.NameSize) + int(h.ExtraSize)); err != nil {
-		return nil, unexpected(err)
+	nameAndExtra := make([]byte, int(h.NameSize)+int(h.ExtraSize))
+	if _, err := io.ReadFull(r, nameAndExtra); err != nil {
+		return "", nil, unexpected(err)
 	}
 	file := &zipFile{archive: r, header: h, sum: crc32.NewIEEE()}
 	sizeKnown := h.Flags&zipHasTrailer == 0 && h.StoredSize != math.MaxUint32
 	switch {
 	case h.Flags&zipEncrypted != 0:
-		return nil, hint.With(fmt.Errorf("%w: the zip archive has a password", ErrFormat), "unpack it first")
+		return "", nil, hint.With(fmt.Errorf("%w: the zip archive has a password", ErrFormat), "unpack it first")
 	case h.Method == zipDeflated:
 		file.content = flate.NewReader(r) // it reads no byte beyond its data from a bufio.Reader
 	case h.Method == zipStored && sizeKnown:
 		file.content = io.LimitReader(r, int64(h.StoredSize))
 	default:
-		return nil, hint.With(fmt.Errorf("%w: cannot read this variant of a zip archive (method %d)", ErrFormat, h.Method), "unpack it first")
+		return "", nil, hint.With(fmt.Errorf("%w: cannot read this variant of a zip archive (method %d)", ErrFormat, h.Method), "unpack it first")
 	}
-	return file, nil
+	return string(nameAndExtra[:h.NameSize]), file, nil
 }
 
 // zipFile ends with io.EOF only if its checksum is correct.

@@ -148,7 +148,8 @@ func (o *putBackOptions) open(ctx context.Context, a *app.App, source string) (*
 	if err == nil {
 		defer file.Close()
 	}
-	if err != nil || sources.LiveOr(source) == "" || !keyspace.IsDump(file) {
+	isDump := err == nil && keyspace.IsDump(file) && sources.SnapshotOfManifest(source) == ""
+	if sources.LiveOr(source) == "" || !isDump {
 		return o.OpenKeys(ctx, a, sources.LiveOr(source))
 	}
 	if o.Revision != 0 {

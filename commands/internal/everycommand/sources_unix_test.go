@@ -5,6 +5,7 @@ package everycommand_test
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -90,6 +91,7 @@ func TestLongAPlaygroundStartsFromEveryFormOfSource(t *testing.T) {
 func checkSources(t *testing.T, all []sourceCommand) {
 	run, forms := sourceForms(t)
 	for _, c := range all {
+		checkFilesThatStandForOthers(t, run, c, forms)
 		for text, kind := range forms {
 			state, revision := "saved", "3"
 			if kind == sources.Moment || (kind == sources.Repository && c.readsLog) {
@@ -114,6 +116,33 @@ func checkSources(t *testing.T, all []sourceCommand) {
 			if (code == 0 || isUnproven) != succeeds || !regexp.MustCompile(want).MatchString(out) {
 				t.Errorf("%s: exit code %d, want %q:\n%s", fill(c.line), code, want, out)
 			}
+		}
+	}
+}
+
+// checkFilesThatStandForOthers passes a manifest, and archives that have more than one database.
+func checkFilesThatStandForOthers(t *testing.T, run func(string) (int, string), c sourceCommand, forms map[string]sources.Kind) {
+	if !c.accepts.Has(sources.Packed) {
+		return
+	}
+	var dir string
+	for text, kind := range forms {
+		if kind == sources.File {
+			dir = filepath.Dir(text) + "/"
+		}
+	}
+	for name, want := range map[string]string{
+		"plain.db.json": c.shows,
+		"two.tar":       `several databases: "plain.db", "packed.db.zst"`,
+		"data.tar":      "has a data directory",
+	} {
+		target := t.TempDir() + "/new"
+		fill := strings.NewReplacer("SOURCE", dir+name, "NEW", target, "STATE", "saved", "REVISION", "3").Replace
+		code, out := run(fill(c.line))
+		isRefused := strings.HasSuffix(name, ".tar")
+		left, _ := os.ReadDir(target)
+		if (code != 0) != isRefused || code == 3 || (isRefused && len(left) > 0) || !regexp.MustCompile(fill(want)).MatchString(strings.ReplaceAll(out, `\"`, `"`)) {
+			t.Errorf("%s: exit code %d, and %d files, want %q:\n%s", fill(c.line), code, len(left), fill(want), out)
 		}
 	}
 }
@@ -154,6 +183,9 @@ func sourceForms(t *testing.T) (run func(line string) (int, string), forms map[s
 	do("snapshot save " + dir + "packed.db.zst --compress zstd")
 	check(os.Remove(dir + "packed.db.zst.json"))
 	do("snapshot restore " + dir + "plain.db --bump-revision none --data-dir " + dir + "data")
+	tar := need.Program(t, "tar")
+	check(exec.CommandContext(t.Context(), tar, "-C", dir, "-cf", dir+"two.tar", "plain.db", "packed.db.zst").Run())
+	check(exec.CommandContext(t.Context(), tar, "-C", dir, "-cf", dir+"data.tar", "data").Run())
 	check(os.Symlink("member", dir+"data/member.old"))
 	check(syscall.Mkfifo(dir+"pipe", 0o600))
 	_, err := server.Client(t).FPutObject(t.Context(), bucket, "other/packed", dir+"packed.db.zst", minio.PutObjectOptions{})

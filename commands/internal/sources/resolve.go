@@ -82,6 +82,10 @@ func (f *RepoFlags) Resolve(ctx context.Context, a *app.App, text string, accept
 			return nil, err
 		}
 	}
+	if snapshot := SnapshotOfManifest(text); snapshot != "" && accepted.Has(File) {
+		a.Note("%s is a manifest; using its snapshot, %s", text, snapshot)
+		text = snapshot
+	}
 	located := text
 	if kind, _ := KindAt(text); kind.Has(File|Pipe|DataDir) && accepted.Has(DataDir) {
 		f.disinherit("") // it is read without the repository that it may lie in

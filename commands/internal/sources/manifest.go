@@ -1,0 +1,32 @@
+package sources
+
+import (
+	"path/filepath"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// SnapshotOfManifest returns the file that a local manifest describes, or "" if name is something else. A script that
+// picks the newest file of a directory gets FILE.json, because a save writes it last.
+func SnapshotOfManifest(name string) string {
+	beside, isJSON := strings.CutSuffix(name, repository.ManifestSuffix)
+	if !isJSON {
+		return ""
+	}
+	raw, err := regular.ReadFile(name, repository.MaxManifest)
+	if err != nil {
+		return ""
+	}
+	m, err := repository.ParseManifest(raw)
+	if err != nil {
+		return ""
+	}
+	for _, snapshot := range []string{beside, filepath.Join(filepath.Dir(name), filepath.Base(m.Data))} {
+		if kind, _ := KindAt(snapshot); kind.Has(File | Packed) {
+			return snapshot
+		}
+	}
+	return ""
+}
