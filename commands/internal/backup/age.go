@@ -30,6 +30,7 @@ type ageFlags struct {
 	sources.RepoFlags
 	limit, verifiedLimit flagvalue.Duration
 	cluster, metricsFile string
+	foreign              bool
 }
 
 func newSnapshotAgeCmd(a *app.App) *cobra.Command {
@@ -45,6 +46,9 @@ this backup counts as taken at the end of the change log. Backups with a date in
 future are ignored with a warning. With --endpoints or --context, only backups
 of that cluster count, if it answers. If REPO has several clusters, the current
 context selects one, too.
+
+With --foreign, the snapshots of other tools count too, by the time of their
+files. If one of them is the newest, it is read, and must be whole.
 
 ` + sources.DefaultRepositoryHelp + `
 
@@ -65,6 +69,7 @@ has a date in the future.`,
 	bindCluster(fs, &f.cluster, "consider only backups of this cluster")
 	config.Env(fs, "cluster-id")
 	fs.StringVar(&f.metricsFile, "metrics-file", "", "write the ages to this file, for the Prometheus textfile collector")
+	fs.BoolVar(&f.foreign, "foreign", false, "also count the snapshots of other tools, such as k3s or OpenShift")
 	a.SetFleet(cmd, ageFleet())
 	return cmd
 }
@@ -97,7 +102,7 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	if age == nil {
 		return f.unknown(err)
 	}
-	err = judgeAge(judgeSetback(err, repo))
+	err = f.withForeign(ctx, a, repo, age, judgeAge(judgeSetback(err, repo)))
 	sources.WarnOfHidden(ctx, a, repo.Store, f.cluster, age.Newest == "")
 	overdue := f.compareWithJob(a, repo.Path, age)
 	for _, note := range age.Notes {
@@ -212,6 +217,7 @@ func writeAgeVerdict(w io.Writer, f *repository.Freshness, overdue bool) {
 func ageResult(f *repository.Freshness, overdue bool) output.Result {
 	rows := func() [][]string {
 		line := func(what, name string, at time.Time, age *float64) []string {
+			name = output.Printable(name) // another tool may have chosen it
 			switch {
 			case name == "":
 				return []string{what, "none", "", ""}
@@ -230,7 +236,7 @@ func ageResult(f *repository.Freshness, overdue bool) output.Result {
 				writeAgeVerdict(w, f, overdue)
 			}
 			for i, row := range rows() {
-				if output.IsScreen(w) {
+				if output.IsScreen(w) && sources.IsBackup(row[1]) {
 					row[1] = "ID " + repository.ShortID(row[1])
 				}
 				if i == 0 && f.LogRevision > 0 { // the newest backup is as old as the end of the log

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
@@ -230,4 +231,26 @@ func TestBackupsOfOtherToolsOpenInABucket(t *testing.T) {
 	expectRun(t, 0, "kube", "get", "namespaces", "--from", prefix+"snap.zip", endpoint)
 	expectRun(t, 0, "snapshot", "restore", prefix+"snap.zip", endpoint, "--data-dir", filepath.Join(t.TempDir(), "data"))
 	expectRun(t, 0, "snapshot", "copy", prefix+"snap.zip", t.TempDir()+"/", endpoint)
+}
+
+func TestAgeCanWatchTheSnapshotsOfOtherTools(t *testing.T) {
+	t.Parallel()
+	need.FirstTier(t)
+	whole := zipped(snapshottest.Kubernetes(), false)
+	dir := writeFiles(t, map[string][]byte{"old.zip": whole, "next.part": snapshottest.Kubernetes()[:1<<14]})
+	yesterday := time.Now().Add(-30 * time.Hour)
+	must(0, os.Chtimes(dir+"old.zip", yesterday, yesterday))
+	want := func(code int, text string, flags ...string) {
+		t.Helper()
+		if out, errs := expectRun(t, code, append([]string{"snapshot", "age", dir}, flags...)...); !strings.Contains(out+errs, text) {
+			t.Errorf("want %q, got %s%s", text, out, errs)
+		}
+	}
+	want(3, "add --foreign")
+	want(3, "old.zip, is ", "--foreign")
+	want(0, `"newest":"old.zip"`, "--foreign", "--max=2d", "--verified-max=2d", "-o", "json")
+	must(0, os.WriteFile(dir+"new.db", snapshottest.Kubernetes()[:1<<14], 0o600))
+	want(3, "new.db, was not found whole", "--foreign", "--max=2d")
+	must(0, os.WriteFile(dir+"new.db", snapshottest.Kubernetes(), 0o600))
+	want(0, "new.db", "--foreign")
 }
