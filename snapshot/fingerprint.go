@@ -22,6 +22,7 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 	}
 	if found.Lasting.Step > 0 {
 		f.Census = &timeline.Census{Keys: found.Lasting.Keys, Step: found.Lasting.Step}
+		f.Census.SetOldest(found.LastingSince)
 	}
 	for _, o := range found.Oldest {
 		p := repository.KeyPrint{Created: o.CreateRevision, Modified: o.ModRevision, Version: o.Version, Name: timeline.NoMark, UID: timeline.NoMark}

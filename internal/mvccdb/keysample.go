@@ -32,6 +32,7 @@ type keySample struct {
 type sampledRecord struct {
 	hash, page uint64
 	revision   Revision
+	created    int64
 	isLasting  bool // it is not a deletion, and has no lease
 }
 
@@ -46,7 +47,7 @@ func (s *keySample) add(rec *Record, page uint64) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.records = append(s.records, sampledRecord{hash, page, rec.Rev, !rec.Tombstone && rec.Lease == 0})
+	s.records = append(s.records, sampledRecord{hash, page, rec.Rev, rec.CreateRevision, !rec.Tombstone && rec.Lease == 0})
 	if len(s.records) >= sampleRecords {
 		s.shrink()
 	}
@@ -79,10 +80,11 @@ func (s *keySample) shrink() {
 	s.records = kept
 }
 
-// count returns the result for the pages for which used returns true. It is unknown if used is nil.
-func (s *keySample) count(used func(page uint64) bool) KeyCount {
+// count returns the result for the pages for which used returns true, and the create revisions of the OldestKeys oldest
+// counted keys. Both are unknown if used is nil.
+func (s *keySample) count(used func(page uint64) bool) (_ KeyCount, created []int64) {
 	if used == nil {
-		return KeyCount{}
+		return KeyCount{}, nil
 	}
 	s.records = slices.DeleteFunc(s.records, func(r sampledRecord) bool {
 		isFree := r.page != inUse && !used(r.page)
@@ -94,7 +96,9 @@ func (s *keySample) count(used func(page uint64) bool) KeyCount {
 		isNewest := i == 0 || s.records[i-1].hash != r.hash
 		if isNewest && r.isLasting {
 			count.Keys += count.Step
+			created = append(created, r.created)
 		}
 	}
-	return count
+	slices.Sort(created)
+	return count, slices.Clone(created[:min(len(created), OldestKeys)])
 }

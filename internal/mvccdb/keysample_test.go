@@ -41,7 +41,7 @@ func TestKeysWithoutALeaseAreCounted(t *testing.T) {
 				sample.add(&rec, w.page)
 			}
 		}
-		got := sample.count(func(page uint64) bool { return page == usedPage })
+		got, _ := sample.count(func(page uint64) bool { return page == usedPage })
 		if got.Keys < tc.least || got.Keys > tc.most {
 			t.Errorf("%s: got %+v, want %d to %d keys", name, got, tc.least, tc.most)
 		}

@@ -44,6 +44,8 @@ type Origins struct {
 	Transient []int64
 	// Lasting counts all keys, not only the oldest ones.
 	Lasting KeyCount
+	// LastingSince are the create revisions of the oldest keys that Lasting has counted, at most OldestKeys, in order.
+	LastingSince []int64
 }
 
 // originTable finds the oldest keys among records in any order, with limited
@@ -161,7 +163,8 @@ func (t *originTable) shrink() {
 // used is nil, the pages in use are unknown, and Below of the result is 0.
 func (t *originTable) oldest(revision int64, used func(page uint64) bool) Origins {
 	t.sort()
-	found := Origins{Below: revision + 1, Lasting: t.sample.count(used)}
+	found := Origins{Below: revision + 1}
+	found.Lasting, found.LastingSince = t.sample.count(used)
 	if cut := t.cut.Load(); cut > 0 {
 		found.Below = min(found.Below, cut)
 	}

@@ -9,6 +9,9 @@ import (
 type Census struct {
 	Keys int64 `json:"keys"` // live keys without a lease
 	Step int64 `json:"step"` // one in this many keys was counted; 1 means that keys is exact
+	// Oldest32 and Oldest64 are the create revisions of the 32nd and the 64th of the counted keys, the oldest first.
+	Oldest32 int64 `json:"oldest32,omitempty"`
+	Oldest64 int64 `json:"oldest64,omitempty"`
 	// Judged means that the writer has decided whether the cluster is emptied. Otherwise readers compare the earlier backups.
 	Judged bool `json:"judged,omitempty"`
 	// EmptiedAfter is the name of the last backup before the cluster was emptied, as long as the keys are not back.
@@ -23,6 +26,21 @@ type Census struct {
 	Queue bool `json:"queue,omitempty"`
 	// DrainedAfter is the name of the backup before the queue was last emptied.
 	DrainedAfter string `json:"drainedAfter,omitempty"`
+}
+
+// SetOldest records the age of the counted keys from the create revisions of the oldest ones, which are in order.
+func (c *Census) SetOldest(created []int64) {
+	if len(created) >= oldestKeys/2 {
+		c.Oldest32 = created[oldestKeys/2-1]
+	}
+	if len(created) >= oldestKeys {
+		c.Oldest64 = created[oldestKeys-1]
+	}
+}
+
+// keepsOldestOf reports whether the backup is known to have half of the oldest counted keys of an earlier one in its history.
+func (c *Census) keepsOldestOf(before *Census) bool {
+	return 0 < c.Oldest32 && c.Oldest32 <= before.Oldest64
 }
 
 // hasMostOf reports whether the backup has at least half of a number of keys.
@@ -84,8 +102,8 @@ func (b *Backup) losesOldestIn(next *Backup) bool {
 		return false
 	case after.Step == 1 && !after.hasMostOf(min(before.Keys, oldestKeys)):
 		return true
-	case !b.Keys.hasLasting(): // nothing is known about the oldest live keys, so the totals decide alone
-		return true
+	case !b.Keys.hasLasting(): // deleted keys fill the fingerprint until they are compacted
+		return !after.keepsOldestOf(before)
 	}
 	return 2*b.Keys.countLastingIn(next.Keys) < b.Keys.countLastingIn(b.Keys)
 }

@@ -9,6 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -176,4 +180,25 @@ func TestASmallClusterAtAnotherAddressRaisesNoAlertUntilItContinuesTheLargeOne(t
 	small.wantNoAlert()
 	small.save("small")
 	small.wantNoAlert()
+}
+
+// Without a compaction, the deleted keys of a test fill the fingerprint for ever.
+func TestKeysThatWereDeletedBeforeAreNotTheOldest(t *testing.T) {
+	t.Parallel()
+	for deleted, code := range map[string]int{"/queue/": 0, "/old": 3} {
+		s, repo := clitest.NewSession(t), t.TempDir()+"/"
+		for i := range 70 {
+			s.Put("/test/"+strconv.Itoa(i), "v")
+		}
+		must(s.Client.Delete(t.Context(), "/test/", clientv3.WithPrefix()))
+		etcdtest.Fill(t, s.Client, "/old/", 200, 1)
+		etcdtest.Fill(t, s.Client, "/new/", 100, 1)
+		if code == 0 {
+			etcdtest.Fill(t, s.Client, deleted, 400, 1)
+		}
+		expectRun(t, 0, "snapshot", "save", repo, "--endpoints", s.Endpoint)
+		must(s.Client.Delete(t.Context(), deleted, clientv3.WithPrefix()))
+		expectRun(t, 0, "snapshot", "save", repo, "--endpoints", s.Endpoint)
+		expectRun(t, code, "snapshot", "age", repo)
+	}
 }
