@@ -47,8 +47,9 @@ type App struct {
 
 	monitors map[*cobra.Command]func(error) error // see OnBadSettings
 
-	conn *etcd.Config // the last connection settings, for explaining errors
-	ran  bool         // the command's own code has started
+	conn *etcd.Config    // the last connection settings, for explaining errors
+	kine *etcd.KineWatch // nil under upstream's names
+	ran  bool            // the command's own code has started
 
 	changesCluster bool // see Changes
 
@@ -160,7 +161,7 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 		}
 		noteEnd := a.note(cmd, args)
 		ctx := progress.WithWaits(cmd.Context(), func(what string) func() { return a.Waiting(longWait, "%s", what) })
-		err := a.explain(ctx, cmd, fn(ctx, args))
+		err := a.watchForKine(ctx, cmd, func(ctx context.Context) error { return a.explain(ctx, cmd, fn(ctx, args)) })
 		noteEnd(err)
 		a.warnOfGuesses(cmd.Flags())
 		return a.withTemplateError(err)
@@ -273,6 +274,9 @@ func (a *App) Group(use, short string, subs ...*cobra.Command) *cobra.Command {
 // Connection returns the connection settings, after checking them.
 func (a *App) Connection() (etcd.Config, error) {
 	c, err := a.Settings()
+	if err == nil {
+		err = a.refuseFoundKine()
+	}
 	if err != nil || a.checked || !a.Dialect.DiagnosesConnections() {
 		return c, err
 	}
@@ -307,7 +311,7 @@ func (a *App) Settings() (etcd.Config, error) {
 	if err != nil {
 		return c, err
 	}
-	c.Log, c.Writes = a.Logger(), &etcd.Writes{}
+	c.Log, c.Writes, c.Kine = a.Logger(), &etcd.Writes{}, a.kine
 	a.conn = &c
 	return c, nil
 }

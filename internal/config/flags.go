@@ -52,6 +52,7 @@ type Flags struct {
 
 	Root  machine.Root // where discovery looks
 	Found distro.Node  // what discovery found, after Connection
+	Kine  *distro.Kine // set if Found is kine, and not etcd
 
 	discoveryErr error // why the etcd of this node cannot be used
 

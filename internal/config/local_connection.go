@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -34,6 +35,11 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 	}
 	found, err := distro.Find(f.Root, f.Discover)
 	isNamed := f.Discover != discoverAuto && f.Discover != ""
+	if kine, isKine := errors.AsType[*distro.Kine](err); isKine && !onlyCertificates {
+		f.Kine, found, err = kine, kine.Node.On(f.Root), nil
+		scheme, socket, _ := strings.Cut(found.Endpoints[0], "://")
+		found.Endpoints = []string{scheme + "://" + f.Root.Path(socket)}
+	}
 	switch {
 	case errors.Is(err, distro.ErrNothingFound) && !isNamed:
 		return nil

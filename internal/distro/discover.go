@@ -29,6 +29,10 @@ type description struct {
 	sign string
 	// otherStore exists if the distribution uses something else than etcd.
 	otherStore string
+	// kine is set if the distribution keeps its data in kine, unless it has a member of etcd.
+	kine *Kine
+	// external is the etcd on other machines that the distribution uses, unless it has a member of its own.
+	external *externalEtcd
 
 	// etcd and apiServer are files with the flags of these programs. The first one that exists is
 	// used, and otherwise the running process.
@@ -142,6 +146,9 @@ func Discover(root fs.FS, name string) (Node, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
+		if kine, isKine := errors.AsType[*Kine](err); isKine {
+			kine.Node.Name = d.name
+		}
 		if err != nil {
 			err = fmt.Errorf("discover etcd: %s: %w", d.name, err)
 		}
@@ -164,8 +171,8 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 	if d.sign != "" && !h.exists(d.sign) {
 		return Node{}, fs.ErrNotExist
 	}
-	if d.otherStore != "" && h.exists(d.otherStore) && !h.exists(path.Join(n.DataDir, "member")) {
-		return Node{}, fmt.Errorf("%w: %s", errOtherStore, d.otherStore)
+	if !h.exists(path.Join(n.DataDir, "member")) && h.hasStoreWithoutMember(d) {
+		return h.findWithoutMember(d)
 	}
 	var err error
 	hasCerts := len(d.cas) > 0

@@ -46,7 +46,7 @@ func minikubeEncryption(newFile string) hint.Steps {
 			Why:     "where you run minikube, restart the API server with the file; also repeat each --extra-config of your earlier starts, which this one replaces",
 			Command: "minikube start --extra-config=apiserver." + flagEncryption + "=" + file,
 		},
-	}, useNewKey(file)...)
+	}, UseNewKey(file)...)
 }
 
 func kubeadmEncryption(newFile string) hint.Steps {
@@ -65,11 +65,12 @@ func kubeadmEncryption(newFile string) hint.Steps {
 				"first add your own changes of them to the ClusterConfiguration, or pass your --patches",
 			Command: "kubeadm upgrade node phase control-plane --etcd-upgrade=false --certificate-renewal=false",
 		},
-	}, useNewKey(file)...)
+	}, UseNewKey(file)...)
 }
 
-// useNewKey returns the steps that make the API servers encrypt with the last provider of their file.
-func useNewKey(file string) hint.Steps {
+// UseNewKey returns the steps that make the API servers encrypt with the last provider of their file, whose last two
+// lines are identity and that provider.
+func UseNewKey(file string) hint.Steps {
 	return hint.Steps{
 		{
 			Why:     "only when all API servers know the key, move identity to the last place on each node",

@@ -2,6 +2,7 @@ package distro
 
 import (
 	"cmp"
+	"regexp"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -26,6 +27,7 @@ func k0s(h *host) description {
 	return description{
 		cas:     []string{home + "/pki/etcd/ca.crt"},
 		clients: pairs(home+"/pki/apiserver-etcd-client", home+"/pki/etcd/server"),
+		kine:    h.k0sKine(u, config, at),
 		defaults: Node{
 			LocalURL: localEndpoint, DataDir: home + "/etcd",
 			EncryptionConfig: h.passedEncryption(u, config),
@@ -43,5 +45,24 @@ func k0s(h *host) description {
 				},
 			},
 		},
+	}
+}
+
+// k0sKine returns the kine of a controller, or nil. --single selects kine, unless the configuration selects etcd.
+// Source: KineSocket in pkg/constant, and pkg/component/controller/apiserver.go.
+func (h *host) k0sKine(u unit, config, dataDirFlag string) *Kine {
+	const socket = "/run/k0s/kine/kine.sock:2379"
+	raw, _ := h.read(config) // a missing file selects nothing
+	storage := regexp.MustCompile(`(?m)^[^#\n]*\btype: *["']?(kine|etcd)\b`).FindSubmatch(raw)
+	isKine := parseFlags(u.command).IsOn("single")
+	if storage != nil {
+		isKine = string(storage[1]) == "kine"
+	}
+	if !isKine && !h.exists(socket) {
+		return nil
+	}
+	return &Kine{
+		Database: "an SQL database", Backup: "for SQLite, run `k0s backup" + dataDirFlag + "`; for another database, use its own tools",
+		Node: Node{Endpoints: []string{"unix://" + socket}},
 	}
 }

@@ -47,26 +47,31 @@ func rke2(h *host) description {
 // rancher is what k3s and RKE2 share. Port 2379 serves only gRPC. A server without a log and
 // without the setting "server" starts a new cluster, so the order of the steps matters.
 func rancher(h *host, program, service string, stopIn func(home string) string) (d description, enableEncryption string) {
-	config := "/etc/rancher/" + program + "/config.yaml"
 	u, usual := h.readUnit(service), "/var/lib/rancher/"+program
-	configs := append([]string{config}, h.glob(config+".d/*.yaml")...)
-	home := h.home(usual, u, configs...)
-	reset := hint.ShellLine(append([]string{program, "server"}, u.shownFlags("server", "s", "cluster-init")...)...)
-	if dir := u.variables["K3S_DATA_DIR"]; home == usual && path.IsAbs(dir) {
+	settings := h.readRancherSettings(program, u)
+	config, configs, home := settings.files[0], settings.files, usual
+	if dir := settings.get("data-dir", "d"); path.IsAbs(dir) {
 		home = path.Clean(dir)
+	}
+	reset := hint.ShellLine(append([]string{program, "server"}, u.shownFlags("server", "s", "cluster-init")...)...)
+	if home != h.home(usual, u, configs...) { // a shell does not have the variables of the unit
 		reset += homeFlag(home, usual)
 	}
+	if file := settings.variable("config-file"); file != "" {
+		reset += " " + hint.ShellLine("--config", file)
+	}
 	secretsEncrypt := func(verb string) string { return program + " secrets-encrypt " + verb + homeFlag(home, usual) }
-	places := strings.Join(slices.Concat([]string{config}, u.files, u.variableFiles), " or ")
+	places := strings.Join(slices.Concat(settings.filesWith("server"), u.files, u.variableFiles), " or ")
 	server, start, stop := home+"/server", "systemctl start "+service, stopIn(home)
 	join := hint.Step{Why: "make sure that " + places + " there has the token and `server:` with the URL of a running server, and no `cluster-init`: otherwise it starts a second, empty cluster"}
 	rejoin := hint.Step{Why: "then move the old data away, and start it; it joins by itself", Command: hint.ShellLine("mv", "-T", server+"/db", server+"/db.old") + " && " + start}
 	return description{
-		cas:        []string{server + "/tls/etcd/server-ca.crt"},
-		clients:    pairs(server + "/tls/etcd/client"),
-		otherStore: server + "/db/state.db",
-		etcd:       []string{server + "/db/etcd/config"},
-		apiServer:  []string{home + "/agent/pod-manifests/kube-apiserver.yaml"},
+		cas:       []string{server + "/tls/etcd/server-ca.crt"},
+		clients:   pairs(server + "/tls/etcd/client"),
+		kine:      h.rancherKine(settings, server),
+		external:  settings.externalEtcd(),
+		etcd:      []string{server + "/db/etcd/config"},
+		apiServer: []string{home + "/agent/pod-manifests/kube-apiserver.yaml"},
 		defaults: Node{
 			LocalURL: localEndpoint, MetricsURLs: []string{usualMetrics}, DataDir: server + "/db/etcd",
 			EncryptionConfig: server + "/cred/encryption-config.json",
@@ -83,7 +88,7 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 				},
 				Restore: hint.Steps{
 					{Why: "on every server, stop " + program, Command: stop},
-					{Why: "on one server, remove `server:` from " + config + ", or the restore is refused; a new server also needs the old token there"},
+					{Why: "on one server, remove `server:` from " + strings.Join(settings.filesWith("server"), " and ") + ", or the restore is refused; a new server also needs the old token there"},
 					{
 						Why:     "restore the snapshot on that server",
 						Command: reset + " --cluster-reset --etcd-s3=false --cluster-reset-restore-path=SNAPSHOT",

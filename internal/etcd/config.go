@@ -38,6 +38,8 @@ type Config struct {
 
 	// Writes records write requests without a response. It may be nil.
 	Writes *Writes
+	// Kine recognizes kine by its responses. It may be nil.
+	Kine *KineWatch
 	// Waiting is called during each request that is quick unless the quorum is lost. It may be nil.
 	Waiting func() (done func())
 
@@ -116,6 +118,9 @@ func (c Config) Client() (clientv3.Config, error) {
 	}
 	if c.Writes != nil {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(c.Writes.unary))
+	}
+	if c.Kine != nil {
+		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(c.Kine.unary), grpc.WithChainStreamInterceptor(c.Kine.stream))
 	}
 	if c.Waiting != nil {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(c.reportWait))

@@ -313,8 +313,15 @@ func (s *setup) planDefaults() {
 	if s.isInPlayground() { // the files of this node belong to another cluster
 		return
 	}
-	paths := s.a.Global.Node().Files
-	if len(paths) == 0 || s.has("node-files") {
+	node := s.a.Global.Node()
+	paths := node.Files
+	if s.has("node-files") {
+		return
+	}
+	if len(paths) == 0 {
+		if node.Name != "" && !s.has("include") {
+			s.a.Note("the backups will have no files of this node, because none are known; to store its certificates and tokens, add --include")
+		}
 		return
 	}
 	if _, omitted := bundle.Collect(s.a.Machine, paths); len(omitted) > 0 {

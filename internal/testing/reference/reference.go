@@ -48,6 +48,9 @@ const (
 	// versions as that of Etcd35, so the two share their compiled packages.
 	Etcdctl35 Program = "etcdctl-3.5.35"
 
+	// Kine gives Kubernetes a part of etcd's API over SQLite. Without cgo, it uses an SQLite that was translated to Go.
+	Kine Program = "kine-0.17.6"
+
 	// Etcd3515 leaves members behind that come back in 3.6 (etcd-io/etcd#19557).
 	// It is not among All: the full tests build it when they need it.
 	Etcd3515 Program = "etcd-3.5.15"
@@ -74,7 +77,7 @@ const (
 var mods embed.FS
 
 // All returns every program.
-func All() []Program { return append(append(OlderServers(), Etcdctl35), Newest()...) }
+func All() []Program { return append(append(OlderServers(), Etcdctl35, Kine), Newest()...) }
 
 // Newest returns the programs that the first tier of tests needs.
 func Newest() []Program { return []Program{Etcd37, Etcdctl, Etcdutl, Versitygw} }

@@ -27,6 +27,8 @@ patches:
                   - name: etcdkit
                     env:
                       - {name: ETCDKIT_DISCOVER, value: rke2}
+                    securityContext:
+                      capabilities: {add: [DAC_OVERRIDE]} # with a CIS profile, only the user etcd may read etcd's CA
                     volumeMounts:
                       - {name: certificates, mountPath: /var/lib/rancher/rke2/server/tls/etcd, readOnly: true}
                 volumes:
@@ -53,6 +55,8 @@ patches:
               - name: etcdkit
                 env:
                   - {name: ETCDKIT_DISCOVER, value: rke2}
+                securityContext:
+                  capabilities: {add: [DAC_OVERRIDE]} # with a CIS profile, only the user etcd may read etcd's CA
                 volumeMounts:
                   - {name: certificates, mountPath: /var/lib/rancher/rke2/server/tls/etcd, readOnly: true}
             volumes:
