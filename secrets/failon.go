@@ -111,7 +111,7 @@ func (r *Report) Verdict(f FailOn) error {
 		}
 	}
 	if r.CannotTell > 0 {
-		return fmt.Errorf("%w: %s not decrypted, because the KMS plugin did not answer", ErrIncomplete, output.Count(r.CannotTell, "value"))
+		return fmt.Errorf("%w: %s not decrypted, because the KMS plugin did not answer, or refused", ErrIncomplete, output.Count(r.CannotTell, "value"))
 	}
 	return nil
 }

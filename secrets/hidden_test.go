@@ -265,7 +265,7 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 		want   []string
 	}{
 		"no configuration": {nil, slices.Concat([]string{"stop here"}, encrypt)},
-		"identity first":   {config("- resources: [secrets]\n  providers: [{identity: {}}, {" + key + "}]\n"), slices.Concat([]string{add}, encrypt)},
+		"identity first":   {config("- resources: [secrets]\n  providers: [{identity: {}}, {" + key + "}]\n"), encrypt},
 		"another resource": {config("- resources: [widgets.example.com]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{add}, encrypt)},
 		"encryption is on": {config("- resources: [secrets]\n  providers: [{" + key + "}, {identity: {}}]\n"), encrypt[1:]},
 		"no identity":      {config("- resources: [secrets]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{"as the last provider"}, encrypt[1:])},

@@ -14,8 +14,8 @@ import (
 const maxClasses = 10_000
 
 // class is what stored versions have in common. There are few classes, so each
-// version only needs a pointer to one. State is "" if the version was only
-// searched for credentials.
+// version only needs a pointer to one. State is "" if the version is exempt,
+// or was only searched for credentials.
 type class struct {
 	Resource string
 	State    State
@@ -93,7 +93,7 @@ func (j *judge) value(ctx context.Context, k kube.Key, v stored) (judged version
 	}
 	gr := kube.GroupResource{Group: k.Group, Resource: k.Resource}
 	c := class{Resource: gr.String()}
-	if j.scope.judges(gr) {
+	if isAccepted := s.Format.Plain() && isExempt(j.opts.Config, gr); j.scope.judges(gr) && !isAccepted {
 		c.State, c.Provider, c.Key = j.state(gr, s), s.Provider, s.Key
 		switch {
 		case v.served && c.State == Stale && lacksKey(j.opts.Config, c.Resource, c.Provider, c.Key) && j.usesConfig(v.etcdKey):

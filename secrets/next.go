@@ -70,7 +70,7 @@ func nextSteps(r *Report, opts Options) []Step {
 	if plain {
 		return append(steps, Step{
 			Why: "change every credential that was in clear text, because older revisions, the WAL and backups still contain it. " +
-				"Only after the rewrite, scan a member's data directory for the steps that remove these copies",
+				"The steps that remove these copies come once nothing current is in clear text, so scan a member's data directory again after the rewrite",
 			Command: "etcdkit secrets scan DATADIR",
 		})
 	}
@@ -138,6 +138,9 @@ func encryptSteps(r *Report, config *kube.EncryptionConfig, distribution string)
 	// An API server without the key cannot list the resource any more as soon as another one has encrypted an object.
 	rollOut := Step{Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time, so that all of them know the key; " +
 		"only then move the encrypting provider to the first place, and restart them again; " + distro.WhereAPIServersRead(distribution)}
+	if config != nil && !slices.ContainsFunc(plain, func(resource string) bool { return !hasKeyFor(config, resource) }) {
+		return useKeySteps(config, distribution)
+	}
 	if config != nil {
 		add := Step{Why: "if the encryption configuration has no encrypting provider for " + joinWithCommas(plain) + ", add one after identity, and keep the existing providers"}
 		return []Step{add, rollOut}
@@ -151,6 +154,22 @@ func encryptSteps(r *Report, config *kube.EncryptionConfig, distribution string)
 		return append([]Step{write}, stepsOf(own)...)
 	}
 	return []Step{write, rollOut}
+}
+
+// hasKeyFor reports whether a configuration has a provider that can encrypt a resource.
+func hasKeyFor(config *kube.EncryptionConfig, resource string) bool {
+	gr := kube.ParseGroupResource(resource)
+	_, covered := config.Providers(gr)
+	return covered && !config.Exempts(gr)
+}
+
+// useKeySteps are the encryptSteps that remain if the configuration has a key after identity.
+func useKeySteps(config *kube.EncryptionConfig, distribution string) []Step {
+	const everywhere = "make sure that every API server has this configuration (--encryption-provider-config), and was restarted with it"
+	if config.PathOnNode != "" && config.EndsWithNewKey {
+		return append([]Step{{Why: everywhere}}, stepsOf(distro.UseNewKey(config.PathOnNode))...)
+	}
+	return []Step{{Why: everywhere + "; only then move the encrypting provider to the first place, and restart them one at a time; " + distro.WhereAPIServersRead(distribution)}}
 }
 
 // identitySteps name the resources with objects in clear text that no provider reads.
@@ -222,9 +241,9 @@ func removalSteps(r *Report) []Step {
 			Command: "etcdkit snapshot save REPO && etcdkit snapshot verify REPO --latest && etcdkit secrets scan REPO",
 		},
 		Step{
-			Why: "only if that scan found nothing, delete the older backups: run this, and then again without --dry-run. " +
-				"Backups that it keeps, copies elsewhere and old versions in a bucket still contain the clear text",
-			Command: "etcdkit snapshot prune REPO --keep-last 1 --dry-run",
+			Why: "only if that scan found nothing, delete the older backups of this cluster: run this, and then again without --dry-run. " +
+				"It names each protected backup that stays. Those, the backups of earlier clusters, copies elsewhere and old versions in a bucket still contain the clear text",
+			Command: "etcdkit snapshot prune REPO --cluster-id CLUSTERID --keep-last 1 --ignore-stored-rules --dry-run",
 		},
 	)
 }

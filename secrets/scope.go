@@ -13,6 +13,7 @@ func secretsResource() kube.GroupResource { return kube.GroupResource{Resource: 
 // scope selects the etcd keys to check.
 type scope struct {
 	config   *kube.EncryptionConfig
+	meant    []kube.GroupResource // see meantToEncrypt
 	prefixes []string
 	dirs     [][]byte // prefixes of the selected keys
 	named    []namedDir
@@ -28,12 +29,12 @@ type namedDir struct {
 
 func newScope(prefixes []string, opts Options) *scope {
 	config := opts.Config
-	s := &scope{config: config, prefixes: slices.Clone(prefixes), all: opts.Detect}
+	s := &scope{config: config, meant: meantToEncrypt(config), prefixes: slices.Clone(prefixes), all: opts.Detect}
 	// The longest first, because a prefix may be below another one.
 	slices.SortStableFunc(s.prefixes, func(a, b string) int { return len(b) - len(a) })
 	resources := []kube.GroupResource{secretsResource()}
 	if config != nil {
-		resources = append(resources, config.Resources()...)
+		resources = slices.Concat(resources, config.Resources(), s.meant)
 	}
 	s.wild = s.all || slices.ContainsFunc(resources, func(gr kube.GroupResource) bool { return gr.Resource == "*" })
 	for _, prefix := range prefixes {
@@ -115,7 +116,7 @@ func (s *scope) judges(gr kube.GroupResource) bool {
 		return false
 	}
 	_, configured := s.config.Providers(gr)
-	return configured
+	return configured || slices.Contains(s.meant, gr)
 }
 
 func (s *scope) inDir(key []byte) bool {

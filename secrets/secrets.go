@@ -233,6 +233,8 @@ type Report struct {
 	ChangedWhileReading bool `json:"changedWhileReading,omitempty"`
 	// Warnings name missing keys that do not fail the scan: those of old revisions, files and backups.
 	Warnings []string `json:"warnings,omitempty"`
+	// Notes name the entries of the configuration that are exempt, misspelled or unknown.
+	Notes []string `json:"notes,omitempty"`
 	// Next are the recommended steps, in order.
 	Next []Step `json:"next,omitempty"`
 }

@@ -213,6 +213,7 @@ func (t *tally) finish(opts Options) {
 	})
 	r.Keys = keyUse(r.Summary, opts.Config)
 	r.Warnings = keyWarnings(r, opts.Config)
+	r.Notes = entryNotes(r, opts.Config)
 	r.Next = nextSteps(r, opts)
 }
 

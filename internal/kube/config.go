@@ -19,6 +19,10 @@ const (
 // same checks as in the API server.
 type EncryptionConfig struct {
 	Rules []Rule
+	// EndsWithNewKey means that the file has one rule, and that its last two lines are identity and the only other provider.
+	EndsWithNewKey bool
+	// PathOnNode is set by the reader if this is the file that the API server of this node uses.
+	PathOnNode string
 }
 
 // Rule lists the providers for some resources.
@@ -89,6 +93,12 @@ func (c *EncryptionConfig) Providers(gr GroupResource) ([]Provider, bool) {
 		}
 	}
 	return nil, false
+}
+
+// Exempts reports whether identity is the only provider of a resource, so that its objects are in clear text on purpose.
+func (c *EncryptionConfig) Exempts(gr GroupResource) bool {
+	providers, covered := c.Providers(gr)
+	return covered && !slices.ContainsFunc(providers, func(p Provider) bool { return p.Kind != Identity })
 }
 
 func (r Rule) covers(gr GroupResource) bool { return slices.Contains(r.Resources, gr) }

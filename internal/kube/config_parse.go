@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,6 +43,8 @@ func ParseEncryptionConfig(data []byte) (*EncryptionConfig, error) {
 			return err
 		}),
 	})
+	c.EndsWithNewKey = len(c.Rules) == 1 && len(c.Rules[0].Providers) == 2 &&
+		regexp.MustCompile(`\n +- identity: \{\}\n +- \w+: \{.*\}\n$`).Match(data)
 	// Talos writes the second form, which k8s.io/apiserver v0.37 registers in pkg/apis/apiserver/v1/register.go.
 	known := slices.Contains([]string{"apiserver.config.k8s.io/v1 EncryptionConfiguration", "v1 EncryptionConfig"}, version+" "+kind)
 	switch {

@@ -16,9 +16,9 @@ import (
 var (
 	// ErrNoKey means that the configuration has no key for a stored value.
 	ErrNoKey = errors.New("the key is not in the configuration")
-	// ErrPlugin means that the KMS plugin did not respond, so it is unknown
+	// ErrPlugin means that the KMS plugin did not respond or has refused, so it is unknown
 	// whether the value can be decrypted.
-	ErrPlugin = errors.New("the KMS plugin did not respond")
+	ErrPlugin = errors.New("the KMS plugin did not return the key")
 	// ErrOpen means that the key does not decrypt the value.
 	ErrOpen = errors.New("the key does not decrypt the value")
 

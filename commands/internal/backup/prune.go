@@ -26,10 +26,11 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 	f := sources.RepoFlags{Deletes: true}
 	opts := retention.PruneOptions{Now: a.Now}
 	var stale flagvalue.Duration
+	var ignoresStored bool
 	cmd := &cobra.Command{
 		Annotations: app.Unabbreviated(app.ChangesStoredData()).Takes(app.ArgRepository).
 			CommonFlags("dry-run keep-last keep-within keep-daily keep-weekly").
-			FlagGroup("Which backups to keep", sources.KeepFlagNames).
+			FlagGroup("Which backups to keep", sources.KeepFlagNames+" ignore-stored-rules").
 			FlagGroup("Which backups to check", "cluster-id lineage trust").
 			FlagGroup("Signed logs", "sign-with sign-password-file"),
 		Use:   "prune [REPO]",
@@ -59,7 +60,7 @@ another cluster, a whole change log would be deleted, or not confirmed.`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			opts.StaleAfter = time.Duration(stale)
-			return runSnapshotPrune(ctx, a, &f, args, opts)
+			return runSnapshotPrune(ctx, a, &f, args, opts, ignoresStored)
 		}),
 	}
 	f.BindS3(cmd, "")
@@ -68,6 +69,7 @@ another cluster, a whole change log would be deleted, or not confirmed.`,
 	f.Retention.Bind(cmd.Flags())
 	fs := cmd.Flags()
 	fs.BoolVar(&opts.Force, "force", false, "delete even if a clock may be wrong; with --lineage, also delete a log that has no backup")
+	fs.BoolVar(&ignoresStored, "ignore-stored-rules", false, "apply only the rules on the command line, and not those that are stored with @NAME")
 	fs.BoolVar(&opts.DryRun, "dry-run", false, "show what would be deleted, and why, without deleting it")
 	bindCluster(fs, &opts.Cluster, "prune only backups of this cluster")
 	fs.StringVar(&opts.Lineage, "lineage", "", "ID of an earlier history to prune instead of the current one, as a dry run prints it")
@@ -75,10 +77,11 @@ another cluster, a whole change log would be deleted, or not confirmed.`,
 	return cmd
 }
 
-func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, args []string, opts retention.PruneOptions) error {
+func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, args []string, opts retention.PruneOptions, ignoresStored bool) error {
 	if err := a.RefuseExpectedCluster(); err != nil {
 		return err
 	}
+	opts.Policy = f.Retention.Rules() // before the repository adds its own
 	target, err := f.OrDefault(a, args)
 	if err != nil {
 		return err
@@ -87,7 +90,9 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 	if err != nil {
 		return err
 	}
-	opts.Policy = f.Retention.Rules()
+	if !ignoresStored {
+		opts.Policy = f.Retention.Rules()
+	}
 	if err := opts.Validate(); err != nil {
 		return cli.Usage(hint.With(err, "add rules, for example --keep-hourly 48 --keep-daily 14; to delete one backup, use snapshot delete"))
 	}

@@ -51,7 +51,7 @@ func describeSecrets(s *repository.Secrets) (text string, wrong bool) {
 	}
 	switch {
 	case s.Config == "":
-		return "Kubernetes has encrypted Secrets, and the backup has no encryption configuration. A restore will need these keys: " + strings.Join(closed, ", ") +
+		return "Kubernetes has encrypted Secrets, and etcdkit has not stored an encryption configuration with the backup. A restore will need these keys: " + strings.Join(closed, ", ") +
 			". Test yours with --encryption-config FILE, and save with --node-files", false
 	case len(closed) > 0:
 		return config + " does NOT open the Secrets that need these keys: " + strings.Join(closed, ", "), true

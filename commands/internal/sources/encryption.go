@@ -40,7 +40,11 @@ func FoundEncryptionConfig(a *app.App, found distro.Node) (*kube.EncryptionConfi
 		return nil, fmt.Errorf("%w: %w", ErrConfigUnreadable, err)
 	}
 	a.Note("found the API server's encryption configuration: %s", name)
-	return parseEncryptionConfig(file, name)
+	config, err := parseEncryptionConfig(file, name)
+	if err == nil {
+		config.PathOnNode = name
+	}
+	return config, err
 }
 
 func parseEncryptionConfig(file io.ReadCloser, name string) (*kube.EncryptionConfig, error) {

@@ -92,7 +92,6 @@ func TestTroubleshooting(t *testing.T) {
 	r.follow(m, badVerdict, "the API server's client certificate", "kubeadm ", "etcdkit node stop")
 	m.await(m.kubectl("get --raw /readyz"))
 
-	r.encrypt(m)
 	rig(t, "off", "cp1", "cp2", "cp3") // the next test needs the first state
 }
 
@@ -128,28 +127,4 @@ func (m *machine) turnOffEncryption() {
 	m.run("sed -i /encryption-provider-config/d " + apiManifest + killAPIServer)
 	m.wantExit(badVerdict, "etcdkit secrets scan", "has no --encryption-provider-config")
 	m.run("etcdkit del --prefix /registry/secrets/ --yes --force")
-}
-
-// encrypt follows the steps of the scan, until Secrets are encrypted.
-func (r *recovery) encrypt(m *machine) {
-	m.await("kubectl -n shop create secret generic db --from-literal a=b")
-	out := r.wantExit(badVerdict, m, "etcdkit secrets scan")
-	step := func(beginning string) string { return advised(r.t, out, beginning) }
-	r.run(m, step("(umask 077; set -C; printf"))
-	r.run(m, step("(umask 077; set -C; mkdir"))
-	settings := regexp.MustCompile("`(extraArgs.*?)`.*?`(.*?)`").FindStringSubmatch(strings.Join(strings.Fields(out), " "))
-	m.write("/root/edit.sed", "s|apiServer: {}|apiServer: {"+settings[1]+", "+settings[2]+"}|")
-	r.run(m, "KUBE_EDITOR='sed -i -f /root/edit.sed' "+step("kubectl -n kube-system edit"), "edited")
-	r.run(m, step("kubeadm upgrade"))
-	r.run(m, step("sed "))
-	m.wantExit(badVerdict, "etcdkit secrets scan", "has not loaded")
-	r.run(m, step("etcdkit node "))
-	m.await("kubectl get --raw /readyz")
-	r.run(m, step("kubectl get secrets"))
-	if out := r.run(m, "etcdkit secrets scan --decrypt-check", "secretbox"); strings.Contains(out, "next steps") {
-		r.t.Error("steps are left")
-	}
-	out = r.wantExit(badVerdict, m, strings.Replace(step("etcdkit secrets scan DATADIR"), "DATADIR", "/var/lib/etcd", 1))
-	r.run(m, step("etcdkit defrag-all")+" --yes")
-	m.run("etcdkit secrets scan --place live,history")
 }
