@@ -40,6 +40,7 @@ type S3 struct {
 	bucket    string
 	prefix    string
 	sse       encrypt.ServerSide
+	variant   awsVariant
 	checker   atomic.Int32 // a checksum; auto mode moves it on when the store refuses
 	locks     bucketLocks
 	noBatches atomic.Bool // the store has refused to delete several objects at once
@@ -77,6 +78,7 @@ func newS3(ctx context.Context, bucket, prefix string, opts Options) (*S3, error
 		return nil, err
 	}
 	s.reason, s.endpointFlag = s.explainResponse, "--s3-endpoint"
+	s.variant = account.variant(opts)
 	s.origin, s.hasFixedToken = account.origin(), account.hasFixedToken()
 	if !isRegionChosen {
 		s.adapt = s.followRegion
@@ -101,6 +103,15 @@ func (s *S3) connect(region string) error {
 		return err
 	}
 	lookup, _ := s.opts.lookup() // it was checked
+	if s.opts.Endpoint == "" {
+		host, err = s.variant.host(region)
+		if err != nil {
+			return err
+		}
+		if lookup == minio.BucketLookupAuto && !strings.Contains(s.bucket, ".") { // the client knows only two of AWS's domains
+			lookup = minio.BucketLookupDNS
+		}
+	}
 	core, err := minio.NewCore(host, &minio.Options{
 		Creds: s.creds, Secure: secure, Transport: s.transport, Region: region,
 		BucketLookup: lookup,
@@ -110,8 +121,8 @@ func (s *S3) connect(region string) error {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	core.SetAppInfo("etcdkit", "1")
-	if s.opts.Endpoint != "" { // the client would replace a name of AWS that a proxy or a private DNS zone expects
-		core.SetS3EnableDualstack(strings.Contains(host, ".dualstack."))
+	if err := keepHost(core, s.bucket, region); err != nil {
+		return err
 	}
 	s.client.Store(&regionalClient{core, region})
 	return nil
@@ -141,7 +152,7 @@ func (o Options) checkS3() error {
 // endpoint returns the host to talk to and whether over TLS.
 func (o Options) endpoint() (host string, secure bool, err error) {
 	if o.Endpoint == "" {
-		return "s3.amazonaws.com", true, nil
+		return awsGlobalHost, true, nil
 	}
 	raw := o.Endpoint
 	if !strings.Contains(raw, "://") {
