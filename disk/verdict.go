@@ -102,10 +102,24 @@ func classes() []struct {
 // minSyncs is the number of syncs below which a p99 is only the maximum.
 const minSyncs = 100
 
+// isSlowInEverySync reports whether even the fastest of a few syncs is so far over the limit that more of them would change nothing.
+func (r *Report) isSlowInEverySync(required Requirements) bool {
+	const (
+		fewestSyncs = 3 // one or two may fall into a single stall
+		farOver     = 2
+	)
+	if len(required) == 0 {
+		required = documentedMinimum()
+	}
+	return r.Fsync.Count >= fewestSyncs && slices.ContainsFunc(required, func(limit Requirement) bool {
+		return limit.Metric.isLatency() && r.Fsync.MinSeconds > farOver*limit.Limit
+	})
+}
+
 // judge fills in the judgement. What decides is required, or etcd's minimum
 // when nothing is.
 func (r *Report) judge(required Requirements) error {
-	if r.Pattern.syncs() && r.Fsync.Count < minSyncs {
+	if r.Pattern.syncs() && r.Fsync.Count < minSyncs && !r.isSlowInEverySync(required) {
 		return fmt.Errorf("%w: %d syncs are too few to judge the disk; at least %d are needed", ErrCannotMeasure, r.Fsync.Count, minSyncs)
 	}
 	minimum := r.checkLimits(documentedMinimum(), Documented)

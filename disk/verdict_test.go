@@ -171,3 +171,21 @@ func TestAPassWithBadEvidenceHasACaveat(t *testing.T) {
 		}
 	}
 }
+
+func TestFewSyncsCanOnlyProveASlowDisk(t *testing.T) {
+	for name, tc := range map[string]struct {
+		fastest  float64
+		required Requirements
+		want     error
+	}{
+		"each sync is slow":      {0.060, nil, ErrTooSlow},
+		"one is near the limit":  {0.012, nil, ErrCannotMeasure},
+		"the limit allows these": {0.060, Requirements{{P99, 0.1}}, ErrCannotMeasure},
+	} {
+		r := measured(0.07, 16, 100e6)
+		r.Fsync.Count, r.Fsync.MinSeconds = 80, tc.fastest
+		if err := r.judge(tc.required); !errors.Is(err, tc.want) {
+			t.Errorf("%s: got %v, want %v", name, err, tc.want)
+		}
+	}
+}
