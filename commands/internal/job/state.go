@@ -115,8 +115,17 @@ func (s state) hasLostKey(job settings) bool {
 	return err == nil && job.storesClearText()
 }
 
-// makeDirectory is open to all, because the node exporter reads the directory above.
-func (s state) makeDirectory() error { return os.MkdirAll(filepath.Dir(string(s)), 0o755) }
+// makeDirectory creates the directory of the states, and that of the metrics above it. The node exporter runs as another
+// user, so the umask must not close the latter.
+func (s state) makeDirectory() error {
+	metrics := filepath.Dir(filepath.Dir(string(s)))
+	_, missing := os.Stat(metrics)
+	err := os.MkdirAll(filepath.Dir(string(s)), 0o755)
+	if err == nil && missing != nil {
+		err = os.Chmod(metrics, 0o755)
+	}
+	return err
+}
 
 // lock keeps other runs of the job away. It tries for a moment, because job list also takes the lock briefly.
 func (s state) lock(ctx context.Context) (unlock func(), err error) {
