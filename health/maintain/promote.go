@@ -81,8 +81,8 @@ func (r *maintenance) promoteOnce(ctx context.Context, id uint64, progress func(
 	if len(learner.ClientURLs) == 0 {
 		return fmt.Errorf("%w: it has not been started", errNotYet)
 	}
-	_, err = GuardPromote(facts, id)
-	if errors.Is(err, errNotAlive) {
+	change, err := GuardPromote(facts, id)
+	if err != nil && change.Before.Serves() && !learner.Life().Alive { // beside one voter, that refusal is about the quorum
 		return fmt.Errorf("%w: %s", errNotYet, learner.Life().Evidence)
 	}
 	if err != nil {
