@@ -53,6 +53,21 @@ func isExempt(config *kube.EncryptionConfig, gr kube.GroupResource) bool {
 	return config != nil && gr != secretsResource() && config.Exempts(gr)
 }
 
+// spellingSteps corrects the misspelled entries whose resource has objects that an API server would store in another way.
+func spellingSteps(r *Report, config *kube.EncryptionConfig) (steps []Step) {
+	if config == nil {
+		return nil
+	}
+	for _, entry := range config.Resources() {
+		meant := resourceMeantBy(entry)
+		_, isCovered := config.Providers(meant)
+		if isUnknown(entry) && !isCovered && slices.Contains(inState(r, Live, Plain, Stale), meant.String()) {
+			steps = append(steps, Step{Why: fmt.Sprintf("in the encryption configuration, write %q in place of %q, and scan again before you restart an API server", meant, entry)})
+		}
+	}
+	return steps
+}
+
 // entryNotes names the entries of a configuration, which can be nil, that are exempt or match no stored object.
 func entryNotes(r *Report, config *kube.EncryptionConfig) (notes []string) {
 	if config == nil {

@@ -38,6 +38,9 @@ func clearStates() []State { return []State{Plain, PlainAsConfigured, Unknown} }
 // copies. So nothing is deleted before encryption works.
 func nextSteps(r *Report, opts Options) []Step {
 	config, own := opts.Config, distro.AdviceOf(opts.Distribution)
+	if steps := spellingSteps(r, config); steps != nil { // all other steps depend on what the configuration covers
+		return steps
+	}
 	steps := append(keySteps(r, config), identitySteps(r, config)...)
 	if len(steps) > 0 && own.Encrypt != nil {
 		steps = append(steps, Step{Why: "do not edit the configuration on the node: " + opts.Distribution + " owns it, so use its commands"})
@@ -243,7 +246,7 @@ func removalSteps(r *Report) []Step {
 		Step{
 			Why: "only if that scan found nothing, delete the older backups of this cluster: run this, and then again without --dry-run. " +
 				"It names each protected backup that stays. Those, the backups of earlier clusters, copies elsewhere and old versions in a bucket still contain the clear text",
-			Command: "etcdkit snapshot prune REPO --cluster-id CLUSTERID --keep-last 1 --ignore-stored-rules --dry-run",
+			Command: "etcdkit snapshot prune REPO/CLUSTERID/ --keep-last 1 --ignore-stored-rules --dry-run",
 		},
 	)
 }

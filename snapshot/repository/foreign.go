@@ -33,6 +33,17 @@ const mostForeign = 1000
 // it could not examine. It reads the beginning of each file.
 func (c *Contents) Foreign(ctx context.Context) (found []Foreign, unread int) {
 	objects := slices.DeleteFunc(slices.Clone(c.others), func(o store.Object) bool { return !mayBeForeign(o) })
+	repo := WithoutSigning(c.repo)
+	if x, ok := repo.(*indexed); ok {
+		repo = x.Store
+	}
+	if folder, ok := FolderOf(repo); ok { // in its listing, a chmod or a rename also makes a file new
+		for i, o := range objects {
+			if info, err := os.Stat(folder.Path(o.Key)); err == nil {
+				objects[i].Modified = info.ModTime()
+			}
+		}
+	}
 	slices.SortStableFunc(objects, func(a, b store.Object) int { return a.Modified.Compare(b.Modified) })
 	unread = max(0, len(objects)-mostForeign)
 	objects = objects[unread:]

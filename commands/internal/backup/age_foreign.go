@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -39,7 +38,7 @@ func (f *ageFlags) withForeign(ctx context.Context, a *app.App, repo *sources.So
 	if !f.foreign {
 		return hint.Append(verdict, fmt.Sprintf("left out %s of other tools; to count them, add --foreign", output.Count(len(foreign), "snapshot")))
 	}
-	newest := newestWritten(repo.Store, foreign)
+	newest := foreign[len(foreign)-1]
 	if newest.ModifiedAt.Before(age.NewestAt) {
 		return verdict
 	}
@@ -49,20 +48,6 @@ func (f *ageFlags) withForeign(ctx context.Context, a *app.App, repo *sources.So
 		age.Problems = []string{err.Error()}
 	}
 	return err
-}
-
-// newestWritten returns the snapshot whose content is the newest. In the listing of a directory, a chmod or a rename
-// also makes a file new.
-func newestWritten(repo store.Store, all []repository.Foreign) repository.Foreign {
-	if folder, ok := repository.FolderOf(repo); ok {
-		for i, f := range all {
-			if info, err := os.Stat(folder.Path(f.Name)); err == nil {
-				all[i].ModifiedAt = info.ModTime().UTC()
-			}
-		}
-	}
-	slices.SortStableFunc(all, func(a, b repository.Foreign) int { return a.ModifiedAt.Compare(b.ModifiedAt) })
-	return all[len(all)-1]
 }
 
 // isBeingWritten reports whether a snapshot has the name that etcd's client gives it until it is complete.
@@ -77,12 +62,11 @@ func judgeForeign(ctx context.Context, a *app.App, repo store.Store, f repositor
 		err = judgeVerified([]*repository.Verification{v})
 	}
 	if err != nil {
-		err = hint.Replace(fmt.Errorf("the newest snapshot, %s, was not found whole: %w", f.Name, err),
-			"to see the reason:%s", hint.Command("etcdkit", "snapshot", "verify", name))
+		reason := "to see the reason:" + hint.Command("etcdkit", "snapshot", "verify", name)
 		if errors.Is(err, cli.ErrVerdict) {
-			return err
+			return cli.Verdict(hint.With(fmt.Errorf("the newest snapshot, %s, is not whole", f.Name), "%s", reason))
 		}
-		return cli.CannotTell(err)
+		return cli.CannotTell(hint.Replace(fmt.Errorf("the newest snapshot, %s, cannot be checked: %w", f.Name, err), "%s", reason))
 	}
 	if repository.InFuture(f.ModifiedAt, a.Now()) {
 		return judgeAge(fmt.Errorf("%w: %s has a time in the future", repository.ErrClock, f.Name))

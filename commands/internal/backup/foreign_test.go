@@ -250,7 +250,7 @@ func TestAgeCanWatchTheSnapshotsOfOtherTools(t *testing.T) {
 	want(3, "old.zip, is ", "--foreign")
 	want(0, `"newest":"old.zip"`, "--foreign", "--max=2d", "--verified-max=2d", "-o", "json")
 	must(0, os.WriteFile(dir+"new.db", snapshottest.Kubernetes()[:1<<14], 0o600))
-	want(3, "new.db, was not found whole", "--foreign", "--max=2d")
+	want(3, "new.db, is not whole", "--foreign", "--max=2d")
 	must(0, os.WriteFile(dir+"new.db", snapshottest.Kubernetes(), 0o600))
 	want(0, "new.db", "--foreign")
 }

@@ -34,7 +34,7 @@ func TestEntriesAreReadAsTheirAuthorMeantThem(t *testing.T) {
 	s.Put("/registry/deployments/shop/web", `{"apiVersion":"apps/v1","kind":"Deployment"}`)
 	s.Put("/registry/example.com/policies/shop/p", `{"apiVersion":"example.com/v1","kind":"Policy"}`)
 	want(3, `the right spelling is "deployments.apps"`, encrypts("secrets, deployments"))
-	want(3, `the right spelling is "events"`, encrypts("secrets, event"))
+	want(3, `write "events" in place of "event"`, encrypts("secrets, event"))
 	want(3, `the right spelling is "policies.example.com"`, encrypts("secrets, policy.example.com"))
 
 	s.Put("/registry/secrets/shop/db", `{"apiVersion":"v1","kind":"Secret"}`)

@@ -140,13 +140,13 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	if err != nil {
 		return cli.CannotTell(errors.Join(sources.AdviseScan(err), metricsErr))
 	}
-	f.fitSteps(ctx, a, report, source)
 	for _, note := range report.Notes {
 		a.Note("%s", note)
 	}
 	for i, step := range report.Next {
 		report.Next[i].Command = f.commandOf(a, step)
 	}
+	f.fitSteps(ctx, a, report, source)
 	verdict, limit := errors.Join(apiErr, judgeSecrets(report, failOn)), f.limit
 	if a.Brief() && !f.changed("limit") {
 		limit = min(limit, namesOnScreen(report))
@@ -157,7 +157,10 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 		}
 	}
 	printErr := a.Print(secretsView(scanResult{OK: verdict == nil && metricsErr == nil, Report: report}, failOn, apiErr, limit))
-	if source == "" && len(report.Next) == 0 && !isKine(a) {
+	switch isLiveAndClean := source == "" && len(report.Next) == 0; {
+	case isLiveAndClean && isKine(a):
+		a.Note("the database behind kine was not scanned, and can still contain older values")
+	case isLiveAndClean:
 		scan := secrets.Step{Command: hint.ShellLine("etcdkit", "secrets", "scan", cmp.Or(a.Global.Found.DataDir, "/var/lib/etcd"))}
 		a.Note("a running cluster does not show all that it stores; to scan the rest, name the data directory on the host of a member:\n%s", hint.Indent+f.commandOf(a, scan))
 	}

@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -16,23 +17,9 @@ import (
 
 // fitSteps fills in the placeholders of the next steps that this machine knows. source is "" for the live cluster.
 func (f *secretsFlags) fitSteps(ctx context.Context, a *app.App, r *secrets.Report, source string) {
-	uses := func(word string) func(secrets.Step) bool {
-		return func(s secrets.Step) bool { return slices.Contains(strings.Fields(s.Command), word) }
-	}
 	if first := slices.IndexFunc(r.Next, isForEtcdsFiles); first >= 0 && source == "" && isKine(a) {
 		r.Next = append(r.Next[:first], secrets.Step{Why: "change every credential that was in clear text. The database behind kine, and its backups, " +
 			"can still contain it, and etcdkit can neither scan nor clean them"})
-	}
-	fill := func(placeholder string, find func() string) {
-		if !slices.ContainsFunc(r.Next, uses(placeholder)) {
-			return
-		}
-		value := find()
-		for i, step := range r.Next {
-			if value != "" {
-				r.Next[i].Command = strings.ReplaceAll(step.Command, " "+placeholder, " "+hint.ShellLine(value))
-			}
-		}
 	}
 	dataDir := ""
 	if kind, _ := sources.KindAt(source); kind == sources.DataDir {
@@ -40,12 +27,21 @@ func (f *secretsFlags) fitSteps(ctx context.Context, a *app.App, r *secrets.Repo
 	} else if source == "" && !a.Global.Typed("endpoints") {
 		dataDir = a.Global.Found.DataDir
 	}
-	fill("CLUSTERID", func() string { return f.clusterID(ctx, a, source, dataDir) })
-	fill("REPO", func() string {
-		found, _ := a.Global.DefaultRepository(a.Env) // without one, the placeholder stays
-		return found.Location
-	})
-	fill("DATADIR", func() string { return dataDir })
+	fill := func(placeholder, value string) {
+		for i, step := range r.Next {
+			r.Next[i].Command = strings.ReplaceAll(step.Command, placeholder, value)
+		}
+	}
+	if slices.ContainsFunc(r.Next, func(s secrets.Step) bool { return strings.Contains(s.Command, "/CLUSTERID/") }) {
+		fill("/CLUSTERID/", "/"+cmp.Or(f.clusterID(ctx, a, source, dataDir), "CLUSTERID")+"/")
+	}
+	if found, err := a.Global.DefaultRepository(a.Env); err == nil {
+		fill(" REPO/", " "+hint.ShellLine(strings.TrimSuffix(found.Location, "/"))+"/")
+		fill(" REPO", " "+hint.ShellLine(found.Location))
+	}
+	if dataDir != "" {
+		fill(" DATADIR", " "+hint.ShellLine(dataDir))
+	}
 }
 
 // isKine reports whether the live cluster of a scan was kine.
@@ -56,16 +52,16 @@ func isKine(a *app.App) bool {
 
 // isForEtcdsFiles reports whether a step cleans or scans the files of etcd's members.
 func isForEtcdsFiles(s secrets.Step) bool {
-	return strings.Contains(s.Command, " DATADIR") || strings.HasPrefix(s.Command, "etcdkit defrag-all")
+	return strings.Contains(s.Command, " DATADIR") || strings.Contains(s.Command, " defrag-all ")
 }
 
-// clusterID returns the ID of the scanned cluster, or "". A snapshot does not contain it.
+// clusterID returns the ID of the scanned cluster, or "". A snapshot does not contain it, so the operator must have named its cluster.
 func (f *secretsFlags) clusterID(ctx context.Context, a *app.App, source, dataDir string) string {
 	var id uint64
-	if source == "" {
-		id, _ = a.AskClusterID(ctx)
-	} else if dir, err := datadir.Find(dataDir); err == nil && dataDir != "" {
+	if dir, err := datadir.Find(dataDir); err == nil && dataDir != "" {
 		id, _ = raftlog.ClusterID(dir.WAL(f.walDir))
+	} else if source == "" || a.Global.ClusterTyped() {
+		id, _ = a.AskClusterID(ctx)
 	}
 	if id == 0 {
 		return ""

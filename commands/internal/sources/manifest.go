@@ -23,10 +23,8 @@ func SnapshotOfManifest(name string) string {
 	if err != nil {
 		return ""
 	}
-	for _, snapshot := range []string{beside, filepath.Join(filepath.Dir(name), filepath.Base(m.Data))} {
-		if kind, _ := KindAt(snapshot); kind.Has(File | Packed) {
-			return snapshot
-		}
+	if kind, _ := KindAt(beside); kind.Has(File | Packed) { // both may have been renamed
+		return beside
 	}
-	return ""
+	return filepath.Join(filepath.Dir(name), filepath.Base(m.Data))
 }

@@ -14,7 +14,7 @@ func TestEncryptionToTheLastBackup(t *testing.T) {
 	m, _ := singleNode(t)
 	r := beginRecovery(t)
 	const password = "in-clear-text"
-	m.await("kubectl -n shop create secret generic db --from-literal a=" + password)
+	m.run("kubectl -n shop create secret generic early --from-literal a=" + password)
 	m.run("etcdkit snapshot init /var/backups/etcd/; etcdkit snapshot save; etcdkit snapshot verify --latest")
 	scan, out := "etcdkit secrets scan", ""
 	next := func(beginning string, texts ...string) string {
