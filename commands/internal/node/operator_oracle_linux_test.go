@@ -5,9 +5,11 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -74,7 +76,7 @@ func (s sight) answers() bool { return s.cluster != "" }
 func (s sight) isDown() bool { return s.wantsEtcd && !s.answers() }
 
 func (s sight) isSettled() bool {
-	if s.isOff {
+	if s.isOff || s.machine.has(kubeletStopped) {
 		return true
 	}
 	if s.runsAPIServer != s.machine.has(apiManifest) {
@@ -166,6 +168,13 @@ func (m *machine) processes() sight {
 	}
 }
 
+// oracleMark lets the packets of the oracle pass a port that a test has closed.
+const oracleMark = 1
+
+func markForFirewall(_, _ string, socket syscall.RawConn) error {
+	return socket.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_MARK, oracleMark) }) // only root closes ports
+}
+
 // look also asks the peer port, which answers without quorum.
 func (o *oracle) look(m *machine) sight {
 	s := m.processes()
@@ -178,7 +187,7 @@ func (o *oracle) look(m *machine) sight {
 	must(o.t, err)
 	cfg := o.tls.Clone()
 	cfg.NextProtos = nil
-	resp, err := (&http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := (&http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true, DialContext: (&net.Dialer{Control: markForFirewall}).DialContext}).RoundTrip(req)
 	if err != nil {
 		return s
 	}

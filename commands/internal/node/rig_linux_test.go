@@ -92,6 +92,7 @@ type machine struct {
 type habits struct {
 	startDelay time.Duration // between the order to start etcd and its start
 	restarts   bool          // an etcd that has crashed starts again, after a pause that doubles
+	keepsLogs  bool          // in /var/log/pods, as the kubelet does
 	onAPIStart func()        // is called when the API server has started, except at a boot
 }
 
@@ -268,7 +269,7 @@ func (m *machine) link(verb string) {
 
 // command returns a process that sees the files of the machine.
 func (m *machine) command(line ...string) *exec.Cmd {
-	const enter = `for d in /var/lib /run /etc; do mount -n --bind "$0$d" $d || exit; done; exec "$@"`
+	const enter = `for d in /var/lib /var/log /run /etc; do [ ! -d "$0$d" ] || mount -n --bind "$0$d" $d || exit; done; exec "$@"`
 	cmd := exec.Command("sh", append([]string{"-c", enter, m.root}, line...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Setsid: true}
 	cmd.Env = []string{"PATH=/run/bin:" + os.Getenv("PATH"), "HOME=" + m.root, "TMPDIR=" + os.TempDir(), "ETCDCTL_COMMAND_TIMEOUT=15s", "ETCDCTL_DIAL_TIMEOUT=15s"}
@@ -358,6 +359,9 @@ func (m *machine) startEtcd() {
 	must(m.t, err)
 	defer messages.Close()
 	cmd.Stderr = messages
+	if m.habits.keepsLogs {
+		cmd.Stderr = m.newPodLog()
+	}
 	must(m.t, cmd.Start())
 	ended := make(chan struct{})
 	go func() { _ = cmd.Wait(); close(ended) }()
@@ -401,6 +405,9 @@ func (m *machine) reconcileEtcd() {
 
 // reconcile starts and stops both programs.
 func (m *machine) reconcile() {
+	if !m.off && !m.kubeletRuns() {
+		return
+	}
 	m.reconcileEtcd()
 	switch wanted := !m.off && m.has(manifests+"kube-apiserver.yaml"); {
 	case !wanted && m.api != nil:

@@ -1,0 +1,354 @@
+package node_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// A follower has only the output of etcdkit, and what a person can see at the machines. It runs health, follows the
+// steps of the first problem, and repeats that until no node reports one.
+type follower struct {
+	*incident
+	followed  map[string]int // how often, by the advice and its machine
+	newNode   *machine
+	wasWarned bool // of lost writes
+}
+
+// A finding is a problem that health reports on a machine.
+type finding struct {
+	Severity, Check, Code, Evidence, Next string
+	Steps                                 hint.Steps
+	from                                  *machine
+}
+
+// The ways in which a seed fails. Only a dead end is no harm.
+const (
+	deadEnd = "DEAD END"
+	refusal = "REFUSED"
+	harm    = "HARM"
+)
+
+func (f *follower) fail(kind, format string, args ...any) {
+	f.t.Fatalf("seed %d: %s: %s", f.seed, kind, fmt.Sprintf(format, args...))
+}
+
+func (in *incident) follow() {
+	f := &follower{incident: in, followed: map[string]int{}}
+	hadLateWrite := f.mostWrites() == 2
+	nodes := f.nodes()
+	start := oneOf(in.operator, nodes...)
+	for problem := f.ask(start, true); problem != nil; problem = f.ask(start, true) {
+		servedAll := f.servesAllWrites()
+		f.take(problem)
+		if servedAll && !f.servesAllWrites() {
+			f.fail(harm, "the cluster with all writes has given up its quorum")
+		}
+	}
+	switch {
+	case len(f.seen.clusters) != 1:
+		f.fail(harm, "health is quiet, but %d clusters take writes", len(f.seen.clusters))
+	case len(f.seen.clusters[0].machines) != len(f.nodes()):
+		f.fail(harm, "health is quiet, but a node takes no writes")
+	case slices.ContainsFunc(f.nodes(), func(m *machine) bool { return strings.Contains(m.read(m.settings()), "force-new-cluster") }):
+		f.fail(harm, "health is quiet, but the next start of a member splits the cluster")
+	case f.mostWrites() == 0:
+		f.fail(harm, "health is quiet, but the cluster lacks the keys of its backup")
+	case hadLateWrite && f.mostWrites() < 2 && !f.wasWarned:
+		f.fail(harm, "a write is lost, and no step has said so")
+	}
+}
+
+// writesOn returns how many keys of the ledger the etcd of a machine has, also without quorum.
+func (f *follower) writesOn(m *machine) (count int) {
+	if !f.seen.of(m).answers() {
+		return 0
+	}
+	_ = f.oracle.withClient(m, func(ctx context.Context, client *clientv3.Client) error { // without an answer, it has none
+		resp, err := client.Get(ctx, ledgerPrefix, clientv3.WithPrefix(), clientv3.WithSerializable())
+		if err == nil {
+			count = len(resp.Kvs)
+		}
+		return err
+	})
+	return count
+}
+
+func (f *follower) mostWrites() (most int) {
+	for _, m := range f.all {
+		most = max(most, f.writesOn(m))
+	}
+	return most
+}
+
+func (f *follower) servesAllWrites() bool {
+	return slices.ContainsFunc(f.seen.clusters, func(c writable) bool { return f.writesOn(c.machines[0]) == 2 })
+}
+
+// shell runs a command line on a machine.
+func (f *follower) shell(m *machine, line string) (code int, stdout, stderr string) {
+	cmd := m.command("sh", "-c", line)
+	var out, errs strings.Builder
+	cmd.Dir, cmd.Stdout, cmd.Stderr = m.root, &out, &errs
+	_ = cmd.Run() // the exit code says how it has ended
+	return cmd.ProcessState.ExitCode(), out.String(), errs.String()
+}
+
+// health returns the first problem on a machine that is not one of a busy test machine, or nil.
+func (f *follower) health(m *machine) *finding {
+	code, stdout, stderr := f.shell(m, "etcdkit health -o json --sample 0 --reads 1 --max-latency 1m")
+	var report struct{ Problems []finding }
+	_ = json.Unmarshal([]byte(stdout), &report) // a failure has no report
+	isListedElsewhere := func(s sight) bool { return s.listsVoter(m) || f.seen.of(m).listsVoter(s.machine) }
+	otherSide := f.seen.machines(func(s sight) bool { return f.isSplit(m, s.machine) && isListedElsewhere(s) })
+	if code == 0 && otherSide != nil && !f.hasClosedPort {
+		f.fail(harm, "health exits 0 on %s, although %s runs another cluster", m.name, namesOfMachines(otherSide))
+	}
+	for _, p := range report.Problems {
+		if p.Severity != "info" && !slices.Contains([]string{"metrics", "resources"}, p.Check) && !strings.HasPrefix(p.Code, "recent") {
+			p.from = m
+			return &p
+		}
+	}
+	if code != 0 {
+		return &finding{Evidence: stderr, from: m}
+	}
+	return nil
+}
+
+// isSplit reports whether two machines take writes in two clusters.
+func (f *follower) isSplit(a, b *machine) bool {
+	hasBoth := func(c writable) bool { return slices.Contains(c.machines, a) && slices.Contains(c.machines, b) }
+	return f.seen.takesWrites(a) && f.seen.takesWrites(b) && !slices.ContainsFunc(f.seen.clusters, hasBoth)
+}
+
+// ask returns the problem on a machine, and with goesOn, else on the next node that has one. An etcd that is just
+// starting or ending can look like a problem, so a dead end has to be seen twice.
+func (f *follower) ask(start *machine, goesOn bool) *finding {
+	machines := []*machine{start}
+	if goesOn {
+		machines = slices.DeleteFunc(f.nodes(), func(m *machine) bool { return m == start })
+		if slices.Contains(f.nodes(), start) {
+			machines = slices.Insert(machines, 0, start)
+		}
+	}
+	for _, m := range machines {
+		problem := f.health(m)
+		if problem != nil && f.whyStuck(problem) != "" {
+			f.look()
+			problem = f.health(m)
+		}
+		if problem == nil {
+			continue
+		}
+		f.trace.event(m, "# etcdkit health\n%s %s: %s\nnext: %s", problem.Severity, problem.Code, problem.Evidence, problem.Next)
+		if why := f.whyStuck(problem); why != "" {
+			f.fail(deadEnd, "%s: %s", why, problem.Code)
+		}
+		return problem
+	}
+	return nil
+}
+
+func (f *follower) whyStuck(p *finding) string {
+	const mostRounds = 12
+	isAction := func(s hint.Step) bool { return s.Command != "" || s.Chore != "" }
+	switch {
+	case f.followed[p.from.name+p.Next] > 0 || len(f.followed) >= mostRounds:
+		return "the advice leads in a circle"
+	case !slices.ContainsFunc(f.choose(p.from, p.Steps), isAction):
+		return "no step applies"
+	}
+	return ""
+}
+
+// choose returns the steps of the first alternative that applies.
+func (f *follower) choose(from *machine, steps hint.Steps) hint.Steps {
+	var ways []hint.Steps
+	for i, step := range steps {
+		if i == 0 || step.Or {
+			ways = append(ways, nil)
+		}
+		ways[len(ways)-1] = append(ways[len(ways)-1], step)
+	}
+	for _, way := range ways {
+		if len(ways) == 1 || f.applies(from, way[0]) {
+			return slices.DeleteFunc(way, func(s hint.Step) bool { return !f.applies(from, s) })
+		}
+	}
+	return nil
+}
+
+// applies decides a condition as a person would who goes to the machines. All that it does not know are false.
+func (f *follower) applies(from *machine, step hint.Step) bool {
+	text := string(step.If)
+	named := f.seen.machines(func(s sight) bool {
+		return strings.Contains(text, s.machine.name) || (step.If == distro.MachineIsUp && slices.Contains(step.Where.Nodes, s.machine.name))
+	})
+	isOff := func(m *machine) bool { return f.seen.of(m).isOff }
+	canReturn := f.seen.machines(func(s sight) bool { return s.isOff && !f.isGone[s.machine] }) != nil
+	othersHaveData := f.seen.machines(func(s sight) bool { return s.machine != from && f.hasData(s.machine) }) != nil
+	switch step.If {
+	case "", distro.NoCommandRuns:
+		return true
+	case distro.MachineIsUp:
+		return !slices.ContainsFunc(named, isOff)
+	case distro.MachinesCanReturn:
+		return canReturn
+	case distro.MachineIsGone, distro.MachinesAreOff:
+		return !canReturn
+	case distro.OthersHaveData, distro.RestoredElsewhere:
+		return othersHaveData
+	case distro.AllDataIsLost:
+		return !othersHaveData && !f.hasData(from)
+	case distro.MemberIsNotComing:
+		return true
+	case distro.EnoughHaveData:
+		return f.canRegainQuorum()
+	}
+	switch {
+	case strings.Contains(text, "has the right data") && named != nil:
+		return f.writesOn(named[0]) == f.mostWrites()
+	case named == nil:
+		return false
+	}
+	m := named[0]
+	return map[hint.Condition]bool{distro.WasReset(m.name): f.isReset[m], distro.WasNotReset(m.name): !f.isReset[m], distro.HasItsData(m.name): !f.hasLostData[m]}[step.If]
+}
+
+// canRegainQuorum reports whether most voters of a cluster without quorum still have their data.
+func (f *follower) canRegainQuorum() bool {
+	return slices.ContainsFunc(f.seen.sights, func(own sight) bool {
+		able := f.seen.machines(func(s sight) bool {
+			return own.listsVoter(s.machine) && !f.isGone[s.machine] && (s.cluster == own.cluster || !f.hasLostData[s.machine])
+		})
+		return own.answers() && !f.seen.takesWrites(own.machine) && len(able) > own.voters()/2
+	})
+}
+
+// hasData reports whether a machine that is not gone has a database with the keys of the backup.
+func (f *follower) hasData(m *machine) bool {
+	if f.seen.of(m).answers() {
+		return f.writesOn(m) > 0
+	}
+	return !f.isGone[m] && slices.ContainsFunc(m.glob("/var/lib/etcd*/member/snap/db"), func(name string) bool {
+		return strings.Contains(m.read(strings.TrimPrefix(name, m.root)), backedUp)
+	})
+}
+
+func (f *follower) take(p *finding) {
+	f.followed[p.from.name+p.Next]++
+	f.takeSteps(p.from, p.Steps)
+	f.look()
+}
+
+// takeSteps follows some steps, and then the next ones that the last node command prints.
+func (f *follower) takeSteps(from *machine, steps hint.Steps) {
+	var last *machine
+	for _, step := range f.choose(from, steps) {
+		f.wasWarned = f.wasWarned || regexp.MustCompile(`writes .*\blost\b`).MatchString(step.Why)
+		for _, m := range f.at(step.Where, from) {
+			if isHealth := regexp.MustCompile(`^etcdkit (--\S+ )*health$`).MatchString(step.Command); !isHealth {
+				f.do(m, step)
+				last = m
+			} else if m != from || last != nil { // its advice replaces the remaining steps
+				f.look()
+				if p := f.ask(m, false); p != nil {
+					f.take(p)
+				}
+				return
+			}
+		}
+	}
+	if last == nil {
+		return
+	}
+	var result struct {
+		Command string
+		Next    hint.Steps
+	}
+	_ = json.Unmarshal([]byte(last.read("/run/node.json")), &result) // it is empty after another command
+	last.write("/run/node.json", "")
+	if result.Command != "stop" { // what follows a stop depends on what the operator intends
+		f.takeSteps(last, slices.DeleteFunc(result.Next, func(s hint.Step) bool { return s.Where.Scope == "" }))
+	}
+}
+
+// at returns the machines of a place that the machine from has named.
+func (f *follower) at(place hint.Place, from *machine) []*machine {
+	others := slices.DeleteFunc(f.nodes(), func(m *machine) bool { return m == from })
+	switch place.Scope {
+	case hint.NamedNodes:
+		named := f.seen.machines(func(s sight) bool { return slices.Contains(place.Nodes, s.machine.name) && !s.isOff })
+		if len(named) != len(place.Nodes) {
+			f.fail(deadEnd, "%q is not the name of a machine that runs", place.Nodes)
+		}
+		return named
+	case hint.EachNode:
+		return f.nodes()
+	case hint.OtherNodes:
+		return others
+	case hint.AnotherNode:
+		slices.SortStableFunc(others, func(a, b *machine) int { return f.writesOn(b) - f.writesOn(a) })
+		return others[:min(1, len(others))]
+	case hint.NewNode:
+		return []*machine{f.newNode}
+	default:
+		return []*machine{from}
+	}
+}
+
+// do runs the command of a step, which must succeed, and then does its chore.
+func (f *follower) do(m *machine, step hint.Step) {
+	if step.Command != "" {
+		m.write("/run/node.json", "")
+		other := append(slices.DeleteFunc(f.nodes(), func(n *machine) bool { return n == m || !f.seen.takesWrites(n) }), m)[0]
+		line := strings.NewReplacer(" URL", " https://"+other.address+":2379", " SOURCE", " "+f.repository+"latest").Replace(step.Command)
+		code, stdout, stderr := f.shell(m, line)
+		f.trace.event(m, "# %s\n%s%sexit %d", line, stderr, stdout, code)
+		switch {
+		case code != 0 && strings.Contains(stderr, "[1/"):
+			f.fail(harm, "a printed command has failed halfway: %s", line)
+		case code != 0:
+			f.fail(refusal, "%s", line)
+		}
+	}
+	if step.Chore != "" {
+		f.trace.event(m, "CHORE: %s", step.Chore)
+		f.doChore(m, step.Chore)
+	}
+}
+
+func (f *follower) doChore(m *machine, chore hint.Chore) {
+	switch chore {
+	case distro.OpenPort:
+		must(f.t, exec.Command("nft", "flush ruleset").Run())
+		f.hasClosedPort = false
+	case distro.StartMachines:
+		for _, off := range f.seen.machines(func(s sight) bool { return s.isOff && !f.isGone[s.machine] }) {
+			f.execute(order{on: off, power: powerOn})
+		}
+	case distro.ProvideMachine:
+		f.newNode = f.seen.machines(func(s sight) bool { return s.isOff && f.isGone[s.machine] })[0]
+		f.isGone[f.newNode] = false
+		f.newNode.link("add")
+		f.wipe(f.newNode)
+	case distro.PasteCommand:
+		f.look()
+		if err := f.join(m); err != nil {
+			f.fail(refusal, "kubeadm join: %v", err)
+		}
+	default:
+		f.fail(deadEnd, "the chore %s is not on the list", chore)
+	}
+	f.look()
+}

@@ -1,0 +1,345 @@
+package node_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+var incidents = flag.String("incidents", "", "seeds of TestLongRandomIncidents, such as 0-29 or 4,7 (default those that CI keeps)")
+
+// keptIncidents are the seeds that CI runs: a split, a forced cluster, a reset, a restore without flags on a single node,
+// and a member that never starts.
+const keptIncidents = "2,5,9,20,29"
+
+// TestLongRandomIncidents does one to three things to a cluster by seed, without etcdkit. A follower who does not know
+// what has happened then does only what etcdkit prints, and must end with one cluster that takes writes.
+//
+// It takes -side-by-side and -program, like TestLongRandomOperator. A seed that fails prints its trace.
+func TestLongRandomIncidents(t *testing.T) {
+	need.SecondTier(t)
+	t.Parallel()
+	places := make(chan struct{}, *sideBySide)
+	var all sync.WaitGroup
+	for _, seed := range parseSeeds(t, cmp.Or(*incidents, keptIncidents)) {
+		places <- struct{}{}
+		all.Go(func() {
+			defer func() { <-places }()
+			t.Run(strconv.Itoa(seed), func(t *testing.T) {
+				if enterIsolation(t) {
+					in := newIncident(t, uint64(seed))
+					in.happen()
+					in.follow()
+					return
+				}
+				runIsolated(t, reference.Etcd37, fmt.Sprint("-incidents=", seed), "-program="+*otherProgram, "-etcdutl="+reference.Path(t, reference.Etcdutl))
+			})
+		})
+	}
+	all.Wait()
+}
+
+var upstreamEtcdutl = flag.String("etcdutl", "", "path of upstream's etcdutl, which the test passes to its own namespaces")
+
+func parseSeeds(t *testing.T, list string) (all []int) {
+	for item := range strings.SplitSeq(list, ",") {
+		from, to, _ := strings.Cut(item, "-")
+		first, err := strconv.Atoi(from)
+		must(t, err)
+		last, err := strconv.Atoi(cmp.Or(to, from))
+		must(t, err)
+		for seed := first; seed <= last; seed++ {
+			all = append(all, seed)
+		}
+	}
+	return all
+}
+
+// An incident is a cluster of imitated kubeadm nodes, with what a person would know about it.
+type incident struct {
+	*operator
+	repository, snapshot string
+	files                map[*machine]map[string]string // what a reset deletes
+	isReset, isGone      map[*machine]bool
+	hasLostData          map[*machine]bool // through an accident
+	hasClosedPort        bool
+}
+
+// The ledger of writes: one key is in the backup, and one is not.
+const (
+	ledgerPrefix = "ledger/"
+	backedUp     = ledgerPrefix + "early"
+	notBackedUp  = ledgerPrefix + "late"
+)
+
+func newIncident(t *testing.T, seed uint64) *incident {
+	o := &operator{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, seed: seed, trace: &trace{began: time.Now()}, ledger: newLedger()}
+	in := &incident{
+		operator: o, repository: t.TempDir() + "/", snapshot: t.TempDir() + "/snapshot.db",
+		files: map[*machine]map[string]string{}, isReset: map[*machine]bool{}, isGone: map[*machine]bool{}, hasLostData: map[*machine]bool{},
+	}
+	t.Cleanup(func() { t.Logf("the trace of seed %d:\n%s", seed, o.trace) })
+	o.all = newCluster(t, oneOf(o, 1, 3, 3, 3, 3, 5), false, "election-timeout=500", "enable-grpc-gateway=false")
+	o.trace.add("%d machines", len(o.all))
+	first, outside := o.all[0], &machine{t: t, root: t.TempDir()}
+	must(t, os.CopyFS(outside.root+pki, os.DirFS(first.root+pki))) // a reset must not take the oracle's certificate
+	o.oracle = newOracle(t, []*machine{outside})
+	o.oracle.all = o.all
+	must(t, o.oracle.put(first, backedUp))
+	first.want(0, "snapshot save "+in.repository)
+	first.want(0, "snapshot copy "+in.repository+"latest "+in.snapshot)
+	must(t, o.oracle.put(first, notBackedUp))
+	for i, m := range o.all {
+		in.files[m] = map[string]string{}
+		for _, name := range []string{m.settings(), apiManifest, pki + "ca.crt", pki + "server.crt", pki + "server.key"} {
+			in.files[m][name] = m.read(name)
+		}
+		m.becomeKubeadmNode(cmp.Or(*otherProgram, self(t)), in.repository)
+		if i > 0 {
+			m.setFlag("initial-cluster", initialCluster(o.all[:i+1]))
+			m.setFlag("initial-cluster-state", "existing")
+		}
+	}
+	in.look()
+	return in
+}
+
+func (m *machine) peerURL() string { return "https://" + m.address + ":2380" }
+
+func initialCluster(machines []*machine) string {
+	var members []string
+	for _, m := range machines {
+		members = append(members, m.name+"="+m.peerURL())
+	}
+	return strings.Join(members, ",")
+}
+
+// look waits until the machines have settled.
+func (in *incident) look() {
+	in.step++
+	in.seen = in.oracle.survey(in.step)
+	in.trace.add("%s", in.seen)
+}
+
+// nodes returns the machines that are on, and were not reset.
+func (in *incident) nodes() []*machine {
+	return in.seen.machines(func(s sight) bool { return !s.isOff && !in.isReset[s.machine] })
+}
+
+// happen leaves at least one node.
+func (in *incident) happen() {
+	accidents := []func(*machine){
+		in.emptyData, in.copyData, in.reset, in.turnOff, in.restoreWithUpstream, in.restoreWithUpstream, in.forceNewCluster,
+		in.removeMember, in.addAbsentMember, in.moveManifest, in.copyManifest, in.stopKubelet, in.closePeerPort,
+	}
+	for range oneOf(in.operator, 1, 1, 2, 2, 3) {
+		withManifest := slices.DeleteFunc(in.nodes(), func(m *machine) bool { return !m.has(m.settings()) })
+		if len(withManifest) > 0 {
+			oneOf(in.operator, accidents...)(oneOf(in.operator, withManifest...))
+			in.look()
+		}
+	}
+}
+
+// whileStopped changes the files of a machine between a crash of etcd and its next start.
+func (m *machine) whileStopped(change func()) {
+	m.powerOff()
+	change()
+	m.reboot()
+}
+
+func (m *machine) dataDir() string {
+	return m.root + regexp.MustCompile(`--data-dir=(\S+)`).FindStringSubmatch(m.read(m.settings()))[1]
+}
+
+func (in *incident) emptyData(m *machine) {
+	in.trace.event(m, "ACCIDENT: the data directory is emptied")
+	in.hasLostData[m] = true
+	m.whileStopped(func() { must(in.t, os.RemoveAll(m.dataDir()+"/member")) })
+}
+
+func (in *incident) copyData(m *machine) {
+	from := oneOf(in.operator, in.nodes()...)
+	if from == m || !from.has(from.settings()) || !from.has(ownData+"/member") {
+		in.emptyData(m)
+		return
+	}
+	in.trace.event(m, "ACCIDENT: gets a copy of the data directory of %s", from.name)
+	in.hasLostData[m] = true
+	m.whileStopped(func() {
+		must(in.t, os.RemoveAll(m.dataDir()))
+		from.whileStopped(func() { must(in.t, os.CopyFS(m.dataDir(), os.DirFS(from.root+ownData))) })
+	})
+}
+
+func (in *incident) reset(m *machine) {
+	if len(in.nodes()) == 1 {
+		in.emptyData(m)
+		return
+	}
+	if in.chance(40) {
+		in.removeMember(m)
+	}
+	in.trace.event(m, "ACCIDENT: kubeadm reset")
+	in.wipe(m)
+}
+
+func (in *incident) wipe(m *machine) {
+	m.whileStopped(func() {
+		for _, path := range slices.Concat(m.glob("/var/lib/etcd*"), m.glob("/etc/kubernetes/*"), m.glob("/var/log/pods")) {
+			must(in.t, os.RemoveAll(path))
+		}
+	})
+	in.isReset[m], in.hasLostData[m] = true, true
+}
+
+func (in *incident) turnOff(m *machine) {
+	if len(in.nodes()) == 1 {
+		in.stopKubelet(m)
+		return
+	}
+	in.isGone[m] = in.chance(50)
+	in.trace.event(m, "ACCIDENT: is turned off; for ever: %t", in.isGone[m])
+	in.execute(order{on: m, power: powerOff})
+}
+
+// restoreWithUpstream restores the snapshot on a machine, and perhaps on others.
+func (in *incident) restoreWithUpstream(m *machine) {
+	targets := slices.DeleteFunc(in.nodes(), func(other *machine) bool { return other != m && (in.chance(70) || !other.has(other.settings())) })
+	hasFlags, dir := in.chance(50), oneOf(in.operator, ownData, fmt.Sprint(ownData, "-restored-", in.step))
+	for _, target := range targets {
+		args := []string{"snapshot", "restore", in.snapshot, "--data-dir", target.root + dir}
+		if hasFlags {
+			args = append(args, "--name", target.name, "--initial-advertise-peer-urls", target.peerURL(), "--initial-cluster", initialCluster(targets))
+		}
+		in.trace.event(target, "ACCIDENT: etcdutl snapshot restore into %s %s", dir, strings.Join(args[5:], " "))
+		in.hasLostData[target] = true
+		target.whileStopped(func() {
+			must(in.t, os.RemoveAll(target.root+dir))
+			must(in.t, exec.Command(*upstreamEtcdutl, args...).Run())
+			target.setFlag("data-dir", dir)
+		})
+	}
+}
+
+func (in *incident) forceNewCluster(m *machine) {
+	in.trace.event(m, "ACCIDENT: starts with --force-new-cluster")
+	m.whileStopped(func() { m.setFlag("force-new-cluster", "true") })
+}
+
+// changeMembers sends a request to a cluster that takes writes. etcd refuses changes until its members have been connected
+// for five seconds, and for ever if the quorum is at stake.
+func (in *incident) changeMembers(change func(context.Context, *clientv3.Client) error) (err error) {
+	serving := in.servingMachine()
+	if serving == nil {
+		return errors.New("no cluster takes writes")
+	}
+	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(500 * time.Millisecond) {
+		if err = in.oracle.withClient(serving[0], change); err == nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+func (in *incident) removeMember(m *machine) {
+	err := in.changeMembers(func(ctx context.Context, client *clientv3.Client) error {
+		list, err := client.MemberList(ctx)
+		if err != nil {
+			return err
+		}
+		for _, member := range list.Members {
+			if member.Name == m.name && len(list.Members) > 1 {
+				_, err = client.MemberRemove(ctx, member.ID)
+			}
+		}
+		return err
+	})
+	in.trace.event(m, "ACCIDENT: its member is removed (error: %v)", err)
+}
+
+func (in *incident) addAbsentMember(m *machine) {
+	err := in.changeMembers(func(ctx context.Context, client *clientv3.Client) error {
+		_, err := client.MemberAdd(ctx, []string{"https://10.0.0.9:2380"})
+		return err
+	})
+	in.trace.event(m, "ACCIDENT: a member is added that never starts (error: %v)", err)
+}
+
+func (in *incident) moveManifest(m *machine) {
+	in.trace.event(m, "ACCIDENT: its manifest is moved to /etc/kubernetes")
+	must(in.t, os.Rename(m.root+m.settings(), m.root+"/etc/kubernetes/etcd.yaml"))
+}
+
+func (in *incident) copyManifest(m *machine) {
+	in.trace.event(m, "ACCIDENT: its manifest is copied")
+	m.write(m.settings()+".bak", m.read(m.settings()))
+}
+
+func (in *incident) stopKubelet(m *machine) {
+	in.trace.event(m, "ACCIDENT: the kubelet is stopped, and etcd ends")
+	m.whileStopped(func() { m.write(kubeletStopped, "") })
+}
+
+func (in *incident) closePeerPort(m *machine) {
+	rules := "add table inet t; add chain inet t c { type filter hook input priority 0; }; add rule inet t c meta mark != " + strconv.Itoa(oracleMark) + " ip daddr " + m.address + " tcp dport 2380 drop"
+	in.trace.event(m, "ACCIDENT: its peer port is closed")
+	must(in.t, exec.Command(need.Program(in.t, "nft"), rules).Run())
+	in.hasClosedPort = true
+}
+
+// join does what "kubeadm join" does for a control-plane node. Like its phase check-etcd, it needs every member to answer.
+func (in *incident) join(m *machine) error {
+	var id uint64
+	var members []string
+	err := in.changeMembers(func(ctx context.Context, client *clientv3.Client) error {
+		list, err := client.MemberList(ctx)
+		if err != nil {
+			return err
+		}
+		members = []string{initialCluster([]*machine{m})}
+		for _, member := range list.Members {
+			members = append(members, member.Name+"="+member.PeerURLs[0])
+			if in.seen.machines(func(s sight) bool { return s.machine.name == member.Name && s.answers() }) == nil {
+				return fmt.Errorf("check-etcd: %q does not answer", member.Name)
+			}
+		}
+		added, err := client.MemberAddAsLearner(ctx, []string{m.peerURL()})
+		if err == nil {
+			id = added.Member.ID
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	m.whileStopped(func() {
+		for name, text := range in.files[m] {
+			m.write(name, text)
+		}
+		m.setFlag("initial-cluster", strings.Join(members, ","))
+		m.setFlag("initial-cluster-state", "existing")
+	})
+	in.isReset[m] = false
+	in.look()
+	return in.changeMembers(func(ctx context.Context, client *clientv3.Client) error {
+		_, err := client.MemberPromote(ctx, id)
+		return err
+	})
+}
