@@ -37,13 +37,17 @@ func (n Node) ToRenew() hint.Steps {
 //
 // "kubeadm certs renew all" needs neither the cluster nor the internet. It covers all kubeconfig files except the
 // kubelet's, and keeps the names in each certificate. Source: cmd/kubeadm/app/cmd/certs.go in Kubernetes 1.34.
+//
+// It returns no steps if the node lacks the key of a CA. kubeadm then verifies the old certificates first, and ends at one that
+// has expired (UsingExternalCA and UsingExternalEtcdCA).
 func (h *host) kubeadmRenewal(certs string) (running, stopped hint.Steps) {
 	renew := hint.Step{Where: hint.On(hint.EachNode), Why: "renew the certificates of the control plane", Command: "kubeadm certs renew all"}
 	if certs != kubeadmCerts {
 		renew.Command += " " + hint.ShellLine("--cert-dir", certs)
 	}
-	if key := certs + "/etcd/ca.key"; h.exists(certs) && !h.exists(key) {
-		renew.Why += "; kubeadm skips those of etcd while " + key + " is missing"
+	lacksKey := func(ca string) bool { return h.exists(certs+ca+".crt") && !h.exists(certs+ca+".key") }
+	if lacksKey("/etcd/ca") || lacksKey("/ca") {
+		return nil, nil
 	}
 	restart := hint.Step{Where: hint.On(hint.EachNode), Why: "restart etcd, the API server, the controller manager and the scheduler", Command: RestartCommand}
 	return hint.Steps{renew, restart, CopyAdminKubeconfig()}, hint.Steps{renew, CopyAdminKubeconfig()}

@@ -25,6 +25,7 @@ func TestHealthChecksWhatTheAPIServerNeeds(t *testing.T) {
 		const flags = "--etcd-certfile=" + cert + " --etcd-keyfile=" + key + " --etcd-servers=https://127.0.0.1:"
 		const remote = lenient + " --endpoints https://10.0.0.1:2379 --cacert " + ca + " --cert " + cert + " --key " + key
 		staticPods(pki, "/var/lib/etcd")(n)
+		n.write(pki+"/etcd/ca.key", n.read("/ca.key")) // kubeadm needs it for a renewal
 		n.write(manifest, pod("kube-apiserver", flags+"2379"))
 		n.await(3, lenient, cert+" is missing")
 		n.issue(cert, key, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })

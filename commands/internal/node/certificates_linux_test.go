@@ -24,6 +24,8 @@ func TestBadCertificatesLeadToNoRestore(t *testing.T) {
 	m.refuses("node rejoin --yes", "TLS handshake", "!restore")
 
 	m.reissue(-time.Minute, m.address)
+	m.refuses("node start --yes", "server.crt expired on", "-CAkey CA_KEY", "!kubeadm certs renew") // it would end without the key
+	m.write(pki+"ca.key", "key")
 	for _, command := range []string{restore, "node rejoin --yes", "node start --yes"} {
 		m.refuses(command, "server.crt expired on", "kubeadm certs renew all", "!--force", "!node restore", "!node stop")
 	}
