@@ -46,7 +46,9 @@ func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberList
 	isListed := func(urls []string) bool {
 		return slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return SharesURL(m.PeerURLs, urls) })
 	}
-	if !doors.asksPeers() || !isListed(own) {
+	// A restore without flags lists the member of this node at etcd's default URL.
+	isRestoredHere := len(list.Members) == 1 && isListed([]string{defaultPeerURL}) && list.Members[0].Name == doors.Local.Node.MemberName
+	if !doors.asksPeers() || (!isListed(own) && !isRestoredHere) {
 		return nil
 	}
 	var past distro.Past

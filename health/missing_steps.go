@@ -1,11 +1,6 @@
 package health
 
 import (
-	"slices"
-	"strings"
-
-	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
@@ -16,7 +11,7 @@ func (j *judge) missing(m Member) {
 	mayBeHidden := m.FromList && ReadsServed(j.facts)
 	seemsDown := (m.refused() || m.cause == causeUnreachable) && !MayLive(j.facts, m)
 	next := j.unlessLost(j.startNext(m), replace)
-	switch steps := j.missingSteps(m); {
+	switch steps := j.stepsWithQuorum(m); {
 	case mayBeHidden && !seemsDown:
 		next = m.advice() + elsewhere
 	case steps != nil:
@@ -26,28 +21,6 @@ func (j *judge) missing(m Member) {
 		next = j.unlessLost(m.advice()+elsewhere, replace)
 	}
 	j.find(Warning, m.Label(), problem.NoAnswer, next, "%s", noAnswer(m))
-}
-
-// missingSteps returns the steps for a member that is stopped or unreachable while the others have quorum. It returns
-// nil unless the node commands apply.
-func (j *judge) missingSteps(m Member) hint.Steps {
-	node := j.facts.local.Node
-	if !node.Operable() || j.mayLackQuorum() {
-		return nil
-	}
-	there := hint.OnNodes(oneLine(m.Label()))
-	switch {
-	case m.refused():
-		steps := hint.Steps{{Where: there, Why: "start etcd", Command: node.Advice.Start}}
-		if !j.facts.local.serves(m) {
-			steps = slices.Insert(steps, 0, hint.Step{Where: there, Why: "find out why etcd has stopped", Command: "etcdkit health"})
-		}
-		return steps.Or(distro.Rejoin(there).If(distro.MemberIsLost)...)
-	case m.cause == causeUnreachable && !j.facts.local.serves(m):
-		look := hint.Steps{{If: distro.MachineIsUp, Where: there, Why: "check that no firewall blocks the port, and look for other causes", Command: "etcdkit health"}}
-		return look.Or(node.ToReplaceMachine(m.IDHex, oneLine(m.Name)).If(distro.MachineIsGone)...)
-	}
-	return nil
 }
 
 // lostQuorum reports a cluster that has no quorum.
@@ -63,37 +36,13 @@ func (j *judge) lostQuorum() {
 			return
 		}
 	}
-	if steps := j.lastNodeSteps(); steps != nil {
+	if rivals := j.facts.rivals(); len(rivals) > 0 && j.facts.local.Node.Operable() { // to start their nodes would not bring them back
+		j.advise(Critical, "", problem.QuorumLost, j.endSplit(rivals[0]), "%s", why)
+		return
+	}
+	if steps := j.stepsWithoutQuorum(); steps != nil {
 		j.advise(Critical, "", problem.QuorumLost, steps, "%s", why)
 		return
 	}
 	j.find(Critical, "", problem.QuorumLost, next, "%s", why)
-}
-
-// lastNodeSteps returns the steps for a node that reaches the machine of no other member, and otherwise nil.
-func (j *judge) lastNodeSteps() hint.Steps {
-	node := j.facts.local.Node
-	var lost []string
-	for _, m := range j.facts.Listed() {
-		if j.facts.local.serves(m) {
-			continue
-		}
-		if m.cause != causeUnreachable || m.Learner {
-			return nil
-		}
-		lost = append(lost, oneLine(m.Name))
-	}
-	if !node.Operable() || lost == nil {
-		return nil
-	}
-	slices.Sort(lost)
-	needed := VotingOf(j.facts.Members).Quorum() - 1
-	return hint.Steps{
-		{If: distro.MachinesCanReturn, Why: "start " + neededVoters(lost, needed) + ", which loses nothing", Chore: distro.StartMachines},
-		{Or: true, If: distro.DisksAreReadable, Why: `they may have newer data; see "Quorum is lost" in`, Command: "etcdkit help recovery"},
-		{
-			Or: true, If: distro.MachinesAreOff, Why: "make a new cluster from this node's data; writes that had not reached it are lost",
-			Command: hint.ShellLine("etcdkit", "node", "restore", node.DataDir, "--lost", strings.Join(lost, ",")),
-		},
-	}
 }

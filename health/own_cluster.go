@@ -61,7 +61,7 @@ func (m Member) hasDefaultPeerURL() bool { return slices.Equal(m.PeerURLs, []str
 func (j *judge) ownCluster() {
 	for _, m := range j.facts.Members {
 		why := j.facts.whyAlone(m)
-		if why == "" {
+		if why == "" || len(j.facts.rivals()) > 0 { // the steps that end the split include the peer URL
 			continue
 		}
 		next := "check the other nodes, which may each run a cluster of their own; stop the clients, and choose the ONE node whose data you keep\n" +

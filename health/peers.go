@@ -170,7 +170,7 @@ func (j *judge) peerURLs(m Member) {
 	if !m.Listed || !m.Reachable || len(m.Peers) == 0 || m.servesPeers() {
 		return
 	}
-	if j.facts.whyAlone(m) != "" { // an update on each node would only hide that
+	if j.facts.whyAlone(m) != "" || (m.hasDefaultPeerURL() && len(j.facts.rivals()) > 0) { // an update on each node would only hide that
 		return
 	}
 	peer, isLocal := m.Peers[0], j.facts.local.serves(m)
@@ -181,6 +181,9 @@ func (j *judge) peerURLs(m Member) {
 	isDirect := isLocal || (HasURL(m.ClientURLs, m.Endpoint) && peer.URL != defaultPeerURL)
 	isDead := peer.MovedTo != "" || (peer.refused && isDirect)
 	switch {
+	case isLocal && hasNewAddress && m.hasDefaultPeerURL() && !j.mayLackQuorum():
+		update := hint.Step{Why: "correct the URL, as after a restore without flags", Command: hint.ShellLine("etcdkit", "member", "update", m.IDHex, "--peer-urls", peer.MovedTo)}
+		j.advise(Warning, m.Label(), problem.DeadPeerURL, hint.Steps{update}, "%s", evidence)
 	case j.isCutOff(m):
 		j.find(Warning, m.Label(), problem.DeadPeerURL, next, "%s; the other members cannot connect to it", evidence)
 	case isDead && !m.Life().Alive, isLocal && hasNewAddress:

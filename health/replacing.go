@@ -84,6 +84,8 @@ func (j *judge) neverStarted(m Member) {
 	case m.Learner:
 		j.find(Warning, m.Label(), problem.NeverStarted, j.unlessLost("start etcd there", ", and give it a vote when it has caught up:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")),
 			"this learner is being added at %s, and has never started", where)
+	case j.stepsWithQuorum(m) != nil:
+		j.advise(Warning, m.Label(), problem.NeverStarted, j.stepsWithQuorum(m), "%s", m.Error)
 	default:
 		j.find(Warning, m.Label(), problem.NeverStarted, j.unlessLost("start the member", ", or remove it:"+removeCommand(m)), "%s", m.Error)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/etcdkit/etcdkit/internal/continuation"
@@ -12,8 +13,11 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// member returns the member that has answered, or the zero value if its cluster lists it at another address.
+// member returns the member that has answered, or the zero value if its cluster has several, and lists it at another address.
 func (s sighting) member() etcd.RosterMember {
+	if len(s.Members) == 1 {
+		return s.Members[0]
+	}
 	for _, m := range s.Members {
 		if HasURL(m.PeerURLs, s.url) || HasURL(m.ClientURLs, s.url) {
 			return m
@@ -85,6 +89,19 @@ type side struct {
 	serving   []etcd.RosterMember // the running voters that can send a snapshot
 	hasQuorum bool
 	replaces  []string
+	revision  int64 // 0 if unknown
+	// unlistedURL is where its only member serves peers, if its member list has the default URL instead. No node can join then.
+	unlistedURL string
+}
+
+// hasDefaultURL reports whether a member list is that of a restore or a start without any flags.
+func hasDefaultURL(listed []etcd.RosterMember) bool {
+	return len(listed) == 1 && slices.Equal(listed[0].PeerURLs, []string{defaultPeerURL})
+}
+
+// isSame reports whether two answers come from one cluster. All that have etcd's defaults have the same IDs.
+func (s sighting) isSame(other sighting) bool {
+	return s.Cluster == other.Cluster && (s.url == other.url || !hasDefaultURL(s.Members))
 }
 
 func (s side) hasReplaced(other side) bool {
@@ -102,8 +119,11 @@ func (j *judge) ownSide() side {
 			own.running = append(own.running, member)
 		}
 		if m.Status != nil && !m.Learner {
-			own.serving = append(own.serving, member)
+			own.serving, own.revision = append(own.serving, member), max(own.revision, m.Status.Revision)
 		}
+	}
+	if hasDefaultURL(own.listed) {
+		own.unlistedURL = strings.Join(j.facts.local.PeerURLs, ",")
 	}
 	lost, _ := LostQuorum(j.facts)
 	own.hasQuorum = lost == "" && !j.mayLackQuorum()
@@ -116,17 +136,20 @@ func (j *judge) ownSide() side {
 // It has quorum if it has a leader. If no member has returned its status, it is enough that most of its voters run.
 func (f Facts) sideOf(seen sighting) side {
 	other := side{cluster: seen.Cluster, listed: seen.Members}
+	if hasDefaultURL(seen.Members) && !isLocalURL(seen.url) {
+		other.unlistedURL = seen.url
+	}
 	for _, s := range f.rivals() {
 		member := s.member()
 		member.Name = cmp.Or(member.Name, s.url)
 		isCounted := slices.ContainsFunc(other.running, func(m etcd.RosterMember) bool { return SharesURL(m.PeerURLs, member.PeerURLs) })
-		if s.Cluster != seen.Cluster || isCounted {
+		if !s.isSame(seen) || isCounted {
 			continue
 		}
 		other.running = append(other.running, member)
 		other.replaces = append(other.replaces, s.replaces...)
 		if s.status != nil && !member.Learner {
-			other.serving = append(other.serving, member)
+			other.serving, other.revision = append(other.serving, member), max(other.revision, s.status.Revision)
 			other.hasQuorum = other.hasQuorum || s.status.LeaderID != 0
 		}
 	}
@@ -136,6 +159,17 @@ func (f Facts) sideOf(seen sighting) side {
 		other.serving, other.hasQuorum = votersAmong(other.running), true
 	}
 	return other
+}
+
+// otherSides returns each rival cluster once, beginning with the one that was seen.
+func (f Facts) otherSides(seen sighting) (sides []side) {
+	var counted []sighting
+	for _, s := range append([]sighting{seen}, f.rivals()...) {
+		if !slices.ContainsFunc(counted, s.isSame) {
+			counted, sides = append(counted, s), append(sides, f.sideOf(s))
+		}
+	}
+	return sides
 }
 
 // rivals returns the answers of other clusters that have to do with this one.
@@ -161,12 +195,7 @@ func votersAmong(members []etcd.RosterMember) []etcd.RosterMember {
 
 // revisionsBeside returns the revisions of both clusters as the end of a sentence, or "" if they are unknown.
 func (j *judge) revisionsBeside(s sighting) string {
-	var own int64
-	for _, m := range j.facts.Listed() {
-		if m.Status != nil {
-			own = max(own, m.Status.Revision)
-		}
-	}
+	own := j.ownSide().revision
 	if own == 0 || s.status == nil {
 		return ""
 	}

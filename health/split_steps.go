@@ -18,7 +18,8 @@ const recoveryHelp = "etcdkit help recovery"
 // A restore was meant to replace the other cluster, so both sides advise keeping it. Without one, only the operator can
 // choose, and the likelier way comes first: a member that is alone beside a quorum has usually lost its data.
 func (j *judge) endSplit(seen sighting) hint.Steps {
-	own, other := j.ownSide(), j.facts.sideOf(seen)
+	own, others := j.ownSide(), j.facts.otherSides(seen)
+	other := others[0]
 	wasRestoredHere := slices.ContainsFunc(j.facts.former, func(s formerPeer) bool { return s.Cluster == seen.Cluster && s.precedesRestore })
 	switch {
 	case other.hasReplaced(own):
@@ -26,21 +27,35 @@ func (j *judge) endSplit(seen sighting) hint.Steps {
 	case own.hasReplaced(other), wasRestoredHere && other.replaces == nil:
 		return j.keepRestore(own, other)
 	case len(own.listed) == 1 && other.hasQuorum:
-		return j.keepEither(other, own)
+		return j.keepAny(slices.Insert(others, 1, own))
 	}
-	return j.keepEither(own, other)
+	return j.keepAny(slices.Insert(others, 0, own))
 }
 
 func (j *judge) keepRestore(restored, old side) hint.Steps {
-	return j.keep(restored, "the restored cluster", old, "the old cluster").
+	const name = "the restored cluster"
+	return append(j.giveUp(old, "the old cluster"), j.join(restored, name, old)...).
 		Or(hint.Step{If: "the restore was a mistake", Why: `see "There are two clusters" in`, Command: recoveryHelp})
 }
 
-func (j *judge) keepEither(likelier, other side) hint.Steps {
-	way := func(kept, givenUp side) hint.Steps {
-		return j.keep(kept, kept.String(), givenUp, givenUp.String()).If(hint.Condition(kept.String() + " has the right data"))
+// keepAny returns a way for each side, which saves and stops all the others, and only then lets their nodes join it. A side
+// that has never stored a key comes last.
+func (j *judge) keepAny(sides []side) (ways hint.Steps) {
+	isEmpty := func(s side) bool { return s.revision == 1 }
+	sides = append(slices.DeleteFunc(slices.Clone(sides), isEmpty), slices.DeleteFunc(sides, func(s side) bool { return !isEmpty(s) })...)
+	for i, kept := range sides {
+		var stop, join hint.Steps
+		for _, givenUp := range slices.Delete(slices.Clone(sides), i, i+1) {
+			stop = append(stop, j.giveUp(givenUp, givenUp.String())...)
+			for _, step := range j.join(kept, kept.String(), givenUp) {
+				if !slices.ContainsFunc(join, func(s hint.Step) bool { return s.Text() == step.Text() }) {
+					join = append(join, step)
+				}
+			}
+		}
+		ways = ways.Or(append(stop, join...).If(hint.Condition(kept.String() + " has the right data"))...)
 	}
-	return way(likelier, other).Or(way(other, likelier)...)
+	return ways
 }
 
 func (s side) String() string { return "the cluster of " + placeOf(s.running...).String() }
@@ -53,16 +68,15 @@ func placeOf(members ...etcd.RosterMember) hint.Place {
 	return hint.OnNodes(names...)
 }
 
-// keep returns the steps that save one side, stop all its nodes, and only then let them join the other side.
-func (j *judge) keep(kept side, keptName string, givenUp side, givenUpName string) hint.Steps {
+// giveUp returns the steps that save a side, and stop all its nodes.
+func (j *judge) giveUp(givenUp side, givenUpName string) hint.Steps {
 	const loss = "its writes since the split will be lost"
 	stop := hint.Step{Where: placeOf(givenUp.running...), Why: "stop etcd", Command: j.facts.local.Node.Advice.Stop}
-	join := j.join(kept, keptName, givenUp)
 	if len(givenUp.serving) == 0 {
 		stop.Why = fmt.Sprintf("stop %s, which cannot send a snapshot; %s, so keep its data directory", givenUpName, loss)
-		return append(hint.Steps{stop}, join...)
+		return hint.Steps{stop}
 	}
-	return append(hint.Steps{j.save(givenUp, "save "+givenUpName+", because "+loss), stop}, join...)
+	return hint.Steps{j.save(givenUp, "save "+givenUpName+", because "+loss), stop}
 }
 
 // save returns the step that saves a side. A command that begins with a flag does not get the connection flags of
@@ -87,7 +101,7 @@ func (j *judge) save(s side, why string) hint.Step {
 func (s side) endpoint() string {
 	for _, m := range s.serving {
 		for _, u := range m.ClientURLs {
-			if !isLocalURL(u) || slices.ContainsFunc(m.PeerURLs, isLocalURL) {
+			if !isLocalURL(u) || (slices.ContainsFunc(m.PeerURLs, isLocalURL) && s.unlistedURL == "") {
 				return oneLine(u)
 			}
 		}
@@ -106,7 +120,7 @@ func (j *judge) join(kept side, keptName string, givenUp side) hint.Steps {
 		if !givenUp.listsNodeOf(kept) {
 			rejoin += " " + hint.ShellLine("--endpoints", kept.endpoint())
 		}
-		return hint.Steps{{Where: where, Why: "join " + keptName, Command: rejoin}}
+		return append(kept.toListOwnURL(), hint.Step{Where: where, Why: "join " + keptName, Command: rejoin})
 	case node.Advice.OwnsMembers:
 		return node.Advice.Replace
 	}
@@ -116,6 +130,17 @@ func (j *judge) join(kept side, keptName string, givenUp side) hint.Steps {
 		}
 	}
 	return hint.Steps{{Why: "add " + where.String() + " to " + keptName + " with empty data directories; see", Command: recoveryHelp}}
+}
+
+// toListOwnURL returns the step that lets other nodes join a side, if it needs one.
+func (s side) toListOwnURL() hint.Steps {
+	if s.unlistedURL == "" {
+		return nil
+	}
+	return hint.Steps{{
+		Where: placeOf(s.running...), Why: "correct the peer URL in its member list, which is etcd's default",
+		Command: hint.ShellLine("etcdkit", "--expect-cluster-id", output.ID(s.cluster), "member", "update", output.ID(s.listed[0].ID), "--peer-urls", s.unlistedURL),
+	}}
 }
 
 // listsNodeOf reports whether the member list of a side leads to a running node of the other one.

@@ -31,6 +31,7 @@ type memberCommand struct {
 	confirm func(m health.Member) error
 	dry     bool // only show the effect on the quorum
 	do      func(ctx context.Context, c *clientv3.Client, id uint64) (result, error)
+	after   func(health.Member) // says what remains to be done; it may be nil
 }
 
 func (t *tree) runMember(ctx context.Context, args []string, m memberCommand) error {
@@ -89,9 +90,13 @@ func (t *tree) runNativeMember(ctx context.Context, arg string, m memberCommand)
 			}
 		}
 	}
-	return t.changeMembers(ctx, facts, member.ID, func(ctx context.Context, client *clientv3.Client) error {
+	err = t.changeMembers(ctx, facts, member.ID, func(ctx context.Context, client *clientv3.Client) error {
 		return t.printed(m.do(ctx, client, member.ID))
 	})
+	if err == nil && m.after != nil {
+		m.after(member)
+	}
+	return err
 }
 
 // printed prints the result of a request that succeeded.

@@ -39,7 +39,7 @@ Without a terminal, it then requires --yes.
 Exit codes: 0 removed; 1 failed; 2 wrong usage; 5 not confirmed, or refused: the
 quorum is or would be lost (--force overrides).`),
 		RunE: t.run(func(ctx context.Context, args []string) error {
-			return t.runMember(ctx, args, memberCommand{guard: maintain.GuardRemove, confirm: t.confirmRemoval, dry: dryRun, do: t.removeMember})
+			return t.runMember(ctx, args, memberCommand{guard: maintain.GuardRemove, confirm: t.confirmRemoval, dry: dryRun, do: t.removeMember, after: t.noteRestOfRemoval})
 		}),
 	}
 	t.bindMemberDryRun(cmd, &dryRun)
@@ -59,6 +59,13 @@ func (t *tree) confirmRemoval(m health.Member) error {
 		return nil
 	}
 	return t.Confirm(fmt.Sprintf("remove %s, which is alive, and can only return as a new, empty member?", m.Named()))
+}
+
+// noteRestOfRemoval says what a kubeadm node still runs after its member was removed.
+func (t *tree) noteRestOfRemoval(m health.Member) {
+	if steps := t.Global.Found.ToRetire(output.Printable(m.Label())); steps != nil && m.Life().Alive {
+		t.Note("the kubelet of that node keeps starting etcd, which now ends at once, and its API server no longer works\n%s", steps)
+	}
 }
 
 // plannedRemoval is the result of a dry run of member remove.

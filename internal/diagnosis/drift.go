@@ -101,7 +101,19 @@ func JudgeDrift(f Facts) (all []health.Problem) {
 	if !f.isBlockedByDrift() {
 		all = f.driftOfEtcd()
 	}
-	return slices.Concat(all, f.stoppedKubelet(), f.unappliedManifest(), f.undecryptableObjects(), f.outdatedAPIServer())
+	return slices.Concat(f.forcedCluster(), all, f.stoppedKubelet(), f.unappliedManifest(), f.undecryptableObjects(), f.outdatedAPIServer())
+}
+
+// forcedCluster reports a flag that is meant for one start.
+func (f Facts) forcedCluster() []health.Problem {
+	if !f.Node.ForcesNewCluster || f.Node.Advice.OwnsMembers { // such a distribution sets it for its own restore
+		return nil
+	}
+	remove := hint.Step{Why: "remove it" + inSettings(f.Node)}
+	if f.Node.Etcd.Manager == distro.Kubelet && len(f.Node.SettingsFiles) > 0 {
+		remove.Command = hint.ShellLine("sed", "-i", "/^ *- --force-new-cluster/d", f.Node.SettingsFiles[0])
+	}
+	return advise(health.Warning, problem.ForcesNewCluster, hint.Steps{remove}, "etcd still has the setting force-new-cluster, so each start of it drops all other members")
 }
 
 func (f Facts) secondManifest() []health.Problem {

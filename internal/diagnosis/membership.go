@@ -33,7 +33,8 @@ func (f Facts) changedScheme() []health.Problem {
 		return nil
 	}
 	stored, err := url.Parse(f.Member.PeerURLs[0])
-	isClusterOfItsOwn := !f.HasPeers && isLoopback(f.Member.PeerURLs[0]) && len(f.Node.ConfiguredPeers()) > 0 // package health has the steps
+	isMeantForOthers := len(f.Node.ConfiguredPeers()) > 0 || (len(f.Node.PeerURLs) > 0 && !isLoopback(f.Node.PeerURLs[0]))
+	isClusterOfItsOwn := !f.HasPeers && isLoopback(f.Member.PeerURLs[0]) && isMeantForOthers // package health has the steps
 	if err != nil || isClusterOfItsOwn {
 		return nil
 	}

@@ -13,8 +13,19 @@ const (
 	OthersHaveData    hint.Condition = "the other members still have the data"
 	AllDataIsLost     hint.Condition = "no member has the data any more"
 	RestoredElsewhere hint.Condition = "that cluster has the right data, as after a restore there"
+	EnoughHaveData    hint.Condition = "enough of the missing members still have their data"
+	MemberIsNotComing hint.Condition = "the member is not going to start"
 	NoCommandRuns     hint.Condition = "the command is no longer running"
 )
+
+// WasReset holds for a node that has neither the settings nor the data of etcd. From another node, that looks like a restart.
+func WasReset(node string) hint.Condition { return hint.Condition(node + " was reset or reinstalled") }
+
+// WasNotReset holds for a node that still has the settings of etcd.
+func WasNotReset(node string) hint.Condition { return hint.Condition(node + " was not reset") }
+
+// HasItsData holds for a node that nobody has emptied, reset or restored.
+func HasItsData(node string) hint.Condition { return hint.Condition(node + " still has its data") }
 
 // The work that no command can do.
 const (

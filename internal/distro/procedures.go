@@ -52,11 +52,40 @@ func Rejoin(where hint.Place) hint.Steps {
 
 // ToReplaceMachine returns how to replace a member of an Operable node's cluster together with its machine.
 func (n Node) ToReplaceMachine(memberID, name string) hint.Steps {
+	return append(n.toForget(memberID, name), n.ToAddMachine()...)
+}
+
+// ToJoinAgain returns how a node that was reset becomes a member of an Operable node's cluster again. Until its old member
+// is removed, "kubeadm join" waits for that member in the phase check-etcd.
+func (n Node) ToJoinAgain(memberID, name string) hint.Steps {
+	join := n.ToAddMachine()[1:] // the machine is there
+	for i, step := range join {
+		if step.Where.Scope == hint.NewNode {
+			join[i].Where = hint.OnNodes(name)
+		}
+		join[i].Command = strings.Replace(step.Command, "@NEW_NODE", "@"+hint.ShellLine(name), 1)
+	}
+	if n.Advice.Join != nil {
+		join[len(join)-1].Why += "; after a join that has failed, run kubeadm reset there first"
+	}
+	return append(n.toForget(memberID, name), join...)
+}
+
+// ToRetire returns what remains on a kubeadm node whose member was removed while it ran, and nil for other distributions.
+func (n Node) ToRetire(name string) hint.Steps {
+	if n.Name != Kubeadm {
+		return nil
+	}
+	there := hint.OnNodes(name)
+	return hint.Steps{{If: "the node is to leave the cluster", Where: there, Why: "drain it, and reset it", Command: "kubeadm reset"}, deleteNode(name)}.Or(Rejoin(there)...)
+}
+
+func (n Node) toForget(memberID, name string) hint.Steps {
 	steps := hint.Steps{{Why: "remove its member", Command: hint.ShellLine("etcdkit", "member", "remove", memberID)}}
 	if n.Advice.Join != nil {
 		steps = append(steps, deleteNode(name))
 	}
-	return append(steps, n.ToAddMachine()...)
+	return steps
 }
 
 // ToAddMachine returns how to add a new machine to an Operable node's cluster.

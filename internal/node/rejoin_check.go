@@ -33,6 +33,9 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 	if err != nil {
 		return err
 	}
+	if err := j.refuseUnreachableList(cluster, answered); err != nil {
+		return err
+	}
 	p.Next = j.afterRejoin(cluster.members)
 	if j.job.IsDone(distro.RemoveMember) {
 		return j.refuseChangedCluster(cluster.clusterID)
@@ -59,6 +62,24 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 	}
 	return hint.With(fmt.Errorf("check cluster %s before joining it: %w", output.ID(cluster.clusterID), err),
 		"nothing was changed; a member may have stopped just now, so check the cluster:%s", hint.Command("etcdkit", "health"))
+}
+
+// refuseUnreachableList refuses a cluster that lists a member at an address of loopback, as after a restore without flags. A
+// new member must name all others exactly as the list does, and would then look for that one on its own machine.
+func (j *joining) refuseUnreachableList(cluster answer, answered []answer) error {
+	for _, member := range cluster.members {
+		if len(member.PeerURLs) == 0 || j.owns(member.PeerURLs) || len(j.others([]Peer{member})) > 0 {
+			continue
+		}
+		actual := "URL"
+		if len(cluster.members) == 1 {
+			actual = answered[0].PeerURLs[0]
+		}
+		return hint.WithSteps(refuse("the cluster lists %s at %s, which this node cannot reach", member.Name, member.PeerURLs[0]),
+			hint.Step{Where: placeOf([]Peer{member}), Why: "correct its peer URL", Command: hint.ShellLine("etcdkit", "member", "update", output.ID(member.ID), "--peer-urls", actual)},
+			hint.Step{Where: hint.On(hint.ThisNode), Why: "run the same command again"})
+	}
+	return nil
 }
 
 // guardRestore refuses to end the cluster that this node serves for the sake of one that it has replaced. That happens when

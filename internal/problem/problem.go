@@ -102,6 +102,7 @@ const (
 	DataIsNewer               Code = "data-is-newer"
 	RemovedFlag               Code = "removed-flag"
 	SecondManifest            Code = "second-manifest"
+	ForcesNewCluster          Code = "forces-new-cluster"
 	ManifestNotApplied        Code = "manifest-not-applied"
 	KubeletDown               Code = "kubelet-down"
 	NoContainerRuntime        Code = "no-container-runtime"

@@ -113,6 +113,7 @@ func Table() []Row {
 		{DataIsNewer, "node", "the data needs a newer etcd than the manifest has"},
 		{RemovedFlag, "node", "the settings have a flag that this version of etcd refuses"},
 		{SecondManifest, "node", "a further file defines the pod of etcd, and the kubelet may run that one"},
+		{ForcesNewCluster, "node", "the settings of etcd still have --force-new-cluster"},
 		{ManifestNotApplied, "node", "etcd runs with other flags than its manifest has"},
 		{KubeletDown, "node", "the kubelet is stopped, or ends at its start"},
 		{NoContainerRuntime, "node", "the container runtime of the kubelet does not run"},

@@ -77,7 +77,8 @@ func discover(a *app.App) (distro.Node, error) {
 	if errors.Is(err, fs.ErrPermission) {
 		return found, cli.Usage(hint.Replace(err, useSudo))
 	}
-	return found, cli.Usage(hint.With(err, "run the command on a machine where etcd is a static pod or a systemd service"))
+	return found, cli.Usage(hint.With(err, "run the command on a machine where etcd is a static pod or a systemd service\n"+
+		"if this node was reset, run health on another one, which prints how to join it again"))
 }
 
 // byHand returns the error for a node that these commands cannot operate.

@@ -218,7 +218,7 @@ func (o *restoreOptions) confirmAPIServers(ctx context.Context, a *app.App, m *n
 	case o.apiServersStopped || len(p.Job.Done) > 0:
 		return nil
 	case o.dryRun:
-		p.Warnings = append(p.Warnings, unknown+": stop them before the restore")
+		p.Warnings = append(p.Warnings, unknown+": stop them before the restore, and confirm that with --api-servers-stopped")
 		return nil
 	case !a.Global.Yes:
 		if yes, err := a.Ask("are all API servers that use this etcd stopped?"); err == nil && yes {

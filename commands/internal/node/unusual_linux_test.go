@@ -197,3 +197,24 @@ func TestAnAPIServerOnAMachineWithoutEtcd(t *testing.T) {
 	api.Close()
 	cp1.want(0, later, "on 10.0.0.2, start the API server")
 }
+
+func TestLongARejoinRefusesAMemberListWithLocalhost(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	cp1, cp2, cp3 := all[0], all[1], all[2]
+	cp1.await("member remove cp3 --yes", "kubeadm reset", "etcdkit node rejoin")
+	cp3.want(0, "node stop --yes")
+	cp1.want(0, "snapshot save /var/lib/backup.db")
+	cp2.want(0, "node stop --yes")
+	cp1.whileStopped(func() {
+		must(t, os.RemoveAll(cp1.root+ownData))
+		cp1.want(0, "snapshot restore /var/lib/backup.db --data-dir "+ownData+" --name default --initial-cluster default=http://localhost:2380 --initial-advertise-peer-urls http://localhost:2380")
+	})
+	cp1.await("get state")
+	cp2.refuses("node rejoin --yes --endpoints https://10.0.0.1:2379", "localhost:2380", "--peer-urls https://10.0.0.1:2380")
+	cp1.await("member update cp1 --yes --peer-urls https://10.0.0.1:2380")
+	cp2.want(0, "node rejoin --yes")
+}

@@ -95,10 +95,28 @@ func (e *evidence) withPreciseSteps(p health.Problem) health.Problem {
 		return e.members.DeferRestart(p.WithSteps(e.node.RenewalFor(p.Member)...))
 	case p.Code == problem.CertificateExpires:
 		return p.WithSteps(e.node.RenewalFor(p.Member)...)
+	case p.Code == problem.QuorumLost && p.Steps.Unpack() != nil:
+		return p.WithSteps(e.withOwnStart(p.Steps.Unpack())...)
 	case p.Check == health.KindReach && isUnreached && e.UnreachedNext != "":
 		return p.WithSteps(hint.Prose(e.UnreachedNext)...)
 	}
 	return p
+}
+
+// withOwnStart replaces the step that starts the etcd of this node by the steps of its diagnosis, which knows what keeps it from
+// starting. Steps with alternatives do not fit into another way.
+func (e *evidence) withOwnStart(steps hint.Steps) hint.Steps {
+	own := slices.Clone(e.diagnosis.Next)
+	at := slices.IndexFunc(steps, func(s hint.Step) bool {
+		return s.Command == e.Node.Advice.Start && slices.Equal(s.Where.Nodes, []string{e.own})
+	})
+	if at < 0 || len(own) == 0 || slices.ContainsFunc(own, func(s hint.Step) bool { return s.Or || s.If != "" }) {
+		return steps
+	}
+	for i := range own {
+		own[i].If = steps[at].If
+	}
+	return slices.Replace(steps, at, at+1, own...)
 }
 
 func cgroupLimits(e *evidence) []health.Problem {

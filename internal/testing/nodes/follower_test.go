@@ -154,6 +154,9 @@ func (o *operator) applies(step hint.Step) bool {
 	if step.If == distro.MachineIsUp {
 		return len(running(o.named(step.Where.Nodes))) > 0
 	}
+	if len(step.Where.Nodes) == 1 && step.If == distro.WasNotReset(step.Where.Nodes[0]) {
+		return !o.facts[distro.WasReset(step.Where.Nodes[0])]
+	}
 	return step.If == "" || o.facts[step.If]
 }
 
