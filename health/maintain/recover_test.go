@@ -7,8 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/problem"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 
@@ -194,7 +197,8 @@ func TestRecoverKeepsOnlyTheHistoryThatFits(t *testing.T) {
 	}
 
 	got, err := maintain.Recover(t.Context(), recoverTools(t, cluster), cluster.Endpoints(), opts)
-	if err != nil || len(got.Problems) != 0 || got.Plan[0].Detail != planned.Plan[0].Detail {
+	namesOnlyTheCause := len(got.Problems) == 1 && got.Problems[0].Code == problem.HistoryFills // nothing compacts this cluster
+	if err != nil || !namesOnlyTheCause || got.Plan[0].Detail != planned.Plan[0].Detail {
 		t.Fatalf("%v, problems %+v, plan %+v; want that of the dry run", err, got.Problems, got.Plan)
 	}
 	status, err := client.Status(t.Context(), cluster.Endpoints()[0])

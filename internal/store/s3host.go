@@ -75,7 +75,7 @@ func (v awsVariant) host(region string) (string, error) {
 	}
 	region = cmp.Or(region, "us-east-1") // its refusal names the right one
 	// The library for the token service knows the domain of each region, such as amazonaws.eu for eusc-de-east-1.
-	resolved, err := sts.NewDefaultEndpointResolverV2().ResolveEndpoint(context.Background(), sts.EndpointParameters{Region: &region})
+	resolved, err := sts.NewDefaultEndpointResolverV2().ResolveEndpoint(context.Background(), sts.EndpointParameters{Region: &region}) //nolint:forbidigo // it only reads a table
 	inRegion, isRegional := strings.CutPrefix(resolved.URI.Host, "sts."+region+".")
 	if err != nil || !isRegional {
 		return "", hint.With(fmt.Errorf("%w: %q is not a region of AWS", ErrConfig, region), "correct --s3-region, or name another store with --s3-endpoint")
@@ -112,7 +112,7 @@ func hostOfLibrary(host, region string) string {
 	if err != nil {
 		return ""
 	}
-	signed, err := client.PresignedGetObject(context.Background(), "bucket", "key", time.Minute, nil)
+	signed, err := client.PresignedGetObject(context.Background(), "bucket", "key", time.Minute, nil) //nolint:forbidigo // it only computes a URL
 	if err != nil {
 		return ""
 	}

@@ -2,16 +2,16 @@ package slowlog
 
 import (
 	"context"
-
-	"github.com/etcdkit/etcdkit/commands/internal/examiner"
-
-	_ "embed"
 	"fmt"
 	"html/template"
 	"io"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdkit/etcdkit/commands/internal/examiner"
+
+	_ "embed"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"

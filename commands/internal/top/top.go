@@ -284,8 +284,7 @@ func (o Options) source(ctx context.Context, a *app.App) (top.Source, error) {
 		Context:   a.Global.ContextInUse(),
 		Cluster: func(ctx context.Context, send func(func(*top.Data))) error {
 			// The history restarts when the user returns to this cluster.
-			m := *settings
-			m.Preview = true
+			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience, Check: settings.Check, Preview: true}
 			return m.Run(ctx, o.Interval, func(t *live.Tick) error {
 				nextStep := adviseTick(a, t, m.Endpoints)
 				panels.tick.Store(t)

@@ -34,5 +34,5 @@ func (c clocks) note(member string, now time.Time) []health.Problem {
 		by = output.Roughly(c.drift)
 	}
 	const next = "raft does not need equal clocks, but certificates and logs do; check the time service on both nodes:\n  timedatectl"
-	return find(health.Info, member, problem.ClocksDiffer, next, "its clock is %s ahead of that of member %s", by, output.Printable(c.peer))
+	return find(health.Info, member, problem.ClocksDiffer, next, "its clock is %s ahead of the clock of member %s", by, output.Printable(c.peer))
 }

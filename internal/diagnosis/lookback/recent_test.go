@@ -166,7 +166,7 @@ func TestClocksThatDifferAreANote(t *testing.T) {
 		}
 		return r.Problems("m1", noon)
 	}
-	wantProblems(t, note(4, time.Second), "info m1: its clock is 7 s ahead of that of member b")
+	wantProblems(t, note(4, time.Second), "info m1: its clock is 7 s ahead of the clock of member b")
 	wantProblems(t, note(2, time.Second), "")
 	wantProblems(t, note(4, 5*time.Minute), "")
 }

@@ -9,8 +9,10 @@ import (
 
 const problemsIntroduction = `# Problem codes
 
-Generated from the table of codes. In JSON, each problem of [health](../health.md), top and the maintenance commands has a code.
-Match that in scripts: a code keeps its meaning, while the evidence and the next step can be reworded. Later releases can add codes.
+Generated from the table of codes. In JSON, each problem of
+[health](../health.md), top and the maintenance commands has a code. Match that
+in scripts: a code keeps its meaning, while the evidence and the next step can
+be reworded. Later releases can add codes.
 [The checks](health.md#the-checks) has the thresholds.
 
 | code | check | meaning |
