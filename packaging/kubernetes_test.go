@@ -277,6 +277,11 @@ func checkContainer(t *testing.T, where string, spec pod) {
 		t.Errorf("%s: the container is not restricted: %+v", where, security)
 	}
 	allowed := []string{}
+	for _, v := range spec.Volumes {
+		if v.HostPath != nil && strings.HasPrefix(v.HostPath.Path, "/var/lib/rancher/rke2/") {
+			allowed = []string{"DAC_OVERRIDE"} // with a CIS profile, the CA belongs to the user etcd
+		}
+	}
 	if spec.HostPID {
 		allowed = []string{"DAC_OVERRIDE", "SYS_PTRACE"} // show the open files of other users
 	}
