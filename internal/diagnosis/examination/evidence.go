@@ -205,12 +205,14 @@ func (x *Examiner) beginEarly(ctx context.Context, doors health.Doors, endpoint 
 func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence) {
 	if early.backup != nil && e.known.HasQuorum && e.known.Member.Status != nil {
 		var err error
-		if e.backup, err = early.backup.await(ctx); err != nil {
+		e.backup, err = early.backup.await(ctx)
+		if err != nil {
 			e.gap(e.own, health.KindHistory, "the data was not compared with the backups in "+early.backup.backups.Repository+": "+err.Error())
 		}
 	}
 	if early.recent != nil && e.known.State == diagnosis.Answers { // otherwise the diagnosis explains its silence
-		if e.recent = early.recent(); e.recent.Unread != "" {
+		e.recent = early.recent()
+		if e.recent.Unread != "" {
 			e.gap(e.own, health.KindHistory, e.recent.Unread)
 		}
 	}
