@@ -67,3 +67,18 @@ func TestTheLastStepDeletesBackupsThatStoredRulesKeep(t *testing.T) {
 	}
 	do(0, "etcdkit secrets scan @main")
 }
+
+func TestTheStepsCleanTheRepositoryThatWasScanned(t *testing.T) {
+	t.Parallel()
+	s, other := clitest.NewSession(t), t.TempDir()+"/"
+	s.Environ = []string{"ETCDKIT_CONFIG=" + fileWith(t, "repositories: {main: {url: '"+t.TempDir()+"/'}}")}
+	s.Put("/registry/secrets/shop/db", `{"apiVersion":"v1","kind":"Secret"}`)
+	s.Put("/registry/secrets/shop/db", encryptedWith("k"))
+	s.Run("snapshot", "save", other)
+	for _, source := range []string{other, other + "latest"} {
+		steps := s.Run("secrets", "scan", source, "-o", "wide").Out
+		if strings.Contains(steps, "@main") || !strings.Contains(steps, "snapshot save "+other+" ") || !strings.Contains(steps, "snapshot prune "+other) {
+			t.Errorf("the scan of %s advises:\n%s", source, steps)
+		}
+	}
+}

@@ -127,7 +127,7 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	if !a.Global.Quiet && source != "" {
 		opts.Progress = meter.Update
 	}
-	report, err := f.scan(ctx, a, opts, source)
+	report, from, err := f.scan(ctx, a, opts, source)
 	meter.Done()
 	err = errors.Join(err, closePlugins())
 	var apiErr, metricsErr error
@@ -146,7 +146,7 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	for i, step := range report.Next {
 		report.Next[i].Command = f.commandOf(a, step)
 	}
-	f.fitSteps(ctx, a, report, source)
+	f.fitSteps(ctx, a, report, from)
 	verdict, limit := errors.Join(apiErr, judgeSecrets(report, failOn)), f.limit
 	if a.Brief() && !f.changed("limit") {
 		limit = min(limit, namesOnScreen(report))

@@ -68,21 +68,22 @@ func (f *secretsFlags) encryptionConfig(a *app.App, found distro.Node) (*kube.En
 	return config, err
 }
 
-// scan scans the source, or the live cluster if source is "".
-func (f *secretsFlags) scan(ctx context.Context, a *app.App, opts secrets.Options, source string) (*secrets.Report, error) {
+// scan scans the source, or the live cluster if source is "". It also returns what the source has turned out to be.
+func (f *secretsFlags) scan(ctx context.Context, a *app.App, opts secrets.Options, source string) (*secrets.Report, *sources.Source, error) {
 	if source == "" {
-		return f.scanCluster(ctx, a, opts)
+		report, err := f.scanCluster(ctx, a, opts)
+		return report, &sources.Source{Kind: sources.Live}, err
 	}
 	from, err := f.Resolve(ctx, a, source, sources.Stored)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	report, err := f.scanStored(ctx, a, opts, from)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	report.Source = from.Text
-	return report, nil
+	return report, from, nil
 }
 
 func (f *secretsFlags) scanStored(ctx context.Context, a *app.App, opts secrets.Options, source *sources.Source) (*secrets.Report, error) {

@@ -15,16 +15,17 @@ import (
 	"github.com/etcdkit/etcdkit/secrets"
 )
 
-// fitSteps fills in the placeholders of the next steps that this machine knows. source is "" for the live cluster.
-func (f *secretsFlags) fitSteps(ctx context.Context, a *app.App, r *secrets.Report, source string) {
-	if first := slices.IndexFunc(r.Next, isForEtcdsFiles); first >= 0 && source == "" && isKine(a) {
+// fitSteps fills in the placeholders of the next steps that this machine knows.
+func (f *secretsFlags) fitSteps(ctx context.Context, a *app.App, r *secrets.Report, from *sources.Source) {
+	isLive := from.Kind == sources.Live
+	if first := slices.IndexFunc(r.Next, isForEtcdsFiles); first >= 0 && isLive && isKine(a) {
 		r.Next = append(r.Next[:first], secrets.Step{Why: "change every credential that was in clear text. The database behind kine, and its backups, " +
 			"can still contain it, and etcdkit can neither scan nor clean them"})
 	}
 	dataDir := ""
-	if kind, _ := sources.KindAt(source); kind == sources.DataDir {
-		dataDir = source
-	} else if source == "" && !a.Global.Typed("endpoints") {
+	if from.Kind == sources.DataDir {
+		dataDir = from.Path
+	} else if isLive && !a.Global.Typed("endpoints") {
 		dataDir = a.Global.Found.DataDir
 	}
 	fill := func(placeholder, value string) {
@@ -33,15 +34,26 @@ func (f *secretsFlags) fitSteps(ctx context.Context, a *app.App, r *secrets.Repo
 		}
 	}
 	if slices.ContainsFunc(r.Next, func(s secrets.Step) bool { return strings.Contains(s.Command, "/CLUSTERID/") }) {
-		fill("/CLUSTERID/", "/"+cmp.Or(f.clusterID(ctx, a, source, dataDir), "CLUSTERID")+"/")
+		fill("/CLUSTERID/", "/"+cmp.Or(from.Cluster, f.clusterID(ctx, a, isLive, dataDir), "CLUSTERID")+"/")
 	}
-	if found, err := a.Global.DefaultRepository(a.Env); err == nil {
-		fill(" REPO/", " "+hint.ShellLine(strings.TrimSuffix(found.Location, "/"))+"/")
-		fill(" REPO", " "+hint.ShellLine(found.Location))
+	if repository := repositoryToClean(a, from); repository != "" {
+		fill(" REPO/", " "+hint.ShellLine(strings.TrimSuffix(repository, "/"))+"/")
+		fill(" REPO", " "+hint.ShellLine(repository))
 	}
 	if dataDir != "" {
 		fill(" DATADIR", " "+hint.ShellLine(dataDir))
 	}
+}
+
+// repositoryToClean returns the repository of a scanned backup, and otherwise the default one, or "".
+func repositoryToClean(a *app.App, from *sources.Source) string {
+	if from.Kind.Has(sources.Repositories | sources.Backup) {
+		return sources.Ref{Location: from.Location}.String()
+	}
+	if found, err := a.Global.DefaultRepository(a.Env); err == nil {
+		return found.Location
+	}
+	return ""
 }
 
 // isKine reports whether the live cluster of a scan was kine.
@@ -56,11 +68,11 @@ func isForEtcdsFiles(s secrets.Step) bool {
 }
 
 // clusterID returns the ID of the scanned cluster, or "". A snapshot does not contain it, so the operator must have named its cluster.
-func (f *secretsFlags) clusterID(ctx context.Context, a *app.App, source, dataDir string) string {
+func (f *secretsFlags) clusterID(ctx context.Context, a *app.App, isLive bool, dataDir string) string {
 	var id uint64
 	if dir, err := datadir.Find(dataDir); err == nil && dataDir != "" {
 		id, _ = raftlog.ClusterID(dir.WAL(f.walDir))
-	} else if source == "" || a.Global.ClusterTyped() {
+	} else if isLive || a.Global.ClusterTyped() {
 		id, _ = a.AskClusterID(ctx)
 	}
 	if id == 0 {
