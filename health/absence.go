@@ -45,13 +45,7 @@ func (j *judge) absenceOf(m Member) absence {
 }
 
 // nodeOf returns the name by which advice and --lost know the node of a member.
-func nodeOf(m Member) string {
-	if m.Name == "" && len(m.PeerURLs) > 0 {
-		host, _, _ := net.SplitHostPort(etcd.HostPort(m.PeerURLs[0]))
-		return oneLine(host)
-	}
-	return oneLine(m.Label())
-}
+func nodeOf(m Member) string { return oneLine(cmp.Or(m.Name, hostOf(m.PeerURLs), m.Label())) }
 
 // stepsWithQuorum returns the steps for an absent member while the others have quorum, or nil if the table has none.
 func (j *judge) stepsWithQuorum(m Member) hint.Steps {
@@ -67,10 +61,10 @@ func (j *judge) stepsWithQuorum(m Member) hint.Steps {
 		return hint.Steps{start}.Or(rejoin...)
 	case absence == isStopped:
 		look := hint.Steps{{If: distro.WasNotReset(name), Where: there, Why: "find out why etcd has stopped", Command: "etcdkit health"}, start}
-		return look.Or(node.ToJoinAgain(m.IDHex, name).If(distro.WasReset(name))...).Or(rejoin...)
+		return look.Or(j.afterOtherRepairs(m, node.ToJoinAgain(m.IDHex, name)).If(distro.WasReset(name))...).Or(rejoin...)
 	case absence == isUnreachable:
 		look := hint.Steps{{If: distro.MachineIsUp, Where: there, Why: "check that no firewall blocks the port, and look for other causes", Command: "etcdkit health"}}
-		return look.Or(node.ToReplaceMachine(m.IDHex, oneLine(m.Name)).If(distro.MachineIsGone)...).
+		return look.Or(j.afterOtherRepairs(m, node.ToReplaceMachine(m.IDHex, oneLine(m.Name))).If(distro.MachineIsGone)...).
 			Or(hint.Step{Why: "start its machine", Chore: distro.StartMachines})
 	case absence == hasNeverStarted:
 		remove := hint.Steps{{If: distro.MemberIsNotComing, Why: "remove it", Command: hint.ShellLine("etcdkit", "member", "remove", m.IDHex)}}
@@ -79,39 +73,88 @@ func (j *judge) stepsWithQuorum(m Member) hint.Steps {
 	return nil
 }
 
+// afterOtherRepairs interrupts the replacement of a member after its removal, if another one is absent too. A new member
+// joins only a cluster whose members all answer.
+func (j *judge) afterOtherRepairs(m Member, replace hint.Steps) hint.Steps {
+	if !slices.ContainsFunc(j.facts.Listed(), func(other Member) bool { return other.ID != m.ID && !other.Reachable }) {
+		return replace
+	}
+	removal := 1 + slices.IndexFunc(replace, func(s hint.Step) bool { return strings.Contains(s.Command, " delete node ") })
+	return slices.Insert(replace, max(removal, 1), hint.Step{Why: "before you go on, repair the other members that do not answer", Command: "etcdkit health"})
+}
+
+// A voter is what the table without quorum needs to know about a member.
+type voter struct {
+	node    string
+	absence absence
+	isLocal bool
+	applied uint64 // 0 if unknown
+}
+
+// listedVoters returns the voters of the member list, or nil if the table has no row for one of the members.
+func (j *judge) listedVoters() (all []voter) {
+	for _, m := range j.facts.Listed() {
+		v := voter{node: nodeOf(m), absence: j.absenceOf(m), isLocal: j.facts.local.serves(m)}
+		switch {
+		case m.Status != nil:
+			v.applied = m.Status.Applied
+		case m.Waiting:
+			v.absence = isPresent
+		case v.absence == isUnclear, v.absence == isPresent:
+			return nil
+		}
+		if m.Learner {
+			return nil
+		}
+		all = append(all, v)
+	}
+	return all
+}
+
+// awaitedVoters is listedVoters for a member that serves no clients, and so no member list, until it has quorum.
+func (j *judge) awaitedVoters(a *awaited) (all []voter) {
+	for _, m := range votersAmong(a.own.Members) {
+		v := voter{node: oneLine(cmp.Or(m.Name, hostOf(m.PeerURLs))), isLocal: SharesURL(m.PeerURLs, j.facts.local.PeerURLs)}
+		if SharesURL(m.PeerURLs, a.refused) {
+			v.absence = isStopped
+		} else if SharesURL(m.PeerURLs, a.silent) {
+			v.absence = isUnreachable
+		}
+		all = append(all, v)
+	}
+	return all
+}
+
 // stepsWithoutQuorum returns the steps for a cluster that has lost its quorum, or nil if the table has none. The way that loses
 // nothing comes first.
-func (j *judge) stepsWithoutQuorum() hint.Steps {
+func (j *judge) stepsWithoutQuorum(voters []voter) hint.Steps {
 	node := j.facts.local.Node
 	var bringBack, stop hint.Steps
-	var present []Member
+	var present []voter
 	var missing, off []string
-	for _, m := range j.facts.Listed() {
-		name := nodeOf(m)
-		there := hint.OnNodes(name)
-		absence := j.absenceOf(m)
-		switch {
-		case m.Learner, absence == isUnclear, absence == isPresent && m.Status == nil:
-			return nil
-		case absence == isPresent:
-			present = append(present, m)
+	for _, v := range voters {
+		there := hint.OnNodes(v.node)
+		switch v.absence {
+		case isPresent:
+			present = append(present, v)
 			continue
-		case absence == isStopped:
-			if !j.facts.local.serves(m) {
-				bringBack = append(bringBack, hint.Step{If: distro.HasItsData(name), Where: there, Why: "find out why etcd has stopped", Command: "etcdkit health"})
+		case isStopped:
+			if !v.isLocal {
+				bringBack = append(bringBack, hint.Step{If: distro.HasItsData(v.node), Where: there, Why: "find out why etcd has stopped", Command: "etcdkit health"})
 			}
-			bringBack = append(bringBack, hint.Step{If: distro.HasItsData(name), Where: there, Why: "start etcd", Command: node.Advice.Start})
-			stop = append(stop, hint.Step{If: distro.WasNotReset(name), Where: there, Why: "keep etcd stopped", Command: node.Advice.Stop})
+			bringBack = append(bringBack, hint.Step{If: distro.HasItsData(v.node), Where: there, Why: "start etcd", Command: node.Advice.Start})
+			stop = append(stop, hint.Step{If: distro.WasNotReset(v.node), Where: there, Why: "keep etcd stopped", Command: node.Advice.Stop})
 		default:
-			off = append(off, name)
+			off = append(off, v.node)
 		}
-		missing = append(missing, name)
+		missing = append(missing, v.node)
 	}
-	if !node.Operable() || present == nil || len(present) >= VotingOf(j.facts.Members).Quorum() {
+	quorum := Voting{Voters: len(voters)}.Quorum()
+	if !node.Operable() || present == nil || len(present) >= quorum {
 		return nil
 	}
 	slices.Sort(off)
-	needed := neededVoters(missing, VotingOf(j.facts.Members).Quorum()-len(present))
+	needed := neededVoters(missing, quorum-len(present))
 	restore := j.restoreFromNewest(present, off)
 	if stop == nil { // only machines are missing
 		return hint.Steps{{If: distro.MachinesCanReturn, Why: "start " + needed + ", which loses nothing", Chore: distro.StartMachines}}.
@@ -120,9 +163,18 @@ func (j *judge) stepsWithoutQuorum() hint.Steps {
 	if off != nil {
 		bringBack = slices.Insert(bringBack, 0, hint.Step{If: distro.MachinesCanReturn, Why: "start " + strings.Join(off, ", "), Chore: distro.StartMachines})
 	}
-	giveUp := hint.Step{If: hint.Condition(placeOf(asRoster(present)...).String() + " has the right data"), Why: "give up the missing members, which must be stopped or off"}
+	giveUp := hint.Step{If: hint.Condition(nodesOf(present).String() + " has the right data"), Why: "give up the missing members, which must be stopped or off"}
 	return slices.Concat(hint.Steps{{If: distro.EnoughHaveData, Why: "start etcd on " + needed + ", which loses nothing"}}, bringBack).
-		Or(compareDisks()).Or(slices.Concat(hint.Steps{giveUp}, stop, restore)...)
+		Or(compareDisks()).Or(node.OncePeersArePrepared(slices.Concat(hint.Steps{giveUp}, stop, restore))...)
+}
+
+// hostOf returns the host of the first URL, or "".
+func hostOf(urls []string) string {
+	if len(urls) == 0 {
+		return ""
+	}
+	host, _, _ := net.SplitHostPort(etcd.HostPort(urls[0]))
+	return host
 }
 
 func compareDisks() hint.Step {
@@ -131,26 +183,27 @@ func compareDisks() hint.Step {
 
 // restoreFromNewest returns the steps that make a new cluster from the present member that has applied the most. off are
 // the nodes that cannot be stopped.
-func (j *judge) restoreFromNewest(present []Member, off []string) (steps hint.Steps) {
+func (j *judge) restoreFromNewest(present []voter, off []string) (steps hint.Steps) {
 	node := j.facts.local.Node
-	newest := slices.MaxFunc(present, func(a, b Member) int { return cmp.Compare(a.Status.Applied, b.Status.Applied) })
-	if others := slices.DeleteFunc(slices.Clone(present), func(m Member) bool { return m.ID == newest.ID }); len(others) > 0 {
-		steps = hint.Steps{{Where: placeOf(asRoster(others)...), Why: "stop etcd", Command: node.Advice.Stop}}
+	newest := slices.MaxFunc(present, func(a, b voter) int { return cmp.Compare(a.applied, b.applied) })
+	if others := slices.DeleteFunc(slices.Clone(present), func(v voter) bool { return v == newest }); len(others) > 0 {
+		steps = hint.Steps{{Where: nodesOf(others), Why: "stop etcd", Command: node.Advice.Stop}}
 	}
 	command := []string{"etcdkit", "node", "restore", node.DataDir}
 	if off != nil {
 		command = append(command, "--lost", strings.Join(off, ","))
 	}
 	restore := hint.Step{Why: "make a new cluster from this node's data; writes that had not reached it are lost", Command: hint.ShellLine(command...)}
-	if !j.facts.local.serves(newest) {
-		restore.Where, restore.Why = hint.OnNodes(nodeOf(newest)), "make a new cluster from its data; writes that had not reached it are lost"
+	if !newest.isLocal {
+		restore.Where, restore.Why = hint.OnNodes(newest.node), "make a new cluster from its data; writes that had not reached it are lost"
 	}
 	return append(steps, restore)
 }
 
-func asRoster(members []Member) (all []etcd.RosterMember) {
-	for _, m := range members {
-		all = append(all, etcd.RosterMember{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.Learner})
+func nodesOf(voters []voter) hint.Place {
+	var names []string
+	for _, v := range voters {
+		names = append(names, v.node)
 	}
-	return all
+	return hint.OnNodes(names...)
 }

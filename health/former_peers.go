@@ -34,7 +34,9 @@ type formerPeer struct {
 }
 
 // isRival reports whether the peer runs another cluster that has to do with this node.
-func (s formerPeer) isRival() bool { return s.relation == knownCluster || s.relation == leftBehind }
+func (s formerPeer) isRival() bool {
+	return s.relation == knownCluster || s.relation == leftBehind || s.relation == twin
+}
 
 // findFormerPeers asks the peers that this node has known, and that its cluster does not list. findSecondClusters
 // asks those that it lists.

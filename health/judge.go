@@ -93,6 +93,7 @@ func Judge(facts Facts, opts Options) Report {
 	j := &judge{facts: facts, opts: opts, limits: opts.Limits.orDefaults(), problems: []Problem{}}
 	j.facts.Gaps = slices.Clone(facts.Gaps)
 	j.sameCluster()
+	j.copiedData()
 	j.formerPeers()
 	j.ownCluster()
 	j.lostQuorum()

@@ -39,6 +39,10 @@ func (j *judge) waiting(m Member) {
 	report := func(more, next string) {
 		j.find(Warning, m.Label(), problem.ServesNoClients, next, "%s", evidence+more)
 	}
+	var withoutQuorum hint.Steps
+	if !m.Listed && j.facts.local.serves(m) { // with a member list, the lost quorum has these steps
+		withoutQuorum = j.stepsWithoutQuorum(j.awaitedVoters(a))
+	}
 	switch {
 	case len(a.foreign) > 0 && !m.Listed: // with a member list, that is a problem of the other member
 		next := "at a first start, all members need the same --initial-cluster and --initial-cluster-token, and empty data directories\n" +
@@ -54,6 +58,8 @@ func (j *judge) waiting(m Member) {
 		report("; it listens at "+a.own.url+", which is not in its member list",
 			"if the members have moved, give a majority their old addresses back: etcd changes a peer URL only with quorum\n"+
 				"if that is impossible, restore the cluster from a data directory with the new URLs; see \"Quorum is lost\" in:"+hint.Topic("recovery"))
+	case withoutQuorum != nil:
+		j.advise(Warning, m.Label(), problem.ServesNoClients, withoutQuorum, "%s", evidence)
 	case len(a.silent) > 0:
 		report("", j.silentPeersNext())
 	default:

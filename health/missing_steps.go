@@ -40,7 +40,7 @@ func (j *judge) lostQuorum() {
 		j.advise(Critical, "", problem.QuorumLost, j.endSplit(rivals[0]), "%s", why)
 		return
 	}
-	if steps := j.stepsWithoutQuorum(); steps != nil {
+	if steps := j.stepsWithoutQuorum(j.listedVoters()); steps != nil {
 		j.advise(Critical, "", problem.QuorumLost, steps, "%s", why)
 		return
 	}

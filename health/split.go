@@ -90,6 +90,7 @@ type side struct {
 	hasQuorum bool
 	replaces  []string
 	revision  int64 // 0 if unknown
+	raftIndex uint64
 	// unlistedURL is where its only member serves peers, if its member list has the default URL instead. No node can join then.
 	unlistedURL string
 }
@@ -120,6 +121,7 @@ func (j *judge) ownSide() side {
 		}
 		if m.Status != nil && !m.Learner {
 			own.serving, own.revision = append(own.serving, member), max(own.revision, m.Status.Revision)
+			own.raftIndex = max(own.raftIndex, m.Status.Index)
 		}
 	}
 	if hasDefaultURL(own.listed) {
@@ -150,6 +152,7 @@ func (f Facts) sideOf(seen sighting) side {
 		other.replaces = append(other.replaces, s.replaces...)
 		if s.status != nil && !member.Learner {
 			other.serving, other.revision = append(other.serving, member), max(other.revision, s.status.Revision)
+			other.raftIndex = max(other.raftIndex, s.status.Index)
 			other.hasQuorum = other.hasQuorum || s.status.LeaderID != 0
 		}
 	}

@@ -18,6 +18,10 @@ const recoveryHelp = "etcdkit help recovery"
 // A restore was meant to replace the other cluster, so both sides advise keeping it. Without one, only the operator can
 // choose, and the likelier way comes first: a member that is alone beside a quorum has usually lost its data.
 func (j *judge) endSplit(seen sighting) hint.Steps {
+	return j.facts.local.Node.OncePeersArePrepared(j.waysFromSplit(seen))
+}
+
+func (j *judge) waysFromSplit(seen sighting) hint.Steps {
 	own, others := j.ownSide(), j.facts.otherSides(seen)
 	other := others[0]
 	wasRestoredHere := slices.ContainsFunc(j.facts.former, func(s formerPeer) bool { return s.Cluster == seen.Cluster && s.precedesRestore })
@@ -117,10 +121,14 @@ func (j *judge) join(kept side, keptName string, givenUp side) hint.Steps {
 		return hint.Steps{{Where: placeOf(kept.running...), Why: "find out how to restore the quorum", Command: "etcdkit health"}}
 	case node.Operable():
 		rejoin := distro.RejoinCommand
-		if !givenUp.listsNodeOf(kept) {
+		if !givenUp.listsNodeOf(kept) || hasDefaultURL(givenUp.listed) {
 			rejoin += " " + hint.ShellLine("--endpoints", kept.endpoint())
 		}
-		return append(kept.toListOwnURL(), hint.Step{Where: where, Why: "join " + keptName, Command: rejoin})
+		step := hint.Step{Where: where, Why: "join " + keptName, Command: rejoin}
+		if givenUp.mayHaveStartedEmpty() {
+			return append(kept.toListOwnURL(), distro.ForceIfStartedEmpty(step, where.String())...)
+		}
+		return append(kept.toListOwnURL(), step)
 	case node.Advice.OwnsMembers:
 		return node.Advice.Replace
 	}
@@ -130,6 +138,12 @@ func (j *judge) join(kept side, keptName string, givenUp side) hint.Steps {
 		}
 	}
 	return hint.Steps{{Why: "add " + where.String() + " to " + keptName + " with empty data directories; see", Command: recoveryHelp}}
+}
+
+// mayHaveStartedEmpty reports whether a side has keys, and may be a first node that has lost its data. An entry of raft
+// creates at most one revision, so a side with more revisions than entries was restored.
+func (s side) mayHaveStartedEmpty() bool {
+	return len(s.listed) == 1 && !hasDefaultURL(s.listed) && s.revision > 1 && uint64(s.revision) <= s.raftIndex
 }
 
 // toListOwnURL returns the step that lets other nodes join a side, if it needs one.

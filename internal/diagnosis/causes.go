@@ -111,8 +111,16 @@ func causeOf(message string) (Cause, bool) {
 
 func (c Cause) nextOn(f Facts) hint.Steps { return c.steps(f, c.Next) }
 
-// start returns the steps that start etcd. The kubelet waits for minutes after a crash, and beside an API server without etcd.
+// start returns the steps that follow a repair.
 func (f Facts) start(lead string) hint.Steps {
+	if f.Standing.Data != OwnData {
+		return hint.Steps{checkAgain()}
+	}
+	return f.startAsItIs(lead)
+}
+
+// startAsItIs returns the steps that start etcd. The kubelet waits for minutes after a crash, and beside an API server without etcd.
+func (f Facts) startAsItIs(lead string) hint.Steps {
 	switch {
 	case f.Node.LacksManifest():
 		missing := hint.Step{Why: lead + "put the manifest back: " + f.Node.Obstacle.Why}
@@ -209,32 +217,32 @@ func (f Facts) dropRemoved(name string, old removedFlag) hint.Steps {
 }
 
 func (f Facts) replace(next string) hint.Steps {
-	return append(hint.Steps{{Why: next}}, f.rejoin()...)
+	join := f.toJoin()
+	if join[0].If == "" { // otherwise these are alternatives, which have no common beginning
+		join = append(hint.Steps{{Why: next}}, join...)
+	}
+	return f.OncePrepared(join)
 }
 
 func (f Facts) compareAndReplace(next string) hint.Steps {
 	compare := hint.Step{Why: next + "; compare them on another node that runs", Command: "etcdkit check consistency"}
-	return append(hint.Steps{compare}, f.rejoin()...)
-}
-
-// rejoin needs an address from the operator if a cluster's first node has lost its data, which alone named the other members.
-func (f Facts) rejoin() hint.Steps {
-	steps := f.Node.ToReplace("this node")
-	if f.Node.Operable() && !f.HasPeers && len(f.Node.ConfiguredPeers()) == 0 {
-		steps[0].Why += ", through the client URL of another member"
-		steps[0].Command += " --endpoints URL"
-	}
-	return steps
+	return append(hint.Steps{compare}, f.Node.ToReplace("this node")...)
 }
 
 func (f Facts) join(next string) hint.Steps {
 	if f.Node.ReplacesMembers() {
-		return f.orRestore(f.rejoin())
+		return f.OncePrepared(f.orRestore(f.toJoin()))
 	}
 	return f.orRestore(f.edit(next))
 }
 
-func (f Facts) reachPeers(next string) hint.Steps { return f.orRestore(f.edit(next)) }
+// reachPeers prefers a rejoin if that can find the cluster, because it also corrects --initial-cluster.
+func (f Facts) reachPeers(next string) hint.Steps {
+	if f.Standing.Peers != NoCluster {
+		return f.join(next)
+	}
+	return f.orRestore(f.edit(next))
+}
 
 func (f Facts) inspect(next string) hint.Steps {
 	return hint.Steps{{Why: next, Command: hint.ShellLine("etcdkit", "db", "info", cmp.Or(f.Node.DataDir, "DATADIR"))}}

@@ -43,15 +43,15 @@ type Known struct {
 	State      State
 	InUseBytes int64 // of the member's database
 	Data       Data
+	Standing   Standing
 	Backups    Backups
 	Drift      Drift
 	HasPeers   bool          // the check has found other members
 	HasQuorum  bool          // a linearizable read has succeeded
 	Member     health.Member // of this node, as the check has seen it
 
-	CAFile string // with which the caller checks the servers	ShowsNodeCertificate bool // the caller logs in only with the certificate that was found on the node
-
-	ShowsNodeCertificate bool // the caller logs in only with the certificate that was found on the node
+	CAFile               string // with which the caller checks the servers
+	ShowsNodeCertificate bool   // the caller logs in only with the certificate that was found on the node
 
 	Presented []Certificate // by the servers and the caller; they are judged already
 }

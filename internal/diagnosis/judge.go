@@ -10,6 +10,7 @@ import (
 	"github.com/coreos/go-semver/semver"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/problem"
@@ -23,8 +24,6 @@ type Result struct {
 	// Why says why the member does not answer, and Next what to do about it. Each can be empty.
 	Why  string
 	Next hint.Steps
-	// HasCause means that the files or the messages of etcd show why it has ended.
-	HasCause bool
 	// Findings are the other problems. The caller sets their Member.
 	Findings []health.Problem
 	// RenewCA is the next step for every certificate, if a CA has expired.
@@ -39,11 +38,12 @@ func Judge(f Facts) (r Result) {
 	}
 	if f.isDown() {
 		r.Why, r.Next = f.explain(obstacles)
-		r.HasCause = len(obstacles) > 0 || f.hasFailed()
 		obstacles = obstacles[min(1, len(obstacles)):]
+	} else if f.State == Silent && f.Standing.Data != OwnData { // it waits for peers that will not come
+		r.Why, r.Next = f.Standing.Evidence, f.stepsFromStanding()
 	}
 	r.Findings, r.RenewCA = f.expiry()
-	r.Findings = slices.Concat(r.Findings, f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.apiCrashes(), f.littleSpace(), f.restart())
+	r.Findings = slices.Concat(f.copiedData(), r.Findings, f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.apiCrashes(), f.littleSpace(), f.restart())
 	return r
 }
 
@@ -57,12 +57,15 @@ func (f Facts) isDown() bool { return f.isStopped || f.hasFailed() || f.Data.Dam
 // explain prefers the files to the last message, whose cause may have been repaired since.
 func (f Facts) explain(obstacles []health.Problem) (why string, next hint.Steps) {
 	cause, isKnown := causeOf(f.failure.text)
+	isExplainedRemoval := f.hasFailed() && strings.Contains(f.failure.text, etcdlog.MemberRemoved) && f.Standing.Data == RemovedData
 	switch {
 	case len(obstacles) > 0:
 		why, next = obstacles[0].Evidence, obstacles[0].Advice()
 	case f.wasEmptiedSince, f.Data.IsEmpty && !f.hasFailed():
 		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
-		next = f.withoutData()
+		next = f.stepsFromStanding()
+	case f.Standing.Data != OwnData && !isExplainedRemoval:
+		why, next = "etcd is stopped; "+f.Standing.Evidence, f.stepsFromStanding()
 	case f.hasFailed() && containsAny(f.failure.text, fullDisk().Messages) && len(f.disks) > 0: // without room, there would be an obstacle
 		why = "the disk was full, and now has " + output.Bytes(f.fullest().free) + " free"
 		next = append(f.start(""), hint.Step{

@@ -53,14 +53,14 @@ func TestJudge(t *testing.T) {
 		facts Facts
 		want  string
 	}{
-		"waits for peers":  {Facts{Known: Known{State: Silent, Now: time.Unix(999, 0)}, failure: earlier}, "{  false [] }"},
-		"restarts":         {Facts{Known: Known{State: Answers, Now: time.Unix(9, 0)}, failure: earlier}, "{  false [{info  node recent-failure before its last start"},
-		"stopped later":    {Facts{Known: Known{State: Silent, Now: time.Unix(999, 0)}, failure: earlier, isStopped: true}, "{etcd is stopped on this node, start etcd false [] }"},
-		"healthy, no root": {Facts{Known: Known{State: Answers}, lacksRoot: true}, "{  false [] }"},
+		"waits for peers":  {Facts{Known: Known{State: Silent, Now: time.Unix(999, 0)}, failure: earlier}, "{  [] }"},
+		"restarts":         {Facts{Known: Known{State: Answers, Now: time.Unix(9, 0)}, failure: earlier}, "{  [{info  node recent-failure before its last start"},
+		"stopped later":    {Facts{Known: Known{State: Silent, Now: time.Unix(999, 0)}, failure: earlier, isStopped: true}, "{etcd is stopped on this node, start etcd [] }"},
+		"healthy, no root": {Facts{Known: Known{State: Answers}, lacksRoot: true}, "{  [] }"},
 		"stopped, no root": {Facts{isStopped: true, lacksRoot: true}, "with sudo\non this node"},
 		"newer data":       {Facts{Known: Known{Data: Data{Version: "3.7"}}, isStopped: true, manifest: image}, "{its data needs etcd 3.7"},
 		"same version":     {Facts{Known: Known{Data: Data{Version: "3.6"}}, isStopped: true, manifest: image}, "{etcd is stopped"},
-		"enough space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes + 9}}}, "{  false [] }"},
+		"enough space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes + 9}}}, "{  [] }"},
 		"little space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes}}}, "a defragmentation needs"},
 		"old data":         {Facts{disks: []disk{{}}, oldData: old}, "delete the 2.0 KiB of old data"},
 		"old and damaged":  {Facts{Known: Known{Data: Data{Damage: "x"}}, disks: []disk{{}}, oldData: old}, "free space on that disk, but delete nothing in"},
@@ -69,8 +69,5 @@ func TestJudge(t *testing.T) {
 		if got := fmt.Sprint(Judge(tc.facts)); !strings.Contains(got, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
-	}
-	if damaged := (Facts{Known: Known{Data: Data{Damage: "x"}}}); !Judge(damaged).HasCause {
-		t.Error("damaged data is not a cause")
 	}
 }

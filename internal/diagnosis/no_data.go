@@ -18,25 +18,6 @@ type Backups struct {
 	MissingKey string // the configured identity file, if it is not on this node
 }
 
-// withoutData returns the ways forward for a stopped etcd that has stored nothing.
-func (f Facts) withoutData() hint.Steps {
-	steps := hint.Steps{{If: "the disk with its data is not mounted", Why: "mount it, and check again"}}
-	steps = steps.Or(f.rejoin().If(distro.OthersHaveData)...)
-	if !f.HasQuorum {
-		steps = steps.Or(f.restoreFrom(f.Backups.Latest)...)
-	}
-	return steps.Or(f.startWithoutData()...)
-}
-
-// orRestore adds a restore to the steps for a member that cannot join. Members without data look like new ones, also
-// when all of them have lost it.
-func (f Facts) orRestore(steps hint.Steps) hint.Steps {
-	if !f.Data.IsEmpty {
-		return steps
-	}
-	return steps.If(distro.OthersHaveData).Or(f.restoreFrom(f.Backups.Latest)...)
-}
-
 // restoreFrom returns the steps for a cluster whose data is gone. source may include flags of "node restore".
 func (k Known) restoreFrom(source ...string) hint.Steps {
 	const why = "restore a backup; the writes since that backup are lost"

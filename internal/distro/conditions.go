@@ -4,18 +4,26 @@ import "github.com/etcdkit/etcdkit/internal/hint"
 
 // The conditions that only the operator can check when a machine or its data is missing.
 const (
-	MachineIsUp       hint.Condition = "its machine is up"
-	MachineIsGone     hint.Condition = "the machine is permanently gone"
-	MachinesCanReturn hint.Condition = "the machines can be started or reconnected"
-	DisksAreReadable  hint.Condition = "their disks can still be read"
-	MachinesAreOff    hint.Condition = "they are certainly off, and not just cut off from this node"
-	MemberIsLost      hint.Condition = "the member cannot be recovered"
-	OthersHaveData    hint.Condition = "the other members still have the data"
-	AllDataIsLost     hint.Condition = "no member has the data any more"
-	RestoredElsewhere hint.Condition = "that cluster has the right data, as after a restore there"
-	EnoughHaveData    hint.Condition = "enough of the missing members still have their data"
-	MemberIsNotComing hint.Condition = "the member is not going to start"
-	NoCommandRuns     hint.Condition = "the command is no longer running"
+	MachineIsUp          hint.Condition = "its machine is up"
+	MachineIsGone        hint.Condition = "the machine is permanently gone"
+	MachinesCanReturn    hint.Condition = "the machines can be started or reconnected"
+	DisksAreReadable     hint.Condition = "their disks can still be read"
+	MachinesAreOff       hint.Condition = "they are certainly off, and not just cut off from this node"
+	MemberIsLost         hint.Condition = "the member cannot be recovered"
+	OthersHaveData       hint.Condition = "the other members still have the data"
+	OthersHaveNewerData  hint.Condition = "another node has data that you need"
+	AllDataIsLost        hint.Condition = "no member has the data any more"
+	RestoredElsewhere    hint.Condition = "that cluster has the right data, as after a restore there"
+	EnoughHaveData       hint.Condition = "enough of the missing members still have their data"
+	MemberIsNotComing    hint.Condition = "the member is not going to start"
+	RestoredHere         hint.Condition = "this node has the right data, as after a restore"
+	ClusterRunsElsewhere hint.Condition = "the cluster runs on other nodes"
+	EtcdRunsElsewhere    hint.Condition = "etcd runs on another of those nodes"
+	NodeWasStopped       hint.Condition = "you have stopped the node"
+	NodeIsOnlyStopped    hint.Condition = "you have only stopped the node"
+	NodeWasReset         hint.Condition = "a node was reset"
+	NodeIsUnprepared     hint.Condition = "another node has a stopped kubelet, a copy of a manifest, or force-new-cluster"
+	NoCommandRuns        hint.Condition = "the command is no longer running"
 )
 
 // WasReset holds for a node that has neither the settings nor the data of etcd. From another node, that looks like a restart.
@@ -26,6 +34,14 @@ func WasNotReset(node string) hint.Condition { return hint.Condition(node + " wa
 
 // HasItsData holds for a node that nobody has emptied, reset or restored.
 func HasItsData(node string) hint.Condition { return hint.Condition(node + " still has its data") }
+
+// StartedEmpty holds for a node whose etcd has begun a new cluster because it found no data.
+func StartedEmpty(node string) hint.Condition { return hint.Condition(node + " has started empty") }
+
+// StartedWithData holds for a node whose cluster comes from the old data, or from a backup of it.
+func StartedWithData(node string) hint.Condition {
+	return hint.Condition(node + " has not started empty")
+}
 
 // The work that no command can do.
 const (

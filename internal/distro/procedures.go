@@ -50,6 +50,24 @@ func Rejoin(where hint.Place) hint.Steps {
 	return hint.Steps{{Where: where, Why: rejoinWhy, Command: RejoinCommand}}
 }
 
+// ForceIfStartedEmpty returns a rejoin for a node that was a cluster of its own, and the form with --force. A rejoin
+// refuses a cluster that lacks the keys of its node, because it cannot tell which of the two has started empty.
+func ForceIfStartedEmpty(rejoin hint.Step, node string) hint.Steps {
+	forced := rejoin
+	rejoin.If, forced.If = StartedWithData(node), StartedEmpty(node)
+	forced.Why, forced.Command = "join although the two clusters share no keys", rejoin.Command+" --force"
+	return hint.Steps{rejoin, forced}
+}
+
+// OncePeersArePrepared puts a condition before ways that run node commands on other nodes. This node cannot see what would
+// make those commands refuse, and a way that stops halfway leaves more nodes down than before.
+func (n Node) OncePeersArePrepared(ways hint.Steps) hint.Steps {
+	if !n.Operable() || n.Etcd.Manager != Kubelet {
+		return ways
+	}
+	return hint.Steps{{If: NodeIsUnprepared, Why: "repair that first; run there", Command: "etcdkit health"}}.Or(ways...)
+}
+
 // ToReplaceMachine returns how to replace a member of an Operable node's cluster together with its machine.
 func (n Node) ToReplaceMachine(memberID, name string) hint.Steps {
 	return append(n.toForget(memberID, name), n.ToAddMachine()...)

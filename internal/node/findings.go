@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
@@ -65,41 +63,4 @@ func (m *Machine) learnerFinding(ctx context.Context) []health.Problem {
 	}}
 	const evidence = "the member of this node is a learner, so it takes no writes"
 	return []health.Problem{health.NewProblem(health.Info, problem.OwnLearner, evidence, promote.String())}
-}
-
-// AddPeersView adds to the diagnosis of a silent etcd that its peers no longer list it, or have formed another
-// cluster. In both cases, "node start" would refuse.
-func (m *Machine) AddPeersView(ctx context.Context, r *diagnosis.Result) {
-	if !m.Operable() {
-		return
-	}
-	brief, cancel := context.WithTimeout(ctx, m.Client.DialTimeout)
-	defer cancel()
-	peers := m.peers(ctx)
-	answered, _ := m.askAll(brief, peers)
-	if len(answered) == 0 {
-		return
-	}
-	own := m.identity(ctx)
-	if others := m.otherClusters(&Plan{}, m.knownPeers(ctx, peers), answered, own.clusterID); others != nil && own.clusterID != 0 && r.Why != "" {
-		r.Why += fmt.Sprintf("; %s, but the data of this node belongs to %s", describeClusters(others), output.ID(own.clusterID))
-		r.Next = m.besideOtherCluster(others, r.Next)
-		return
-	}
-	peer, isUnknown := own.unknownTo(answered)
-	if !isUnknown {
-		return
-	}
-	r.Why = strings.TrimPrefix(r.Why+"; "+describeUnknown(peer), "; ")
-	r.Next = m.adviseOnRemoval().Or(r.Next...)
-}
-
-// besideOtherCluster returns the ways for a stopped node whose peers run another cluster. start starts this node.
-func (m *Machine) besideOtherCluster(others []answer, start hint.Steps) hint.Steps {
-	join := distro.Rejoin(hint.On(hint.ThisNode))
-	keep := append(hint.Steps{{Where: placeOf(peersIn(others)), Why: "stop the node", Command: m.Advice.Stop}}, start...)
-	if slices.Contains(m.replacedClusters(), others[0].clusterID) { // joining would undo a restore
-		return keep.If("this node has the right data, as after a restore").Or(join...)
-	}
-	return join.If(distro.RestoredElsewhere).Or(keep...)
 }

@@ -67,19 +67,29 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 // refuseUnreachableList refuses a cluster that lists a member at an address of loopback, as after a restore without flags. A
 // new member must name all others exactly as the list does, and would then look for that one on its own machine.
 func (j *joining) refuseUnreachableList(cluster answer, answered []answer) error {
+	member, correct := j.unreachableMember(cluster, answered)
+	if correct == nil {
+		return nil
+	}
+	return hint.WithSteps(refuse("the cluster lists %s at %s, which this node cannot reach", member.Name, member.PeerURLs[0]),
+		append(correct, hint.Step{Where: hint.On(hint.ThisNode), Why: "run the same command again"})...)
+}
+
+// unreachableMember returns a member that a cluster lists at an address of loopback, and the step that corrects that, or nil.
+func (m *Machine) unreachableMember(cluster answer, answered []answer) (Peer, hint.Steps) {
 	for _, member := range cluster.members {
-		if len(member.PeerURLs) == 0 || j.owns(member.PeerURLs) || len(j.others([]Peer{member})) > 0 {
+		if len(member.PeerURLs) == 0 || m.owns(member.PeerURLs) || len(m.others([]Peer{member})) > 0 {
 			continue
 		}
 		actual := "URL"
 		if len(cluster.members) == 1 {
 			actual = answered[0].PeerURLs[0]
 		}
-		return hint.WithSteps(refuse("the cluster lists %s at %s, which this node cannot reach", member.Name, member.PeerURLs[0]),
-			hint.Step{Where: placeOf([]Peer{member}), Why: "correct its peer URL", Command: hint.ShellLine("etcdkit", "member", "update", output.ID(member.ID), "--peer-urls", actual)},
-			hint.Step{Where: hint.On(hint.ThisNode), Why: "run the same command again"})
+		return member, hint.Steps{{
+			Where: placeOf([]Peer{member}), Why: "correct its peer URL", Command: hint.ShellLine("etcdkit", "member", "update", output.ID(member.ID), "--peer-urls", actual),
+		}}
 	}
-	return nil
+	return Peer{}, nil
 }
 
 // guardRestore refuses to end the cluster that this node serves for the sake of one that it has replaced. That happens when
@@ -207,19 +217,29 @@ func (j *joining) listAt(ctx context.Context, endpoints []string) []answer {
 	})
 }
 
-// refuseTwoClusters also compares the members, because a first node that starts empty gets its old cluster ID.
 func (j *joining) refuseTwoClusters(answered []answer) error {
+	a, b, areTwo := twoClustersIn(answered)
+	if !areTwo {
+		return nil
+	}
+	return hint.With(refuse("%s and %s answer for two clusters: %s with %s, and %s with %s", a.Name, b.Name,
+		output.ID(a.clusterID), output.Count(len(a.members), "member"), output.ID(b.clusterID), output.Count(len(b.members), "member")),
+		"%son each node of the wrong cluster, stop etcd:\n%s", j.doubtEndpoints(), hint.Indent+j.Advice.Stop)
+}
+
+// twoClustersIn also compares the members: a first node that starts empty gets its old cluster ID, and all restores without
+// flags get the same one.
+func twoClustersIn(answered []answer) (a, b answer, areTwo bool) {
 	for _, a := range answered {
 		for _, b := range answered {
 			isAlone := len(a.members) == 1 && sharesAddress(a.members[0].PeerURLs, a.PeerURLs) && !sharesAddress(a.members[0].PeerURLs, b.PeerURLs)
-			if a.clusterID != b.clusterID || isAlone {
-				return hint.With(refuse("%s and %s answer for two clusters: %s with %s, and %s with %s", a.Name, b.Name,
-					output.ID(a.clusterID), output.Count(len(a.members), "member"), output.ID(b.clusterID), output.Count(len(b.members), "member")),
-					"%son each node of the wrong cluster, stop etcd:\n%s", j.doubtEndpoints(), hint.Indent+j.Advice.Stop)
+			areTwins := len(a.members) == 1 && len(b.members) == 1 && a.members[0].Name != b.members[0].Name
+			if a.clusterID != b.clusterID || isAlone || areTwins {
+				return a, b, true
 			}
 		}
 	}
-	return nil
+	return a, b, false
 }
 
 // findVoters selects the endpoints through which the members are changed, and returns the answer of one.
@@ -332,5 +352,5 @@ func (j *joining) afterRejoin(members []Peer) hint.Steps {
 	if len(missing) == 0 {
 		return hint.Steps{checkHealth()}
 	}
-	return hint.Steps{{Where: placeOf(missing), Why: "join the cluster too", Command: distro.RejoinCommand}, checkHealth()}
+	return hint.Steps{{If: distro.NodeWasStopped, Where: placeOf(missing), Why: "join the cluster too", Command: j.rejoinThroughThisNode()}, checkHealth()}
 }

@@ -73,7 +73,7 @@ func finishRestore() hint.Step {
 func (m *Machine) afterStart(ctx context.Context, ended *Job, own identity) hint.Steps {
 	endsRestore := ended != nil && ended.Procedure == Restore && ended.IsDone(distro.PlaceData)
 	if endsRestore && ended.ClusterID == own.clusterID && m.isAlone(peersOf(m.storedMembers(ctx))) {
-		return afterRestore(ended, distro.RejoinCommand)
+		return m.afterRestore(ended, m.rejoinThroughThisNode())
 	}
 	return hint.Steps{checkHealth()}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 
@@ -78,7 +79,7 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		{distro.PlaceData, "move the restored data into place", func(context.Context) error { return m.placeData(job) }},
 		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startRestored(ctx, p) }},
 	}, m.controllerSteps(p), m.apiServerSteps(p))
-	p.Next = afterRestore(job, distro.RejoinCommand)
+	p.Next = m.afterRestore(job, m.rejoinThroughThisNode())
 	p.Next = slices.Insert(p.Next, len(p.Next)-1, startAPIServers(p.apiServers)...)
 	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.storedMembers(ctx)) == 0 {
 		p.warn("no other node was checked, because neither this node nor the source lists the members")
@@ -134,9 +135,22 @@ func (m *Machine) restoreData(ctx context.Context, job *Job, source Source) erro
 
 func (j *Job) isLost(p Peer) bool { return slices.Contains(j.Lost, p.Name) }
 
-func afterRestore(job *Job, rejoin string) (next hint.Steps) {
+// rejoinThroughThisNode returns the command for another node, which may not know this one: the settings of kubeadm name
+// only the nodes that have joined earlier.
+func (m *Machine) rejoinThroughThisNode() string {
+	scheme, _, hasScheme := strings.Cut(m.LocalURL, "://")
+	if !hasScheme || portOf(m.LocalURL) == "" {
+		return distro.RejoinCommand
+	}
+	return distro.RejoinCommand + " " + hint.ShellLine("--endpoints", scheme+"://"+net.JoinHostPort(hostOf(m.PeerURLs[0]), portOf(m.LocalURL)))
+}
+
+func (m *Machine) afterRestore(job *Job, rejoin string) (next hint.Steps) {
 	if stopped := slices.DeleteFunc(slices.Clone(job.Peers), job.isLost); len(stopped) > 0 {
 		next = append(next, hint.Step{Where: placeOf(stopped), Why: "join this cluster", Command: rejoin})
+		if m.Advice.Join != nil {
+			next = append(next, hint.Step{If: distro.NodeWasReset, Why: "add it with kubeadm join instead"})
+		}
 	}
 	if len(job.Lost) > 0 {
 		why := "run this there before it serves again"

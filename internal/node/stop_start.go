@@ -133,7 +133,7 @@ func (m *Machine) mayTakeBackStart(ctx context.Context) func(members []Peer) boo
 func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
 	return m.awaitEtcd(ctx, func(context.Context) error { // a silent peer would use up the time of the attempt
 		if missing := m.missingForQuorum(ctx); len(missing) > 0 {
-			p.Next = hint.Steps{{Where: placeOf(missing), Why: "start etcd, because the cluster has no quorum yet", Command: m.Advice.Start}, checkHealth()}
+			p.Next = hint.Steps{{If: distro.NodeIsOnlyStopped, Where: placeOf(missing), Why: "start etcd, because the cluster has no quorum yet", Command: m.Advice.Start}, checkHealth()}
 			p.lacksQuorum = true
 			return nil
 		}

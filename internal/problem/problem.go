@@ -85,6 +85,7 @@ const (
 	AnotherCluster   Code = "another-cluster"
 	UnrelatedCluster Code = "unrelated-cluster"
 	OwnCluster       Code = "own-cluster"
+	CopiedData       Code = "copied-data"
 	NotListed        Code = "not-listed"
 	RoleDiffers      Code = "role-differs"
 	Learner          Code = "learner"

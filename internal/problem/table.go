@@ -96,6 +96,7 @@ func Table() []Row {
 		{AnotherCluster, "members", "a second cluster runs, or has taken the place of this one"},
 		{UnrelatedCluster, "members", "an unrelated cluster answers at the address of a former peer"},
 		{OwnCluster, "members", "a member has begun a cluster of its own by accident"},
+		{CopiedData, "members", "a node has a copy of the data of another member, and runs as that member"},
 		{NotListed, "members", "an endpoint answers as a member that is not in the member list"},
 		{RoleDiffers, "members", "a member and the member list disagree on whether it is a learner"},
 		{Learner, "members", "a member is a learner"},

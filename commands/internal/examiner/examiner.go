@@ -99,8 +99,8 @@ func (s *evidenceSources) Unfinished(ctx context.Context, known diagnosis.Known)
 	return s.machineOf(known.Node).Findings(ctx, known)
 }
 
-func (s *evidenceSources) AddPeersView(ctx context.Context, n distro.Node, r *diagnosis.Result) {
-	s.machineOf(n).AddPeersView(ctx, r)
+func (s *evidenceSources) Standing(ctx context.Context, n distro.Node) diagnosis.Standing {
+	return s.machineOf(n).Standing(ctx)
 }
 
 // machineOf returns this machine as the node commands see it.

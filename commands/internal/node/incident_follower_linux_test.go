@@ -31,7 +31,7 @@ type finding struct {
 	from                                  *machine
 }
 
-// The ways in which a seed fails. Only a dead end is no harm.
+// The ways in which a seed fails. A dead end and a refusal do no harm.
 const (
 	deadEnd = "DEAD END"
 	refusal = "REFUSED"
@@ -152,6 +152,8 @@ func (f *follower) ask(start *machine, goesOn bool) *finding {
 		}
 		f.trace.event(m, "# etcdkit health\n%s %s: %s\nnext: %s", problem.Severity, problem.Code, problem.Evidence, problem.Next)
 		if why := f.whyStuck(problem); why != "" {
+			_, report, errs := f.shell(m, "etcdkit health -o wide --sample 0 --reads 1 --max-latency 1m")
+			f.trace.event(m, "the whole report:\n%s%s", errs, report)
 			f.fail(deadEnd, "%s: %s", why, problem.Code)
 		}
 		return problem
@@ -159,11 +161,16 @@ func (f *follower) ask(start *machine, goesOn bool) *finding {
 	return nil
 }
 
+// keyOf names what the follower would do about a problem, and in which state of the machines.
+func (f *follower) keyOf(p *finding) string {
+	return fmt.Sprint(p.from.name, f.choose(p.from, p.Steps), f.seen, f.unprepared(p.from), f.hasClosedPort)
+}
+
 func (f *follower) whyStuck(p *finding) string {
-	const mostRounds = 12
+	const mostRounds = 16
 	isAction := func(s hint.Step) bool { return s.Command != "" || s.Chore != "" }
 	switch {
-	case f.followed[p.from.name+p.Next] > 0 || len(f.followed) >= mostRounds:
+	case f.followed[f.keyOf(p)] > 0 || len(f.followed) >= mostRounds:
 		return "the advice leads in a circle"
 	case !slices.ContainsFunc(f.choose(p.from, p.Steps), isAction):
 		return "no step applies"
@@ -206,8 +213,25 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 		return canReturn
 	case distro.MachineIsGone, distro.MachinesAreOff:
 		return !canReturn
-	case distro.OthersHaveData, distro.RestoredElsewhere:
+	case distro.OthersHaveData:
 		return othersHaveData
+	case distro.RestoredElsewhere:
+		return f.mostWrites() >= f.writesStoredOn(from)
+	case distro.RestoredHere:
+		return f.mostWrites() < f.writesStoredOn(from)
+	case distro.OthersHaveNewerData:
+		return slices.ContainsFunc(f.nodes(), func(m *machine) bool { return f.writesStoredOn(m) > f.writesStoredOn(from) })
+	case distro.ClusterRunsElsewhere:
+		return slices.ContainsFunc(f.nodes(), func(m *machine) bool { return m != from && f.seen.takesWrites(m) })
+	case distro.EtcdRunsElsewhere:
+		isNamed := func(m *machine) bool { return m != from && strings.Contains(from.read(from.settings()), m.peerURL()) }
+		return slices.ContainsFunc(f.nodes(), func(m *machine) bool { return isNamed(m) && f.seen.of(m).answers() })
+	case distro.NodeIsUnprepared:
+		return f.unprepared(from) != nil
+	case distro.NodeWasStopped, distro.NodeIsOnlyStopped: // machinesOf decides for each node
+		return true
+	case distro.NodeWasReset:
+		return len(f.seen.machines(func(s sight) bool { return f.isReset[s.machine] })) > 0
 	case distro.AllDataIsLost:
 		return !othersHaveData && !f.hasData(from)
 	case distro.MemberIsNotComing:
@@ -222,7 +246,33 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 		return false
 	}
 	m := named[0]
-	return map[hint.Condition]bool{distro.WasReset(m.name): f.isReset[m], distro.WasNotReset(m.name): !f.isReset[m], distro.HasItsData(m.name): !f.hasLostData[m]}[step.If]
+	return map[hint.Condition]bool{
+		distro.WasReset(m.name): f.isReset[m], distro.WasNotReset(m.name): !f.isReset[m], distro.HasItsData(m.name): !f.hasLostData[m],
+		distro.StartedEmpty(m.name): !f.hasData(m), distro.StartedWithData(m.name): f.hasData(m),
+	}[step.If]
+}
+
+// unprepared returns the names of the other nodes to which the condition NodeIsUnprepared applies.
+func (f *follower) unprepared(from *machine) (names []string) {
+	for _, m := range f.nodes() {
+		if m != from && (m.has(kubeletStopped) || m.has(m.settings()+".bak") || strings.Contains(m.anyManifest(), "force-new-cluster")) {
+			names = append(names, m.name)
+		}
+	}
+	return names
+}
+
+// writesStoredOn is writesOn for a machine whose etcd may be stopped.
+func (f *follower) writesStoredOn(m *machine) int {
+	switch {
+	case f.seen.of(m).answers():
+		return f.writesOn(m)
+	case !f.hasLostData[m]:
+		return 2
+	case f.hasData(m):
+		return 1
+	}
+	return 0
 }
 
 // canRegainQuorum reports whether most voters of a cluster without quorum still have their data.
@@ -240,13 +290,14 @@ func (f *follower) hasData(m *machine) bool {
 	if f.seen.of(m).answers() {
 		return f.writesOn(m) > 0
 	}
-	return !f.isGone[m] && slices.ContainsFunc(m.glob("/var/lib/etcd*/member/snap/db"), func(name string) bool {
-		return strings.Contains(m.read(strings.TrimPrefix(name, m.root)), backedUp)
+	dir := regexp.MustCompile(`--data-dir=(\S+)`).FindStringSubmatch(m.anyManifest())
+	return !f.isGone[m] && dir != nil && slices.ContainsFunc(m.glob(dir[1]+"/member/*/*"), func(name string) bool {
+		return strings.Contains(m.readBeginning(name), backedUp)
 	})
 }
 
 func (f *follower) take(p *finding) {
-	f.followed[p.from.name+p.Next]++
+	f.followed[f.keyOf(p)]++
 	f.takeSteps(p.from, p.Steps)
 	f.look()
 }
@@ -256,7 +307,7 @@ func (f *follower) takeSteps(from *machine, steps hint.Steps) {
 	var last *machine
 	for _, step := range f.choose(from, steps) {
 		f.wasWarned = f.wasWarned || regexp.MustCompile(`writes .*\blost\b`).MatchString(step.Why)
-		for _, m := range f.at(step.Where, from) {
+		for _, m := range f.machinesOf(step, steps, from) {
 			if isHealth := regexp.MustCompile(`^etcdkit (--\S+ )*health$`).MatchString(step.Command); !isHealth {
 				f.do(m, step)
 				last = m
@@ -279,16 +330,34 @@ func (f *follower) takeSteps(from *machine, steps hint.Steps) {
 	_ = json.Unmarshal([]byte(last.read("/run/node.json")), &result) // it is empty after another command
 	last.write("/run/node.json", "")
 	if result.Command != "stop" { // what follows a stop depends on what the operator intends
-		f.takeSteps(last, slices.DeleteFunc(result.Next, func(s hint.Step) bool { return s.Where.Scope == "" }))
+		f.takeSteps(last, slices.DeleteFunc(result.Next, func(s hint.Step) bool { return s.Where.Scope == "" && s.If != distro.NodeWasReset }))
 	}
 }
+
+// machinesOf returns where to follow one of some steps. A condition about "the node" is decided for each one.
+func (f *follower) machinesOf(step hint.Step, all hint.Steps, from *machine) []*machine {
+	switch {
+	case step.If == distro.NodeIsUnprepared:
+		return f.at(hint.OnNodes(f.unprepared(from)...), from)
+	case step.If == distro.NodeWasStopped, step.If == distro.NodeIsOnlyStopped:
+		return slices.DeleteFunc(f.nodes(), func(m *machine) bool {
+			hasOtherTrouble := step.If == distro.NodeIsOnlyStopped && f.hasLostData[m]
+			return !slices.ContainsFunc(step.Where.Nodes, m.isCalled) || !m.has(distro.StoppedManifests+"/etcd.yaml") || hasOtherTrouble
+		})
+	case slices.ContainsFunc(all, func(s hint.Step) bool { return s.If == distro.NodeWasReset }):
+		return slices.DeleteFunc(f.at(step.Where, from), func(m *machine) bool { return f.isReset[m] })
+	}
+	return f.at(step.Where, from)
+}
+
+func (m *machine) isCalled(name string) bool { return name == m.name || name == m.address }
 
 // at returns the machines of a place that the machine from has named.
 func (f *follower) at(place hint.Place, from *machine) []*machine {
 	others := slices.DeleteFunc(f.nodes(), func(m *machine) bool { return m == from })
 	switch place.Scope {
 	case hint.NamedNodes:
-		named := f.seen.machines(func(s sight) bool { return slices.Contains(place.Nodes, s.machine.name) && !s.isOff })
+		named := f.seen.machines(func(s sight) bool { return slices.ContainsFunc(place.Nodes, s.machine.isCalled) && !s.isOff })
 		if len(named) != len(place.Nodes) {
 			f.fail(deadEnd, "%q is not the name of a machine that runs", place.Nodes)
 		}
@@ -298,7 +367,7 @@ func (f *follower) at(place hint.Place, from *machine) []*machine {
 	case hint.OtherNodes:
 		return others
 	case hint.AnotherNode:
-		slices.SortStableFunc(others, func(a, b *machine) int { return f.writesOn(b) - f.writesOn(a) })
+		slices.SortStableFunc(others, func(a, b *machine) int { return f.writesStoredOn(b) - f.writesStoredOn(a) })
 		return others[:min(1, len(others))]
 	case hint.NewNode:
 		return []*machine{f.newNode}

@@ -25,6 +25,8 @@ import (
 
 var incidents = flag.String("incidents", "", "seeds of TestLongRandomIncidents, such as 0-29 or 4,7 (default those that CI keeps)")
 
+var incidentTime = flag.Duration("incident-time", 15*time.Minute, "time after which a seed of TestLongRandomIncidents fails with its trace")
+
 // keptIncidents are the seeds that CI runs: a split, a forced cluster, a reset, a restore without flags on a single node,
 // and a member that never starts.
 const keptIncidents = "2,5,9,20,29"
@@ -49,7 +51,8 @@ func TestLongRandomIncidents(t *testing.T) {
 					in.follow()
 					return
 				}
-				runIsolated(t, reference.Etcd37, fmt.Sprint("-incidents=", seed), "-program="+*otherProgram, "-etcdutl="+reference.Path(t, reference.Etcdutl))
+				runIsolated(t, reference.Etcd37, fmt.Sprint("-incidents=", seed), fmt.Sprint("-incident-time=", *incidentTime),
+					"-program="+*otherProgram, "-etcdutl="+reference.Path(t, reference.Etcdutl))
 			})
 		})
 	}
@@ -75,11 +78,11 @@ func parseSeeds(t *testing.T, list string) (all []int) {
 // An incident is a cluster of imitated kubeadm nodes, with what a person would know about it.
 type incident struct {
 	*operator
-	repository, snapshot string
-	files                map[*machine]map[string]string // what a reset deletes
-	isReset, isGone      map[*machine]bool
-	hasLostData          map[*machine]bool // through an accident
-	hasClosedPort        bool
+	repository, snapshot         string
+	files                        map[*machine]map[string]string // what a reset deletes
+	isReset, isGone              map[*machine]bool
+	hasLostData                  map[*machine]bool // through an accident
+	hasClosedPort, hasCopiedData bool
 }
 
 // The ledger of writes: one key is in the backup, and one is not.
@@ -98,6 +101,7 @@ func newIncident(t *testing.T, seed uint64) *incident {
 	t.Cleanup(func() { t.Logf("the trace of seed %d:\n%s", seed, o.trace) })
 	o.all = newCluster(t, oneOf(o, 1, 3, 3, 3, 3, 5), false, "election-timeout=500", "enable-grpc-gateway=false")
 	o.trace.add("%d machines", len(o.all))
+	must(t, exec.Command("ip", "route", "add", "unreachable", "10.0.0.0/24").Run()) // as a network answers for a machine that is off
 	first, outside := o.all[0], &machine{t: t, root: t.TempDir()}
 	must(t, os.CopyFS(outside.root+pki, os.DirFS(first.root+pki))) // a reset must not take the oracle's certificate
 	o.oracle = newOracle(t, []*machine{outside})
@@ -107,11 +111,11 @@ func newIncident(t *testing.T, seed uint64) *incident {
 	first.want(0, "snapshot copy "+in.repository+"latest "+in.snapshot)
 	must(t, o.oracle.put(first, notBackedUp))
 	for i, m := range o.all {
+		m.becomeKubeadmNode(cmp.Or(*otherProgram, self(t)), in.repository)
 		in.files[m] = map[string]string{}
 		for _, name := range []string{m.settings(), apiManifest, pki + "ca.crt", pki + "server.crt", pki + "server.key"} {
 			in.files[m][name] = m.read(name)
 		}
-		m.becomeKubeadmNode(cmp.Or(*otherProgram, self(t)), in.repository)
 		if i > 0 {
 			m.setFlag("initial-cluster", initialCluster(o.all[:i+1]))
 			m.setFlag("initial-cluster-state", "existing")
@@ -133,7 +137,11 @@ func initialCluster(machines []*machine) string {
 
 // look waits until the machines have settled.
 func (in *incident) look() {
+	if time.Since(in.trace.began) > *incidentTime {
+		in.t.Fatalf("seed %d: %s: not over within %s", in.seed, deadEnd, *incidentTime)
+	}
 	in.step++
+	in.oracle.mayNeverSettle = in.hasClosedPort || in.hasCopiedData
 	in.seen = in.oracle.survey(in.step)
 	in.trace.add("%s", in.seen)
 }
@@ -182,7 +190,7 @@ func (in *incident) copyData(m *machine) {
 		return
 	}
 	in.trace.event(m, "ACCIDENT: gets a copy of the data directory of %s", from.name)
-	in.hasLostData[m] = true
+	in.hasLostData[m], in.hasCopiedData = true, true
 	m.whileStopped(func() {
 		must(in.t, os.RemoveAll(m.dataDir()))
 		from.whileStopped(func() { must(in.t, os.CopyFS(m.dataDir(), os.DirFS(from.root+ownData))) })
@@ -282,9 +290,11 @@ func (in *incident) addAbsentMember(m *machine) {
 	in.trace.event(m, "ACCIDENT: a member is added that never starts (error: %v)", err)
 }
 
+const movedManifest = "/etc/kubernetes/etcd.yaml"
+
 func (in *incident) moveManifest(m *machine) {
 	in.trace.event(m, "ACCIDENT: its manifest is moved to /etc/kubernetes")
-	must(in.t, os.Rename(m.root+m.settings(), m.root+"/etc/kubernetes/etcd.yaml"))
+	must(in.t, os.Rename(m.root+m.settings(), m.root+movedManifest))
 }
 
 func (in *incident) copyManifest(m *machine) {

@@ -2,10 +2,13 @@ package node_test
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
 // Files through which the stand-in for systemctl controls the imitated kubelet.
@@ -35,6 +38,7 @@ esac
 func (m *machine) becomeKubeadmNode(etcdkit, repository string) {
 	m.write("/etc/systemd/system/kubelet.service", "[Service]\nExecStart=/usr/bin/kubelet\n")
 	m.write("/run/systemd/system/keep", "")
+	m.write(m.settings(), "metadata: {name: etcd}\n"+m.read(m.settings())) // a copy defines the same pod only with a name
 	m.write("/var/log/keep", "")
 	m.write("/run/bin/systemctl", systemctlOfKubelet)
 	m.write("/run/bin/etcdkit", fmt.Sprintf(answeringEtcdkit, repository, etcdkit))
@@ -52,6 +56,22 @@ func (m *machine) kubeletRuns() bool {
 		m.dueAt = time.Time{}
 	}
 	return !m.has(kubeletStopped)
+}
+
+// anyManifest returns the manifest of etcd, wherever it is now.
+func (m *machine) anyManifest() string {
+	return m.read(m.settings()) + m.read(distro.StoppedManifests+"/etcd.yaml") + m.read(movedManifest)
+}
+
+// readBeginning returns as much of a file of etcd as a test fills. A WAL file is far longer.
+func (m *machine) readBeginning(path string) string {
+	file, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer file.Close()
+	raw, _ := io.ReadAll(io.LimitReader(file, 1<<20))
+	return string(raw)
 }
 
 // setFlag edits the manifest of etcd.

@@ -24,6 +24,8 @@ type oracle struct {
 	t   *testing.T
 	all []*machine
 	tls *tls.Config
+	// mayNeverSettle is set while members that answer can be unable to work together, so that nothing shows when to stop waiting.
+	mayNeverSettle bool
 }
 
 // A sight is one machine at one moment.
@@ -208,7 +210,10 @@ func (o *oracle) lookAtAll() (s survey) {
 // survey waits until each etcd is stopped, answers or has crashed, and until each cluster that can take a write has
 // taken one.
 func (o *oracle) survey(step int) survey {
-	began := time.Now()
+	began, patience := time.Now(), patience
+	if o.mayNeverSettle {
+		patience = 10 * time.Second
+	}
 	for try := 0; ; try++ {
 		for _, m := range o.all {
 			for !o.look(m).isSettled() && time.Since(began) < patience {

@@ -88,6 +88,7 @@ func (e *evidence) withPreciseSteps(p health.Problem) health.Problem {
 	isUnreached := !hasAnswer(e.members.Facts)
 	hasShownCerts := func(m health.Member) bool { return m.Label() == p.Member && len(m.Certs) > 0 }
 	isAboutCerts := p.Check == health.KindCerts || (isUnreached && slices.ContainsFunc(e.members.Members, hasShownCerts))
+	usesNodeCommands := slices.Contains([]problem.Code{problem.QuorumLost, problem.AnotherCluster, problem.OwnCluster, problem.CopiedData, problem.ServesNoClients}, p.Code)
 	switch {
 	case isAboutCerts && e.diagnosis.RenewCA != nil:
 		return e.members.DeferRestart(p.WithSteps(e.diagnosis.RenewCA...))
@@ -95,8 +96,8 @@ func (e *evidence) withPreciseSteps(p health.Problem) health.Problem {
 		return e.members.DeferRestart(p.WithSteps(e.node.RenewalFor(p.Member)...))
 	case p.Code == problem.CertificateExpires:
 		return p.WithSteps(e.node.RenewalFor(p.Member)...)
-	case p.Code == problem.QuorumLost && p.Steps.Unpack() != nil:
-		return p.WithSteps(e.withOwnStart(p.Steps.Unpack())...)
+	case usesNodeCommands && p.Steps.Unpack() != nil:
+		return p.WithSteps(e.node.OncePrepared(e.withOwnStart(p.Steps.Unpack()))...)
 	case p.Check == health.KindReach && isUnreached && e.UnreachedNext != "":
 		return p.WithSteps(hint.Prose(e.UnreachedNext)...)
 	}
@@ -104,13 +105,14 @@ func (e *evidence) withPreciseSteps(p health.Problem) health.Problem {
 }
 
 // withOwnStart replaces the step that starts the etcd of this node by the steps of its diagnosis, which knows what keeps it from
-// starting. Steps with alternatives do not fit into another way.
+// starting. Steps with alternatives, or for other nodes, do not fit into another way.
 func (e *evidence) withOwnStart(steps hint.Steps) hint.Steps {
 	own := slices.Clone(e.diagnosis.Next)
 	at := slices.IndexFunc(steps, func(s hint.Step) bool {
 		return s.Command == e.Node.Advice.Start && slices.Equal(s.Where.Nodes, []string{e.own})
 	})
-	if at < 0 || len(own) == 0 || slices.ContainsFunc(own, func(s hint.Step) bool { return s.Or || s.If != "" }) {
+	isOtherWay := func(s hint.Step) bool { return s.Or || s.If != "" || s.Where.Scope == hint.NamedNodes }
+	if at < 0 || len(own) == 0 || slices.ContainsFunc(own, isOtherWay) {
 		return steps
 	}
 	for i := range own {

@@ -89,7 +89,7 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 	return e, context.Cause(ctx)
 }
 
-// askMembers turns to the other members if that of this node does not answer, and none of them is known yet.
+// askMembers turns to the other members if the member of this node does not answer, and none of them is known yet.
 func (e *evidence) askMembers(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) error {
 	facts, err := health.Gather(ctx, doors, endpoints, opts)
 	if err == nil && !opts.Only && !hasAnswer(facts) && len(facts.Listed()) == 0 {
@@ -159,12 +159,13 @@ func (e *evidence) readNode(ctx context.Context, opts health.Options, drift diag
 	if isSilent {
 		known.Data, known.Backups = e.readData(ctx, opts), e.Sources.Backups()
 	}
+	answersAsAnother := known.Member.Listed && !health.SharesURL(known.Member.PeerURLs, known.Node.PeerURLs)
+	if isSilent || answersAsAnother {
+		known.Standing = e.Sources.Standing(ctx, known.Node)
+	}
 	e.node = diagnosis.Gather(ctx, e.Root, known)
 	e.diagnosis = diagnosis.Judge(e.node)
 	e.unfinished = e.Sources.Unfinished(ctx, known)
-	if isSilent && !e.diagnosis.HasCause {
-		e.Sources.AddPeersView(ctx, known.Node, &e.diagnosis)
-	}
 	if e.UpgradeTo != "" {
 		e.readForUpgrade(ctx)
 	}

@@ -61,8 +61,8 @@ type Sources interface {
 	Data(ctx context.Context, n distro.Node) diagnosis.Data
 	// Unfinished returns what a node command has left undone.
 	Unfinished(ctx context.Context, known diagnosis.Known) []health.Problem
-	// AddPeersView adds to the diagnosis of a stopped member what its peers say about it.
-	AddPeersView(ctx context.Context, n distro.Node, r *diagnosis.Result)
+	// Standing asks the peers of a node about it.
+	Standing(ctx context.Context, n distro.Node) diagnosis.Standing
 	// Backups returns the default repository, without opening it.
 	Backups() diagnosis.Backups
 	// LocateBackups returns a function that reads a repository, and that may run beside a check.

@@ -49,11 +49,16 @@ func noteScrapeTimeouts(doors health.Doors, timedOut *sync.Map) health.Doors {
 // lookAgain asks all members at the same time. Only the node of a member judges the peer ports, because a firewall
 // around the cluster rightly hides them from other machines.
 func (e *evidence) lookAgain(ctx context.Context, doors health.Doors, timedOut *sync.Map, timeout time.Duration) (failed failedLooks) {
-	members := slices.DeleteFunc(e.members.Listed(), func(m health.Member) bool { return m.Status == nil || m.Balancer })
+	members := slices.DeleteFunc(e.members.Listed(), func(m health.Member) bool { return m.Balancer })
+	if own := e.known.Member; e.own != "" && e.Node.Operable() && !health.SharesURL(own.PeerURLs, e.Node.PeerURLs) {
+		own.Peers = []health.Peer{{URL: e.Node.PeerURLs[0]}} // no member list has the URL at which it has to serve
+		own.Status = nil                                     // an answer on loopback does not show that the node has that address
+		members = append(members, own)
+	}
 	losesLarge, closedURLs := make([]bool, len(members)), make([]string, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
-		if _, ok := timedOut.Load(m.Endpoint); ok {
+		if _, ok := timedOut.Load(m.Endpoint); ok && m.Status != nil {
 			wg.Go(func() { losesLarge[i] = e.losesLargeAnswers(ctx, m.Endpoint, timeout) })
 		}
 		if e.own != "" {
@@ -82,27 +87,38 @@ func (e *evidence) losesLargeAnswers(ctx context.Context, endpoint string, timeo
 	return fetch("/version") == nil && errors.Is(fetch("/metrics"), context.DeadlineExceeded) && fetch("/version") == nil
 }
 
-// closedPeerURL returns a peer URL of a member to which no connection gets through, or "". A refusal shows that the
-// packets arrive. A firewall drops them, or answers that the host is unreachable.
+// closedPeerURL returns a peer URL of a member to which no connection gets through, although its machine is up, or "".
 func closedPeerURL(ctx context.Context, doors health.Doors, m health.Member) string {
-	const patience = 2 * time.Second // TCP repeats a lost first packet after one second
 	isServed := func(p health.Peer) bool { return p.Answers || p.MovedTo != "" }
 	if len(m.Peers) == 0 || slices.ContainsFunc(m.Peers, isServed) {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	failure, ok := errors.AsType[*net.OpError](doors.Knock(ctx, m.Peers[0].URL))
-	if !ok || failure.Op != "dial" {
-		return ""
+	peerURL := m.Peers[0].URL
+	host, _, _ := net.SplitHostPort(etcd.HostPort(peerURL)) // "" for a socket, which no firewall blocks
+	_, clientPort, _ := net.SplitHostPort(etcd.HostPort(m.Endpoint))
+	isUp := func() bool {
+		return m.Status != nil || !isBlocked(ctx, doors, "http://"+net.JoinHostPort(host, clientPort))
 	}
-	if _, isLookup := errors.AsType[*net.DNSError](failure); isLookup {
-		return ""
-	}
-	if failure.Timeout() || errors.Is(failure, syscall.EHOSTUNREACH) {
-		return m.Peers[0].URL
+	if isBlocked(ctx, doors, peerURL) && isUp() {
+		return peerURL
 	}
 	return ""
+}
+
+// isBlocked reports whether no connection gets through to a URL. A refusal shows that the packets arrive. A firewall drops
+// them, or answers that the host is unreachable.
+func isBlocked(ctx context.Context, doors health.Doors, url string) bool {
+	const patience = 2 * time.Second // TCP repeats a lost first packet after one second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	failure, ok := errors.AsType[*net.OpError](doors.Knock(ctx, url))
+	if !ok || failure.Op != "dial" {
+		return false
+	}
+	if _, isLookup := errors.AsType[*net.DNSError](failure); isLookup {
+		return false
+	}
+	return failure.Timeout() || errors.Is(failure, syscall.EHOSTUNREACH)
 }
 
 func lostPackets(e *evidence) (all []health.Problem) {
@@ -125,8 +141,12 @@ func closedPeerPorts(e *evidence) (all []health.Problem) {
 			Why:   "allow TCP port " + port + " between all members, in the firewalls of both nodes and of the network; open connections may work until they break",
 			Chore: distro.OpenPort,
 		}}
-		all = append(all, ofMember(closed.member, problem.PeerPortClosed, steps,
-			"a firewall seems to block its peer URL "+closed.peerURL+": this node can connect to its client port, but not there"))
+		found := ofMember(closed.member, problem.PeerPortClosed, steps,
+			"a firewall seems to block its peer URL "+closed.peerURL+": this node can connect to its client port, but not there")
+		if e.members.Verdict == health.Unhealthy { // it may be the cause, and no repair of a member works without the port
+			found.Severity = health.Critical
+		}
+		all = append(all, found)
 	}
 	return all
 }

@@ -41,7 +41,7 @@ type operator struct {
 func newOperator(t *testing.T, machines ...*machine) *operator {
 	return &operator{
 		recovery: beginRecovery(t), machines: machines, followed: map[string]bool{},
-		values: map[string]string{}, facts: map[hint.Condition]bool{distro.NoCommandRuns: true}, chores: map[hint.Chore]func(*machine){},
+		values: map[string]string{}, facts: map[hint.Condition]bool{distro.NoCommandRuns: true, distro.NodeWasStopped: true, distro.NodeIsOnlyStopped: true}, chores: map[hint.Chore]func(*machine){},
 	}
 }
 

@@ -103,21 +103,24 @@ func TestFirstNodeLosesItsData(t *testing.T) {
 	m.run("grep -x '.*--initial-cluster=[^,]*' " + manifest + "; cp " + manifest + " /root/first.yaml; etcdkit move-leader cp2")
 	const startEmpty = `etcdkit node stop --yes; rm -r /var/lib/etcd/member
 		cd /etc/kubernetes; cp /root/first.yaml stopped-manifests/etcd.yaml; mv stopped-manifests/* manifests`
-	firstStep := func(on *machine, finding string) string {
-		return advised(t, on.await("out=$(etcdkit health || :); grep -A9 '"+finding+"' <<<$out"), "etcdkit ")
+	firstStep := func(on *machine, finding, beginning string) string {
+		return advised(t, on.await("out=$(etcdkit health || :); grep -A12 '"+finding+"' <<<$out"), beginning)
 	}
 
 	m.run(startEmpty) // the leader still knows that ID, and its first message ends etcd
-	r.run(m, strings.Replace(firstStep(m, "has lost entries"), "URL", "https://10.99.0.12:2379", 1))
+	r.run(m, strings.Replace(firstStep(m, "has lost entries", "etcdkit node"), "URL", "https://10.99.0.12:2379", 1))
 	m.wantMark(mark)
 
 	m.run(startEmpty) // now it keeps running, and the API server fills it
 	m.await(`[ "$(etcdkit get /registry/namespaces/kube-system --keys-only)" ]`)
-	m.run(firstStep(s.cp2, "ANOTHER CLUSTER"))
-	advice := m.await("out=$(etcdkit health || :); grep -A20 'this etcd is alone' <<<$out")
+	m.run(firstStep(s.cp2, "ANOTHER CLUSTER", "etcdkit --expect-cluster-id"))
+	advice := m.await("out=$(etcdkit health || :); grep -A30 'this etcd is alone' <<<$out")
 	rejoin := advised(t, advice, "etcdkit node rejoin")
 	r.run(m, advised(t, advice, "etcdkit node stop"))
 	m.wantExit(refused, rejoin+" --yes", "lacks the oldest keys", "add --force")
+	if !strings.Contains(advice, rejoin+" --force") {
+		t.Errorf("health does not print the command that works:\n%s", advice)
+	}
 	r.run(m, rejoin+" --force", "lacks the oldest keys")
 	s.wantOneCluster(mark)
 }

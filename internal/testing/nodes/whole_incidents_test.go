@@ -22,13 +22,17 @@ func TestAMachineIsGone(t *testing.T) {
 		rig(t, "boot", "cp3")
 		o.newNode = s.cp3
 	}
-	o.chores[distro.PasteCommand] = func(m *machine) {
-		must(t, os.CopyFS(m.path("/root/patches"), os.DirFS("testdata/kubeadm/patches")))
-		o.run(m, strings.TrimSpace(advised(t, o.printed, "kubeadm join"))+" --patches patches >/dev/null")
-		m.run("rm /etc/kubernetes/manifests/kube-controller-manager.yaml") // see init.yaml
-	}
+	o.chores[distro.PasteCommand] = o.joinWithKubeadm
 	o.follow()
 	s.cp3.run("rm " + schedulerManifest)
+}
+
+// joinWithKubeadm runs the command that the last step has printed.
+func (o *operator) joinWithKubeadm(m *machine) {
+	must(o.t, os.RemoveAll(m.path("/root/patches")))
+	must(o.t, os.CopyFS(m.path("/root/patches"), os.DirFS("testdata/kubeadm/patches")))
+	o.run(m, strings.TrimSpace(advised(o.t, o.printed, "kubeadm join"))+" --patches patches >/dev/null")
+	m.run("rm /etc/kubernetes/manifests/kube-controller-manager.yaml") // see init.yaml
 }
 
 func TestAllDataIsGone(t *testing.T) {

@@ -1,0 +1,50 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
+)
+
+// copiedData reports a node that seems to have run as another member. Only that node can tell, because wrong settings look
+// the same from here.
+func (j *judge) copiedData() {
+	if !j.facts.local.Node.Operable() {
+		return
+	}
+	for _, owner := range j.facts.Listed() {
+		if node := j.nodeThatRanAs(owner); node != "" {
+			look := hint.Steps{{Where: hint.OnNodes(node), Why: "check whose data it has", Command: "etcdkit health"}}
+			j.advise(Critical, node, problem.CopiedData, look, "it has run as the member at %s, as with a copy of that member's data", oneLine(hostOf(owner.PeerURLs)))
+		}
+	}
+}
+
+// nodeThatRanAs returns the name of another node whose etcd has had the ID of a member, or "". At its start, etcd publishes
+// its name and its client URLs for that ID.
+func (j *judge) nodeThatRanAs(owner Member) string {
+	local := j.facts.local
+	for _, m := range j.facts.Listed() {
+		isElsewhere := hostOf(m.PeerURLs) != hostOf(owner.PeerURLs) && !SharesURL(m.PeerURLs, local.PeerURLs)
+		if m.Reachable || !advertisesOwnHost(m) || !isElsewhere {
+			continue
+		}
+		answersThere := slices.ContainsFunc(m.OtherAnswers, func(o OtherAnswer) bool {
+			return o.MemberID == owner.ID && o.ClusterIDHex == j.facts.Cluster.IDHex
+		})
+		if answersThere || (owner.Name == m.Name && slices.Equal(owner.ClientURLs, m.ClientURLs)) {
+			return nodeOf(m)
+		}
+	}
+	// A node that is not listed leaves less evidence, which only the node of the owner can read.
+	isRenamed := SharesURL(owner.PeerURLs, local.PeerURLs) && owner.Name != local.Node.MemberName
+	if isRenamed && owner.Reachable && !local.serves(owner) && !advertisesOwnHost(owner) {
+		return nodeOf(owner)
+	}
+	return ""
+}
+
+func advertisesOwnHost(m Member) bool {
+	return len(m.ClientURLs) > 0 && hostOf(m.ClientURLs) == hostOf(m.PeerURLs)
+}

@@ -1,0 +1,198 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/problem"
+)
+
+// This file decides how the member of this node gets back into service. The decision has two parts, each a table:
+//
+//   - What does the node have, and what do its peers list for it? See stepsFromStanding.
+//   - If the node has to join, what do its peers run? See toJoin.
+//
+// A node that has neither settings nor data cannot be examined. It gets its steps from another node, as every member
+// does that only others can see; see absence.go in package health.
+
+// Standing is what the peers of a node say about it. In the zero value, none has answered.
+type Standing struct {
+	Data     Holding
+	Evidence string // for Data, if that is not OwnData
+	WasAlone bool   // its data lists no other member, so it may have started empty
+	IsHeld   bool   // etcd is kept from starting, as by "node stop"
+
+	Peers     PeersRun
+	Answering hint.Place // the nodes that run it
+	// BestInformed is the node that sees most of what is wrong with the cluster.
+	BestInformed string
+	// ToAdmit are the steps without which no node can join that cluster.
+	ToAdmit hint.Steps
+	// HasReplacedPeers means that this node has set the data of their cluster aside, as a restore does.
+	HasReplacedPeers bool
+
+	Owner Owner // of CopiedData
+}
+
+// Holding is whose data a node has.
+type Holding int
+
+// The holdings.
+const (
+	OwnData     Holding = iota // or nothing shows otherwise
+	RemovedData                // of a member that its cluster no longer lists
+	ForeignData                // of another cluster than that of its peers
+	CopiedData                 // of a member on another node
+)
+
+// PeersRun is what answers at the peer ports of the other nodes.
+type PeersRun int
+
+// What the peers run.
+const (
+	NoCluster       PeersRun = iota
+	JoinableCluster          // it has quorum without this node, also with one more member
+	TroubledCluster          // it has not
+	SeveralClusters
+)
+
+// Owner is the member whose data a node has copied. While the copy ran, the cluster took it for that member.
+type Owner struct {
+	Node string
+	// Repair undoes what the copy has done to that member. It is nil if nothing is left to undo.
+	Repair hint.Steps
+}
+
+// stepsFromStanding returns the ways forward for a member that cannot simply be started, and nil for one that can.
+func (f Facts) stepsFromStanding() hint.Steps {
+	var steps hint.Steps
+	switch {
+	case f.Data.IsEmpty:
+		steps = f.withoutData()
+	case f.Standing.Data == CopiedData:
+		steps = f.withCopiedData()
+	case f.Standing.Data == ForeignData && f.Standing.Peers != SeveralClusters:
+		steps = f.besideOtherCluster()
+	case f.Standing.Data != OwnData:
+		steps = f.toJoin()
+	}
+	return f.OncePrepared(steps)
+}
+
+// toJoin returns the ways into the cluster of the other nodes, for a member that gives up its data.
+func (f Facts) toJoin() hint.Steps {
+	s := f.Standing
+	switch {
+	case !f.Node.Operable():
+		return f.Node.ToReplace("this node")
+	case s.Peers == JoinableCluster:
+		return slices.Concat(s.ToAdmit, distro.Rejoin(hint.On(hint.ThisNode)))
+	case s.Peers != NoCluster:
+		return hint.Steps{{Where: hint.OnNodes(s.BestInformed), Why: "repair the cluster first, which cannot take this node now", Command: healthCommand}}
+	}
+	// No peer answers, so this node cannot tell whether there is a cluster.
+	join := distro.Rejoin(hint.On(hint.ThisNode)).If(distro.ClusterRunsElsewhere)
+	join[0].Why += ", through the client URL of another member"
+	join[0].Command += " --endpoints URL"
+	return join.Or(hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "find out why its etcd is down", Command: healthCommand})
+}
+
+const healthCommand = "etcdkit health"
+
+// withoutData returns the ways forward for a node that has only settings. Members without data look like new ones, also
+// when all of them have lost it.
+func (f Facts) withoutData() hint.Steps {
+	steps := hint.Steps{{If: "the disk with its data is not mounted", Why: "mount it, and check again"}}
+	return steps.Or(f.orRestore(f.toJoin())...).Or(f.startWithoutData()...)
+}
+
+// orRestore adds a restore to the steps for a member that has no data, unless its cluster is known to work.
+func (f Facts) orRestore(steps hint.Steps) hint.Steps {
+	if !f.Data.IsEmpty {
+		return steps
+	}
+	if steps[0].If == "" {
+		steps = steps.If(distro.OthersHaveData)
+	}
+	if f.HasQuorum {
+		return steps
+	}
+	return steps.Or(f.restoreFrom(f.Backups.Latest)...)
+}
+
+// withCopiedData ends the copy before anything else, because two processes that vote as one member break the rules of raft.
+func (f Facts) withCopiedData() hint.Steps {
+	if !f.isHeld() {
+		stop := hint.Step{Where: hint.On(hint.ThisNode), Why: "stop etcd, which runs as the member of " + f.Standing.Owner.Node, Command: f.Node.Advice.Stop}
+		return hint.Steps{stop, checkAgain()}
+	}
+	if repair := f.Standing.Owner.Repair; repair != nil {
+		return f.Node.OncePeersArePrepared(append(slices.Clone(repair), checkAgain()))
+	}
+	return f.toJoin()
+}
+
+// copiedData is critical, because it explains whatever else is wrong with the members.
+func (f Facts) copiedData() []health.Problem {
+	if f.Standing.Data != CopiedData {
+		return nil
+	}
+	return advise(health.Critical, problem.CopiedData, f.stepsFromStanding(), "%s", f.Standing.Evidence)
+}
+
+// besideOtherCluster returns a way for each of two clusters. Only the operator can choose.
+func (f Facts) besideOtherCluster() hint.Steps {
+	join := f.toJoin()
+	if last := len(join) - 1; f.Standing.Peers == JoinableCluster {
+		join[last].Why += "; writes that only this node has are lost"
+		if f.Standing.WasAlone {
+			choose := hint.Steps{{Why: "give up the data of this node; writes that only it has are lost"}}
+			join = slices.Concat(choose, join[:last], distro.ForceIfStartedEmpty(join[last], f.Node.MemberName))
+		}
+	}
+	keep := hint.Steps{{Where: f.Standing.Answering, Why: "stop the node; writes that only its cluster has are lost", Command: f.Node.Advice.Stop}}
+	keep = append(keep, f.startAsItIs("on this node, ")...)
+	if f.Standing.HasReplacedPeers { // joining would undo a restore
+		return keep.If(distro.RestoredHere).Or(join...)
+	}
+	return join.If(distro.RestoredElsewhere).Or(keep...)
+}
+
+// isHeld reports whether nothing is going to start etcd by itself.
+func (f Facts) isHeld() bool { return f.isStopped && f.Standing.IsHeld }
+
+func checkAgain() hint.Step {
+	return hint.Step{Where: hint.On(hint.ThisNode), Why: "check again", Command: healthCommand}
+}
+
+// OncePrepared returns steps with node commands, or else what this node must repair before those commands accept it.
+func (f Facts) OncePrepared(steps hint.Steps) hint.Steps {
+	if steps == nil || !f.Node.Operable() {
+		return steps
+	}
+	var repairs hint.Steps
+	if forced := f.forcedCluster(); forced != nil {
+		repairs = hint.Steps{{Why: "first remove force-new-cluster" + inSettings(f.Node), Command: forced[0].Advice()[0].Command}}
+	}
+	if copies := f.Drift.copies; len(copies) > 0 {
+		repairs = append(repairs, distro.MoveCopies(copies))
+	}
+	if fault := f.kubeletFault(); fault != nil {
+		repairs = append(repairs, fault[0].Advice()[0])
+	}
+	if f.isKubeletStopped || f.Drift.kubelet.isInactive {
+		if f.mustNotStart() && !f.isHeld() {
+			repairs = append(repairs, hint.Step{Why: "keep etcd from starting as it is", Command: f.Node.Advice.Stop})
+		}
+		repairs = append(repairs, hint.Step{Why: "start the kubelet, which does not run", Command: "systemctl start kubelet"})
+	}
+	if repairs == nil {
+		return steps
+	}
+	return append(repairs, checkAgain())
+}
+
+// mustNotStart reports whether a start of etcd would fail, or make a second cluster.
+func (f Facts) mustNotStart() bool { return f.Data.IsEmpty || f.Standing.Data != OwnData }

@@ -1,0 +1,130 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// Standing asks the peers that the guards of "node start" and "node rejoin" would ask, so that health advises no command
+// that they refuse. It needs no Lock, and changes nothing.
+func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
+	if !m.Operable() {
+		return s
+	}
+	own, known := m.identity(ctx), m.knownPeers(ctx, m.peers(ctx))
+	answered := m.askAround(ctx, known)
+	s.IsHeld, s.Peers, s.Answering = m.isHeld(m.Etcd), m.whatRuns(answered), placeOf(peersIn(answered))
+	if len(answered) > 0 {
+		_, s.ToAdmit = m.unreachableMember(answered[0], answered)
+		s.BestInformed = bestInformed(answered, own.clusterID).Name
+	}
+	others := m.otherClusters(&Plan{}, known, answered, own.clusterID)
+	owner, isCopy := m.ownerOf(ctx, own, answered)
+	peer, isUnknown := own.unknownTo(answered)
+	switch {
+	case own.clusterID == 0: // it has no WAL to compare
+	case isCopy:
+		s.Data, s.Owner = diagnosis.CopiedData, m.repairOwner(owner, answered)
+		s.Evidence = fmt.Sprintf("%s is a copy of the data of %s, so etcd starts as that member, %s", m.DataDir, s.Owner.Node, output.ID(owner.ID))
+	case others != nil:
+		s.Data, s.Answering = diagnosis.ForeignData, placeOf(peersIn(others))
+		s.Evidence = fmt.Sprintf("%s, but the data of this node belongs to %s", describeClusters(others), output.ID(own.clusterID))
+		stored := peersOf(m.storedMembers(ctx))
+		s.WasAlone = len(stored) == 1 && m.owns(stored[0].PeerURLs)
+		s.HasReplacedPeers = slices.Contains(m.replacedClusters(), others[0].clusterID)
+	case isUnknown:
+		s.Data, s.Evidence = diagnosis.RemovedData, describeUnknown(peer)
+	}
+	return s
+}
+
+// askAround returns the answers of the known peers, and of the members that these list, unless they have nothing to do with this node.
+func (m *Machine) askAround(ctx context.Context, known knownPeers) []answer {
+	ask := func(peers []Peer) []answer {
+		brief, cancel := context.WithTimeout(ctx, m.Client.DialTimeout)
+		defer cancel()
+		answered, _ := m.askAll(brief, peers)
+		return slices.DeleteFunc(answered, func(a answer) bool { return !m.recognizes(known, a) })
+	}
+	answered := ask(known.all())
+	var listed []Peer
+	for _, a := range answered {
+		listed = m.others(listed, a.members)
+	}
+	return append(answered, ask(slices.DeleteFunc(listed, func(p Peer) bool { return hasAddress(known.all(), p) }))...)
+}
+
+// bestInformed returns a peer of the cluster that the data of this node belongs to, or else one with the most members. A
+// node that has started empty knows no other.
+func bestInformed(answered []answer, own uint64) answer {
+	if i := slices.IndexFunc(answered, func(a answer) bool { return a.clusterID == own }); i >= 0 {
+		return answered[i]
+	}
+	return slices.MaxFunc(answered, func(a, b answer) int { return len(a.members) - len(b.members) })
+}
+
+// whatRuns reports whether the peers that have answered could replace the member of this node.
+func (m *Machine) whatRuns(answered []answer) diagnosis.PeersRun {
+	if len(answered) == 0 {
+		return diagnosis.NoCluster
+	}
+	if _, _, areTwo := twoClustersIn(answered); areTwo {
+		return diagnosis.SeveralClusters
+	}
+	members := answered[0].members
+	if len(members) == 1 && !m.owns(members[0].PeerURLs) { // it has answered, whatever URL it lists
+		return diagnosis.JoinableCluster
+	}
+	now, withoutThis := votingAtPeerPorts(members, answered), votingAtPeerPorts(m.others(members), answered)
+	hasRoom := withoutThis.Alive == withoutThis.Voters || withoutThis.With(false).Serves()
+	if now.Serves() && hasRoom {
+		return diagnosis.JoinableCluster
+	}
+	return diagnosis.TroubledCluster
+}
+
+// ownerOf returns the member on another node as which the data of this node would start. A node that has moved also has
+// the data of a member at another address, but then nothing answers there, and no other member has its new address.
+func (m *Machine) ownerOf(ctx context.Context, own identity, answered []answer) (owner Peer, isCopy bool) {
+	stored := peersOf(m.storedMembers(ctx))
+	others := m.others(stored)
+	at := slices.IndexFunc(others, func(p Peer) bool { return p.ID == own.memberID })
+	if at < 0 {
+		return owner, false
+	}
+	owner = others[at]
+	runsUnderOtherName := owner.Name != m.MemberName && hasAddress(peersIn(answered), owner)
+	return owner, m.own(stored).ID != 0 || runsUnderOtherName
+}
+
+// repairOwner returns what a copy has done to the member that owns the data. The copy publishes its own name and client
+// URLs for that member. It also confirms entries in its place, and the member ends when the leader counts on them.
+func (m *Machine) repairOwner(owner Peer, answered []answer) diagnosis.Owner {
+	found := diagnosis.Owner{Node: owner.Name}
+	if owner.Name == m.MemberName { // the copy has overwritten it in its own data, too
+		found.Node = owner.host()
+		for _, p := range m.configuredPeers() {
+			if sharesAddress(p.PeerURLs, owner.PeerURLs) {
+				found.Node = p.Name
+			}
+		}
+	}
+	isOverwritten := slices.ContainsFunc(answered, func(a answer) bool {
+		return slices.ContainsFunc(a.members, func(p Peer) bool { return p.ID == owner.ID && p.Name == m.MemberName })
+	})
+	if !isOverwritten {
+		return found
+	}
+	there := hint.OnNodes(found.Node)
+	found.Repair = hint.Steps{{Where: there, Why: "restart etcd, so that the cluster gets its name and its client URL back", Command: distro.RestartCommand}}
+	if isDown := !hasAddress(peersIn(answered), owner); isDown && votingAtPeerPorts(answered[0].members, answered).Serves() {
+		found.Repair = distro.Rejoin(there) // the leader that counts on those entries is still there
+	}
+	return found
+}
