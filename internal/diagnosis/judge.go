@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/problem"
@@ -36,11 +37,14 @@ func Judge(f Facts) (r Result) {
 	if f.isBlockedByDrift() {
 		obstacles = append(obstacles, f.driftOfEtcd()...)
 	}
-	if f.isDown() {
+	switch {
+	case f.isDown():
 		r.Why, r.Next = f.explain(obstacles)
 		obstacles = obstacles[min(1, len(obstacles)):]
-	} else if f.State == Silent && f.Standing.Data != OwnData { // it waits for peers that will not come
+	case f.State == Silent && f.Standing.Data != OwnData: // it waits for peers that will not come
 		r.Why, r.Next = f.Standing.Evidence, f.stepsFromStanding()
+	case f.hasStartedMeanwhile():
+		r.Why, r.Next = "etcd has started during this check", hint.Steps{checkAgain()}
 	}
 	r.Findings, r.RenewCA = f.expiry()
 	r.Findings = slices.Concat(f.copiedData(), r.Findings, f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.apiCrashes(), f.littleSpace(), f.restart())
@@ -53,6 +57,11 @@ func (f Facts) hasFailed() bool {
 
 // isDown reports whether etcd has ended. A silent one may also hang, or wait for its peers.
 func (f Facts) isDown() bool { return f.isStopped || f.hasFailed() || f.Data.Damage != "" }
+
+// hasStartedMeanwhile reports whether etcd was stopped when it was asked, and has begun another run since. It may end again at once.
+func (f Facts) hasStartedMeanwhile() bool {
+	return f.State == Silent && f.failure.isPast && strings.Contains(f.Member.Error, etcd.ErrConnectionRefused.Error())
+}
 
 // explain prefers the files to the last message, whose cause may have been repaired since.
 func (f Facts) explain(obstacles []health.Problem) (why string, next hint.Steps) {

@@ -22,6 +22,7 @@ const (
 	NodeWasStopped       hint.Condition = "you have stopped the node"
 	NodeIsOnlyStopped    hint.Condition = "you have only stopped the node"
 	NodeWasReset         hint.Condition = "a node was reset"
+	NodeStartedEmpty     hint.Condition = "a node has started empty"
 	NodeIsUnprepared     hint.Condition = "another node has a stopped kubelet, a copy of a manifest, or force-new-cluster"
 	NoCommandRuns        hint.Condition = "the command is no longer running"
 )

@@ -147,7 +147,8 @@ func (m *Machine) rejoinThroughThisNode() string {
 
 func (m *Machine) afterRestore(job *Job, rejoin string) (next hint.Steps) {
 	if stopped := slices.DeleteFunc(slices.Clone(job.Peers), job.isLost); len(stopped) > 0 {
-		next = append(next, hint.Step{Where: placeOf(stopped), Why: "join this cluster", Command: rejoin})
+		next = append(next, hint.Step{Where: placeOf(stopped), Why: "join this cluster", Command: rejoin},
+			hint.Step{If: distro.NodeStartedEmpty, Why: "add --force there"})
 		if m.Advice.Join != nil {
 			next = append(next, hint.Step{If: distro.NodeWasReset, Why: "add it with kubeadm join instead"})
 		}

@@ -93,6 +93,11 @@ func (m *Machine) whatRuns(answered []answer) diagnosis.PeersRun {
 // the data of a member at another address, but then nothing answers there, and no other member has its new address.
 func (m *Machine) ownerOf(ctx context.Context, own identity, answered []answer) (owner Peer, isCopy bool) {
 	stored := peersOf(m.storedMembers(ctx))
+	for _, a := range answered {
+		if a.clusterID == own.clusterID { // an etcd that is starting may hide its database
+			stored = append(stored, a.members...)
+		}
+	}
 	others := m.others(stored)
 	at := slices.IndexFunc(others, func(p Peer) bool { return p.ID == own.memberID })
 	if at < 0 {

@@ -70,16 +70,19 @@ func (in *incident) follow() {
 
 // writesOn returns how many keys of the ledger the etcd of a machine has, also without quorum.
 func (f *follower) writesOn(m *machine) (count int) {
-	if !f.seen.of(m).answers() {
-		return 0
+	if known, ok := f.writes[m]; ok || !f.seen.of(m).answers() {
+		return known
 	}
-	_ = f.oracle.withClient(m, func(ctx context.Context, client *clientv3.Client) error { // without an answer, it has none
+	_ = f.oracle.withClient(m, func(ctx context.Context, client *clientv3.Client) error {
 		resp, err := client.Get(ctx, ledgerPrefix, clientv3.WithPrefix(), clientv3.WithSerializable())
-		if err == nil {
-			count = len(resp.Kvs)
+		if err != nil { // it waits for its peers
+			count = f.writesInFiles(m)
+			return err
 		}
-		return err
+		count = len(resp.Kvs)
+		return nil
 	})
+	f.writes[m] = count
 	return count
 }
 
@@ -230,6 +233,8 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 		return f.unprepared(from) != nil
 	case distro.NodeWasStopped, distro.NodeIsOnlyStopped: // machinesOf decides for each node
 		return true
+	case distro.NodeStartedEmpty: // takeSteps decides for each node
+		return true
 	case distro.NodeWasReset:
 		return len(f.seen.machines(func(s sight) bool { return f.isReset[s.machine] })) > 0
 	case distro.AllDataIsLost:
@@ -264,15 +269,24 @@ func (f *follower) unprepared(from *machine) (names []string) {
 
 // writesStoredOn is writesOn for a machine whose etcd may be stopped.
 func (f *follower) writesStoredOn(m *machine) int {
-	switch {
-	case f.seen.of(m).answers():
+	if f.seen.of(m).answers() {
 		return f.writesOn(m)
-	case !f.hasLostData[m]:
-		return 2
-	case f.hasData(m):
-		return 1
 	}
-	return 0
+	return f.writesInFiles(m)
+}
+
+// writesInFiles returns how many keys of the ledger are in the database or the WAL of a machine that is not gone.
+func (f *follower) writesInFiles(m *machine) (count int) {
+	dir := regexp.MustCompile(`--data-dir=(\S+)`).FindStringSubmatch(m.anyManifest())
+	if dir == nil || f.isGone[m] {
+		return 0
+	}
+	for _, key := range []string{backedUp, notBackedUp} {
+		if slices.ContainsFunc(m.glob(dir[1]+"/member/*/*"), func(name string) bool { return strings.Contains(m.readBeginning(name), key) }) {
+			count++
+		}
+	}
+	return count
 }
 
 // canRegainQuorum reports whether most voters of a cluster without quorum still have their data.
@@ -285,16 +299,8 @@ func (f *follower) canRegainQuorum() bool {
 	})
 }
 
-// hasData reports whether a machine that is not gone has a database with the keys of the backup.
-func (f *follower) hasData(m *machine) bool {
-	if f.seen.of(m).answers() {
-		return f.writesOn(m) > 0
-	}
-	dir := regexp.MustCompile(`--data-dir=(\S+)`).FindStringSubmatch(m.anyManifest())
-	return !f.isGone[m] && dir != nil && slices.ContainsFunc(m.glob(dir[1]+"/member/*/*"), func(name string) bool {
-		return strings.Contains(m.readBeginning(name), backedUp)
-	})
-}
+// hasData reports whether a machine has the keys of the backup.
+func (f *follower) hasData(m *machine) bool { return f.writesStoredOn(m) > 0 }
 
 func (f *follower) take(p *finding) {
 	f.followed[f.keyOf(p)]++
@@ -308,6 +314,10 @@ func (f *follower) takeSteps(from *machine, steps hint.Steps) {
 	for _, step := range f.choose(from, steps) {
 		f.wasWarned = f.wasWarned || regexp.MustCompile(`writes .*\blost\b`).MatchString(step.Why)
 		for _, m := range f.machinesOf(step, steps, from) {
+			step := step // for this machine
+			if hasCondition(steps, distro.NodeStartedEmpty) && strings.HasPrefix(step.Command, distro.RejoinCommand) && !f.hasData(m) && m.has(ownData+"/member") {
+				step.Command += " --force"
+			}
 			if isHealth := regexp.MustCompile(`^etcdkit (--\S+ )*health$`).MatchString(step.Command); !isHealth {
 				f.do(m, step)
 				last = m
@@ -330,7 +340,8 @@ func (f *follower) takeSteps(from *machine, steps hint.Steps) {
 	_ = json.Unmarshal([]byte(last.read("/run/node.json")), &result) // it is empty after another command
 	last.write("/run/node.json", "")
 	if result.Command != "stop" { // what follows a stop depends on what the operator intends
-		f.takeSteps(last, slices.DeleteFunc(result.Next, func(s hint.Step) bool { return s.Where.Scope == "" && s.If != distro.NodeWasReset }))
+		isForLater := func(s hint.Step) bool { return s.Where.Scope == "" && s.Command != "" }
+		f.takeSteps(last, slices.DeleteFunc(result.Next, isForLater))
 	}
 }
 
@@ -344,10 +355,14 @@ func (f *follower) machinesOf(step hint.Step, all hint.Steps, from *machine) []*
 			hasOtherTrouble := step.If == distro.NodeIsOnlyStopped && f.hasLostData[m]
 			return !slices.ContainsFunc(step.Where.Nodes, m.isCalled) || !m.has(distro.StoppedManifests+"/etcd.yaml") || hasOtherTrouble
 		})
-	case slices.ContainsFunc(all, func(s hint.Step) bool { return s.If == distro.NodeWasReset }):
+	case hasCondition(all, distro.NodeWasReset):
 		return slices.DeleteFunc(f.at(step.Where, from), func(m *machine) bool { return f.isReset[m] })
 	}
 	return f.at(step.Where, from)
+}
+
+func hasCondition(steps hint.Steps, condition hint.Condition) bool {
+	return slices.ContainsFunc(steps, func(s hint.Step) bool { return s.If == condition })
 }
 
 func (m *machine) isCalled(name string) bool { return name == m.name || name == m.address }

@@ -82,6 +82,7 @@ type incident struct {
 	files                        map[*machine]map[string]string // what a reset deletes
 	isReset, isGone              map[*machine]bool
 	hasLostData                  map[*machine]bool // through an accident
+	writes                       map[*machine]int  // of the ledger, as far as they were read since the last look
 	hasClosedPort, hasCopiedData bool
 }
 
@@ -106,7 +107,12 @@ func newIncident(t *testing.T, seed uint64) *incident {
 	must(t, os.CopyFS(outside.root+pki, os.DirFS(first.root+pki))) // a reset must not take the oracle's certificate
 	o.oracle = newOracle(t, []*machine{outside})
 	o.oracle.all = o.all
-	must(t, o.oracle.put(first, backedUp))
+	must(t, o.oracle.withClient(first, func(ctx context.Context, client *clientv3.Client) (err error) {
+		for range 100 { // the probes of the oracle must not take an emptied cluster past the revision of its backup
+			_, err = client.Put(ctx, backedUp, "")
+		}
+		return err
+	}))
 	first.want(0, "snapshot save "+in.repository)
 	first.want(0, "snapshot copy "+in.repository+"latest "+in.snapshot)
 	must(t, o.oracle.put(first, notBackedUp))
@@ -141,6 +147,7 @@ func (in *incident) look() {
 		in.t.Fatalf("seed %d: %s: not over within %s", in.seed, deadEnd, *incidentTime)
 	}
 	in.step++
+	in.writes = map[*machine]int{}
 	in.oracle.mayNeverSettle = in.hasClosedPort || in.hasCopiedData
 	in.seen = in.oracle.survey(in.step)
 	in.trace.add("%s", in.seen)
