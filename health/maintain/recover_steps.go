@@ -7,16 +7,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/kube"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/content"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 

@@ -174,7 +174,7 @@ func (l *logs) checkUnderstood() error {
 	return err
 }
 
-// fault returns the worst problem that is no slowness, or nil. A stop and a peer that is down are everyday events.
+// fault returns the worst problem that is not about speed, or nil. A stop and a peer that is down are everyday events.
 func (l *logs) fault() *fault {
 	diagnosis.SortLogProblems(l.problems)
 	for _, p := range l.problems {

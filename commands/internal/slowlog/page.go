@@ -2,6 +2,7 @@ package slowlog
 
 import (
 	"context"
+	_ "embed"
 	"fmt"
 	"html/template"
 	"io"
@@ -9,11 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/internal/examiner"
-
-	_ "embed"
-
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/examiner"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
