@@ -22,6 +22,7 @@ type Standing struct {
 	Data     Holding
 	Evidence string // for Data, if that is not OwnData
 	WasAlone bool   // its data lists no other member, so it may have started empty
+	IsAhead  bool   // it has writes that its peers lack, although they have the same cluster ID
 	IsHeld   bool   // etcd is kept from starting, as by "node stop"
 
 	Peers     PeersRun
@@ -156,6 +157,9 @@ func (f Facts) besideOtherCluster() hint.Steps {
 	keep = append(keep, f.startAsItIs("on this node, ")...)
 	if f.Standing.HasReplacedPeers { // joining would undo a restore
 		return keep.If(distro.RestoredHere).Or(join...)
+	}
+	if f.Standing.IsAhead {
+		return keep.If(distro.WritesAreNeeded).Or(join...)
 	}
 	return join.If(distro.RestoredElsewhere).Or(keep...)
 }

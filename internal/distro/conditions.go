@@ -17,6 +17,7 @@ const (
 	EnoughHaveData       hint.Condition = "enough of the missing members still have their data"
 	MemberIsNotComing    hint.Condition = "the member is not going to start"
 	RestoredHere         hint.Condition = "this node has the right data, as after a restore"
+	WritesAreNeeded      hint.Condition = "you need the writes of this node"
 	ClusterRunsElsewhere hint.Condition = "the cluster runs on other nodes"
 	EtcdRunsElsewhere    hint.Condition = "etcd runs on another of those nodes"
 	NodeWasStopped       hint.Condition = "you have stopped the node"

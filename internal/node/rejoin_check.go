@@ -54,6 +54,9 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 		if err := j.previewGuard(ctx, cluster.members); err != nil {
 			return err
 		}
+		if revision := j.missingWrite(ctx, client); revision != 0 {
+			p.warn("the cluster lacks the last write of this node, at revision %d; writes that only this node has stay only in its old data", revision)
+		}
 		return j.refuseOtherHistory(ctx, client, p)
 	})
 	isExplained := errors.Is(err, ErrRefused) || hint.Of(err) != "" || ctx.Err() != nil

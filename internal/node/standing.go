@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -27,6 +29,8 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	others := m.otherClusters(&Plan{}, known, answered, own.clusterID)
 	owner, isCopy := m.ownerOf(ctx, own, answered)
 	peer, isUnknown := own.unknownTo(answered)
+	stored := peersOf(m.storedMembers(ctx))
+	s.WasAlone = len(stored) == 1 && m.owns(stored[0].PeerURLs)
 	switch {
 	case own.clusterID == 0: // it has no WAL to compare
 	case isCopy:
@@ -35,13 +39,27 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	case others != nil:
 		s.Data, s.Answering = diagnosis.ForeignData, placeOf(peersIn(others))
 		s.Evidence = fmt.Sprintf("%s, but the data of this node belongs to %s", describeClusters(others), output.ID(own.clusterID))
-		stored := peersOf(m.storedMembers(ctx))
-		s.WasAlone = len(stored) == 1 && m.owns(stored[0].PeerURLs)
 		s.HasReplacedPeers = slices.Contains(m.replacedClusters(), others[0].clusterID)
 	case isUnknown:
 		s.Data, s.Evidence = diagnosis.RemovedData, describeUnknown(peer)
+		if revision := m.missingWriteAt(ctx, peer); revision != 0 {
+			s.Data, s.IsAhead = diagnosis.ForeignData, true
+			s.Evidence = fmt.Sprintf("%s does not know this member, and LACKS WRITES that it has, such as revision %d, as after --force-new-cluster there", peer.Name, revision)
+		}
+	case s.WasAlone && len(answered) > 0 && len(m.others(answered[0].members)) > 1: // the IDs stay after --force-new-cluster
+		s.Data = diagnosis.ForeignData
+		s.Evidence = fmt.Sprintf("the data of this node is that of a cluster of its own, but %s runs one of %d members", answered[0].Name, len(answered[0].members))
 	}
 	return s
+}
+
+// missingWriteAt is missingWrite for the cluster of a peer.
+func (m *Machine) missingWriteAt(ctx context.Context, peer Peer) (revision int64) {
+	_ = withClient(ctx, m.Client.At(peer.ClientURLs...), func(client *clientv3.Client) error { // without a client, it cannot be told
+		revision = m.missingWrite(ctx, client)
+		return nil
+	})
+	return revision
 }
 
 // askAround returns the answers of the known peers, and of the members that these list, unless they have nothing to do with this node.

@@ -44,7 +44,7 @@ func (f *follower) fail(kind, format string, args ...any) {
 
 func (in *incident) follow() {
 	f := &follower{incident: in, followed: map[string]int{}}
-	hadLateWrite := f.mostWrites() == 2
+	hadLateWrite := slices.ContainsFunc(f.all, func(m *machine) bool { return f.writesStoredOn(m) == 2 })
 	nodes := f.nodes()
 	start := oneOf(in.operator, nodes...)
 	for problem := f.ask(start, true); problem != nil; problem = f.ask(start, true) {
@@ -220,7 +220,7 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 		return othersHaveData
 	case distro.RestoredElsewhere:
 		return f.mostWrites() >= f.writesStoredOn(from)
-	case distro.RestoredHere:
+	case distro.RestoredHere, distro.WritesAreNeeded:
 		return f.mostWrites() < f.writesStoredOn(from)
 	case distro.OthersHaveNewerData:
 		return slices.ContainsFunc(f.nodes(), func(m *machine) bool { return f.writesStoredOn(m) > f.writesStoredOn(from) })

@@ -90,6 +90,8 @@ func (e *evidence) withPreciseSteps(p health.Problem) health.Problem {
 	isAboutCerts := p.Check == health.KindCerts || (isUnreached && slices.ContainsFunc(e.members.Members, hasShownCerts))
 	usesNodeCommands := slices.Contains([]problem.Code{problem.QuorumLost, problem.AnotherCluster, problem.OwnCluster, problem.CopiedData, problem.ServesNoClients}, p.Code)
 	switch {
+	case e.node.Standing.Data == diagnosis.CopiedData && p.Severity != health.Info: // its advice would take the copy for the member
+		return p.WithSteps(hint.Prose("repair the copied data first, then check again")...)
 	case isAboutCerts && e.diagnosis.RenewCA != nil:
 		return e.members.DeferRestart(p.WithSteps(e.diagnosis.RenewCA...))
 	case p.Code == problem.CertificateExpires && p.Severity == health.Warning:

@@ -1,0 +1,54 @@
+package node_test
+
+import (
+	"os"
+	"testing"
+)
+
+func TestAMemberThatWasBehindForcesANewCluster(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	cp1, cp2, cp3 := all[0], all[1], all[2]
+	cp3.want(0, stop)
+	cp1.await("put state second")
+	cp2.await("get state", "second")
+	cp1.want(0, stop)
+	cp2.want(0, stop)
+	cp3.write(cp3.settings(), cp3.anyManifest())
+	cp3.setFlag("force-new-cluster", "true")
+	cp3.await("put state forced") // at the same revision
+
+	cp2.want(4, quickHealth, "LACKS WRITES", "if you need the writes of this node, then on cp3, stop the node", "otherwise, on this node, set the data aside")
+	cp2.want(0, rejoin+" --dry-run", "the cluster lacks the last write of this node")
+
+	cp3.powerOff()
+	must(t, os.Remove(cp3.root+cp3.settings()))
+	cp1.want(0, start)
+	cp2.want(0, start)
+	cp1.await("get state", "second")
+	cp3.want(3, quickHealth, "a cluster of its own", "etcdkit node rejoin")
+	cp3.reboot()
+	cp3.want(0, rejoin, "lacks the last write")
+	wantVoters(t, "second", all...)
+	cp3.want(0, rejoin+" --dry-run", "!lacks the last write")
+}
+
+func TestACopyOfAnotherMemberDoesNotStart(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	cp2, cp3 := all[1], all[2]
+	cp2.want(0, stop)
+	cp3.want(0, stop)
+	must(t, os.RemoveAll(cp3.root+ownData))
+	must(t, os.CopyFS(cp3.root+ownData, os.DirFS(cp2.root+ownData)))
+	cp2.want(0, start)
+
+	cp3.refuses(start, "the data of the member at 10.0.0.2")
+	cp3.want(3, quickHealth, "is a copy of the data of cp2", "etcdkit node rejoin", "!node start")
+	cp3.want(0, rejoin)
+	wantVoters(t, "first", all...)
+}
