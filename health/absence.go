@@ -158,7 +158,7 @@ func (j *judge) stepsWithoutQuorum(voters []voter) hint.Steps {
 	restore := j.restoreFromNewest(present, off)
 	if stop == nil { // only machines are missing
 		return hint.Steps{{If: distro.MachinesCanReturn, Why: "start " + needed + ", which loses nothing", Chore: distro.StartMachines}}.
-			Or(compareDisks()).Or(restore.If(distro.MachinesAreOff)...)
+			Or(compareDisks()).Or(underCondition(distro.MachinesAreOff, restore)...)
 	}
 	if off != nil {
 		bringBack = slices.Insert(bringBack, 0, hint.Step{If: distro.MachinesCanReturn, Why: "start " + strings.Join(off, ", "), Chore: distro.StartMachines})
@@ -166,6 +166,14 @@ func (j *judge) stepsWithoutQuorum(voters []voter) hint.Steps {
 	giveUp := hint.Step{If: hint.Condition(nodesOf(present).String() + " has the right data"), Why: "give up the missing members, which must be stopped or off"}
 	return slices.Concat(hint.Steps{{If: distro.EnoughHaveData, Why: "start etcd on " + needed + ", which loses nothing"}}, bringBack).
 		Or(compareDisks()).Or(node.OncePeersArePrepared(slices.Concat(hint.Steps{giveUp}, stop, restore))...)
+}
+
+// underCondition makes a condition apply to all steps, without replacing that of the first one.
+func underCondition(condition hint.Condition, steps hint.Steps) hint.Steps {
+	if steps[0].If != "" {
+		steps = slices.Insert(steps, 0, hint.Step{Why: "give them up"})
+	}
+	return steps.If(condition)
 }
 
 // hostOf returns the host of the first URL, or "".
@@ -188,6 +196,11 @@ func (j *judge) restoreFromNewest(present []voter, off []string) (steps hint.Ste
 	newest := slices.MaxFunc(present, func(a, b voter) int { return cmp.Compare(a.applied, b.applied) })
 	if others := slices.DeleteFunc(slices.Clone(present), func(v voter) bool { return v == newest }); len(others) > 0 {
 		steps = hint.Steps{{Where: nodesOf(others), Why: "stop etcd", Command: node.Advice.Stop}}
+	}
+	for _, peer := range j.facts.former {
+		if host := oneLine(hostOf([]string{peer.url})); peer.relation == stoppedPeer { // several of them can revive the old cluster
+			steps = append(steps, hint.Step{If: distro.StillHasEtcd(host), Where: hint.OnNodes(host), Why: "keep it stopped", Command: node.Advice.Stop})
+		}
 	}
 	command := []string{"etcdkit", "node", "restore", node.DataDir}
 	if off != nil {

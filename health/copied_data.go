@@ -3,6 +3,7 @@ package health
 import (
 	"slices"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/problem"
 )
@@ -15,8 +16,10 @@ func (j *judge) copiedData() {
 	}
 	for _, owner := range j.facts.Listed() {
 		if node := j.nodeThatRanAs(owner); node != "" {
-			look := hint.Steps{{Where: hint.OnNodes(node), Why: "check whose data it has", Command: "etcdkit health"}}
-			j.advise(Critical, node, problem.CopiedData, look, "it has run as the member at %s, as with a copy of that member's data", oneLine(hostOf(owner.PeerURLs)))
+			host := oneLine(hostOf(owner.PeerURLs))
+			steps := hint.Steps{{If: distro.WasNotReset(node), Where: hint.OnNodes(node), Why: "check whose data it has", Command: "etcdkit health"}}.
+				Or(distro.PublishAgain(host)...)
+			j.advise(Critical, node, problem.CopiedData, steps, "it has run as the member at %s, as with a copy of that member's data", host)
 		}
 	}
 }

@@ -2,7 +2,9 @@ package health
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"syscall"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -21,6 +23,7 @@ const (
 	knownCluster           // it has a member name or an ID that this node has known, or lists this node
 	leftBehind             // it lists this node, whose own member list names nobody else
 	twin                   // like the cluster of this node, it has begun with etcd's defaults
+	stoppedPeer            // nothing listens there, as between two starts of a member that was removed
 	unanswered             // unknown, because the request has timed out
 )
 
@@ -85,6 +88,8 @@ func relate(s sighting, list *clientv3.MemberListResponse, past distro.Past, own
 	switch {
 	case s.isLate:
 		return unanswered
+	case errors.Is(s.err, syscall.ECONNREFUSED):
+		return stoppedPeer
 	case len(s.Members) == 0: // no answer, or one of a member that starts
 		return sameCluster
 	case isAloneOnlyHere && s.lists(own):
@@ -105,6 +110,7 @@ func (j *judge) formerPeers() {
 		cluster := s.describe(j.facts.Cluster.ID) + j.revisionsBeside(s.sighting)
 		switch s.relation {
 		case twin: // see ownCluster
+		case stoppedPeer: // it matters only for a restore
 		case unanswered: // a retired machine stays silent forever, so --require members does not ask for it
 			j.gap("", KindQuorum, "whether another cluster runs at "+oneLine(s.url)+": this former peer did not answer in time")
 		case leftBehind:

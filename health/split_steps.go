@@ -59,6 +59,9 @@ func (j *judge) keepAny(sides []side) (ways hint.Steps) {
 		}
 		ways = ways.Or(append(stop, join...).If(hint.Condition(kept.String() + " has the right data"))...)
 	}
+	if !slices.ContainsFunc(sides, func(s side) bool { return len(s.listed) > 1 }) { // none of them knows all nodes
+		ways = ways.Or(hint.Step{If: distro.OthersHaveNewerData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of", Command: "etcdkit health"})
+	}
 	return ways
 }
 

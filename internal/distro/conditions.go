@@ -37,6 +37,11 @@ func WasNotReset(node string) hint.Condition { return hint.Condition(node + " wa
 // HasItsData holds for a node that nobody has emptied, reset or restored.
 func HasItsData(node string) hint.Condition { return hint.Condition(node + " still has its data") }
 
+// StillHasEtcd holds for a former peer that nobody has reset or retired.
+func StillHasEtcd(node string) hint.Condition {
+	return hint.Condition("the former member at " + node + " still has etcd")
+}
+
 // StartedEmpty holds for a node whose etcd has begun a new cluster because it found no data.
 func StartedEmpty(node string) hint.Condition { return hint.Condition(node + " has started empty") }
 

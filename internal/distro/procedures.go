@@ -12,6 +12,10 @@ import (
 // RejoinCommand gives the member of a node new data from its cluster.
 const RejoinCommand = "etcdkit node rejoin"
 
+// IfNodeHasNothing is the advice for a node that has neither the settings nor the data of etcd. Only the others still know it.
+const IfNodeHasNothing = "if you have moved the manifest of etcd away, put it into /etc/kubernetes\n" +
+	"if this node was reset, run health on another one, which prints how to join it again"
+
 // BeforeReplacing precedes steps that replace a member without a guard.
 func BeforeReplacing() hint.Steps {
 	return hint.Steps{{Why: "these steps can delete the member's data, so check first that the other members have quorum without it; if not, restore the cluster instead", Command: "etcdkit health"}}
@@ -48,6 +52,11 @@ const rejoinWhy = "set the data aside and join the cluster again"
 // Rejoin returns the step that replaces the member of an Operable node.
 func Rejoin(where hint.Place) hint.Steps {
 	return hint.Steps{{Where: where, Why: rejoinWhy, Command: RejoinCommand}}
+}
+
+// PublishAgain returns the step that corrects the entry of a member after a copy of its data has run on another node.
+func PublishAgain(node string) hint.Steps {
+	return hint.Steps{{Where: hint.OnNodes(node), Why: "restart etcd, so that the cluster gets its name and its client URL back", Command: RestartCommand}}
 }
 
 // ForceIfStartedEmpty returns a rejoin for a node that was a cluster of its own, and the form with --force. A rejoin

@@ -144,10 +144,9 @@ func (m *Machine) repairOwner(owner Peer, answered []answer) diagnosis.Owner {
 	if !isOverwritten {
 		return found
 	}
-	there := hint.OnNodes(found.Node)
-	found.Repair = hint.Steps{{Where: there, Why: "restart etcd, so that the cluster gets its name and its client URL back", Command: distro.RestartCommand}}
+	found.Repair = distro.PublishAgain(found.Node)
 	if isDown := !hasAddress(peersIn(answered), owner); isDown && votingAtPeerPorts(answered[0].members, answered).Serves() {
-		found.Repair = distro.Rejoin(there) // the leader that counts on those entries is still there
+		found.Repair = distro.Rejoin(hint.OnNodes(found.Node)) // the leader that counts on those entries is still there
 	}
 	return found
 }

@@ -44,6 +44,9 @@ func New(a *app.App, store *sources.RepoFlags) (*examination.Examiner, error) {
 	}
 	if a.DefaultEndpoint() != "" { // discovery may have failed
 		x.UnreachedNext = a.Global.ReachNext()
+		if hasKubelet := distro.KubeletOf(a.Machine).Manager != distro.Unmanaged; x.UnreachedNext == "" && hasKubelet && x.Node.Name == "" {
+			x.UnreachedNext = "this node has a kubelet, but no etcd: run health on a control-plane node, or set --endpoints\n" + distro.IfNodeHasNothing
+		}
 	}
 	return x, nil
 }

@@ -202,7 +202,7 @@ func (f *follower) choose(from *machine, steps hint.Steps) hint.Steps {
 func (f *follower) applies(from *machine, step hint.Step) bool {
 	text := string(step.If)
 	named := f.seen.machines(func(s sight) bool {
-		return strings.Contains(text, s.machine.name) || (step.If == distro.MachineIsUp && slices.Contains(step.Where.Nodes, s.machine.name))
+		return strings.Contains(text, s.machine.name) || strings.Contains(text, s.machine.address) || (step.If == distro.MachineIsUp && slices.Contains(step.Where.Nodes, s.machine.name))
 	})
 	isOff := func(m *machine) bool { return f.seen.of(m).isOff }
 	canReturn := f.seen.machines(func(s sight) bool { return s.isOff && !f.isGone[s.machine] }) != nil
@@ -253,7 +253,7 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 	m := named[0]
 	return map[hint.Condition]bool{
 		distro.WasReset(m.name): f.isReset[m], distro.WasNotReset(m.name): !f.isReset[m], distro.HasItsData(m.name): !f.hasLostData[m],
-		distro.StartedEmpty(m.name): !f.hasData(m), distro.StartedWithData(m.name): f.hasData(m),
+		distro.StillHasEtcd(m.address): !f.isReset[m], distro.StartedEmpty(m.name): !f.hasData(m), distro.StartedWithData(m.name): f.hasData(m),
 	}[step.If]
 }
 

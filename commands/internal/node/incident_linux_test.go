@@ -171,6 +171,20 @@ func (in *incident) happen() {
 			in.look()
 		}
 	}
+	in.awaitLostLeaders()
+}
+
+// awaitLostLeaders waits until the members that take no writes have noticed that, which takes an election timeout.
+func (in *incident) awaitLostLeaders() {
+	for _, m := range in.seen.machines(func(s sight) bool { return s.answers() && s.isVoter() && !in.seen.mayTakeWrites(s.machine) }) {
+		_ = in.oracle.withClient(m, func(ctx context.Context, client *clientv3.Client) error { // the timeout ends the wait, too
+			for ; ; time.Sleep(100 * time.Millisecond) {
+				if status, err := client.Status(ctx, client.Endpoints()[0]); err != nil || status.Leader == 0 {
+					return err
+				}
+			}
+		})
+	}
 }
 
 // whileStopped changes the files of a machine between a crash of etcd and its next start.

@@ -77,8 +77,7 @@ func discover(a *app.App) (distro.Node, error) {
 	if errors.Is(err, fs.ErrPermission) {
 		return found, cli.Usage(hint.Replace(err, useSudo))
 	}
-	return found, cli.Usage(hint.With(err, "run the command on a machine where etcd is a static pod or a systemd service\n"+
-		"if you have moved the manifest of etcd away, put it into /etc/kubernetes; if this node was reset, run health on another one, which prints how to join it again"))
+	return found, cli.Usage(hint.With(err, "run the command on a machine where etcd is a static pod or a systemd service\n%s", distro.IfNodeHasNothing))
 }
 
 // byHand returns the error for a node that these commands cannot operate.

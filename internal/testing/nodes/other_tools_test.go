@@ -17,6 +17,7 @@ func TestANodeWasReset(t *testing.T) {
 	s.cp1.run("kubectl delete node cp3")
 	s.cp3.run("kubeadm reset --force")
 	s.cp1.run("etcdkit member list", "cp3")
+	s.cp3.wantExit(4, "etcdkit health", "run health on another one")
 	s.cp3.wantExit(2, "etcdkit node rejoin --yes", "run health on another one")
 
 	o.facts[distro.WasReset("cp3")] = true
