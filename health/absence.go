@@ -79,8 +79,8 @@ func (j *judge) afterOtherRepairs(m Member, replace hint.Steps) hint.Steps {
 	if !slices.ContainsFunc(j.facts.Listed(), func(other Member) bool { return other.ID != m.ID && !other.Reachable }) {
 		return replace
 	}
-	removal := 1 + slices.IndexFunc(replace, func(s hint.Step) bool { return strings.Contains(s.Command, " delete node ") })
-	return slices.Insert(replace, max(removal, 1), hint.Step{Why: "before you go on, repair the other members that do not answer", Command: "etcdkit health"})
+	removal := j.facts.local.Node.ToForget(m.IDHex, m.Name)
+	return slices.Insert(replace, len(removal), hint.Step{Why: "before you go on, repair the other members that do not answer", Command: "etcdkit health"})
 }
 
 // A voter is what the table without quorum needs to know about a member.

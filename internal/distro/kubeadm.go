@@ -41,9 +41,10 @@ func kubeadm(h *host) description {
 	return d
 }
 
-// deleteNode returns the step without which kubeadm refuses a new node of the same name.
+// deleteNode returns the step without which kubeadm refuses a new node of the same name. Most guides to a reset begin with it.
 func deleteNode(name string) hint.Step {
-	return hint.Step{Why: "delete its node in Kubernetes", Command: hint.ShellLine("kubectl", "--kubeconfig", kubernetesFolder+"/admin.conf", "delete", "node", name)}
+	command := hint.ShellLine("kubectl", "--kubeconfig", kubernetesFolder+"/admin.conf", "delete", "node", name, "--ignore-not-found")
+	return hint.Step{Why: "delete its node in Kubernetes", Command: command}
 }
 
 // minikube is kubeadm with other folders. Source: GuestKubernetesCertsDir in pkg/minikube/vmpath, and

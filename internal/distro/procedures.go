@@ -79,7 +79,7 @@ func (n Node) OncePeersArePrepared(ways hint.Steps) hint.Steps {
 
 // ToReplaceMachine returns how to replace a member of an Operable node's cluster together with its machine.
 func (n Node) ToReplaceMachine(memberID, name string) hint.Steps {
-	return append(n.toForget(memberID, name), n.ToAddMachine()...)
+	return append(n.ToForget(memberID, name), n.ToAddMachine()...)
 }
 
 // ToJoinAgain returns how a node that was reset becomes a member of an Operable node's cluster again. Until its old member
@@ -95,7 +95,7 @@ func (n Node) ToJoinAgain(memberID, name string) hint.Steps {
 	if n.Advice.Join != nil {
 		join[len(join)-1].Why += "; after a join that has failed, run kubeadm reset there first"
 	}
-	return append(n.toForget(memberID, name), join...)
+	return append(n.ToForget(memberID, name), join...)
 }
 
 // ToRetire returns what remains on a kubeadm node whose member was removed while it ran, and nil for other distributions.
@@ -107,7 +107,8 @@ func (n Node) ToRetire(name string) hint.Steps {
 	return hint.Steps{{If: "the node is to leave the cluster", Where: there, Why: "drain it, and reset it", Command: "kubeadm reset"}, deleteNode(name)}.Or(Rejoin(there)...)
 }
 
-func (n Node) toForget(memberID, name string) hint.Steps {
+// ToForget returns the steps with which ToReplaceMachine and ToJoinAgain begin.
+func (n Node) ToForget(memberID, name string) hint.Steps {
 	steps := hint.Steps{{Why: "remove its member", Command: hint.ShellLine("etcdkit", "member", "remove", memberID)}}
 	if n.Advice.Join != nil {
 		steps = append(steps, deleteNode(name))

@@ -27,9 +27,10 @@ var incidents = flag.String("incidents", "", "seeds of TestLongRandomIncidents, 
 
 var incidentTime = flag.Duration("incident-time", 15*time.Minute, "time after which a seed of TestLongRandomIncidents fails with its trace")
 
-// keptIncidents are the seeds that CI runs: a split, a forced cluster, a reset, a restore without flags on a single node,
-// and a member that never starts.
-const keptIncidents = "2,5,9,20,29"
+// keptIncidents are the seeds that CI runs. The first five are a split, a forced cluster, a reset, a restore without flags on a
+// single node, and a member that never starts. The others have found faults. Those that copy a data directory are left out,
+// because a race decides which of the two members crashes.
+const keptIncidents = "2,5,9,20,29,12,18,24,25,33,36,38,49,62,68,92,110,167,199"
 
 // TestLongRandomIncidents does one to three things to a cluster by seed, without etcdkit. A follower who does not know
 // what has happened then does only what etcdkit prints, and must end with one cluster that takes writes.
@@ -366,6 +367,7 @@ func (in *incident) join(m *machine) error {
 		}
 		m.setFlag("initial-cluster", strings.Join(members, ","))
 		m.setFlag("initial-cluster-state", "existing")
+		must(in.t, os.RemoveAll(m.root+kubeletStopped)) // kubeadm starts the kubelet
 	})
 	in.isReset[m] = false
 	in.look()
