@@ -123,7 +123,8 @@ func (m *Machine) ownerOf(ctx context.Context, own identity, answered []answer) 
 	}
 	owner = others[at]
 	runsUnderOtherName := owner.Name != m.MemberName && hasAddress(peersIn(answered), owner)
-	return owner, m.own(stored).ID != 0 || runsUnderOtherName
+	listedHere := m.own(stored).ID
+	return owner, (listedHere != 0 && listedHere != own.memberID) || runsUnderOtherName
 }
 
 // repairOwner returns what a copy has done to the member that owns the data. The copy publishes its own name and client
