@@ -16,8 +16,10 @@ func TestAMemberThatWasBehindForcesANewCluster(t *testing.T) {
 	cp2.await("get state", "second")
 	cp1.want(0, stop)
 	cp2.want(0, stop)
-	cp3.write(cp3.settings(), cp3.anyManifest())
-	cp3.setFlag("force-new-cluster", "true")
+	cp3.whileStopped(func() {
+		cp3.write(cp3.settings(), cp3.anyManifest())
+		cp3.setFlag("force-new-cluster", "true")
+	})
 	cp3.await("put state forced") // at the same revision
 
 	cp2.want(4, quickHealth, "LACKS WRITES", "if you need the writes of this node, then on cp3, stop the node", "otherwise, on this node, set the data aside")
