@@ -100,9 +100,10 @@ func hasDefaultURL(listed []etcd.RosterMember) bool {
 	return len(listed) == 1 && slices.Equal(listed[0].PeerURLs, []string{defaultPeerURL})
 }
 
-// isSame reports whether two answers come from one cluster. All that have etcd's defaults have the same IDs.
+// isSame reports whether two answers come from one cluster. All that have begun with etcd's defaults have the same IDs.
 func (s sighting) isSame(other sighting) bool {
-	return s.Cluster == other.Cluster && (s.url == other.url || !hasDefaultURL(s.Members))
+	shareMember := !hasDefaultURL(s.Members) && slices.ContainsFunc(other.Members, func(m etcd.RosterMember) bool { return s.lists(m.PeerURLs) })
+	return s.Cluster == other.Cluster && (s.url == other.url || shareMember)
 }
 
 func (s side) hasReplaced(other side) bool {

@@ -96,3 +96,16 @@ func TestASlowFormerPeerIsAwaitedOrListedAsNotChecked(t *testing.T) {
 	}
 	t.Error("a peer that has accepted the connection was not awaited")
 }
+
+func TestTwinsAreTwoSidesAlsoAfterAnUpdate(t *testing.T) {
+	t.Parallel()
+	twinAt := func(url, listed string) sighting {
+		return sighting{url: url, Roster: etcd.Roster{Cluster: 7, Members: []etcd.RosterMember{{ID: defaultMemberID, PeerURLs: []string{listed}}}}}
+	}
+	updated := twinAt("http://a:2380", "http://a:2380")
+	for _, other := range []sighting{twinAt("http://b:2380", defaultPeerURL), twinAt("http://b:2380", "http://b:2380")} {
+		if updated.isSame(other) || other.isSame(updated) {
+			t.Errorf("a and the twin that lists %s are one side", other.Members[0].PeerURLs)
+		}
+	}
+}

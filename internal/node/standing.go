@@ -24,7 +24,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	s.IsHeld, s.Peers, s.Answering = m.isHeld(m.Etcd), m.whatRuns(answered), placeOf(peersIn(answered))
 	if len(answered) > 0 {
 		_, s.ToAdmit = m.unreachableMember(answered[0], answered)
-		s.BestInformed = bestInformed(answered, own.clusterID).Name
+		s.BestInformed = bestInformed(answered, own).Name
 	}
 	others := m.otherClusters(&Plan{}, known, answered, own.clusterID)
 	owner, isCopy := m.ownerOf(ctx, own, answered)
@@ -80,11 +80,14 @@ func (m *Machine) askAround(ctx context.Context, known knownPeers) []answer {
 
 // bestInformed returns a peer of the cluster that the data of this node belongs to, or else one with the most members. A
 // node that has started empty knows no other.
-func bestInformed(answered []answer, own uint64) answer {
-	if i := slices.IndexFunc(answered, func(a answer) bool { return a.clusterID == own }); i >= 0 {
-		return answered[i]
+func bestInformed(answered []answer, own identity) Peer {
+	if peer, hasRemovedThis := own.unknownTo(answered); hasRemovedThis {
+		return peer
 	}
-	return slices.MaxFunc(answered, func(a, b answer) int { return len(a.members) - len(b.members) })
+	if i := slices.IndexFunc(answered, func(a answer) bool { return a.clusterID == own.clusterID }); i >= 0 {
+		return answered[i].Peer
+	}
+	return slices.MaxFunc(answered, func(a, b answer) int { return len(a.members) - len(b.members) }).Peer
 }
 
 // whatRuns reports whether the peers that have answered could replace the member of this node.
@@ -96,6 +99,9 @@ func (m *Machine) whatRuns(answered []answer) diagnosis.PeersRun {
 		return diagnosis.SeveralClusters
 	}
 	members := answered[0].members
+	if slices.ContainsFunc(answered, func(a answer) bool { return len(a.members) != len(members) }) {
+		return diagnosis.TroubledCluster // a removed member answers for a moment at each start, with its old list
+	}
 	if len(members) == 1 && !m.owns(members[0].PeerURLs) { // it has answered, whatever URL it lists
 		return diagnosis.JoinableCluster
 	}

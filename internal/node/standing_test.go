@@ -1,0 +1,31 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/distro"
+)
+
+func TestRemovedMembersThatStartAgainAreNoQuorum(t *testing.T) {
+	t.Parallel()
+	var old []Peer
+	for i, name := range []string{"a", "b", "c", "d", "e"} {
+		old = append(old, Peer{ID: uint64(i + 1), Name: name, PeerURLs: []string{"https://" + name + ":2380"}})
+	}
+	m := &Machine{Node: distro.Node{PeerURLs: old[4].PeerURLs}}
+	var answered []answer
+	for _, p := range old[:4] {
+		answered = append(answered, answer{Peer: p, clusterID: 7, members: old})
+	}
+	if got := m.whatRuns(answered); got != diagnosis.JoinableCluster {
+		t.Errorf("four of five members give %d", got)
+	}
+	answered[3].members = []Peer{old[3], {ID: 9, PeerURLs: []string{"https://new:2380"}}}
+	if got := m.whatRuns(answered); got != diagnosis.TroubledCluster {
+		t.Errorf("members that d has removed give %d", got)
+	}
+	if got := bestInformed(answered, identity{clusterID: 7, memberID: 5}); got.Name != "d" {
+		t.Errorf("the advice leads to %s, which is about to end", got.Name)
+	}
+}
