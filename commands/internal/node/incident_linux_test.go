@@ -108,11 +108,15 @@ func newIncident(t *testing.T, seed uint64) *incident {
 	must(t, os.CopyFS(outside.root+pki, os.DirFS(first.root+pki))) // a reset must not take the oracle's certificate
 	o.oracle = newOracle(t, []*machine{outside})
 	o.oracle.all = o.all
-	must(t, o.oracle.withClient(first, func(ctx context.Context, client *clientv3.Client) (err error) {
+	must(t, o.oracle.withClient(first, func(_ context.Context, client *clientv3.Client) error {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
 		for range 100 { // the probes of the oracle must not take an emptied cluster past the revision of its backup
-			_, err = client.Put(ctx, backedUp, "")
+			if _, err := client.Put(ctx, backedUp, ""); err != nil {
+				return err
+			}
 		}
-		return err
+		return nil
 	}))
 	first.want(0, "snapshot save "+in.repository)
 	first.want(0, "snapshot copy "+in.repository+"latest "+in.snapshot)
