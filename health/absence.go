@@ -2,7 +2,6 @@ package health
 
 import (
 	"cmp"
-	"net"
 	"slices"
 	"strings"
 
@@ -181,8 +180,7 @@ func hostOf(urls []string) string {
 	if len(urls) == 0 {
 		return ""
 	}
-	host, _, _ := net.SplitHostPort(etcd.HostPort(urls[0]))
-	return host
+	return etcd.HostOf(urls[0])
 }
 
 func compareDisks() hint.Step {
@@ -198,7 +196,7 @@ func (j *judge) restoreFromNewest(present []voter, off []string) (steps hint.Ste
 		steps = hint.Steps{{Where: nodesOf(others), Why: "stop etcd", Command: node.Advice.Stop}}
 	}
 	for _, peer := range j.facts.former {
-		if host := oneLine(hostOf([]string{peer.url})); peer.relation == stoppedPeer { // several of them can revive the old cluster
+		if host := oneLine(etcd.HostOf(peer.url)); peer.relation == stoppedPeer { // several of them can revive the old cluster
 			steps = append(steps, hint.Step{If: distro.StillHasEtcd(host), Where: hint.OnNodes(host), Why: "keep it stopped", Command: node.Advice.Stop})
 		}
 	}

@@ -59,7 +59,7 @@ func (j *judge) keepAny(sides []side) (ways hint.Steps) {
 		}
 		ways = ways.Or(append(stop, join...).If(hint.Condition(kept.String() + " has the right data"))...)
 	}
-	if !slices.ContainsFunc(sides, func(s side) bool { return len(s.listed) > 1 }) { // none of them knows all nodes
+	if !slices.ContainsFunc(sides, func(s side) bool { return len(s.listed) > 1 }) { // each side lists only itself, so there may be nodes that none of them shows
 		ways = ways.Or(hint.Step{If: distro.OthersHaveNewerData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of", Command: "etcdkit health"})
 	}
 	return ways
@@ -143,10 +143,9 @@ func (j *judge) join(kept side, keptName string, givenUp side) hint.Steps {
 	return hint.Steps{{Why: "add " + where.String() + " to " + keptName + " with empty data directories; see", Command: recoveryHelp}}
 }
 
-// mayHaveStartedEmpty reports whether a side has keys, and may be a first node that has lost its data. An entry of raft
-// creates at most one revision, so a side with more revisions than entries was restored.
+// mayHaveStartedEmpty reports whether a side has keys, and may be a first node that has lost its data.
 func (s side) mayHaveStartedEmpty() bool {
-	return len(s.listed) == 1 && !hasDefaultURL(s.listed) && s.revision > 1 && uint64(s.revision) <= s.raftIndex
+	return len(s.listed) == 1 && !hasDefaultURL(s.listed) && s.revision > 1 && !etcd.WasRestored(s.revision, s.raftIndex)
 }
 
 // toListOwnURL returns the step that lets other nodes join a side, if it needs one.

@@ -26,11 +26,6 @@ type move struct {
 	isInSettings bool
 }
 
-func hostOf(url string) string {
-	host, _, _ := net.SplitHostPort(etcd.HostPort(strings.TrimSpace(url))) // "" for a socket
-	return host
-}
-
 // isForeign reports whether a host is an IP address at which no program of this machine can listen.
 func isForeign(ctx context.Context, host string) bool {
 	if !net.ParseIP(host).IsGlobalUnicast() {
@@ -48,7 +43,7 @@ func isForeign(ctx context.Context, host string) bool {
 func successorOf(ctx context.Context, old string) string {
 	if socket, err := new(net.Dialer).DialContext(ctx, "udp", net.JoinHostPort(old, "2380")); err == nil { // it selects a route, and sends nothing
 		defer socket.Close()
-		return hostOf(socket.LocalAddr().String())
+		return etcd.HostOf(socket.LocalAddr().String())
 	}
 	var candidates []string
 	addresses, _ := net.InterfaceAddrs() // without them, there is no candidate
@@ -73,7 +68,7 @@ func (f Facts) findMove(ctx context.Context, root fs.FS) (m move) {
 		return m
 	}
 	for url := range strings.SplitSeq(f.Node.EtcdFlags["listen-peer-urls"], ",") {
-		if host := hostOf(url); isForeign(ctx, host) {
+		if host := etcd.HostOf(url); isForeign(ctx, host) {
 			m = move{from: host, to: successorOf(ctx, host)}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -94,9 +95,9 @@ func allUseTLS(urls ...string) bool {
 // missingHost returns the host at which the member shows a certificate, if the certificate fits none of its URLs.
 func (f Facts) missingHost(l leaf) string {
 	urls := map[role][]string{rolePeer: f.Node.PeerURLs, roleServer: {f.Node.LocalURL}}[l.role]
-	fits := func(url string) bool { return l.VerifyHostname(hostOf(url)) == nil }
+	fits := func(url string) bool { return l.VerifyHostname(etcd.HostOf(url)) == nil }
 	if urls == nil || !f.isVerified(l) || slices.ContainsFunc(urls, fits) {
 		return ""
 	}
-	return hostOf(urls[0])
+	return etcd.HostOf(urls[0])
 }

@@ -38,10 +38,6 @@ func MayHaveStartedEmpty(n distro.Node, now time.Time) bool {
 	return err == nil && now.Sub(member.ModTime()) < 24*time.Hour
 }
 
-// WasRestored reports whether a cluster has begun with the data of a snapshot, so that it is behind its backups on purpose.
-// An entry of raft creates at most one revision.
-func WasRestored(revision int64, raftIndex uint64) bool { return uint64(revision) > raftIndex }
-
 // CompareWith returns a problem if the revision of the cluster is below that of its backup.
 func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 	if b.Setback != "" {

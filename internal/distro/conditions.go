@@ -37,7 +37,7 @@ func WasNotReset(node string) hint.Condition { return hint.Condition(node + " wa
 // HasItsData holds for a node that nobody has emptied, reset or restored.
 func HasItsData(node string) hint.Condition { return hint.Condition(node + " still has its data") }
 
-// StillHasEtcd holds for a former peer that nobody has reset or retired.
+// StillHasEtcd holds for a node that was once a peer, and still has the settings with which etcd could start there.
 func StillHasEtcd(node string) hint.Condition {
 	return hint.Condition("the former member at " + node + " still has etcd")
 }

@@ -149,3 +149,7 @@ func connectAndAsk[T any](ctx context.Context, c Config, request func(*clientv3.
 	}
 	return answer, nil
 }
+
+// WasRestored reports whether a cluster has begun with the data of a snapshot. An entry of raft creates at most one
+// revision, so only such a cluster can have more revisions than entries.
+func WasRestored(revision int64, raftIndex uint64) bool { return uint64(revision) > raftIndex }

@@ -94,6 +94,12 @@ func ListenURL(advertised string) string {
 // IsLoopback reports whether a host name or an address means the machine that uses it.
 func IsLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
+// HostOf returns the host of an endpoint, or "" for a socket.
+func HostOf(endpoint string) string {
+	host, _, _ := net.SplitHostPort(HostPort(strings.TrimSpace(endpoint))) // a socket has no port
+	return host
+}
+
 // HostPort returns an endpoint without scheme and path, in lower case. Two
 // endpoints with the same result are the same listener.
 func HostPort(endpoint string) string {

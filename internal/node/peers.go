@@ -62,7 +62,7 @@ func peersOf(members []mvccdb.Member) (all []Peer) {
 
 // others returns each member once that is not on this node, with a name and a client URL.
 func (m *Machine) others(lists ...[]Peer) (all []Peer) {
-	isLoopback := func(u string) bool { return etcd.IsLoopback(hostOf(u)) }
+	isLoopback := func(u string) bool { return etcd.IsLoopback(etcd.HostOf(u)) }
 	for _, p := range slices.Concat(lists...) {
 		isKnown := slices.ContainsFunc(all, func(known Peer) bool { return sharesAddress(known.PeerURLs, p.PeerURLs) })
 		if len(p.PeerURLs) == 0 || isKnown || m.owns(p.PeerURLs) {
@@ -75,23 +75,25 @@ func (m *Machine) others(lists ...[]Peer) (all []Peer) {
 			p.ClientURLs = slices.DeleteFunc(slices.Clone(p.ClientURLs), isLoopback)
 		}
 		p.Name = cmp.Or(p.Name, p.host())
-		if scheme, _, ok := strings.Cut(m.LocalURL, "://"); ok && len(p.ClientURLs) == 0 {
-			p.ClientURLs = []string{scheme + "://" + net.JoinHostPort(p.host(), portOf(m.LocalURL))}
+		if url, ok := m.clientURLAt(p.host()); ok && len(p.ClientURLs) == 0 {
+			p.ClientURLs = []string{url}
 		}
 		all = append(all, p)
 	}
 	return all
 }
 
+// clientURLAt returns the client URL of a node that serves with the same scheme and port as this one.
+func (m *Machine) clientURLAt(host string) (url string, ok bool) {
+	scheme, _, hasScheme := strings.Cut(m.LocalURL, "://")
+	port := portOf(m.LocalURL)
+	return scheme + "://" + net.JoinHostPort(host, port), hasScheme && port != ""
+}
+
 func (p Peer) isVoter() bool { return p.ID != 0 && !p.Learner }
 
 // host returns the node's own address. Unlike a client URL, a peer URL cannot lead to a load balancer.
-func (p Peer) host() string { return hostOf(p.PeerURLs[0]) }
-
-func hostOf(address string) string {
-	host, _, _ := net.SplitHostPort(etcd.HostPort(address)) // "" for a socket
-	return host
-}
+func (p Peer) host() string { return etcd.HostOf(p.PeerURLs[0]) }
 
 func portOf(address string) string {
 	_, port, _ := net.SplitHostPort(etcd.HostPort(address))

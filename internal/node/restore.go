@@ -4,11 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"net"
 	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/owner"
@@ -138,11 +138,10 @@ func (j *Job) isLost(p Peer) bool { return slices.Contains(j.Lost, p.Name) }
 // rejoinThroughThisNode returns the command for another node, which may not know this one: the settings of kubeadm name
 // only the nodes that have joined earlier.
 func (m *Machine) rejoinThroughThisNode() string {
-	scheme, _, hasScheme := strings.Cut(m.LocalURL, "://")
-	if !hasScheme || portOf(m.LocalURL) == "" {
-		return distro.RejoinCommand
+	if url, ok := m.clientURLAt(etcd.HostOf(m.PeerURLs[0])); ok {
+		return distro.RejoinCommand + " " + hint.ShellLine("--endpoints", url)
 	}
-	return distro.RejoinCommand + " " + hint.ShellLine("--endpoints", scheme+"://"+net.JoinHostPort(hostOf(m.PeerURLs[0]), portOf(m.LocalURL)))
+	return distro.RejoinCommand
 }
 
 func (m *Machine) afterRestore(job *Job, rejoin string) (next hint.Steps) {

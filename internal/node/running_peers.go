@@ -124,7 +124,7 @@ func (m *Machine) look(ctx context.Context, p Peer) port {
 	for _, peerURL := range p.PeerURLs {
 		ports = append(ports, port{program: "etcd", address: etcd.HostPort(peerURL)})
 	}
-	if p.host() != hostOf(m.PeerURLs[0]) {
+	if p.host() != etcd.HostOf(m.PeerURLs[0]) {
 		ports = append(ports,
 			port{program: "etcd", address: net.JoinHostPort(p.host(), portOf(m.LocalURL)), mayBeHidden: true},
 			port{program: anAPIServer, address: net.JoinHostPort(p.host(), portOf(m.APIAddress)), mayBeHidden: m.APIServer.Manager == distro.Unmanaged})

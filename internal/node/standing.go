@@ -27,9 +27,9 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 		s.BestInformed = bestInformed(answered, own).Name
 	}
 	others := m.otherClusters(&Plan{}, known, answered, own.clusterID)
-	owner, isCopy := m.ownerOf(ctx, own, answered)
-	peer, isUnknown := own.unknownTo(answered)
 	stored := peersOf(m.storedMembers(ctx))
+	owner, isCopy := m.ownerOf(own, stored, answered)
+	peer, isUnknown := own.unknownTo(answered)
 	s.WasAlone = len(stored) == 1 && m.owns(stored[0].PeerURLs)
 	switch {
 	case own.clusterID == 0: // it has no WAL to compare
@@ -115,11 +115,10 @@ func (m *Machine) whatRuns(answered []answer) diagnosis.PeersRun {
 
 // ownerOf returns the member on another node as which the data of this node would start. A node that has moved also has
 // the data of a member at another address, but then nothing answers there, and no other member has its new address.
-func (m *Machine) ownerOf(ctx context.Context, own identity, answered []answer) (owner Peer, isCopy bool) {
-	stored := peersOf(m.storedMembers(ctx))
+func (m *Machine) ownerOf(own identity, stored []Peer, answered []answer) (owner Peer, isCopy bool) {
 	for _, a := range answered {
 		if a.clusterID == own.clusterID { // an etcd that is starting may hide its database
-			stored = append(stored, a.members...)
+			stored = slices.Concat(stored, a.members)
 		}
 	}
 	others := m.others(stored)

@@ -46,7 +46,7 @@ func (m *Machine) refuseSecondCluster(ctx context.Context, p *Plan, k knownPeers
 			"if the cluster runs, then %s\notherwise, restore it; --force starts etcd anyway", m.ToReplace("this node"))
 	}
 	answered, failed := m.askAll(ctx, k.all())
-	if owner, isCopy := m.ownerOf(ctx, own, answered); isCopy && !m.Force {
+	if owner, isCopy := m.ownerOf(own, peersOf(m.storedMembers(ctx)), answered); isCopy && !m.Force {
 		return hint.WithSteps(refuse("%s has the data of the member at %s, and both would vote as that member", m.DataDir, owner.host()),
 			hint.Step{Where: hint.On(hint.ThisNode), Why: "print the way back into the cluster", Command: "etcdkit health"})
 	}

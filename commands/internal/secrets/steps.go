@@ -34,7 +34,11 @@ func (f *secretsFlags) fitSteps(ctx context.Context, a *app.App, r *secrets.Repo
 		}
 	}
 	if slices.ContainsFunc(r.Next, func(s secrets.Step) bool { return strings.Contains(s.Command, "/CLUSTERID/") }) {
-		fill("/CLUSTERID/", "/"+cmp.Or(from.Cluster, f.clusterID(ctx, a, isLive, dataDir), "CLUSTERID")+"/")
+		id := from.Cluster
+		if id == "" {
+			id = cmp.Or(f.clusterID(ctx, a, isLive, dataDir), "CLUSTERID")
+		}
+		fill("/CLUSTERID/", "/"+id+"/")
 	}
 	if repository := repositoryToClean(a, from); repository != "" {
 		fill(" REPO/", " "+hint.ShellLine(strings.TrimSuffix(repository, "/"))+"/")

@@ -15,7 +15,7 @@ type Line struct {
 	Number int64 // in its file, from 1
 	// Message is what etcd's logger has written. Its Text is "" for other lines, and its Time may then be zero.
 	Message
-	// Plain is a line in none of these formats, as from the Go runtime, without what the journal has put before it.
+	// Plain is a line that etcd's logger has not written, such as a panic of the Go runtime. It lacks the journal's prefix.
 	Plain string
 	// Program is the name of the program that has printed Plain, if the journal says so.
 	Program string

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/etcd"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -60,7 +62,7 @@ func compare(ctx context.Context, doors health.Doors, endpoint string, latest La
 	}
 	defer client.Close()
 	status, err := client.Status(ctx, endpoint)
-	if err != nil || diagnosis.WasRestored(status.Header.GetRevision(), status.RaftIndex) {
+	if err != nil || etcd.WasRestored(status.Header.GetRevision(), status.RaftIndex) { // then it is behind its backups on purpose
 		return comparison{}, err
 	}
 	backup, err := latest(ctx, output.ID(status.Header.GetClusterId()))

@@ -89,7 +89,7 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 	return e, context.Cause(ctx)
 }
 
-// askMembers turns to the other members if the member of this node does not answer, and none of them is known yet.
+// askMembers checks the cluster at the endpoints. If nothing answers there, it tries the peers that the files of this node name.
 func (e *evidence) askMembers(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) error {
 	facts, err := health.Gather(ctx, doors, endpoints, opts)
 	if err == nil && !opts.Only && !hasAnswer(facts) && len(facts.Listed()) == 0 {

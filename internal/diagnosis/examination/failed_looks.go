@@ -94,10 +94,9 @@ func closedPeerURL(ctx context.Context, doors health.Doors, m health.Member) str
 		return ""
 	}
 	peerURL := m.Peers[0].URL
-	host, _, _ := net.SplitHostPort(etcd.HostPort(peerURL)) // "" for a socket, which no firewall blocks
 	_, clientPort, _ := net.SplitHostPort(etcd.HostPort(m.Endpoint))
 	isUp := func() bool {
-		return m.Status != nil || !isBlocked(ctx, doors, "http://"+net.JoinHostPort(host, clientPort))
+		return m.Status != nil || !isBlocked(ctx, doors, "http://"+net.JoinHostPort(etcd.HostOf(peerURL), clientPort))
 	}
 	if isBlocked(ctx, doors, peerURL) && isUp() {
 		return peerURL
@@ -123,10 +122,9 @@ func isBlocked(ctx context.Context, doors health.Doors, url string) bool {
 
 func lostPackets(e *evidence) (all []health.Problem) {
 	for _, m := range e.looks.largeAnswers {
-		host, _, _ := net.SplitHostPort(etcd.HostPort(m.Endpoint)) // the member has answered there
 		steps := hint.Steps{
 			{Why: "give the hosts and the switches or tunnels between them the same MTU; show that of this host", Command: "ip link"},
-			{Why: "find the largest packet that arrives", Command: hint.ShellLine("tracepath", "-n", host)},
+			{Why: "find the largest packet that arrives", Command: hint.ShellLine("tracepath", "-n", etcd.HostOf(m.Endpoint))},
 		}
 		all = append(all, ofMember(m, problem.LargePacketsLost, steps,
 			"large packets seem to get lost, as with a wrong MTU: small requests work, but its metrics time out on the same port"))
