@@ -226,7 +226,9 @@ func (f Facts) replace(next string) hint.Steps {
 
 func (f Facts) compareAndReplace(next string) hint.Steps {
 	compare := hint.Step{Why: next + "; compare them on another node that runs", Command: "etcdkit check consistency"}
-	return append(hint.Steps{compare}, f.Node.ToReplace("this node")...)
+	join := f.toJoin()
+	compare.If, join[0].If = join[0].If, "" // the condition of the first way covers the comparison
+	return f.OncePrepared(append(hint.Steps{compare}, join...))
 }
 
 func (f Facts) join(next string) hint.Steps {
