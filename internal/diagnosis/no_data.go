@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -25,10 +26,15 @@ func (k Known) restoreFrom(source ...string) hint.Steps {
 		return hint.Steps{{If: distro.AllDataIsLost, Why: why + "; see", Command: "etcdkit help recovery"}}
 	}
 	steps := hint.Steps{{If: distro.AllDataIsLost, Why: why + "; list the backups", Command: hint.ShellLine("etcdkit", "snapshot", "list", k.Backups.Repository)}}
-	if k.Backups.MissingKey != "" {
-		steps = append(steps, hint.Step{Why: "copy the key of the backups to " + k.Backups.MissingKey + " for the restore", Chore: distro.FetchKey})
+	return slices.Concat(steps, k.fetchKey(), k.Node.ToRestore(source...))
+}
+
+// fetchKey returns the step before the restore of a backup, if this node lacks the secret key.
+func (k Known) fetchKey() hint.Steps {
+	if k.Backups.MissingKey == "" {
+		return nil
 	}
-	return append(steps, k.Node.ToRestore(source...)...)
+	return hint.Steps{{Why: "copy the key of the backups to " + k.Backups.MissingKey + " for the restore", Chore: distro.FetchKey}}
 }
 
 // wasEmptiedAfter reports whether the member has no data, and its directory has changed after a time. A message from

@@ -3,9 +3,11 @@ package examination
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -24,6 +26,8 @@ type comparison struct {
 	backups  diagnosis.Backups
 	latest   diagnosis.Backup // zero if there is nothing to compare
 	revision int64            // of the cluster
+	// hasNoLeader means that the revision of the cluster is unknown. A member that is behind its backup may just lag.
+	hasNoLeader bool
 }
 
 // A pendingComparison runs beside the check, because the store can be slow or down.
@@ -69,6 +73,9 @@ func compare(ctx context.Context, doors health.Doors, endpoint string, latest La
 	if err != nil || backup.Revision == 0 {
 		return comparison{latest: backup}, err
 	}
+	if status.Leader == 0 {
+		return comparison{latest: backup, hasNoLeader: true}, nil
+	}
 	resp, err := client.Get(ctx, health.ProbeKey, clientv3.WithCountOnly())
 	if err != nil {
 		return comparison{}, err
@@ -94,7 +101,22 @@ func (p *pendingComparison) await(ctx context.Context) (comparison, error) {
 	}
 }
 
+// withNewestSource makes the steps for a lost quorum restore the latest backup, if that is newer than the data of every
+// member that answers. A restore raises the revision, so that no later check could notice the loss.
+func (e *evidence) withNewestSource(steps hint.Steps) hint.Steps {
+	isUpToDate := func(m health.Member) bool { return m.Status != nil && m.Status.Revision >= e.backup.latest.Revision }
+	if !e.backup.hasNoLeader || slices.ContainsFunc(e.members.Members, isUpToDate) {
+		return steps
+	}
+	known := e.known
+	known.Backups = e.backup.backups
+	return known.WithBackupAsSource(steps, e.backup.latest)
+}
+
 func lostData(e *evidence) []health.Problem {
+	if e.backup.hasNoLeader {
+		return nil
+	}
 	known := e.known
 	known.Backups = e.backup.backups
 	return known.CompareWith(e.backup.revision, e.backup.latest)

@@ -99,7 +99,7 @@ func (e *evidence) withPreciseSteps(p health.Problem) health.Problem {
 	case p.Code == problem.CertificateExpires:
 		return p.WithSteps(e.node.RenewalFor(p.Member)...)
 	case usesNodeCommands && p.Steps.Unpack() != nil:
-		return p.WithSteps(e.node.OncePrepared(e.withOwnStart(p.Steps.Unpack()))...)
+		return p.WithSteps(e.node.OncePrepared(e.withNewestSource(e.withOwnStart(p.Steps.Unpack())))...)
 	case p.Check == health.KindReach && isUnreached && e.UnreachedNext != "":
 		return p.WithSteps(hint.Prose(e.UnreachedNext)...)
 	}

@@ -204,7 +204,7 @@ func (x *Examiner) beginEarly(ctx context.Context, doors health.Doors, endpoint 
 }
 
 func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence) {
-	if early.backup != nil && e.known.HasQuorum && e.known.Member.Status != nil {
+	if status := e.known.Member.Status; early.backup != nil && status != nil && (e.known.HasQuorum || status.LeaderID == 0) {
 		var err error
 		e.backup, err = early.backup.await(ctx)
 		if err != nil {
