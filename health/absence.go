@@ -164,7 +164,48 @@ func (j *judge) stepsWithoutQuorum(voters []voter) hint.Steps {
 	}
 	giveUp := hint.Step{If: hint.Condition(nodesOf(present).String() + " has the right data"), Why: "give up the missing members, which must be stopped or off"}
 	return slices.Concat(hint.Steps{{If: distro.EnoughHaveData, Why: "start etcd on " + needed + ", which loses nothing"}}, bringBack).
-		Or(compareDisks()).Or(node.OncePeersArePrepared(slices.Concat(hint.Steps{giveUp}, stop, restore))...)
+		Or(compareDisks()).Or(node.OncePeersArePrepared(slices.Concat(hint.Steps{giveUp}, stop, restore))...).Or(askNodeWithData())
+}
+
+// askNodeWithData is the last way where this node may not see all nodes that have data.
+func askNodeWithData() hint.Step {
+	return hint.Step{If: distro.OthersHaveNewerData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of", Command: "etcdkit health"}
+}
+
+// cannotTell is the row for members whose ports do not fit the state of the cluster. Only their own nodes see the cause,
+// such as a copy of another member's data. It returns nil if there is no such node to ask.
+func (j *judge) cannotTell(what string, suspects []voter, lastResort string) hint.Steps {
+	var ask hint.Steps
+	for _, v := range suspects {
+		if !v.isLocal {
+			ask = append(ask, hint.Step{If: distro.WasNotReset(v.node), Where: hint.OnNodes(v.node), Why: "look for the cause", Command: "etcdkit health"})
+		}
+	}
+	if !j.facts.local.Node.Operable() || ask == nil {
+		return nil
+	}
+	return slices.Concat(hint.Prose("this node cannot tell "+what), ask, hint.Steps{{If: "that shows no cause", Why: lastResort}})
+}
+
+// stepsWhileWaiting returns the steps for the member of this node if it waits for a quorum, or nil if the table has none.
+func (j *judge) stepsWhileWaiting(a *awaited) hint.Steps {
+	voters := j.awaitedVoters(a)
+	present := slices.DeleteFunc(slices.Clone(voters), func(v voter) bool { return v.absence != isPresent })
+	if !(Voting{Voters: len(voters), Alive: len(present)}).Serves() {
+		return j.stepsWithoutQuorum(voters)
+	}
+	return j.cannotTell("why the members that run form no quorum", present, peersNext+"\n"+connectionsNext)
+}
+
+// stepsWithHiddenQuorum returns the steps for a cluster that serves although most of its voters do not answer this node.
+func (j *judge) stepsWithHiddenQuorum() hint.Steps {
+	var unseen []voter
+	for _, m := range j.facts.Listed() {
+		if j.absenceOf(m) == isStopped && !m.Learner {
+			unseen = append(unseen, voter{node: nodeOf(m), isLocal: j.facts.local.serves(m)})
+		}
+	}
+	return j.cannotTell("who votes in place of the members that seem stopped", unseen, "run this command on a host that can reach their advertised URLs")
 }
 
 // underCondition makes a condition apply to all steps, without replacing that of the first one.

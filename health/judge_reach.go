@@ -166,7 +166,12 @@ func (j *judge) askedAll() bool {
 // hidden reports a quorum that this host cannot see. It comes first, because it explains why members do not answer.
 func (j *judge) hidden() {
 	if voting := VotingOf(j.facts.Members); voting.Voters > 0 && !voting.Serves() && ReadsServed(j.facts) && j.askedAll() && !j.lacksList() && !j.facts.HasBalancer() {
-		j.find(Warning, "", problem.QuorumHidden, ElsewhereNext, "linearizable reads succeed, but this host sees only %s", voting)
+		const evidence = "linearizable reads succeed, but this host sees only %s"
+		if steps := j.stepsWithHiddenQuorum(); steps != nil {
+			j.advise(Warning, "", problem.QuorumHidden, steps, evidence, voting)
+			return
+		}
+		j.find(Warning, "", problem.QuorumHidden, ElsewhereNext, evidence, voting)
 	}
 }
 

@@ -41,7 +41,7 @@ func (j *judge) waiting(m Member) {
 	}
 	var withoutQuorum hint.Steps
 	if !m.Listed && j.facts.local.serves(m) { // with a member list, the lost quorum has these steps
-		withoutQuorum = j.stepsWithoutQuorum(j.awaitedVoters(a))
+		withoutQuorum = j.stepsWhileWaiting(a)
 	}
 	switch {
 	case len(a.foreign) > 0 && !m.Listed: // with a member list, that is a problem of the other member

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/problem"
@@ -177,6 +178,7 @@ func (j *judge) peerURLs(m Member) {
 	evidence := peer.failure()
 	next := j.peerURLNext(m, peer)
 	hasNewAddress := peer.MovedTo != "" && peer.MovedTo != withOtherScheme(peer.URL)
+	oldHost := oneLine(etcd.HostOf(peer.URL))
 	// Through a tunnel or from outside a container, the peer URL means something else.
 	isDirect := isLocal || (HasURL(m.ClientURLs, m.Endpoint) && peer.URL != defaultPeerURL)
 	isDead := peer.MovedTo != "" || (peer.refused && isDirect)
@@ -184,6 +186,10 @@ func (j *judge) peerURLs(m Member) {
 	case isLocal && hasNewAddress && m.hasDefaultPeerURL() && !j.mayLackQuorum():
 		update := hint.Step{Why: "correct the URL, as after a restore without flags", Command: hint.ShellLine("etcdkit", "member", "update", m.IDHex, "--peer-urls", peer.MovedTo)}
 		j.advise(Warning, m.Label(), problem.DeadPeerURL, hint.Steps{update}, "%s", evidence)
+	case isLocal && hasNewAddress && peer.refused && oldHost != etcd.HostOf(peer.MovedTo) && j.facts.local.Node.Operable():
+		// A machine still answers at the old address, so this node cannot tell a move from a copy.
+		ask := hint.Steps{{If: distro.StillHasEtcd(oldHost), Where: hint.OnNodes(oldHost), Why: "check it, because this node may run a copy of its data", Command: "etcdkit health"}}
+		j.advise(Warning, m.Label(), problem.DeadPeerURL, ask.Or(hint.Prose(next)...), "%s", evidence)
 	case j.isCutOff(m):
 		j.find(Warning, m.Label(), problem.DeadPeerURL, next, "%s; the other members cannot connect to it", evidence)
 	case isDead && !m.Life().Alive, isLocal && hasNewAddress:

@@ -32,6 +32,8 @@ type sighting struct {
 	// These come from its client port, and are nil if that has not answered.
 	status   *Status
 	replaces []string
+	// isWaiting means that the client port accepts a connection and stays silent, as before a member has joined a quorum.
+	isWaiting bool
 }
 
 // lists reports whether the cluster has a member with one of the peer URLs.

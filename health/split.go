@@ -3,7 +3,9 @@ package health
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -58,7 +60,13 @@ func (f *Facts) examineSplit(ctx context.Context, doors Doors, probes []*probe, 
 func (s *sighting) askClientPort(ctx context.Context, doors Doors) {
 	urls := s.member().ClientURLs
 	at := slices.IndexFunc(urls, func(u string) bool { return isLocalURL(u) == isLocalURL(s.url) })
-	if at < 0 || doors.Knock(ctx, urls[at]) != nil { // a client would keep trying
+	if at < 0 {
+		return
+	}
+	if err := doors.Knock(ctx, urls[at]); err != nil { // a client would keep trying
+		failure, ok := errors.AsType[*net.OpError](err)
+		isConnected := !ok || failure.Op != "dial"
+		s.isWaiting = isConnected && isTimeout(err)
 		return
 	}
 	client, err := doors.Dial(ctx, urls[at])
@@ -136,12 +144,14 @@ func (j *judge) ownSide() side {
 
 // sideOf returns another cluster, from the answers of all its members.
 //
-// It has quorum if it has a leader. If no member has returned its status, it is enough that most of its voters run.
+// It has quorum if it has a leader. If no member has returned its status, it is enough that most of its voters run,
+// and that none of them keeps its clients waiting.
 func (f Facts) sideOf(seen sighting) side {
 	other := side{cluster: seen.Cluster, listed: seen.Members}
 	if hasDefaultURL(seen.Members) && !isLocalURL(seen.url) {
 		other.unlistedURL = seen.url
 	}
+	isWaiting := false
 	for _, s := range f.rivals() {
 		member := s.member()
 		member.Name = cmp.Or(member.Name, s.url)
@@ -151,6 +161,7 @@ func (f Facts) sideOf(seen sighting) side {
 		}
 		other.running = append(other.running, member)
 		other.replaces = append(other.replaces, s.replaces...)
+		isWaiting = isWaiting || s.isWaiting
 		if s.status != nil && !member.Learner {
 			other.serving, other.revision = append(other.serving, member), max(other.revision, s.status.Revision)
 			other.raftIndex = max(other.raftIndex, s.status.Index)
@@ -159,7 +170,7 @@ func (f Facts) sideOf(seen sighting) side {
 	}
 	slices.SortFunc(other.running, byName)
 	voting := Voting{Voters: len(votersAmong(other.listed)), Alive: len(votersAmong(other.running))}
-	if other.serving == nil && voting.Serves() {
+	if other.serving == nil && voting.Serves() && !isWaiting {
 		other.serving, other.hasQuorum = votersAmong(other.running), true
 	}
 	return other

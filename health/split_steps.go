@@ -60,7 +60,7 @@ func (j *judge) keepAny(sides []side) (ways hint.Steps) {
 		ways = ways.Or(append(stop, join...).If(hint.Condition(kept.String() + " has the right data"))...)
 	}
 	if !slices.ContainsFunc(sides, func(s side) bool { return len(s.listed) > 1 }) { // each side lists only itself, so there may be nodes that none of them shows
-		ways = ways.Or(hint.Step{If: distro.OthersHaveNewerData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of", Command: "etcdkit health"})
+		ways = ways.Or(askNodeWithData())
 	}
 	return ways
 }

@@ -129,10 +129,16 @@ func (f Facts) withCopiedData() hint.Steps {
 		stop := hint.Step{Where: hint.On(hint.ThisNode), Why: "stop etcd, which runs as the member of " + f.Standing.Owner.Node, Command: f.Node.Advice.Stop}
 		return hint.Steps{stop, checkAgain()}
 	}
-	if repair := f.Standing.Owner.Repair; repair != nil {
-		return f.Node.OncePeersArePrepared(append(slices.Clone(repair), checkAgain()))
+	owner := f.Standing.Owner
+	if owner.Repair == nil {
+		return f.toJoin()
 	}
-	return f.toJoin()
+	repair := append(owner.Repair.If(distro.WasNotReset(owner.Node)), checkAgain())
+	withoutOwner := hint.Steps{{Why: `this node cannot tell what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
+	if f.Standing.Peers == JoinableCluster {
+		withoutOwner = f.toJoin()
+	}
+	return f.Node.OncePeersArePrepared(repair.Or(withoutOwner...))
 }
 
 // copiedData is critical, because it explains whatever else is wrong with the members.

@@ -164,13 +164,14 @@ func (f *follower) ask(start *machine, goesOn bool) *finding {
 	return nil
 }
 
-// keyOf names what the follower would do about a problem, and in which state of the machines.
+// keyOf names what the follower would do about a problem, and in which state of the machines. The state counts, because
+// the same advice, such as to run health on another node, is no circle once a repair has happened in between.
 func (f *follower) keyOf(p *finding) string {
 	return fmt.Sprint(p.from.name, f.choose(p.from, p.Steps), f.seen, f.unprepared(p.from), f.hasClosedPort)
 }
 
 func (f *follower) whyStuck(p *finding) string {
-	const mostRounds = 16
+	const mostRounds = 12
 	isAction := func(s hint.Step) bool { return s.Command != "" || s.Chore != "" }
 	switch {
 	case f.followed[f.keyOf(p)] > 0 || len(f.followed) >= mostRounds:
@@ -253,7 +254,8 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 	m := named[0]
 	return map[hint.Condition]bool{
 		distro.WasReset(m.name): f.isReset[m], distro.WasNotReset(m.name): !f.isReset[m], distro.HasItsData(m.name): !f.hasLostData[m],
-		distro.StillHasEtcd(m.address): !f.isReset[m], distro.StartedEmpty(m.name): !f.hasData(m), distro.StartedWithData(m.name): f.hasData(m),
+		distro.WasNotReset(m.address): !f.isReset[m], distro.StillHasEtcd(m.address): !f.isReset[m],
+		distro.StartedEmpty(m.name): !f.hasData(m), distro.StartedWithData(m.name): f.hasData(m),
 	}[step.If]
 }
 
@@ -304,6 +306,7 @@ func (f *follower) hasData(m *machine) bool { return f.writesStoredOn(m) > 0 }
 
 func (f *follower) take(p *finding) {
 	f.followed[f.keyOf(p)]++
+	f.trace.add("round %d", len(f.followed))
 	f.takeSteps(p.from, p.Steps)
 	f.look()
 }

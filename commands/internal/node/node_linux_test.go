@@ -122,7 +122,8 @@ func TestLostQuorum(t *testing.T) {
 	for _, m := range []*machine{cp1, cp2} {
 		report := m.want(3, lenientHealth, "save the old cluster, because its writes since the split will be lost",
 			"on cp2, cp3, stop etcd: etcdkit node stop on cp2, cp3, join the restored cluster: etcdkit node rejoin", "!--force")
-		first := regexp.MustCompile(`etcdkit (.*snapshot save.*)`).FindStringSubmatch(report)[1]
+		onlyChanges := strings.ReplaceAll(report, "etcdkit health", "") // a check may come before the save
+		first := regexp.MustCompile(`etcdkit (.*)`).FindStringSubmatch(onlyChanges)[1]
 		cp2.want(0, strings.Replace(first, "split-", "/var/lib/"+m.name+"-", 1), "Saved")
 	}
 	cp3.want(0, stop)
