@@ -205,7 +205,11 @@ func (j *judge) stepsWithHiddenQuorum() hint.Steps {
 			unseen = append(unseen, voter{node: nodeOf(m), isLocal: j.facts.local.serves(m)})
 		}
 	}
-	return j.cannotTell("who votes in place of the members that seem stopped", unseen, "run this command on a host that can reach their advertised URLs")
+	const what = "who votes in place of the members that seem stopped"
+	if len(unseen) == 1 && unseen[0].isLocal && j.facts.local.Node.Operable() {
+		return hint.Steps{{Where: hint.On(hint.OtherNodes), Why: "look for a copy of this node's data, because this node cannot tell " + what, Command: "etcdkit health"}}
+	}
+	return j.cannotTell(what, unseen, "run this command on a host that can reach their advertised URLs")
 }
 
 // underCondition makes a condition apply to all steps, without replacing that of the first one.

@@ -39,6 +39,13 @@ func (j *judge) waiting(m Member) {
 	report := func(more, next string) {
 		j.find(Warning, m.Label(), problem.ServesNoClients, next, "%s", evidence+more)
 	}
+	askItsNode := func(more, next string) {
+		if ask := j.cannotTell("why it waits", []voter{{node: nodeOf(m), isLocal: !m.Listed || j.facts.local.serves(m)}}, next); ask != nil && !j.mayLackQuorum() {
+			j.advise(Warning, m.Label(), problem.ServesNoClients, ask, "%s", evidence+more)
+			return
+		}
+		report(more, next)
+	}
 	var withoutQuorum hint.Steps
 	if !m.Listed && j.facts.local.serves(m) { // with a member list, the lost quorum has these steps
 		withoutQuorum = j.stepsWhileWaiting(a)
@@ -61,9 +68,9 @@ func (j *judge) waiting(m Member) {
 	case withoutQuorum != nil:
 		j.advise(Warning, m.Label(), problem.ServesNoClients, withoutQuorum, "%s", evidence)
 	case len(a.silent) > 0:
-		report("", j.silentPeersNext())
+		askItsNode("", j.silentPeersNext())
 	default:
-		report(peersAnswer, peersAnswerNext)
+		askItsNode(peersAnswer, peersAnswerNext)
 	}
 }
 

@@ -188,8 +188,8 @@ func (j *judge) peerURLs(m Member) {
 		j.advise(Warning, m.Label(), problem.DeadPeerURL, hint.Steps{update}, "%s", evidence)
 	case isLocal && hasNewAddress && peer.refused && oldHost != etcd.HostOf(peer.MovedTo) && j.facts.local.Node.Operable():
 		// A machine still answers at the old address, so this node cannot tell a move from a copy.
-		ask := hint.Steps{{If: distro.StillHasEtcd(oldHost), Where: hint.OnNodes(oldHost), Why: "check it, because this node may run a copy of its data", Command: "etcdkit health"}}
-		j.advise(Warning, m.Label(), problem.DeadPeerURL, ask.Or(hint.Prose(next)...), "%s", evidence)
+		stop := hint.Steps{{If: distro.StillHasEtcd(oldHost), Why: "this node runs a copy of its data, so stop it here", Command: j.facts.local.Node.Advice.Stop}}
+		j.advise(Warning, m.Label(), problem.DeadPeerURL, append(stop, distro.PublishAgain(oldHost)...).Or(hint.Prose(next)...), "%s", evidence)
 	case j.isCutOff(m):
 		j.find(Warning, m.Label(), problem.DeadPeerURL, next, "%s; the other members cannot connect to it", evidence)
 	case isDead && !m.Life().Alive, isLocal && hasNewAddress:

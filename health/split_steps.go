@@ -25,6 +25,9 @@ func (j *judge) waysFromSplit(seen sighting) hint.Steps {
 	own, others := j.ownSide(), j.facts.otherSides(seen)
 	other := others[0]
 	wasRestoredHere := slices.ContainsFunc(j.facts.former, func(s formerPeer) bool { return s.Cluster == seen.Cluster && s.precedesRestore })
+	if ask := j.cannotTell("why the other cluster lists a name twice", other.namesakes(), "give each member its own name"); ask != nil {
+		return ask
+	}
 	switch {
 	case other.hasReplaced(own):
 		return j.keepRestore(other, own)
@@ -34,6 +37,18 @@ func (j *judge) waysFromSplit(seen sighting) hint.Steps {
 		return j.keepAny(slices.Insert(others, 1, own))
 	}
 	return j.keepAny(slices.Insert(others, 0, own))
+}
+
+// namesakes returns the running members whose name is listed twice, as after one has run with a copy of another's data.
+// The quorum of such a side may rest on that copy, so that no node can join it.
+func (s side) namesakes() (all []voter) {
+	for _, m := range s.running {
+		sharesName := func(other etcd.RosterMember) bool { return other.ID != m.ID && other.Name == m.Name }
+		if slices.ContainsFunc(s.listed, sharesName) {
+			all = append(all, voter{node: oneLine(m.Name)})
+		}
+	}
+	return slices.Compact(all)
 }
 
 func (j *judge) keepRestore(restored, old side) hint.Steps {

@@ -64,6 +64,8 @@ type Owner struct {
 	Node string
 	// Repair undoes what the copy has done to that member. It is nil if nothing is left to undo.
 	Repair hint.Steps
+	// RunsOtherCluster means that its node no longer has that member, so that the repair would change nothing.
+	RunsOtherCluster bool
 }
 
 // stepsFromStanding returns the ways forward for a member that cannot simply be started, and nil for one that can.
@@ -124,21 +126,27 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 }
 
 // withCopiedData ends the copy before anything else, because two processes that vote as one member break the rules of raft.
+//
+// If the node of the owner has lost its data, the copy is all that is left of that member. No row repairs that.
 func (f Facts) withCopiedData() hint.Steps {
-	if !f.isHeld() {
-		stop := hint.Step{Where: hint.On(hint.ThisNode), Why: "stop etcd, which runs as the member of " + f.Standing.Owner.Node, Command: f.Node.Advice.Stop}
-		return hint.Steps{stop, checkAgain()}
-	}
-	owner := f.Standing.Owner
-	if owner.Repair == nil {
+	owner, canJoin := f.Standing.Owner, f.Standing.Peers == JoinableCluster
+	cannotTell := hint.Steps{{Why: `this node cannot tell what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
+	stop := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "stop etcd, which runs as the member of " + owner.Node, Command: f.Node.Advice.Stop}, checkAgain()}
+	switch quorumMayNeedCopy := f.HasQuorum && !canJoin; {
+	case !f.isHeld() && !quorumMayNeedCopy:
+		return stop
+	case owner.RunsOtherCluster && !canJoin:
+		return cannotTell
+	case !f.isHeld():
+		return stop.If(distro.HasItsData(owner.Node)).Or(cannotTell...)
+	case owner.Repair == nil, owner.RunsOtherCluster:
 		return f.toJoin()
 	}
 	repair := append(owner.Repair.If(distro.WasNotReset(owner.Node)), checkAgain())
-	withoutOwner := hint.Steps{{Why: `this node cannot tell what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
-	if f.Standing.Peers == JoinableCluster {
-		withoutOwner = f.toJoin()
+	if canJoin {
+		return f.Node.OncePeersArePrepared(repair.Or(f.toJoin()...))
 	}
-	return f.Node.OncePeersArePrepared(repair.Or(withoutOwner...))
+	return f.Node.OncePeersArePrepared(repair.Or(cannotTell...))
 }
 
 // copiedData is critical, because it explains whatever else is wrong with the members.

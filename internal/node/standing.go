@@ -35,6 +35,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	case own.clusterID == 0: // it has no WAL to compare
 	case isCopy:
 		s.Data, s.Owner = diagnosis.CopiedData, m.repairOwner(owner, answered)
+		s.Owner.RunsOtherCluster = hasAddress(peersIn(others), owner)
 		s.Evidence = fmt.Sprintf("%s is a copy of the data of %s, so etcd starts as that member, %s", m.DataDir, s.Owner.Node, output.ID(owner.ID))
 	case others != nil:
 		s.Data, s.Answering = diagnosis.ForeignData, placeOf(peersIn(others))
@@ -127,7 +128,8 @@ func (m *Machine) ownerOf(own identity, stored []Peer, answered []answer) (owner
 		return owner, false
 	}
 	owner = others[at]
-	runsUnderOtherName := owner.Name != m.MemberName && hasAddress(peersIn(answered), owner)
+	hasOtherName := func(p Peer) bool { return p.ID == owner.ID && p.Name != m.MemberName } // a copy overwrites the name in some lists
+	runsUnderOtherName := slices.ContainsFunc(stored, hasOtherName) && hasAddress(peersIn(answered), owner)
 	listedHere := m.own(stored).ID
 	return owner, (listedHere != 0 && listedHere != own.memberID) || runsUnderOtherName
 }

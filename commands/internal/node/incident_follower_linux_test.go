@@ -255,7 +255,7 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 	return map[hint.Condition]bool{
 		distro.WasReset(m.name): f.isReset[m], distro.WasNotReset(m.name): !f.isReset[m], distro.HasItsData(m.name): !f.hasLostData[m],
 		distro.WasNotReset(m.address): !f.isReset[m], distro.StillHasEtcd(m.address): !f.isReset[m],
-		distro.StartedEmpty(m.name): !f.hasData(m), distro.StartedWithData(m.name): f.hasData(m),
+		distro.HasItsData(m.address): !f.hasLostData[m], distro.StartedEmpty(m.name): !f.hasData(m), distro.StartedWithData(m.name): f.hasData(m),
 	}[step.If]
 }
 
