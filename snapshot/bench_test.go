@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/azuretest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/gendb"
+	"github.com/etcdkit/etcdkit/internal/testing/kubetest"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
@@ -35,7 +36,23 @@ const (
 // BenchmarkJobs times the jobs of an operator, each beside upstream's program or a pipe that checks nothing.
 // docs/dev/performance.md has its variables and results.
 func BenchmarkJobs(b *testing.B) {
-	r := newRig(b)
+	for _, peer := range []string{"age", "zstd", "openssl"} {
+		if _, err := exec.LookPath(peer); err != nil {
+			fmt.Printf("\nSKIPPED the jobs, because %s is not installed: apt-get install age zstd openssl\n", peer)
+			b.SkipNow()
+		}
+	}
+	if given := os.Getenv("BENCH_SNAPSHOT"); given != "" {
+		b.Run("given", func(b *testing.B) { benchJobs(b, given) })
+		return
+	}
+	b.Run("generated", func(b *testing.B) { benchJobs(b, generatedSnapshot(b)) })
+	b.Run("kubernetes", func(b *testing.B) { benchJobs(b, kubernetesSnapshot(b)) })
+}
+
+func benchJobs(b *testing.B, snapshot string) {
+	b.Helper()
+	r := newRig(b, snapshot)
 	b.Run("save", r.save)
 	b.Run("save-S3", r.saveToS3)
 	b.Run("save-Azure", r.saveToAzure)
@@ -84,19 +101,13 @@ type rig struct {
 	client *clientv3.Client
 }
 
-func newRig(b *testing.B) *rig {
+func newRig(b *testing.B, snapshot string) *rig {
 	b.Helper()
-	for _, peer := range []string{"age", "zstd", "openssl"} {
-		if _, err := exec.LookPath(peer); err != nil {
-			fmt.Printf("\nSKIPPED the jobs, because %s is not installed: apt-get install age zstd openssl\n", peer)
-			b.SkipNow()
-		}
-	}
 	dir := b.TempDir()
 	servers := etcdtest.NewServers(b, etcdtest.ServerOptions{Fsync: true, Flags: []string{"--quota-backend-bytes=20000000000"}})
 	r := &rig{etcd: servers.Members[0]}
 	r.set("KIT=../bin/etcdkit", "CTL="+reference.Path(b, reference.Etcdctl), "UTL="+reference.Path(b, reference.Etcdutl), "SELF="+os.Args[0],
-		"DB="+benchSnapshot(b), "ETCD="+r.etcd.Endpoint, "DATA="+r.etcd.DataDir, "OUT="+b.TempDir(), "BACKUP="+dir+"/backup",
+		"DB="+snapshot, "ETCD="+r.etcd.Endpoint, "DATA="+r.etcd.DataDir, "OUT="+b.TempDir(), "BACKUP="+dir+"/backup",
 		"KEY="+dir+"/key", "XDG_STATE_HOME="+dir, "AZURE_STORAGE_CONNECTION_STRING=")
 	r.run(b, `age-keygen -o "$KEY"`)
 	recipient, err := exec.CommandContext(b.Context(), "age-keygen", "-y", dir+"/key").Output()
@@ -112,12 +123,9 @@ func newRig(b *testing.B) *rig {
 	return r
 }
 
-// benchSnapshot returns the file that BENCH_SNAPSHOT names, or writes one. A million keys take 1.4 GB.
-func benchSnapshot(b *testing.B) string {
+// generatedSnapshot writes a database without history or free pages. A million keys take 1.4 GB.
+func generatedSnapshot(b *testing.B) string {
 	b.Helper()
-	if given := os.Getenv("BENCH_SNAPSHOT"); given != "" {
-		return given
-	}
 	file := filepath.Join(b.TempDir(), "large.db")
 	if err := gendb.Write(b.Context(), file, gendb.Options{Keys: benchNumber(b, "BENCH_KEYS", "1000000"), ValueBytes: 1024, SecretEvery: 10, Text: true}); err != nil {
 		b.Fatal(err)
@@ -125,17 +133,42 @@ func benchSnapshot(b *testing.B) string {
 	return file
 }
 
-// save compares the backup of the guide, and cheaper ones, with upstream's plain save. "save -" is etcd's stream alone,
-// which no save can beat.
+// kubernetesSnapshot lets a real API server fill a database.
+func kubernetesSnapshot(b *testing.B) string {
+	b.Helper()
+	file := filepath.Join(b.TempDir(), "kubernetes.db")
+	step := &stoppedEarly{B: b} // the control plane must not share the cores with the jobs
+	defer step.stop()
+	plane := kubetest.Start(step, "--etcd-compaction-interval=0")
+	plane.Churn(b, int64(benchNumber(b, "BENCH_KUBERNETES_MB", "350"))*1e6)
+	if err := os.WriteFile(file, plane.Snapshot(b), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	return file
+}
+
+// stoppedEarly is a benchmark whose cleanups run at stop.
+type stoppedEarly struct {
+	*testing.B
+	cleanups []func()
+}
+
+func (s *stoppedEarly) Cleanup(cleanup func()) { s.cleanups = append(s.cleanups, cleanup) }
+
+func (s *stoppedEarly) stop() {
+	for _, cleanup := range slices.Backward(s.cleanups) {
+		cleanup()
+	}
+}
+
+// save compares the backup of the guide, and cheaper ones, with the programs that do the same work. "save -" is etcd's
+// stream alone, which no save can beat.
 func (r *rig) save(b *testing.B) {
 	const toDirectory = benchSave + `"$OUT/"`
 	theirs := newContender("etcdctl", nil, `"$CTL" --endpoints "$ETCD" snapshot save "$OUT/db"`)
-	r.compare(b, append(withEarlier("encrypted", theirs, toDirectory+benchEncode),
-		newContender("encrypted, zstd:1", theirs, toDirectory+` --compress zstd:1 --encrypt-to "$RECIPIENT"`),
-		newContender("plain", theirs, toDirectory),
-		newContender("save -", theirs, benchSave+"-"),
-		newContender("etcdctl, zstd, age", theirs, theirs.steps[0], `zstd -T2 <"$OUT/db" | age -r "$RECIPIENT" >"$OUT/db.zst.age"`),
-		theirs)...)
+	encoded := newContender("etcdctl, zstd, age", nil, theirs.steps[0], `zstd -T2 <"$OUT/db" | age -r "$RECIPIENT" >"$OUT/db.zst.age"`)
+	r.compare(b, slices.Concat(withEarlier("encrypted", encoded, toDirectory+benchEncode), []*contender{encoded},
+		withEarlier("plain", theirs, benchSave+`"$OUT/db"`), []*contender{newContender("save -", theirs, benchSave+"-"), theirs})...)
 }
 
 func (r *rig) saveToS3(b *testing.B) {

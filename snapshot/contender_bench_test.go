@@ -94,13 +94,14 @@ func (s *shell) compare(b *testing.B, all ...*contender) {
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
 	defer w.Flush()
-	fmt.Fprintln(w, "\n\tseconds\trange\tCPU\tMiB\trelative time")
+	fmt.Fprintln(w, "\n\tseconds\trange\tCPU\tMiB\trelative time and CPU")
 	for _, c := range all {
 		seconds := percentile(c.wall, 50).Seconds()
 		fmt.Fprintf(w, "%s\t%.2f\t%.2f to %.2f\t%.2f\t%d\t", c.name, seconds,
 			slices.Min(c.wall).Seconds(), slices.Max(c.wall).Seconds(), percentile(c.cpu, 50).Seconds(), c.peakKiB>>10)
 		if c.beside != nil {
-			fmt.Fprintf(w, "%.2f of %s", seconds/percentile(c.beside.wall, 50).Seconds(), c.beside.name)
+			fmt.Fprintf(w, "%.2f and %.2f of %s", seconds/percentile(c.beside.wall, 50).Seconds(),
+				percentile(c.cpu, 50).Seconds()/percentile(c.beside.cpu, 50).Seconds(), c.beside.name)
 		}
 		fmt.Fprintln(w)
 	}
