@@ -27,6 +27,10 @@ const partSuffix = ".part"
 // copyBuffer is large, because each write costs a system call.
 const copyBuffer = 1 << 20
 
+// writeBehind is the number of bytes after which the kernel is asked to write. The disk then works during a download,
+// and the sync at its end is short.
+const writeBehind = 8 * copyBuffer
+
 // Folder is a Store in a folder of the local file system.
 type Folder struct{ root string }
 
@@ -95,6 +99,9 @@ func writeFile(ctx context.Context, file *os.File, src io.Reader) (total int64, 
 		}
 		if ended {
 			return total, file.Sync()
+		}
+		if total%writeBehind == 0 { // all writes but the last one fill the buffer
+			regular.StartWriting(file, total-writeBehind, writeBehind)
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"sync"
+
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 )
 
 // writeBehind is the number of bytes after which the kernel begins to write the
@@ -54,7 +56,7 @@ func (f *copyFile) Write(b []byte) (int, error) {
 	reserveBlocks(f.File, f.size, writeBehind+copyPiece)
 	f.waiting <- struct{}{}
 	go func() {
-		startWriting(f.File, at/writeBehind*writeBehind, writeBehind)
+		regular.StartWriting(f.File, at/writeBehind*writeBehind, writeBehind)
 		<-f.waiting
 	}()
 	return n, nil

@@ -6,12 +6,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startWriting lets the kernel begin to write a part of f to the disk. Size 0 means up to the end. It
-// ignores errors, because the sync at the end reports them.
-func startWriting(f *os.File, offset, size int64) {
-	_ = onFD(f, func(fd int) error { return unix.SyncFileRange(fd, offset, size, unix.SYNC_FILE_RANGE_WRITE) })
-}
-
 // reserveBlocks allocates disk space for a part of f, if the filesystem supports it. Writes
 // then do not wait while the kernel allocates the blocks of earlier parts. Truncating f frees what is left.
 func reserveBlocks(f *os.File, offset, size int64) {

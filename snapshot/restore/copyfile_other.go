@@ -7,9 +7,6 @@ import (
 	"os"
 )
 
-// startWriting does nothing: the system decides when it writes to the disk.
-func startWriting(*os.File, int64, int64) {}
-
 // reserveBlocks does nothing: the system allocates disk space when it needs it.
 func reserveBlocks(*os.File, int64, int64) {}
 

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
@@ -124,7 +125,7 @@ func (t *tempCopy) beginRelease(pageSize int, cramped bool) (release func([]mvcc
 		if f.needed == 0 {
 			t.remove(f)
 		} else if cramped { // else each freed page could wait for a write of its own
-			startWriting(f.file, 0, 0)
+			regular.StartWriting(f.file, 0, 0)
 		}
 	}
 	if cramped {

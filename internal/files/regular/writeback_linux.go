@@ -1,0 +1,15 @@
+package regular
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// StartWriting lets the kernel begin to write a part of f to the disk, so that a later sync has less to wait for.
+// Size 0 means up to the end. It ignores errors, because that sync reports them.
+func StartWriting(f *os.File, offset, size int64) {
+	if conn, err := f.SyscallConn(); err == nil {
+		_ = conn.Control(func(fd uintptr) { _ = unix.SyncFileRange(int(fd), offset, size, unix.SYNC_FILE_RANGE_WRITE) })
+	}
+}

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package regular
+
+import "os"
+
+// StartWriting does nothing: the system decides when it writes to the disk.
+func StartWriting(*os.File, int64, int64) {}
