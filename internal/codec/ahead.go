@@ -15,8 +15,8 @@ type ahead struct {
 	piece, rest []byte // the piece that is being read, and its unread end
 }
 
-// ReadAhead returns the bytes and the error of src, which it reads in another goroutine. A decoder then
-// works while the caller hashes and writes. The caller must close the result once, before it uses src again.
+// ReadAhead returns the bytes and the error of src, which it reads in another goroutine. A codec and
+// a hash then work at the same time. The caller must close the result once, before it uses src again.
 func ReadAhead(src io.Reader) io.ReadCloser {
 	a := &ahead{free: make(chan []byte, aheadPieces), full: make(chan []byte, aheadPieces)}
 	for range aheadPieces {

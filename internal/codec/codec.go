@@ -31,7 +31,6 @@ var (
 
 const (
 	zstdWindow  = 2 << 20 // limits memory on both sides; a larger window hardly compresses a database better
-	zstdCores   = 2       // one finds matches and one encodes them; the other cores of a node are for etcd
 	zstdDefault = 3
 	zstdMax     = 22
 	bufferSize  = 256 << 10
@@ -138,11 +137,13 @@ func (e *encoding) Close() error {
 
 // copy encodes src into w. It returns nil only if src ended with io.EOF.
 func (c Codec) copy(w io.Writer, src io.Reader) error {
-	out, err := c.newWriter(w, zstdCores)
+	out, err := c.NewWriter(w)
 	if err != nil {
 		return err
 	}
-	if err := Copy(out, src); err != nil {
+	ahead := ReadAhead(src) // src hashes while this goroutine compresses
+	defer ahead.Close()
+	if err := Copy(out, ahead); err != nil {
 		return err
 	}
 	return out.Close()
@@ -150,10 +151,7 @@ func (c Codec) copy(w io.Writer, src io.Reader) error {
 
 // NewWriter returns a writer that compresses and encrypts into w. The data in w is
 // complete after Close, which does not close w.
-func (c Codec) NewWriter(w io.Writer) (io.WriteCloser, error) { return c.newWriter(w, 1) }
-
-// newWriter is NewWriter with a number of cores for the compression. With more than one, w is written in the background.
-func (c Codec) newWriter(w io.Writer, cores int) (io.WriteCloser, error) {
+func (c Codec) NewWriter(w io.Writer) (io.WriteCloser, error) {
 	level, err := ParseCompression(c.Compression)
 	if err != nil {
 		return nil, err
@@ -169,8 +167,9 @@ func (c Codec) newWriter(w io.Writer, cores int) (io.WriteCloser, error) {
 	}
 	if level > 0 {
 		// WithLowerEncoderMem would move the whole window after each block, which takes a quarter of the time.
+		// A second goroutine for the blocks would cost a fifth more CPU time.
 		compressed, err := zstd.NewWriter(e.Writer, zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level)),
-			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderConcurrency(cores))
+			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderConcurrency(1))
 		if err != nil {
 			return nil, fmt.Errorf("compress: %w", err)
 		}
