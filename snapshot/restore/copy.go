@@ -24,6 +24,9 @@ const (
 	copyPieces = 32       // in flight at the same time
 )
 
+// hashLag is the number of bytes by which a copy may be ahead of its hash. They should still be in the page cache.
+const hashLag = 128 << 20
+
 // changedHint is the next step after ErrChanged.
 const changedHint = "restore from a file that no program writes to"
 
@@ -86,6 +89,9 @@ func copyAndCheck(ctx context.Context, out destination, src Source, opts Options
 			return copyAlongside(ctx, out, file, info, src, opts)
 		}
 	}
+	if whole, ok := out.(*copyFile); ok { // only that can be read while it is written
+		return copyAheadOfHash(ctx, whole, src, opts)
+	}
 	c, err = copyHashed(ctx, out, src, opts.Progress)
 	if err != nil {
 		return nil, nil, err
@@ -128,6 +134,49 @@ func copyAlongside(ctx context.Context, out destination, file *os.File, info os.
 	}
 	c.Report, c.patches, c.seen, c.MetaDamage = checked.Report, checked.patches, checked.seen, checked.MetaDamage
 	return c, damage, nil
+}
+
+// copyAheadOfHash copies a stream, and hashes the copy. The hash is the slowest part, so the copy is complete
+// earlier, and is checked while the hash catches up.
+func copyAheadOfHash(ctx context.Context, out *copyFile, src Source, opts Options) (c *Copied, damage, err error) {
+	hash, written := dbfile.NewTrailerHash(), make(chan int64, hashLag/copyPiece)
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		buf := make([]byte, copyPiece)
+		for size := range written {
+			if ctx.Err() != nil {
+				break
+			}
+			piece := buf[:size-hash.Size]
+			if _, err := out.ReadAt(piece, hash.Size); err != nil {
+				return fmt.Errorf("read the copy: %w", err)
+			}
+			hash.Add(piece)
+			opts.Progress(size, src.Size)
+		}
+		return context.Cause(ctx)
+	})
+	var checked Copied
+	g.Go(func() error {
+		err := appendWith(out, func(w *pieceWriter) error { return readPieces(ctx, src, w, w.full) }, func(size int64) {
+			select {
+			case written <- size:
+			case <-ctx.Done():
+			}
+		})
+		close(written)
+		if err != nil {
+			return err
+		}
+		damage = checked.checkSource(ctx, out, out.size, src, opts)
+		return context.Cause(ctx)
+	})
+	if err := g.Wait(); err != nil {
+		return nil, nil, err
+	}
+	c, err = src.checkHashed(hash)
+	checked.Hashes = c.Hashes
+	return &checked, damage, err
 }
 
 // checkSource checks the database of src in r. For a restore to a revision, it only opens the database, because the
