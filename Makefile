@@ -166,7 +166,7 @@ mutants: ## change the code in many small ways and list what no test notices
 
 .PHONY: bench
 bench: build reference ## run benchmarks against upstream's programs
-	$(GO) test -timeout 60m -tags bench -run '^$$' -bench . $(PKG)
+	$(GO) test -timeout 3h -tags bench -run '^$$' -bench . $(PKG)
 
 ##@ More checks
 
