@@ -184,7 +184,7 @@ func (j *judge) cannotTell(what string, suspects []voter, lastResort string) hin
 	if !j.facts.local.Node.Operable() || ask == nil {
 		return nil
 	}
-	return slices.Concat(hint.Prose("this node cannot tell "+what), ask, hint.Steps{{If: "that shows no cause", Why: lastResort}})
+	return slices.Concat(hint.Prose("from this node, it is unknown "+what), ask, hint.Steps{{If: "that shows no cause", Why: lastResort}})
 }
 
 // stepsWhileWaiting returns the steps for the member of this node if it waits for a quorum, or nil if the table has none.
@@ -207,7 +207,7 @@ func (j *judge) stepsWithHiddenQuorum() hint.Steps {
 	}
 	const what = "who votes in place of the members that seem stopped"
 	if len(unseen) == 1 && unseen[0].isLocal && j.facts.local.Node.Operable() {
-		return hint.Steps{{Where: hint.On(hint.OtherNodes), Why: "look for a copy of this node's data, because this node cannot tell " + what, Command: "etcdkit health"}}
+		return hint.Steps{{Where: hint.On(hint.OtherNodes), Why: "look for a copy of this node's data, because it is unknown " + what, Command: "etcdkit health"}}
 	}
 	return j.cannotTell(what, unseen, "run this command on a host that can reach their advertised URLs")
 }

@@ -130,7 +130,7 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 // If the node of the owner has lost its data, the copy is all that is left of that member. No row repairs that.
 func (f Facts) withCopiedData() hint.Steps {
 	owner, canJoin := f.Standing.Owner, f.Standing.Peers == JoinableCluster
-	cannotTell := hint.Steps{{Why: `this node cannot tell what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
+	cannotTell := hint.Steps{{Why: `it is unknown what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
 	stop := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "stop etcd, which runs as the member of " + owner.Node, Command: f.Node.Advice.Stop}, checkAgain()}
 	switch quorumMayNeedCopy := f.HasQuorum && !canJoin; {
 	case !f.isHeld() && !quorumMayNeedCopy:
