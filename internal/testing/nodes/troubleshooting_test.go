@@ -103,17 +103,22 @@ func TestFirstNodeLosesItsData(t *testing.T) {
 	m.run("grep -x '.*--initial-cluster=[^,]*' " + manifest + "; cp " + manifest + " /root/first.yaml; etcdkit move-leader cp2")
 	const startEmpty = `etcdkit node stop --yes; rm -r /var/lib/etcd/member
 		cd /etc/kubernetes; cp /root/first.yaml stopped-manifests/etcd.yaml; mv stopped-manifests/* manifests`
-	firstStep := func(on *machine, finding, beginning string) string {
-		return advised(t, on.await("out=$(etcdkit health || :); grep -A12 '"+finding+"' <<<$out"), beginning)
+	firstChange := func(on *machine, finding, want string) string {
+		advice := on.await("out=$(etcdkit health || :); grep -A12 '" + finding + "' <<<$out | grep -vx ' *etcdkit health'")
+		command := advised(t, advice, "etcdkit ")
+		if !strings.Contains(command, want) {
+			t.Fatalf("want %q as the first change:\n%s", want, advice)
+		}
+		return command
 	}
 
 	m.run(startEmpty) // the leader still knows that ID, and its first message ends etcd
-	r.run(m, strings.Replace(firstStep(m, "has lost entries", "etcdkit node"), "URL", "https://10.99.0.12:2379", 1))
+	r.run(m, strings.Replace(firstChange(m, "has lost entries", "node rejoin"), "URL", "https://10.99.0.12:2379", 1))
 	m.wantMark(mark)
 
 	m.run(startEmpty) // now it keeps running, and the API server fills it
 	m.await(`[ "$(etcdkit get /registry/namespaces/kube-system --keys-only)" ]`)
-	m.run(firstStep(s.cp2, "ANOTHER CLUSTER", "etcdkit --expect-cluster-id"))
+	m.run(firstChange(s.cp2, "ANOTHER CLUSTER", "snapshot save"))
 	advice := m.await("out=$(etcdkit health || :); grep -A30 'this etcd is alone' <<<$out")
 	rejoin := advised(t, advice, "etcdkit node rejoin")
 	r.run(m, advised(t, advice, "etcdkit node stop"))
