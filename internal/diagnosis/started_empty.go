@@ -26,6 +26,11 @@ type Backup struct {
 	Setback, SetbackNext string
 }
 
+// restoreArguments returns what follows "etcdkit node restore".
+func (b Backup) restoreArguments() []string {
+	return []string{b.Source, "--continues", strings.Join(b.Clusters, ",")}
+}
+
 // MayHaveStartedEmpty reports whether the etcd of a node is worth comparing with its backups, which costs requests to the store.
 //
 // Only a start can lose the data, and etcd touches its member directory at each start. A day later, the backup job and
@@ -46,7 +51,7 @@ func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 	if revision >= b.Revision {
 		return nil
 	}
-	steps := k.restoreFrom(b.Source, "--continues", strings.Join(b.Clusters, ",")).Or(hint.Step{
+	steps := k.restoreFrom(b.restoreArguments()...).Or(hint.Step{
 		If: "you have reinstalled the cluster on purpose", Why: "take a backup, which prints how to accept the new data",
 		Command: hint.ShellLine("etcdkit", "snapshot", "save", k.Backups.Repository),
 	})
@@ -67,7 +72,7 @@ func (k Known) WithBackupAsSource(steps hint.Steps, b Backup) (changed hint.Step
 		}
 		way = append(append(way, k.fetchKey()...), hint.Step{
 			Why:     "restore the backup of " + output.Time(b.Time) + ", which is NEWER than the data of the members that answer; the writes since then are lost",
-			Command: hint.ShellLine("etcdkit", "node", "restore", b.Source, "--continues", strings.Join(b.Clusters, ",")) + flags,
+			Command: hint.ShellLine(append([]string{"etcdkit", "node", "restore"}, b.restoreArguments()...)...) + flags,
 		})
 		way[0].Or, way[0].If = step.Or, step.If
 		changed = append(changed, way...)

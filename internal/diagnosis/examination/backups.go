@@ -6,14 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/hint"
-
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -26,7 +25,8 @@ type comparison struct {
 	backups  diagnosis.Backups
 	latest   diagnosis.Backup // zero if there is nothing to compare
 	revision int64            // of the cluster
-	// hasNoLeader means that the revision of the cluster is unknown. A member that is behind its backup may just lag.
+	// hasNoLeader means that the revision of the cluster is unknown. A member that is behind its backup may have missed writes that
+	// the other members have.
 	hasNoLeader bool
 }
 
@@ -108,16 +108,18 @@ func (e *evidence) withNewestSource(steps hint.Steps) hint.Steps {
 	if !e.backup.hasNoLeader || slices.ContainsFunc(e.members.Members, isUpToDate) {
 		return steps
 	}
-	known := e.known
-	known.Backups = e.backup.backups
-	return known.WithBackupAsSource(steps, e.backup.latest)
+	return e.knownWithBackups().WithBackupAsSource(steps, e.backup.latest)
 }
 
 func lostData(e *evidence) []health.Problem {
 	if e.backup.hasNoLeader {
 		return nil
 	}
+	return e.knownWithBackups().CompareWith(e.backup.revision, e.backup.latest)
+}
+
+func (e *evidence) knownWithBackups() diagnosis.Known {
 	known := e.known
 	known.Backups = e.backup.backups
-	return known.CompareWith(e.backup.revision, e.backup.latest)
+	return known
 }

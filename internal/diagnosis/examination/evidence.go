@@ -3,6 +3,7 @@ package examination
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -207,6 +208,9 @@ func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence) {
 	if status := e.known.Member.Status; early.backup != nil && status != nil && (e.known.HasQuorum || status.LeaderID == 0) {
 		var err error
 		e.backup, err = early.backup.await(ctx)
+		if e.backup.hasNoLeader && e.known.HasQuorum {
+			err = errors.New("the cluster had no leader at that moment; check again")
+		}
 		if err != nil {
 			e.gap(e.own, health.KindHistory, "the data was not compared with the backups in "+early.backup.backups.Repository+": "+err.Error())
 		}
