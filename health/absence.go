@@ -172,8 +172,8 @@ func askNodeWithData() hint.Step {
 	return hint.Step{If: distro.OthersHaveNewerData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of", Command: "etcdkit health"}
 }
 
-// cannotTell is the row for members whose ports do not fit the state of the cluster. Only their own nodes see the cause,
-// such as a copy of another member's data. It returns nil if there is no such node to ask.
+// cannotTell returns steps that say what is unknown, and send the operator to the nodes of the suspects. Some causes, such
+// as a copy of another member's data, can be seen only there. It returns nil if no other node is a suspect.
 func (j *judge) cannotTell(what string, suspects []voter, lastResort string) hint.Steps {
 	var ask hint.Steps
 	for _, v := range suspects {

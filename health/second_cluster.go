@@ -34,6 +34,8 @@ type sighting struct {
 	replaces []string
 	// isWaiting means that the client port accepts a connection and stays silent, as before a member has joined a quorum.
 	isWaiting bool
+	// isOtherMember means that the client port answers with another member ID than the list has for this node.
+	isOtherMember bool
 }
 
 // lists reports whether the cluster has a member with one of the peer URLs.

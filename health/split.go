@@ -28,6 +28,14 @@ func (s sighting) member() etcd.RosterMember {
 	return etcd.RosterMember{}
 }
 
+// mayBeCopy reports whether the node may run with a copy of another member's data. Such an etcd answers with the ID of
+// that member, and soon publishes its own name for it, which is then listed twice.
+func (s sighting) mayBeCopy() bool {
+	own := s.member()
+	sharesName := func(m etcd.RosterMember) bool { return m.ID != own.ID && own.Name != "" && m.Name == own.Name }
+	return s.isOtherMember || slices.ContainsFunc(s.Members, sharesName)
+}
+
 // examineSplit asks both sides of a split what their peer ports do not tell. Without a split, it sends no request.
 func (f *Facts) examineSplit(ctx context.Context, doors Doors, probes []*probe, opts Options) {
 	var others []*sighting
@@ -76,6 +84,7 @@ func (s *sighting) askClientPort(ctx context.Context, doors Doors) {
 	defer client.Close()
 	if resp, err := client.Status(ctx, urls[at]); err == nil && resp.Header.GetClusterId() == s.Cluster {
 		s.status, s.replaces = statusOf(resp), replacedBy(ctx, client, s.Cluster)
+		s.isOtherMember = resp.Header.GetMemberId() != s.member().ID
 	}
 }
 
@@ -96,9 +105,12 @@ type side struct {
 	running   []etcd.RosterMember // sorted by name
 	serving   []etcd.RosterMember // the running voters that can send a snapshot
 	hasQuorum bool
-	replaces  []string
-	revision  int64 // 0 if unknown
-	raftIndex uint64
+	// mayBeCopies are the running members that may have the data of another member. The quorum may rest on such a copy,
+	// and then no node can join.
+	mayBeCopies []voter
+	replaces    []string
+	revision    int64 // 0 if unknown
+	raftIndex   uint64
 	// unlistedURL is where its only member serves peers, if its member list has the default URL instead. No node can join then.
 	unlistedURL string
 }
@@ -144,8 +156,8 @@ func (j *judge) ownSide() side {
 
 // sideOf returns another cluster, from the answers of all its members.
 //
-// It has quorum if it has a leader. If no member has returned its status, it is enough that most of its voters run,
-// and that none of them keeps its clients waiting.
+// A leader shows that it has quorum. If no member has returned its status, as when they demand a password, it counts as
+// having quorum if most of its voters run, and none of them keeps its clients waiting.
 func (f Facts) sideOf(seen sighting) side {
 	other := side{cluster: seen.Cluster, listed: seen.Members}
 	if hasDefaultURL(seen.Members) && !isLocalURL(seen.url) {
@@ -162,6 +174,9 @@ func (f Facts) sideOf(seen sighting) side {
 		other.running = append(other.running, member)
 		other.replaces = append(other.replaces, s.replaces...)
 		isWaiting = isWaiting || s.isWaiting
+		if suspect := (voter{node: oneLine(member.Name)}); s.mayBeCopy() && !slices.Contains(other.mayBeCopies, suspect) {
+			other.mayBeCopies = append(other.mayBeCopies, suspect)
+		}
 		if s.status != nil && !member.Learner {
 			other.serving, other.revision = append(other.serving, member), max(other.revision, s.status.Revision)
 			other.raftIndex = max(other.raftIndex, s.status.Index)

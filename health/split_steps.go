@@ -25,7 +25,7 @@ func (j *judge) waysFromSplit(seen sighting) hint.Steps {
 	own, others := j.ownSide(), j.facts.otherSides(seen)
 	other := others[0]
 	wasRestoredHere := slices.ContainsFunc(j.facts.former, func(s formerPeer) bool { return s.Cluster == seen.Cluster && s.precedesRestore })
-	if ask := j.cannotTell("why the other cluster lists a name twice", other.namesakes(), "give each member its own name"); ask != nil {
+	if ask := j.cannotTell("whether the other cluster runs on a copy of a member's data", other.mayBeCopies, "give each member its own name and client URL"); ask != nil {
 		return ask
 	}
 	switch {
@@ -39,26 +39,14 @@ func (j *judge) waysFromSplit(seen sighting) hint.Steps {
 	return j.keepAny(slices.Insert(others, 0, own))
 }
 
-// namesakes returns the running members whose name is listed twice, as after one has run with a copy of another's data.
-// The quorum of such a side may rest on that copy, so that no node can join it.
-func (s side) namesakes() (all []voter) {
-	for _, m := range s.running {
-		sharesName := func(other etcd.RosterMember) bool { return other.ID != m.ID && other.Name == m.Name }
-		if slices.ContainsFunc(s.listed, sharesName) {
-			all = append(all, voter{node: oneLine(m.Name)})
-		}
-	}
-	return slices.Compact(all)
-}
-
 func (j *judge) keepRestore(restored, old side) hint.Steps {
 	const name = "the restored cluster"
 	return append(j.giveUp(old, "the old cluster"), j.join(restored, name, old)...).
 		Or(hint.Step{If: "the restore was a mistake", Why: `see "There are two clusters" in`, Command: recoveryHelp})
 }
 
-// keepAny returns a way for each side, which saves and stops all the others, and only then lets their nodes join it. A side
-// that has never stored a key comes last.
+// keepAny returns one way for each side that the operator may keep. A way first saves and stops all other sides, and then
+// lets their nodes join. A side that has never stored a key is offered last.
 func (j *judge) keepAny(sides []side) (ways hint.Steps) {
 	isEmpty := func(s side) bool { return s.revision == 1 }
 	sides = append(slices.DeleteFunc(slices.Clone(sides), isEmpty), slices.DeleteFunc(sides, func(s side) bool { return !isEmpty(s) })...)
