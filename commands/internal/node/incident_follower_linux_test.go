@@ -22,6 +22,9 @@ type follower struct {
 	followed  map[string]int // how often, by the advice and its machine
 	newNode   *machine
 	wasWarned bool // of lost writes
+
+	unknownIn  string // the state of the machines in which a step has last said that the way forward is unknown
+	hasGivenUp bool   // it has found nothing else to do in that state
 }
 
 // A finding is a problem that health reports on a machine.
@@ -31,8 +34,9 @@ type finding struct {
 	from                                  *machine
 }
 
-// The ways in which a seed fails. A dead end and a refusal do no harm.
+// The ways in which a seed fails. Only the last one does harm.
 const (
+	unknown = "UNKNOWN" // a dead end that the advice has admitted
 	deadEnd = "DEAD END"
 	refusal = "REFUSED"
 	harm    = "HARM"
@@ -47,7 +51,11 @@ func (in *incident) follow() {
 	hadLateWrite := slices.ContainsFunc(f.all, func(m *machine) bool { return f.writesStoredOn(m) == 2 })
 	nodes := f.nodes()
 	start := oneOf(in.operator, nodes...)
-	for problem := f.ask(start, true); problem != nil; problem = f.ask(start, true) {
+	for !f.hasGivenUp {
+		problem := f.ask(start, true)
+		if problem == nil {
+			break
+		}
 		servedAll := f.servesAllWrites()
 		f.take(problem)
 		if servedAll && !f.servesAllWrites() {
@@ -55,6 +63,9 @@ func (in *incident) follow() {
 		}
 	}
 	switch {
+	case f.hasGivenUp && slices.Contains(parseSeeds(f.t, unsolvedIncidents), int(f.seed)):
+	case f.hasGivenUp:
+		f.fail(unknown, "the advice does not know the way forward, and says so")
 	case len(f.seen.clusters) != 1:
 		f.fail(harm, "health is quiet, but %d clusters take writes", len(f.seen.clusters))
 	case len(f.seen.clusters[0].machines) != len(f.nodes()):
@@ -157,6 +168,9 @@ func (f *follower) ask(start *machine, goesOn bool) *finding {
 		if why := f.whyStuck(problem); why != "" {
 			_, report, errs := f.shell(m, "etcdkit health -o wide --sample 0 --reads 1 --max-latency 1m")
 			f.trace.event(m, "the whole report:\n%s%s", errs, report)
+			if f.hasGivenUp = f.unknownIn == f.seen.String(); f.hasGivenUp {
+				return nil
+			}
 			f.fail(deadEnd, "%s: %s", why, problem.Code)
 		}
 		return problem
@@ -164,8 +178,8 @@ func (f *follower) ask(start *machine, goesOn bool) *finding {
 	return nil
 }
 
-// keyOf names what the follower would do about a problem, and in which state of the machines. The state counts, because
-// the same advice, such as to run health on another node, is no circle once a repair has happened in between.
+// keyOf identifies a round by its steps and by the state of the machines. After a repair, the same steps, such as to run
+// health on another node, are progress and no circle.
 func (f *follower) keyOf(p *finding) string {
 	return fmt.Sprint(p.from.name, f.choose(p.from, p.Steps), f.seen, f.unprepared(p.from), f.hasClosedPort)
 }
@@ -407,6 +421,8 @@ func (f *follower) do(m *machine, step hint.Step) {
 			f.fail(harm, "a printed command has failed halfway: %s", line)
 		case code != 0:
 			f.fail(refusal, "%s", line)
+		case strings.HasPrefix(step.Why, "it is unknown"):
+			f.unknownIn = f.seen.String()
 		}
 	}
 	if step.Chore != "" {
