@@ -93,7 +93,7 @@ func (f Facts) toJoin() hint.Steps {
 	case s.Peers == JoinableCluster:
 		return slices.Concat(s.ToAdmit, distro.Rejoin(hint.On(hint.ThisNode)))
 	case s.Peers != NoCluster:
-		return hint.Steps{{Where: hint.OnNodes(s.BestInformed), Why: "repair the cluster first, which cannot take this node now", Command: healthCommand}}
+		return hint.Steps{{Where: hint.OnNodes(s.BestInformed), Why: "first repair the cluster without this node, which cannot join it now", Command: healthCommand}}
 	}
 	// No peer answers, so this node cannot tell whether there is a cluster.
 	join := distro.Rejoin(hint.On(hint.ThisNode)).If(distro.ClusterRunsElsewhere)

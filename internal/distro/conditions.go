@@ -14,7 +14,7 @@ const (
 	OthersHaveNewerData  hint.Condition = "another node has data that you need"
 	AllDataIsLost        hint.Condition = "no member has the data any more"
 	RestoredElsewhere    hint.Condition = "that cluster has the right data, as after a restore there"
-	EnoughHaveData       hint.Condition = "enough of the missing members still have their data"
+	EnoughHaveData       hint.Condition = "enough of the missing members still have the data of this cluster"
 	MemberIsNotComing    hint.Condition = "the member is not going to start"
 	RestoredHere         hint.Condition = "this node has the right data, as after a restore"
 	WritesAreNeeded      hint.Condition = "you need the writes of this node"
@@ -34,8 +34,10 @@ func WasReset(node string) hint.Condition { return hint.Condition(node + " was r
 // WasNotReset holds for a node that still has the settings of etcd.
 func WasNotReset(node string) hint.Condition { return hint.Condition(node + " was not reset") }
 
-// HasItsData holds for a node that nobody has emptied, reset or restored.
-func HasItsData(node string) hint.Condition { return hint.Condition(node + " still has its data") }
+// HasItsData holds for a node that nobody has emptied, reset, restored, or started with force-new-cluster.
+func HasItsData(node string) hint.Condition {
+	return hint.Condition(node + " still has the data of this cluster")
+}
 
 // StillHasEtcd holds for a node that was once a peer, and still has the settings with which etcd could start there.
 func StillHasEtcd(node string) hint.Condition {

@@ -181,7 +181,11 @@ func (f *follower) ask(start *machine, goesOn bool) *finding {
 // keyOf identifies a round by its steps and by the state of the machines. After a repair, the same steps, such as to run
 // health on another node, are progress and no circle.
 func (f *follower) keyOf(p *finding) string {
-	return fmt.Sprint(p.from.name, f.choose(p.from, p.Steps), f.seen, f.unprepared(p.from), f.hasClosedPort)
+	key := fmt.Sprint(p.from.name, f.choose(p.from, p.Steps), f.seen, f.hasClosedPort)
+	for _, m := range f.nodes() {
+		key += fmt.Sprint(m.obstacles())
+	}
+	return key
 }
 
 func (f *follower) whyStuck(p *finding) string {
@@ -273,10 +277,17 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 	}[step.If]
 }
 
+// obstacles keep the node commands from working on a machine.
+type obstacles struct{ isKubeletStopped, hasSecondManifest, forcesNewCluster bool }
+
+func (m *machine) obstacles() obstacles {
+	return obstacles{m.has(kubeletStopped), m.has(m.settings() + ".bak"), strings.Contains(m.anyManifest(), "force-new-cluster")}
+}
+
 // unprepared returns the names of the other nodes to which the condition NodeIsUnprepared applies.
 func (f *follower) unprepared(from *machine) (names []string) {
 	for _, m := range f.nodes() {
-		if m != from && (m.has(kubeletStopped) || m.has(m.settings()+".bak") || strings.Contains(m.anyManifest(), "force-new-cluster")) {
+		if m != from && m.obstacles() != (obstacles{}) {
 			names = append(names, m.name)
 		}
 	}

@@ -29,7 +29,7 @@ var incidentTime = flag.Duration("incident-time", 15*time.Minute, "time after wh
 
 // keptIncidents are the seeds that CI runs. The first five are a split, a forced cluster, a reset, a restore without flags on a
 // single node, and a member that never starts. The others have found faults.
-const keptIncidents = "2,5,9,20,29,12,18,24,25,33,36,38,49,62,68,71,87,92,110,163,167,199,205,303,376,482," + unsolvedIncidents
+const keptIncidents = "2,5,9,20,29,12,18,24,25,33,36,38,49,62,68,71,87,92,110,163,167,199,205,303,376,482,549," + unsolvedIncidents
 
 // unsolvedIncidents may end with advice that says that the way forward is unknown. In both, the node whose data was
 // copied loses its own. Like all others, they must do no harm, and no printed command may be refused.
@@ -279,6 +279,10 @@ func (in *incident) restoreWithUpstream(m *machine) {
 func (in *incident) forceNewCluster(m *machine) {
 	in.trace.event(m, "ACCIDENT: starts with --force-new-cluster")
 	m.whileStopped(func() { m.setFlag("force-new-cluster", "true") })
+	in.look()
+	if hasStarted := in.seen.of(m).answers(); hasStarted && len(in.all) > 1 { // its data is now that of a cluster of its own
+		in.hasLostData[m] = true
+	}
 }
 
 // changeMembers sends a request to a cluster that takes writes. etcd refuses changes until its members have been connected
