@@ -31,7 +31,7 @@ var (
 
 const (
 	zstdWindow  = 2 << 20 // limits memory on both sides; a larger window hardly compresses a database better
-	zstdDefault = 3
+	zstdDefault = 1       // level 3 takes a third more CPU time, and makes a database only 3 % smaller
 	zstdMax     = 22
 	bufferSize  = 256 << 10
 )
@@ -168,8 +168,9 @@ func (c Codec) NewWriter(w io.Writer) (io.WriteCloser, error) {
 	if level > 0 {
 		// WithLowerEncoderMem would move the whole window after each block, which takes a quarter of the time.
 		// A second goroutine for the blocks would cost a fifth more CPU time.
+		// By itself, level 1 stores a block without repetitions as it is, although base64 can shrink by a quarter.
 		compressed, err := zstd.NewWriter(e.Writer, zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level)),
-			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderConcurrency(1))
+			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderConcurrency(1), zstd.WithAllLitEntropyCompression(true))
 		if err != nil {
 			return nil, fmt.Errorf("compress: %w", err)
 		}

@@ -2,6 +2,8 @@ package codec_test
 
 import (
 	"bytes"
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"io"
 	"strings"
@@ -56,4 +58,20 @@ func TestAnInterruptedEncodingEndsItsGoroutines(t *testing.T) {
 			encoded.Close()
 		}
 	})
+}
+
+// Certificates and the releases of Helm are base64 without repetitions.
+func TestBase64IsCompressedAtTheDefaultLevel(t *testing.T) {
+	t.Parallel()
+	random := make([]byte, 1<<20)
+	_, _ = rand.Read(random)
+	text := base64.StdEncoding.EncodeToString(random)
+	encoded, err := codec.Codec{Compression: "zstd"}.Encode(strings.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer encoded.Close()
+	if size, err := io.Copy(io.Discard, encoded); err != nil || size > int64(len(text))*4/5 {
+		t.Errorf("%d bytes have become %d (error: %v)", len(text), size, err)
+	}
 }
