@@ -137,7 +137,7 @@ func copyAlongside(ctx context.Context, out destination, file *os.File, info os.
 }
 
 // copyAheadOfHash copies a stream, and hashes the copy. The hash is the slowest part, so the copy is complete
-// earlier, and is checked while the hash catches up.
+// earlier, and is checked and synced while the hash catches up.
 func copyAheadOfHash(ctx context.Context, out *copyFile, src Source, opts Options) (c *Copied, damage, err error) {
 	hash, written := dbfile.NewTrailerHash(), make(chan int64, hashLag/copyPiece)
 	g, ctx := errgroup.WithContext(ctx)
@@ -168,6 +168,7 @@ func copyAheadOfHash(ctx context.Context, out *copyFile, src Source, opts Option
 		if err != nil {
 			return err
 		}
+		g.Go(out.Sync) // a disk can take half a second to empty its cache, which a later sync would have to wait for
 		damage = checked.checkSource(ctx, out, out.size, src, opts)
 		return context.Cause(ctx)
 	})
