@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -82,7 +84,9 @@ func tempName(name, id string) string { return "." + name + "." + id + partSuffi
 
 // writeFile copies src into file, syncs and closes it.
 func writeFile(ctx context.Context, file *os.File, src io.Reader) (total int64, err error) {
-	defer func() { err = errors.Join(err, file.Close()) }()
+	var syncing errgroup.Group // Linux reports a failed write to only one sync, so the error of each one counts
+	syncing.SetLimit(1)
+	defer func() { err = errors.Join(err, syncing.Wait(), file.Close()) }()
 	buf := make([]byte, copyBuffer)
 	for {
 		n, ended, err := fill(src, buf)
@@ -101,7 +105,7 @@ func writeFile(ctx context.Context, file *os.File, src io.Reader) (total int64, 
 			return total, file.Sync()
 		}
 		if total%writeBehind == 0 { // all writes but the last one fill the buffer
-			regular.StartWriting(file, total-writeBehind, writeBehind)
+			syncing.TryGo(file.Sync)
 		}
 	}
 }
