@@ -29,8 +29,8 @@ const partSuffix = ".part"
 // copyBuffer is large, because each write costs a system call.
 const copyBuffer = 1 << 20
 
-// writeBehind is the number of bytes after which the kernel is asked to write. The disk then works during a download,
-// and the sync at its end is short.
+// writeBehind is the number of bytes after which a sync begins in the background. The disk then works during a
+// download, and the sync at its end is short.
 const writeBehind = 8 * copyBuffer
 
 // Folder is a Store in a folder of the local file system.
