@@ -35,6 +35,15 @@ type Standing struct {
 	HasReplacedPeers bool
 
 	Owner Owner // of CopiedData
+
+	Stored Position // of the data of this node; zero if it is unknown
+}
+
+// Position is how far a member has followed its cluster.
+type Position struct {
+	ClusterID uint64
+	Revision  int64
+	RaftIndex uint64
 }
 
 // Holding is whose data a node has.
@@ -62,8 +71,11 @@ const (
 // Owner is the member whose data a node has copied. While the copy ran, the cluster took it for that member.
 type Owner struct {
 	Node string
-	// Repair undoes what the copy has done to that member. It is nil if nothing is left to undo.
+	// Repair undoes what the copy has done to that member, under a condition about its node. It is nil if nothing is
+	// left to undo.
 	Repair hint.Steps
+	// Answers means that an etcd runs on its node. That may be another copy, whose vote does not count.
+	Answers bool
 	// RunsOtherCluster means that its node no longer has that member, so that the repair would change nothing.
 	RunsOtherCluster bool
 }
@@ -129,10 +141,13 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 //
 // If the node of the owner has lost its data, the copy is all that is left of that member. No row repairs that.
 func (f Facts) withCopiedData() hint.Steps {
+	if f.Standing.Peers == JoinableCluster && f.HasPeers && !f.HasQuorum { // what answers at a peer port may be a copy, too
+		f.Standing.Peers = TroubledCluster
+	}
 	owner, canJoin := f.Standing.Owner, f.Standing.Peers == JoinableCluster
 	cannotTell := hint.Steps{{Why: `it is unknown what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
 	stop := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "stop etcd, which runs as the member of " + owner.Node, Command: f.Node.Advice.Stop}, checkAgain()}
-	switch quorumMayNeedCopy := f.HasQuorum && !canJoin; {
+	switch quorumMayNeedCopy := f.HasQuorum && (!canJoin || owner.Answers); {
 	case !f.isHeld() && !quorumMayNeedCopy:
 		return stop
 	case owner.RunsOtherCluster && !canJoin:
@@ -142,9 +157,10 @@ func (f Facts) withCopiedData() hint.Steps {
 	case owner.Repair == nil, owner.RunsOtherCluster:
 		return f.toJoin()
 	}
-	repair := append(owner.Repair.If(distro.WasNotReset(owner.Node)), checkAgain())
+	repair := append(slices.Clone(owner.Repair), checkAgain())
 	if canJoin {
-		return f.Node.OncePeersArePrepared(repair.Or(f.toJoin()...))
+		askOwner := hint.Step{If: distro.WasNotReset(owner.Node), Where: hint.OnNodes(owner.Node), Why: "repair that node first", Command: healthCommand}
+		return f.Node.OncePeersArePrepared(repair.Or(askOwner).Or(f.toJoin()...))
 	}
 	return f.Node.OncePeersArePrepared(repair.Or(cannotTell...))
 }
@@ -169,6 +185,9 @@ func (f Facts) besideOtherCluster() hint.Steps {
 	}
 	keep := hint.Steps{{Where: f.Standing.Answering, Why: "stop the node; writes that only its cluster has are lost", Command: f.Node.Advice.Stop}}
 	keep = append(keep, f.startAsItIs("on this node, ")...)
+	if !f.Standing.WasAlone { // it may lack a quorum now
+		keep = append(keep, checkAgain())
+	}
 	if f.Standing.HasReplacedPeers { // joining would undo a restore
 		return keep.If(distro.RestoredHere).Or(join...)
 	}

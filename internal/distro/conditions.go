@@ -34,9 +34,9 @@ func WasReset(node string) hint.Condition { return hint.Condition(node + " was r
 // WasNotReset holds for a node that still has the settings of etcd.
 func WasNotReset(node string) hint.Condition { return hint.Condition(node + " was not reset") }
 
-// HasItsData holds for a node that nobody has emptied, reset, restored, or started with force-new-cluster.
+// HasItsData holds for a node that nobody has emptied, reset, restored, given a copy, or started with force-new-cluster.
 func HasItsData(node string) hint.Condition {
-	return hint.Condition(node + " still has the data of this cluster")
+	return hint.Condition(node + " still has its own data of this cluster")
 }
 
 // StillHasEtcd holds for a node that was once a peer, and still has the settings with which etcd could start there.

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -26,6 +27,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 		_, s.ToAdmit = m.unreachableMember(answered[0], answered)
 		s.BestInformed = bestInformed(answered, own).Name
 	}
+	s.Stored = m.storedPosition(ctx, own.clusterID)
 	others := m.otherClusters(&Plan{}, known, answered, own.clusterID)
 	stored := peersOf(m.storedMembers(ctx))
 	owner, isCopy := m.ownerOf(own, stored, answered)
@@ -52,6 +54,25 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 		s.Evidence = fmt.Sprintf("the data of this node is that of a cluster of its own, but %s runs one of %d members", answered[0].Name, len(answered[0].members))
 	}
 	return s
+}
+
+// storedPosition returns the position of the database of this node, or the zero value if that cannot be read.
+func (m *Machine) storedPosition(ctx context.Context, cluster uint64) (at diagnosis.Position) {
+	readDatabase(m.data(), func(wreck *mvccdb.Wreck) {
+		if cluster == 0 || len(wreck.Trees) == 0 {
+			return
+		}
+		state, stateErr := wreck.Trees[0].State(ctx)
+		last, lastErr := wreck.Trees[0].LastRecord(ctx)
+		if stateErr != nil || lastErr != nil {
+			return
+		}
+		at = diagnosis.Position{ClusterID: cluster, Revision: max(1, state.CompactRevision()), RaftIndex: state.ConsistentIndex}
+		if last != nil {
+			at.Revision = max(at.Revision, last.Rev.Main)
+		}
+	})
+	return at
 }
 
 // missingWriteAt is missingWrite for the cluster of a peer.
@@ -137,7 +158,7 @@ func (m *Machine) ownerOf(own identity, stored []Peer, answered []answer) (owner
 // repairOwner returns what a copy has done to the member that owns the data. The copy publishes its own name and client
 // URLs for that member. It also confirms entries in its place, and the member ends when the leader counts on them.
 func (m *Machine) repairOwner(owner Peer, answered []answer) diagnosis.Owner {
-	found := diagnosis.Owner{Node: owner.Name}
+	found := diagnosis.Owner{Node: owner.Name, Answers: hasAddress(peersIn(answered), owner)}
 	if owner.Name == m.MemberName { // the copy has overwritten it in its own data, too
 		found.Node = owner.host()
 		for _, p := range m.configuredPeers() {
@@ -152,9 +173,10 @@ func (m *Machine) repairOwner(owner Peer, answered []answer) diagnosis.Owner {
 	if !isOverwritten {
 		return found
 	}
-	found.Repair = distro.PublishAgain(found.Node)
-	if isDown := !hasAddress(peersIn(answered), owner); isDown && votingAtPeerPorts(answered[0].members, answered).Serves() {
-		found.Repair = distro.Rejoin(hint.OnNodes(found.Node)) // the leader that counts on those entries is still there
+	found.Repair = distro.PublishAgain(found.Node).If(distro.HasItsData(found.Node))
+	if !found.Answers && votingAtPeerPorts(answered[0].members, answered).Serves() {
+		// The leader that counts on those entries is still there.
+		found.Repair = distro.Rejoin(hint.OnNodes(found.Node)).If(distro.WasNotReset(found.Node))
 	}
 	return found
 }

@@ -168,7 +168,8 @@ func (f *follower) ask(start *machine, goesOn bool) *finding {
 		if why := f.whyStuck(problem); why != "" {
 			_, report, errs := f.shell(m, "etcdkit health -o wide --sample 0 --reads 1 --max-latency 1m")
 			f.trace.event(m, "the whole report:\n%s%s", errs, report)
-			if f.hasGivenUp = f.unknownIn == f.seen.String(); f.hasGivenUp {
+			if f.unknownIn == f.seen.String() {
+				f.hasGivenUp = true
 				return nil
 			}
 			f.fail(deadEnd, "%s: %s", why, problem.Code)

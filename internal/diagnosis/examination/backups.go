@@ -33,7 +33,9 @@ type comparison struct {
 // A pendingComparison runs beside the check, because the store can be slow or down.
 type pendingComparison struct {
 	backups  diagnosis.Backups
-	deadline time.Time // a check that ends earlier waits until then
+	latest   LatestBackup
+	patience time.Duration // with the store
+	deadline time.Time     // a check that ends earlier waits until then
 
 	done   chan struct{} // closed when the fields below are final
 	result comparison
@@ -45,14 +47,14 @@ func (x *Examiner) beginComparison(ctx context.Context, doors health.Doors, endp
 	if !diagnosis.MayHaveStartedEmpty(x.Node, x.Now()) {
 		return nil
 	}
-	p := &pendingComparison{backups: x.Sources.Backups(), deadline: time.Now().Add(live.Patience(opts.Timeout)), done: make(chan struct{})}
+	p := &pendingComparison{backups: x.Sources.Backups(), patience: live.Patience(opts.Timeout), done: make(chan struct{})}
 	if p.backups.Repository == "" {
 		return nil
 	}
-	latest := x.Sources.LocateBackups(p.backups.Repository)
+	p.latest, p.deadline = x.Sources.LocateBackups(p.backups.Repository), time.Now().Add(p.patience)
 	go func() {
 		defer close(p.done)
-		p.result, p.err = compare(ctx, doors, endpoint, latest)
+		p.result, p.err = compare(ctx, doors, endpoint, p.latest)
 		p.result.backups = p.backups
 	}()
 	return p
@@ -81,6 +83,39 @@ func compare(ctx context.Context, doors health.Doors, endpoint string, latest La
 		return comparison{}, err
 	}
 	return comparison{latest: backup, revision: resp.Header.GetRevision()}, nil
+}
+
+// compareStored is compare for a member that serves no clients until it has quorum, so that only its files show its position.
+func (p *pendingComparison) compareStored(ctx context.Context, stored diagnosis.Position) (comparison, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.patience)
+	defer cancel()
+	if stored.Revision > 1 && etcd.WasRestored(stored.Revision, stored.RaftIndex) {
+		return comparison{}, nil
+	}
+	backup, err := p.latest(ctx, output.ID(stored.ClusterID))
+	if err != nil || backup.Revision <= stored.Revision {
+		return comparison{}, err
+	}
+	return comparison{backups: p.backups, latest: backup, hasNoLeader: true}, nil
+}
+
+// compareWithBackups ends a comparison, if the member of this node has shown its position.
+func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison) {
+	status, standing := e.known.Member.Status, e.node.Standing
+	waitsAlone := e.known.Member.Waiting && standing.Peers == diagnosis.NoCluster // a peer that runs may have newer data
+	var err error
+	switch {
+	case status != nil && (e.known.HasQuorum || status.LeaderID == 0):
+		e.backup, err = p.await(ctx)
+	case waitsAlone && standing.Stored.ClusterID != 0:
+		e.backup, err = p.compareStored(ctx, standing.Stored)
+	}
+	if e.backup.hasNoLeader && e.known.HasQuorum {
+		err = errors.New("the cluster had no leader at that moment; check again")
+	}
+	if err != nil {
+		e.gap(e.own, health.KindHistory, "the data was not compared with the backups in "+p.backups.Repository+": "+err.Error())
+	}
 }
 
 // await returns the comparison if it has succeeded by its deadline, or by now if that is later.

@@ -3,7 +3,6 @@ package examination
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -205,15 +204,8 @@ func (x *Examiner) beginEarly(ctx context.Context, doors health.Doors, endpoint 
 }
 
 func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence) {
-	if status := e.known.Member.Status; early.backup != nil && status != nil && (e.known.HasQuorum || status.LeaderID == 0) {
-		var err error
-		e.backup, err = early.backup.await(ctx)
-		if e.backup.hasNoLeader && e.known.HasQuorum {
-			err = errors.New("the cluster had no leader at that moment; check again")
-		}
-		if err != nil {
-			e.gap(e.own, health.KindHistory, "the data was not compared with the backups in "+early.backup.backups.Repository+": "+err.Error())
-		}
+	if early.backup != nil {
+		e.compareWithBackups(ctx, early.backup)
 	}
 	if early.recent != nil && e.known.State == diagnosis.Answers { // otherwise the diagnosis explains its silence
 		e.recent = early.recent()
