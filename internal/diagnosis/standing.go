@@ -147,7 +147,8 @@ func (f Facts) withCopiedData() hint.Steps {
 	owner, canJoin := f.Standing.Owner, f.Standing.Peers == JoinableCluster
 	cannotTell := hint.Steps{{Why: `it is unknown what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
 	stop := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "stop etcd, which runs as the member of " + owner.Node, Command: f.Node.Advice.Stop}, checkAgain()}
-	switch quorumMayNeedCopy := f.HasQuorum && (!canJoin || owner.Answers); {
+	mayCountOtherCopy := owner.Answers && f.HasPeers
+	switch quorumMayNeedCopy := f.HasQuorum && (!canJoin || mayCountOtherCopy); {
 	case !f.isHeld() && !quorumMayNeedCopy:
 		return stop
 	case owner.RunsOtherCluster && !canJoin:
