@@ -102,7 +102,10 @@ func (f *film) fillSegment() {
 	for member := range f.members {
 		for len(must(filepath.Glob(filepath.Join(f.dataDir(member), "member", "wal", "*.wal")))) < 2 {
 			f.sendInVain(1_400_000)
-			must(f.root[member].Get(f.t.Context(), "/")) // the member has logged it
+			repeatAfterTimeout(func() error { // until the member has logged it
+				_, err := f.root[member].Get(f.t.Context(), "/")
+				return err
+			})
 		}
 	}
 	f.isPurged = true
@@ -111,7 +114,20 @@ func (f *film) fillSegment() {
 // sendInVain adds an entry that changes nothing.
 func (f *film) sendInVain(size int) {
 	never := clientv3.Compare(clientv3.Version("/never"), "=", 1)
-	must(f.root[0].Txn(f.t.Context()).If(never).Then(clientv3.OpPut("/never", strings.Repeat("x", size))).Commit())
+	repeatAfterTimeout(func() error {
+		_, err := f.root[0].Txn(f.t.Context()).If(never).Then(clientv3.OpPut("/never", strings.Repeat("x", size))).Commit()
+		return err
+	})
+}
+
+// repeatAfterTimeout is for requests that change nothing. On a busy machine, large entries can cost a cluster its leader.
+func repeatAfterTimeout(request func() error) {
+	const tries = 10
+	err := request()
+	for i := 1; i < tries && err != nil && strings.Contains(err.Error(), "request timed out"); i++ {
+		err = request()
+	}
+	check(err)
 }
 
 func (f *film) backup() []byte { return must(io.ReadAll(must(f.root[0].Snapshot(f.t.Context())))) }
