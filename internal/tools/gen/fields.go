@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 const fieldsIntroduction = `# JSON fields
@@ -236,6 +238,11 @@ func wordsOf(t types.Type) (words []string) {
 	for _, name := range scope.Names() {
 		if c, ok := scope.Lookup(name).(*types.Const); ok && c.Type() == t && constant.StringVal(c.Val()) != "" {
 			words = append(words, "`"+constant.StringVal(c.Val())+"`")
+		}
+	}
+	if named.Obj().Pkg().Name() == "health" && named.Obj().Name() == "Kind" { // the checks of other packages have no constant there
+		for _, row := range problem.Table() {
+			words = append(words, "`"+row.Check+"`")
 		}
 	}
 	slices.Sort(words)
