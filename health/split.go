@@ -156,8 +156,8 @@ func (j *judge) ownSide() side {
 
 // sideOf returns another cluster, from the answers of all its members.
 //
-// A leader shows that it has quorum. If no member has returned its status, as when they demand a password, it counts as
-// having quorum if most of its voters run, and none of them keeps its clients waiting.
+// A leader shows that it has quorum. Members that demand a password return no status. Their cluster counts as having
+// quorum if most of its voters run, and all of these answer at their client port, which etcd serves only once it has joined one.
 func (f Facts) sideOf(seen sighting) side {
 	other := side{cluster: seen.Cluster, listed: seen.Members}
 	if hasDefaultURL(seen.Members) && !isLocalURL(seen.url) {

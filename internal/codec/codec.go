@@ -30,7 +30,7 @@ var (
 )
 
 const (
-	zstdWindow  = 2 << 20 // limits memory on both sides; a larger window hardly compresses a database better
+	zstdWindow  = 2 << 20 // limits memory on both sides; four times as much saves less than a tenth of the size
 	zstdDefault = 1       // level 3 takes a third more CPU time, and makes a database only 3 % smaller
 	zstdMax     = 22
 	bufferSize  = 256 << 10
