@@ -3,16 +3,16 @@ package diagnosis
 import (
 	"slices"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // This file decides how the member of this node gets back into service. The decision has two parts, each a table:
 //
 //   - What does the node have, and what do its peers list for it? See stepsFromStanding.
 //   - If the node has to join, what do its peers run? See toJoin.
+//
+// The rows for a copy of another member's data are in copied_data.go.
 //
 // A node that has neither settings nor data cannot be examined. It gets its steps from another node, as every member
 // does that only others can see; see absence.go in package health.
@@ -35,15 +35,6 @@ type Standing struct {
 	HasReplacedPeers bool
 
 	Owner Owner // of CopiedData
-
-	Stored Position // of the data of this node; zero if it is unknown
-}
-
-// Position is how far a member has followed its cluster.
-type Position struct {
-	ClusterID uint64
-	Revision  int64
-	RaftIndex uint64
 }
 
 // Holding is whose data a node has.
@@ -67,18 +58,6 @@ const (
 	TroubledCluster          // it has not
 	SeveralClusters
 )
-
-// Owner is the member whose data a node has copied. While the copy ran, the cluster took it for that member.
-type Owner struct {
-	Node string
-	// Repair undoes what the copy has done to that member, under a condition about its node. It is nil if nothing is
-	// left to undo.
-	Repair hint.Steps
-	// Answers means that an etcd runs on its node. That may be another copy, whose vote does not count.
-	Answers bool
-	// RunsOtherCluster means that its node no longer has that member, so that the repair would change nothing.
-	RunsOtherCluster bool
-}
 
 // stepsFromStanding returns the ways forward for a member that cannot simply be started, and nil for one that can.
 func (f Facts) stepsFromStanding() hint.Steps {
@@ -135,43 +114,6 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 		return steps
 	}
 	return steps.Or(f.restoreFrom(f.Backups.Latest)...)
-}
-
-// withCopiedData ends the copy before anything else, because two processes that vote as one member break the rules of raft.
-//
-// If the node of the owner has lost its data, the copy is all that is left of that member. No row repairs that.
-func (f Facts) withCopiedData() hint.Steps {
-	if f.Standing.Peers == JoinableCluster && f.HasPeers && !f.HasQuorum { // what answers at a peer port may be a copy, too
-		f.Standing.Peers = TroubledCluster
-	}
-	owner, canJoin := f.Standing.Owner, f.Standing.Peers == JoinableCluster
-	cannotTell := hint.Steps{{Why: `it is unknown what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
-	stop := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "stop etcd, which runs as the member of " + owner.Node, Command: f.Node.Advice.Stop}, checkAgain()}
-	mayCountOtherCopy := owner.Answers && f.HasPeers
-	switch quorumMayNeedCopy := f.HasQuorum && (!canJoin || mayCountOtherCopy); {
-	case !f.isHeld() && !quorumMayNeedCopy:
-		return stop
-	case owner.RunsOtherCluster && !canJoin:
-		return cannotTell
-	case !f.isHeld():
-		return stop.If(distro.HasItsData(owner.Node)).Or(cannotTell...)
-	case owner.Repair == nil, owner.RunsOtherCluster:
-		return f.toJoin()
-	}
-	repair := append(slices.Clone(owner.Repair), checkAgain())
-	if canJoin {
-		askOwner := hint.Step{If: distro.WasNotReset(owner.Node), Where: hint.OnNodes(owner.Node), Why: "repair that node first", Command: healthCommand}
-		return f.Node.OncePeersArePrepared(repair.Or(askOwner).Or(f.toJoin()...))
-	}
-	return f.Node.OncePeersArePrepared(repair.Or(cannotTell...))
-}
-
-// copiedData is critical, because it explains whatever else is wrong with the members.
-func (f Facts) copiedData() []health.Problem {
-	if f.Standing.Data != CopiedData {
-		return nil
-	}
-	return advise(health.Critical, problem.CopiedData, f.stepsFromStanding(), "%s", f.Standing.Evidence)
 }
 
 // besideOtherCluster returns a way for each of two clusters. Only the operator can choose.

@@ -26,6 +26,13 @@ type Backup struct {
 	Setback, SetbackNext string
 }
 
+// Position is how far a member has followed its cluster.
+type Position struct {
+	ClusterID uint64
+	Revision  int64
+	RaftIndex uint64
+}
+
 // restoreArguments returns what follows "etcdkit node restore".
 func (b Backup) restoreArguments() []string {
 	return []string{b.Source, "--continues", strings.Join(b.Clusters, ",")}

@@ -59,6 +59,11 @@ func PublishAgain(node string) hint.Steps {
 	return hint.Steps{{Where: hint.OnNodes(node), Why: "restart etcd, so that the cluster gets its name and its client URL back", Command: RestartCommand}}
 }
 
+// UnknownWayForward is for a cluster whose quorum a copy of a member's data has damaged in a way that no table repairs.
+func UnknownWayForward() hint.Steps {
+	return hint.Steps{{Why: `it is unknown what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
+}
+
 // ForceIfStartedEmpty returns a rejoin for a node that was a cluster of its own, and the form with --force. A rejoin
 // refuses a cluster that lacks the keys of its node, because it cannot tell which of the two has started empty.
 func ForceIfStartedEmpty(rejoin hint.Step, node string) hint.Steps {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -132,10 +133,8 @@ func (m *Machine) HighestRevision(ctx context.Context) (highest int64) {
 	for _, dir := range m.generations() {
 		readDatabase(dir, func(wreck *mvccdb.Wreck) {
 			for _, db := range wreck.Trees {
-				last, lastErr := db.LastRecord(ctx)
-				state, stateErr := db.State(ctx)
-				if lastErr == nil && stateErr == nil && last != nil {
-					highest = max(highest, last.Rev.Main, state.CompactRevision())
+				if at, hasRecords, err := positionOf(ctx, db); err == nil && hasRecords {
+					highest = max(highest, at.Revision)
 					return
 				}
 			}
@@ -143,6 +142,33 @@ func (m *Machine) HighestRevision(ctx context.Context) (highest int64) {
 		})
 	}
 	return highest
+}
+
+// StoredPosition returns how far the data of this node has followed its cluster. It needs no running etcd.
+func (m *Machine) StoredPosition(ctx context.Context) (at diagnosis.Position, err error) {
+	err = errors.New("the data directory of this node cannot be read")
+	cluster := m.identity(ctx).clusterID
+	readDatabase(m.data(), func(wreck *mvccdb.Wreck) {
+		if cluster != 0 && len(wreck.Trees) > 0 {
+			at, _, err = positionOf(ctx, wreck.Trees[0])
+			at.ClusterID = cluster
+		}
+	})
+	return at, err
+}
+
+// positionOf returns a position without the ID of the cluster, which only the WAL has.
+func positionOf(ctx context.Context, db *mvccdb.DB) (at diagnosis.Position, hasRecords bool, err error) {
+	state, stateErr := db.State(ctx)
+	last, lastErr := db.LastRecord(ctx)
+	if stateErr != nil || lastErr != nil {
+		return at, false, cmp.Or(stateErr, lastErr)
+	}
+	at = diagnosis.Position{Revision: max(1, state.CompactRevision()), RaftIndex: state.ConsistentIndex}
+	if last != nil {
+		at.Revision = max(at.Revision, last.Rev.Main)
+	}
+	return at, last != nil, nil
 }
 
 // identity is who a member is, according to its WAL. An ID is 0 if it cannot be read.

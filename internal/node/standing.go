@@ -10,7 +10,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -27,7 +26,6 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 		_, s.ToAdmit = m.unreachableMember(answered[0], answered)
 		s.BestInformed = bestInformed(answered, own).Name
 	}
-	s.Stored = m.storedPosition(ctx, own.clusterID)
 	others := m.otherClusters(&Plan{}, known, answered, own.clusterID)
 	stored := peersOf(m.storedMembers(ctx))
 	owner, isCopy := m.ownerOf(own, stored, answered)
@@ -54,25 +52,6 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 		s.Evidence = fmt.Sprintf("the data of this node is that of a cluster of its own, but %s runs one of %d members", answered[0].Name, len(answered[0].members))
 	}
 	return s
-}
-
-// storedPosition returns the position of the database of this node, or the zero value if that cannot be read.
-func (m *Machine) storedPosition(ctx context.Context, cluster uint64) (at diagnosis.Position) {
-	readDatabase(m.data(), func(wreck *mvccdb.Wreck) {
-		if cluster == 0 || len(wreck.Trees) == 0 {
-			return
-		}
-		state, stateErr := wreck.Trees[0].State(ctx)
-		last, lastErr := wreck.Trees[0].LastRecord(ctx)
-		if stateErr != nil || lastErr != nil {
-			return
-		}
-		at = diagnosis.Position{ClusterID: cluster, Revision: max(1, state.CompactRevision()), RaftIndex: state.ConsistentIndex}
-		if last != nil {
-			at.Revision = max(at.Revision, last.Rev.Main)
-		}
-	})
-	return at
 }
 
 // missingWriteAt is missingWrite for the cluster of a peer.

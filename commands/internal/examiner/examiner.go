@@ -106,6 +106,10 @@ func (s *evidenceSources) Standing(ctx context.Context, n distro.Node) diagnosis
 	return s.machineOf(n).Standing(ctx)
 }
 
+func (s *evidenceSources) Position(ctx context.Context, n distro.Node) (diagnosis.Position, error) {
+	return s.machineOf(n).StoredPosition(ctx)
+}
+
 // machineOf returns this machine as the node commands see it.
 func (s *evidenceSources) machineOf(found distro.Node) *node.Machine {
 	client := etcd.Config{DialTimeout: s.a.Global.Conn.DialTimeout, TLS: found.TLS, Log: s.a.Logger()}

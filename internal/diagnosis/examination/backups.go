@@ -3,6 +3,7 @@ package examination
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,98 +25,113 @@ type LatestBackup func(ctx context.Context, clusterID string) (diagnosis.Backup,
 type comparison struct {
 	backups  diagnosis.Backups
 	latest   diagnosis.Backup // zero if there is nothing to compare
-	revision int64            // of the cluster
-	// hasNoLeader means that the revision of the cluster is unknown. A member that is behind its backup may have missed writes that
-	// the other members have.
-	hasNoLeader bool
+	revision int64            // of the cluster, or of this member if no leader has confirmed it
+	// isMemberBehind means that this member is behind the backup, and that the revision of the cluster is unknown. The other
+	// members may have the writes that it lacks.
+	isMemberBehind bool
 }
 
 // A pendingComparison runs beside the check, because the store can be slow or down.
 type pendingComparison struct {
 	backups  diagnosis.Backups
-	latest   LatestBackup
-	patience time.Duration // with the store
-	deadline time.Time     // a check that ends earlier waits until then
+	deadline time.Time // a check that ends earlier waits until then
 
 	done   chan struct{} // closed when the fields below are final
 	result comparison
 	err    error
 }
 
+var errSlowStore = errors.New("they were not read in time")
+
 // beginComparison starts to read the default repository, until ctx ends. It returns nil if the comparison is skipped.
 func (x *Examiner) beginComparison(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *pendingComparison {
 	if !diagnosis.MayHaveStartedEmpty(x.Node, x.Now()) {
 		return nil
 	}
-	p := &pendingComparison{backups: x.Sources.Backups(), patience: live.Patience(opts.Timeout), done: make(chan struct{})}
-	if p.backups.Repository == "" {
+	backups := x.Sources.Backups()
+	if backups.Repository == "" {
 		return nil
 	}
-	p.latest, p.deadline = x.Sources.LocateBackups(p.backups.Repository), time.Now().Add(p.patience)
+	return x.compareInBackground(backups, opts, func(latest LatestBackup) (comparison, error) {
+		return compareCluster(ctx, doors, endpoint, latest)
+	})
+}
+
+func (x *Examiner) compareInBackground(backups diagnosis.Backups, opts health.Options, compare func(LatestBackup) (comparison, error)) *pendingComparison {
+	latest := x.Sources.LocateBackups(backups.Repository)
+	p := &pendingComparison{backups: backups, deadline: time.Now().Add(live.Patience(opts.Timeout)), done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
-		p.result, p.err = compare(ctx, doors, endpoint, p.latest)
-		p.result.backups = p.backups
+		p.result, p.err = compare(latest)
+		p.result.backups = backups
 	}()
 	return p
 }
 
-// compare finds the latest backup and then the revision of the cluster. In the other order, a new backup could look like a loss.
-func compare(ctx context.Context, doors health.Doors, endpoint string, latest LatestBackup) (comparison, error) {
+// compareMember compares the position of one member with the latest backup.
+func compareMember(ctx context.Context, at diagnosis.Position, latest LatestBackup) (comparison, error) {
+	if at.Revision > 1 && etcd.WasRestored(at.Revision, at.RaftIndex) { // then it is behind its backups on purpose
+		return comparison{}, nil
+	}
+	backup, err := latest(ctx, output.ID(at.ClusterID))
+	return comparison{latest: backup, revision: at.Revision, isMemberBehind: at.Revision < backup.Revision}, err
+}
+
+// compareCluster asks a member that seems behind for the revision of the cluster. It does so after it has found the
+// backup, because otherwise a new backup could look like a loss.
+func compareCluster(ctx context.Context, doors health.Doors, endpoint string, latest LatestBackup) (comparison, error) {
 	client, err := doors.Dial(ctx, endpoint)
 	if err != nil {
 		return comparison{}, err
 	}
 	defer client.Close()
 	status, err := client.Status(ctx, endpoint)
-	if err != nil || etcd.WasRestored(status.Header.GetRevision(), status.RaftIndex) { // then it is behind its backups on purpose
+	if err != nil {
 		return comparison{}, err
 	}
-	backup, err := latest(ctx, output.ID(status.Header.GetClusterId()))
-	if err != nil || backup.Revision == 0 {
-		return comparison{latest: backup}, err
-	}
-	if status.Leader == 0 {
-		return comparison{latest: backup, hasNoLeader: true}, nil
+	at := diagnosis.Position{ClusterID: status.Header.GetClusterId(), Revision: status.Header.GetRevision(), RaftIndex: status.RaftIndex}
+	found, err := compareMember(ctx, at, latest)
+	if err != nil || !found.isMemberBehind || status.Leader == 0 {
+		return found, err
 	}
 	resp, err := client.Get(ctx, health.ProbeKey, clientv3.WithCountOnly())
 	if err != nil {
 		return comparison{}, err
 	}
-	return comparison{latest: backup, revision: resp.Header.GetRevision()}, nil
-}
-
-// compareStored is compare for a member that serves no clients until it has quorum, so that only its files show its position.
-func (p *pendingComparison) compareStored(ctx context.Context, stored diagnosis.Position) (comparison, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.patience)
-	defer cancel()
-	if stored.Revision > 1 && etcd.WasRestored(stored.Revision, stored.RaftIndex) {
-		return comparison{}, nil
-	}
-	backup, err := p.latest(ctx, output.ID(stored.ClusterID))
-	if err != nil || backup.Revision <= stored.Revision {
-		return comparison{}, err
-	}
-	return comparison{backups: p.backups, latest: backup, hasNoLeader: true}, nil
+	return comparison{latest: found.latest, revision: resp.Header.GetRevision()}, nil
 }
 
 // compareWithBackups ends a comparison, if the member of this node has shown its position.
-func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison) {
-	status, standing := e.known.Member.Status, e.node.Standing
-	waitsAlone := e.known.Member.Waiting && standing.Peers == diagnosis.NoCluster // a peer that runs may have newer data
+func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison, opts health.Options) {
 	var err error
-	switch {
+	switch status := e.known.Member.Status; {
 	case status != nil && (e.known.HasQuorum || status.LeaderID == 0):
 		e.backup, err = p.await(ctx)
-	case waitsAlone && standing.Stored.ClusterID != 0:
-		e.backup, err = p.compareStored(ctx, standing.Stored)
+		if errors.Is(err, errSlowStore) {
+			err = fmt.Errorf("%w; a longer --sample, such as 30s, gives the store more time", err)
+		}
+	case e.known.Member.Waiting:
+		e.backup, err = e.compareFiles(ctx, p.backups, opts)
 	}
-	if e.backup.hasNoLeader && e.known.HasQuorum {
+	if e.backup.isMemberBehind && e.known.HasQuorum {
 		err = errors.New("the cluster had no leader at that moment; check again")
 	}
 	if err != nil {
 		e.gap(e.own, health.KindHistory, "the data was not compared with the backups in "+p.backups.Repository+": "+err.Error())
 	}
+}
+
+// compareFiles is for a member that serves no clients until it has quorum, so that only its files show its position.
+func (e *evidence) compareFiles(ctx context.Context, backups diagnosis.Backups, opts health.Options) (comparison, error) {
+	if e.node.Standing.Peers != diagnosis.NoCluster {
+		return comparison{}, errors.New("etcd waits for a quorum, and another member may have newer data")
+	}
+	at, err := e.Sources.Position(ctx, e.Node)
+	if err != nil {
+		return comparison{}, err
+	}
+	compare := func(latest LatestBackup) (comparison, error) { return compareMember(ctx, at, latest) }
+	return e.compareInBackground(backups, opts, compare).await(ctx)
 }
 
 // await returns the comparison if it has succeeded by its deadline, or by now if that is later.
@@ -132,7 +148,7 @@ func (p *pendingComparison) await(ctx context.Context) (comparison, error) {
 		}
 		return p.result, nil
 	default:
-		return comparison{}, errors.New("they were not read in time; a longer --sample, such as 30s, gives the store more time")
+		return comparison{}, errSlowStore
 	}
 }
 
@@ -140,14 +156,14 @@ func (p *pendingComparison) await(ctx context.Context) (comparison, error) {
 // member that answers. A restore raises the revision, so that no later check could notice the loss.
 func (e *evidence) withNewestSource(steps hint.Steps) hint.Steps {
 	isUpToDate := func(m health.Member) bool { return m.Status != nil && m.Status.Revision >= e.backup.latest.Revision }
-	if !e.backup.hasNoLeader || slices.ContainsFunc(e.members.Members, isUpToDate) {
+	if !e.backup.isMemberBehind || slices.ContainsFunc(e.members.Members, isUpToDate) {
 		return steps
 	}
 	return e.knownWithBackups().WithBackupAsSource(steps, e.backup.latest)
 }
 
 func lostData(e *evidence) []health.Problem {
-	if e.backup.hasNoLeader {
+	if e.backup.isMemberBehind {
 		return nil
 	}
 	return e.knownWithBackups().CompareWith(e.backup.revision, e.backup.latest)

@@ -79,7 +79,7 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 	if early != nil {
 		e.slowEvidence = slowEvidence{readAt: x.Now(), readIn: now}
 		e.readNode(ctx, opts, <-early.drift)
-		e.finishEarly(ctx, early)
+		e.finishEarly(ctx, early, opts)
 		if !x.IsDeciding {
 			timeout := cmp.Or(opts.Timeout, health.DefaultTimeout)
 			e.looks, e.quota = e.lookAgain(ctx, doors, &timedOut, timeout), e.measureQuota(ctx, doors, timeout)
@@ -203,9 +203,9 @@ func (x *Examiner) beginEarly(ctx context.Context, doors health.Doors, endpoint 
 	return early
 }
 
-func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence) {
+func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence, opts health.Options) {
 	if early.backup != nil {
-		e.compareWithBackups(ctx, early.backup)
+		e.compareWithBackups(ctx, early.backup, opts)
 	}
 	if early.recent != nil && e.known.State == diagnosis.Answers { // otherwise the diagnosis explains its silence
 		e.recent = early.recent()

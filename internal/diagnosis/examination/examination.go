@@ -63,6 +63,8 @@ type Sources interface {
 	Unfinished(ctx context.Context, known diagnosis.Known) []health.Problem
 	// Standing asks the peers of a node about it.
 	Standing(ctx context.Context, n distro.Node) diagnosis.Standing
+	// Position reads from the files of a member how far it has followed its cluster.
+	Position(ctx context.Context, n distro.Node) (diagnosis.Position, error)
 	// Backups returns the default repository, without opening it.
 	Backups() diagnosis.Backups
 	// LocateBackups returns a function that reads a repository, and that may run beside a check.
