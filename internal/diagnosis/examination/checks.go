@@ -7,6 +7,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/lookback"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/problem"
 )
@@ -29,6 +30,7 @@ const (
 func checks() []check {
 	return []check{
 		{blocks, nodeFaults},
+		{blocks, answersElsewhere},
 		{blocks, upgradeObstacles},
 		{advises, nodeDrift},
 		{advises, closedPeerPorts},
@@ -46,6 +48,21 @@ func checks() []check {
 
 func nodeFaults(e *evidence) []health.Problem {
 	return e.ofOwnMember(slices.Concat(e.diagnosis.Findings, e.unfinished))
+}
+
+// answersElsewhere reports another node that runs as the member of this one. The members then look healthy, although the
+// etcd of this node is down. Package health sees such a copy only if it has left its name in the member list.
+func answersElsewhere(e *evidence) []health.Problem {
+	m := e.known.Member
+	isAtOtherAddress := m.Reachable && !health.HasURL(m.ClientURLs, m.Endpoint)
+	runsHere := slices.ContainsFunc(m.Peers, func(p health.Peer) bool { return p.Answers })
+	if e.ownOutage == nil || !isAtOtherAddress || runsHere {
+		return nil
+	}
+	node := etcd.HostOf(m.Endpoint)
+	found := health.NewProblem(health.Critical, problem.CopiedData, "it answers as the member of this node, as with a copy of its data", "")
+	found.Member = node
+	return []health.Problem{found.WithSteps(hint.Step{Where: hint.OnNodes(node), Why: "check whose data it has", Command: "etcdkit health"})}
 }
 
 func nodeDrift(e *evidence) []health.Problem { return e.ofOwnMember(diagnosis.JudgeDrift(e.node)) }
