@@ -16,12 +16,24 @@ func (j *judge) copiedData() {
 	}
 	for _, owner := range j.facts.Listed() {
 		if node := j.nodeThatRanAs(owner); node != "" {
-			host := oneLine(hostOf(owner.PeerURLs))
-			steps := hint.Steps{{If: distro.WasNotReset(node), Where: hint.OnNodes(node), Why: "check whose data it has", Command: "etcdkit health"}}.
-				Or(distro.PublishAgain(host)...)
-			j.advise(Critical, node, problem.CopiedData, steps, "it has run as the member at %s, as with a copy of that member's data", host)
+			j.advise(Critical, node, problem.CopiedData, j.afterCopyOn(node, owner),
+				"it has run as the member at %s, as with a copy of that member's data", oneLine(hostOf(owner.PeerURLs)))
 		}
 	}
+}
+
+// afterCopyOn sends the operator to the node of a copy. If the copy is gone, the owner has to publish its name again.
+//
+// That needs a quorum. A restart cannot bring one back if the owner already runs, and "node start" refuses beside another
+// cluster. A node that was restored knows nothing of its copy, so its advice would only start that other cluster.
+func (j *judge) afterCopyOn(node string, owner Member) hint.Steps {
+	ask := hint.Steps{{Where: hint.OnNodes(node), Why: "check whose data it has", Command: "etcdkit health"}}
+	lost, _ := LostQuorum(j.facts)
+	isSplit := slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.second != nil })
+	if lost != "" && (owner.servesPeers() || isSplit) {
+		return ask.If(distro.MayHaveCopy(node)).Or(distro.UnknownWayForward()...)
+	}
+	return ask.If(distro.WasNotReset(node)).Or(distro.PublishAgain(oneLine(hostOf(owner.PeerURLs)))...)
 }
 
 // nodeThatRanAs returns the name of another node whose etcd has had the ID of a member, or "". At its start, etcd publishes

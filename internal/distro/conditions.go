@@ -34,9 +34,15 @@ func WasReset(node string) hint.Condition { return hint.Condition(node + " was r
 // WasNotReset holds for a node that still has the settings of etcd.
 func WasNotReset(node string) hint.Condition { return hint.Condition(node + " was not reset") }
 
-// HasItsData holds for a node that nobody has emptied, reset, restored, given a copy, or started with force-new-cluster.
+// MayHaveCopy holds for a node that has once had a copy of another member's data, and may still have it.
+func MayHaveCopy(node string) hint.Condition {
+	return hint.Condition(node + " was not reset or restored since")
+}
+
+// HasItsData holds for a node whose data directory is as its member has left it. A reset, a restore, a copy, and a start
+// with force-new-cluster all change that.
 func HasItsData(node string) hint.Condition {
-	return hint.Condition(node + " still has its own data of this cluster")
+	return hint.Condition("the data of " + node + " was not deleted or changed")
 }
 
 // StillHasEtcd holds for a node that was once a peer, and still has the settings with which etcd could start there.

@@ -275,6 +275,7 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 		distro.WasReset(m.name): f.isReset[m], distro.WasNotReset(m.name): !f.isReset[m], distro.HasItsData(m.name): !f.hasLostData[m],
 		distro.WasNotReset(m.address): !f.isReset[m], distro.StillHasEtcd(m.address): !f.isReset[m],
 		distro.HasItsData(m.address): !f.hasLostData[m], distro.StartedEmpty(m.name): !f.hasData(m), distro.StartedWithData(m.name): f.hasData(m),
+		distro.MayHaveCopy(m.name): !f.isReset[m] && !f.isRestored[m],
 	}[step.If]
 }
 
@@ -350,7 +351,7 @@ func (f *follower) takeSteps(from *machine, steps hint.Steps) {
 			if isHealth := regexp.MustCompile(`^etcdkit (--\S+ )*health$`).MatchString(step.Command); !isHealth {
 				f.do(m, step)
 				last = m
-			} else if m != from || last != nil { // its advice replaces the remaining steps
+			} else if m != from || last != nil || step.Where.Scope == hint.ThisNode { // its advice replaces the remaining steps
 				f.look()
 				if p := f.ask(m, false); p != nil {
 					f.take(p)

@@ -31,9 +31,9 @@ var incidentTime = flag.Duration("incident-time", 15*time.Minute, "time after wh
 // single node, and a member that never starts. The others have found faults.
 const keptIncidents = "2,5,9,20,29,12,18,24,25,33,36,38,49,62,68,71,87,92,110,163,167,199,205,303,376,482,549,612,629," + unsolvedIncidents
 
-// unsolvedIncidents may end with advice that says that the way forward is unknown. In each, the node whose data was
-// copied loses its own. Like all others, they must do no harm, and no printed command may be refused.
-const unsolvedIncidents = "203,478,661"
+// unsolvedIncidents may end with advice that says that the way forward is unknown. In each, a node gets a copy of
+// another member's data, and then one of the two is emptied, reset or restored. Like all others, they must do no harm, and no printed command may be refused.
+const unsolvedIncidents = "203,478,593,661"
 
 // TestLongRandomIncidents does one to three things to a cluster by seed, without etcdkit. A follower who does not know
 // what has happened then does only what etcdkit prints, and must end with one cluster that takes writes.
@@ -84,7 +84,7 @@ type incident struct {
 	*operator
 	repository, snapshot         string
 	files                        map[*machine]map[string]string // what a reset deletes
-	isReset, isGone              map[*machine]bool
+	isReset, isRestored, isGone  map[*machine]bool
 	hasLostData                  map[*machine]bool // through an accident
 	writes                       map[*machine]int  // of the ledger, as far as they were read since the last look
 	hasClosedPort, hasCopiedData bool
@@ -101,7 +101,8 @@ func newIncident(t *testing.T, seed uint64) *incident {
 	o := &operator{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, seed: seed, trace: &trace{began: time.Now()}, ledger: newLedger()}
 	in := &incident{
 		operator: o, repository: t.TempDir() + "/", snapshot: t.TempDir() + "/snapshot.db",
-		files: map[*machine]map[string]string{}, isReset: map[*machine]bool{}, isGone: map[*machine]bool{}, hasLostData: map[*machine]bool{},
+		files: map[*machine]map[string]string{}, isReset: map[*machine]bool{}, isRestored: map[*machine]bool{},
+		isGone: map[*machine]bool{}, hasLostData: map[*machine]bool{},
 	}
 	t.Cleanup(func() { t.Logf("the trace of seed %d:\n%s", seed, o.trace) })
 	o.all = newCluster(t, oneOf(o, 1, 3, 3, 3, 3, 5), false, "election-timeout=500", "enable-grpc-gateway=false")
@@ -219,7 +220,7 @@ func (in *incident) copyData(m *machine) {
 		return
 	}
 	in.trace.event(m, "ACCIDENT: gets a copy of the data directory of %s", from.name)
-	in.hasLostData[m], in.hasCopiedData = true, true
+	in.hasLostData[m], in.isRestored[m], in.hasCopiedData = true, false, true
 	m.whileStopped(func() {
 		must(in.t, os.RemoveAll(m.dataDir()))
 		from.whileStopped(func() { must(in.t, os.CopyFS(m.dataDir(), os.DirFS(from.root+ownData))) })
@@ -267,7 +268,7 @@ func (in *incident) restoreWithUpstream(m *machine) {
 			args = append(args, "--name", target.name, "--initial-advertise-peer-urls", target.peerURL(), "--initial-cluster", initialCluster(targets))
 		}
 		in.trace.event(target, "ACCIDENT: etcdutl snapshot restore into %s %s", dir, strings.Join(args[5:], " "))
-		in.hasLostData[target] = true
+		in.hasLostData[target], in.isRestored[target] = true, true
 		target.whileStopped(func() {
 			must(in.t, os.RemoveAll(target.root+dir))
 			must(in.t, exec.Command(*upstreamEtcdutl, args...).Run())
