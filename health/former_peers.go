@@ -60,16 +60,13 @@ func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberList
 	if doors.Local.Past != nil {
 		past = doors.Local.Past()
 	}
-	urls := slices.Clone(past.PeerURLs)
-	if len(list.Members) == 1 { // it may have lost all that it knew
-		urls = append(urls, doors.Local.Node.PossiblePeers()...)
-	}
+	urls := slices.Concat(past.PeerURLs, doors.Local.Node.PossiblePeers()) // a new data directory knows none of the old peers
 	slices.Sort(urls)
 	urls = slices.DeleteFunc(slices.Compact(urls), func(u string) bool { return isListed([]string{u}) })
 	for _, s := range askPeersWithin(ctx, doors, urls, opts.timeout()) {
 		r := relate(s, list, past, own)
 		isKnownPeer := slices.Contains(past.PeerURLs, s.url) // any host can connect to the peer port
-		concernsThisNode := r == leftBehind || r == twin
+		concernsThisNode := r == leftBehind || r == twin || (r == knownCluster && s.lists(own))
 		if concernsThisNode || (r != sameCluster && isKnownPeer) {
 			cluster := list.Header.GetClusterId()
 			found = append(found, formerPeer{sighting: s, relation: r, isKnown: isKnownPeer, precedesRestore: past.Restored == cluster && s.Cluster != cluster})
