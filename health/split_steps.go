@@ -148,7 +148,8 @@ func (j *judge) join(kept side, keptName string, givenUp side) hint.Steps {
 
 // mayHaveStartedEmpty reports whether a side has keys, and may be a first node that has lost its data.
 func (s side) mayHaveStartedEmpty() bool {
-	return len(s.listed) == 1 && !hasDefaultURL(s.listed) && s.revision > 1 && !etcd.WasRestored(s.revision, s.raftIndex)
+	started := slices.DeleteFunc(slices.Clone(s.listed), func(m etcd.RosterMember) bool { return m.Name == "" })
+	return len(started) == 1 && !hasDefaultURL(s.listed) && s.revision > 1 && !etcd.WasRestored(s.revision, s.raftIndex)
 }
 
 // toListOwnURL returns the step that lets other nodes join a side, if it needs one.
