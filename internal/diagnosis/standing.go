@@ -31,6 +31,8 @@ type Standing struct {
 	BestInformed string
 	// ToAdmit are the steps without which no node can join that cluster.
 	ToAdmit hint.Steps
+	// IsBesideOtherCluster means that a peer answers with another cluster ID than the data of this node has.
+	IsBesideOtherCluster bool
 	// HasReplacedPeers means that this node has set the data of their cluster aside, as a restore does.
 	HasReplacedPeers bool
 
@@ -82,7 +84,11 @@ func (f Facts) toJoin() hint.Steps {
 	case !f.Node.Operable():
 		return f.Node.ToReplace("this node")
 	case s.Peers == JoinableCluster:
-		return slices.Concat(s.ToAdmit, distro.Rejoin(hint.On(hint.ThisNode)))
+		join := slices.Concat(s.ToAdmit, distro.Rejoin(hint.On(hint.ThisNode)))
+		if s.Data == ForeignData || s.IsBesideOtherCluster {
+			join[len(join)-1].Why += "; writes that only this node has are lost"
+		}
+		return join
 	case s.Peers != NoCluster:
 		return hint.Steps{{Where: hint.OnNodes(s.BestInformed), Why: "first repair the cluster without this node, which cannot join it now", Command: healthCommand}}
 	}
@@ -119,12 +125,10 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 // besideOtherCluster returns a way for each of two clusters. Only the operator can choose.
 func (f Facts) besideOtherCluster() hint.Steps {
 	join := f.toJoin()
-	if last := len(join) - 1; f.Standing.Peers == JoinableCluster {
-		join[last].Why += "; writes that only this node has are lost"
-		if f.Standing.WasAlone {
-			choose := hint.Steps{{Why: "give up the data of this node; writes that only it has are lost"}}
-			join = slices.Concat(choose, join[:last], distro.ForceIfStartedEmpty(join[last], f.Node.MemberName))
-		}
+	if f.Standing.Peers == JoinableCluster && f.Standing.WasAlone {
+		last := len(join) - 1
+		choose := hint.Steps{{Why: "give up the data of this node; writes that only it has are lost"}}
+		join = slices.Concat(choose, join[:last], distro.ForceIfStartedEmpty(join[last], f.Node.MemberName))
 	}
 	keep := hint.Steps{{Where: f.Standing.Answering, Why: "stop the node; writes that only its cluster has are lost", Command: f.Node.Advice.Stop}}
 	keep = append(keep, f.startAsItIs("on this node, ")...)

@@ -27,6 +27,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 		s.BestInformed = bestInformed(answered, own).Name
 	}
 	others := m.otherClusters(&Plan{}, known, answered, own.clusterID)
+	s.IsBesideOtherCluster = own.clusterID != 0 && others != nil
 	stored := peersOf(m.storedMembers(ctx))
 	owner, isCopy := m.ownerOf(own, stored, answered)
 	peer, isUnknown := own.unknownTo(answered)
@@ -81,7 +82,15 @@ func (m *Machine) askAround(ctx context.Context, known knownPeers) []answer {
 
 // bestInformed returns a peer of the cluster that the data of this node belongs to, or else one with the most members. A
 // node that has started empty knows no other.
+//
+// A copy of a single member comes first: its owner takes it for itself at another address, so only the copy sees a fault.
 func bestInformed(answered []answer, own identity) Peer {
+	isCopyOfSingle := func(a answer) bool {
+		return len(a.members) == 1 && !hasAddress(a.members, a.Peer) && hasAddress(peersIn(answered), a.members[0])
+	}
+	if i := slices.IndexFunc(answered, isCopyOfSingle); i >= 0 {
+		return answered[i].Peer
+	}
 	if peer, hasRemovedThis := own.unknownTo(answered); hasRemovedThis {
 		return peer
 	}
