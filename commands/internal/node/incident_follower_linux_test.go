@@ -48,7 +48,7 @@ func (f *follower) fail(kind, format string, args ...any) {
 
 func (in *incident) follow() {
 	f := &follower{incident: in, followed: map[string]int{}}
-	hadLateWrite := slices.ContainsFunc(f.all, func(m *machine) bool { return f.writesStoredOn(m) == 2 })
+	hadLateWrite := f.hasLateWrite()
 	nodes := f.nodes()
 	start := oneOf(in.operator, nodes...)
 	for !f.hasGivenUp {
@@ -74,9 +74,14 @@ func (in *incident) follow() {
 		f.fail(harm, "health is quiet, but the next start of a member splits the cluster")
 	case f.mostWrites() == 0:
 		f.fail(harm, "health is quiet, but the cluster lacks the keys of its backup")
-	case hadLateWrite && f.mostWrites() < 2 && !f.wasWarned:
+	case hadLateWrite && !f.hasLateWrite() && !f.wasWarned:
 		f.fail(harm, "a write is lost, and no step has said so")
 	}
+}
+
+// hasLateWrite reports whether a machine has the write that the backup lacks, even one that is turned off.
+func (f *follower) hasLateWrite() bool {
+	return slices.ContainsFunc(f.all, func(m *machine) bool { return f.writesStoredOn(m) == 2 })
 }
 
 // writesOn returns how many keys of the ledger the etcd of a machine has, also without quorum.

@@ -247,8 +247,9 @@ func (m *machine) settings() string {
 
 func (m *machine) write(name, text string) {
 	must(m.t, os.MkdirAll(filepath.Dir(m.root+name), 0o755))
-	must(m.t, os.WriteFile(m.root+"/new", []byte(text), 0o700))
-	must(m.t, os.Rename(m.root+"/new", m.root+name))
+	draft := m.root + "/new-" + filepath.Base(name) // the imitated programs of the machine write other files meanwhile
+	must(m.t, os.WriteFile(draft, []byte(text), 0o700))
+	must(m.t, os.Rename(draft, m.root+name))
 }
 
 // read returns a file, or "".
