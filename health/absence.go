@@ -194,7 +194,32 @@ func (j *judge) stepsWhileWaiting(a *awaited) hint.Steps {
 	if !(Voting{Voters: len(voters), Alive: len(present)}).Serves() {
 		return j.stepsWithoutQuorum(voters)
 	}
-	return j.cannotTell("why the members that run form no quorum", present, peersNext+"\n"+connectionsNext)
+	return j.cannotTell(whyNoQuorum, present, peersNext+"\n"+connectionsNext)
+}
+
+const whyNoQuorum = "why the members that run form no quorum"
+
+// stepsWhileOthersWait is stepsWhileWaiting for a node that has the member list. It returns nil if too few voters run, or if
+// their certificates or peer URLs show the cause.
+func (j *judge) stepsWhileOthersWait(lastResort string) hint.Steps {
+	var running Voting
+	var waiting []voter
+	for _, m := range j.facts.Listed() {
+		if j.facts.handshakeNext(m) != "" {
+			return nil
+		}
+		if m.Learner {
+			continue
+		}
+		running = running.With(m.Reachable || m.Waiting)
+		if m.Waiting {
+			waiting = append(waiting, voter{node: nodeOf(m), isLocal: j.facts.local.serves(m)})
+		}
+	}
+	if !running.Serves() || joinNext(j.facts, "") != "" {
+		return nil
+	}
+	return j.cannotTell(whyNoQuorum, waiting, lastResort)
 }
 
 // stepsWithHiddenQuorum returns the steps for a cluster that serves although most of its voters do not answer this node.

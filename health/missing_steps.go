@@ -40,7 +40,11 @@ func (j *judge) lostQuorum() {
 		j.advise(Critical, "", problem.QuorumLost, j.endSplit(rivals[0]), "%s", why)
 		return
 	}
-	if steps := j.stepsWithoutQuorum(j.listedVoters()); steps != nil {
+	steps := j.stepsWithoutQuorum(j.listedVoters())
+	if steps == nil {
+		steps = j.stepsWhileOthersWait(next)
+	}
+	if steps != nil {
 		j.advise(Critical, "", problem.QuorumLost, steps, "%s", why)
 		return
 	}
