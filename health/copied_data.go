@@ -24,16 +24,20 @@ func (j *judge) copiedData() {
 
 // afterCopyOn sends the operator to the node of a copy. If the copy is gone, the owner has to publish its name again.
 //
-// That needs a quorum. A restart cannot bring one back if the owner already runs, and "node start" refuses beside another
-// cluster. A node that was restored knows nothing of its copy, so its advice would only start that other cluster.
+// That needs a quorum. A restart can bring one back only if the owner is down and has its data, and "node start" refuses
+// beside another cluster. A node that was restored knows nothing of its copy, so its advice cannot help without quorum.
 func (j *judge) afterCopyOn(node string, owner Member) hint.Steps {
+	host := oneLine(hostOf(owner.PeerURLs))
 	ask := hint.Steps{{Where: hint.OnNodes(node), Why: "check whose data it has", Command: "etcdkit health"}}
-	lost, _ := LostQuorum(j.facts)
-	isSplit := slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.second != nil })
-	if lost != "" && (owner.servesPeers() || isSplit) {
-		return ask.If(distro.MayHaveCopy(node)).Or(distro.UnknownWayForward()...)
+	if lost, _ := LostQuorum(j.facts); lost == "" {
+		return ask.If(distro.WasNotReset(node)).Or(distro.PublishAgain(host)...)
 	}
-	return ask.If(distro.WasNotReset(node)).Or(distro.PublishAgain(oneLine(hostOf(owner.PeerURLs)))...)
+	steps := ask.If(distro.MayHaveCopy(node))
+	isSplit := slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.second != nil })
+	if !owner.servesPeers() && !isSplit {
+		steps = steps.Or(distro.PublishAgain(host).If(distro.HasItsData(host))...)
+	}
+	return steps.Or(distro.UnknownWayForward()...)
 }
 
 // nodeThatRanAs returns the name of another node whose etcd has had the ID of a member, or "". At its start, etcd publishes

@@ -13,12 +13,12 @@ func TestTheOwnerOfCopiedDataIsRestartedOnlyIfItCanPublishItsName(t *testing.T) 
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		isQuorumLost, ownerRuns, wasRestored bool
-		want                                 string
+		isRestarted                          bool
 	}{
-		"with quorum":                  {ownerRuns: true, want: "restart etcd"},
-		"its start may bring a quorum": {isQuorumLost: true, want: "restart etcd"},
-		"it runs without quorum":       {isQuorumLost: true, ownerRuns: true, want: "it is unknown"},
-		"beside another cluster":       {isQuorumLost: true, wasRestored: true, want: "it is unknown"},
+		"with quorum":                  {ownerRuns: true, isRestarted: true},
+		"its start may bring a quorum": {isQuorumLost: true, isRestarted: true},
+		"it runs without quorum":       {isQuorumLost: true, ownerRuns: true},
+		"beside another cluster":       {isQuorumLost: true, wasRestored: true},
 	} {
 		facts := sound()
 		facts.local.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "a", DataDir: "/var/lib/etcd", PeerURLs: []string{"http://a:2380"}}
@@ -34,8 +34,13 @@ func TestTheOwnerOfCopiedDataIsRestartedOnlyIfItCanPublishItsName(t *testing.T) 
 			copied.second = &sighting{url: "http://b:2380"}
 		}
 		problems := Judge(facts, Options{}).Problems
-		if !slices.ContainsFunc(problems, func(p Problem) bool { return p.Code == problem.CopiedData && strings.Contains(p.Next, tc.want) }) {
-			t.Errorf("%s: the problems are %+v, want copied data with %q", name, problems, tc.want)
+		at := slices.IndexFunc(problems, func(p Problem) bool { return p.Code == problem.CopiedData })
+		if at < 0 {
+			t.Fatalf("%s: the problems are %+v", name, problems)
+		}
+		next := problems[at].Next
+		if strings.Contains(next, "restart etcd") != tc.isRestarted || strings.Contains(next, "it is unknown") != tc.isQuorumLost {
+			t.Errorf("%s: the advice is %q", name, next)
 		}
 	}
 }
