@@ -439,9 +439,10 @@ func (f *follower) do(m *machine, step hint.Step) {
 			f.fail(harm, "a printed command has failed halfway: %s", line)
 		case code != 0:
 			f.fail(refusal, "%s", line)
-		case strings.HasPrefix(step.Why, "it is unknown"):
-			f.unknownIn = f.seen.String()
 		}
+	}
+	if strings.Contains(step.Why, "it is unknown") {
+		f.unknownIn = f.seen.String()
 	}
 	if step.Chore != "" {
 		f.trace.event(m, "CHORE: %s", step.Chore)
