@@ -266,8 +266,8 @@ func (j *judge) restoreFromNewest(present []voter, off []string) (steps hint.Ste
 		steps = hint.Steps{{Where: nodesOf(others), Why: "stop etcd", Command: node.Advice.Stop}}
 	}
 	for _, peer := range j.facts.former {
-		if host := oneLine(etcd.HostOf(peer.url)); peer.relation == stoppedPeer { // several of them can revive the old cluster
-			steps = append(steps, hint.Step{If: distro.StillHasEtcd(host), Where: hint.OnNodes(host), Why: "keep it stopped", Command: node.Advice.Stop})
+		if peer.relation == stoppedPeer { // several of them can revive the old cluster
+			steps = append(steps, node.KeepStopped(oneLine(etcd.HostOf(peer.url))))
 		}
 	}
 	command := []string{"etcdkit", "node", "restore", node.DataDir}

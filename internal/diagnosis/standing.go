@@ -31,6 +31,9 @@ type Standing struct {
 	BestInformed string
 	// ToAdmit are the steps without which no node can join that cluster.
 	ToAdmit hint.Steps
+	// Dropped are the hosts of former members beside a cluster of one, as --force-new-cluster leaves them. Their etcd is
+	// down, but may be in a crash loop. It then answers for the old cluster at each start, and "node rejoin" refuses.
+	Dropped []string
 	// IsBesideOtherCluster means that a peer answers with another cluster ID than the data of this node has.
 	IsBesideOtherCluster bool
 	// HasReplacedPeers means that this node has set the data of their cluster aside, as a restore does.
@@ -74,6 +77,9 @@ func (f Facts) stepsFromStanding() hint.Steps {
 	case f.Standing.Data != OwnData:
 		steps = f.toJoin()
 	}
+	if steps != nil && f.Standing.Dropped != nil {
+		steps = f.Node.OncePeersArePrepared(steps)
+	}
 	return f.OncePrepared(steps)
 }
 
@@ -84,7 +90,7 @@ func (f Facts) toJoin() hint.Steps {
 	case !f.Node.Operable():
 		return f.Node.ToReplace("this node")
 	case s.Peers == JoinableCluster:
-		join := slices.Concat(s.ToAdmit, distro.Rejoin(hint.On(hint.ThisNode)))
+		join := slices.Concat(f.stopDropped(), s.ToAdmit, distro.Rejoin(hint.On(hint.ThisNode)))
 		if s.Data == ForeignData || s.IsBesideOtherCluster {
 			join[len(join)-1].Why += "; writes that only this node has are lost"
 		}
@@ -97,6 +103,18 @@ func (f Facts) toJoin() hint.Steps {
 	join[0].Why += ", through the client URL of another member"
 	join[0].Command += " --endpoints URL"
 	return join.Or(hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "find out why its etcd is down", Command: healthCommand})
+}
+
+// stopDropped begins with a step without a condition, because the condition of a first step is that of its whole way.
+func (f Facts) stopDropped() hint.Steps {
+	if f.Standing.Dropped == nil {
+		return nil
+	}
+	steps := hint.Steps{{Why: "first make sure that no other former member can start the old cluster again"}}
+	for _, host := range f.Standing.Dropped {
+		steps = append(steps, f.Node.KeepStopped(host))
+	}
+	return steps
 }
 
 const healthCommand = "etcdkit health"

@@ -73,6 +73,11 @@ func ForceIfStartedEmpty(rejoin hint.Step, node string) hint.Steps {
 	return hint.Steps{rejoin, forced}
 }
 
+// KeepStopped returns the step that keeps the etcd of a former member from starting.
+func (n Node) KeepStopped(host string) hint.Step {
+	return hint.Step{If: StillHasEtcd(host), Where: hint.OnNodes(host), Why: "keep it stopped", Command: n.Advice.Stop}
+}
+
 // OncePeersArePrepared puts a condition before ways that run node commands on other nodes. This node cannot see what would
 // make those commands refuse, and a way that stops halfway leaves more nodes down than before.
 func (n Node) OncePeersArePrepared(ways hint.Steps) hint.Steps {

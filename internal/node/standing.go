@@ -2,8 +2,10 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -20,7 +22,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 		return s
 	}
 	own, known := m.identity(ctx), m.knownPeers(ctx, m.peers(ctx))
-	answered := m.askAround(ctx, known)
+	answered, failed := m.askAround(ctx, known)
 	s.IsHeld, s.Peers, s.Answering = m.isHeld(m.Etcd), m.whatRuns(answered), placeOf(peersIn(answered))
 	if len(answered) > 0 {
 		_, s.ToAdmit = m.unreachableMember(answered[0], answered)
@@ -32,6 +34,9 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	owner, isCopy := m.ownerOf(own, stored, answered)
 	peer, isUnknown := own.unknownTo(answered)
 	s.WasAlone = len(stored) == 1 && m.owns(stored[0].PeerURLs)
+	if !isCopy && !s.IsBesideOtherCluster {
+		s.Dropped = droppedHosts(answered, failed)
+	}
 	switch {
 	case own.clusterID == 0: // it has no WAL to compare
 	case isCopy:
@@ -64,20 +69,35 @@ func (m *Machine) missingWriteAt(ctx context.Context, peer Peer) (revision int64
 	return revision
 }
 
+// droppedHosts returns the known peers whose machine is up and whose etcd is down, if a single member is all that answers.
+func droppedHosts(answered, failed []answer) (hosts []string) {
+	if len(answered) != 1 || len(answered[0].members) != 1 {
+		return nil
+	}
+	for _, a := range failed {
+		if errors.Is(a.err, syscall.ECONNREFUSED) && a.host() != answered[0].host() {
+			hosts = append(hosts, a.host())
+		}
+	}
+	return hosts
+}
+
 // askAround returns the answers of the known peers, and of the members that these list, unless they have nothing to do with this node.
-func (m *Machine) askAround(ctx context.Context, known knownPeers) []answer {
-	ask := func(peers []Peer) []answer {
+func (m *Machine) askAround(ctx context.Context, known knownPeers) (answered, failed []answer) {
+	ask := func(peers []Peer) {
 		brief, cancel := context.WithTimeout(ctx, m.Client.DialTimeout)
 		defer cancel()
-		answered, _ := m.askAll(brief, peers)
-		return slices.DeleteFunc(answered, func(a answer) bool { return !m.recognizes(known, a) })
+		answers, failures := m.askAll(brief, peers)
+		answered = append(answered, slices.DeleteFunc(answers, func(a answer) bool { return !m.recognizes(known, a) })...)
+		failed = append(failed, failures...)
 	}
-	answered := ask(known.all())
+	ask(known.all())
 	var listed []Peer
 	for _, a := range answered {
 		listed = m.others(listed, a.members)
 	}
-	return append(answered, ask(slices.DeleteFunc(listed, func(p Peer) bool { return hasAddress(known.all(), p) }))...)
+	ask(slices.DeleteFunc(listed, func(p Peer) bool { return hasAddress(known.all(), p) }))
+	return answered, failed
 }
 
 // bestInformed returns a peer of the cluster that the data of this node belongs to, or else one with the most members. A

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
@@ -27,5 +29,19 @@ func TestRemovedMembersThatStartAgainAreNoQuorum(t *testing.T) {
 	}
 	if got := bestInformed(answered, identity{clusterID: 7, memberID: 5}); got.Name != "d" {
 		t.Errorf("the advice leads to %s, which is about to end", got.Name)
+	}
+}
+
+func TestFormerMembersThatAreDownCountAsDroppedOnlyBesideASingleMember(t *testing.T) {
+	t.Parallel()
+	at := func(host string) Peer { return Peer{PeerURLs: []string{"https://" + host + ":2380"}} }
+	failed := []answer{{Peer: at("crashes"), err: syscall.ECONNREFUSED}, {Peer: at("off"), err: syscall.EHOSTUNREACH}}
+	alone := answer{Peer: at("a"), members: []Peer{at("a")}}
+	if got := droppedHosts([]answer{alone}, failed); !slices.Equal(got, []string{"crashes"}) {
+		t.Errorf("a single member has dropped %q", got)
+	}
+	waiting := answer{Peer: at("a"), members: []Peer{at("a"), at("crashes"), at("off")}}
+	if got := droppedHosts([]answer{waiting}, failed); got != nil {
+		t.Errorf("a member that still lists them has dropped %q", got)
 	}
 }
