@@ -226,11 +226,13 @@ func (j *judge) stepsWhileOthersWait(lastResort string) hint.Steps {
 func (j *judge) stepsWithHiddenQuorum() hint.Steps {
 	var unseen []voter
 	for _, m := range j.facts.Listed() {
-		if j.absenceOf(m) == isStopped && !m.Learner {
+		// A copy of its data leaves another node's client URL in the list, and may be caught between a start and a crash.
+		mayBeCopied := j.absenceOf(m) == isUnclear && !advertisesOwnHost(m)
+		if (j.absenceOf(m) == isStopped || mayBeCopied) && !m.Learner {
 			unseen = append(unseen, voter{node: nodeOf(m), isLocal: j.facts.local.serves(m)})
 		}
 	}
-	const what = "who votes in place of the members that seem stopped"
+	const what = "who votes in place of the members that do not answer"
 	if len(unseen) == 1 && unseen[0].isLocal && j.facts.local.Node.Operable() {
 		return hint.Steps{{Where: hint.On(hint.OtherNodes), Why: "look for a copy of this node's data, because it is unknown " + what, Command: "etcdkit health"}}
 	}

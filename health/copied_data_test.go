@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
@@ -42,5 +43,40 @@ func TestTheOwnerOfCopiedDataIsRestartedOnlyIfItCanPublishItsName(t *testing.T) 
 		if strings.Contains(next, "restart etcd") != tc.isRestarted || strings.Contains(next, "it is unknown") != tc.isQuorumLost {
 			t.Errorf("%s: the advice is %q", name, next)
 		}
+	}
+}
+
+func TestTheOwnerOfAnOverwrittenNameIsNamedByItsHost(t *testing.T) {
+	t.Parallel()
+	old := etcd.Roster{Cluster: 9, Members: []etcd.RosterMember{
+		{ID: 3, Name: "cp3", PeerURLs: []string{"https://10.0.0.3:2380"}},
+		{ID: 4, Name: "cp4", PeerURLs: []string{"https://10.0.0.4:2380"}},
+		{ID: 5, Name: "cp3", PeerURLs: []string{"https://10.0.0.5:2380"}},
+	}}
+	var facts Facts
+	for _, m := range old.Members[1:] {
+		facts.former = append(facts.former, formerPeer{sighting: sighting{Roster: old, url: m.PeerURLs[0]}, relation: knownCluster})
+	}
+	other := facts.sideOf(facts.former[0].sighting)
+	if got := other.String(); got != "the cluster of 10.0.0.5, cp4" {
+		t.Errorf("the other side is %q", got)
+	}
+	if !slices.Equal(other.mayBeCopies, []voter{{node: "10.0.0.5"}}) {
+		t.Errorf("the advice leads to %+v", other.mayBeCopies)
+	}
+}
+
+func TestAHiddenQuorumLeadsToACopyThatIsCaughtInItsStart(t *testing.T) {
+	t.Parallel()
+	facts := sound()
+	facts.local.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "a", DataDir: "/var/lib/etcd", PeerURLs: []string{"http://a:2380"}}
+	facts.Members = facts.Members[:2]
+	owner := &facts.Members[1]
+	down(owner)
+	owner.Name, owner.PeerURLs, owner.ClientURLs, owner.cause = "copy", []string{"http://b:2380"}, []string{"http://copy:2379"}, causeSilent
+	problems := Judge(facts, Options{}).Problems
+	at := slices.IndexFunc(problems, func(p Problem) bool { return p.Code == problem.QuorumHidden })
+	if at < 0 || !strings.Contains(problems[at].Next, "on copy, look for the cause") {
+		t.Errorf("the problems are %+v", problems)
 	}
 }

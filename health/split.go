@@ -30,10 +30,19 @@ func (s sighting) member() etcd.RosterMember {
 
 // mayBeCopy reports whether the node may run with a copy of another member's data. Such an etcd answers with the ID of
 // that member, and soon publishes its own name for it, which is then listed twice.
-func (s sighting) mayBeCopy() bool {
+func (s sighting) mayBeCopy() bool { return s.isOtherMember || s.sharesName() }
+
+func (s sighting) sharesName() bool {
 	own := s.member()
-	sharesName := func(m etcd.RosterMember) bool { return m.ID != own.ID && own.Name != "" && m.Name == own.Name }
-	return s.isOtherMember || slices.ContainsFunc(s.Members, sharesName)
+	return own.Name != "" && slices.ContainsFunc(s.Members, func(m etcd.RosterMember) bool { return m.ID != own.ID && m.Name == own.Name })
+}
+
+// node returns the name by which advice knows the node that has answered. A name that is listed twice may be that of another node.
+func (s sighting) node() string {
+	if s.sharesName() {
+		return etcd.HostOf(s.url)
+	}
+	return cmp.Or(s.member().Name, s.url)
 }
 
 // examineSplit asks both sides of a split what their peer ports do not tell. Without a split, it sends no request.
@@ -156,8 +165,9 @@ func (j *judge) ownSide() side {
 
 // sideOf returns another cluster, from the answers of all its members.
 //
-// A leader shows that it has quorum. Members that demand a password return no status. Their cluster counts as having
-// quorum if most of its voters run, and all of these answer at their client port, which etcd serves only once it has joined one.
+// The cluster has quorum if the status of a member names a leader. Members that demand a password return no status. Such a
+// cluster counts as having quorum if most of its voters run, and none of them is still waiting: after a start, etcd serves
+// its client port only once it has found a quorum.
 func (f Facts) sideOf(seen sighting) side {
 	other := side{cluster: seen.Cluster, listed: seen.Members}
 	if hasDefaultURL(seen.Members) && !isLocalURL(seen.url) {
@@ -166,7 +176,7 @@ func (f Facts) sideOf(seen sighting) side {
 	isWaiting := false
 	for _, s := range f.rivals() {
 		member := s.member()
-		member.Name = cmp.Or(member.Name, s.url)
+		member.Name = s.node()
 		isCounted := slices.ContainsFunc(other.running, func(m etcd.RosterMember) bool { return SharesURL(m.PeerURLs, member.PeerURLs) })
 		if !s.isSame(seen) || isCounted {
 			continue
