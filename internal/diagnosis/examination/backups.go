@@ -123,7 +123,8 @@ func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison,
 
 // compareFiles is for a member that serves no clients until it has quorum, so that only its files show its position.
 func (e *evidence) compareFiles(ctx context.Context, backups diagnosis.Backups, opts health.Options) (comparison, error) {
-	if e.node.Standing.Peers != diagnosis.NoCluster {
+	mayHavePeers := !e.Node.Operable() || e.node.Standing.Peers != diagnosis.NoCluster // only an operable node asks them
+	if mayHavePeers {
 		return comparison{}, errors.New("etcd waits for a quorum, and another member may have newer data")
 	}
 	at, err := e.Sources.Position(ctx, e.Node)
