@@ -221,19 +221,19 @@ func (f Facts) replace(next string) hint.Steps {
 	if join[0].If == "" { // otherwise these are alternatives, which have no common beginning
 		join = append(hint.Steps{{Why: next}}, join...)
 	}
-	return f.OncePrepared(join)
+	return f.oncePreparedToJoin(join)
 }
 
 func (f Facts) compareAndReplace(next string) hint.Steps {
 	compare := hint.Step{Why: next + "; compare them on another node that runs", Command: "etcdkit check consistency"}
 	join := f.toJoin()
 	compare.If, join[0].If = join[0].If, "" // the condition of the first way covers the comparison
-	return f.OncePrepared(append(hint.Steps{compare}, join...))
+	return f.oncePreparedToJoin(append(hint.Steps{compare}, join...))
 }
 
 func (f Facts) join(next string) hint.Steps {
 	if f.Node.ReplacesMembers() {
-		return f.OncePrepared(f.orRestore(f.toJoin()))
+		return f.oncePreparedToJoin(f.orRestore(f.toJoin()))
 	}
 	return f.orRestore(f.edit(next))
 }

@@ -77,10 +77,7 @@ func (f Facts) stepsFromStanding() hint.Steps {
 	case f.Standing.Data != OwnData:
 		steps = f.toJoin()
 	}
-	if steps != nil && f.Standing.Dropped != nil {
-		steps = f.Node.OncePeersArePrepared(steps)
-	}
-	return f.OncePrepared(steps)
+	return f.oncePreparedToJoin(steps)
 }
 
 // toJoin returns the ways into the cluster of the other nodes, for a member that gives up its data.
@@ -167,6 +164,14 @@ func (f Facts) isHeld() bool { return f.isStopped && f.Standing.IsHeld }
 
 func checkAgain() hint.Step {
 	return hint.Step{Where: hint.On(hint.ThisNode), Why: "check again", Command: healthCommand}
+}
+
+// oncePreparedToJoin is OncePrepared for ways that contain those of toJoin, which may run commands on other nodes.
+func (f Facts) oncePreparedToJoin(ways hint.Steps) hint.Steps {
+	if ways != nil && f.Standing.Dropped != nil {
+		ways = f.Node.OncePeersArePrepared(ways)
+	}
+	return f.OncePrepared(ways)
 }
 
 // OncePrepared returns steps with node commands, or else what this node must repair before those commands accept it.

@@ -34,7 +34,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	owner, isCopy := m.ownerOf(own, stored, answered)
 	peer, isUnknown := own.unknownTo(answered)
 	s.WasAlone = len(stored) == 1 && m.owns(stored[0].PeerURLs)
-	if !isCopy && !s.IsBesideOtherCluster {
+	if s.Peers == diagnosis.JoinableCluster && !isCopy && !s.IsBesideOtherCluster {
 		s.Dropped = droppedHosts(answered, failed)
 	}
 	switch {
@@ -132,7 +132,7 @@ func (m *Machine) whatRuns(answered []answer) diagnosis.PeersRun {
 	if slices.ContainsFunc(answered, func(a answer) bool { return len(a.members) != len(members) }) {
 		return diagnosis.TroubledCluster // a removed member answers for a moment at each start, with its old list
 	}
-	if len(members) == 1 && !m.owns(members[0].PeerURLs) { // it has answered, whatever URL it lists
+	if _, correction := m.unreachableMember(answered[0], answered); len(members) == 1 && correction != nil { // see Standing.ToAdmit
 		return diagnosis.JoinableCluster
 	}
 	now, withoutThis := votingAtPeerPorts(members, answered), votingAtPeerPorts(m.others(members), answered)

@@ -45,3 +45,19 @@ func TestFormerMembersThatAreDownCountAsDroppedOnlyBesideASingleMember(t *testin
 		t.Errorf("a member that still lists them has dropped %q", got)
 	}
 }
+
+func TestASingleMemberAdmitsANodeOnlyAtItsListedURLOrAfterACorrection(t *testing.T) {
+	t.Parallel()
+	at := func(host string) Peer { return Peer{Name: host, PeerURLs: []string{"https://" + host + ":2380"}} }
+	m := &Machine{Node: distro.Node{PeerURLs: at("this").PeerURLs}}
+	for listed, want := range map[string]diagnosis.PeersRun{
+		"a":         diagnosis.JoinableCluster,
+		"localhost": diagnosis.JoinableCluster,
+		"owner":     diagnosis.TroubledCluster,
+		"this":      diagnosis.TroubledCluster,
+	} {
+		if got := m.whatRuns([]answer{{Peer: at("a"), members: []Peer{at(listed)}}}); got != want {
+			t.Errorf("a lists itself at %s: got %d, want %d", listed, got, want)
+		}
+	}
+}
