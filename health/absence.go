@@ -48,15 +48,16 @@ func nodeOf(m Member) string { return oneLine(cmp.Or(m.Name, hostOf(m.PeerURLs),
 
 // stepsWithQuorum returns the steps for an absent member while the others have quorum, or nil if the table has none.
 func (j *judge) stepsWithQuorum(m Member) hint.Steps {
-	node, name := j.facts.local.Node, nodeOf(m)
+	node, absent := j.facts.local.Node, j.voterOf(m)
+	name := absent.node
 	if !node.Operable() || j.mayLackQuorum() {
 		return nil
 	}
 	there := hint.OnNodes(name)
 	start := hint.Step{Where: there, Why: "start etcd", Command: node.Advice.Start}
 	rejoin := distro.Rejoin(there).If(distro.MemberIsLost)
-	switch absence := j.absenceOf(m); {
-	case absence == isStopped && j.facts.local.serves(m):
+	switch absence := absent.absence; {
+	case absence == isStopped && absent.isLocal:
 		return hint.Steps{start}.Or(rejoin...)
 	case absence == isStopped:
 		look := hint.Steps{{If: distro.WasNotReset(name), Where: there, Why: "find out why etcd has stopped", Command: "etcdkit health"}, start}
@@ -90,10 +91,19 @@ type voter struct {
 	applied uint64 // 0 if unknown
 }
 
+// voterOf takes the node of a member from its name and client URL, unless it is absent and a copy has overwritten both.
+func (j *judge) voterOf(m Member) voter {
+	v := voter{node: nodeOf(m), absence: j.absenceOf(m), isLocal: j.facts.local.serves(m)}
+	if !m.Reachable && !m.Waiting && hasNameOfCopy(m.inRoster(), j.facts.roster()) {
+		v.node, v.isLocal = oneLine(hostOf(m.PeerURLs)), SharesURL(m.PeerURLs, j.facts.local.PeerURLs)
+	}
+	return v
+}
+
 // listedVoters returns the voters of the member list, or nil if the table has no row for one of the members.
 func (j *judge) listedVoters() (all []voter) {
 	for _, m := range j.facts.Listed() {
-		v := voter{node: nodeOf(m), absence: j.absenceOf(m), isLocal: j.facts.local.serves(m)}
+		v := j.voterOf(m)
 		switch {
 		case m.Status != nil:
 			v.applied = m.Status.Applied
@@ -113,7 +123,7 @@ func (j *judge) listedVoters() (all []voter) {
 // awaitedVoters is listedVoters for a member that serves no clients, and so no member list, until it has quorum.
 func (j *judge) awaitedVoters(a *awaited) (all []voter) {
 	for _, m := range votersAmong(a.own.Members) {
-		v := voter{node: oneLine(cmp.Or(m.Name, hostOf(m.PeerURLs))), isLocal: SharesURL(m.PeerURLs, j.facts.local.PeerURLs)}
+		v := voter{node: oneLine(nodeAtPeerURL(m, a.own.Members)), isLocal: SharesURL(m.PeerURLs, j.facts.local.PeerURLs)}
 		if SharesURL(m.PeerURLs, a.refused) {
 			v.absence = isStopped
 		} else if SharesURL(m.PeerURLs, a.silent) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/problem"
 )
@@ -62,6 +63,24 @@ func (j *judge) nodeThatRanAs(owner Member) string {
 		return nodeOf(owner)
 	}
 	return ""
+}
+
+// hasNameOfCopy reports whether a member is listed with the name of another one, and not with a client URL at its own host.
+// Advice that used that name would lead to the node of the copy, so it names the host of the peer URL.
+func hasNameOfCopy(m etcd.RosterMember, listed []etcd.RosterMember) bool {
+	return isNameListedTwice(m, listed) && hostOf(m.ClientURLs) != hostOf(m.PeerURLs)
+}
+
+func isNameListedTwice(m etcd.RosterMember, listed []etcd.RosterMember) bool {
+	return m.Name != "" && slices.ContainsFunc(listed, func(other etcd.RosterMember) bool { return other.ID != m.ID && other.Name == m.Name })
+}
+
+// nodeAtPeerURL returns the name by which advice knows the node at the peer URL of a member.
+func nodeAtPeerURL(m etcd.RosterMember, listed []etcd.RosterMember) string {
+	if m.Name == "" || hasNameOfCopy(m, listed) {
+		return hostOf(m.PeerURLs)
+	}
+	return m.Name
 }
 
 func advertisesOwnHost(m Member) bool {

@@ -80,3 +80,19 @@ func TestAHiddenQuorumLeadsToACopyThatIsCaughtInItsStart(t *testing.T) {
 		t.Errorf("the problems are %+v", problems)
 	}
 }
+
+func TestAdviceWithoutQuorumTellsTheOwnerFromTheCopy(t *testing.T) {
+	t.Parallel()
+	facts := sound()
+	copied, owner := &facts.Members[1], &facts.Members[2]
+	down(copied)
+	down(owner)
+	copied.Name, copied.PeerURLs, copied.ClientURLs, copied.Endpoint = "b", []string{"http://b:2380"}, []string{"http://b:2379"}, "http://b:2379"
+	owner.Name, owner.PeerURLs, owner.ClientURLs, owner.Endpoint = "b", []string{"http://c:2380"}, copied.ClientURLs, copied.Endpoint
+	copied.cause, owner.cause = causeRefused, causeRefused
+	facts.local.Endpoint, facts.local.PeerURLs = copied.Endpoint, copied.PeerURLs
+	want := []voter{{node: "b", absence: isStopped, isLocal: true}, {node: "c", absence: isStopped}}
+	if got := (&judge{facts: facts}).listedVoters(); len(got) != 3 || !slices.Equal(got[1:], want) {
+		t.Errorf("the voters are %+v", got)
+	}
+}

@@ -30,19 +30,8 @@ func (s sighting) member() etcd.RosterMember {
 
 // mayBeCopy reports whether the node may run with a copy of another member's data. Such an etcd answers with the ID of
 // that member, and soon publishes its own name for it, which is then listed twice.
-func (s sighting) mayBeCopy() bool { return s.isOtherMember || s.sharesName() }
-
-func (s sighting) sharesName() bool {
-	own := s.member()
-	return own.Name != "" && slices.ContainsFunc(s.Members, func(m etcd.RosterMember) bool { return m.ID != own.ID && m.Name == own.Name })
-}
-
-// node returns the name by which advice knows the node that has answered. A name that is listed twice may be that of another node.
-func (s sighting) node() string {
-	if s.sharesName() {
-		return etcd.HostOf(s.url)
-	}
-	return cmp.Or(s.member().Name, s.url)
+func (s sighting) mayBeCopy() bool {
+	return s.isOtherMember || isNameListedTwice(s.member(), s.Members)
 }
 
 // examineSplit asks both sides of a split what their peer ports do not tell. Without a split, it sends no request.
@@ -139,12 +128,22 @@ func (s side) hasReplaced(other side) bool {
 	return slices.Contains(s.replaces, output.ID(other.cluster))
 }
 
+func (m Member) inRoster() etcd.RosterMember {
+	return etcd.RosterMember{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.Learner}
+}
+
+func (f Facts) roster() (listed []etcd.RosterMember) {
+	for _, m := range f.Listed() {
+		listed = append(listed, m.inRoster())
+	}
+	return listed
+}
+
 // ownSide returns the cluster that was checked.
 func (j *judge) ownSide() side {
-	own := side{cluster: j.facts.Cluster.ID, isOwn: true, replaces: j.facts.replaces}
+	own := side{cluster: j.facts.Cluster.ID, isOwn: true, listed: j.facts.roster(), replaces: j.facts.replaces}
 	for _, m := range j.facts.Listed() {
-		member := etcd.RosterMember{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.Learner}
-		own.listed = append(own.listed, member)
+		member := m.inRoster()
 		isOtherEtcd := m.second != nil || len(m.OtherAnswers) > 0
 		if m.Reachable || (m.servesPeers() && !isOtherEtcd) {
 			own.running = append(own.running, member)
@@ -176,7 +175,7 @@ func (f Facts) sideOf(seen sighting) side {
 	isWaiting := false
 	for _, s := range f.rivals() {
 		member := s.member()
-		member.Name = s.node()
+		member.Name = cmp.Or(nodeAtPeerURL(member, s.Members), s.url)
 		isCounted := slices.ContainsFunc(other.running, func(m etcd.RosterMember) bool { return SharesURL(m.PeerURLs, member.PeerURLs) })
 		if !s.isSame(seen) || isCounted {
 			continue

@@ -80,17 +80,17 @@ func TestNoNodeIsSentToJoinAClusterThatRunsOnACopy(t *testing.T) {
 		"the copy has published its name": {nameOfA: "b"},
 		"the copy has just started":       {nameOfA: "a", isOtherMember: true},
 	} {
-		seen := sighting{url: "https://b", status: &Status{LeaderID: 3, Revision: 900}, isOtherMember: tc.isOtherMember}
+		seen := sighting{url: "https://b:2380", status: &Status{LeaderID: 3, Revision: 900}, isOtherMember: tc.isOtherMember}
 		seen.Roster = etcd.Roster{Cluster: 2, Members: []etcd.RosterMember{
-			{ID: 1, Name: tc.nameOfA, PeerURLs: []string{"https://a"}},
-			{ID: 2, Name: "b", PeerURLs: []string{"https://b"}},
-			{ID: 3, Name: "c", PeerURLs: []string{"https://c"}},
+			{ID: 1, Name: tc.nameOfA, PeerURLs: []string{"https://a:2380"}},
+			{ID: 2, Name: "b", PeerURLs: []string{"https://b:2380"}},
+			{ID: 3, Name: "c", PeerURLs: []string{"https://c:2380"}},
 		}}
 		j := &judge{facts: Facts{
 			Members: []Member{{Name: "a", Listed: true, Reachable: true, Status: &Status{Revision: 5}}},
 			former:  []formerPeer{{sighting: seen, relation: leftBehind}},
 		}}
-		j.facts.local.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, DataDir: "/var/lib/etcd", PeerURLs: []string{"https://a"}}
+		j.facts.local.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, DataDir: "/var/lib/etcd", PeerURLs: []string{"https://a:2380"}}
 		j.formerPeers()
 		if next := j.problems[0].Next; !strings.Contains(next, "it is unknown") || !strings.Contains(next, "on b,") || strings.Contains(next, "rejoin") {
 			t.Errorf("%s: the advice is %q", name, next)

@@ -36,7 +36,7 @@ func WasNotReset(node string) hint.Condition { return hint.Condition(node + " wa
 
 // MayHaveCopy holds for a node that has once had a copy of another member's data, and may still have it.
 func MayHaveCopy(node string) hint.Condition {
-	return hint.Condition(node + " was not reset or restored after that")
+	return hint.Condition("the data of " + node + " was not deleted or replaced after that")
 }
 
 // HasItsData holds for a node whose data directory is as its member has left it. A reset, a restore, a copy, and a start

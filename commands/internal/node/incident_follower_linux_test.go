@@ -276,12 +276,13 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 		return false
 	}
 	m := named[0]
-	return map[hint.Condition]bool{
-		distro.WasReset(m.name): f.isReset[m], distro.WasNotReset(m.name): !f.isReset[m], distro.HasItsData(m.name): !f.hasLostData[m],
-		distro.WasNotReset(m.address): !f.isReset[m], distro.StillHasEtcd(m.address): !f.isReset[m],
-		distro.HasItsData(m.address): !f.hasLostData[m], distro.StartedEmpty(m.name): !f.hasData(m), distro.StartedWithData(m.name): f.hasData(m),
-		distro.MayHaveCopy(m.name): !f.isReset[m] && !f.isRestored[m],
-	}[step.If]
+	return slices.ContainsFunc([]string{m.name, m.address}, func(node string) bool {
+		return map[hint.Condition]bool{
+			distro.WasReset(node): f.isReset[m], distro.WasNotReset(node): !f.isReset[m], distro.StillHasEtcd(node): !f.isReset[m],
+			distro.HasItsData(node): !f.hasLostData[m], distro.MayHaveCopy(node): !f.isReplaced[m],
+			distro.StartedEmpty(node): !f.hasData(m), distro.StartedWithData(node): f.hasData(m),
+		}[step.If]
+	})
 }
 
 // obstacles keep the node commands from working on a machine.

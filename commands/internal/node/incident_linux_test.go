@@ -30,7 +30,7 @@ var incidentTime = flag.Duration("incident-time", 15*time.Minute, "time after wh
 // keptIncidents are the seeds that CI runs. The first five are a split, a forced cluster, a reset, a restore without flags on a
 // single node, and a member that never starts. The others have found faults.
 const keptIncidents = "2,5,9,20,29,12,18,24,25,33,36,38,49,62,68,71,87,92,110,163,167,199,205,303,376,482,549,612,629," +
-	"737,739,757,763,786,825," + unsolvedIncidents
+	"737,739,757,763,786,825,941,956," + unsolvedIncidents
 
 // unsolvedIncidents may end with advice that says that the way forward is unknown. In each, a node gets a copy of
 // another member's data, and then one of the two is emptied, reset or restored. Like all others, they must do no
@@ -86,7 +86,8 @@ type incident struct {
 	*operator
 	repository, snapshot         string
 	files                        map[*machine]map[string]string // what a reset deletes
-	isReset, isRestored, isGone  map[*machine]bool
+	isReset, isGone              map[*machine]bool
+	isReplaced                   map[*machine]bool // its data was deleted or restored, after any copy
 	hasLostData                  map[*machine]bool // through an accident
 	writes                       map[*machine]int  // of the ledger, as far as they were read since the last look
 	hasClosedPort, hasCopiedData bool
@@ -103,7 +104,7 @@ func newIncident(t *testing.T, seed uint64) *incident {
 	o := &operator{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, seed: seed, trace: &trace{began: time.Now()}, ledger: newLedger()}
 	in := &incident{
 		operator: o, repository: t.TempDir() + "/", snapshot: t.TempDir() + "/snapshot.db",
-		files: map[*machine]map[string]string{}, isReset: map[*machine]bool{}, isRestored: map[*machine]bool{},
+		files: map[*machine]map[string]string{}, isReset: map[*machine]bool{}, isReplaced: map[*machine]bool{},
 		isGone: map[*machine]bool{}, hasLostData: map[*machine]bool{},
 	}
 	t.Cleanup(func() { t.Logf("the trace of seed %d:\n%s", seed, o.trace) })
@@ -211,7 +212,7 @@ func (m *machine) dataDir() string {
 
 func (in *incident) emptyData(m *machine) {
 	in.trace.event(m, "ACCIDENT: the data directory is emptied")
-	in.hasLostData[m] = true
+	in.hasLostData[m], in.isReplaced[m] = true, true
 	m.whileStopped(func() { must(in.t, os.RemoveAll(m.dataDir()+"/member")) })
 }
 
@@ -222,7 +223,7 @@ func (in *incident) copyData(m *machine) {
 		return
 	}
 	in.trace.event(m, "ACCIDENT: gets a copy of the data directory of %s", from.name)
-	in.hasLostData[m], in.isRestored[m], in.hasCopiedData = true, false, true
+	in.hasLostData[m], in.isReplaced[m], in.hasCopiedData = true, false, true
 	m.whileStopped(func() {
 		must(in.t, os.RemoveAll(m.dataDir()))
 		from.whileStopped(func() { must(in.t, os.CopyFS(m.dataDir(), os.DirFS(from.root+ownData))) })
@@ -247,7 +248,7 @@ func (in *incident) wipe(m *machine) {
 			must(in.t, os.RemoveAll(path))
 		}
 	})
-	in.isReset[m], in.hasLostData[m] = true, true
+	in.isReset[m], in.hasLostData[m], in.isReplaced[m] = true, true, true
 }
 
 func (in *incident) turnOff(m *machine) {
@@ -270,7 +271,7 @@ func (in *incident) restoreWithUpstream(m *machine) {
 			args = append(args, "--name", target.name, "--initial-advertise-peer-urls", target.peerURL(), "--initial-cluster", initialCluster(targets))
 		}
 		in.trace.event(target, "ACCIDENT: etcdutl snapshot restore into %s %s", dir, strings.Join(args[5:], " "))
-		in.hasLostData[target], in.isRestored[target] = true, true
+		in.hasLostData[target], in.isReplaced[target] = true, true
 		target.whileStopped(func() {
 			must(in.t, os.RemoveAll(target.root+dir))
 			must(in.t, exec.Command(*upstreamEtcdutl, args...).Run())
