@@ -3,10 +3,15 @@ package node
 import (
 	"context"
 	"fmt"
+	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/coreos/go-semver/semver"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
@@ -27,6 +32,24 @@ func (m *Machine) kubeletRuns(ctx context.Context, _ *Plan) error {
 	return hint.With(refuse("the kubelet does not run, so it would start no static pod"),
 		"start it, and run the command again:%s\nif it ends at once, read its messages:%s",
 		hint.Command("systemctl", "start", "kubelet"), hint.Command("journalctl", "-n", "50", "-u", "kubelet"))
+}
+
+// reachesOwnPeerPort refuses a rejoin whose start of etcd could never end, because that step waits for an answer there.
+func (j *joining) reachesOwnPeerPort(ctx context.Context, _ *Plan) error {
+	getsThrough := func(peerURL string) bool {
+		return !etcd.IsBlocked(ctx, func(ctx context.Context) error {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", etcd.HostPort(peerURL))
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		})
+	}
+	if j.job.IsDone(distro.SetAside) || slices.ContainsFunc(j.PeerURLs, getsThrough) {
+		return nil
+	}
+	return hint.With(refuse("no connection gets through to %s, the peer URL of this node", j.PeerURLs[0]),
+		"allow its TCP port in the firewall, or correct the URL if this node has a new address; then run the command again")
 }
 
 // canHold checks that etcd will be able to start with the data of a source.

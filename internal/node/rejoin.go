@@ -41,6 +41,7 @@ func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
 		m.canStop,
 		m.kubeletRuns,
 		j.check, // from here on, j knows the cluster
+		j.reachesOwnPeerPort,
 		j.canHoldCluster,
 		j.canReadCluster,
 	)

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"syscall"
@@ -159,6 +160,10 @@ func TestLongARejoinChecksTheMachineBeforeItRemovesAMember(t *testing.T) {
 	m.want(0, "del --yes /registry/secrets/shop/db")
 
 	m.want(0, stop)
+	m.dropAtPeerPort()
+	m.refuses(rejoin, "no connection gets through to "+m.peerURL(), "firewall")
+	must(t, exec.Command("nft", "flush ruleset").Run())
+
 	disk := m.root + "/var/lib/small"
 	must(t, os.Mkdir(disk, 0o700))
 	must(t, syscall.Mount("none", disk, "tmpfs", 0, "size=100m"))

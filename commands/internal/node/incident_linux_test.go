@@ -30,12 +30,12 @@ var incidentTime = flag.Duration("incident-time", 15*time.Minute, "time after wh
 // keptIncidents are the seeds that CI runs. The first five are a split, a forced cluster, a reset, a restore without flags on a
 // single node, and a member that never starts. The others have found faults.
 const keptIncidents = "2,5,9,20,29,12,18,24,25,33,36,38,49,62,68,71,87,92,110,163,167,199,205,303,376,482,549,612,629," +
-	"737,739,757,763,786,825,941,956," + unsolvedIncidents
+	"737,739,757,763,786,825,941,956,1073,1098," + unsolvedIncidents
 
 // unsolvedIncidents may end with advice that says that the way forward is unknown. In each, a node gets a copy of
 // another member's data, and then one of the two is emptied, reset or restored. Like all others, they must do no
 // harm, and no printed command may be refused.
-const unsolvedIncidents = "203,478,593,661,892"
+const unsolvedIncidents = "203,478,593,661,892,1044"
 
 // TestLongRandomIncidents does one to three things to a cluster by seed, without etcdkit. A follower who does not know
 // what has happened then does only what etcdkit prints, and must end with one cluster that takes writes.
@@ -345,10 +345,15 @@ func (in *incident) stopKubelet(m *machine) {
 }
 
 func (in *incident) closePeerPort(m *machine) {
-	rules := "add table inet t; add chain inet t c { type filter hook input priority 0; }; add rule inet t c meta mark != " + strconv.Itoa(oracleMark) + " ip daddr " + m.address + " tcp dport 2380 drop"
 	in.trace.event(m, "ACCIDENT: its peer port is closed")
-	must(in.t, exec.Command(need.Program(in.t, "nft"), rules).Run())
+	m.dropAtPeerPort()
 	in.hasClosedPort = true
+}
+
+// dropAtPeerPort adds a firewall rule, which lets only the oracle through.
+func (m *machine) dropAtPeerPort() {
+	rules := "add table inet t; add chain inet t c { type filter hook input priority 0; }; add rule inet t c meta mark != " + strconv.Itoa(oracleMark) + " ip daddr " + m.address + " tcp dport 2380 drop"
+	must(m.t, exec.Command(need.Program(m.t, "nft"), rules).Run())
 }
 
 // join does what "kubeadm join" does for a control-plane node. Like its phase check-etcd, it needs every member to answer.

@@ -29,11 +29,11 @@ const (
 // checks returns all checks. Problems of one severity keep this order, so causes come before their effects.
 func checks() []check {
 	return []check{
+		{advises, closedPeerPorts},
 		{blocks, nodeFaults},
 		{blocks, answersElsewhere},
 		{blocks, upgradeObstacles},
 		{advises, nodeDrift},
-		{advises, closedPeerPorts},
 		{advises, lostPackets},
 		{advises, liveKeysFillQuota},
 		{blocks, memberProblems},

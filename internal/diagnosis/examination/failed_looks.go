@@ -6,7 +6,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -104,20 +103,8 @@ func closedPeerURL(ctx context.Context, doors health.Doors, m health.Member) str
 	return ""
 }
 
-// isBlocked reports whether no connection gets through to a URL. A refusal shows that the packets arrive. A firewall drops
-// them, or answers that the host is unreachable.
 func isBlocked(ctx context.Context, doors health.Doors, url string) bool {
-	const patience = 2 * time.Second // TCP repeats a lost first packet after one second
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	failure, ok := errors.AsType[*net.OpError](doors.Knock(ctx, url))
-	if !ok || failure.Op != "dial" {
-		return false
-	}
-	if _, isLookup := errors.AsType[*net.DNSError](failure); isLookup {
-		return false
-	}
-	return failure.Timeout() || errors.Is(failure, syscall.EHOSTUNREACH)
+	return etcd.IsBlocked(ctx, func(ctx context.Context) error { return doors.Knock(ctx, url) })
 }
 
 func lostPackets(e *evidence) (all []health.Problem) {
@@ -141,13 +128,16 @@ func closedPeerPorts(e *evidence) (all []health.Problem) {
 		}}
 		found := ofMember(closed.member, problem.PeerPortClosed, steps,
 			"a firewall seems to block its peer URL "+closed.peerURL+": this node can connect to its client port, but not there")
-		if e.members.Verdict == health.Unhealthy { // it may be the cause, and no repair of a member works without the port
+		// It may be the cause of what is critical, and no repair of a member works without the port.
+		if e.members.Verdict == health.Unhealthy || slices.ContainsFunc(e.diagnosis.Findings, isCritical) {
 			found.Severity = health.Critical
 		}
 		all = append(all, found)
 	}
 	return all
 }
+
+func isCritical(p health.Problem) bool { return p.Severity == health.Critical }
 
 // ofMember returns a warning about a member.
 func ofMember(m health.Member, code problem.Code, steps hint.Steps, evidence string) health.Problem {

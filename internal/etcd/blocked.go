@@ -1,0 +1,25 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"net"
+	"syscall"
+	"time"
+)
+
+// IsBlocked reports whether no connection gets through. A refusal shows that the packets arrive. A firewall drops them, or
+// answers that the host is unreachable.
+func IsBlocked(ctx context.Context, connect func(context.Context) error) bool {
+	const patience = 2 * time.Second // TCP repeats a lost first packet after one second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	failure, ok := errors.AsType[*net.OpError](connect(ctx))
+	if !ok || failure.Op != "dial" {
+		return false
+	}
+	if _, isLookup := errors.AsType[*net.DNSError](failure); isLookup {
+		return false
+	}
+	return failure.Timeout() || errors.Is(failure, syscall.EHOSTUNREACH)
+}
