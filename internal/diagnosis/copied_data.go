@@ -67,6 +67,8 @@ func (f Facts) afterCopyHasEnded() hint.Steps {
 	switch {
 	case owner.RunsOtherCluster && !canJoin:
 		return distro.UnknownWayForward()
+	case f.Standing.Peers == NoCluster: // the copy may be all that is left
+		return f.toJoin().Or(distro.UnknownWayForward()...)
 	case owner.Repair == nil, owner.RunsOtherCluster:
 		return f.toJoin()
 	case canJoin:

@@ -27,6 +27,8 @@ type Standing struct {
 
 	Peers     PeersRun
 	Answering hint.Place // the nodes that run it
+	// AreOneMember means that the peers run a cluster of a single member, as a first node does that has started empty.
+	AreOneMember bool
 	// BestInformed is the node that sees most of what is wrong with the cluster.
 	BestInformed string
 	// ToAdmit are the steps without which no node can join that cluster.
@@ -128,6 +130,9 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 	if !f.Data.IsEmpty {
 		return steps
 	}
+	if f.Standing.Peers == JoinableCluster && f.Standing.AreOneMember {
+		return f.unlessPeerIsEmpty(steps)
+	}
 	if steps[0].If == "" {
 		steps = steps.If(distro.OthersHaveData)
 	}
@@ -135,6 +140,14 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 		return steps
 	}
 	return steps.Or(f.restoreFrom(f.Backups.Latest)...)
+}
+
+// unlessPeerIsEmpty joins a single member only if that member has the data. That some node has it is not enough: once an
+// empty member is joined, it looks like a cluster that works.
+func (f Facts) unlessPeerIsEmpty(join hint.Steps) hint.Steps {
+	startOthers := hint.Steps{{If: distro.MachinesCanReturn, Why: "start those that are off, which may have the data", Chore: distro.StartMachines}, checkAgain()}
+	askOthers := hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of a node that has it", Command: healthCommand}
+	return join.If(distro.StartedWithData(f.Standing.Answering.String())).Or(startOthers...).Or(askOthers).Or(f.restoreFrom(f.Backups.Latest)...)
 }
 
 // besideOtherCluster returns a way for each of two clusters. Only the operator can choose.

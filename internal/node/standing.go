@@ -26,6 +26,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	s.IsHeld, s.Peers, s.Answering = m.isHeld(m.Etcd), m.whatRuns(answered), placeOf(peersIn(answered))
 	if len(answered) > 0 {
 		_, s.ToAdmit = m.unreachableMember(answered[0], answered)
+		s.AreOneMember = len(answered) == 1 && len(answered[0].members) == 1
 		s.BestInformed = bestInformed(answered, own).Name
 	}
 	others := m.otherClusters(&Plan{}, known, answered, own.clusterID)
@@ -34,8 +35,8 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	owner, isCopy := m.ownerOf(own, stored, answered)
 	peer, isUnknown := own.unknownTo(answered)
 	s.WasAlone = len(stored) == 1 && m.owns(stored[0].PeerURLs)
-	if s.Peers == diagnosis.JoinableCluster && !isCopy && !s.IsBesideOtherCluster {
-		s.Dropped = droppedHosts(answered, failed)
+	if s.Peers == diagnosis.JoinableCluster && s.AreOneMember && !isCopy && !s.IsBesideOtherCluster {
+		s.Dropped = droppedBy(answered[0].Peer, failed)
 	}
 	switch {
 	case own.clusterID == 0: // it has no WAL to compare
@@ -69,13 +70,10 @@ func (m *Machine) missingWriteAt(ctx context.Context, peer Peer) (revision int64
 	return revision
 }
 
-// droppedHosts returns the known peers whose machine is up and whose etcd is down, if a single member is all that answers.
-func droppedHosts(answered, failed []answer) (hosts []string) {
-	if len(answered) != 1 || len(answered[0].members) != 1 {
-		return nil
-	}
+// droppedBy returns the hosts of the peers beside a single member whose machine is up, and whose etcd is down.
+func droppedBy(single Peer, failed []answer) (hosts []string) {
 	for _, a := range failed {
-		if errors.Is(a.err, syscall.ECONNREFUSED) && a.host() != answered[0].host() {
+		if errors.Is(a.err, syscall.ECONNREFUSED) && a.host() != single.host() {
 			hosts = append(hosts, a.host())
 		}
 	}

@@ -32,17 +32,16 @@ func TestRemovedMembersThatStartAgainAreNoQuorum(t *testing.T) {
 	}
 }
 
-func TestFormerMembersThatAreDownCountAsDroppedOnlyBesideASingleMember(t *testing.T) {
+func TestOnlyFormerMembersThatCanBeStoppedCountAsDropped(t *testing.T) {
 	t.Parallel()
-	at := func(host string) Peer { return Peer{PeerURLs: []string{"https://" + host + ":2380"}} }
-	failed := []answer{{Peer: at("crashes"), err: syscall.ECONNREFUSED}, {Peer: at("off"), err: syscall.EHOSTUNREACH}}
-	alone := answer{Peer: at("a"), members: []Peer{at("a")}}
-	if got := droppedHosts([]answer{alone}, failed); !slices.Equal(got, []string{"crashes"}) {
-		t.Errorf("a single member has dropped %q", got)
+	at := func(host, port string) Peer { return Peer{PeerURLs: []string{"https://" + host + ":" + port}} }
+	failed := []answer{
+		{Peer: at("crashes", "2380"), err: syscall.ECONNREFUSED},
+		{Peer: at("off", "2380"), err: syscall.EHOSTUNREACH},
+		{Peer: at("single", "7001"), err: syscall.ECONNREFUSED},
 	}
-	waiting := answer{Peer: at("a"), members: []Peer{at("a"), at("crashes"), at("off")}}
-	if got := droppedHosts([]answer{waiting}, failed); got != nil {
-		t.Errorf("a member that still lists them has dropped %q", got)
+	if got := droppedBy(at("single", "2380"), failed); !slices.Equal(got, []string{"crashes"}) {
+		t.Errorf("a single member has dropped %q", got)
 	}
 }
 

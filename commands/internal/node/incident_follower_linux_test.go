@@ -244,7 +244,8 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 	case distro.OthersHaveData:
 		return othersHaveData
 	case distro.RestoredElsewhere:
-		return f.mostWrites() >= f.writesStoredOn(from)
+		isOnlyOneWithData := f.hasData(from) && !othersHaveData // mostWrites counts this machine too, if its etcd runs
+		return f.mostWrites() >= f.writesStoredOn(from) && !isOnlyOneWithData
 	case distro.RestoredHere, distro.WritesAreNeeded:
 		return f.mostWrites() < f.writesStoredOn(from)
 	case distro.OthersHaveNewerData:
