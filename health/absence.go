@@ -277,11 +277,7 @@ func (j *judge) restoreFromNewest(present []voter, off []string) (steps hint.Ste
 	if others := slices.DeleteFunc(slices.Clone(present), func(v voter) bool { return v == newest }); len(others) > 0 {
 		steps = hint.Steps{{Where: nodesOf(others), Why: "stop etcd", Command: node.Advice.Stop}}
 	}
-	for _, peer := range j.facts.former {
-		if peer.relation == stoppedPeer { // several of them can revive the old cluster
-			steps = append(steps, node.KeepStopped(oneLine(etcd.HostOf(peer.url))))
-		}
-	}
+	steps = append(steps, j.keepFormerPeersStopped(side{})...)
 	command := []string{"etcdkit", "node", "restore", node.DataDir}
 	if off != nil {
 		command = append(command, "--lost", strings.Join(off, ","))

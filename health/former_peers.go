@@ -6,7 +6,10 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -101,13 +104,25 @@ func relate(s sighting, list *clientv3.MemberListResponse, past distro.Past, own
 	return reusedAddress
 }
 
+// keepFormerPeersStopped returns the steps for the former peers whose etcd is down, unless the side that is kept lists them.
+// They may be in a crash loop. Several of them can revive the old cluster, and one is enough to interrupt a rejoin.
+func (j *judge) keepFormerPeersStopped(kept side) (steps hint.Steps) {
+	for _, peer := range j.facts.former {
+		isAtPeer := func(m etcd.RosterMember) bool { return HasURL(m.PeerURLs, peer.url) }
+		if peer.relation == stoppedPeer && !slices.ContainsFunc(kept.listed, isAtPeer) {
+			steps = append(steps, j.facts.local.Node.KeepStopped(oneLine(etcd.HostOf(peer.url))))
+		}
+	}
+	return steps
+}
+
 // formerPeers reports the other clusters that run on former peers of this node.
 func (j *judge) formerPeers() {
 	for _, s := range j.facts.former {
 		cluster := s.describe(j.facts.Cluster.ID) + j.revisionsBeside(s.sighting)
 		switch s.relation {
 		case twin: // see ownCluster
-		case stoppedPeer: // it matters only for a restore
+		case stoppedPeer: // see keepFormerPeersStopped
 		case unanswered: // a retired machine stays silent forever, so --require members does not ask for it
 			j.gap("", KindQuorum, "whether another cluster runs at "+oneLine(s.url)+": this former peer did not answer in time")
 		case leftBehind:

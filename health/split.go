@@ -28,6 +28,17 @@ func (s sighting) member() etcd.RosterMember {
 	return etcd.RosterMember{}
 }
 
+// node returns the name by which advice knows the node that has answered. Members on one machine differ only in their ports.
+func (s sighting) node() string {
+	if isLocalURL(s.url) {
+		return cmp.Or(s.member().Name, s.url)
+	}
+	if s.member().Name == "default" { // etcd's own default, which a restore leaves until the member has published its name
+		return cmp.Or(etcd.HostOf(s.url), s.url)
+	}
+	return cmp.Or(nodeAtPeerURL(s.member(), s.Members), etcd.HostOf(s.url), s.url)
+}
+
 // mayBeCopy reports whether the node may run with a copy of another member's data. Such an etcd answers with the ID of
 // that member, and soon publishes its own name for it, which is then listed twice.
 func (s sighting) mayBeCopy() bool {
@@ -175,7 +186,7 @@ func (f Facts) sideOf(seen sighting) side {
 	isWaiting := false
 	for _, s := range f.rivals() {
 		member := s.member()
-		member.Name = cmp.Or(nodeAtPeerURL(member, s.Members), s.url)
+		member.Name = s.node()
 		isCounted := slices.ContainsFunc(other.running, func(m etcd.RosterMember) bool { return SharesURL(m.PeerURLs, member.PeerURLs) })
 		if !s.isSame(seen) || isCounted {
 			continue

@@ -131,10 +131,11 @@ func (j *judge) join(kept side, keptName string, givenUp side) hint.Steps {
 			rejoin += " " + hint.ShellLine("--endpoints", kept.endpoint())
 		}
 		step := hint.Step{Where: where, Why: "join " + keptName, Command: rejoin}
+		before := append(j.keepFormerPeersStopped(kept), kept.toListOwnURL()...)
 		if givenUp.mayHaveStartedEmpty() {
-			return append(kept.toListOwnURL(), distro.ForceIfStartedEmpty(step, where.String())...)
+			return append(before, distro.ForceIfStartedEmpty(step, where.String())...)
 		}
-		return append(kept.toListOwnURL(), step)
+		return append(before, step)
 	case node.Advice.OwnsMembers:
 		return node.Advice.Replace
 	}

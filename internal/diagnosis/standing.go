@@ -19,11 +19,12 @@ import (
 
 // Standing is what the peers of a node say about it. In the zero value, none has answered.
 type Standing struct {
-	Data     Holding
-	Evidence string // for Data, if that is not OwnData
-	WasAlone bool   // its data lists no other member, so it may have started empty
-	IsAhead  bool   // it has writes that its peers lack, although they have the same cluster ID
-	IsHeld   bool   // etcd is kept from starting, as by "node stop"
+	Data       Holding
+	Evidence   string // for Data, if that is not OwnData
+	WasAlone   bool   // its data lists no other member, so it may have started empty
+	IsUnlisted bool   // its data does not list its own member, as after a removal, so that it can never serve as it is
+	IsAhead    bool   // it has writes that its peers lack, although they have the same cluster ID
+	IsHeld     bool   // etcd is kept from starting, as by "node stop"
 
 	Peers     PeersRun
 	Answering hint.Place // the nodes that run it
@@ -74,7 +75,7 @@ func (f Facts) stepsFromStanding() hint.Steps {
 		steps = f.withoutData()
 	case f.Standing.Data == CopiedData:
 		steps = f.withCopiedData()
-	case f.Standing.Data == ForeignData && f.Standing.Peers != SeveralClusters:
+	case f.Standing.Data == ForeignData:
 		steps = f.besideOtherCluster()
 	case f.Standing.Data != OwnData:
 		steps = f.toJoin()
@@ -159,17 +160,29 @@ func (f Facts) besideOtherCluster() hint.Steps {
 		join = slices.Concat(choose, join[:last], distro.ForceIfStartedEmpty(join[last], f.Node.MemberName))
 	}
 	keep := hint.Steps{{Where: f.Standing.Answering, Why: "stop the node; writes that only its cluster has are lost", Command: f.Node.Advice.Stop}}
-	keep = append(keep, f.startAsItIs("on this node, ")...)
-	if !f.Standing.WasAlone { // it may lack a quorum now
-		keep = append(keep, checkAgain())
-	}
-	if f.Standing.HasReplacedPeers { // joining would undo a restore
+	keep = append(keep, f.toServeOwnData()...)
+	areSeveral := f.Standing.Peers == SeveralClusters // then none of them is the one to join
+	if f.Standing.HasReplacedPeers && !areSeveral {   // joining would undo a restore
 		return keep.If(distro.RestoredHere).Or(join...)
 	}
-	if f.Standing.IsAhead {
+	if f.Standing.IsAhead || areSeveral {
 		return keep.If(distro.WritesAreNeeded).Or(join...)
 	}
 	return join.If(distro.RestoredElsewhere).Or(keep...)
+}
+
+// toServeOwnData returns the steps that put the data of this node into service, once no other cluster runs.
+func (f Facts) toServeOwnData() hint.Steps {
+	switch {
+	case f.Standing.IsUnlisted:
+		return hint.Steps{{
+			Where: hint.On(hint.ThisNode), Why: "make a new cluster from its data, because its member was removed",
+			Command: hint.ShellLine("etcdkit", "node", "restore", f.Node.DataDir),
+		}}
+	case f.Standing.WasAlone:
+		return f.startAsItIs("on this node, ")
+	}
+	return append(f.startAsItIs("on this node, "), checkAgain()) // it may lack a quorum now
 }
 
 // isHeld reports whether nothing is going to start etcd by itself.

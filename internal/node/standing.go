@@ -35,6 +35,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	owner, isCopy := m.ownerOf(own, stored, answered)
 	peer, isUnknown := own.unknownTo(answered)
 	s.WasAlone = len(stored) == 1 && m.owns(stored[0].PeerURLs)
+	s.IsUnlisted = len(stored) > 0 && !slices.ContainsFunc(stored, func(p Peer) bool { return p.ID == own.memberID })
 	if s.Peers == diagnosis.JoinableCluster && s.AreOneMember && !isCopy && !s.IsBesideOtherCluster {
 		s.Dropped = droppedBy(answered[0].Peer, failed)
 	}

@@ -246,7 +246,9 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 	case distro.RestoredElsewhere:
 		isOnlyOneWithData := f.hasData(from) && !othersHaveData // mostWrites counts this machine too, if its etcd runs
 		return f.mostWrites() >= f.writesStoredOn(from) && !isOnlyOneWithData
-	case distro.RestoredHere, distro.WritesAreNeeded:
+	case distro.WritesAreNeeded:
+		return !slices.ContainsFunc(f.all, func(m *machine) bool { return m != from && f.writesOn(m) >= f.writesStoredOn(from) })
+	case distro.RestoredHere:
 		return f.mostWrites() < f.writesStoredOn(from)
 	case distro.OthersHaveNewerData:
 		return slices.ContainsFunc(f.nodes(), func(m *machine) bool { return f.writesStoredOn(m) > f.writesStoredOn(from) })

@@ -23,11 +23,12 @@ promotes the learner. The API server starts last.
 The peers come from the data directory, the settings of etcd, or --endpoints.
 The command holds the maintenance lock, and waits for it until --deadline, so
 several nodes take turns. It refuses if the peers have no quorum without this
-node, answer for two clusters, or do not let this user change members. Without
---force, it also refuses if etcd would accept no new member while another voter
-is down, if the cluster lacks the oldest keys of this node, like a cluster that
-has started empty, if the rejoin would undo a restore on this node, and if the
-certificates of this node have expired or lack its address.`
+node, answer for two clusters, or do not let this user change members, and if
+this node cannot connect to its own peer port. Without --force, it also refuses
+if etcd would accept no new member while another voter is down, if the cluster
+lacks the oldest keys of this node, like a cluster that has started empty, if
+the rejoin would undo a restore on this node, and if the certificates of this
+node have expired or lack its address.`
 
 func newRejoinCmd(a *app.App) *cobra.Command {
 	var o options
