@@ -22,7 +22,8 @@ func TestAMemberThatWasBehindForcesANewCluster(t *testing.T) {
 	})
 	cp3.await("put state forced") // at the same revision
 
-	cp2.want(4, quickHealth, "LACKS WRITES", "if you need the writes of this node, then on cp3, stop the node", "otherwise, on this node, set the data aside")
+	cp2.want(4, quickHealth, "LACKS WRITES", "if you need the writes of this node, then on cp3, stop the node",
+		"otherwise, first make sure that no other former member can start", "on 10.0.0.1, keep it stopped", "on this node, set the data aside")
 	cp2.want(0, rejoin+" --dry-run", "the cluster lacks the last write of this node")
 
 	cp3.powerOff()
