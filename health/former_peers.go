@@ -6,14 +6,12 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/etcdkit/etcdkit/internal/hint"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/problem"
 )
 

@@ -176,8 +176,8 @@ func (j *judge) ownSide() side {
 // sideOf returns another cluster, from the answers of all its members.
 //
 // The cluster has quorum if the status of a member names a leader. Members that demand a password return no status. Such a
-// cluster counts as having quorum if most of its voters run, and none of them is still waiting: after a start, etcd serves
-// its client port only once it has found a quorum.
+// cluster counts as having quorum if most of its voters run and all running members serve clients. After a start, etcd
+// serves clients only once it has found a quorum.
 func (f Facts) sideOf(seen sighting) side {
 	other := side{cluster: seen.Cluster, listed: seen.Members}
 	if hasDefaultURL(seen.Members) && !isLocalURL(seen.url) {

@@ -161,7 +161,7 @@ func (f Facts) besideOtherCluster() hint.Steps {
 	}
 	keep := hint.Steps{{Where: f.Standing.Answering, Why: "stop the node; writes that only its cluster has are lost", Command: f.Node.Advice.Stop}}
 	keep = append(keep, f.toServeOwnData()...)
-	areSeveral := f.Standing.Peers == SeveralClusters // then none of them is the one to join
+	areSeveral := f.Standing.Peers == SeveralClusters // then this node has no cluster to join
 	if f.Standing.HasReplacedPeers && !areSeveral {   // joining would undo a restore
 		return keep.If(distro.RestoredHere).Or(join...)
 	}
