@@ -44,7 +44,7 @@ func (j *judge) absenceOf(m Member) absence {
 }
 
 // nodeOf returns the name by which advice and --lost know the node of a member.
-func nodeOf(m Member) string { return oneLine(cmp.Or(m.Name, hostOf(m.PeerURLs), m.Label())) }
+func nodeOf(m Member) string { return oneLine(cmp.Or(m.Name, etcd.HostOfFirst(m.PeerURLs), m.Label())) }
 
 // stepsWithQuorum returns the steps for an absent member while the others have quorum, or nil if the table has none.
 func (j *judge) stepsWithQuorum(m Member) hint.Steps {
@@ -64,7 +64,7 @@ func (j *judge) stepsWithQuorum(m Member) hint.Steps {
 		return look.Or(j.afterOtherRepairs(m, node.ToJoinAgain(m.IDHex, name)).If(distro.WasReset(name))...).Or(rejoin...)
 	case absence == isUnreachable:
 		look := hint.Steps{{If: distro.MachineIsUp, Where: there, Why: "check that no firewall blocks the port, and look for other causes", Command: "etcdkit health"}}
-		return look.Or(j.afterOtherRepairs(m, node.ToReplaceMachine(m.IDHex, oneLine(m.Name))).If(distro.MachineIsGone)...).
+		return look.Or(j.afterOtherRepairs(m, node.ToReplaceMachine(m.IDHex, name)).If(distro.MachineIsGone)...).
 			Or(hint.Step{Why: "start its machine", Chore: distro.StartMachines})
 	case absence == hasNeverStarted:
 		remove := hint.Steps{{If: distro.MemberIsNotComing, Why: "remove it", Command: hint.ShellLine("etcdkit", "member", "remove", m.IDHex)}}
@@ -91,13 +91,32 @@ type voter struct {
 	applied uint64 // 0 if unknown
 }
 
-// voterOf takes the node of a member from its name and client URL, unless it is absent and a copy has overwritten both.
+func (v voter) isDown() bool { return v.absence == isStopped || v.absence == isUnreachable }
+
+// voterOf judges a member by its name and its client URL, unless a copy has overwritten both. Then only its peer URL leads
+// to its own node, and what answers at the client URL is the copy.
 func (j *judge) voterOf(m Member) voter {
 	v := voter{node: nodeOf(m), absence: j.absenceOf(m), isLocal: j.facts.local.serves(m)}
-	if !m.Reachable && !m.Waiting && hasNameOfCopy(m.inRoster(), j.facts.roster()) {
-		v.node, v.isLocal = oneLine(hostOf(m.PeerURLs)), SharesURL(m.PeerURLs, j.facts.local.PeerURLs)
+	answers := m.Reachable || m.Waiting
+	if !m.inRoster().HasNameOfCopy(j.facts.roster()) || (answers && HasURL(m.ClientURLs, m.Endpoint)) {
+		return v
+	}
+	v.node, v.isLocal = oneLine(etcd.HostOfFirst(m.PeerURLs)), SharesURL(m.PeerURLs, j.facts.local.PeerURLs)
+	if !answers && m.second == nil {
+		v.absence = absenceAtPeerPort(m)
 	}
 	return v
+}
+
+// absenceAtPeerPort takes a member for stopped unless its peer port shows otherwise.
+func absenceAtPeerPort(m Member) absence {
+	switch {
+	case m.servesPeers():
+		return isPresent
+	case len(m.Peers) > 0 && m.Peers[0].unreachable:
+		return isUnreachable
+	}
+	return isStopped
 }
 
 // listedVoters returns the voters of the member list, or nil if the table has no row for one of the members.
@@ -109,7 +128,7 @@ func (j *judge) listedVoters() (all []voter) {
 			v.applied = m.Status.Applied
 		case m.Waiting:
 			v.absence = isPresent
-		case v.absence == isUnclear, v.absence == isPresent:
+		case v.absence == isUnclear, m.Reachable:
 			return nil
 		}
 		if m.Learner {
@@ -123,7 +142,7 @@ func (j *judge) listedVoters() (all []voter) {
 // awaitedVoters is listedVoters for a member that serves no clients, and so no member list, until it has quorum.
 func (j *judge) awaitedVoters(a *awaited) (all []voter) {
 	for _, m := range votersAmong(a.own.Members) {
-		v := voter{node: oneLine(nodeAtPeerURL(m, a.own.Members)), isLocal: SharesURL(m.PeerURLs, j.facts.local.PeerURLs)}
+		v := voter{node: oneLine(m.Node(a.own.Members)), isLocal: SharesURL(m.PeerURLs, j.facts.local.PeerURLs)}
 		if SharesURL(m.PeerURLs, a.refused) {
 			v.absence = isStopped
 		} else if SharesURL(m.PeerURLs, a.silent) {
@@ -255,14 +274,6 @@ func underCondition(condition hint.Condition, steps hint.Steps) hint.Steps {
 		steps = slices.Insert(steps, 0, hint.Step{Why: "give them up"})
 	}
 	return steps.If(condition)
-}
-
-// hostOf returns the host of the first URL, or "".
-func hostOf(urls []string) string {
-	if len(urls) == 0 {
-		return ""
-	}
-	return etcd.HostOf(urls[0])
 }
 
 func compareDisks() hint.Step {

@@ -16,37 +16,57 @@ func (j *judge) copiedData() {
 		return
 	}
 	for _, owner := range j.facts.Listed() {
-		if node := j.nodeThatRanAs(owner); node != "" {
-			j.advise(Critical, node, problem.CopiedData, j.afterCopyOn(node, owner),
-				"it has run as the member at %s, as with a copy of that member's data", oneLine(hostOf(owner.PeerURLs)))
+		if copied, ok := j.nodeThatRanAs(owner); ok {
+			j.advise(Critical, copied.node, problem.CopiedData, j.afterCopyOn(copied, owner),
+				"it has run as the member at %s, as with a copy of that member's data", oneLine(etcd.HostOfFirst(owner.PeerURLs)))
 		}
 	}
 }
 
 // afterCopyOn sends the operator to the node of a copy. If the copy is gone, the owner has to publish its name again.
 //
-// That needs a quorum. A restart can bring one back only if the owner is down and has its data, and "node start" refuses
-// beside another cluster. A node that was restored knows nothing of its copy, so its advice cannot help without quorum.
-func (j *judge) afterCopyOn(node string, owner Member) hint.Steps {
-	host := oneLine(hostOf(owner.PeerURLs))
-	ask := hint.Steps{{Where: hint.OnNodes(node), Why: "check whose data it has", Command: "etcdkit health"}}
+// That needs a quorum. A restart can bring one back only if the owner is stopped and has its data, and "node start" refuses
+// beside another cluster. If the owner runs or its machine is off, a copy that is down is a missing member like any other.
+// A node that was restored knows nothing of its copy, so its advice cannot help without quorum.
+func (j *judge) afterCopyOn(copied voter, owner Member) hint.Steps {
+	host := oneLine(etcd.HostOfFirst(owner.PeerURLs))
 	if lost, _ := LostQuorum(j.facts); lost == "" {
-		return ask.If(distro.WasNotReset(node)).Or(distro.PublishAgain(host)...)
+		repair := distro.PublishAgain(host)
+		if j.voterOf(owner).absence == isUnreachable {
+			repair = j.stepsWithQuorum(owner)
+		}
+		return askWhoseData(copied, distro.WasNotReset(copied.node)).Or(repair...)
 	}
-	steps := ask.If(distro.MayHaveCopy(node))
+	isOwnerStopped := absenceAtPeerPort(owner) == isStopped
+	if copied.isDown() && !isOwnerStopped && len(j.facts.rivals()) == 0 {
+		if usual := j.stepsWithoutQuorum(j.listedVoters()); usual != nil {
+			return usual
+		}
+	}
+	steps := askWhoseData(copied, distro.MayHaveCopy(copied.node))
 	isSplit := slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.second != nil })
-	if !owner.servesPeers() && !isSplit {
+	if isOwnerStopped && !isSplit {
 		steps = steps.Or(distro.PublishAgain(host).If(distro.HasItsData(host))...)
 	}
 	return steps.Or(distro.UnknownWayForward()...)
 }
 
-// nodeThatRanAs returns the name of another node whose etcd has had the ID of a member, or "". At its start, etcd publishes
-// its name and its client URLs for that ID.
-func (j *judge) nodeThatRanAs(owner Member) string {
+// askWhoseData returns the ways to health on the node of a copy. The condition is for a machine that answers.
+func askWhoseData(copied voter, condition hint.Condition) hint.Steps {
+	ask := hint.Steps{{Where: hint.OnNodes(copied.node), Why: "check whose data it has", Command: "etcdkit health"}}
+	if copied.absence != isUnreachable {
+		return ask.If(condition)
+	}
+	start := hint.Step{If: distro.MachinesCanReturn, Why: "start " + copied.node + ", and go on at once, because its etcd starts with it", Chore: distro.StartMachines}
+	return ask.If(distro.MachineIsUp).Or(start, ask[0])
+}
+
+// nodeThatRanAs returns another node whose etcd has had the ID of a member. At its start, etcd publishes its name and its
+// client URLs for that ID.
+func (j *judge) nodeThatRanAs(owner Member) (copied voter, ok bool) {
 	local := j.facts.local
 	for _, m := range j.facts.Listed() {
-		isElsewhere := hostOf(m.PeerURLs) != hostOf(owner.PeerURLs) && !SharesURL(m.PeerURLs, local.PeerURLs)
+		isElsewhere := etcd.HostOfFirst(m.PeerURLs) != etcd.HostOfFirst(owner.PeerURLs) && !SharesURL(m.PeerURLs, local.PeerURLs)
 		if m.Reachable || !advertisesOwnHost(m) || !isElsewhere {
 			continue
 		}
@@ -54,35 +74,21 @@ func (j *judge) nodeThatRanAs(owner Member) string {
 			return o.MemberID == owner.ID && o.ClusterIDHex == j.facts.Cluster.IDHex
 		})
 		if answersThere || (owner.Name == m.Name && slices.Equal(owner.ClientURLs, m.ClientURLs)) {
-			return nodeOf(m)
+			return j.voterOf(m), true
 		}
 	}
 	// A node that is not listed leaves less evidence, which only the node of the owner can read.
 	isRenamed := SharesURL(owner.PeerURLs, local.PeerURLs) && owner.Name != local.Node.MemberName
 	if isRenamed && owner.Reachable && !local.serves(owner) && !advertisesOwnHost(owner) {
-		return nodeOf(owner)
+		return voter{node: nodeOf(owner), absence: isUnclear}, true
 	}
-	return ""
-}
-
-// hasNameOfCopy reports whether a member is listed with the name of another one, and not with a client URL at its own host.
-// Advice that used that name would lead to the node of the copy, so it names the host of the peer URL.
-func hasNameOfCopy(m etcd.RosterMember, listed []etcd.RosterMember) bool {
-	return isNameListedTwice(m, listed) && hostOf(m.ClientURLs) != hostOf(m.PeerURLs)
+	return voter{}, false
 }
 
 func isNameListedTwice(m etcd.RosterMember, listed []etcd.RosterMember) bool {
 	return m.Name != "" && slices.ContainsFunc(listed, func(other etcd.RosterMember) bool { return other.ID != m.ID && other.Name == m.Name })
 }
 
-// nodeAtPeerURL returns the name by which advice knows the node at the peer URL of a member.
-func nodeAtPeerURL(m etcd.RosterMember, listed []etcd.RosterMember) string {
-	if m.Name == "" || hasNameOfCopy(m, listed) {
-		return hostOf(m.PeerURLs)
-	}
-	return m.Name
-}
-
 func advertisesOwnHost(m Member) bool {
-	return len(m.ClientURLs) > 0 && hostOf(m.ClientURLs) == hostOf(m.PeerURLs)
+	return len(m.ClientURLs) > 0 && etcd.HostOfFirst(m.ClientURLs) == etcd.HostOfFirst(m.PeerURLs)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
@@ -94,5 +95,33 @@ func TestAdviceWithoutQuorumTellsTheOwnerFromTheCopy(t *testing.T) {
 	want := []voter{{node: "b", absence: isStopped, isLocal: true}, {node: "c", absence: isStopped}}
 	if got := (&judge{facts: facts}).listedVoters(); len(got) != 3 || !slices.Equal(got[1:], want) {
 		t.Errorf("the voters are %+v", got)
+	}
+}
+
+func TestAdviceAboutACopyHasAWayForAMachineThatIsOff(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		isCopyOff, isOwnerOff bool
+		want                  hint.Condition
+	}{
+		"the copy":  {isCopyOff: true, want: distro.MachinesCanReturn},
+		"the owner": {isOwnerOff: true, want: distro.MachineIsGone},
+	} {
+		facts := sound()
+		facts.local.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "a", DataDir: "/var/lib/etcd", PeerURLs: []string{"http://a:2380"}}
+		copied, owner := &facts.Members[1], &facts.Members[2]
+		down(copied)
+		down(owner)
+		copied.PeerURLs, owner.PeerURLs = []string{"http://b:2380"}, []string{"http://c:2380"}
+		owner.Name, owner.ClientURLs, owner.Peers = copied.Name, copied.ClientURLs, []Peer{{unreachable: tc.isOwnerOff}}
+		copied.cause = causeRefused
+		if tc.isCopyOff {
+			copied.cause = causeUnreachable
+		}
+		problems := Judge(facts, Options{}).Problems
+		at := slices.IndexFunc(problems, func(p Problem) bool { return p.Code == problem.CopiedData })
+		if at < 0 || !strings.Contains(problems[at].Next, string(tc.want)) {
+			t.Errorf("%s is off, and the problems are %+v", name, problems)
+		}
 	}
 }

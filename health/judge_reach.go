@@ -53,6 +53,8 @@ func (j *judge) reach() {
 				j.find(Info, m.Label(), problem.SharedURL, "no action is needed if members share this URL on purpose; etcdkit asks each member at its own URL",
 					"at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))
 			}
+		case len(m.OtherAnswers) > 0 && j.voterOf(m).isDown() && j.stepsWithQuorum(m) != nil: // its client URL is that of a former copy
+			j.missing(m)
 		case len(m.OtherAnswers) > 0 && !slices.ContainsFunc(m.OtherAnswers, func(o OtherAnswer) bool { return WithoutScheme(o.URL) == WithoutScheme(m.Endpoint) }):
 			j.find(Critical, m.Label(), problem.OtherMemberAnswers, m.advice(), "%s; at %s, which this member also advertises, another member answers: %s",
 				noAnswer(m), m.OtherAnswers[0].URL, j.who(m.OtherAnswers[0]))

@@ -29,7 +29,8 @@ type Peer struct {
 	// MovedTo is where the member answers its peers instead, if that is known.
 	MovedTo string `json:"movedTo,omitempty"`
 
-	refused bool
+	refused     bool
+	unreachable bool // its host does not answer at all
 }
 
 // knockTimeout limits a connection that is not needed for the verdict: a firewall often hides peer ports.
@@ -104,6 +105,7 @@ func (p *probe) peers(ctx context.Context, doors Doors, tried map[string]error) 
 			continue
 		}
 		peer := Peer{URL: u, Answers: err == nil, refused: errors.Is(err, syscall.ECONNREFUSED)}
+		peer.unreachable = errors.Is(err, syscall.EHOSTUNREACH) || isTimeout(err)
 		mayRun := p.Reachable || (p.Listed && p.hangs())
 		if !peer.Answers && mayRun {
 			peer.MovedTo = p.newPeerURL(ctx, doors, u, err)

@@ -36,7 +36,7 @@ func (s sighting) node() string {
 	if s.member().Name == "default" { // etcd's own default, which a restore leaves until the member has published its name
 		return cmp.Or(etcd.HostOf(s.url), s.url)
 	}
-	return cmp.Or(nodeAtPeerURL(s.member(), s.Members), etcd.HostOf(s.url), s.url)
+	return cmp.Or(s.member().Node(s.Members), etcd.HostOf(s.url), s.url)
 }
 
 // mayBeCopy reports whether the node may run with a copy of another member's data. Such an etcd answers with the ID of

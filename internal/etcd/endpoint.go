@@ -100,6 +100,14 @@ func HostOf(endpoint string) string {
 	return host
 }
 
+// HostOfFirst returns the host of the first URL, or "".
+func HostOfFirst(urls []string) string {
+	if len(urls) == 0 {
+		return ""
+	}
+	return HostOf(urls[0])
+}
+
 // HostPort returns an endpoint without scheme and path, in lower case. Two
 // endpoints with the same result are the same listener.
 func HostPort(endpoint string) string {

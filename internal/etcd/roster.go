@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -23,6 +24,25 @@ type RosterMember struct {
 	PeerURLs   []string `json:"peerURLs"`
 	ClientURLs []string `json:"clientURLs"`
 	Learner    bool     `json:"isLearner"`
+}
+
+// Node returns the name by which advice and --lost know the node of a member. That is the host of its peer URL if it has
+// no name of its own.
+func (m RosterMember) Node(listed []RosterMember) string {
+	if m.Name == "" || m.HasNameOfCopy(listed) {
+		return HostOfFirst(m.PeerURLs)
+	}
+	return m.Name
+}
+
+// HasNameOfCopy reports whether a member is listed with the name and the client URLs of one on another node. A copy of its
+// data that has started on that node has published them, so they lead there.
+func (m RosterMember) HasNameOfCopy(listed []RosterMember) bool {
+	host := HostOfFirst(m.PeerURLs)
+	return m.Name != "" && HostOfFirst(m.ClientURLs) != host && slices.ContainsFunc(listed, func(other RosterMember) bool {
+		isListedAlike := other.Name == m.Name && slices.Equal(other.ClientURLs, m.ClientURLs)
+		return other.ID != m.ID && isListedAlike && HostOfFirst(other.PeerURLs) != host
+	})
 }
 
 const maxRosterBytes = 1 << 20

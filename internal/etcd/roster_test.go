@@ -26,3 +26,24 @@ func FuzzAskPeer(f *testing.F) {
 		}
 	})
 }
+
+func TestANodeIsCalledByItsHostOnlyIfItsNameLeadsElsewhere(t *testing.T) {
+	t.Parallel()
+	member := func(id uint64, name, peer, client string) etcd.RosterMember {
+		return etcd.RosterMember{ID: id, Name: name, PeerURLs: []string{"https://" + peer + ":2380"}, ClientURLs: []string{"https://" + client + ":2379"}}
+	}
+	for name, tc := range map[string]struct {
+		m, other etcd.RosterMember
+		want     string
+	}{
+		"the owner of copied data": {member(1, "cp2", "a", "b"), member(2, "cp2", "b", "b"), "a"},
+		"the node of the copy":     {member(2, "cp2", "b", "b"), member(1, "cp2", "a", "b"), "cp2"},
+		"it has never started":     {member(1, "", "a", ""), member(2, "cp2", "b", "b"), "a"},
+		"a shared client URL":      {member(1, "cp1", "a", "lb"), member(2, "cp2", "b", "lb"), "cp1"},
+		"its peer URL has changed": {member(1, "cp1", "a", "lb"), member(1, "cp1", "old", "lb"), "cp1"},
+	} {
+		if got := tc.m.Node([]etcd.RosterMember{tc.m, tc.other}); got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}

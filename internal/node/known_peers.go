@@ -143,9 +143,6 @@ func (j *Job) ownPeers() []Peer {
 
 // recognizes reports whether the cluster that a peer answers for has to do with this node.
 func (m *Machine) recognizes(k knownPeers, a answer) bool {
-	roster := etcd.Roster{Cluster: a.clusterID}
-	for _, member := range a.members {
-		roster.Members = append(roster.Members, etcd.RosterMember(member))
-	}
+	roster := etcd.Roster{Cluster: a.clusterID, Members: rosterOf(a.members)}
 	return k.past.Recognizes(roster, m.PeerURLs)
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -53,6 +52,13 @@ func (m *Machine) configuredPeers() []Peer {
 	return m.others(all)
 }
 
+func rosterOf(peers []Peer) (members []etcd.RosterMember) {
+	for _, p := range peers {
+		members = append(members, etcd.RosterMember(p))
+	}
+	return members
+}
+
 func peersOf(members []mvccdb.Member) (all []Peer) {
 	for _, member := range members {
 		all = append(all, Peer(member))
@@ -63,7 +69,9 @@ func peersOf(members []mvccdb.Member) (all []Peer) {
 // others returns each member once that is not on this node, with a name and a client URL.
 func (m *Machine) others(lists ...[]Peer) (all []Peer) {
 	isLoopback := func(u string) bool { return etcd.IsLoopback(etcd.HostOf(u)) }
-	for _, p := range slices.Concat(lists...) {
+	listed := rosterOf(slices.Concat(lists...))
+	for _, member := range listed {
+		p := Peer(member)
 		isKnown := slices.ContainsFunc(all, func(known Peer) bool { return sharesAddress(known.PeerURLs, p.PeerURLs) })
 		if len(p.PeerURLs) == 0 || isKnown || m.owns(p.PeerURLs) {
 			continue
@@ -74,7 +82,10 @@ func (m *Machine) others(lists ...[]Peer) (all []Peer) {
 			}
 			p.ClientURLs = slices.DeleteFunc(slices.Clone(p.ClientURLs), isLoopback)
 		}
-		p.Name = cmp.Or(p.Name, p.host())
+		p.Name = member.Node(listed)
+		if member.HasNameOfCopy(listed) {
+			p.ClientURLs = nil
+		}
 		if url, ok := m.clientURLAt(p.host()); ok && len(p.ClientURLs) == 0 {
 			p.ClientURLs = []string{url}
 		}
@@ -139,6 +150,11 @@ type answer struct {
 	clusterID uint64
 	members   []Peer
 	err       error
+}
+
+// isUnreachable reports whether the machine of the peer has not answered at all, as when it is off.
+func (a answer) isUnreachable() bool {
+	return errors.Is(a.err, syscall.EHOSTUNREACH) || errors.Is(a.err, context.DeadlineExceeded)
 }
 
 // ask sends the request with which a new member begins, so it also proves that the peer accepts the certificate of this node.

@@ -42,7 +42,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	switch {
 	case own.clusterID == 0: // it has no WAL to compare
 	case isCopy:
-		s.Data, s.Owner = diagnosis.CopiedData, m.repairOwner(owner, answered)
+		s.Data, s.Owner = diagnosis.CopiedData, m.repairOwner(owner, answered, failed)
 		s.Owner.RunsOtherCluster = hasAddress(peersIn(others), owner)
 		s.Evidence = fmt.Sprintf("%s is a copy of the data of %s, so etcd starts as that member, %s", m.DataDir, s.Owner.Node, output.ID(owner.ID))
 	case others != nil:
@@ -87,6 +87,9 @@ func (m *Machine) askAround(ctx context.Context, known knownPeers) (answered, fa
 		brief, cancel := context.WithTimeout(ctx, m.Client.DialTimeout)
 		defer cancel()
 		answers, failures := m.askAll(brief, peers)
+		for i, a := range answers {
+			answers[i].Name = m.nodeOf(a.Peer)
+		}
 		answered = append(answered, slices.DeleteFunc(answers, func(a answer) bool { return !m.recognizes(known, a) })...)
 		failed = append(failed, failures...)
 	}
@@ -162,28 +165,40 @@ func (m *Machine) ownerOf(own identity, stored []Peer, answered []answer) (owner
 	return owner, (listedHere != 0 && listedHere != own.memberID) || runsUnderOtherName
 }
 
-// repairOwner returns what a copy has done to the member that owns the data. The copy publishes its own name and client
-// URLs for that member. It also confirms entries in its place, and the member ends when the leader counts on them.
-func (m *Machine) repairOwner(owner Peer, answered []answer) diagnosis.Owner {
-	found := diagnosis.Owner{Node: owner.Name, Answers: hasAddress(peersIn(answered), owner)}
-	if owner.Name == m.MemberName { // the copy has overwritten it in its own data, too
-		found.Node = owner.host()
-		for _, p := range m.configuredPeers() {
-			if sharesAddress(p.PeerURLs, owner.PeerURLs) {
-				found.Node = p.Name
-			}
+// nodeOf returns the name by which advice knows the node of a peer. If a copy of that peer's data has overwritten its name,
+// the settings may still have it.
+func (m *Machine) nodeOf(peer Peer) string {
+	if peer.Name != m.MemberName && peer.Name != peer.host() {
+		return peer.Name
+	}
+	for _, configured := range m.configuredPeers() {
+		if sharesAddress(configured.PeerURLs, peer.PeerURLs) {
+			return configured.Name
 		}
 	}
+	return peer.host()
+}
+
+// repairOwner returns what a copy has done to the member that owns the data. The copy publishes its own name and client
+// URLs for that member. It also confirms entries in its place, and the member ends when the leader counts on them.
+//
+// An owner whose machine does not answer cannot be repaired now, and neither can one that runs without a quorum to publish
+// its name to.
+func (m *Machine) repairOwner(owner Peer, answered, failed []answer) diagnosis.Owner {
+	found := diagnosis.Owner{Node: m.nodeOf(owner), Answers: hasAddress(peersIn(answered), owner)}
 	isOverwritten := slices.ContainsFunc(answered, func(a answer) bool {
 		return slices.ContainsFunc(a.members, func(p Peer) bool { return p.ID == owner.ID && p.Name == m.MemberName })
 	})
-	if !isOverwritten {
+	isUnreachable := slices.ContainsFunc(failed, func(a answer) bool { return sharesAddress(a.PeerURLs, owner.PeerURLs) && a.isUnreachable() })
+	if !isOverwritten || isUnreachable {
 		return found
 	}
-	found.Repair = distro.PublishAgain(found.Node).If(distro.HasItsData(found.Node))
-	if !found.Answers && votingAtPeerPorts(answered[0].members, answered).Serves() {
-		// The leader that counts on those entries is still there.
+	switch hasQuorum := votingAtPeerPorts(answered[0].members, answered).Serves(); {
+	case found.Answers && !hasQuorum:
+	case !found.Answers && hasQuorum: // the leader that counts on those entries is still there
 		found.Repair = distro.Rejoin(hint.OnNodes(found.Node)).If(distro.WasNotReset(found.Node))
+	default:
+		found.Repair = distro.PublishAgain(found.Node).If(distro.HasItsData(found.Node))
 	}
 	return found
 }

@@ -60,3 +60,41 @@ func TestASingleMemberAdmitsANodeOnlyAtItsListedURLOrAfterACorrection(t *testing
 		}
 	}
 }
+
+// overwrittenByCopy returns three members. A copy of the data of the first has started on the node of the second.
+func overwrittenByCopy() (owner, copied, third Peer) {
+	member := func(id uint64, name, peer, client string) Peer {
+		return Peer{ID: id, Name: name, PeerURLs: []string{"https://" + peer + ":2380"}, ClientURLs: []string{"https://" + client + ":2379"}}
+	}
+	return member(1, "cp2", "a", "b"), member(2, "cp2", "b", "b"), member(3, "cp3", "c", "c")
+}
+
+func TestAnOverwrittenNameDoesNotLeadToTheCopy(t *testing.T) {
+	t.Parallel()
+	owner, copied, third := overwrittenByCopy()
+	m := &Machine{Node: distro.Node{PeerURLs: third.PeerURLs}}
+	got := m.others([]Peer{owner, copied, third})
+	if len(got) != 2 || got[0].Name != "a" || got[1].Name != "cp2" || slices.Equal(got[0].ClientURLs, copied.ClientURLs) {
+		t.Errorf("the peers are %+v", got)
+	}
+}
+
+func TestTheOwnerOfCopiedDataIsRepairedOnlyIfThatCanWork(t *testing.T) {
+	t.Parallel()
+	owner, copied, third := overwrittenByCopy()
+	members := []Peer{owner, copied, third}
+	m := &Machine{Node: distro.Node{MemberName: copied.Name, PeerURLs: copied.PeerURLs}}
+	for name, tc := range map[string]struct {
+		answered, failed []answer
+		isRepaired       bool
+	}{
+		"it is stopped":          {[]answer{{Peer: third, members: members}}, []answer{{Peer: owner, err: syscall.ECONNREFUSED}}, true},
+		"its machine is off":     {[]answer{{Peer: third, members: members}}, []answer{{Peer: owner, err: syscall.EHOSTUNREACH}}, false},
+		"it runs with a quorum":  {[]answer{{Peer: owner, members: members}, {Peer: third, members: members}}, nil, true},
+		"it runs without quorum": {[]answer{{Peer: owner, members: members}}, nil, false},
+	} {
+		if got := m.repairOwner(owner, tc.answered, tc.failed); got.Node != "a" || (got.Repair != nil) != tc.isRepaired {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
