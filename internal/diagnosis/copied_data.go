@@ -67,9 +67,7 @@ func (f Facts) afterCopyHasEnded() hint.Steps {
 	switch {
 	case owner.RunsOtherCluster && !canJoin:
 		return distro.UnknownWayForward()
-	case f.Standing.Peers == NoCluster: // the copy may be all that is left
-		return f.toJoin().Or(distro.UnknownWayForward()...)
-	case owner.Repair == nil, owner.RunsOtherCluster:
+	case f.Standing.Peers == NoCluster, owner.Repair == nil, owner.RunsOtherCluster:
 		return f.toJoin()
 	case canJoin:
 		askOwner := hint.Step{If: distro.WasNotReset(owner.Node), Where: hint.OnNodes(owner.Node), Why: "repair that node first", Command: healthCommand}

@@ -28,6 +28,8 @@ type Standing struct {
 
 	Peers     PeersRun
 	Answering hint.Place // the nodes that run it
+	// MayBeOff means that the machine of a peer has not answered at all.
+	MayBeOff bool
 	// AreOneMember means that the peers run a cluster of a single member, as a first node does that has started empty.
 	AreOneMember bool
 	// BestInformed is the node that sees most of what is wrong with the cluster.
@@ -102,7 +104,18 @@ func (f Facts) toJoin() hint.Steps {
 	join := distro.Rejoin(hint.On(hint.ThisNode)).If(distro.ClusterRunsElsewhere)
 	join[0].Why += ", through the client URL of another member"
 	join[0].Command += " --endpoints URL"
-	return join.Or(hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "find out why its etcd is down", Command: healthCommand})
+	if s.MayBeOff {
+		join = join.Or(startMachines()...)
+	}
+	join = join.Or(hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "find out why its etcd is down", Command: healthCommand})
+	if f.Data.IsEmpty { // see orRestore
+		return join
+	}
+	return join.Or(distro.UnknownWayForward()...) // the data of this node may be all that is left
+}
+
+func startMachines() hint.Steps {
+	return hint.Steps{{If: distro.MachinesCanReturn, Why: "start those that are off, which may have the data", Chore: distro.StartMachines}, checkAgain()}
 }
 
 // stopDropped begins with a step without a condition, because the condition of a first step is that of its whole way.
@@ -146,9 +159,8 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 // unlessPeerIsEmpty joins a single member only if that member has the data. That some node has it is not enough: once an
 // empty member is joined, it looks like a cluster that works.
 func (f Facts) unlessPeerIsEmpty(join hint.Steps) hint.Steps {
-	startOthers := hint.Steps{{If: distro.MachinesCanReturn, Why: "start those that are off, which may have the data", Chore: distro.StartMachines}, checkAgain()}
 	askOthers := hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of a node that has it", Command: healthCommand}
-	return join.If(distro.StartedWithData(f.Standing.Answering.String())).Or(startOthers...).Or(askOthers).Or(f.restoreFrom(f.Backups.Latest)...)
+	return join.If(distro.StartedWithData(f.Standing.Answering.String())).Or(startMachines()...).Or(askOthers).Or(f.restoreFrom(f.Backups.Latest)...)
 }
 
 // besideOtherCluster returns a way for each of two clusters. Only the operator can choose.

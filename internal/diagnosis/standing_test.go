@@ -27,3 +27,26 @@ func TestDroppedMembersAreStoppedBeforeANodeJoins(t *testing.T) {
 		}
 	}
 }
+
+func TestMachinesThatDoNotAnswerAreStartedIfNoPeerRuns(t *testing.T) {
+	t.Parallel()
+	for _, mayBeOff := range []bool{false, true} {
+		var f Facts
+		f.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "b", DataDir: "/var/lib/etcd", PeerURLs: []string{"http://b:2380"}}
+		f.Standing = Standing{Data: RemovedData, MayBeOff: mayBeOff}
+		steps := f.stepsFromStanding()
+		if slices.ContainsFunc(steps, func(s hint.Step) bool { return s.Chore == distro.StartMachines }) != mayBeOff {
+			t.Errorf("a machine may be off: %t, and the advice is\n%s", mayBeOff, steps)
+		}
+	}
+}
+
+func TestANodeWithTheLastDataIsNotLeftWithoutAStep(t *testing.T) {
+	t.Parallel()
+	var f Facts
+	f.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "b", DataDir: "/var/lib/etcd", PeerURLs: []string{"http://b:2380"}}
+	steps := f.replace("add it again")
+	if last := steps[len(steps)-1]; !last.Or || last.If != "" || last.Command == "" {
+		t.Errorf("the advice is\n%s", steps)
+	}
+}

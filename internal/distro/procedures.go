@@ -59,7 +59,7 @@ func PublishAgain(node string) hint.Steps {
 	return hint.Steps{{Where: hint.OnNodes(node), Why: "restart etcd, so that the cluster gets its name and its client URL back", Command: RestartCommand}}
 }
 
-// UnknownWayForward is for a cluster whose quorum a copy of a member's data has damaged in a way that no table repairs.
+// UnknownWayForward is for a cluster whose quorum is damaged in a way that no table repairs, as by a copy of a member's data.
 func UnknownWayForward() hint.Steps {
 	return hint.Steps{{Why: `it is unknown what the other members need; see "Quorum is lost" in`, Command: "etcdkit help recovery"}}
 }

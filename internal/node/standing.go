@@ -24,6 +24,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	own, known := m.identity(ctx), m.knownPeers(ctx, m.peers(ctx))
 	answered, failed := m.askAround(ctx, known)
 	s.IsHeld, s.Peers, s.Answering = m.isHeld(m.Etcd), m.whatRuns(answered), placeOf(peersIn(answered))
+	s.MayBeOff = slices.ContainsFunc(failed, answer.isUnreachable)
 	if len(answered) > 0 {
 		_, s.ToAdmit = m.unreachableMember(answered[0], answered)
 		s.AreOneMember = len(answered) == 1 && len(answered[0].members) == 1
