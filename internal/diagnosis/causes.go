@@ -239,11 +239,16 @@ func (f Facts) join(next string) hint.Steps {
 }
 
 // reachPeers prefers a rejoin if that can find the cluster, because it also corrects --initial-cluster.
+//
+// kubeadm lists only the members that existed when this node joined. All of these can be down while the cluster runs.
 func (f Facts) reachPeers(next string) hint.Steps {
-	if f.Standing.Peers != NoCluster {
+	switch {
+	case f.Standing.Peers != NoCluster:
 		return f.join(next)
+	case !f.Node.Operable():
+		return f.orRestore(f.edit(next))
 	}
-	return f.orRestore(f.edit(next))
+	return f.oncePreparedToJoin(f.orRestore(f.edit(next).If(distro.InitialPeerRuns).Or(f.toJoin()...)))
 }
 
 func (f Facts) inspect(next string) hint.Steps {

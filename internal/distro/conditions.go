@@ -20,6 +20,7 @@ const (
 	WritesAreNeeded      hint.Condition = "you need the writes of this node"
 	ClusterRunsElsewhere hint.Condition = "the cluster runs on other nodes"
 	EtcdRunsElsewhere    hint.Condition = "etcd runs on another of those nodes"
+	InitialPeerRuns      hint.Condition = "etcd runs on another node of --initial-cluster"
 	NodeWasStopped       hint.Condition = "you have stopped the node"
 	NodeIsOnlyStopped    hint.Condition = "you have only stopped the node"
 	NodeWasReset         hint.Condition = "a node was reset"

@@ -254,7 +254,7 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 		return slices.ContainsFunc(f.nodes(), func(m *machine) bool { return f.writesStoredOn(m) > f.writesStoredOn(from) })
 	case distro.ClusterRunsElsewhere:
 		return slices.ContainsFunc(f.nodes(), func(m *machine) bool { return m != from && f.seen.takesWrites(m) })
-	case distro.EtcdRunsElsewhere:
+	case distro.EtcdRunsElsewhere, distro.InitialPeerRuns:
 		isNamed := func(m *machine) bool { return m != from && strings.Contains(from.read(from.settings()), m.peerURL()) }
 		return slices.ContainsFunc(f.nodes(), func(m *machine) bool { return isNamed(m) && f.seen.of(m).answers() })
 	case distro.NodeIsUnprepared:
