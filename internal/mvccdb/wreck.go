@@ -76,6 +76,9 @@ func (h header) beginsTreePage(id uint64) bool {
 	return h.id == id && (h.flags == flagLeaf || h.flags == flagBranch)
 }
 
+// PageSize returns the size of a page in bytes.
+func (w *Wreck) PageSize() int { return w.pages.PageSize() }
+
 func (w *Wreck) pageCount() uint64 { return uint64(w.pages.size) / uint64(w.pages.meta.pageSize) }
 
 func (w *Wreck) tree(m meta) *DB {

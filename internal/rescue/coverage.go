@@ -123,7 +123,7 @@ func (f *file) emptiedSpans(ctx context.Context) (all spans, err error) {
 // cluster then, and lack our records for that reason.
 func (f *file) hasForeignLeaves() bool {
 	for copies := range eachRevision(f.records) {
-		if slices.ContainsFunc(copies, func(rec record) bool { return rec.key != copies[0].key }) {
+		if changeSeveralKeys(copies) {
 			return true
 		}
 	}

@@ -53,7 +53,7 @@ func (k *track) startRevision() int64 {
 
 // readNewestRecords returns a track for each key that has a record.
 func (s *salvage) readNewestRecords() (map[string]*track, error) {
-	keys := map[string]*track{}
+	keys, disputedLeaves := map[string]*track{}, s.disputedLeaves()
 	for copies := range eachRevision(s.records) {
 		best, isDisputed := s.bestCopies(copies)
 		for _, rec := range best {
@@ -68,11 +68,33 @@ func (s *salvage) readNewestRecords() (map[string]*track, error) {
 			if key == "" || s.isDisproved(keys[key], rec, &stored) { // a restore with a bump adds a record without a key
 				continue
 			}
-			keys[key] = s.trackAfter(keys[key], rec, &stored)
-			keys[key].hasRival = keys[key].hasRival || isDisputed
+			k := s.trackAfter(keys[key], rec, &stored)
+			mayBeForeign := k.start == rec && disputedLeaves[rec.leaf()] && !s.hasChecksum(rec)
+			k.hasRival = k.hasRival || isDisputed || mayBeForeign
+			keys[key] = k
 		}
 	}
 	return keys, nil
+}
+
+// disputedLeaves returns the leaves that may be from another cluster, because their file has another key at the revision of
+// one of their records. A leaf is written as a whole, so that puts all its records in doubt. It matters for those that have
+// no rival of their own, because a compaction has removed the true record.
+func (s *salvage) disputedLeaves() map[leaf]bool {
+	disputed := map[leaf]bool{}
+	for _, f := range s.files {
+		for copies := range eachRevision(f.records) {
+			if !changeSeveralKeys(copies) {
+				continue
+			}
+			for i := range copies {
+				if rec := &copies[i]; !s.hasChecksum(rec) {
+					disputed[rec.leaf()] = true
+				}
+			}
+		}
+	}
+	return disputed
 }
 
 // isDisproved finds a record on a page of another cluster: the WAL has all entries that can have made its revision, and

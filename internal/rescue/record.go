@@ -2,6 +2,7 @@ package rescue
 
 import (
 	"hash/crc32"
+	"slices"
 	"sort"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -45,6 +46,20 @@ func (r *record) equals(other *record) bool {
 
 // isSummed reports whether the SHA-256 of a backup covers the record.
 func (r *record) isSummed() bool { return r.file.isSummed() && !r.isLoose }
+
+// leaf is a page of a file.
+type leaf struct {
+	file *file
+	page int64
+}
+
+// leaf returns the page that has the header of the record.
+func (r *record) leaf() leaf { return leaf{r.file, r.offset / int64(r.file.PageSize())} }
+
+// changeSeveralKeys reports whether the copies of one revision disagree on its key.
+func changeSeveralKeys(copies []record) bool {
+	return slices.ContainsFunc(copies, func(rec record) bool { return rec.key != copies[0].key })
+}
 
 func (r *record) load() (mvccdb.Record, error) { return r.file.RecordAt(r.offset, r.rev) }
 

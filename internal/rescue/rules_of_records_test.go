@@ -95,6 +95,15 @@ func TestRulesOfCompactedRecords(t *testing.T) {
 			r := s.salvage(own, own.without("/b").renamed("/a", "/x").renamed("/c", "/y")).guesses("/a", "/b", "/c").doubts("/a")
 			r.require(r.keys["/x"] != nil, "it prefers one of two records without a reason")
 		}},
+		// disputedLeaves
+		{"a leaf of another cluster has our key at a compacted revision, beside a record that has a rival", func(s *ruin) {
+			s.put("/a", "/far", "/x", "/y")
+			foreign := s.tables().justKeys("/x", "/y").renamed("/x", "/a").renamed("/y", unreadable+"/y")
+			s.put("/x")
+			s.age()
+			s.hasGarbage = true
+			s.salvage(foreign).doubts("/a").knows("/far")
+		}},
 		// isLasting; the missing entries in hidesKeys
 		{"a stale leaf hides a key, and an entry is lost", func(s *ruin) {
 			s.put("/a")
