@@ -16,6 +16,9 @@ import (
 	"sync"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/porttest"
@@ -323,11 +326,20 @@ func (c *trial) compare(r rescue.Report, got state) string {
 	for key, want := range c.truth.keys {
 		pages := c.tree.records[want.ModRevision]
 		isLost := slices.ContainsFunc(pages, func(id int) bool { return !bytes.Equal(c.page(c.db, id), c.page(c.original(), id)) })
-		if len(pages) > 0 && !isLost && !bytes.Equal(got.keys[key].GetValue(), want.Value) {
+		if len(pages) > 0 && !isLost && !bytes.Equal(got.keys[key].GetValue(), want.Value) && !c.isListedRival(r, got.keys[key], want) {
 			return fmt.Sprintf("%s is on an intact page at revision %d, but the result has revision %d", key, want.ModRevision, got.keys[key].GetModRevision())
 		}
 	}
 	return ""
+}
+
+// isListedRival reports whether a key has a later record from a page of the other cluster, and the report doubts that key.
+//
+// Pages do not name their cluster. If the WAL does not have the entry of that revision, the same files would result if
+// this record were the true one and its rival the foreign one. So the report can only list the key.
+func (c *trial) isListedRival(r rescue.Report, got, want *mvccpb.KeyValue) bool {
+	isLaterAndForeign := got.GetModRevision() > want.ModRevision && bytes.Contains(c.other.disks[0].db, must(proto.Marshal(got)))
+	return isLaterAndForeign && slices.Contains(r.Losses, rescue.Loss{Key: string(want.Key), Kind: rescue.Doubtful})
 }
 
 // boot restores a snapshot with upstream's etcdutl, and returns what upstream's etcd serves.
