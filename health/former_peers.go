@@ -62,9 +62,12 @@ func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberList
 		past = doors.Local.Past()
 	}
 	urls := slices.Concat(past.PeerURLs, doors.Local.Node.PossiblePeers()) // a new data directory knows none of the old peers
-	slices.Sort(urls)
-	urls = slices.DeleteFunc(slices.Compact(urls), func(u string) bool { return isListed([]string{u}) })
-	for _, s := range askPeersWithin(ctx, doors, urls, opts.timeout()) {
+	ask := func(urls []string) []sighting {
+		unlisted := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(urls))), func(u string) bool { return isListed([]string{u}) })
+		return askPeersWithin(ctx, doors, unlisted, opts.timeout())
+	}
+	answers := ask(urls)
+	for _, s := range append(answers, ask(unaskedPeers(answers, own))...) {
 		r := relate(s, list, past, own)
 		isKnownPeer := slices.Contains(past.PeerURLs, s.url) // any host can connect to the peer port
 		concernsThisNode := r == leftBehind || r == twin || (r == knownCluster && s.lists(own))
@@ -74,6 +77,23 @@ func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberList
 		}
 	}
 	return found
+}
+
+// unaskedPeers returns the other peer URLs of the clusters that list this node. kubeadm tells a node only of the members
+// that joined before it, but "node rejoin" asks the later ones, too.
+func unaskedPeers(answers []sighting, own []string) (urls []string) {
+	for _, s := range answers {
+		if !s.lists(own) {
+			continue
+		}
+		for _, m := range s.Members {
+			wasAsked := slices.ContainsFunc(answers, func(other sighting) bool { return HasURL(m.PeerURLs, other.url) })
+			if !wasAsked && !SharesURL(m.PeerURLs, own) {
+				urls = append(urls, m.PeerURLs...)
+			}
+		}
+	}
+	return urls
 }
 
 // relate compares an answer with the member list of this node, which has the peer URLs own. The first member of a

@@ -1,6 +1,8 @@
 package health
 
 import (
+	"context"
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -41,5 +43,36 @@ func TestTheRelationOfAFormerPeer(t *testing.T) {
 		if got := relate(seen, list, past, own); got != tc.want {
 			t.Errorf("%s: got %d, want %d", name, got, tc.want)
 		}
+	}
+}
+
+// kubeadm tells the second node only of the first. The tutorials' restore on the second and the third makes two twins.
+func TestThePeersOfAClusterThatListsThisNodeAreAskedToo(t *testing.T) {
+	t.Parallel()
+	const first, second, third = "https://10.0.0.1:2380", "https://10.0.0.2:2380", "https://10.0.0.3:2380"
+	const oldCluster, defaultCluster = 1, 2
+	rosters := map[string]etcd.Roster{
+		first: {Cluster: oldCluster, Members: []etcd.RosterMember{
+			{ID: 1, PeerURLs: []string{first}}, {ID: 2, PeerURLs: []string{second}}, {ID: 3, PeerURLs: []string{third}},
+		}},
+		third: {Cluster: defaultCluster, Members: []etcd.RosterMember{{ID: defaultMemberID, Name: "cp3", PeerURLs: []string{defaultPeerURL}}}},
+	}
+	doors := Doors{
+		Handshake: func(context.Context, string) ([]Certificate, error) { return nil, nil },
+		Knock:     func(context.Context, string) error { return nil },
+		AskPeer:   func(_ context.Context, url string) (etcd.Roster, error) { return rosters[url], nil },
+	}
+	doors.Local.PeerURLs, doors.Local.Node.MemberName = []string{second}, "cp2"
+	doors.Local.Past = func() distro.Past { return distro.Past{PeerURLs: []string{first}} }
+	list := &clientv3.MemberListResponse{
+		Header:  &pb.ResponseHeader{ClusterId: defaultCluster},
+		Members: []*pb.Member{{ID: defaultMemberID, Name: "cp2", PeerURLs: []string{defaultPeerURL}}},
+	}
+	var got []relation
+	for _, peer := range findFormerPeers(t.Context(), doors, list, Options{}) {
+		got = append(got, peer.relation)
+	}
+	if want := []relation{leftBehind, twin}; !slices.Equal(got, want) {
+		t.Errorf("the relations are %v, want %v", got, want)
 	}
 }
