@@ -61,13 +61,18 @@ func (f Facts) toEndCopy() hint.Steps {
 }
 
 // afterCopyHasEnded repairs the owner, and then lets this node join.
+//
+// Other clusters know nothing of the copy. If this node cannot join them, only a node of its own cluster can advise.
 func (f Facts) afterCopyHasEnded() hint.Steps {
 	owner, canJoin := f.Standing.Owner, f.Standing.Peers == JoinableCluster
 	repair := append(slices.Clone(owner.Repair), checkAgain())
+	hasNothingToRepair := owner.Repair == nil || owner.RunsOtherCluster
 	switch {
-	case owner.RunsOtherCluster && !canJoin:
+	case f.Standing.IsBesideOtherCluster && !f.Standing.OwnClusterRuns && !canJoin:
 		return distro.UnknownWayForward()
-	case f.Standing.Peers == NoCluster, owner.Repair == nil, owner.RunsOtherCluster:
+	case hasNothingToRepair && canJoin && f.Standing.AreOneMember:
+		return f.unlessPeerIsEmpty(f.toJoin()).Or(distro.UnknownWayForward()...)
+	case hasNothingToRepair, f.Standing.Peers == NoCluster:
 		return f.toJoin()
 	case canJoin:
 		askOwner := hint.Step{If: distro.WasNotReset(owner.Node), Where: hint.OnNodes(owner.Node), Why: "repair that node first", Command: healthCommand}

@@ -41,6 +41,8 @@ type Standing struct {
 	Dropped []string
 	// IsBesideOtherCluster means that a peer answers with another cluster ID than the data of this node has.
 	IsBesideOtherCluster bool
+	// OwnClusterRuns means that a peer answers with the same one.
+	OwnClusterRuns bool
 	// HasReplacedPeers means that this node has set the data of their cluster aside, as a restore does.
 	HasReplacedPeers bool
 
@@ -145,7 +147,7 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 		return steps
 	}
 	if f.Standing.Peers == JoinableCluster && f.Standing.AreOneMember {
-		return f.unlessPeerIsEmpty(steps)
+		return f.unlessPeerIsEmpty(steps).Or(f.restoreFrom(f.Backups.Latest)...)
 	}
 	if steps[0].If == "" {
 		steps = steps.If(distro.OthersHaveData)
@@ -157,10 +159,10 @@ func (f Facts) orRestore(steps hint.Steps) hint.Steps {
 }
 
 // unlessPeerIsEmpty joins a single member only if that member has the data. That some node has it is not enough: once an
-// empty member is joined, it looks like a cluster that works.
+// empty member is joined, it looks like a cluster that works. The caller adds the way for when no other node has the data.
 func (f Facts) unlessPeerIsEmpty(join hint.Steps) hint.Steps {
 	askOthers := hint.Step{If: distro.OthersHaveData, Where: hint.On(hint.AnotherNode), Why: "follow the advice of a node that has it", Command: healthCommand}
-	return join.If(distro.StartedWithData(f.Standing.Answering.String())).Or(startMachines()...).Or(askOthers).Or(f.restoreFrom(f.Backups.Latest)...)
+	return join.If(distro.StartedWithData(f.Standing.Answering.String())).Or(startMachines()...).Or(askOthers)
 }
 
 // besideOtherCluster returns a way for each of two clusters. Only the operator can choose.

@@ -50,3 +50,30 @@ func TestANodeWithTheLastDataIsNotLeftWithoutAStep(t *testing.T) {
 		t.Errorf("the advice is\n%s", steps)
 	}
 }
+
+func TestACopyJoinsAClusterOfOneOnlyIfThatHasTheData(t *testing.T) {
+	t.Parallel()
+	for _, isOwnersNode := range []bool{true, false} {
+		var f Facts
+		f.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "b", DataDir: "/var/lib/etcd", PeerURLs: []string{"http://b:2380"}}
+		f.Standing = Standing{Data: CopiedData, Peers: JoinableCluster, AreOneMember: true, Answering: hint.OnNodes("a")}
+		f.Standing.Owner.RunsOtherCluster = isOwnersNode
+		steps := f.afterCopyHasEnded()
+		if last := steps[len(steps)-1]; steps[0].If != distro.StartedWithData("a") || !last.Or || last.If != "" {
+			t.Errorf("it runs on the node of the owner: %t, and the advice is\n%s", isOwnersNode, steps)
+		}
+	}
+}
+
+func TestACopyBesideSeveralClustersAsksOnlyANodeOfItsOwn(t *testing.T) {
+	t.Parallel()
+	for ownClusterRuns, want := range map[bool]string{true: healthCommand, false: distro.UnknownWayForward()[0].Command} {
+		var f Facts
+		f.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "b", DataDir: "/var/lib/etcd", PeerURLs: []string{"http://b:2380"}}
+		f.Standing = Standing{Data: CopiedData, Peers: SeveralClusters, IsBesideOtherCluster: true, OwnClusterRuns: ownClusterRuns, BestInformed: "c"}
+		f.Standing.Owner.RunsOtherCluster = ownClusterRuns
+		if steps := f.afterCopyHasEnded(); len(steps) != 1 || steps[0].Command != want {
+			t.Errorf("its own cluster runs: %t, and the advice is\n%s", ownClusterRuns, steps)
+		}
+	}
+}

@@ -32,6 +32,7 @@ func (m *Machine) Standing(ctx context.Context) (s diagnosis.Standing) {
 	}
 	others := m.otherClusters(&Plan{}, known, answered, own.clusterID)
 	s.IsBesideOtherCluster = own.clusterID != 0 && others != nil
+	s.OwnClusterRuns = slices.ContainsFunc(answered, func(a answer) bool { return a.clusterID == own.clusterID })
 	stored := peersOf(m.storedMembers(ctx))
 	owner, isCopy := m.ownerOf(own, stored, answered)
 	peer, isUnknown := own.unknownTo(answered)
@@ -91,7 +92,7 @@ func (m *Machine) askAround(ctx context.Context, known knownPeers) (answered, fa
 		for i, a := range answers {
 			answers[i].Name = m.nodeOf(a.Peer)
 		}
-		answered = append(answered, slices.DeleteFunc(answers, func(a answer) bool { return !m.recognizes(known, a) })...)
+		answered = m.ofKnownClusters(known, append(answered, answers...))
 		failed = append(failed, failures...)
 	}
 	ask(known.all())
@@ -101,6 +102,16 @@ func (m *Machine) askAround(ctx context.Context, known knownPeers) (answered, fa
 	}
 	ask(slices.DeleteFunc(listed, func(p Peer) bool { return hasAddress(known.all(), p) }))
 	return answered, failed
+}
+
+// ofKnownClusters returns the answers with the cluster ID of one that this node recognizes. All of them count for "node
+// rejoin", also that of a node whose name a copy of its data has overwritten.
+func (m *Machine) ofKnownClusters(known knownPeers, answers []answer) []answer {
+	isKnown := map[uint64]bool{}
+	for _, a := range answers {
+		isKnown[a.clusterID] = isKnown[a.clusterID] || m.recognizes(known, a)
+	}
+	return slices.DeleteFunc(answers, func(a answer) bool { return !isKnown[a.clusterID] })
 }
 
 // bestInformed returns a peer of the cluster that the data of this node belongs to, or else one with the most members. A

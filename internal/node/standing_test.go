@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 func TestRemovedMembersThatStartAgainAreNoQuorum(t *testing.T) {
@@ -96,5 +97,18 @@ func TestTheOwnerOfCopiedDataIsRepairedOnlyIfThatCanWork(t *testing.T) {
 		if got := m.repairOwner(owner, tc.answered, tc.failed); got.Node != "a" || (got.Repair != nil) != tc.isRepaired {
 			t.Errorf("%s: got %+v", name, got)
 		}
+	}
+}
+
+func TestAPeerWithAnUnknownNameCountsIfItHasTheClusterIDOfAKnownOne(t *testing.T) {
+	t.Parallel()
+	restoredWithoutFlags := func(name string, clusterID uint64) answer {
+		return answer{Peer: Peer{Name: name}, clusterID: clusterID, members: []Peer{{ID: 1, Name: name, PeerURLs: []string{"http://localhost:2380"}}}}
+	}
+	m := &Machine{Node: distro.Node{MemberName: "cp1", PeerURLs: []string{"https://a:2380"}}}
+	known := knownPeers{past: distro.Past{Names: []string{"cp1", "cp2"}}}
+	got := m.ofKnownClusters(known, []answer{restoredWithoutFlags("cp3", 7), restoredWithoutFlags("cp2", 7), restoredWithoutFlags("stranger", 8)})
+	if names := namesOf(peersIn(got)); names != hint.OnNodes("cp2", "cp3").String() {
+		t.Errorf("the answers of %s count", names)
 	}
 }

@@ -244,7 +244,8 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 	case distro.OthersHaveData:
 		return othersHaveData
 	case distro.RestoredElsewhere:
-		isOnlyOneWithData := f.hasData(from) && !othersHaveData // mostWrites counts this machine too, if its etcd runs
+		otherClusterHasData := slices.ContainsFunc(f.all, func(m *machine) bool { return m != from && f.writesOn(m) > 0 })
+		isOnlyOneWithData := f.hasData(from) && !otherClusterHasData // mostWrites counts this machine too, if its etcd runs
 		return f.mostWrites() >= f.writesStoredOn(from) && !isOnlyOneWithData
 	case distro.WritesAreNeeded:
 		return !slices.ContainsFunc(f.all, func(m *machine) bool { return m != from && f.writesOn(m) >= f.writesStoredOn(from) })
