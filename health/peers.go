@@ -104,8 +104,7 @@ func (p *probe) peers(ctx context.Context, doors Doors, tried map[string]error) 
 		if !ok { // a Unix socket
 			continue
 		}
-		peer := Peer{URL: u, Answers: err == nil, refused: errors.Is(err, syscall.ECONNREFUSED)}
-		peer.unreachable = errors.Is(err, syscall.EHOSTUNREACH) || isTimeout(err)
+		peer := Peer{URL: u, Answers: err == nil, refused: errors.Is(err, syscall.ECONNREFUSED), unreachable: etcd.IsUnreachable(err)}
 		mayRun := p.Reachable || (p.Listed && p.hangs())
 		if !peer.Answers && mayRun {
 			peer.MovedTo = p.newPeerURL(ctx, doors, u, err)

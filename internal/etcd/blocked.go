@@ -4,9 +4,15 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"syscall"
 	"time"
 )
+
+// IsUnreachable reports whether a request has failed without any answer of its host, as when the machine is off.
+func IsUnreachable(err error) bool {
+	return errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+}
 
 // IsBlocked reports whether no connection gets through. A refusal shows that the packets arrive. A firewall drops them, or
 // answers that the host is unreachable.

@@ -152,10 +152,7 @@ type answer struct {
 	err       error
 }
 
-// isUnreachable reports whether the machine of the peer has not answered at all, as when it is off.
-func (a answer) isUnreachable() bool {
-	return errors.Is(a.err, syscall.EHOSTUNREACH) || errors.Is(a.err, context.DeadlineExceeded)
-}
+func (a answer) isUnreachable() bool { return etcd.IsUnreachable(a.err) }
 
 // ask sends the request with which a new member begins, so it also proves that the peer accepts the certificate of this node.
 func (m *Machine) ask(ctx context.Context, p Peer) (a answer) {
