@@ -125,6 +125,9 @@ func (j *judge) join(kept side, keptName string, givenUp side) hint.Steps {
 	switch {
 	case !kept.hasQuorum:
 		return hint.Steps{{Where: placeOf(kept.running...), Why: "find out how to restore the quorum", Command: "etcdkit health"}}
+	case node.Operable() && !kept.hasRoomFor(givenUp):
+		why := "first repair the cluster, which accepts no new member while one is down, and then check " + where.String() + " again"
+		return hint.Steps{{Where: placeOf(kept.running...), Why: why, Command: "etcdkit health"}}
 	case node.Operable():
 		rejoin := distro.RejoinCommand
 		if !givenUp.listsNodeOf(kept) || hasDefaultURL(givenUp.listed) {
@@ -145,6 +148,25 @@ func (j *judge) join(kept side, keptName string, givenUp side) hint.Steps {
 		}
 	}
 	return hint.Steps{{Why: "add " + where.String() + " to " + keptName + " with empty data directories; see", Command: recoveryHelp}}
+}
+
+// hasRoomFor reports whether a side may keep its quorum with one more voter that is down, which is how etcd counts a new
+// member. The members on the nodes that join do not count, because a rejoin removes them first.
+//
+// This node does not ask every member of another cluster. So one of those is down only if it has never started.
+func (s side) hasRoomFor(joining side) bool {
+	isAmong := func(members []etcd.RosterMember, m etcd.RosterMember) bool {
+		return slices.ContainsFunc(members, func(other etcd.RosterMember) bool { return SharesURL(other.PeerURLs, m.PeerURLs) })
+	}
+	var voting Voting
+	for _, m := range votersAmong(s.listed) {
+		if isAmong(joining.running, m) {
+			continue
+		}
+		mayRunUnseen := !s.isOwn && m.Name != ""
+		voting = voting.With(isAmong(s.running, m) || mayRunUnseen)
+	}
+	return voting.Alive == voting.Voters || voting.With(false).Serves()
 }
 
 // mayHaveStartedEmpty reports whether a side has keys, and may be a first node that has lost its data.

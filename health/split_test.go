@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -94,6 +95,40 @@ func TestNoNodeIsSentToJoinAClusterThatRunsOnACopy(t *testing.T) {
 		j.formerPeers()
 		if next := j.problems[0].Next; !strings.Contains(next, "it is unknown") || !strings.Contains(next, "on b,") || strings.Contains(next, "rejoin") {
 			t.Errorf("%s: the advice is %q", name, next)
+		}
+	}
+}
+
+func TestNoNodeIsSentToJoinAClusterWithoutRoom(t *testing.T) {
+	t.Parallel()
+	at := func(hosts string, hasStarted bool) (members []etcd.RosterMember) {
+		for host := range strings.FieldsSeq(hosts) {
+			m := etcd.RosterMember{PeerURLs: []string{"https://" + host}}
+			if hasStarted {
+				m.Name = host
+			}
+			members = append(members, m)
+		}
+		return members
+	}
+	for name, tc := range map[string]struct {
+		isOwn                         bool
+		running, silent, neverStarted string
+		isJoined                      bool
+	}{
+		"a member has never started":         {running: "b c", neverStarted: "d"},
+		"three others make up for it":        {running: "b c e", neverStarted: "d", isJoined: true},
+		"a member of this cluster is down":   {isOwn: true, running: "b c", silent: "d"},
+		"a member of the other was not seen": {running: "b c", silent: "d", isJoined: true},
+		"only the node that joins is down":   {isOwn: true, running: "b c", silent: "a", isJoined: true},
+	} {
+		kept := side{isOwn: tc.isOwn, hasQuorum: true, running: at(tc.running, true)}
+		kept.listed = slices.Concat(kept.running, at(tc.silent, true), at(tc.neverStarted, false))
+		j := new(judge)
+		j.facts.local.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, DataDir: "/var/lib/etcd", PeerURLs: []string{"https://a"}}
+		steps := j.join(kept, "it", side{listed: at("a", true), running: at("a", true)})
+		if strings.Contains(steps.String(), distro.RejoinCommand) != tc.isJoined {
+			t.Errorf("%s: the advice is\n%s", name, steps)
 		}
 	}
 }

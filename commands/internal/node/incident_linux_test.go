@@ -30,7 +30,7 @@ var incidentTime = flag.Duration("incident-time", 15*time.Minute, "time after wh
 // keptIncidents are the seeds that CI runs. The first five are a split, a forced cluster, a reset, a restore without flags on a
 // single node, and a member that never starts. The others have found faults.
 const keptIncidents = "2,5,9,20,29,12,18,24,25,33,36,38,49,62,68,71,87,92,110,163,167,199,205,303,376,482,549,612,629," +
-	"737,739,757,763,786,825,941,956,1073,1098,1120,1206,1207,1356,1422," + unsolvedIncidents
+	"737,739,757,763,786,825,941,956,1073,1098,1120,1206,1207,1356,1422,1504," + unsolvedIncidents
 
 // unsolvedIncidents may end with advice that says that the way forward is unknown. In each, a node gets a copy of
 // another member's data, and then one of the two is emptied, reset or restored. Like all others, they must do no
