@@ -333,13 +333,14 @@ func (c *trial) compare(t *testing.T, r rescue.Report, got state) string {
 	return ""
 }
 
-// isListedRival reports whether a key has a later record from a page of the other cluster, and the report doubts that key.
+// isListedRival reports whether a key has a record from a page of the other cluster that is not older than the true one,
+// and the report doubts that key.
 //
 // Pages do not name their cluster. If the WAL does not have the entry of that revision, the same files would result if
 // this record were the true one and its rival the foreign one. So the report can only list the key.
 func (c *trial) isListedRival(t *testing.T, r rescue.Report, got, want *mvccpb.KeyValue) bool {
-	isLaterAndForeign := got.GetModRevision() > want.ModRevision && bytes.Contains(c.other.disks[0].db, must(proto.Marshal(got))(t))
-	return isLaterAndForeign && slices.Contains(r.Losses, rescue.Loss{Key: string(want.Key), Kind: rescue.Doubtful})
+	isRival := got.GetModRevision() >= want.ModRevision && bytes.Contains(c.other.disks[0].db, must(proto.Marshal(got))(t))
+	return isRival && slices.Contains(r.Losses, rescue.Loss{Key: string(want.Key), Kind: rescue.Doubtful})
 }
 
 // boot restores a snapshot with upstream's etcdutl, and returns what upstream's etcd serves.
