@@ -66,7 +66,7 @@ func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*
 		})
 	}
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+		ctx, cancel := store.ForCleanUp(ctx, undoTimeout)
 		defer cancel()
 		return saved, errors.Join(err, folder.Delete(ctx, temp))
 	}
