@@ -33,11 +33,6 @@ func TestASaveAvoidsTheMemberThatIsBeingDefragmented(t *testing.T) {
 		fmt.Fprintf(w, "# TYPE etcd_disk_defrag_inflight gauge\netcd_disk_defrag_inflight %d\n", inflight)
 	}))
 	defer metrics.Close()
-	idle := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, "# TYPE etcd_disk_defrag_inflight gauge\netcd_disk_defrag_inflight 0\n")
-	}))
-	defer idle.Close()
-	ofLeader := strings.TrimPrefix(leader, "http://") + "=" + idle.URL
 	for _, tc := range []struct {
 		name, page string
 		inflight   int
@@ -49,7 +44,7 @@ func TestASaveAvoidsTheMemberThatIsBeingDefragmented(t *testing.T) {
 	} {
 		inflight = tc.inflight
 		file := filepath.Join(t.TempDir(), "x.db")
-		code, stdout, stderr := clitest.Run(t, "etcdkit", "snapshot", "save", file, "--endpoints", follower+","+leader, "--metrics-urls", tc.page+","+ofLeader)
+		code, stdout, stderr := clitest.Run(t, "etcdkit", "snapshot", "save", file, "--endpoints", follower+","+leader, "--metrics-urls", tc.page)
 		if code != 0 || !strings.Contains(stdout, " from "+tc.want+" to ") {
 			t.Errorf("%s: exit code %d, %s%s; want it from %s", tc.name, code, stdout, stderr, tc.want)
 		}
