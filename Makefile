@@ -5,6 +5,7 @@ SHELL := bash
 .SHELLFLAGS := -o pipefail -c
 
 # PKG narrows test, lint, fuzz and bench: make test PKG=./disk/...
+# RUN selects tests by name in test, test-all, test-long and test-nodes.
 PKG ?= ./...
 GO ?= go
 
@@ -52,7 +53,7 @@ RECOVERIES = ^Test(RestoreOfThreeNodes|StopAndStartOfAllNodes|ARebuildFinishesAf
 
 # If PASSED is the absolute path of a folder, make test lists its passed tests there, and make test-all leaves them out.
 .PHONY: test
-ifeq ($(origin PKG),file)
+ifeq ($(origin PKG)$(RUN),file)
 test: newest-reference ## show that the product works: every command, against real servers and upstream's programs
 	@echo 'Running every command against real servers. The first result takes a minute or two.'
 	@( failed=0; \
@@ -88,7 +89,7 @@ WITHOUT_PASSED = -exec '"$(CURDIR)/internal/testing/summary/skip-passed" "$(PASS
 
 .PHONY: test-all
 test-all: newest-reference ## run the first tier of tests in all packages, or in PKG
-	$(TEST) -json -timeout 30m -skip '$(LONG)' $(if $(PASSED),$(WITHOUT_PASSED)) $(PKG) | $(SUMMARY)
+	$(TEST) -json -timeout 30m $(if $(RUN),-run '$(RUN)') -skip '$(LONG)' $(if $(PASSED),$(WITHOUT_PASSED)) $(PKG) | $(SUMMARY)
 
 # Each long test of CROWDED runs a whole cluster of imitated nodes. They would starve the tests of other packages, so
 # they run afterward.
@@ -98,10 +99,10 @@ long-tests-in = $(if $1,$(TEST) -json -timeout 30m -run '$(or $(RUN),$(LONG))' $
 .PHONY: test-long
 test-long: reference ## run the second tier of tests: repetitions, long waits and older versions of etcd
 	@$(GO) list $(PKG) >/dev/null
-	$(if $(WITH_LONG_TESTS),( failed=0; \
+	( failed=0; \
 	  $(call long-tests-in,$(filter-out $(CROWDED),$(WITH_LONG_TESTS))) \
 	  $(call long-tests-in,$(filter $(CROWDED),$(WITH_LONG_TESTS))) \
-	  exit $$failed ) | $(SUMMARY))
+	  exit $$failed ) | $(SUMMARY)
 
 # RUN selects scenarios, and INCIDENTS=all adds those that run only before a release. If RIG names a folder, the cluster is kept there for the next run.
 .PHONY: test-nodes

@@ -126,6 +126,9 @@ func parseSeeds(t *testing.T, list string) (all []int) {
 		must(t, err)
 		last, err := strconv.Atoi(cmp.Or(to, from))
 		must(t, err)
+		if last < first {
+			t.Fatalf("-incidents %s has no seed: begin with the lower one", item)
+		}
 		for seed := first; seed <= last; seed++ {
 			all = append(all, seed)
 		}

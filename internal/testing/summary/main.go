@@ -3,7 +3,7 @@
 //
 //	go test -json ./... | go run ./internal/testing/summary [-privileged] [-slowest N] [-passed FOLDER] [-failed FILE] [-v]
 //
-// It exits with 1 if a test or a build has failed, or if it has seen no package.
+// It exits with 1 if a test or a build has failed, or if no test has run.
 package main
 
 import (

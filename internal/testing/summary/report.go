@@ -49,6 +49,7 @@ type report struct {
 
 	packages       int
 	failedPackages int
+	hasMatch       bool // a passed package has a test that the flags select
 	hasCrash       bool // a package has failed before its last test had ended
 	passed         []event
 	failed         []testID
@@ -115,8 +116,14 @@ func (r *report) endPackage(e event) {
 		r.hasCrash = r.hasCrash || !slices.Contains(lines, "FAIL\n") // package testing prints this line last
 		r.printUnfinished(e.Package)
 		r.print(e.id())
-	case e.Action == "pass" && len(lines) > 0:
-		fmt.Fprint(r.out, lines[len(lines)-1]) // "ok", with the time
+	case e.Action == "pass":
+		last := "" // "ok", with the time
+		if len(lines) > 0 {
+			last = lines[len(lines)-1]
+		}
+		fmt.Fprint(r.out, last)
+		// A test passes even if -run selects none of its subtests, so only this line shows such a mistake.
+		r.hasMatch = r.hasMatch || !strings.Contains(last, "[no tests to run]")
 	}
 }
 
@@ -173,8 +180,8 @@ func (r *report) verdict(opts options) error {
 	if r.failedPackages > 0 {
 		return fmt.Errorf("%d of %d packages", r.failedPackages, r.packages)
 	}
-	if r.packages == 0 {
-		return errors.New("no package was tested")
+	if !r.hasMatch {
+		return errors.New("no test has run: check PKG and RUN, and use make test-long for tests named TestLong")
 	}
 	for reason := range r.skipped {
 		if opts.isPrivileged && strings.HasPrefix(reason, need.ForPrivilege) {

@@ -28,6 +28,10 @@ func TestSummaryOfRealRuns(t *testing.T) {
 		"a timeout":      {args: "./testdata/hangs -timeout 1s", want: []string{"test timed out"}, fails: true},
 		"a broken build": {args: "./testdata/broken", want: []string{"undefined: missing"}, fails: true},
 		"a wrong flag":   {args: "-count=many", fails: true},
+
+		"a mistyped test":       {args: "./testdata/skips -run Bowser", fails: true},
+		"a mistyped subtest":    {args: "./testdata/skips -run Root/three", fails: true},
+		"a test in one package": {args: "./testdata/skips ./testdata/fails -run Browser"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
