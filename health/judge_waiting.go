@@ -57,14 +57,24 @@ func (j *judge) waiting(m Member) {
 	case len(a.Silent) > 0:
 		report("", j.silentPeersNext())
 	default:
-		report(peersAnswer, peersAnswerNext)
+		j.waitingAmongPeers(m)
 	}
 }
 
-const (
-	peersAnswer     = ", although its peers answer this host"
-	peersAnswerNext = peersNext + "; on its node, health reads that log\n" + connectionsNext
-)
+// waitingAmongPeers reports a waiting member whose peers all answer. If the others have quorum, the cause is on its node,
+// where health can read its log and its data.
+func (j *judge) waitingAmongPeers(m Member) {
+	const evidence = servesNoClients + ", although its peers answer this host"
+	local := j.facts.local
+	isOnOtherNode := m.Listed && local.Node.Operable() && !local.serves(m) && !SharesURL(m.PeerURLs, local.PeerURLs)
+	if !isOnOtherNode || j.mayLackQuorum() {
+		j.find(Warning, m.Label(), problem.ServesNoClients, peersNext+"; on its node, health reads that log\n"+connectionsNext, evidence)
+		return
+	}
+	node := oneLine(m.inRoster().Node(j.facts.roster().Members))
+	visit := hint.Step{Where: hint.OnNodes(node), Why: "find out why etcd serves no clients", Command: "etcdkit health"}
+	j.advise(Warning, m.Label(), problem.ServesNoClients, hint.Steps{visit}, evidence)
+}
 
 // waitingUnasked reports a waiting member that has not told this host who its peers are.
 func (j *judge) waitingUnasked(m Member) {
@@ -79,7 +89,7 @@ func (j *judge) waitingUnasked(m Member) {
 	case slices.ContainsFunc(listed, isSilentPeer):
 		j.find(Warning, m.Label(), problem.ServesNoClients, j.silentPeersNext(), "%s: it %s", servesNoClients, waitsForPeers)
 	default:
-		j.find(Warning, m.Label(), problem.ServesNoClients, peersAnswerNext, "%s", servesNoClients+peersAnswer)
+		j.waitingAmongPeers(m)
 	}
 }
 

@@ -2,6 +2,8 @@ package node_test
 
 import (
 	"context"
+	"crypto/x509"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -41,4 +43,26 @@ func TestLongStoppedMembersHaveOneListOfStepsOnOneScreen(t *testing.T) {
 	const restore = "on cp1, make a new cluster from its data; writes that had not reached it are lost"
 	cp1.wantOneScreen(24, "quorum is lost", "on cp2, cp3, find out why etcd is down", restore)
 	cp2.wantOneScreen(24, "quorum is lost", "next: on this node, start etcd: etcdkit node start", restore)
+}
+
+func TestLongAMemberThatCannotJoinHasOneListOfStepsOnAnotherNode(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	cp1, cp2, cp3 := all[0], all[1], all[2]
+
+	// A copy of cp1 gets messages only on connections that it opens, and without clientAuth it can open none.
+	onlyForServers := certificate(cp2.name)
+	onlyForServers.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	cp2.whileStopped(func() {
+		must(t, cp2.ca.Issue(onlyForServers, cp2.root+pki+"peer-client.crt", cp2.root+pki+"peer-client.key"))
+		cp2.setFlag("peer-client-cert-file", pki+"peer-client.crt")
+		cp2.setFlag("peer-client-key-file", pki+"peer-client.key")
+		must(t, os.RemoveAll(cp2.dataDir()))
+		cp1.whileStopped(func() { must(t, os.CopyFS(cp2.dataDir(), os.DirFS(cp1.dataDir()))) })
+	})
+	cp3.wantOneScreen(16, "cp2: runs, but serves no clients", "the quorum needs every voter", "next: on cp2, find out why etcd serves no clients: etcdkit health")
+	cp2.awaitWarning("", "is a copy of the data of cp1", "!on cp2, find out")
 }

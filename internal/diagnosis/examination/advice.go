@@ -39,7 +39,8 @@ func (e *evidence) advise(problems []health.Problem) {
 func (e *evidence) explains(cause, effect health.Problem) bool {
 	if effect.Code == problem.QuorumNeedsAll {
 		down := slices.DeleteFunc(e.members.Listed(), func(m health.Member) bool { return m.Learner || m.Life().Alive })
-		return len(down) == 1 && cause.Member == down[0].Label() && (isAbsence(cause) || cause.Code == problem.PeerPortClosed)
+		isWhyItIsDown := isAbsence(cause) || cause.Code == problem.PeerPortClosed || cause.Code == problem.ServesNoClients
+		return len(down) == 1 && cause.Member == down[0].Label() && isWhyItIsDown
 	}
 	isCutOff := effect.Check == health.KindReads || effect.Code == problem.NoLeader
 	return cause.Code == problem.PeerPortClosed && effect.Member == cause.Member && isCutOff
