@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 
@@ -60,7 +61,7 @@ var namedAccidents = []struct {
 }{
 	{"data-emptied", 3, (*incident).emptyData},
 	{"first-node-emptied", 3, func(in *incident, _ *machine) { in.emptyFirstNode() }},
-	{"data-copied", 3, func(in *incident, m *machine) { in.copyDataFrom(in.all[0], m) }},
+	{"data-copied", 3, (*incident).startWithOlderCopy},
 	{"node-reset", 3, (*incident).resetNode},
 	{"node-removed-and-reset", 3, func(in *incident, m *machine) { in.removeMember(m); in.resetNode(m) }},
 	{"machine-off", 3, func(in *incident, m *machine) { in.turnOffMachine(m, false) }},
@@ -289,16 +290,50 @@ func (in *incident) copyData(m *machine) {
 		in.emptyData(m)
 		return
 	}
-	in.copyDataFrom(from, m)
+	m.whileStopped(func() { in.copyDataFrom(from, m) })
+	in.hasCopiedData = true
 }
 
+// startWithOlderCopy starts a copy of the first node's data while the last node leads, and is ahead of the copy. The
+// leader then sends it a commit index beyond its log, and it crashes.
+//
+// In copyData, races decide the outcome instead: the copy may also wait, serve clients, or win the election.
+func (in *incident) startWithOlderCopy(m *machine) {
+	m.whileStopped(func() {
+		in.copyDataFrom(in.all[0], m)
+		in.look() // waits until the cluster has taken a write
+		in.moveLeaderTo(in.all[len(in.all)-1])
+	})
+	in.hasCopiedData = true
+}
+
+// moveLeaderTo returns when the member of a machine leads.
+func (in *incident) moveLeaderTo(target *machine) {
+	etcdtest.Until(in.t, target.name+" leads", func(context.Context) bool {
+		var status *clientv3.StatusResponse
+		err := in.oracle.withClient(target, func(ctx context.Context, client *clientv3.Client) (err error) {
+			status, err = client.Status(ctx, client.Endpoints()[0])
+			return err
+		})
+		if err != nil || status.Leader == status.Header.MemberId {
+			return err == nil
+		}
+		for _, m := range in.nodes() {
+			_ = in.oracle.withClient(m, func(ctx context.Context, client *clientv3.Client) error { // all but the leader refuse
+				_, err := client.MoveLeader(ctx, status.Header.MemberId)
+				return err
+			})
+		}
+		return false
+	})
+}
+
+// copyDataFrom replaces the data directory of a stopped machine.
 func (in *incident) copyDataFrom(from, m *machine) {
 	in.trace.event(m, "ACCIDENT: gets a copy of the data directory of %s", from.name)
-	in.hasLostData[m], in.hasCopiedData = true, true
-	m.whileStopped(func() {
-		must(in.t, os.RemoveAll(m.dataDir()))
-		from.whileStopped(func() { must(in.t, os.CopyFS(m.dataDir(), os.DirFS(from.root+ownData))) })
-	})
+	in.hasLostData[m] = true
+	must(in.t, os.RemoveAll(m.dataDir()))
+	from.whileStopped(func() { must(in.t, os.CopyFS(m.dataDir(), os.DirFS(from.root+ownData))) })
 }
 
 func (in *incident) reset(m *machine) {
