@@ -56,7 +56,10 @@ func TestTheJobsFileOfAReleaseGoesOn(t *testing.T) {
 type listedJob struct {
 	Name, Kind, Schedule, Scheduler, MetricsFile string
 	Managed                                      bool
-	LastRun                                      struct{ Start, Result, Error string }
+	LastRun                                      struct {
+		Start, Result, Error, ChatError, RetryCause string
+		Tries                                       int
+	}
 }
 
 func readListing(t *testing.T, machine, name string) []listedJob {

@@ -30,7 +30,10 @@ etcdkit snapshot show /var/backups/copy/ latest | grep copy=local
 etcdkit del /registry/secrets/default/plain
 etcdkit put /registry/secrets/default/sealed k8s:enc:aescbc:v1:key1:0123456789abcdef0123456789abcdef
 echo none >/etc/etcdkit/ping-url # a ping to the recorded, closed port would be repeated for half a minute
+told() { compgen -G '/var/lib/etcdkit/jobs/*scan*.chat'; }
+[ ! -e /etc/etcdkit/chat-url ] || told
 for job in verify age health scan defrag; do run_scheduled $job; done
+if told; then false; fi # the chat has heard of the failure from the release, and of its end from this build
 etcdkit job list -o json >/run/listed.json
 test "$(grep -o '"result": *"succeeded"' /run/listed.json | wc -l)" = 7
 

@@ -1,4 +1,5 @@
-# Sets up a job of each kind under $SCHEDULER, and leaves the state of a passed run, a failed run and no run.
+# Sets up a job of each kind under $SCHEDULER, and leaves the state of a passed run, a retried run, a failed run that
+# a chat was told of, and no run.
 . "$SCRIPTS/boot.sh"
 use_scheduler
 install_etcd
@@ -21,5 +22,16 @@ if etcdkit job --help | grep '^  apply ' >/dev/null; then
 fi
 
 for job in backup local verify age; do run_scheduled $job; done
+if etcdkit job set --help | grep -e --chat-url >/dev/null; then
+  # The gateway of etcd stands in for a chat, because it accepts any JSON.
+  (umask 077 && echo http://127.0.0.1:2379/v3/maintenance/status >/etc/etcdkit/chat-url)
+  etcdkit job set scan --chat-url file:/etc/etcdkit/chat-url
+  etcdkit job set local --retry-for 10m
+  systemctl stop etcd
+  run_scheduled local &
+  until etcdkit job list local -o json | grep retryCause >/dev/null; do sleep 0.1; done
+  start_etcd
+  wait $!
+fi
 run_scheduled scan || [ $? = 3 ] # the Secret is not encrypted
 etcdkit job list -o json >/var/lib/jobs-listed.json
