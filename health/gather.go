@@ -60,7 +60,6 @@ type Doors struct {
 type Local struct {
 	Endpoint string
 	PeerURLs []string // those that the member is configured to advertise
-	Renew    string   // the next step for a certificate that expires, in place of that of Node
 	// Node has the steps that start, replace and restore members. The zero value selects those of a bare etcd.
 	Node distro.Node
 	// Past, if set, returns the peers and the clusters that the node has known.

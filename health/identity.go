@@ -16,9 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// ErrTwoClusters means that the given endpoints belong to more than one cluster.
-var ErrTwoClusters = etcd.ErrTwoClusters
-
 // OtherMemberError means that another member answered. The state of the requested member is
 // unknown.
 type OtherMemberError struct {
@@ -130,7 +127,7 @@ func Identified(client Client, m Member, cluster uint64) Client {
 	return &identifiedClient{client, m.Endpoint, identity{m.ID, cluster}}
 }
 
-// oneCluster returns ErrTwoClusters if the endpoints belong to more than one cluster.
+// oneCluster returns etcd.ErrTwoClusters if the endpoints belong to more than one cluster.
 func oneCluster(probes []*probe) error {
 	a := NewAnswers()
 	for _, p := range probes {
@@ -173,7 +170,7 @@ func (a *Answers) Note(url string, h *pb.ResponseHeader) error {
 	return nil
 }
 
-// CheckOneCluster returns ErrTwoClusters if the endpoints belong to more than one cluster.
+// CheckOneCluster returns etcd.ErrTwoClusters if the endpoints belong to more than one cluster.
 // clusterAt maps each endpoint to the ID of its cluster.
 func CheckOneCluster(clusterAt map[string]uint64) error {
 	a := NewAnswers()
@@ -183,7 +180,7 @@ func CheckOneCluster(clusterAt map[string]uint64) error {
 	return a.OneCluster()
 }
 
-// OneCluster returns ErrTwoClusters if the answers came from more than one cluster.
+// OneCluster returns etcd.ErrTwoClusters if the answers came from more than one cluster.
 func (a *Answers) OneCluster() error {
 	if len(a.clusters) < 2 {
 		return nil
@@ -193,5 +190,5 @@ func (a *Answers) OneCluster() error {
 		parts = append(parts, output.ID(id)+" at "+strings.Join(endpoints, ","))
 	}
 	slices.Sort(parts)
-	return hint.With(fmt.Errorf("%w: %s", ErrTwoClusters, strings.Join(parts, "; ")), "pass the endpoints of only one cluster with --endpoints")
+	return hint.With(fmt.Errorf("%w: %s", etcd.ErrTwoClusters, strings.Join(parts, "; ")), "pass the endpoints of only one cluster with --endpoints")
 }

@@ -31,18 +31,11 @@ func (j *judge) certs(m Member) {
 			j.advise(Info, who, problem.AutomaticCertificateExpired, local.Node.ToRenewAutomatic(), "the certificate of --peer-auto-tls expired on %s, but etcd does not check it", date)
 		case c.isAutomatic():
 		case left <= 0:
-			j.advise(Critical, who, problem.CertificateExpires, local.renewal(), "%s (%s) expired on %s", what, c.Subject, date)
+			j.advise(Critical, who, problem.CertificateExpires, local.Node.ToRenew(), "%s (%s) expired on %s", what, c.Subject, date)
 		case left < j.limits.CertExpiry:
-			j.advise(Warning, who, problem.CertificateExpires, local.renewal(), "%s (%s) expires in %s, on %s", what, c.Subject, output.Count(int(left/day), "day"), date)
+			j.advise(Warning, who, problem.CertificateExpires, local.Node.ToRenew(), "%s (%s) expires in %s, on %s", what, c.Subject, output.Count(int(left/day), "day"), date)
 		}
 	}
-}
-
-func (l Local) renewal() hint.Steps {
-	if l.Renew != "" {
-		return hint.Prose(l.Renew)
-	}
-	return l.Node.ToRenew()
 }
 
 // isAutomatic reports whether etcd has created the certificate because of --peer-auto-tls.

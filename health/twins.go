@@ -28,7 +28,7 @@ func findTwins(ctx context.Context, probes []*probe, opts Options) etcd.Twins {
 	})
 }
 
-// separateTwins returns ErrTwoClusters if the probes have reached twins. A repeated check stays with the cluster that
+// separateTwins returns etcd.ErrTwoClusters if the probes have reached twins. A repeated check stays with the cluster that
 // it knows instead: it closes and removes the probes of the others, and records them as a problem.
 func (f *Facts) separateTwins(ctx context.Context, probes []*probe, opts Options) ([]*probe, error) {
 	twins := findTwins(ctx, probes, opts)

@@ -47,16 +47,6 @@ type version struct {
 	after            int64     // newest revision that is older than a request
 }
 
-// Request is a request in a write-ahead log that writes or deletes the object. The log
-// does not say which revision it created, or whether etcd refused it.
-type Request struct {
-	Index    uint64 // of the log entry
-	Key      []byte
-	Value    []byte
-	Deleted  bool
-	Expected int64 // the request applies only to this revision of the object; 0 if to any
-}
-
 // Add reads the revisions of the object in a source, whose data was current at the time
 // taken. It returns the last one, 0 if the object does not exist at the end of the source.
 func (h *History) Add(ctx context.Context, source string, taken time.Time, r *Reader) (last int64, err error) {
@@ -177,7 +167,7 @@ func (h *History) add(v *version) {
 
 // AddRequests adds the requests of a write-ahead log, in their order. It ignores those
 // whose revision is known, and those that etcd has refused. Call it after Add.
-func (h *History) AddRequests(ctx context.Context, source string, r *Reader, requests []Request) {
+func (h *History) AddRequests(ctx context.Context, source string, r *Reader, requests []keyspace.Request) {
 	last := int64(0) // newest revision that the log has created so far
 	for _, req := range requests {
 		last = max(last, req.Expected)
@@ -196,7 +186,7 @@ func (h *History) AddRequests(ctx context.Context, source string, r *Reader, req
 }
 
 // madeBy returns the revision after last that a request has created, or nil.
-func (h *History) madeBy(req Request, last int64) *version {
+func (h *History) madeBy(req keyspace.Request, last int64) *version {
 	for _, v := range h.versions {
 		if v.ModRevision > last && v.Deleted == req.Deleted && (req.Deleted || bytes.Equal(v.stored, req.Value)) {
 			return v
@@ -206,7 +196,7 @@ func (h *History) madeBy(req Request, last int64) *version {
 }
 
 // refused reports whether another request has replaced the revision that req expects.
-func (h *History) refused(req Request) bool {
+func (h *History) refused(req keyspace.Request) bool {
 	for i, v := range h.versions[:max(len(h.versions)-1, 0)] {
 		if v.ModRevision == req.Expected {
 			next := h.versions[i+1]

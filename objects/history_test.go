@@ -68,7 +68,7 @@ func widgets() objects.Resource {
 	return objects.Resource{Resource: kube.Resource{GroupResource: kube.GroupResource{Group: "example.com", Resource: "widgets"}}, Custom: true}
 }
 
-func events(t *testing.T, requests []objects.Request, sources ...*records) (got []string) {
+func events(t *testing.T, requests []keyspace.Request, sources ...*records) (got []string) {
 	t.Helper()
 	h := objects.History{Selection: objects.Selection{Resource: widgets(), Name: "w"}}
 	for i, s := range sources {
@@ -144,7 +144,7 @@ func TestHistory(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		sources  []*records
-		requests []objects.Request
+		requests []keyspace.Request
 		want     []string
 	}{
 		"everything is there": {
@@ -175,7 +175,7 @@ func TestHistory(t *testing.T) {
 		},
 		"the log has more": {
 			sources: []*records{{newest: 50, compacted: 40, all: []*keyspace.Record{widget(10, 30, 3, "c")}}},
-			requests: []objects.Request{
+			requests: []keyspace.Request{
 				{Index: 1, Key: []byte(widgetKey), Value: widgetValue(10, "a")},
 				{Index: 2, Key: []byte(widgetKey), Value: widgetValue(20, "b"), Expected: 10},
 				{Index: 3, Key: []byte(widgetKey), Value: widgetValue(30, "c"), Expected: 20},
@@ -184,7 +184,7 @@ func TestHistory(t *testing.T) {
 		},
 		"a refused request": {
 			sources: []*records{{newest: 50, all: []*keyspace.Record{widget(10, 10, 1, "a"), widget(10, 20, 2, "b")}}},
-			requests: []objects.Request{
+			requests: []keyspace.Request{
 				{Index: 1, Key: []byte(widgetKey), Value: widgetValue(10, "a")},
 				{Index: 2, Key: []byte(widgetKey), Value: widgetValue(20, "b"), Expected: 10},
 				{Index: 3, Key: []byte(widgetKey), Value: widgetValue(21, "x"), Expected: 10},

@@ -3,15 +3,7 @@ package packaging
 
 import (
 	"embed"
-	"io/fs"
 )
-
-//go:embed systemd/etcdkit-backup.* systemd/etcdkit-failed@.service systemd/etcdkit-.service.d
-var backupUnits embed.FS
-
-// BackupUnits returns the files that the timer for backups needs, as they stand in a folder of units.
-// It is released API; etcdkit itself uses Unit.
-func BackupUnits() (fs.FS, error) { return fs.Sub(backupUnits, "systemd") }
 
 //go:embed systemd/*.service systemd/*.timer systemd/etcdkit-.service.d
 var allUnits embed.FS

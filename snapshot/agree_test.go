@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
@@ -44,7 +45,7 @@ func rewrite(t *testing.T, repo *store.Folder, b *repository.Backup, change func
 func TestLongDecompressionStopsAtTheSizeInTheManifest(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	repo, b := saved(t, snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}})
+	repo, b := saved(t, snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}})
 	o, err := repository.OpenBackup(t.Context(), repo, "", b.Name, repository.OpenOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -40,7 +40,7 @@ func TestDecompressionWithoutAManifestIsBounded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			o, err := repository.OpenSource(t.Context(), compressedFile(t, tc.head, tail), repository.OpenOptions{AnyTrailer: true})
+			o, err := openFile(t, compressedFile(t, tc.head, tail), repository.OpenOptions{AnyTrailer: true})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
@@ -72,14 +73,14 @@ func TestADamagedDatabaseIsNotSaved(t *testing.T) {
 	damaged := members.Members[0]
 	type target struct {
 		repo  store.Store
-		codec snapshot.Codec
+		codec codec.Codec
 		first *snapshot.Saved
 	}
 	targets := map[string]*target{
 		"a directory":             {repo: store.NewFolder(t.TempDir())},
-		"a directory, compressed": {repo: store.NewFolder(t.TempDir()), codec: snapshot.Codec{Compression: "zstd"}},
+		"a directory, compressed": {repo: store.NewFolder(t.TempDir()), codec: codec.Codec{Compression: "zstd"}},
 		"S3":                      {repo: openStore(t, "s3://"+server.Bucket(t)+"/a", server.URL)},
-		"S3, compressed":          {repo: openStore(t, "s3://"+server.Bucket(t)+"/b", server.URL), codec: snapshot.Codec{Compression: "zstd"}},
+		"S3, compressed":          {repo: openStore(t, "s3://"+server.Bucket(t)+"/b", server.URL), codec: codec.Codec{Compression: "zstd"}},
 	}
 	for name, to := range targets {
 		saved, err := snapshot.Save(t.Context(), source(damaged.Endpoint()), to.repo, snapshot.SaveOptions{Codec: to.codec})

@@ -128,7 +128,7 @@ func (f fault) strike(t *testing.T, w *world) (outcome, told string) {
 	}
 	w.etcd.Set(f.etcd)
 	w.s3.Add(f.s3...)
-	opts, bucket := w.options(), store.S3Options{Endpoint: w.s3.URL, RetryFor: max(f.retryFor, time.Second)}
+	opts, bucket := w.options(), store.Options{Endpoint: w.s3.URL, RetryFor: max(f.retryFor, time.Second)}
 	switch { // the side that works may take its time
 	case f.stalls && len(f.s3) > 0:
 		bucket.StallTimeout = impatience

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
@@ -46,7 +47,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 		}
 	}
 	elsewhere := store.NewFolder(t.TempDir())
-	if _, err := snapshot.Save(t.Context(), source(c.Endpoints()...), elsewhere, snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}}); err != nil {
+	if _, err := snapshot.Save(t.Context(), source(c.Endpoints()...), elsewhere, snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}}); err != nil {
 		t.Fatal(err)
 	}
 	verify := func(level repository.Level) error {
@@ -59,7 +60,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 			return err
 		},
 		"of the stage, with unknown size": func() error {
-			opts := snapshot.SaveOptions{Stage: disk, Codec: snapshot.Codec{Compression: "zstd"}}
+			opts := snapshot.SaveOptions{Stage: disk, Codec: codec.Codec{Compression: "zstd"}}
 			_, err := snapshot.Save(t.Context(), source(c.Endpoints()...), store.NewFolder(t.TempDir()), opts)
 			return err
 		},
@@ -96,7 +97,7 @@ func TestAFullDiskCanBePruned(t *testing.T) {
 	disk, c := fullDisk(t), cluster(t, 1, 5)
 	repo := store.NewFolder(disk + "/backups")
 	for range 2 {
-		if _, err := snapshot.Save(t.Context(), source(c.Endpoints()...), repo, snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}}); err != nil {
+		if _, err := snapshot.Save(t.Context(), source(c.Endpoints()...), repo, snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}}); err != nil {
 			t.Fatal(err)
 		}
 	}

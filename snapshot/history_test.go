@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
@@ -163,7 +164,7 @@ func TestLongARestoredCopyAndItsOriginalKeepTheirBackups(t *testing.T) {
 		compact(t, client)
 	}
 	change(original, 0)
-	for name, codec := range map[string]snapshot.Codec{"plain": {}, "encrypted": {Recipients: recipients(t)}} {
+	for name, codec := range map[string]codec.Codec{"plain": {}, "encrypted": {Recipients: recipients(t)}} {
 		repo, opts, last := store.NewFolder(t.TempDir()), snapshot.SaveOptions{Codec: codec}, retention.Policy{Last: 1}
 		saveAndPrune(t.Context(), t, source(original.Endpoints()...), repo, opts, last)
 		twin := etcdtest.NewServers(t, etcdtest.ServerOptions{Flags: flags})

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -24,13 +25,12 @@ import (
 
 // ImportOptions says how a snapshot file becomes a backup.
 type ImportOptions struct {
-	Codec
+	codec.Codec
 	// Cluster is the ID of the cluster, which a snapshot does not contain. "" means the cluster of the repository that
 	// shares a member with the snapshot, or else the ID that etcd gives to a new cluster of these members.
 	Cluster string
 	// Modified is when the file was written. A time in its name takes precedence, because copying changes this one.
 	Modified          time.Time
-	Scratch           string // folder for the unpacked snapshot
 	Host, ToolVersion string
 }
 
@@ -50,7 +50,7 @@ func Import(ctx context.Context, src *repository.Opened, repo store.Store, opts 
 	if n := len(existing); n > 0 && existing[n-1].Encrypted() && len(opts.Recipients) == 0 {
 		return nil, hint.With(fmt.Errorf("%w: the newest backup in %s is encrypted, but the imported one would not be", ErrOptions, repo.URL()), "add --encrypt-to")
 	}
-	unpacked := &stream.Copy{Dir: opts.Scratch, Flag: "TMPDIR"}
+	unpacked := &stream.Copy{Flag: "TMPDIR"}
 	defer unpacked.Remove()
 	plain := stream.NewChecked(src)
 	if err := unpacked.Fill(plain); err != nil {
@@ -154,7 +154,7 @@ func beforeLaterStates(at time.Time, m *repository.Manifest, existing []*reposit
 }
 
 // storeImported stores the data and then the manifest.
-func storeImported(ctx context.Context, repo store.Store, m *repository.Manifest, snapshot io.Reader, c Codec) error {
+func storeImported(ctx context.Context, repo store.Store, m *repository.Manifest, snapshot io.Reader, c codec.Codec) error {
 	encoded, err := c.Encode(snapshot)
 	if err != nil {
 		return err

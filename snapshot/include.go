@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -33,7 +34,7 @@ type Include struct {
 func (i Include) IsSet() bool { return len(i.Paths) > 0 || i.Node != nil }
 
 // Check returns ErrOptions if files would be stored without encryption.
-func (i Include) Check(c Codec) error {
+func (i Include) Check(c codec.Codec) error {
 	if !i.IsSet() || len(c.Recipients) > 0 {
 		return nil
 	}
@@ -92,7 +93,7 @@ func (k *keeper) storeFiles(ctx context.Context, saved *Saved) {
 		return
 	}
 	name := m.Name + repository.FilesSuffix
-	encoded, err := encodeFiles(c.files, Codec{Compression: "zstd", Recipients: k.opts.Recipients})
+	encoded, err := encodeFiles(c.files, codec.Codec{Compression: "zstd", Recipients: k.opts.Recipients})
 	if err == nil {
 		_, err = k.repo.Put(ctx, m.ClusterID+"/"+name, bytes.NewReader(encoded), store.PutOptions{Size: int64(len(encoded))})
 	}
@@ -105,7 +106,7 @@ func (k *keeper) storeFiles(ctx context.Context, saved *Saved) {
 	saved.Included, saved.encryption = bundle.Count(c.files), kube.EncryptionConfigsIn(c.files)
 }
 
-func encodeFiles(files []bundle.File, c Codec) ([]byte, error) {
+func encodeFiles(files []bundle.File, c codec.Codec) ([]byte, error) {
 	var encoded bytes.Buffer
 	w, err := c.NewWriter(&encoded)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -39,7 +40,7 @@ func TestIncludedFilesShareTheLifeOfTheirBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	opts := snapshot.SaveOptions{
-		Codec: snapshot.Codec{Recipients: []age.Recipient{key.Recipient()}}, Runs: repository.Runs{Dir: t.TempDir()}, SkipUnchanged: true,
+		Codec: codec.Codec{Recipients: []age.Recipient{key.Recipient()}}, Runs: repository.Runs{Dir: t.TempDir()}, SkipUnchanged: true,
 		Include: snapshot.Include{Root: fstest.MapFS{"etc/pki/root-ca.key": {Data: []byte("the key")}}, Paths: []string{"/etc/pki"}},
 	}
 	save := func(t *testing.T, repo store.Store, opts snapshot.SaveOptions) (*snapshot.Saved, *repository.Backup) {

@@ -54,7 +54,7 @@ func TestMain(m *testing.M) {
 // victim saves, prunes, and is killed with SIGKILL at the selected point.
 func victim() int {
 	ctx := context.Background()
-	inner, err := store.Open(ctx, os.Getenv(envURL), store.S3Options{Endpoint: os.Getenv(envS3)})
+	inner, err := store.Open(ctx, os.Getenv(envURL), store.Options{Endpoint: os.Getenv(envS3)})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1

@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -115,7 +116,7 @@ func (s *simulation) saveUnlessUnchanged() {
 func (s *simulation) skip() bool {
 	id, err := strconv.ParseUint(s.cluster, 16, 64)
 	s.must(err)
-	k := &keeper{repo: s.repo, opts: SaveOptions{Codec: Codec{Recipients: s.recipients()}, Host: s.host, Now: time.Now}, run: &repository.Run{ID: s.newRun()}}
+	k := &keeper{repo: s.repo, opts: SaveOptions{Codec: codec.Codec{Recipients: s.recipients()}, Host: s.host, Now: time.Now}, run: &repository.Run{ID: s.newRun()}}
 	status := &clientv3.StatusResponse{Header: &pb.ResponseHeader{ClusterId: id, MemberId: 1}, RaftAppliedIndex: s.now.raftIndex()}
 	m := k.unchanged(s.Context(), &candidate{client: member{s: s}, status: status, quorum: true, revision: s.now.revision})
 	if m == nil {

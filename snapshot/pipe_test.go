@@ -26,6 +26,14 @@ func TestAPipeIsNotAcceptedAsAFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if repository.SingleAt(t.Context(), path("pipe.db"), nil) != nil {
+		t.Error("a pipe counts as a file")
+	}
+	err = os.WriteFile(path("replaced.db"), []byte("x"), 0o600)
+	replaced := repository.SingleAt(t.Context(), path("replaced.db"), nil)
+	if err := errors.Join(err, os.Remove(path("replaced.db")), unix.Mkfifo(path("replaced.db"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
 	for name, read := range map[string]func() error{
 		"verify":     func() error { _, err := verify.File(t.Context(), path("pipe.db"), verify.Options{}); return err },
 		"a manifest": func() error { _, err := repository.ManifestOf(path("file.db")); return err },
@@ -33,7 +41,7 @@ func TestAPipeIsNotAcceptedAsAFile(t *testing.T) {
 		"examine":    func() error { return examine(t.Context(), new(repository.Manifest), path("pipe.db")) },
 		"replace":    func() error { _, err := describeFile(t.Context(), path("pipe.db"), nil, ""); return err },
 		"a source": func() error {
-			_, err := repository.OpenSource(t.Context(), path("pipe.db"), repository.OpenOptions{})
+			_, err := replaced.Open(t.Context(), "replaced.db", repository.OpenOptions{})
 			return err
 		},
 	} {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 
@@ -96,7 +97,7 @@ func TestStagingLeavesNoFile(t *testing.T) {
 	for name, opts := range map[string]snapshot.SaveOptions{
 		"plain":                {Stage: stage},
 		"limited":              {Stage: stage, LimitUpload: 1 << 20},
-		"limited, held stream": {HoldStream: true, LimitUpload: 1 << 20, Codec: snapshot.Codec{Compression: "zstd"}},
+		"limited, held stream": {HoldStream: true, LimitUpload: 1 << 20, Codec: codec.Codec{Compression: "zstd"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			repo := store.NewFolder(t.TempDir())

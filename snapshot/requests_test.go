@@ -86,7 +86,7 @@ func TestTenTimesTheBackupsNeedNoMoreRequests(t *testing.T) {
 func requestsAmong(t *testing.T, server *s3test.Server, n int) map[string][]string {
 	w := newWorld(t, cluster(t, 1, 3), server)
 	fillRepository(t, w, w.save(t).Manifest, n)
-	repo := w.open(t, store.S3Options{Endpoint: w.s3.URL})
+	repo := w.open(t, store.Options{Endpoint: w.s3.URL})
 	prune := func(within time.Duration) func() error {
 		return func() error {
 			p, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Within: within}, DryRun: true, Now: time.Now})
@@ -142,7 +142,7 @@ func TestAStalledUploadEndsAfterMaxDuration(t *testing.T) {
 	w.s3.Add(faultproxy.Rule{Method: http.MethodPut, Stall: true})
 	opts := w.options()
 	opts.MaxDuration = time.Second
-	repo := w.open(t, store.S3Options{Endpoint: w.s3.URL, StallTimeout: 10 * time.Second, RetryFor: time.Second})
+	repo := w.open(t, store.Options{Endpoint: w.s3.URL, StallTimeout: 10 * time.Second, RetryFor: time.Second})
 	if _, err := snapshot.Save(t.Context(), source(w.members.Endpoints()[0]), repo, opts); !errors.Is(err, snapshot.ErrTooLong) {
 		t.Errorf("got %v, want ErrTooLong", err)
 	}

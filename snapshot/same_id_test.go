@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"filippo.io/age"
@@ -85,12 +86,12 @@ func TestTwoClustersWithOneIDKeepTheirBackups(t *testing.T) {
 	for name, tc := range map[string]struct {
 		key     func(int) string
 		compact bool
-		codec   snapshot.Codec
+		codec   codec.Codec
 	}{
-		"the same keys":            {numbered, false, snapshot.Codec{}},
-		"one key, changed often":   {oneKey, false, snapshot.Codec{Compression: "zstd"}},
-		"the same keys, compacted": {numbered, true, snapshot.Codec{}},
-		"other keys, encrypted":    {nil, true, snapshot.Codec{Recipients: recipients(t)}},
+		"the same keys":            {numbered, false, codec.Codec{}},
+		"one key, changed often":   {oneKey, false, codec.Codec{Compression: "zstd"}},
+		"the same keys, compacted": {numbered, true, codec.Codec{}},
+		"other keys, encrypted":    {nil, true, codec.Codec{Recipients: recipients(t)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

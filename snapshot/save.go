@@ -37,13 +37,10 @@ var (
 	ErrNotLocked = errors.New("could not be locked")
 )
 
-// Codec says how a snapshot is compressed and encrypted before it is stored.
-type Codec = codec.Codec
-
 // SaveOptions says how to take a backup. The zero value saves without compression and
 // encryption.
 type SaveOptions struct {
-	Codec
+	codec.Codec
 	PartSize int64 // of a multipart upload in bytes; 0 means derived from the size of the database
 	Parallel int
 	Labels   map[string]string

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"filippo.io/age"
@@ -42,14 +43,14 @@ func TestBackupsOfAllVersionsAreVerifiedAndRestored(t *testing.T) {
 		want := snapshottest.Everything(t, c)
 		for name, tc := range map[string]struct {
 			location string
-			codec    snapshot.Codec
+			codec    codec.Codec
 		}{
-			"a directory":                  {t.TempDir(), snapshot.Codec{}},
-			"S3, compressed and encrypted": {"s3://" + bucket + "/" + program.Version(), snapshot.Codec{Compression: "zstd", Recipients: []age.Recipient{identity.Recipient()}}},
+			"a directory":                  {t.TempDir(), codec.Codec{}},
+			"S3, compressed and encrypted": {"s3://" + bucket + "/" + program.Version(), codec.Codec{Compression: "zstd", Recipients: []age.Recipient{identity.Recipient()}}},
 		} {
 			t.Run(string(program)+" to "+name, func(t *testing.T) {
-				open := opener(server.URL, identity)
-				repo, err := open.OpenStore(t.Context(), tc.location)
+				open := repository.OpenOptions{Identities: []age.Identity{identity}}
+				repo, err := store.Open(t.Context(), tc.location, s3Options(server.URL))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -64,7 +65,7 @@ func TestBackupsOfAllVersionsAreVerifiedAndRestored(t *testing.T) {
 
 				to := etcdtest.NewServers(t, etcdtest.ServerOptions{Program: program, Members: 3})
 				for i := range to.Members {
-					o, err := repository.OpenSource(t.Context(), tc.location, open)
+					o, err := repository.OpenBackup(t.Context(), repo, "", "latest", open)
 					if err != nil {
 						t.Fatal(err)
 					}

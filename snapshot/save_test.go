@@ -2,6 +2,7 @@ package snapshot_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -59,21 +60,22 @@ func source(endpoints ...string) snapshot.Source {
 	return snapshot.Source{Endpoints: endpoints, Dial: dial}
 }
 
-// opener opens repositories; those in buckets at endpoint.
-func opener(endpoint string, ids ...age.Identity) repository.OpenOptions {
-	return repository.OpenOptions{Identities: ids, OpenStore: func(ctx context.Context, location string) (store.Store, error) {
-		return store.Open(ctx, location, s3Options(endpoint))
-	}}
+func s3Options(endpoint string) store.Options {
+	return store.Options{Endpoint: endpoint, RetryFor: time.Second, StallTimeout: 5 * time.Minute}
 }
 
-func s3Options(endpoint string) store.S3Options {
-	return store.S3Options{Endpoint: endpoint, RetryFor: time.Second, StallTimeout: 5 * time.Minute}
-}
-
-// readAll opens a source and reads the snapshot in it.
-func readAll(t *testing.T, source string, opts repository.OpenOptions) ([]byte, *repository.Opened, error) {
+// openFile opens a snapshot in a local file.
+func openFile(t *testing.T, path string, opts repository.OpenOptions) (*repository.Opened, error) {
 	t.Helper()
-	o, err := repository.OpenSource(t.Context(), source, opts)
+	file := repository.SingleAt(t.Context(), path, nil)
+	if file == nil {
+		t.Fatalf("%s is not a regular file", path)
+	}
+	return file.Open(t.Context(), path, opts)
+}
+
+// readAll reads a snapshot that was just opened, and closes it.
+func readAll(o *repository.Opened, err error) ([]byte, *repository.Opened, error) {
 	if err != nil {
 		return nil, nil, err
 	}
@@ -109,7 +111,7 @@ func TestBackupsAreReadableFromEveryTarget(t *testing.T) {
 	}
 	locations := map[string]string{"directory": filepath.Join(t.TempDir(), "repo") + "/", "s3": "s3://" + server.Bucket(t) + "/prod/"}
 	for where, location := range locations {
-		for how, codec := range map[string]snapshot.Codec{
+		for how, codec := range map[string]codec.Codec{
 			"plain":                    {},
 			"compressed":               {Compression: "zstd"},
 			"encrypted":                {Recipients: []age.Recipient{identity.Recipient()}},
@@ -126,7 +128,8 @@ func TestBackupsAreReadableFromEveryTarget(t *testing.T) {
 					t.Fatal(err)
 				}
 				for _, name := range []string{"", "latest", saved.Manifest.Name, saved.Manifest.ClusterID + "/latest"} {
-					data, o, err := readAll(t, location+name, opener(server.URL, identity))
+					place, opts := repository.ParsePlace(location+name), repository.OpenOptions{Identities: []age.Identity{identity}}
+					data, o, err := readAll(repository.OpenBackup(t.Context(), repo, place.Cluster, cmp.Or(place.Name, "latest"), opts))
 					if err != nil {
 						t.Fatalf("read %q: %v", name, err)
 					}
@@ -154,7 +157,7 @@ func TestAFileContainsOnlyTheSnapshot(t *testing.T) {
 	if err != nil || keysIn(t, raw) != 3 {
 		t.Errorf("the file: %v", err)
 	}
-	data, o, err := readAll(t, file, opener(""))
+	data, o, err := readAll(openFile(t, file, repository.OpenOptions{}))
 	if err != nil || !bytes.Equal(data, raw) || o.Manifest == nil || o.Manifest.Name != saved.Manifest.Name {
 		t.Errorf("open: %v", err)
 	}
@@ -272,7 +275,7 @@ func TestDamageIsFoundWhileReading(t *testing.T) {
 			if err := os.WriteFile(file, data, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if _, _, err := readAll(t, file, opener("")); !errors.Is(err, stream.ErrIncomplete) {
+			if _, _, err := readAll(openFile(t, file, repository.OpenOptions{})); !errors.Is(err, stream.ErrIncomplete) {
 				t.Errorf("got %v, want ErrIncomplete", err)
 			}
 		})
@@ -285,12 +288,12 @@ func TestAnEncryptedBackupNeedsItsIdentity(t *testing.T) {
 	right, _ := age.GenerateX25519Identity()
 	wrong, _ := age.GenerateX25519Identity()
 	file := filepath.Join(t.TempDir(), "x.db.age")
-	opts := snapshot.SaveOptions{Codec: snapshot.Codec{Recipients: []age.Recipient{right.Recipient()}}}
+	opts := snapshot.SaveOptions{Codec: codec.Codec{Recipients: []age.Recipient{right.Recipient()}}}
 	if _, err := snapshot.SaveFile(t.Context(), source(c.Endpoints()...), file, opts); err != nil {
 		t.Fatal(err)
 	}
 	for name, ids := range map[string][]age.Identity{"none": nil, "another": {wrong}} {
-		if _, _, err := readAll(t, file, opener("", ids...)); !errors.Is(err, codec.ErrNoIdentity) {
+		if _, _, err := readAll(openFile(t, file, repository.OpenOptions{Identities: ids})); !errors.Is(err, codec.ErrNoIdentity) {
 			t.Errorf("%s: %v, want ErrNoIdentity", name, err)
 		}
 	}

@@ -314,7 +314,7 @@ func TestTheManifestOfAFileIsSigned(t *testing.T) {
 		t.Errorf("verified %s", got)
 	}
 	open := func() error {
-		o, err := repository.OpenSource(t.Context(), name, repository.OpenOptions{Signing: ours})
+		o, err := openFile(t, name, repository.OpenOptions{Signing: ours})
 		if err == nil {
 			err = o.Close()
 		}

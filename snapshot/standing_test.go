@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -165,7 +166,7 @@ func TestCopyConfirmsThatTheBackupIsStored(t *testing.T) {
 func TestAKilledReplacementDoesNotBlockLaterOnes(t *testing.T) {
 	t.Parallel()
 	src, file := source(cluster(t, 1, 3).Endpoints()...), filepath.Join(t.TempDir(), "b.db")
-	zstd := snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}}
+	zstd := snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}}
 	save := func() {
 		_, err := snapshot.SaveFile(t.Context(), src, file, zstd)
 		fail(t, err)
@@ -193,26 +194,5 @@ func TestLatestIsFoundIfTheListingLacksItsManifest(t *testing.T) {
 	b, _, err := repository.Choose(t.Context(), bent, repository.Choice{Name: "latest"})
 	if err != nil || b.Name != all[1].Name {
 		t.Errorf("%+v, %v; want %s", b, err, all[1].Name)
-	}
-}
-
-// The folder of a repository can have a name that looks like a cluster ID.
-func TestARepositoryMayBeNamedLikeACluster(t *testing.T) {
-	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "5c47de5f796af050")
-	saved, err := snapshot.Save(t.Context(), source(cluster(t, 1, 3).Endpoints()...), store.NewFolder(dir), snapshot.SaveOptions{})
-	fail(t, err)
-	for _, name := range []string{dir, dir + "/latest", dir + "/" + saved.Manifest.Name} {
-		o, err := repository.OpenSource(t.Context(), name, opener(""))
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-			continue
-		}
-		again, err := repository.OpenSource(t.Context(), o.Pinned(name), opener(""))
-		if err != nil {
-			t.Errorf("%s names %s: %v", name, o.Pinned(name), err)
-			continue
-		}
-		fail(t, errors.Join(o.Close(), again.Close()))
 	}
 }

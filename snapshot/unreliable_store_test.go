@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -325,7 +326,7 @@ func TestASnapshotReplacesOnlyAnOlderOneOfItsCluster(t *testing.T) {
 		"nothing":      {func(*testing.T, string) {}, false, false},
 		"an older one": {func(t *testing.T, f string) { save(t, src, f, snapshot.SaveOptions{}) }, false, true},
 		"an older one, compressed": {func(t *testing.T, f string) {
-			save(t, src, f, snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}})
+			save(t, src, f, snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}})
 		}, false, true},
 		"an older one without manifest":    {func(t *testing.T, f string) { save(t, src, f, snapshot.SaveOptions{}); _ = os.Remove(f + ".json") }, false, true},
 		"another cluster's":                {func(t *testing.T, f string) { save(t, source(other.Endpoints()...), f, snapshot.SaveOptions{}) }, true, false},

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"filippo.io/age"
@@ -47,18 +48,18 @@ func TestVerifyReachesTheRequestedLevel(t *testing.T) {
 	t.Parallel()
 	identity, _ := age.GenerateX25519Identity()
 	other, _ := age.GenerateX25519Identity()
-	encrypted := snapshot.Codec{Compression: "zstd", Recipients: []age.Recipient{identity.Recipient()}}
+	encrypted := codec.Codec{Compression: "zstd", Recipients: []age.Recipient{identity.Recipient()}}
 	ids := []age.Identity{identity}
 	for name, tc := range map[string]struct {
-		codec  snapshot.Codec
+		codec  codec.Codec
 		opts   verify.Options
 		level  repository.Level
 		result repository.Result
 	}{
-		"plain, by default decoded":        {snapshot.Codec{}, verify.Options{}, repository.LevelDecoded, repository.ResultOK},
-		"plain, stored":                    {snapshot.Codec{}, verify.Options{Level: repository.LevelStored}, repository.LevelStored, repository.ResultOK},
-		"compressed":                       {snapshot.Codec{Compression: "zstd"}, verify.Options{}, repository.LevelDecoded, repository.ResultOK},
-		"a drill":                          {snapshot.Codec{Compression: "zstd"}, verify.Options{Level: repository.LevelRestored}, repository.LevelRestored, repository.ResultOK},
+		"plain, by default decoded":        {codec.Codec{}, verify.Options{}, repository.LevelDecoded, repository.ResultOK},
+		"plain, stored":                    {codec.Codec{}, verify.Options{Level: repository.LevelStored}, repository.LevelStored, repository.ResultOK},
+		"compressed":                       {codec.Codec{Compression: "zstd"}, verify.Options{}, repository.LevelDecoded, repository.ResultOK},
+		"a drill":                          {codec.Codec{Compression: "zstd"}, verify.Options{Level: repository.LevelRestored}, repository.LevelRestored, repository.ResultOK},
 		"encrypted, with identity":         {encrypted, verify.Options{Identities: ids}, repository.LevelDecoded, repository.ResultOK},
 		"encrypted, without identity":      {encrypted, verify.Options{}, repository.LevelStored, repository.ResultOK},
 		"encrypted, with a wrong identity": {encrypted, verify.Options{Identities: []age.Identity{other}}, repository.LevelStored, repository.ResultUnknown},
@@ -94,7 +95,7 @@ func TestVerifyFindsDamage(t *testing.T) {
 			}
 		},
 	} {
-		for how, codec := range map[string]snapshot.Codec{"plain": {}, "compressed": {Compression: "zstd"}} {
+		for how, codec := range map[string]codec.Codec{"plain": {}, "compressed": {Compression: "zstd"}} {
 			t.Run(name+" "+how, func(t *testing.T) {
 				repo, b := saved(t, snapshot.SaveOptions{Codec: codec})
 				damage(t, data(repo, b))

@@ -50,11 +50,11 @@ func newWorld(t *testing.T, members *embedded.Cluster, server *s3test.Server) *w
 	w.etcd = faultproxy.NewTCP(t, members.Endpoints()[0])
 	w.s3 = faultproxy.NewHTTP(t, server.URL)
 	w.url = "s3://" + server.Bucket(t) + "/repo/"
-	w.direct = w.open(t, store.S3Options{Endpoint: server.URL})
+	w.direct = w.open(t, store.Options{Endpoint: server.URL})
 	return w
 }
 
-func (w *world) open(t *testing.T, opts store.S3Options) store.Store {
+func (w *world) open(t *testing.T, opts store.Options) store.Store {
 	t.Helper()
 	s, err := store.Open(t.Context(), w.url, opts)
 	if err != nil {

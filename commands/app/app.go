@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 	"sync"
@@ -32,9 +31,6 @@ type App struct {
 	Dialect cli.Dialect
 	Global  config.Flags
 	Format  output.Format
-
-	Root    fs.FS  // Deprecated: it has no effect. Machine has the files of the node.
-	RootDir string // Deprecated: it has no effect. Machine is the root directory.
 
 	// Line is the command line, and Rerun runs another one in this process.
 	Line  []string
@@ -327,15 +323,6 @@ func (a *App) Client(ctx context.Context) (*clientv3.Client, error) {
 		return nil, err
 	}
 	return a.Dial(ctx, c)
-}
-
-// ClientAt connects to these endpoints only.
-func (a *App) ClientAt(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
-	c, err := a.Connection()
-	if err != nil {
-		return nil, err
-	}
-	return a.Dial(ctx, c.At(endpoints...))
 }
 
 // Dial opens a client. It returns an error if the endpoints belong to several

@@ -237,7 +237,7 @@ func TellPromotion(tell func(text string)) func(maintain.Promotion) {
 // Judged maps the errors of package health to exit codes.
 func Judged(err error) error {
 	switch {
-	case errors.Is(err, health.ErrNoMember), errors.Is(err, health.ErrAmbiguous), errors.Is(err, health.ErrTwoClusters):
+	case errors.Is(err, health.ErrNoMember), errors.Is(err, health.ErrAmbiguous), errors.Is(err, etcd.ErrTwoClusters):
 		return cli.Usage(err)
 	case errors.Is(err, health.ErrUnhealthy), errors.Is(err, content.ErrDiffers):
 		return cli.Verdict(err)

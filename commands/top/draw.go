@@ -61,7 +61,7 @@ type item struct {
 	next     string        // the next step of a problem
 	urgent   bool          // a warning or worse
 	object   *objects.Rate // that Enter opens, if any
-	children Listing       // that Enter lists instead, if its group is set
+	children browse.Query  // that Enter lists instead, if its group is set
 }
 
 // Draw returns the lines of the screen, exactly as many as it has rows. A line that is longer than
@@ -77,7 +77,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		return d.jobPage(v, s)
 	}
 	v.columns = d.listColumns(v)
-	if v.columns != nil && v.listing() == d.List.Query && d.List.Query == (Listing{Group: d.List.Group, Wide: d.List.Wide}) {
+	if v.columns != nil && v.listing() == d.List.Query && d.List.Query == (browse.Query{Group: d.List.Group, Wide: d.List.Wide}) {
 		v.namespaces, v.moreNamespaces = namespacesOf(d.List), d.List.More
 	}
 	if v.columns != nil && v.listing().Namespace != "" && d.List.Columns[0].Title != "namespace" { // the resource has no namespaces

@@ -6,6 +6,8 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 	uv "github.com/charmbracelet/ultraviolet"
+
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 // keysIn returns the keys that a terminal sends as these bytes.
@@ -66,7 +68,7 @@ func TestHelpOpensAboveDetails(t *testing.T) {
 
 func TestKeysAfterAColon(t *testing.T) {
 	t.Parallel()
-	for typed, want := range map[string]Listing{
+	for typed, want := range map[string]browse.Query{
 		":pods\r": {Group: "pods"}, ":pods -A\r": {Group: "pods"}, ":pods all\r": {Group: "pods"}, ":pods -l a=b\r": {Group: "pods", Filter: "-l a=b"}, ": \r": {},
 		":pods -l a=b -n shop\r": {Group: "pods", Namespace: "shop", Filter: "-l a=b"}, ":pods a=b\r": {Group: "pods", Filter: "-l a=b"},
 		":pods shop\r": {Group: "pods", Namespace: "shop"}, ":pods -n shop\r": {Group: "pods", Namespace: "shop"},

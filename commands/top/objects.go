@@ -15,15 +15,12 @@ import (
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
-// Listing selects a list of the panel Objects.
-type Listing = browse.Query
-
 // listing returns the list that the panel Objects needs.
-func (v View) listing() Listing {
+func (v View) listing() browse.Query {
 	if v.Panel != Objects || v.scope == nil {
-		return Listing{}
+		return browse.Query{}
 	}
-	l := Listing{Group: v.scope.name, Namespace: v.scope.namespace, Parent: v.scope.parent, Failing: v.scope.failing, Wide: v.scope.wide}
+	l := browse.Query{Group: v.scope.name, Namespace: v.scope.namespace, Parent: v.scope.parent, Failing: v.scope.failing, Wide: v.scope.wide}
 	if !v.typing {
 		l.Filter = v.filter
 	}
@@ -64,7 +61,7 @@ func (v View) toggled(key string) View {
 }
 
 // inChildren lists what the selected object contains or controls. Esc returns to the object.
-func (v View) inChildren(children Listing) View {
+func (v View) inChildren(children browse.Query) View {
 	v.opened = false
 	next := v.entered(children.Group)
 	next.scope.namespace, next.scope.parent, next.scope.from = children.Namespace, children.Parent, &v

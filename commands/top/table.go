@@ -65,7 +65,7 @@ type row struct {
 	detail   detail
 	member   string // as in item
 	object   *objects.Rate
-	children Listing
+	children browse.Query
 }
 
 // detail returns what is shown of a row when it is opened.

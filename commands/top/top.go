@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 // Feed measures something until ctx ends or it fails. It hands each result to send.
@@ -20,7 +21,7 @@ type Source struct {
 	Cluster   Feed                                         // its failure ends the program
 	Run       Run                                          // runs the commands that the user chooses
 	Panels    map[Panel]Feed                               // feeds that run only while their panel is shown
-	List      func(Listing) Feed                           // runs while the panel Objects shows this list
+	List      func(browse.Query) Feed                      // runs while the panel Objects shows this list
 	Object    func(o *objects.Written, describe bool) Feed // runs while the page of this object is open
 	// PreviousBackup, if set, returns where this user has saved a cluster last. It returns "" if the view must not offer that place.
 	PreviousBackup func(clusterID string) string
@@ -65,7 +66,7 @@ type session struct {
 	changed map[string]bool         // contexts that have got other endpoints since the start
 	source  Source                  // that is shown
 	stop    context.CancelFunc      // ends the feed of the panel
-	listing Listing                 // that this feed reads
+	listing browse.Query            // that this feed reads
 	leave   context.CancelFunc      // ends the feed of the cluster
 	fail    context.CancelCauseFunc // ends the program
 

@@ -19,7 +19,7 @@ const Window = 10 * time.Minute
 // previewTime is the pause after a preview.
 const previewTime = 500 * time.Millisecond
 
-// Monitor measures one cluster. Measure must not be called concurrently.
+// Monitor measures one cluster. Run must not be called concurrently.
 type Monitor struct {
 	Doors     health.Doors
 	Endpoints []string // of the caller
@@ -89,13 +89,9 @@ func (t *Tick) MostRecent() (found *health.Member) {
 // RefusesWrites reports whether the quota is used up: an alarm NOSPACE is armed.
 func (t *Tick) RefusesWrites() bool { return slices.ContainsFunc(t.Members, refusesWrites) }
 
-// Measure checks the cluster once. An error means that no further measurement can succeed; a
+// measure checks the cluster once. An error means that no further measurement can succeed; a
 // cluster that is unhealthy or does not answer is no error.
-func (m *Monitor) Measure(ctx context.Context) (*Tick, error) {
-	return m.measureThrough(ctx, m.doors(), false)
-}
-
-func (m *Monitor) measureThrough(ctx context.Context, doors health.Doors, preview bool) (*Tick, error) {
+func (m *Monitor) measure(ctx context.Context, doors health.Doors, preview bool) (*Tick, error) {
 	opts := m.Options
 	if m.last != nil {
 		opts.Previous = &m.last.Facts
@@ -136,7 +132,7 @@ func (m *Monitor) Run(ctx context.Context, interval time.Duration, fn func(*Tick
 		if preview {
 			next, least = time.Time{}, previewTime
 		}
-		tick, err := m.measureThrough(ctx, doors(known), preview)
+		tick, err := m.measure(ctx, doors(known), preview)
 		if err != nil {
 			return err
 		}

@@ -2,7 +2,6 @@ package live
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -93,20 +92,6 @@ func (m *Monitor) recent(known []sighting, now time.Time) (all []health.Problem)
 
 // Recently begins the evidence of a problem that this measurement does not have.
 const Recently = "recently: "
-
-// Ended splits the problems of a tick into those that count now, and those that have ended recently.
-//
-// Deprecated: use the field Ended of a problem. This function reads the evidence, so it also works for problems from JSON.
-func Ended(problems []health.Problem) (now, ended []health.Problem) {
-	for _, p := range problems {
-		if p.Severity == health.Info && strings.HasPrefix(p.Evidence, Recently) {
-			ended = append(ended, p)
-		} else {
-			now = append(now, p)
-		}
-	}
-	return now, ended
-}
 
 // isSame reports whether two problems differ at most in their measurements.
 func isSame(a, b health.Problem) bool {

@@ -36,7 +36,7 @@ type Tools struct {
 	health.Doors
 	// Operate opens a client for exactly one endpoint.
 	Operate func(ctx context.Context, endpoint string) (Operator, error)
-	// Lock acquires the maintenance lock in etcd. If it returns ErrNoLease, LocalLock is
+	// Lock acquires the maintenance lock in etcd. If it returns etcdlock.ErrNoLease, LocalLock is
 	// used instead.
 	Lock func(ctx context.Context, ttl time.Duration) (Lock, error)
 	// LocalLock acquires a lock that only excludes other maintenance from this host.

@@ -50,7 +50,7 @@ func (r *maintenance) waitUntilHealthy(ctx context.Context, facts health.Facts, 
 // verdictError returns the error of a cluster that did not become healthy in time. Errors without a
 // known verdict become ErrUnhealthy.
 func verdictError(err error) error {
-	for _, known := range []error{ErrRefused, health.ErrUnhealthy, health.ErrUnknown, health.ErrTwoClusters} {
+	for _, known := range []error{ErrRefused, health.ErrUnhealthy, health.ErrUnknown, etcd.ErrTwoClusters} {
 		if errors.Is(err, known) {
 			return fmt.Errorf("waiting for the cluster to be healthy: %w", err)
 		}

@@ -20,10 +20,6 @@ const LockKey = etcdlock.Prefix + "maintenance"
 // ErrLocked means that another process holds the maintenance lock.
 var ErrLocked = errors.New("another maintenance command holds the lock")
 
-// ErrNoLease means that etcd refuses to grant the lease of the lock, because alarm NOSPACE or
-// CORRUPT is armed.
-var ErrNoLease = etcdlock.ErrNoLease
-
 // Lock is a lock that this process holds.
 type Lock interface {
 	// Lost is closed when the lock is no longer held.
@@ -98,7 +94,7 @@ func (r *maintenance) takeLock(ctx context.Context, facts health.Facts) error {
 	}
 	lock, err := r.tools.Lock(ctx, minLockTTL+3*longest)
 	kind := "etcd"
-	if errors.Is(err, ErrNoLease) && r.tools.LocalLock != nil {
+	if errors.Is(err, etcdlock.ErrNoLease) && r.tools.LocalLock != nil {
 		kind = "local"
 		// Another run may have acquired the lock in etcd before the alarm.
 		if err := r.ensureEtcdLockFree(ctx, facts); err != nil {

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 )
 
@@ -138,7 +139,7 @@ func TestLongModelOfBrokenClusters(t *testing.T) {
 			w, endpoints := newWorld(t, seed)
 			facts, err := health.Gather(t.Context(), w.tools().Doors, endpoints, health.Options{Reads: 1})
 			may, must := w.mixed(endpoints)
-			if (errors.Is(err, health.ErrTwoClusters) && !may) || (err != nil && !errors.Is(err, health.ErrTwoClusters)) || (err == nil && must) {
+			if (errors.Is(err, etcd.ErrTwoClusters) && !may) || (err != nil && !errors.Is(err, etcd.ErrTwoClusters)) || (err == nil && must) {
 				t.Fatalf("seed %d: %v with the endpoints %v", seed, err, endpoints)
 			}
 			if err == nil && facts.Cluster.ID != 0xc2 { // otherwise only the other cluster answered
@@ -311,7 +312,7 @@ func (w *world) checkCommand(ctx context.Context, seen map[string]int, c command
 	steady := !w.flaps()
 	err := run(false)
 	switch {
-	case errors.Is(err, health.ErrTwoClusters):
+	case errors.Is(err, etcd.ErrTwoClusters):
 		seen["two clusters"]++
 	case err != nil:
 		seen[name+" refused"]++

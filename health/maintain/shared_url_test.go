@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 )
 
@@ -73,7 +74,7 @@ func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
 	for what, err := range map[string]error{
 		"health": checked, "consistency": compared, "defrag-all": defragmented, "recover": recovered, "replace": replaced, "move-leader": moved,
 	} {
-		if !errors.Is(err, health.ErrTwoClusters) {
+		if !errors.Is(err, etcd.ErrTwoClusters) {
 			t.Errorf("%s: %v, want ErrTwoClusters", what, err)
 		}
 	}

@@ -28,6 +28,16 @@ type Record struct {
 	Deleted        bool
 }
 
+// Request is a request in a write-ahead log that writes or deletes a key. The log does
+// not say which revision it created, or whether etcd refused it.
+type Request struct {
+	Index    uint64 // of the log entry
+	Key      []byte
+	Value    []byte
+	Deleted  bool
+	Expected int64 // the request requires this mod revision of the key; 0 if the key must not exist, or may have any
+}
+
 // Range selects keys, and the revision at which they are read.
 type Range struct {
 	Prefix   string // all keys that begin with it

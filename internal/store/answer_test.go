@@ -48,7 +48,7 @@ func TestWhatIsNotTheStoresWordProvesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			server := startS3(t)
 			proxy := faultproxy.NewHTTP(t, server.URL)
-			s, err := store.Open(t.Context(), "s3://"+server.Bucket(t)+"/p/", store.S3Options{Endpoint: proxy.URL, RetryFor: time.Second})
+			s, err := store.Open(t.Context(), "s3://"+server.Bucket(t)+"/p/", store.Options{Endpoint: proxy.URL, RetryFor: time.Second})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -70,7 +70,7 @@ var errAny = errors.New("any other")
 func TestAJoinThatFailsInsideItsAnswerIsRepeated(t *testing.T) {
 	server := startS3(t)
 	proxy := faultproxy.NewHTTP(t, server.URL)
-	s, err := store.Open(t.Context(), "s3://"+server.Bucket(t)+"/p/", store.S3Options{Endpoint: proxy.URL})
+	s, err := store.Open(t.Context(), "s3://"+server.Bucket(t)+"/p/", store.Options{Endpoint: proxy.URL})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +159,7 @@ func TestAListingOfOtherThings(t *testing.T) {
 				_, _ = io.WriteString(w, "<ListBucketResult>"+body+"</ListBucketResult>")
 			}))
 			defer server.Close()
-			s, err := store.Open(t.Context(), "s3://bkt/p/", store.S3Options{Endpoint: server.URL, Region: "us-east-1", Addressing: "path", RetryFor: time.Second})
+			s, err := store.Open(t.Context(), "s3://bkt/p/", store.Options{Endpoint: server.URL, Region: "us-east-1", Addressing: "path", RetryFor: time.Second})
 			if err != nil {
 				t.Fatal(err)
 			}

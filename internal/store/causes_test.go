@@ -40,19 +40,19 @@ func TestWhoRefusesIsNamed(t *testing.T) {
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
 	t.Cleanup(secure.Close)
 	for name, tc := range map[string]struct {
-		opts  store.S3Options
+		opts  store.Options
 		is    error
 		says  string
 		hint  string
 		quiet string // what must not be said
 	}{
-		"a proxy that forbids the host":  {store.S3Options{Endpoint: "https://s3.example", Proxy: refusing(403, page)}, store.ErrProxy, "403 Forbidden to CONNECT s3.example:443", "--s3-proxy", "s3:"},
-		"a proxy that wants a password":  {store.S3Options{Endpoint: "https://s3.example", Proxy: refusing(407, "")}, store.ErrProxy, "407", "--s3-proxy", "s3:"},
-		"a proxy that is not there":      {store.S3Options{Endpoint: "https://s3.example", Proxy: "http://127.0.0.1:1"}, store.ErrUnreachable, "proxyconnect", "the proxy is unreachable", "s3:"},
-		"a proxy's page in its place":    {store.S3Options{Endpoint: "http://s3.example", Proxy: refusing(403, page)}, store.ErrForeign, "HTTP 403, text/html", "--s3-proxy", "s3:"},
-		"a proxy's wish for a password":  {store.S3Options{Endpoint: "http://s3.example", Proxy: refusing(407, page)}, store.ErrForeign, "a user name and a password", "--s3-proxy", "s3:"},
-		"no TLS to a port that wants it": {store.S3Options{Endpoint: "http://" + strings.TrimPrefix(secure.URL, "https://")}, store.ErrUnreachable, "TLS", "--s3-endpoint https://127", ""},
-		"no TLS, and only an alert":      {store.S3Options{Endpoint: "http://" + alerting(t)}, store.ErrUnreachable, "", "--s3-endpoint https://127", ""},
+		"a proxy that forbids the host":  {store.Options{Endpoint: "https://s3.example", Proxy: refusing(403, page)}, store.ErrProxy, "403 Forbidden to CONNECT s3.example:443", "--s3-proxy", "s3:"},
+		"a proxy that wants a password":  {store.Options{Endpoint: "https://s3.example", Proxy: refusing(407, "")}, store.ErrProxy, "407", "--s3-proxy", "s3:"},
+		"a proxy that is not there":      {store.Options{Endpoint: "https://s3.example", Proxy: "http://127.0.0.1:1"}, store.ErrUnreachable, "proxyconnect", "the proxy is unreachable", "s3:"},
+		"a proxy's page in its place":    {store.Options{Endpoint: "http://s3.example", Proxy: refusing(403, page)}, store.ErrForeign, "HTTP 403, text/html", "--s3-proxy", "s3:"},
+		"a proxy's wish for a password":  {store.Options{Endpoint: "http://s3.example", Proxy: refusing(407, page)}, store.ErrForeign, "a user name and a password", "--s3-proxy", "s3:"},
+		"no TLS to a port that wants it": {store.Options{Endpoint: "http://" + strings.TrimPrefix(secure.URL, "https://")}, store.ErrUnreachable, "TLS", "--s3-endpoint https://127", ""},
+		"no TLS, and only an alert":      {store.Options{Endpoint: "http://" + alerting(t)}, store.ErrUnreachable, "", "--s3-endpoint https://127", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.opts.RetryFor = time.Hour
@@ -92,7 +92,7 @@ func TestAProxyThatFailsIsAskedAgain(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	t.Cleanup(proxy.Close)
-	_, err := open(t, "s3://bkt/", store.S3Options{Endpoint: "https://s3.example", Proxy: proxy.URL, RetryFor: time.Second}).List(t.Context(), "")
+	_, err := open(t, "s3://bkt/", store.Options{Endpoint: "https://s3.example", Proxy: proxy.URL, RetryFor: time.Second}).List(t.Context(), "")
 	if !errors.Is(err, store.ErrUnreachable) || !strings.Contains(err.Error(), "503") || asked.Load() < 2 {
 		t.Errorf("asked %d times, %v", asked.Load(), err)
 	}
@@ -124,7 +124,7 @@ func alerting(t *testing.T) string {
 type credentialsCase struct {
 	env   map[string]string
 	files string // ~/.aws/credentials
-	opts  store.S3Options
+	opts  store.Options
 	says  []string
 }
 
@@ -171,33 +171,33 @@ func TestCredentialsSayWhyTheyAreNotThere(t *testing.T) {
 	}))
 	defer proxy.Close()
 	for name, tc := range map[string]credentialsCase{
-		"nothing at all": {nil, "", store.S3Options{}, []string{"AWS_ACCESS_KEY_ID or AWS_SECRET_ACCESS_KEY is not set", "role of this machine or pod"}},
+		"nothing at all": {nil, "", store.Options{}, []string{"AWS_ACCESS_KEY_ID or AWS_SECRET_ACCESS_KEY is not set", "role of this machine or pod"}},
 		"a pod identity that is refused": {
 			map[string]string{"AWS_CONTAINER_CREDENTIALS_FULL_URI": pod.URL + "/v1", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "pod-token"},
 			"",
-			store.S3Options{},
+			store.Options{},
 			[]string{"role of this machine or pod", "403"},
 		},
 		"a pod identity without its token": {
 			map[string]string{"AWS_CONTAINER_CREDENTIALS_FULL_URI": pod.URL + "/v1", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": "/nowhere/token"},
 			"",
-			store.S3Options{},
+			store.Options{},
 			[]string{"/nowhere/token", "no such file"},
 		},
 		"a web identity without its token": {
 			map[string]string{"AWS_WEB_IDENTITY_TOKEN_FILE": "/nowhere/token", "AWS_ROLE_ARN": "arn:aws:iam::1:role/x", "AWS_REGION": "eu-west-1"},
 			"",
-			store.S3Options{},
+			store.Options{},
 			[]string{"/nowhere/token", "no such file"},
 		},
 		"a token service behind a proxy that refuses": {
 			map[string]string{"AWS_WEB_IDENTITY_TOKEN_FILE": "TOKEN", "AWS_ROLE_ARN": "arn:aws:iam::1:role/x", "AWS_REGION": "eu-west-1"},
 			"",
-			store.S3Options{Proxy: proxy.URL},
+			store.Options{Proxy: proxy.URL},
 			[]string{"sts.eu-west-1.amazonaws.com", "the proxy refused the connection", "403"},
 		},
-		"a profile that is not there": {nil, "[default]\n", store.S3Options{Profile: "backup"}, []string{`profile "backup"`, "does not exist"}},
-		"a process that fails":        {nil, "[backup]\ncredential_process = /bin/sh -c false\n", store.S3Options{Profile: "backup"}, []string{"exit status 1"}},
+		"a profile that is not there": {nil, "[default]\n", store.Options{Profile: "backup"}, []string{`profile "backup"`, "does not exist"}},
+		"a process that fails":        {nil, "[backup]\ncredential_process = /bin/sh -c false\n", store.Options{Profile: "backup"}, []string{"exit status 1"}},
 	} {
 		t.Run(name, tc.check)
 	}
@@ -216,15 +216,15 @@ func TestAKeyOfOnesOwnIsKeptFromPlainHTTP(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, tc := range map[string]struct {
-		opts store.S3Options
+		opts store.Options
 		says string // "" means that it is taken
 	}{
-		"over TLS":                {store.S3Options{Endpoint: "https://h", SSE: "c:" + key}, ""},
-		"over TLS, by default":    {store.S3Options{Endpoint: "h:9000", SSE: "c:" + key}, ""},
-		"over plain HTTP":         {store.S3Options{Endpoint: "http://h", SSE: "c:" + key}, "plain HTTP"},
-		"a pipe as the key":       {store.S3Options{Endpoint: "https://h", SSE: "c:" + pipe}, "not a regular file"},
-		"a device as the key":     {store.S3Options{Endpoint: "https://h", SSE: "c:/dev/zero"}, "not a regular file"},
-		"a pipe as the authority": {store.S3Options{Endpoint: "https://h", CAFile: pipe}, "not a regular file"},
+		"over TLS":                {store.Options{Endpoint: "https://h", SSE: "c:" + key}, ""},
+		"over TLS, by default":    {store.Options{Endpoint: "h:9000", SSE: "c:" + key}, ""},
+		"over plain HTTP":         {store.Options{Endpoint: "http://h", SSE: "c:" + key}, "plain HTTP"},
+		"a pipe as the key":       {store.Options{Endpoint: "https://h", SSE: "c:" + pipe}, "not a regular file"},
+		"a device as the key":     {store.Options{Endpoint: "https://h", SSE: "c:/dev/zero"}, "not a regular file"},
+		"a pipe as the authority": {store.Options{Endpoint: "https://h", CAFile: pipe}, "not a regular file"},
 	} {
 		_, err := store.Open(t.Context(), "s3://bkt/", tc.opts)
 		if (tc.says == "" && err != nil) || (tc.says != "" && (!errors.Is(err, store.ErrConfig) || !strings.Contains(err.Error(), tc.says))) {

@@ -50,7 +50,7 @@ func TestABodyIsNotReadAfterItsRequest(t *testing.T) {
 		_, _ = io.WriteString(conn, "HTTP/1.1 503 Slow Down\r\nContent-Length: 0\r\n\r\n")
 		_, _ = io.Copy(io.Discard, conn)
 	}()
-	tr, err := newTransport(S3Options{StallTimeout: time.Minute, Proxy: "none"})
+	tr, err := newTransport(Options{StallTimeout: time.Minute, Proxy: "none"})
 	if err != nil {
 		t.Fatal(err)
 	}

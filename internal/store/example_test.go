@@ -21,7 +21,7 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 	ctx := context.Background()
-	backups, err := store.Open(ctx, dir, store.S3Options{}) // or s3://BUCKET/PREFIX/
+	backups, err := store.Open(ctx, dir, store.Options{}) // or s3://BUCKET/PREFIX/
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -53,11 +53,11 @@ func TestAStoreThatIgnoresRequestsForLocks(t *testing.T) {
 		return true
 	})
 	place := "s3://" + server.LockedBucket(t) + "/p/"
-	direct, err := store.Open(t.Context(), place, store.S3Options{Endpoint: server.URL})
+	direct, err := store.Open(t.Context(), place, store.Options{Endpoint: server.URL})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := store.Open(t.Context(), place, store.S3Options{Endpoint: endpoint, RetryFor: time.Second})
+	s, err := store.Open(t.Context(), place, store.Options{Endpoint: endpoint, RetryFor: time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestUnfinishedUploadsAreFoundInMinIO(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s, err := store.Open(t.Context(), "s3://"+bucket+"/p/", store.S3Options{Endpoint: endpoint})
+	s, err := store.Open(t.Context(), "s3://"+bucket+"/p/", store.Options{Endpoint: endpoint})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestUnfinishedUploadsAreFoundInMinIO(t *testing.T) {
 func TestALockThatExistsAlreadyCounts(t *testing.T) {
 	server := startS3(t)
 	proxy := faultproxy.NewHTTP(t, server.URL)
-	s, err := store.Open(t.Context(), "s3://"+server.LockedBucket(t)+"/p/", store.S3Options{Endpoint: proxy.URL})
+	s, err := store.Open(t.Context(), "s3://"+server.LockedBucket(t)+"/p/", store.Options{Endpoint: proxy.URL})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestAccessKeysMayEndWithALineBreak(t *testing.T) {
 	server := startS3(t)
 	t.Setenv("AWS_ACCESS_KEY_ID", server.AccessKey+"\n")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", server.SecretKey+"\r\n")
-	s, err := store.Open(t.Context(), bucketURL(t, server), store.S3Options{Endpoint: server.URL, RetryFor: time.Second})
+	s, err := store.Open(t.Context(), bucketURL(t, server), store.Options{Endpoint: server.URL, RetryFor: time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

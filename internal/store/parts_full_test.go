@@ -38,7 +38,7 @@ func TestAnUploadOfTooManyPartsIsNeverCompleted(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
-	s, err := newS3(t.Context(), "bkt", "", S3Options{Endpoint: srv.URL, RetryFor: time.Second})
+	s, err := newS3(t.Context(), "bkt", "", Options{Endpoint: srv.URL, RetryFor: time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -63,9 +63,6 @@ type Options struct {
 	usesFallback bool
 }
 
-// S3Options is Options.
-type S3Options = Options
-
 // Check returns an error for an option that is invalid by itself. It reads no file and sends no request.
 func (o Options) Check() error {
 	var azure error

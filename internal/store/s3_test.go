@@ -25,11 +25,11 @@ import (
 
 // quick are options that do not make a test of a store that answers with errors
 // wait.
-func quick(endpoint string) store.S3Options {
-	return store.S3Options{Endpoint: endpoint, RetryFor: 300 * time.Millisecond}
+func quick(endpoint string) store.Options {
+	return store.Options{Endpoint: endpoint, RetryFor: 300 * time.Millisecond}
 }
 
-func open(t *testing.T, location string, opts store.S3Options) store.Store {
+func open(t *testing.T, location string, opts store.Options) store.Store {
 	t.Helper()
 	s, err := store.Open(t.Context(), location, opts)
 	if err != nil {
@@ -70,7 +70,7 @@ func TestLocations(t *testing.T) {
 		"sftp:h:/e/": true, "b2:bucket:e/": true, "root@10.0.0.1:/e/": true, "rest:https://key:secret@h/": true,
 	} {
 		err := store.CheckPath(location)
-		if _, err := store.Open(t.Context(), location, store.S3Options{}); errors.Is(err, store.ErrConfig) != refused {
+		if _, err := store.Open(t.Context(), location, store.Options{}); errors.Is(err, store.ErrConfig) != refused {
 			t.Errorf("open %q: %v, refused should be %t", location, err, refused)
 		}
 		if errors.Is(err, store.ErrConfig) != refused || (err != nil && strings.Contains(err.Error()+hint.Of(err), "secret")) {
@@ -81,7 +81,7 @@ func TestLocations(t *testing.T) {
 
 func TestWrongOptionsAreToldBeforeAnythingIsSent(t *testing.T) {
 	setCredentials(t)
-	for name, opts := range map[string]store.S3Options{
+	for name, opts := range map[string]store.Options{
 		"endpoint with a path":    {Endpoint: "https://h/bucket"},
 		"endpoint with a secret":  {Endpoint: "https://u:p@h"},
 		"addressing":              {Addressing: "virtual"},
@@ -249,7 +249,7 @@ func TestEveryChecksumModeIsAcceptedByARealStore(t *testing.T) {
 	server := startS3(t)
 	for _, mode := range []string{"auto", "crc32c", "sha256", "md5", "none"} {
 		t.Run(mode, func(t *testing.T) {
-			s := open(t, bucketURL(t, server)+mode+"/", store.S3Options{Endpoint: server.URL, Checksum: mode})
+			s := open(t, bucketURL(t, server)+mode+"/", store.Options{Endpoint: server.URL, Checksum: mode})
 			data := random(t, store.MinPartSize+7)
 			for _, n := range []int{10, len(data)} {
 				if _, err := s.Put(t.Context(), "x", bytes.NewReader(data[:n]), store.PutOptions{PartSize: store.MinPartSize}); err != nil {

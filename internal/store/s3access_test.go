@@ -81,7 +81,7 @@ func TestOnlyTheRoleOfTheMachineCanBeDisabled(t *testing.T) {
 		fmt.Fprint(w, `{"AccessKeyId":"ROLEKEY","SecretAccessKey":"s"}`)
 	}))
 	defer roles.Close()
-	opts := store.S3Options{Endpoint: "http://127.0.0.1:1", MetadataEndpoint: roles.URL, MetadataDisabled: true}
+	opts := store.Options{Endpoint: "http://127.0.0.1:1", MetadataEndpoint: roles.URL, MetadataDisabled: true}
 	if _, err := store.Open(t.Context(), "s3://bkt/", opts); !strings.Contains(fmt.Sprint(err), "AWS_EC2_METADATA_DISABLED") {
 		t.Errorf("got %v, want an error with the name of the variable", err)
 	}
@@ -92,7 +92,7 @@ func TestOnlyTheRoleOfTheMachineCanBeDisabled(t *testing.T) {
 
 func TestMissingCredentialsAreToldAsSuch(t *testing.T) {
 	clearCredentials(t)
-	_, err := store.Open(t.Context(), "s3://bkt/", store.S3Options{Endpoint: "http://127.0.0.1:1", MetadataEndpoint: "http://127.0.0.1:1"})
+	_, err := store.Open(t.Context(), "s3://bkt/", store.Options{Endpoint: "http://127.0.0.1:1", MetadataEndpoint: "http://127.0.0.1:1"})
 	if !errors.Is(err, store.ErrConfig) || !strings.Contains(hint.Of(err), "AWS_ACCESS_KEY_ID") {
 		t.Errorf("got %v, hint %q", err, hint.Of(err))
 	}

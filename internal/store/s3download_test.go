@@ -22,8 +22,8 @@ func stored(t *testing.T, retryFor time.Duration) (behind, direct store.Store, p
 	server := startS3(t)
 	url := bucketURL(t, server)
 	proxy = faultproxy.NewHTTP(t, server.URL)
-	direct = open(t, url, store.S3Options{Endpoint: server.URL})
-	behind = open(t, url, store.S3Options{Endpoint: proxy.URL, RetryFor: retryFor})
+	direct = open(t, url, store.Options{Endpoint: server.URL})
+	behind = open(t, url, store.Options{Endpoint: proxy.URL, RetryFor: retryFor})
 	data = noise(3<<20, 1)
 	if _, err := direct.Put(t.Context(), "x", bytes.NewReader(data), store.PutOptions{}); err != nil {
 		t.Fatal(err)
@@ -167,7 +167,7 @@ func TestADownloadWithoutAnETagResumesOnlyInTheSameFile(t *testing.T) {
 			w.Header().Set("Last-Modified", modified.UTC().Format(http.TimeFormat))
 			_, _ = w.Write(data[:400])
 		}))
-		got, err := get(open(t, "s3://bkt/", store.S3Options{Endpoint: srv.URL, Region: "r", RetryFor: time.Minute}), t.Context(), "x")
+		got, err := get(open(t, "s3://bkt/", store.Options{Endpoint: srv.URL, Region: "r", RetryFor: time.Minute}), t.Context(), "x")
 		srv.Close()
 		if !errors.Is(err, tc.want) || (err == nil && !bytes.Equal(got, data)) {
 			t.Errorf("%s: %d bytes, %v; want %v", name, len(got), err, tc.want)

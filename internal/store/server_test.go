@@ -46,5 +46,5 @@ func bucketURL(t *testing.T, s *s3test.Server) string {
 // openS3 opens a repository in a new bucket.
 func openS3(t *testing.T, s *s3test.Server, prefix string) store.Store {
 	t.Helper()
-	return open(t, bucketURL(t, s)+prefix, store.S3Options{Endpoint: s.URL})
+	return open(t, bucketURL(t, s)+prefix, store.Options{Endpoint: s.URL})
 }

@@ -29,7 +29,7 @@ func TestSkipOmitsExactlyItsBytes(t *testing.T) {
 		http.ServeContent(w, r, "", time.Unix(1, 0), bytes.NewReader(data))
 	}))
 	defer deaf.Close()
-	withoutRanges := open(t, "s3://bkt/", store.S3Options{Endpoint: deaf.URL, Region: "r"})
+	withoutRanges := open(t, "s3://bkt/", store.Options{Endpoint: deaf.URL, Region: "r"})
 	for name, s := range map[string]store.Store{"a bucket": bucket, "a directory": folder, "a store that ignores ranges": withoutRanges} {
 		for _, n := range []int64{0, 5, 2 << 20, 4 << 20} {
 			body, size, err := s.Get(t.Context(), "x")

@@ -20,6 +20,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -338,7 +340,7 @@ func TestAWindowEndsBeforeASegmentWithoutData(t *testing.T) {
 		fail(t, repo.Delete(t.Context(), stored(t, repo, "l")[lost].DataKey()))
 		objects, err := repo.List(t.Context(), archive.Folder(cluster))
 		fail(t, err)
-		all, err := archive.Windows(t.Context(), repo, cluster, objects, []archive.Base{{Name: "b", Lineage: "l", Revision: 10, At: start}}, nil)
+		all, err := repositorytest.Windows(t.Context(), repo, cluster, objects, []timeline.Backup{{Name: "b", Lineage: "l", Latest: 10, Completed: start}}, nil)
 		if err != nil || len(all) != 1 || all[0].Last != want || all[0].BrokenUpTo != 40 {
 			t.Errorf("without segment %d: %+v, %v; want a window up to %d", lost, all, err, want)
 		}

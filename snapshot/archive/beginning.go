@@ -25,10 +25,10 @@ const prunedName = "pruned" + manifestSuffix
 // LostBeginning reports whether older bases and their log were deleted without pruning, so that a window is now the first
 // one of its lineage. Nothing shows how many revisions are missing. oldest is the oldest base that an archiver has saved in this lineage,
 // or the zero value if none is left.
-func (w Window) LostBeginning(ctx context.Context, repo store.Store, oldest Base) bool {
+func (w Window) LostBeginning(ctx context.Context, repo store.Store, oldest *timeline.Backup) bool {
 	pruned, _ := readPruned(ctx, repo, w.ClusterID) // an unusable record explains nothing
 	found := timeline.Window{Span: timeline.Span{First: w.First}, Before: timeline.Gap{Missing: w.MissingBefore}, Begins: w.logBegins}
-	return found.LostBeginning(oldest.facts(), pruned[w.Lineage])
+	return found.LostBeginning(oldest, pruned[w.Lineage])
 }
 
 // readPruned returns the revision up to which the log of each lineage was pruned. The result is empty if the record is missing

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -33,8 +35,8 @@ func TestTheEndOfAnEarlierLineageIsChecked(t *testing.T) {
 		}
 		objects, err := repo.List(t.Context(), archive.Folder(cluster))
 		fail(t, err)
-		bases := []archive.Base{{Name: "a", Lineage: "old", Revision: 10, At: start}, {Name: "b", Lineage: "new", Revision: 2, At: start.Add(time.Hour)}}
-		all, err := archive.Windows(t.Context(), repo, cluster, objects, bases, nil)
+		bases := []timeline.Backup{{Name: "a", Lineage: "old", Latest: 10, Completed: start}, {Name: "b", Lineage: "new", Latest: 2, Completed: start.Add(time.Hour)}}
+		all, err := repositorytest.Windows(t.Context(), repo, cluster, objects, bases, nil)
 		fail(t, err)
 		if w := append(all, archive.Window{})[0]; w.Last != tc.last || w.BrokenUpTo != tc.broken {
 			t.Errorf("%s: %+v; want a window up to %d, broken up to %d", name, all, tc.last, tc.broken)
@@ -61,8 +63,8 @@ func TestPruningTheSourceDoesNotExcuseALossInItsCopy(t *testing.T) {
 	fail(t, err)
 	fail(t, to.Delete(t.Context(), all[0].Key()))
 	copyLog()
-	bases := []archive.Base{{Name: "a", Lineage: "l", Revision: 10, Role: archive.FirstBase}, {Name: "b", Lineage: "l", Revision: 35}}
-	if w, err := archive.Windows(t.Context(), to, cluster, list(to), bases, nil); err != nil || len(w) != 1 || w[0].MissingBefore == 0 {
+	bases := []timeline.Backup{{Name: "a", Lineage: "l", Latest: 10, FromArchiver: true, FirstBase: true}, {Name: "b", Lineage: "l", Latest: 35}}
+	if w, err := repositorytest.Windows(t.Context(), to, cluster, list(to), bases, nil); err != nil || len(w) != 1 || w[0].MissingBefore == 0 {
 		t.Errorf("%+v, %v; want a gap before the window", w, err)
 	}
 }

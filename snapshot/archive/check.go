@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // IsDamage reports whether an error means that a stored segment is wrong.
@@ -140,16 +141,16 @@ func (l *Log) CheckJoint(ctx context.Context, base int64) error {
 var ErrOtherHistory = errors.New("has another history than the change log")
 
 // CheckBase returns ErrOtherHistory if the log contradicts the database of a base.
-func (l *Log) CheckBase(ctx context.Context, base Base, db *mvccdb.DB) error {
+func (l *Log) CheckBase(ctx context.Context, base *timeline.Backup, db *mvccdb.DB) error {
 	last, err := db.LastRecord(ctx)
 	if err != nil || last == nil {
 		return err
 	}
-	if differs, err := l.Contradicts(ctx, last, base.Revision); !differs {
+	if differs, err := l.Contradicts(ctx, last, base.Latest); !differs {
 		return err
 	}
 	cause := fmt.Sprintf("revision %d differs", last.Rev.Main)
-	if err := l.CheckJoint(ctx, base.Revision); IsDamage(err) {
+	if err := l.CheckJoint(ctx, base.Latest); IsDamage(err) {
 		cause = err.Error()
 	}
 	return fmt.Errorf("backup %s %w: %s", base.Name, ErrOtherHistory, cause)

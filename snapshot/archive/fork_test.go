@@ -12,6 +12,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -100,11 +102,11 @@ func TestAWindowEndsAtAFork(t *testing.T) {
 		second(t, repo, tc.first, tc.last, tc.differs)
 		objects, err := repo.List(t.Context(), "")
 		fail(t, err)
-		var bases []archive.Base
+		var bases []timeline.Backup
 		for _, revision := range tc.bases {
-			bases = append(bases, archive.Base{Name: fmt.Sprint(revision), Lineage: "l", Revision: revision, At: start})
+			bases = append(bases, timeline.Backup{Name: fmt.Sprint(revision), Lineage: "l", Latest: revision, Completed: start})
 		}
-		windows, err := archive.Windows(t.Context(), repo, cluster, objects, bases, archive.Overlaps{})
+		windows, err := repositorytest.Windows(t.Context(), repo, cluster, objects, bases, archive.Overlaps{})
 		fail(t, err)
 		var got []string
 		for _, w := range windows {
@@ -138,9 +140,9 @@ func TestABackupWithAWrongClockDoesNotMoveTheStartOfAWindow(t *testing.T) {
 	stored(t, repo, "l")
 	objects, err := repo.List(t.Context(), "")
 	fail(t, err)
-	windows, err := archive.Windows(t.Context(), repo, cluster, objects, []archive.Base{
-		{Name: "base", Lineage: "l", Revision: 10, At: start, Role: archive.FirstBase},
-		{Name: "backup", Lineage: "l", Revision: 20, At: start.Add(-24 * time.Hour)},
+	windows, err := repositorytest.Windows(t.Context(), repo, cluster, objects, []timeline.Backup{
+		{Name: "base", Lineage: "l", Latest: 10, Completed: start, FromArchiver: true, FirstBase: true},
+		{Name: "backup", Lineage: "l", Latest: 20, Completed: start.Add(-24 * time.Hour)},
 	}, nil)
 	if err != nil || len(windows) != 1 || !windows[0].From.Equal(start) {
 		t.Errorf("%+v, %v; want one window from %s", windows, err, start)
@@ -148,12 +150,12 @@ func TestABackupWithAWrongClockDoesNotMoveTheStartOfAWindow(t *testing.T) {
 }
 
 // windowsWith returns the windows as snapshot list shows them, for one base.
-func windowsWith(t *testing.T, repo store.Store, base archive.Base) []archive.Window {
+func windowsWith(t *testing.T, repo store.Store, base timeline.Backup) []archive.Window {
 	t.Helper()
 	objects, err := repo.List(t.Context(), "")
 	fail(t, err)
 	base.Name, base.Lineage = "base", "l"
-	windows, err := archive.Windows(t.Context(), repo, cluster, objects, []archive.Base{base}, archive.Overlaps{})
+	windows, err := repositorytest.Windows(t.Context(), repo, cluster, objects, []timeline.Backup{base}, archive.Overlaps{})
 	fail(t, err)
 	return windows
 }
@@ -202,7 +204,7 @@ func TestTheRestOfAnotherHistoryDoesNotContinueALaterBackup(t *testing.T) {
 	t.Parallel()
 	repo := store.NewFolder(t.TempDir())
 	stored(t, repo, "l")
-	later := archive.Base{Revision: 25, Began: start.Add(time.Hour), At: start.Add(time.Hour)}
+	later := timeline.Backup{Latest: 25, Created: start.Add(time.Hour), Completed: start.Add(time.Hour)}
 	if w := windowsWith(t, repo, later); len(w) != 1 || w[0].Last != 40 {
 		t.Errorf("%+v; without a fork, want that a wrong clock has no effect", w)
 	}
@@ -222,7 +224,7 @@ func TestAWindowNamesTheOverlapsThatWereNotCompared(t *testing.T) {
 	fail(t, m.Store(t.Context(), repo, bytes.NewReader(data)))
 	log := &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
 	for base, want := range map[int64]bool{10: true, 24: true, 25: false} { // a restore also compares the segments at its base
-		w := windowsWith(t, repo, archive.Base{Revision: base})
+		w := windowsWith(t, repo, timeline.Backup{Latest: base})
 		if len(w) != 1 || w[0].Last != 40 || w[0].EndInDoubt != want || strings.Contains(w[0].Doubt, "revisions 22 to 24") != want {
 			t.Errorf("base %d: %+v; want a doubt: %t", base, w, want)
 		}
@@ -232,11 +234,11 @@ func TestAWindowNamesTheOverlapsThatWereNotCompared(t *testing.T) {
 	}
 	objects, err := repo.List(t.Context(), "")
 	fail(t, err)
-	bases := []archive.Base{{Name: "before", Lineage: "l", Revision: 10}, {Name: "after", Lineage: "l", Revision: 25}}
-	if w, err := archive.Windows(t.Context(), repo, cluster, objects, bases, archive.Overlaps{}); err != nil || w[0].Doubt == "" || w[0].EndInDoubt {
+	bases := []timeline.Backup{{Name: "before", Lineage: "l", Latest: 10}, {Name: "after", Lineage: "l", Latest: 25}}
+	if w, err := repositorytest.Windows(t.Context(), repo, cluster, objects, bases, archive.Overlaps{}); err != nil || w[0].Doubt == "" || w[0].EndInDoubt {
 		t.Errorf("%+v, %v; want a doubt, but not about the log after the second base", w, err)
 	}
-	if w := windowsWith(t, repo, archive.Base{Revision: 25, Began: start.Add(time.Hour)}); !w[0].EndInDoubt || w[0].Doubt == "" {
+	if w := windowsWith(t, repo, timeline.Backup{Latest: 25, Created: start.Add(time.Hour)}); !w[0].EndInDoubt || w[0].Doubt == "" {
 		t.Errorf("%+v; want a doubt about a log that is older than its base", w)
 	}
 }

@@ -1,6 +1,10 @@
 package archive
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/etcdkit/etcdkit/internal/timeline"
+)
 
 // Gap is a span of revisions that are missing in a log. Every message about a gap uses it, so all name the same revisions.
 type Gap struct {
@@ -13,8 +17,8 @@ type Gap struct {
 }
 
 // GapBefore returns the gap from a revision up to a backup.
-func GapBefore(b Base, first int64) Gap {
-	return Gap{First: first, Last: b.Revision - 1, Restorable: b.facts().GapFrom(first).Restorable}
+func GapBefore(b *timeline.Backup, first int64) Gap {
+	return Gap{First: first, Last: b.Latest - 1, Restorable: b.GapFrom(first).Restorable}
 }
 
 // GapBefore returns the revisions that are missing before the window.

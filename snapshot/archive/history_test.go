@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -216,13 +217,13 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 	repo := store.NewFolder(t.TempDir())
 	all := stored(t, repo, "l")
 	at := func(rev int64) time.Time { return start.Add(time.Duration(rev) * time.Second) }
-	base := func(name string, rev int64) archive.Base {
-		return archive.Base{Name: name, Lineage: "l", Revision: rev, At: at(rev), Bytes: 1000}
+	base := func(name string, rev int64) timeline.Backup {
+		return timeline.Backup{Name: name, Lineage: "l", Latest: rev, Completed: at(rev), Bytes: 1000}
 	}
-	windows := func(repo store.Store, bases ...archive.Base) string {
+	windows := func(repo store.Store, bases ...timeline.Backup) string {
 		objects, err := repo.List(t.Context(), archive.Folder(cluster))
 		fail(t, err)
-		found, err := archive.Windows(t.Context(), repo, cluster, objects, bases, nil)
+		found, err := repositorytest.Windows(t.Context(), repo, cluster, objects, bases, nil)
 		fail(t, err)
 		var text []string
 		for _, w := range found {
@@ -233,8 +234,8 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 		}
 		return strings.Join(text, "; ")
 	}
-	as := func(b archive.Base, role archive.Role) archive.Base {
-		b.Role = role
+	as := func(b timeline.Backup, role archive.Role) timeline.Backup {
+		b.FromArchiver, b.FirstBase = true, role == archive.FirstBase
 		return b
 	}
 	a, b, c := base("a", 5), base("b", 12), base("c", 33)
@@ -261,7 +262,7 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 	if got, want := windows(repo, b, base("x", 24), base("y", 28), c), "12-20 b 0 0 0; 33-40 c 13 12 0"; got != want {
 		t.Errorf("with backups in the gap: %q, want %q", got, want)
 	}
-	next := archive.Base{Name: "n", Lineage: "other", Revision: 33, At: at(33), Bytes: 1000, Role: archive.LaterBase, Unproven: true}
+	next := timeline.Backup{Name: "n", Lineage: "other", Latest: 33, Completed: at(33), Bytes: 1000, FromArchiver: true, Unproven: true}
 	if got, want := windows(repo, b, base("x", 24), next), "12-20 b 0 0 0; 24-24 x 4 3 0; 33-40 n 9 8 0"; got != want {
 		t.Errorf("with a broken log after x: %q, want %q", got, want)
 	}
@@ -299,8 +300,7 @@ func TestChangesBeforeAnErrorDoNotGetTheIdleTime(t *testing.T) {
 	snapshottest.Archive(t, repo, archive.Origin{ClusterID: cluster, Lineage: "l"}, changes, nil)
 	end := archive.Mark{Revision: 294, From: start, To: start}
 	fail(t, archive.Idle{ClusterID: cluster, Lineage: "l", Since: end, Until: end}.Store(t.Context(), repo))
-	last, err := archive.Newest(t.Context(), repo, cluster, end.Revision)
-	fail(t, err)
+	last := newest(t, repo, end.Revision)
 	fail(t, repo.Delete(t.Context(), last.DataKey()))
 	log := archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
 	all, err := log.Changes(t.Context(), archive.Mark{Revision: 280}, end.Revision, func(*mvccdb.Record) bool { return true })

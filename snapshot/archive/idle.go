@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // Idle says how long a cluster has not changed since the end of its log. The active archiver replaces the only such
@@ -42,13 +43,13 @@ const maxEarlier = 30
 
 // EarlierIdles returns Idle.Earlier for the objects that follow a base. Without it, the quiet time before a gap would become
 // a part of that gap.
-func EarlierIdles(ctx context.Context, repo store.Store, clusterID string, base Base) []Idle {
+func EarlierIdles(ctx context.Context, repo store.Store, clusterID string, base *timeline.Backup) []Idle {
 	i := readIdle(ctx, trusted(repo), clusterID)
 	if i == nil {
 		return nil
 	}
 	all := i.Earlier
-	if i.Lineage != base.Lineage || i.Until.Revision < base.Revision {
+	if i.Lineage != base.Lineage || i.Until.Revision < base.Latest {
 		all = append(all, Idle{Lineage: i.Lineage, Since: i.Since, Until: i.Until, Timing: i.Timing})
 	}
 	return all[max(0, len(all)-maxEarlier):]

@@ -7,13 +7,22 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
+// newest returns the segment with which the log ends, of any lineage. revision is that of the cluster.
+func newest(t *testing.T, repo store.Store, revision int64) *archive.Manifest {
+	t.Helper()
+	objects, err := repo.List(t.Context(), archive.Folder(cluster))
+	fail(t, err)
+	m, err := (&archive.Log{Repository: repo, ClusterID: cluster}).NewestIn(t.Context(), objects, revision)
+	fail(t, err)
+	return m
+}
+
 func TestTheEndOfTheLogIsFound(t *testing.T) {
 	t.Parallel()
 	repo := store.NewFolder(t.TempDir())
 	find := func(name string, revision, want int64) {
 		t.Helper()
-		m, err := archive.Newest(t.Context(), repo, cluster, revision)
-		fail(t, err)
+		m := newest(t, repo, revision)
 		if m == nil {
 			m = &archive.Manifest{}
 		}

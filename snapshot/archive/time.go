@@ -6,12 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/etcdkit/etcdkit/internal/timeline"
 )
-
-// MaxSkew is the difference between two clocks that is ignored.
-const MaxSkew = timeline.LogSkew
 
 // ErrTime means that the log does not prove which revision belongs to a time.
 var ErrTime = errors.New("the change log does not contain this time")

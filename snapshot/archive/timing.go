@@ -3,6 +3,8 @@ package archive
 import (
 	"slices"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 const (
@@ -31,7 +33,7 @@ func (t Timing) With(m Mark) Timing {
 	switch {
 	case t.First.Revision == 0:
 		t.First = m
-	case t.Last.To.Sub(m.To) > MaxSkew: // the earlier times were wrong
+	case t.Last.To.Sub(m.To) > timeline.LogSkew: // the earlier times were wrong
 		t = Timing{After: m.Revision, First: m}
 	case isUntimed(t.Last, m):
 		t.Untimed = append(slices.Clone(t.Untimed), Period{t.Last.To, m.To})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // Period is a span of time.
@@ -21,7 +22,7 @@ const leastUntimed = 10 * time.Second
 // FindUntimed sets the periods of a window in which only revisions are exact: an archiver that was stopped or cut off
 // reads the changes later, without their times. objects is a listing of the log. FindUntimed sends no request if the
 // Timing at the end of the window covers it. Otherwise, it reads the manifests at which the names of the runs change.
-func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []store.Object, bases []Base) error {
+func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []store.Object, bases []*timeline.Backup) error {
 	if w.timing.covers(w) {
 		w.Untimed = w.timing.untimedIn(w)
 		return nil
@@ -42,7 +43,7 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 	timed := w.runTimes(segments)
 	for _, b := range bases {
 		if slices.Contains(w.Bases, b.Name) {
-			at := Mark{Revision: b.Revision, To: b.At}
+			at := Mark{Revision: b.Latest, To: b.Completed}
 			timed = append(timed, [2]Mark{at, at})
 		}
 	}

@@ -41,7 +41,7 @@ func newWeek(t *testing.T) *week {
 	w := &week{t: t, proxy: faultproxy.NewHTTP(t, server.URL), now: start.Truncate(time.Hour)}
 	public, private, err := minisign.GenerateKey(nil)
 	fail(t, err)
-	w.plain, err = store.Open(t.Context(), "s3://"+server.Bucket(t)+"/", store.S3Options{Endpoint: w.proxy.URL})
+	w.plain, err = store.Open(t.Context(), "s3://"+server.Bucket(t)+"/", store.Options{Endpoint: w.proxy.URL})
 	fail(t, err)
 	w.repo = repository.Signing{Key: &private, Trust: []minisign.PublicKey{public}}.Repository(w.plain)
 	w.next, w.timing.After = archive.Origin{ClusterID: cluster, Lineage: "l", First: 11}, 10
@@ -268,7 +268,7 @@ func TestACopyAttachesTheSignatureOfTheIdle(t *testing.T) {
 	_, err := w.plain.Put(t.Context(), archive.Folder(cluster)+"idle.json.minisig", strings.NewReader("of the next Idle"), store.PutOptions{})
 	fail(t, err)
 	for name, from := range map[string]store.Store{"directory": copyLog(w.plain, store.NewFolder(t.TempDir())), "bucket": w.plain} {
-		to, err := store.Open(t.Context(), w.plain.URL()+name+"/", store.S3Options{Endpoint: w.proxy.URL})
+		to, err := store.Open(t.Context(), w.plain.URL()+name+"/", store.Options{Endpoint: w.proxy.URL})
 		fail(t, err)
 		if got := attachedIn(copyLog(from, to)); got == "" || got != want {
 			t.Errorf("%s: the metadata of the copy has the signature %q, want %q", name, got, want)

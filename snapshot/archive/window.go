@@ -8,32 +8,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
-// Base is a backup, after which the log can be replayed.
-type Base struct {
-	Name       string
-	Lineage    string
-	Revision   int64
-	Oldest     int64     // the first revision that can be restored from it, 0 if that is unknown
-	Began      time.Time // when the backup was started
-	At         time.Time // when the cluster had certainly reached Revision
-	Bytes      int64     // of its stored data
-	Role       Role
-	Unproven   bool     // its lineage may continue an earlier one
-	Apart      []string // lineages that have another history
-	Supersedes []string // lineages that an operator has replaced on purpose
-	// Damaged means that it begins no window. If the log begins anew after it, no earlier base leads further.
-	Damaged bool
-}
-
-// facts describes the base for a timeline.
-func (b Base) facts() *timeline.Backup {
-	return &timeline.Backup{
-		Name: b.Name, Known: true, Intact: !b.Damaged, Quorum: true, Lineage: b.Lineage, Apart: b.Apart, Supersedes: b.Supersedes,
-		FromArchiver: b.Role != "", FirstBase: b.Role == FirstBase, Unproven: b.Unproven, Bytes: b.Bytes,
-		Earliest: b.Revision, Latest: b.Revision, Oldest: b.Oldest, Created: b.Began, Completed: b.At,
-	}
-}
-
 // Window is a span of revisions and time without a gap. Each state in it can be restored.
 type Window struct {
 	ClusterID string    `json:"clusterID"`

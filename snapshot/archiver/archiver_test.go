@@ -25,6 +25,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -290,7 +291,7 @@ func TestAStandbyTakesOver(t *testing.T) {
 	if err := archiver.Run(t.Context(), once); !errors.Is(err, archiver.ErrActive) {
 		t.Errorf("a third run: %v, want ErrActive", err)
 	}
-	locks, err := r.client.Get(t.Context(), archiver.LockKey, append(clientv3.WithFirstCreate(), clientv3.WithPrefix())...)
+	locks, err := r.client.Get(t.Context(), follower.LockKey, append(clientv3.WithFirstCreate(), clientv3.WithPrefix())...)
 	fail(t, err)
 	_, err = r.client.Revoke(t.Context(), clientv3.LeaseID(locks.Kvs[0].Lease))
 	fail(t, err)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // compareEvery is the time between two comparisons of the clocks.
@@ -37,7 +37,7 @@ func (c *clock) compare(there time.Time) (ahead time.Duration) {
 	defer c.mu.Unlock()
 	c.here, c.there = c.local(), there
 	ahead = c.here.Round(0).Sub(there)
-	if ahead.Abs() <= archive.MaxSkew {
+	if ahead.Abs() <= timeline.LogSkew {
 		c.here, c.there, ahead = time.Time{}, time.Time{}, 0
 	}
 	return ahead

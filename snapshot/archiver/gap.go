@@ -41,7 +41,7 @@ func (a *archiver) reportCompacted(err error) {
 
 // reportSkipped reports the changes between the end of the log and a new base that cannot be restored.
 func (a *archiver) reportSkipped(base *repository.Manifest) {
-	if gap := archive.GapBefore(base.AsBase(), a.end.First); gap.First <= gap.Last && !slices.Contains(base.Apart, a.end.Lineage) {
+	if gap := archive.GapBefore(base.Facts(), a.end.First); gap.First <= gap.Last && !slices.Contains(base.Apart, a.end.Lineage) {
 		a.warn("%s", gap)
 	}
 }
@@ -52,7 +52,7 @@ func (a *archiver) reportRejoinedLog(ctx context.Context, base *repository.Manif
 	if err != nil || newest == nil || newest.Lineage != base.Lineage {
 		return
 	}
-	if gap := archive.GapBefore(base.AsBase(), newest.Last+1); gap.First <= gap.Last {
+	if gap := archive.GapBefore(base.Facts(), newest.Last+1); gap.First <= gap.Last {
 		a.warn("gap in the change log: %s", gap)
 		a.observe(archiving.GapPassed{})
 	}

@@ -19,7 +19,7 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 		return err
 	}
 	if base := a.state().base; base != nil && base != a.idleBase {
-		a.idleBase, a.earlierIdles = base, archive.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.AsBase())
+		a.idleBase, a.earlierIdles = base, archive.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.Facts())
 	}
 	idle.Earlier = a.earlierIdles
 	if err := idle.Store(ctx, a.Repository); !errors.Is(err, store.ErrProtected) {

@@ -22,6 +22,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -192,11 +193,11 @@ func TestARunDoesNotWaitForItsOwnLock(t *testing.T) {
 	r := newRig(t, 1)
 	start(t, r.Options)
 	r.awaitLog()
-	locks, err := r.client.Get(t.Context(), archiver.LockKey, clientv3.WithPrefix())
+	locks, err := r.client.Get(t.Context(), follower.LockKey, clientv3.WithPrefix())
 	fail(t, err)
 	old, err := r.client.Grant(t.Context(), 3600)
 	fail(t, err)
-	_, err = r.client.Put(t.Context(), archiver.LockKey+"/old", string(locks.Kvs[0].Value), clientv3.WithLease(old.ID))
+	_, err = r.client.Put(t.Context(), follower.LockKey+"/old", string(locks.Kvs[0].Value), clientv3.WithLease(old.ID))
 	fail(t, err)
 	_, err = r.client.Revoke(t.Context(), clientv3.LeaseID(locks.Kvs[0].Lease))
 	fail(t, err)
@@ -217,7 +218,7 @@ func TestLongARunThatLosesItsLockAtTheStartContinues(t *testing.T) {
 		if connections.Add(1) > 1 {
 			return r.Dial(ctx, endpoint)
 		}
-		if _, err := r.client.Delete(ctx, archiver.LockKey, clientv3.WithPrefix()); err != nil {
+		if _, err := r.client.Delete(ctx, follower.LockKey, clientv3.WithPrefix()); err != nil {
 			return nil, err
 		}
 		<-ctx.Done()

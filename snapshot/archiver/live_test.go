@@ -155,7 +155,7 @@ func TestLongAHugeTransactionIsOneSegment(t *testing.T) {
 func (r *rig) useS3(server *s3test.Server, bucket string) {
 	r.t.Helper()
 	server.Setenv(r.t)
-	repo, err := store.Open(r.t.Context(), "s3://"+bucket+"/prod/", store.S3Options{Endpoint: server.URL, RetryFor: time.Second, StallTimeout: time.Minute})
+	repo, err := store.Open(r.t.Context(), "s3://"+bucket+"/prod/", store.Options{Endpoint: server.URL, RetryFor: time.Second, StallTimeout: time.Minute})
 	fail(r.t, err)
 	r.Repository = repo
 }

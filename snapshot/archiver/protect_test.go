@@ -23,7 +23,7 @@ func (r *rig) useBucket(server *s3test.Server, bucket string) {
 	r.t.Helper()
 	server.Setenv(r.t)
 	var err error
-	r.Repository, err = store.Open(r.t.Context(), "s3://"+bucket+"/", store.S3Options{Endpoint: server.URL})
+	r.Repository, err = store.Open(r.t.Context(), "s3://"+bucket+"/", store.Options{Endpoint: server.URL})
 	fail(r.t, err)
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
@@ -249,7 +250,7 @@ func TestLongOnceWaitsForAnAbandonedLock(t *testing.T) {
 	for _, ttl := range []int64{4, 5} {
 		lease, err := r.client.Grant(t.Context(), ttl)
 		fail(t, err)
-		_, err = r.client.Put(t.Context(), fmt.Sprintf("%s/%x", archiver.LockKey, lease.ID), "", clientv3.WithLease(lease.ID))
+		_, err = r.client.Put(t.Context(), fmt.Sprintf("%s/%x", follower.LockKey, lease.ID), "", clientv3.WithLease(lease.ID))
 		fail(t, err)
 	}
 	r.once()
@@ -261,12 +262,12 @@ func TestLongAStandbyTakesOverARestoredCluster(t *testing.T) {
 	need.SecondTier(t)
 	r := newRig(t, 1)
 	rollBack := r.copyDisk()
-	_, err := r.client.Put(t.Context(), archiver.LockKey+"/other", "", clientv3.WithLease(r.lease))
+	_, err := r.client.Put(t.Context(), follower.LockKey+"/other", "", clientv3.WithLease(r.lease))
 	fail(t, err)
 	start(t, r.Options)
 	r.awaitReport("on standby") // before that, the second key is that of its first attempt, and a failure ends the run
 	etcdtest.Until(t, "a standby in the queue", func(ctx context.Context) bool {
-		queue, err := r.client.Get(ctx, archiver.LockKey+"/", clientv3.WithPrefix())
+		queue, err := r.client.Get(ctx, follower.LockKey+"/", clientv3.WithPrefix())
 		return err == nil && queue.Count == 2
 	})
 	rollBack()

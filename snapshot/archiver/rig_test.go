@@ -22,6 +22,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
@@ -120,7 +121,7 @@ func options(endpoints []string, repo store.Store) archiver.Options {
 		},
 		Dial:       func(_ context.Context, endpoint string) (archiver.Client, error) { return dial(endpoint) },
 		Connect:    func(_ context.Context, own ...string) (*clientv3.Client, error) { return dial(own...) },
-		Repository: repo, Save: snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}, Now: time.Now},
+		Repository: repo, Save: snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}, Now: time.Now},
 		Interval: 50 * time.Millisecond,
 	}
 }

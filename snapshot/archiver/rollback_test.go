@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 // longLeases keeps a lock alive however long a restart of etcd takes.
@@ -86,7 +87,7 @@ func TestLongARestartFindsARollbackOfAnEncryptedLog(t *testing.T) {
 				fail(t, err)
 			}
 			r.create("newer", 20)
-			_, err := r.client.Delete(t.Context(), archiver.LockKey, clientv3.WithPrefix()) // the rollback has restored it
+			_, err := r.client.Delete(t.Context(), follower.LockKey, clientv3.WithPrefix()) // the rollback has restored it
 			fail(t, err)
 			r.once()
 			if bases := r.bases(); !r.reported(tc.want) || len(bases) != 2 || bases[0].Lineage == bases[1].Lineage {

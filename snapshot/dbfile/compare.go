@@ -41,7 +41,7 @@ type Candidate struct {
 	// Diverged means that another directory has applied the same entries, but contains other keys.
 	Diverged bool
 
-	isRefuted bool // see CompareJudged
+	isRefuted bool // see Compare
 }
 
 // Usable reports whether a restore from the directory is possible.
@@ -70,13 +70,10 @@ type Place struct {
 // undamaged directory with the newest entry. Like raft, it compares entries
 // first by term and then by index. best is -1 if no directory can be used, and
 // with every error, such as ErrClusters and ErrUndecided.
-func Compare(ctx context.Context, places []Place, wait time.Duration) (all []*Candidate, best int, err error) {
-	return CompareJudged(ctx, places, wait, func(Place) (string, error) { return "", nil })
-}
-
-// CompareJudged is Compare with a further check of each data directory whose database and log are well formed. If judge
+//
+// judge is a further check of each data directory whose database and log are well formed. If it
 // returns a problem, the directory cannot be used. If it returns an error, the comparison ends.
-func CompareJudged(ctx context.Context, places []Place, wait time.Duration, judge func(Place) (problem string, err error)) (all []*Candidate, best int, err error) {
+func Compare(ctx context.Context, places []Place, wait time.Duration, judge func(Place) (problem string, err error)) (all []*Candidate, best int, err error) {
 	best = -1
 	for _, p := range places {
 		c, err := candidateOf(ctx, p, wait)

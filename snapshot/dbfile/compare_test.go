@@ -26,7 +26,7 @@ func TestTheDirectoryWithTheNewestEntryIsTheBest(t *testing.T) {
 	dirs := []string{servers.Members[2].DataDir, servers.Members[0].DataDir, servers.Members[1].DataDir}
 	damage(t, dbfile.PathIn(dirs[2]))
 
-	all, best, err := dbfile.Compare(t.Context(), places(dirs), snapshottest.LockWait)
+	all, best, err := dbfile.Compare(t.Context(), places(dirs), snapshottest.LockWait, noProblem)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,19 +74,19 @@ func TestDirectoriesThatCannotBeComparedAreNotSelected(t *testing.T) {
 		s.Members[0].Stop()
 		all = append(all, dbfile.Place{DataDir: s.Members[0].DataDir})
 	}
-	if _, best, err := dbfile.Compare(t.Context(), all, snapshottest.LockWait); !errors.Is(err, dbfile.ErrClusters) || best != -1 {
+	if _, best, err := dbfile.Compare(t.Context(), all, snapshottest.LockWait, noProblem); !errors.Is(err, dbfile.ErrClusters) || best != -1 {
 		t.Errorf("best is %d, %v; want ErrClusters", best, err)
 	}
 	moved := filepath.Join(t.TempDir(), "wal")
 	fail(t, os.Rename(filepath.Join(all[0].DataDir, "member", "wal"), moved))
-	if found, best, err := dbfile.Compare(t.Context(), all[:1], snapshottest.LockWait); err != nil || best != -1 || found[0].Usable() || !found[0].NoLog || !found[0].Unread {
+	if found, best, err := dbfile.Compare(t.Context(), all[:1], snapshottest.LockWait, noProblem); err != nil || best != -1 || found[0].Usable() || !found[0].NoLog || !found[0].Unread {
 		t.Errorf("best is %d, %v, %+v; want -1, because the log is missing", best, err, found[0])
 	}
 	if _, err := dbfile.OpenDataDir(t.Context(), all[0].DataDir, "", snapshottest.LockWait); !errors.Is(err, dbfile.ErrNoLog) {
 		t.Errorf("opened without its log: %v", err)
 	}
 	all[0].WALDir = moved
-	if _, best, err := dbfile.Compare(t.Context(), all[:1], snapshottest.LockWait); err != nil || best != 0 {
+	if _, best, err := dbfile.Compare(t.Context(), all[:1], snapshottest.LockWait, noProblem); err != nil || best != 0 {
 		t.Errorf("best is %d, %v; want 0, because its log is at WALDir", best, err)
 	}
 	all[1].WALDir = moved
@@ -122,3 +122,5 @@ func TestTheDatabaseOfADirectoryLacksWhatOnlyItsLogHolds(t *testing.T) {
 		t.Errorf("without the log: %v", err)
 	}
 }
+
+func noProblem(dbfile.Place) (string, error) { return "", nil }

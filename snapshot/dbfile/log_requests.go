@@ -5,23 +5,14 @@ import (
 	"errors"
 
 	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
 )
-
-// KeyRequest is a request in a write-ahead log that writes or deletes a key. The log does
-// not say which revision it created, or whether etcd refused it.
-type KeyRequest struct {
-	Index    uint64 // of the log entry
-	Key      []byte
-	Value    []byte
-	Deleted  bool
-	Expected int64 // the request requires this mod revision of the key; 0 if the key must not exist, or may have any
-}
 
 // KeyRequests returns all requests for a key in the write-ahead log of a data directory,
 // oldest first. The log may contain older ones than the database. A snapshot has no log.
 // An empty walDir selects the log inside the data directory. If the log is damaged, the
 // error comes with the requests that can be read.
-func (f *File) KeyRequests(ctx context.Context, walDir string, key []byte) (found []KeyRequest, err error) {
+func (f *File) KeyRequests(ctx context.Context, walDir string, key []byte) (found []keyspace.Request, err error) {
 	if f.DataDir == "" {
 		return nil, nil
 	}
@@ -32,7 +23,7 @@ func (f *File) KeyRequests(ctx context.Context, walDir string, key []byte) (foun
 	defer func() { err = errors.Join(err, l.Close()) }()
 	err = l.EachWrite(ctx, func(e *raftlog.Entry, w raftlog.Write) {
 		if w.Covers(key) {
-			found = append(found, KeyRequest{Index: e.Index, Key: key, Value: w.Put.GetValue(), Deleted: w.Put == nil, Expected: max(w.Expected, 0)})
+			found = append(found, keyspace.Request{Index: e.Index, Key: key, Value: w.Put.GetValue(), Deleted: w.Put == nil, Expected: max(w.Expected, 0)})
 		}
 	})
 	if err == nil && len(l.Faults) > 0 {

@@ -129,7 +129,7 @@ type segments struct {
 	open       *archive.SegmentWriter // nil if there was no change since the last segment
 	markBefore *archive.Mark          // end.LastMark before the open segment
 	data       bytes.Buffer
-	times      timeline
+	times      markTimes
 	timing     archive.Timing // including the open segment
 	pending    []archive.Mark // marks of revisions that were not received yet, and two before the next change
 	leases     knownLeases
@@ -154,7 +154,7 @@ func (f *Follower) begin(at Position) *segments {
 	}
 	s.times = at.times
 	if s.times.readAt.IsZero() && at.LastMark != nil {
-		s.times = timeline{from: at.LastMark.From, to: at.LastMark.To, behind: at.BehindSince}
+		s.times = markTimes{from: at.LastMark.From, to: at.LastMark.To, behind: at.BehindSince}
 	}
 	return s
 }

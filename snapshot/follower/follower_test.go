@@ -56,9 +56,15 @@ func begin(t *testing.T, c *clientv3.Client, base []byte) (*logged, follower.Pos
 	l := &logged{t: t, client: c, Log: archive.Log{Repository: store.NewFolder(t.TempDir()), ClusterID: hexID(status.Header.GetClusterId()), Lineage: "l"}}
 	db, err := mvccdb.Open(bytes.NewReader(base), int64(len(base)))
 	fail(t, err)
-	at, err := follower.AfterDatabase(t.Context(), db, l.ClusterID, l.Lineage)
+	state, err := db.State(t.Context())
 	fail(t, err)
-	return l, at
+	revision := max(1, state.CompactRevision())
+	last, err := db.LastRecord(t.Context())
+	fail(t, err)
+	if last != nil {
+		revision = max(revision, last.Rev.Main)
+	}
+	return l, follower.Position{Origin: archive.Origin{ClusterID: l.ClusterID, Lineage: l.Lineage, First: revision + 1}}
 }
 
 // follow runs a Follower while fn writes, until the last revision is stored.
@@ -228,20 +234,6 @@ func TestACompactedEndIsAGap(t *testing.T) {
 	fail(t, err)
 	if _, err := log.follow(at, func() {}); !errors.Is(err, follower.ErrCompacted) {
 		t.Errorf("%v, want ErrCompacted", err)
-	}
-}
-
-// A restore that bumps the revision adds an empty record, which no watch returns.
-func TestABumpedRevisionIsNotCompared(t *testing.T) {
-	t.Parallel()
-	r := snapshottest.Restore(t, snapshottest.Kubernetes(), snapshottest.Single(filepath.Join(t.TempDir(), "d")))
-	b, err := os.ReadFile(filepath.Join(r.DataDir, "member", "snap", "db"))
-	fail(t, err)
-	db, err := mvccdb.Open(bytes.NewReader(b), int64(len(b)))
-	fail(t, err)
-	at, err := follower.AfterDatabase(t.Context(), db, cluster, "l")
-	if err != nil || r.BumpedBy == 0 || at.First != r.Revision+1 || at.LastTransaction != "" {
-		t.Errorf("%+v, %v; want no transaction before revision %d", at, err, r.Revision+1)
 	}
 }
 

@@ -64,7 +64,7 @@ type Position struct {
 	BehindSince time.Time
 
 	unreadLeases map[int64]bool // of archived keys; only the run that has archived the keys knows them
-	times        timeline       // of the run that has written the last mark; zero in another run
+	times        markTimes      // of the run that has written the last mark; zero in another run
 }
 
 // SafeBacklog is the number of old revisions that a watch can read without slowing down the member.
@@ -78,48 +78,6 @@ func AfterSegment(m *archive.Manifest) Position {
 		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.NewestMark(), RaftOffset: m.RaftOffset, Auth: m.Auth,
 		BehindSince: m.ClockBehindSince, Timing: m.Timing, LastContent: m.LastContent, Proof: m.ContentProof,
 	}
-}
-
-// AfterDatabase returns the position after a snapshot, with which a log begins.
-func AfterDatabase(ctx context.Context, db *mvccdb.DB, clusterID, lineage string) (Position, error) {
-	at := Position{Origin: archive.Origin{ClusterID: clusterID, Lineage: lineage}}
-	state, err := db.State(ctx)
-	if err != nil {
-		return at, err
-	}
-	var last *archive.Sequence
-	revision := max(1, state.CompactRevision())
-	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}
-	err = mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]mvccdb.Record, error) {
-		// Only the last transaction counts, and it may begin in the batch before.
-		var some []mvccdb.Record
-		for _, r := range b.Records {
-			if r.Rev.Main == b.Records[len(b.Records)-1].Rev.Main {
-				r.Element, r.Key, r.Value = mvccdb.Element{}, nil, nil // a batch is reused
-				some = append(some, r)
-			}
-		}
-		return some, nil
-	}, func(some []mvccdb.Record) error {
-		for _, r := range some {
-			if last == nil || r.Rev.Main > last.First {
-				last = archive.NewSequence(r.Rev.Main)
-			}
-			bumped := r.Version == 0 && !r.Tombstone // by a restore; a watch does not return this record
-			if last.Event(&r) != nil || bumped {
-				last.Events = -1 // a compaction has removed a part of the transaction
-			}
-		}
-		return nil
-	})
-	if last != nil && last.First >= revision {
-		revision = last.First
-		if last.Events > 0 {
-			at.LastTransaction = last.Fingerprint()
-		}
-	}
-	at.First = revision + 1
-	return at, err
 }
 
 // applying is the number of log entries whose revision etcd may show before it counts them as

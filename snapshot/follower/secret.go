@@ -20,7 +20,8 @@ import (
 // A hash of a transaction would let readers of the repository guess its values. The writer of an encrypted log therefore
 // encrypts the hash with a secret that is stored in the cluster. The next writer reads the secret from the cluster's history.
 
-// LockKey is the prefix of the keys whose values are such secrets.
+// LockKey is the prefix of the archiver's lock in etcd. It is outside the prefix of Kubernetes. The key of
+// each run has such a secret as its value.
 const LockKey = etcdlock.Prefix + "archive"
 
 // HasLockSecret reports whether the hash is encrypted with the value of a lock. With any other key, a forged manifest could

@@ -19,6 +19,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -165,8 +167,7 @@ func TestASegmentWithoutAMarkHasTheTimeOfTheOneBefore(t *testing.T) {
 		t.Errorf("the next run continues after %v, want %v", m, now)
 	}
 	objects, _ := repo.List(ctx, "")
-	//nolint:staticcheck // its replacement needs a stored base
-	windows, err := archive.Windows(ctx, repo, last.ClusterID, objects, []archive.Base{{Lineage: "l", Revision: 4, At: now.Add(-time.Hour)}}, nil)
+	windows, err := repositorytest.Windows(ctx, repo, last.ClusterID, objects, []timeline.Backup{{Lineage: "l", Latest: 4, Completed: now.Add(-time.Hour)}}, nil)
 	if err != nil || len(windows) != 1 || !windows[0].To.Equal(now) {
 		t.Errorf("%+v, %v; want a window up to %v", windows, err, now)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // ErrUnsureTime means that nothing is deleted by age because the time is uncertain.
@@ -37,9 +36,9 @@ func nowForAge(ctx context.Context, repo store.Store, local time.Time, hasLog bo
 	behind := there.Sub(local)
 	by := output.Duration(behind.Abs().Round(time.Second))
 	switch {
-	case behind > maxSkew, hasLog && behind > archive.MaxSkew:
+	case behind > maxSkew, hasLog && behind > timeline.LogSkew:
 		return there, []string{fmt.Sprintf(note, by, "behind the clock of the store, which is used to calculate the age")}
-	case hasLog && -behind > archive.MaxSkew:
+	case hasLog && -behind > timeline.LogSkew:
 		return local, []string{fmt.Sprintf(note, by, "ahead of the clock of the store, so the archive can look older than it is")}
 	}
 	return local, nil
@@ -72,7 +71,7 @@ func (r *route) noteClockOfBucket(ctx context.Context, repo store.Store) {
 	if !store.TraitsOf(repo).Clock {
 		return
 	}
-	if there, err := repo.Now(ctx); err == nil && time.Since(there).Abs() > archive.MaxSkew {
+	if there, err := repo.Now(ctx); err == nil && time.Since(there).Abs() > timeline.LogSkew {
 		r.noteDoubt("the clocks of this machine and of the repository differ by %s, so the selected point in time can be wrong by that much; "+
 			"the times in the change log are those of the repository", output.Duration(time.Since(there).Abs().Round(time.Second)))
 	}

@@ -42,7 +42,7 @@ func newIndexedWeek(t *testing.T) *indexedWeek {
 	w := &indexedWeek{t: t, proxy: faultproxy.NewHTTP(t, server.URL)}
 	public, private, err := minisign.GenerateKey(nil)
 	w.must(err)
-	w.plain, err = store.Open(t.Context(), "s3://"+server.Bucket(t)+"/", store.S3Options{Endpoint: w.proxy.URL})
+	w.plain, err = store.Open(t.Context(), "s3://"+server.Bucket(t)+"/", store.Options{Endpoint: w.proxy.URL})
 	w.must(err)
 	w.trust = []minisign.PublicKey{public}
 	w.trusting = repository.Signing{Key: &private, Trust: w.trust}.Repository(w.plain)

@@ -49,12 +49,3 @@ func (o *Opened) Omitted(ctx context.Context) *Omitted {
 	}
 	return found
 }
-
-// LaterChanges returns the last revision of the log after the latest backup, and its last mark, which can be nil. The
-// revision is 0 if there is no such log, or if the source selects another state.
-func (o *Opened) LaterChanges(ctx context.Context) (revision int64, last *archive.Mark) {
-	if found := o.Omitted(ctx); found != nil {
-		return found.Archived, found.Mark
-	}
-	return 0, nil
-}

@@ -188,7 +188,7 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 // checkBase compares the last change in the base with the same revision in the log. A cluster whose disk was rolled back writes
 // other changes under the same revisions. Its oldest keys stay the same, so both histories can have one lineage.
 func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
-	err := r.witness.CheckBase(ctx, r.view.Backup(r.Base).AsBase(), db)
+	err := r.witness.CheckBase(ctx, r.view.Backup(r.Base).Facts(), db)
 	if errors.Is(err, archive.ErrOtherHistory) {
 		return r.refuseOtherHistory(ctx, err)
 	}

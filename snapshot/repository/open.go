@@ -46,9 +46,6 @@ type Opened struct {
 	// Provisional means that the log has not reached Revision. Once it has, the same source can select another backup.
 	Provisional bool
 
-	// Stored is the location of the backup, "" for a file. Only OpenSource sets it.
-	Stored string
-
 	// OlderOK reports whether an older backup may replace this one if its data is damaged: the options allow
 	// it, and the source selects the latest backup.
 	OlderOK bool
@@ -61,11 +58,10 @@ type Opened struct {
 	readFiles func(context.Context) ([]bundle.File, error) // nil without a manifest
 	checkBase func(context.Context, *mvccdb.DB) error      // see restore.Source
 
-	view     *View   // in which the backup was selected, nil for a file
-	latest   bool    // the source selects the latest backup
-	older    *Backup // the newest good one before this backup, nil if it is not known
-	backup   *Backup // nil for a file
-	location string  // of its repository, "" if it is part of the source
+	view   *View   // in which the backup was selected, nil for a file
+	latest bool    // the source selects the latest backup
+	older  *Backup // the newest good one before this backup, nil if it is not known
+	backup *Backup // nil for a file
 }
 
 // Repository returns the repository of the backup in the form of source, or "" if it is a file.
@@ -77,7 +73,7 @@ func (o *Opened) Repository(source string) string {
 		source = parent
 	}
 	location, _, _ := splitSource(source)
-	return cmp.Or(o.location, location)
+	return location
 }
 
 // Older returns the newest good backup before this one, in the form of source, or "" if none is known.
@@ -117,8 +113,6 @@ type OpenOptions struct {
 	// with codec.ErrNoIdentity, and a time is only as exact as the manifests of the log.
 	IdentityOptional bool
 	Signing          Signing // for files; a repository has its own
-	// OpenStore opens the repository at a location.
-	OpenStore func(ctx context.Context, location string) (store.Store, error)
 }
 
 func (o OpenOptions) mayLackIdentity() bool {

@@ -188,6 +188,9 @@ func factsOf(all []*Backup) []*timeline.Backup {
 	return facts
 }
 
+// Facts describes a backup of which only the manifest is known.
+func (m *Manifest) Facts() *timeline.Backup { return (&Backup{Manifest: *m}).Facts() }
+
 // Facts describes the backup for a timeline.
 func (b *Backup) Facts() *timeline.Backup {
 	f := &timeline.Backup{

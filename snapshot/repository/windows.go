@@ -137,10 +137,10 @@ func BasesIn(w archive.Window, all []*Backup) (bases []*Backup) {
 }
 
 // basesOf returns the backups of a cluster from which a log can be replayed.
-func basesOf(all []*Backup, cluster string) (bases []archive.Base) {
+func basesOf(all []*Backup, cluster string) (bases []*timeline.Backup) {
 	for _, b := range all {
 		if b.ClusterID == cluster && b.Good() && !b.Assumed {
-			bases = append(bases, b.AsBase())
+			bases = append(bases, b.Facts())
 		}
 	}
 	return bases
@@ -148,14 +148,6 @@ func basesOf(all []*Backup, cluster string) (bases []archive.Base) {
 
 // IsFromArchiver reports whether snapshot archive has saved the backup.
 func (m *Manifest) IsFromArchiver() bool { return m.Writer.Base != "" }
-
-// AsBase describes the backup as the base of a log.
-func (m *Manifest) AsBase() archive.Base {
-	return archive.Base{
-		Name: m.Name, Lineage: m.Lineage, Revision: m.LatestRevision(), Oldest: m.oldestRevision(), Began: m.CreatedAt, At: m.CompletedAt(),
-		Bytes: m.StoredBytes, Role: m.Writer.Base, Unproven: m.Unproven != "", Apart: m.Apart, Supersedes: m.Supersedes,
-	}
-}
 
 // oldestRevision returns the first revision that can be restored from the backup, or 0 if that is unknown.
 func (m *Manifest) oldestRevision() int64 {

@@ -185,7 +185,7 @@ func recoverFrom(t *testing.T, s *etcdtest.Servers, opts etcdtest.ServerOptions,
 	for _, m := range s.Members {
 		all = append(all, dbfile.Place{DataDir: m.DataDir, WALDir: m.WALDir})
 	}
-	candidates, best, err := dbfile.Compare(t.Context(), all, 10*time.Second)
+	candidates, best, err := dbfile.Compare(t.Context(), all, 10*time.Second, func(dbfile.Place) (string, error) { return "", nil })
 	fail(t, err)
 	if best < 0 {
 		t.Fatalf("no directory to recover from: %+v", candidates)

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -142,10 +143,10 @@ func whyNoWindow(l *repository.Listing) error {
 func lostBeginning(ctx context.Context, repo store.Store, w archive.Window, all []*repository.Backup) bool {
 	for _, b := range all {
 		if b.Lineage == w.Lineage && b.Good() && b.IsFromArchiver() {
-			return w.LostBeginning(ctx, repo, b.AsBase())
+			return w.LostBeginning(ctx, repo, b.Facts())
 		}
 	}
-	return w.LostBeginning(ctx, repo, archive.Base{})
+	return w.LostBeginning(ctx, repo, &timeline.Backup{})
 }
 
 // segmentDelay is how long the log may take to reach the revision of a new backup.
@@ -323,7 +324,7 @@ func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revis
 	src := o.Source()
 	src.CheckBase = check
 	if revision > b.LatestRevision() {
-		src.CheckBase = func(ctx context.Context, db *mvccdb.DB) error { return v.log.CheckBase(ctx, b.AsBase(), db) }
+		src.CheckBase = func(ctx context.Context, db *mvccdb.DB) error { return v.log.CheckBase(ctx, b.Facts(), db) }
 	}
 	_, err = restore.Run(ctx, src, into)
 	return errors.Join(freespace.SuggestFlag(err, "--scratch"), o.Close())

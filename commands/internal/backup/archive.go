@@ -187,7 +187,7 @@ func (f *archiveFlags) guardClearText(ctx context.Context, a *app.App, opts *arc
 // explainArchive adds the exit code and the next step to the error of a run.
 func explainArchive(err error, location string) error {
 	if etcd.Is(err, rpctypes.ErrPermissionDenied) {
-		return hint.With(err, "use a user with the role root: an archive reads all keys, takes snapshots, and writes its lock below %s/", archiver.LockKey)
+		return hint.With(err, "use a user with the role root: an archive reads all keys, takes snapshots, and writes its lock below %s/", follower.LockKey)
 	}
 	if errors.Is(err, archiver.ErrActive) {
 		return cli.Guard(hint.With(err, "only one run can archive a cluster; if the other one writes to this repository, no action is needed\n"+

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/internal/testing/porttest"
-	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 // The unit file names one endpoint, and finds the other members with --cluster.
@@ -38,11 +38,11 @@ func TestLongAnArchiveOutlivesItsOnlyEndpoint(t *testing.T) {
 	archived("before")
 	servers.Members[0].Kill()
 	etcdtest.Until(t, "the deletion of the lock", func(ctx context.Context) bool {
-		_, err := client.Delete(ctx, archiver.LockKey+"/", clientv3.WithPrefix())
+		_, err := client.Delete(ctx, follower.LockKey+"/", clientv3.WithPrefix())
 		return err == nil
 	})
 	etcdtest.Until(t, "a new lock", func(ctx context.Context) bool {
-		locks, err := client.Get(ctx, archiver.LockKey+"/", clientv3.WithPrefix())
+		locks, err := client.Get(ctx, follower.LockKey+"/", clientv3.WithPrefix())
 		return err == nil && locks.Count > 0
 	})
 	archived("after")

@@ -109,3 +109,21 @@ func TestDeletingABackupAsksAndProtects(t *testing.T) {
 	do(0, "snapshot delete --yes --force DIR/ "+newest, "warning: .*newest")
 	do(0, "snapshot verify DIR/ --chain --quiet", "^$")
 }
+
+// The directory of a repository can have a name that looks like a cluster ID.
+func TestARepositoryMayBeNamedLikeACluster(t *testing.T) {
+	t.Parallel()
+	const repo = "DIR/5c47de5f796af050"
+	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	do(0, "put a saved", "")
+	name := regexp.MustCompile(`[^\s/]+-\w{8}\.db`).FindString(do(0, "snapshot save "+repo+"/", ""))
+	name = strings.TrimSuffix(name, ".db")
+	for _, source := range []string{repo, repo + "/latest", repo + "/" + name} {
+		plan := do(0, "snapshot restore --dry-run "+source, "")
+		pinned := regexp.MustCompile(`restore (\S+` + regexp.QuoteMeta(name) + `)`).FindStringSubmatch(plan)
+		if pinned == nil {
+			t.Fatalf("the plan for %s does not name the backup %s:\n%s", source, name, plan)
+		}
+		do(0, "db get "+pinned[1]+" a", "saved")
+	}
+}

@@ -12,13 +12,13 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 // runPrefixHistory shows the revisions in a log that changed keys with a prefix.
 func runPrefixHistory(ctx context.Context, r *histories.Reader, source string, filter archive.Filter) error {
 	if len(filter.Prefix) == 0 { // each run of the archiver writes and deletes its lock
-		filter.Except = []byte(archiver.LockKey)
+		filter.Except = []byte(follower.LockKey)
 	}
 	all, total, err := r.ReadTransactions(ctx, source, filter)
 	if err != nil {

@@ -81,7 +81,7 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 		return err
 	}
 	isForced := map[string]bool{}
-	all, best, err := dbfile.CompareJudged(ctx, places, wait, func(p dbfile.Place) (string, error) {
+	all, best, err := dbfile.Compare(ctx, places, wait, func(p dbfile.Place) (string, error) {
 		ruling, err := damage.Judge(ctx, a, rescue.Source{Path: p.DataDir, WALDir: p.WALDir})
 		ruling.Warn(a)
 		isForced[p.DataDir] = ruling.IsForced

@@ -124,14 +124,10 @@ func sourceName(source *sources.Source) string {
 // history is shorter, but correct.
 func (r *Reader) readLog(ctx context.Context, s *sources.Objects) {
 	for _, key := range r.History.Selection.Keys(s.Prefixes) {
-		found, err := s.File.KeyRequests(ctx, r.WALDir, []byte(key))
+		requests, err := s.File.KeyRequests(ctx, r.WALDir, []byte(key))
 		if err != nil {
 			r.App.Warn("changes may be missing, because the write-ahead log could not be read: %v", err)
 			r.Unread++
-		}
-		requests := make([]objects.Request, len(found))
-		for i, request := range found {
-			requests[i] = objects.Request(request)
 		}
 		r.History.AddRequests(ctx, "write-ahead log", s.Reader, requests)
 	}

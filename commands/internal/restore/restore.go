@@ -75,11 +75,8 @@ type restoreOptions struct {
 }
 
 // NewCmd returns snapshot restore.
-func NewCmd(a *app.App) *cobra.Command { return NewCmdWith(a, nil) }
-
-// NewCmdWith is NewCmd for a program that finds its backups itself.
-func NewCmdWith(a *app.App, backups Backups) *cobra.Command {
-	o := restoreOptions{from: &Flags{other: backups}}
+func NewCmd(a *app.App) *cobra.Command {
+	o := restoreOptions{from: &Flags{}}
 	cmd := &cobra.Command{
 		Annotations: app.ChangesStoredDataWith("move-aside").Takes(app.ArgSource).
 			CommonFlags("data-dir dry-run name initial-cluster identity move-aside").

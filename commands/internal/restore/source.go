@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,13 +23,6 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
-// Backups finds and opens the sources of a restore, as sources.RepoFlags does.
-type Backups interface {
-	Resolve(ctx context.Context, a *app.App, text string, accepted sources.Kind) (*sources.Source, error)
-	Open(ctx context.Context, a *app.App, s *sources.Source, opts repository.OpenOptions) (*repository.Opened, error)
-	ReadSigning(a *app.App) (repository.Signing, error)
-}
-
 // Flags say how to read the SOURCE of a restore.
 type Flags struct {
 	sources.Flags
@@ -38,8 +30,7 @@ type Flags struct {
 	SkipHashCheck bool
 
 	anyQuorum, olderOK bool
-	warned             bool    // about the flaws of a pinned source, which is read several times
-	other              Backups // replaces the flags for repositories
+	warned             bool // about the flaws of a pinned source, which is read several times
 	accepted           acceptedDirectory
 }
 
@@ -55,9 +46,6 @@ func (f *Flags) bind(cmd *cobra.Command) {
 	fs.StringVar(&f.SourceWALDir, "source-wal-dir", "", "WAL directory of SOURCE, if SOURCE is a data directory (default inside SOURCE)")
 	app.Must(cmd.MarkFlagDirname("source-wal-dir"))
 	f.BindTimeout(cmd)
-	if f.other != nil {
-		return
-	}
 	f.BindS3(cmd, "")
 	f.BindTrust()
 	f.BindIdentity()
@@ -65,11 +53,9 @@ func (f *Flags) bind(cmd *cobra.Command) {
 	fs.BoolVar(&f.olderOK, "older-ok", false, "allow latest to skip newer backups that are incomplete or unreadable")
 }
 
-func (f *Flags) backups() Backups { return cmp.Or[Backups](f.other, &f.RepoFlags) }
-
 // resolve resolves a SOURCE, and checks that the flags fit it.
 func (f *Flags) resolve(ctx context.Context, a *app.App, text string, accepted sources.Kind) (*sources.Source, error) {
-	from, err := f.backups().Resolve(ctx, a, text, accepted)
+	from, err := f.RepoFlags.Resolve(ctx, a, text, accepted)
 	if err == nil && f.SourceWALDir != "" && from.Kind != sources.DataDir {
 		return nil, cli.Usagef("--source-wal-dir requires a data directory as SOURCE, and %s is not a data directory", text)
 	}
@@ -106,14 +92,14 @@ func (f *Flags) open(ctx context.Context, a *app.App, from *sources.Source, opts
 	case sources.Pipe:
 		return s, s.openPipe(ctx, from.Path)
 	case sources.File:
-		s.signing, err = f.backups().ReadSigning(a)
+		s.signing, err = f.RepoFlags.ReadSigning(a)
 		if err != nil {
 			return nil, err
 		}
 		return s, s.openFile(ctx, f.Wait)
 	}
 	opts.AnyTrailer, opts.AnyQuorum, opts.OlderOK = f.SkipHashCheck, f.anyQuorum, f.olderOK
-	s.opened, err = f.backups().Open(ctx, a, from, opts)
+	s.opened, err = f.RepoFlags.Open(ctx, a, from, opts)
 	if err != nil {
 		return nil, err
 	}

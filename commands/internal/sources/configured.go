@@ -187,5 +187,5 @@ func (f *RepoFlags) disinherit(location string) {
 		return
 	}
 	before := f.inherited.before
-	f.S3Options, f.encryptTo, f.identity, f.signFlags, f.inherited = before.S3Options, before.encryptTo, before.identity, before.signFlags, nil
+	f.Options, f.encryptTo, f.identity, f.signFlags, f.inherited = before.Options, before.encryptTo, before.identity, before.signFlags, nil
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot"
 )
 
 // OpenForImport opens the second repository of a command for new backups, after Locate. They are compressed, encrypted and signed as its
 // configuration says, except that an --encrypt-to of the command takes precedence. first has the flags without a prefix.
-func (f *RepoFlags) OpenForImport(ctx context.Context, a *app.App, typed string, first *RepoFlags) (repo store.Store, c snapshot.Codec, err error) {
+func (f *RepoFlags) OpenForImport(ctx context.Context, a *app.App, typed string, first *RepoFlags) (repo store.Store, c codec.Codec, err error) {
 	var configured RepoFlags
 	configured.BindSettings(&cobra.Command{})
 	location, err := configured.Locate(a, typed)

@@ -29,7 +29,7 @@ import (
 
 // RepoFlags are the flags of commands that use a repository.
 type RepoFlags struct {
-	store.S3Options
+	store.Options
 	encryptTo []string
 	identity  []string
 	signFlags
@@ -52,7 +52,7 @@ type RepoFlags struct {
 // repository have a prefix.
 func (f *RepoFlags) BindS3(cmd *cobra.Command, prefix string) {
 	f.cmd, f.FlagSet, f.prefix = cmd, cmd.Flags(), prefix
-	o, fs := &f.S3Options, f.FlagSet
+	o, fs := &f.Options, f.FlagSet
 	fs.StringVar(&o.Endpoint, prefix+"s3-endpoint", "", "URL of the S3 service (default AWS)")
 	fs.StringVar(&o.Region, prefix+"s3-region", "", "region of the bucket")
 	fs.StringVar(&o.Addressing, prefix+"s3-addressing", "auto", "where URLs contain the bucket name: path, dns (in the host name) or auto")
@@ -187,7 +187,7 @@ func fromRestic(location string) string {
 
 // OpenStore opens the repository at a location that locate has resolved.
 func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) (store.Store, error) {
-	opts := f.S3Options
+	opts := f.Options
 	opts.FlagPrefix, opts.Getenv = f.prefix, a.Getenv
 	if opts.Region == "" {
 		opts.Region = cmp.Or(a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION"))

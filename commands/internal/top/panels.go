@@ -154,7 +154,7 @@ type readList struct {
 }
 
 // list sends the groups of keys, or the objects of one group.
-func (o Options) list(a *app.App, source *panelSource, l top.Listing) top.Feed {
+func (o Options) list(a *app.App, source *panelSource, l browse.Query) top.Feed {
 	return func(ctx context.Context, send func(func(*top.Data))) (err error) {
 		keys, prefixes, err := source.connectKeys(ctx, a, o.prefixes)
 		if err != nil {

@@ -27,6 +27,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 const topHelp = `Shows a cluster live: its verdict, the growth of the database, the lag and disk
@@ -293,7 +294,7 @@ func (o Options) source(ctx context.Context, a *app.App) (top.Source, error) {
 		},
 		Run:    run,
 		Panels: o.panels(a, panels),
-		List:   func(l top.Listing) top.Feed { return o.list(a, panels, l) },
+		List:   func(l browse.Query) top.Feed { return o.list(a, panels, l) },
 		Object: func(w *objects.Written, described bool) top.Feed { return o.object(a, panels, w, described) },
 
 		PreviousBackup: func(clusterID string) string { return backup.OtherDestination(a, clusterID, top.LocalRepository) },

@@ -3,6 +3,7 @@ package follower
 import (
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -10,10 +11,10 @@ import (
 // that has just started may still have a wrong clock.
 const TrustAfter = 10 * time.Minute
 
-// timeline is the order of the times in a log, across all runs that write it. If a clock is set back, either time can be
+// markTimes is the order of the times in a log, across all runs that write it. If a clock is set back, either time can be
 // the right one. The end of each mark then continues the earlier times, so no change looks older than it may be. If the clock
 // stays behind, the log follows it.
-type timeline struct {
+type markTimes struct {
 	from, to time.Time // of the newest mark
 	readAt   time.Time // when this process read that mark, zero if another one did; only its monotonic clock counts
 	behind   time.Time // by the present clock, when it was first behind; zero if it is not
@@ -21,7 +22,7 @@ type timeline struct {
 
 // add returns a mark with the times for the log, and how much its clock is behind, or 0 if that is little. corrected means that
 // the times before this mark were ahead, and that this one is earlier.
-func (t *timeline) add(m archive.Mark, readAt time.Time) (_ archive.Mark, behind time.Duration, corrected bool) {
+func (t *markTimes) add(m archive.Mark, readAt time.Time) (_ archive.Mark, behind time.Duration, corrected bool) {
 	m.From, m.To = m.From.Round(0).UTC(), m.To.Round(0).UTC() // the monotonic clock hides that the wall clock was set back
 	least := t.to.Add(time.Millisecond)                       // a time selects one mark
 	continued := t.to.Add(markInterval)
@@ -36,8 +37,8 @@ func (t *timeline) add(m archive.Mark, readAt time.Time) (_ archive.Mark, behind
 		t.behind, least = m.To, continued
 	case m.To.Sub(t.behind) < TrustAfter:
 		least = continued
-	case behind > archive.MaxSkew: // else the clock soon catches up
-		*t, least, corrected = timeline{}, m.To, true
+	case behind > timeline.LogSkew: // else the clock soon catches up
+		*t, least, corrected = markTimes{}, m.To, true
 	}
 	t.from, t.readAt = archive.Later(m.From, t.from), readAt
 	t.to = archive.Later(archive.Later(m.To, least), t.from)

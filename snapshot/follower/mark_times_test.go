@@ -104,7 +104,7 @@ func TestTimesDecreaseOnlyAfterAClockThatWasAhead(t *testing.T) {
 		"behind, and then even further":     {{100, 100}, {50, 100}, {5, 100}, {14, 100}, {15, 15}},
 		"behind until the log is caught up": {{14, 14}, {5, 14}, {12, 14}, {13, 14}, {15, 15}},
 	} {
-		var line timeline
+		var line markTimes
 		zero := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 		for i, s := range steps {
 			at := zero.Add(time.Duration(s.clock) * time.Minute)

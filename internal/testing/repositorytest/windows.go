@@ -1,0 +1,34 @@
+package repositorytest
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+)
+
+// Windows returns what a stored log can restore from intact bases that are not stored. Of their revisions, bases need only
+// Latest. objects is a listing of the log. Unless overlaps is nil, a window ends at a fork.
+func Windows(ctx context.Context, repo store.Store, cluster string, objects []store.Object, bases []timeline.Backup, overlaps archive.Overlaps) ([]archive.Window, error) {
+	survey, depth := archive.NewSurvey(repo, cluster, objects, overlaps), timeline.Stored
+	if overlaps != nil {
+		depth = timeline.Restorable
+	}
+	for {
+		facts := survey.Facts()
+		for i, b := range bases {
+			b.Known, b.Intact, b.Quorum, b.Earliest, b.Order = true, true, true, b.Latest, time.Unix(int64(i), 0)
+			facts.Backups = append(facts.Backups, &b)
+		}
+		known := timeline.New(facts)
+		need := known.NeedForWindows(depth)
+		if need.IsEmpty() {
+			return survey.Describe(known.Windows()...), nil
+		}
+		if err := survey.Read(ctx, need); err != nil {
+			return nil, err
+		}
+	}
+}
