@@ -300,7 +300,6 @@ newest-reference:
 downloads: reference ## fetch and build all that both tiers and compat need, so that they run without a network
 	$(GO) mod download
 	$(GO) tool -n -modfile=internal/tools/kustomize.mod kustomize >/dev/null
-	$(GO) tool -n -modfile=internal/tools/apidiff.mod apidiff >/dev/null
 	if command -v apt-get >/dev/null; then $(GO) run ./internal/testing/reference/build etcd-3.4 >/dev/null; fi
 
 .PHONY: clean

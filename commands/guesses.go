@@ -70,6 +70,8 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit health -o json"
 	case "etcdkit snapshot diff":
 		return "etcdkit db diff A B"
+	case "etcdkit db compare":
+		return "etcdkit db diff A B\nor, to find the best data directory to recover a cluster from:\n  etcdkit db rank DIR..."
 	case "etcdkit snapshot stats":
 		return "etcdkit db du SOURCE"
 	case "etcdkit snapshot dump":

@@ -33,19 +33,18 @@ func TestBothSpellingsGiveTheSameResult(t *testing.T) {
 	t.Parallel()
 	const key = " /registry/namespaces/payments"
 	for other, documented := range map[string]string{
-		"db info --from FILE":                 "db info FILE",
-		"db du --from FILE":                   "db du FILE",
-		"db keys --from=FILE":                 "db keys FILE",
-		"db get" + key + " --from FILE":       "db get FILE" + key,
-		"db history --from FILE" + key:        "db history FILE" + key,
-		"secrets scan --from FILE":            "secrets scan FILE",
-		"kube du FILE":                        "kube du --from FILE",
-		"kube api-resources FILE":             "kube api-resources --from FILE",
-		"kube get FILE ns -o name":            "kube get ns -o name --from FILE",
-		"kube get ns payments FILE -o yaml":   "kube get ns payments --from FILE -o yaml",
-		"kube get FILE" + key + " -o yaml":    "kube get" + key + " --from FILE -o yaml",
-		"snapshot restore FILE --plan":        "snapshot restore FILE --dry-run",
-		"snapshot restore --from FILE --plan": "snapshot restore FILE --dry-run",
+		"db info --from FILE":                    "db info FILE",
+		"db du --from FILE":                      "db du FILE",
+		"db keys --from=FILE":                    "db keys FILE",
+		"db get" + key + " --from FILE":          "db get FILE" + key,
+		"db history --from FILE" + key:           "db history FILE" + key,
+		"secrets scan --from FILE":               "secrets scan FILE",
+		"kube du FILE":                           "kube du --from FILE",
+		"kube api-resources FILE":                "kube api-resources --from FILE",
+		"kube get FILE ns -o name":               "kube get ns -o name --from FILE",
+		"kube get ns payments FILE -o yaml":      "kube get ns payments --from FILE -o yaml",
+		"kube get FILE" + key + " -o yaml":       "kube get" + key + " --from FILE -o yaml",
+		"snapshot restore --from FILE --dry-run": "snapshot restore FILE --dry-run",
 	} {
 		t.Run(other, func(t *testing.T) {
 			t.Parallel()

@@ -380,7 +380,7 @@ func (s *simulation) checkOmitted(latest, end restored) {
 }
 
 var (
-	restoreCommand = regexp.MustCompile(`snapshot restore (\S*)/(\S+)(?: --plan| --dry-run)?(?: --to-revision (\d+))?`)
+	restoreCommand = regexp.MustCompile(`snapshot restore (\S*)/(\S+)(?: --dry-run| --dry-run)?(?: --to-revision (\d+))?`)
 	clusterFolder  = regexp.MustCompile(`/([0-9a-f]{16})$`)
 	namedBackup    = regexp.MustCompile(`(?:usable backup is|name it:) (?:\S*/)?([^\s;]+)`)
 )

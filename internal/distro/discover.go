@@ -131,9 +131,6 @@ func Find(root machine.Root, name string) (Node, error) {
 // any if name is empty. The error is ErrNothingFound if there is none, and another one if there is
 // an etcd whose files cannot be used.
 func Discover(root fs.FS, name string) (Node, error) {
-	if name == "etcd.env" { // its name in earlier releases
-		name = "kubespray"
-	}
 	if name != "" && !slices.Contains(Names(), name) {
 		return Node{}, fmt.Errorf("discover etcd: unknown layout %q; known: %s", name, strings.Join(Names(), ", "))
 	}

@@ -254,7 +254,7 @@ func TestDiscover(t *testing.T) {
 }
 
 func TestNamesOfEarlierReleasesStillWork(t *testing.T) {
-	for _, name := range strings.Fields("k3s rke2 k0s openshift kops minikube kubeadm etcd.env etcd.conf default") {
+	for _, name := range strings.Fields("k3s rke2 k0s openshift kops minikube kubeadm kubespray etcd.conf default") {
 		if _, err := distro.Discover(node(), name); !errors.Is(err, distro.ErrNothingFound) {
 			t.Errorf("%s: %v", name, err)
 		}

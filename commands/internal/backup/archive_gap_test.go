@@ -60,7 +60,7 @@ func TestAGapInTheLogIsShown(t *testing.T) {
 	do(0, "db history DIR key --prefix", missing[0])
 	do(0, "db get DIR@"+missing[4]+" key", "3")
 	do(4, fmt.Sprintf("db get DIR@%d key", last-3), "is in a gap: "+missing[0])
-	do(0, "snapshot restore DIR@4 --plan", "no sign of another history")
+	do(0, "snapshot restore DIR@4 --dry-run", "no sign of another history")
 }
 
 // A log can begin after the oldest backup for three reasons. Only a loss is a gap.

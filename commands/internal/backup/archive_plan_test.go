@@ -65,15 +65,15 @@ func TestAPlanNeedsNoIdentity(t *testing.T) {
 	moment := time.Now().UTC().Format(time.RFC3339Nano)
 	archive()
 
-	if out := do(0, "snapshot restore DIR/repo/@end --plan", "add --identity FILE.*auto.*--to-revision 9.*cannot check"); strings.Contains(out, "-token") {
+	if out := do(0, "snapshot restore DIR/repo/@end --dry-run", "add --identity FILE.*auto.*--to-revision 9.*cannot check"); strings.Contains(out, "-token") {
 		t.Errorf("the plan cannot know the token:\n%s", out)
 	}
-	do(0, "snapshot restore DIR/repo/ --plan --to-time "+moment, "--to-revision 7.*may find a later revision")
-	do(0, "snapshot restore DIR/repo/@5 --plan -w json", `"unknownLeaseKeys": ?null`)
-	do(0, "snapshot restore DIR/repo/@5 --plan --identity DIR/id", "-token.*2 keys with 1 lease")
+	do(0, "snapshot restore DIR/repo/ --dry-run --to-time "+moment, "--to-revision 7.*may find a later revision")
+	do(0, "snapshot restore DIR/repo/@5 --dry-run -w json", `"unknownLeaseKeys": ?null`)
+	do(0, "snapshot restore DIR/repo/@5 --dry-run --identity DIR/id", "-token.*2 keys with 1 lease")
 	do(1, "snapshot restore DIR/repo/@5 --data-dir DIR/new", "--identity")
 	do(0, "snapshot save DIR/file.age"+encrypt, "")
-	do(1, "snapshot restore DIR/file.age --plan --to-revision 99", "contains revisions 1 to 10")
+	do(1, "snapshot restore DIR/file.age --dry-run --to-revision 99", "contains revisions 1 to 10")
 }
 
 func TestAnIntactArchiveRaisesNoDoubts(t *testing.T) {
@@ -227,9 +227,9 @@ func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 	}
 	const bump = " --data-dir DIR/new --move-aside --mark-compacted --bump-revision "
 	do(1, "snapshot restore DIR/repo/@5"+bump+"4", "know revision 9.*5 or more")
-	do(1, "snapshot restore DIR/repo/@5 --plan"+bump+"4", "know revision 9")
-	do(0, "snapshot restore DIR/repo/ --plan"+bump+"4", "know revision 9")
-	plan := do(0, "snapshot restore DIR/repo/@5 --plan -w json"+bump+"5", "")
+	do(1, "snapshot restore DIR/repo/@5 --dry-run"+bump+"4", "know revision 9")
+	do(0, "snapshot restore DIR/repo/ --dry-run"+bump+"4", "know revision 9")
+	plan := do(0, "snapshot restore DIR/repo/@5 --dry-run -w json"+bump+"5", "")
 	archive()
 	do(0, restoresIn(t, plan)[0], "know revision 12")
 	do(0, "snapshot save DIR/repo/", "")
@@ -239,7 +239,7 @@ func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 	if err := os.WriteFile(logs[0]+"/0000000002000000000-0000000002000000000-4567abcd-0123abcd.log", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	do(0, "snapshot restore DIR/repo/@5 --plan", "--bump-revision 3000000000")
+	do(0, "snapshot restore DIR/repo/@5 --dry-run", "--bump-revision 3000000000")
 }
 
 // Members with different bumps would form a cluster that looks healthy.
@@ -256,7 +256,7 @@ func TestAnotherBumpGetsAnotherToken(t *testing.T) {
 		automatic := token.FindString(do(0, restore+t.TempDir(), ""))
 		for bump, suffix := range map[string]string{"1000000000 --mark-compacted": "", "none": "-bump-0", "500 --mark-compacted": "-bump-500"} {
 			line := restore + t.TempDir() + " --move-aside --bump-revision " + bump
-			do(0, restoresIn(t, do(0, line+" --plan", ""))[0]+" -w json", automatic+suffix+`"`)
+			do(0, restoresIn(t, do(0, line+" --dry-run", ""))[0]+" -w json", automatic+suffix+`"`)
 			if suffix != "" {
 				do(1, line+" --initial-cluster-token "+automatic, "another --bump-revision")
 				do(1, restore+"DIR/new --initial-cluster-token "+automatic+suffix, "another --bump-revision")
@@ -287,7 +287,7 @@ func TestAPlanStaysValidWhileTheArchiveGrows(t *testing.T) {
 	}
 	const members = " --move-aside --data-dir DIR/new --name a --initial-cluster a=http://127.0.0.1:1,b=http://127.0.0.2:1,c=http://127.0.0.3:1"
 	do(0, "snapshot restore DIR/repo/@7"+members, "has not reached revision 7.*other members from")
-	plan := restoresIn(t, do(0, "snapshot restore DIR/repo/@7 --plan -w json"+members, "-token"))
+	plan := restoresIn(t, do(0, "snapshot restore DIR/repo/@7 --dry-run -w json"+members, "-token"))
 	for _, line := range []string{plan[0], archive, plan[1], save, archive, plan[2]} {
 		do(0, line, "")
 	}

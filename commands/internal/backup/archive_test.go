@@ -78,7 +78,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 	if out, _ := do(3, "db", "diff", repo+"@"+rev(3), repo+"@"+rev(4)); !strings.Contains(out, "key") {
 		t.Errorf("db diff:\n%s", out)
 	}
-	out, errs := do(0, "snapshot", "restore", repo, "--to-time", time5, "--plan", "--data-dir", filepath.Join(t.TempDir(), "x"))
+	out, errs := do(0, "snapshot", "restore", repo, "--to-time", time5, "--dry-run", "--data-dir", filepath.Join(t.TempDir(), "x"))
 	if !strings.Contains(out, "--to-revision "+rev(5)) || !strings.Contains(out, base.Name) || !strings.Contains(errs, rev(6)) {
 		t.Errorf("the plan must name the revision, the backup and the next revision:\n%s%s", out, errs)
 	}
@@ -89,7 +89,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 			t.Errorf("restored at %s: %q, want %q", moment, out, want)
 		}
 	}
-	if out, _ := do(0, "snapshot", "restore", repo+"@"+time5, "--plan", "--data-dir", "/x"); !strings.Contains(out, "--to-revision "+rev(5)) {
+	if out, _ := do(0, "snapshot", "restore", repo+"@"+time5, "--dry-run", "--data-dir", "/x"); !strings.Contains(out, "--to-revision "+rev(5)) {
 		t.Errorf("the plan must name the revision:\n%s", out)
 	}
 	do(2, "snapshot", "restore", repo+"@end", "--to-revision", rev(3), "--data-dir", "/x")
@@ -215,7 +215,7 @@ func TestTheLogIsCopiedAndItsUsersAreOld(t *testing.T) {
 		}
 		do("snapshot", "archive", dir+"repo/", "--once", "--endpoints", cluster.Endpoints()[0])
 	}
-	plan := []string{"snapshot", "restore", dir + "repo/", "--to-revision", "end", "--plan", "--data-dir", dir + "x"}
+	plan := []string{"snapshot", "restore", dir + "repo/", "--to-revision", "end", "--dry-run", "--data-dir", dir + "x"}
 	write()
 	write()
 	if _, errs := do(plan...); strings.Contains(errs, "users and roles are restored") {

@@ -24,7 +24,7 @@ func TestAURLReachesTheStoreOfItsRepositoryButDoesNotDeleteThere(t *testing.T) {
 	alias := strings.Replace(server.URL, "127.0.0.1", "localhost", 1) // another endpoint, as far as etcdkit knows
 	places := strings.NewReplacer("REPO/", url, "SERVER", server.URL, "ALIAS", alias, "DIR", dir)
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
-	const plan = " --plan --data-dir DIR/d --initial-cluster a=http://127.0.0.1:1,b=http://127.0.0.1:2"
+	const plan = " --dry-run --data-dir DIR/d --initial-cluster a=http://127.0.0.1:1,b=http://127.0.0.1:2"
 	for _, c := range []struct {
 		variable, line string
 		code           int

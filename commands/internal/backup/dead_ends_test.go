@@ -38,7 +38,7 @@ func TestAStoppedMemberOverItsQuotaAcceptsWritesAgain(t *testing.T) {
 	if _, errs := expectRun(t, 0, "defrag", "--data-dir", s.Members[0].DataDir); !strings.Contains(errs, "are old revisions") || !strings.Contains(errs, "--compact") {
 		t.Errorf("defrag says %q", errs)
 	}
-	plan := []string{"snapshot", "restore", s.Members[0].DataDir, "--plan", "--data-dir", "/d", "--initial-cluster", "a=http://a:1,b=http://b:1"}
+	plan := []string{"snapshot", "restore", s.Members[0].DataDir, "--dry-run", "--data-dir", "/d", "--initial-cluster", "a=http://a:1,b=http://b:1"}
 	plain, _ := expectRun(t, 0, plan...)
 	_, token, _ := strings.Cut(plain, "etcdkit-")
 	if compact, _ := expectRun(t, 0, append(plan, "--compact")...); strings.Count(compact, "--compact") != 2 || strings.Contains(compact, token[:12]) {

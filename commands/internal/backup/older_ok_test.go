@@ -67,7 +67,7 @@ func TestADamagedBackupWithoutAnOlderOneHasANextStep(t *testing.T) {
 func TestOlderOKSkipsDamageFoundDuringTheRestore(t *testing.T) {
 	t.Parallel()
 	repo, good, newest := damagedLatest(t)
-	for _, flags := range [][]string{nil, {"--plan"}} {
+	for _, flags := range [][]string{nil, {"--dry-run"}} {
 		dir := filepath.Join(t.TempDir(), "d")
 		args := append([]string{"snapshot", "restore", repo + "latest", "--data-dir", dir}, flags...)
 		code, _, errs := clitest.Kit(t, args...)

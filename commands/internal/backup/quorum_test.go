@@ -70,7 +70,7 @@ func TestLatestIsTheSameBackupInEveryCommand(t *testing.T) {
 	_, stdout, _ := clitest.Kit(t, "snapshot", "list", repo, "-o", "name")
 	id := repository.ShortID(strings.Fields(stdout)[0])
 	for typed, meant := range map[string]string{"lastest": repo + "latest", id[:5]: id} {
-		for _, command := range []string{"db info", "snapshot verify", "snapshot show", "snapshot restore --plan"} {
+		for _, command := range []string{"db info", "snapshot verify", "snapshot show", "snapshot restore --dry-run"} {
 			if code, _, stderr := clitest.Kit(t, append(strings.Fields(command), repo+typed)...); code == 0 || !strings.Contains(stderr, "did you mean "+meant+"?") {
 				t.Errorf("%s %s: exit code %d\n%s", command, typed, code, stderr)
 			}

@@ -50,7 +50,7 @@ func TestAPlanMeansTheSameEverywhere(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			target := filepath.Join(t.TempDir(), "d")
-			code, out, errs := clitest.Kit(t, append([]string{"snapshot", "restore", tc.source, "--plan", "--data-dir", target}, flags...)...)
+			code, out, errs := clitest.Kit(t, append([]string{"snapshot", "restore", tc.source, "--dry-run", "--data-dir", target}, flags...)...)
 			out = strings.ReplaceAll(out, " \\\n  ", " ")
 			lines := regexp.MustCompile(`(?m:^)# first stop etcd; .*\n\n# on m1\netcdkit snapshot restore (` + tc.want + `) .* --bump-revision 1000000000 --mark-compacted ` +
 				`--move-aside --identity=` + regexp.QuoteMeta(key) + ` --s3-region=here\n# then start etcd\netcd `)
@@ -89,7 +89,7 @@ func TestAPlanNamesAllFilesThatNodesNeed(t *testing.T) {
 		}
 	}
 	nodes := t.TempDir()
-	code, out, errs := clitest.Kit(t, "snapshot", "restore", repo+"/@end", "--plan", "--identity", key, "--data-dir", filepath.Join(nodes, "m1.etcd"),
+	code, out, errs := clitest.Kit(t, "snapshot", "restore", repo+"/@end", "--dry-run", "--identity", key, "--data-dir", filepath.Join(nodes, "m1.etcd"),
 		"--name", "m1", "--initial-cluster", "m1=http://127.0.0.1:1,m2=http://127.0.0.1:2")
 	if code != 0 || !strings.Contains(out, "\n# first stop etcd on all nodes") {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)

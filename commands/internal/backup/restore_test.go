@@ -97,7 +97,7 @@ func TestARestoreHoldsAFileAgainstItsManifest(t *testing.T) {
 		code, _, errs = clitest.Kit(t, append([]string{"snapshot", "restore", file, "--data-dir", filepath.Join(t.TempDir(), "d")}, flags...)...)
 		return code, errs
 	}
-	variants := [][]string{nil, {"--plan"}, {"--skip-hash-check"}}
+	variants := [][]string{nil, {"--dry-run"}, {"--skip-hash-check"}}
 	for _, flags := range variants {
 		if code, errs := restore(flags...); code != 0 {
 			t.Errorf("%s: exit code %d\n%s", flags, code, errs)

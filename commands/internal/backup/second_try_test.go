@@ -71,7 +71,7 @@ func TestASecondRestorePassesTheRevisionsOfTheFirst(t *testing.T) {
 	if otherRevision, otherToken, _ := restoreOffline(t, repo+early.Name, members, "--name=b"); otherRevision != revision || otherToken != token {
 		t.Errorf("the second member has revision %d and token %s, the first one %d and %s", otherRevision, otherToken, revision, token)
 	}
-	for _, other := range [][]string{{"--plan", "--data-dir=new"}, {"--plan", "--data-dir=new", "--to-revision=4"}} {
+	for _, other := range [][]string{{"--dry-run", "--data-dir=new"}, {"--dry-run", "--data-dir=new", "--to-revision=4"}} {
 		if plan, _ := expectRun(t, 0, append([]string{"snapshot", "restore", repo + late.Name}, other...)...); !strings.Contains(plan, "--bump-revision 2000000000") {
 			t.Errorf("%q does not fix the bump:\n%s", other, plan)
 		}

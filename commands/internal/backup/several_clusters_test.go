@@ -62,7 +62,7 @@ func TestLongEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 	for _, line := range []string{
 		"snapshot age REPO", "snapshot age REPO --max 1h", "snapshot verify REPO", "snapshot verify REPO --latest", "snapshot verify REPO/latest", "snapshot show REPO", "snapshot show REPO/latest",
 		"snapshot copy REPO DIR/copy/ latest", "snapshot copy REPO/latest DIR/other/", "snapshot restore REPO --data-dir DIR/1", "snapshot restore REPO/latest --data-dir DIR/2",
-		"snapshot restore REPO/@end --data-dir DIR/3", "snapshot restore REPO --to-revision end --data-dir DIR/4", "snapshot restore REPO/@end --plan --data-dir DIR/5",
+		"snapshot restore REPO/@end --data-dir DIR/3", "snapshot restore REPO --to-revision end --data-dir DIR/4", "snapshot restore REPO/@end --dry-run --data-dir DIR/5",
 		"db history REPO /registry/configmaps/shop/app", "db get REPO /registry/configmaps/shop/app", "db get REPO/@end /registry/configmaps/shop/app", "db keys REPO/latest", "db info REPO",
 		"kube events -A --from REPO",
 		"kube api-resources --from REPO",
@@ -98,7 +98,7 @@ func TestLongEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 			t.Errorf("%s did not use the old cluster: %s", check, errs)
 		}
 	}
-	plan := "snapshot restore " + repo + "@end --plan --endpoints " + first.Endpoints()[0]
+	plan := "snapshot restore " + repo + "@end --dry-run --endpoints " + first.Endpoints()[0]
 	if out, errs := do(plan); !strings.Contains(errs, "connected to") || strings.Contains(out, next[3]) {
 		t.Errorf("restore did not use the old cluster: %s%s", out, errs)
 	}

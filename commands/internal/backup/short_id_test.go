@@ -27,8 +27,8 @@ func TestAShortIDNamesOneBackup(t *testing.T) {
 	do(0, "snapshot list DIR/bk/ -o jsonpath={.backups[*].id}", id)
 	do(0, "snapshot save DIR/other/ -o jsonpath={.id}", `(?m)^[0-9a-f]{8}`)
 	do(0, "db history DIR/bk/"+id+" a", "")
-	do(0, "snapshot restore --plan DIR/bk/"+id, regexp.QuoteMeta("restore "+strings.TrimSuffix(first, ".db")))
-	do(0, "snapshot restore --plan DIR/bk/ "+id, id)
+	do(0, "snapshot restore --dry-run DIR/bk/"+id, regexp.QuoteMeta("restore "+strings.TrimSuffix(first, ".db")))
+	do(0, "snapshot restore --dry-run DIR/bk/ "+id, id)
 	do(2, "snapshot prune --keep-last 1 DIR/bk/"+id, "names one backup")
 	do(1, "snapshot show DIR/bk/00000000", "no such backup")
 
@@ -46,7 +46,7 @@ func TestAShortIDNamesOneBackup(t *testing.T) {
 	if err := os.WriteFile(twin, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	do(1, "snapshot restore --plan DIR/bk/"+id, "ambiguous")
+	do(1, "snapshot restore --dry-run DIR/bk/"+id, "ambiguous")
 }
 
 // A clone looks like a successor, and its backups would hide that those of production have stopped. Checks therefore never follow a

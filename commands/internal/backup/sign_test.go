@@ -79,7 +79,7 @@ func TestBackupsAreSignedAndTrusted(t *testing.T) {
 		{"snapshot restore " + repo + "latest --trust " + other + " --data-dir " + newData(), 1, "not signed by a trusted key"},
 		{"snapshot restore " + file + " --trust " + ours + " --data-dir " + newData(), 0, ""},
 		{"snapshot restore " + file + " --trust " + other + " --data-dir " + newData(), 1, "not signed by a trusted key"},
-		{"snapshot restore " + in("copy") + "/latest --plan --name m1 --trust " + ours + " --data-dir " + newData(), 0, ""},
+		{"snapshot restore " + in("copy") + "/latest --dry-run --name m1 --trust " + ours + " --data-dir " + newData(), 0, ""},
 		{"secrets scan " + file + " --trust " + ours, 4, "no Kubernetes objects"},
 		{"secrets scan " + file + " --trust " + other, 4, "not signed by a trusted key"},
 		// A new backup takes the signature of the old one away.
@@ -98,7 +98,7 @@ func TestBackupsAreSignedAndTrusted(t *testing.T) {
 		if got.Code != tc.code || !strings.Contains(got.Err, tc.says) {
 			t.Errorf("%s: %+v; want %d with %q", tc.args, got, tc.code, tc.says)
 		}
-		if strings.Contains(tc.args, "--plan") && !strings.Contains(got.Out, "--trust="+ours) {
+		if strings.Contains(tc.args, "--dry-run") && !strings.Contains(got.Out, "--trust="+ours) {
 			t.Errorf("the plan leaves out whose signature counts: %s", got.Out)
 		}
 	}

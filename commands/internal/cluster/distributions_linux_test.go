@@ -185,7 +185,7 @@ func TestEachDistributionWorksWithoutSettings(t *testing.T) {
 					t.Errorf("the scan does not find the Secret, or lacks %q:\n%s", tc.encrypt, out)
 				}
 				if dir, step, ok := strings.Cut(tc.restore, ": "); ok {
-					n.want(0, "snapshot restore /backups/latest --plan --data-dir "+dir, step, "!restore /backups/latest", "!--initial-cluster-state")
+					n.want(0, "snapshot restore /backups/latest --dry-run --data-dir "+dir, step, "!restore /backups/latest", "!--initial-cluster-state")
 				}
 				if tc.replace != "" {
 					n.want(5, "node rejoin --yes", tc.replace, "have quorum without it", "nothing was changed")

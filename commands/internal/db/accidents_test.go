@@ -130,15 +130,15 @@ func TestSnapshotsOfTwoClustersAreNotRanked(t *testing.T) {
 		return file
 	}
 	first, second, compacted := saveAfter("put a 1"), saveAfter("put a 2"), saveAfter("put a 3", "compaction 4 --physical --yes")
-	expect(t, 0, "db compare"+second+compacted+first, "recover from"+compacted)
-	expect(t, 4, "db compare -o json"+first+" "+clitest.MixedKeyspace, `"best":""`, "no member in common")
+	expect(t, 0, "db rank"+second+compacted+first, "recover from"+compacted)
+	expect(t, 4, "db rank -o json"+first+" "+clitest.MixedKeyspace, `"best":""`, "no member in common")
 
 	m.Stop()
 	if err := os.RemoveAll(m.DataDir); err != nil {
 		t.Fatal(err)
 	}
 	m.Start() // with the same IDs
-	expect(t, 4, "db compare -o json"+first+saveAfter("put b 1", "put b 2"), `"best":""`, "different writes at revision 2")
+	expect(t, 4, "db rank -o json"+first+saveAfter("put b 1", "put b 2"), `"best":""`, "different writes at revision 2")
 }
 
 func TestInfoFindsADatabaseThatIsOlderThanTheRaftSnapshot(t *testing.T) {

@@ -42,7 +42,7 @@ func newDBRankCmd(a *app.App) *cobra.Command {
 	var walDirs []string
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgFolder, app.ArgMore).Lists(),
-		Use:         "rank DIR...", Aliases: []string{"compare"}, Short: "Find the best data directory to recover a cluster from", Long: dbRankHelp,
+		Use:         "rank DIR...", Short: "Find the best data directory to recover a cluster from", Long: dbRankHelp,
 		Example: "  etcdkit db rank /mnt/m1/etcd /mnt/m2/etcd /mnt/m3/etcd",
 		Args:    app.Named(cobra.MinimumNArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {

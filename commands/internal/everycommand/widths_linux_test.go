@@ -39,8 +39,8 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"check consistency", "revision"},
 		{"defrag-all --all --dry-run", "defrag m1"},
 		{"snapshot save backups/ --yes", "Saved"},
-		{"snapshot restore backups/ --plan", "each restore prints the command"},
-		{"snapshot restore backups/ --plan", "/*"}, // in place of the long name of the backup
+		{"snapshot restore backups/ --dry-run", "each restore prints the command"},
+		{"snapshot restore backups/ --dry-run", "/*"}, // in place of the long name of the backup
 		{"snapshot restore backups/ --data-dir $COLUMNS", " --data-dir=$COLUMNS\n\n1. If one member is what you want, start"}, // the warning comes before the steps
 		{"snapshot list backups/", "CREATED"},
 		{"snapshot show backups/", "SHA-256"},

@@ -58,7 +58,7 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 	cp1.want(0, save)
 	cp1.want(0, "put state second")
 
-	const plan = "snapshot restore /var/lib/backups/latest --plan"
+	const plan = "snapshot restore /var/lib/backups/latest --dry-run"
 	planned := cp1.want(0, plan, "etcdkit node restore /var/lib/backups/", "!backups/latest", "etcdkit node rejoin", "!--listen-peer-urls", "!NAME.etcd")
 	cp1.refuses(regexp.MustCompile(`node restore .*`).FindString(planned)+" --dry-run", "it can be restored")
 	cp1.want(0, plan+" --data-dir /var/lib/etcd --compact", "--name cp2", "etcdkit node start", "!--listen-peer-urls")

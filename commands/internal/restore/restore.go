@@ -139,8 +139,6 @@ func (o *restoreOptions) bind(fs *pflag.FlagSet) {
 	fs.BoolVar(&o.compact, "compact", false, "drop the history of all keys and disarm NOSPACE, for a member that is over its quota")
 	fs.BoolVar(&o.disableAuth, "disable-auth", false, "turn authentication off, if the password of root is lost; users and roles stay")
 	fs.BoolVar(&o.plan, "dry-run", false, "only print the restore commands for all members")
-	fs.BoolVar(&o.plan, "plan", false, "same as --dry-run")
-	app.Must(fs.MarkHidden("plan"))
 	o.point.bind(fs)
 }
 

@@ -332,7 +332,7 @@ func TestAnEmptyArgumentIsRefused(t *testing.T) {
 		{"disk", "check", ""},
 		{"member", "replace", ""},
 		{"config", "validate", ""},
-		{"db", "compare", "a", ""},
+		{"db", "rank", "a", ""},
 		{"snapshot", "show", "repo/", ""},
 		{"snapshot", "verify", "repo/", ""},
 		{"snapshot", "copy", "a/", "b/", ""},

@@ -5,7 +5,6 @@ package compat_test
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"go/ast"
 	"go/constant"
 	"go/importer"
@@ -75,13 +74,10 @@ func (b build) names(t *testing.T, treeFlags ...string) []string {
 	return slices.Compact(lines)
 }
 
-// roleVariables returns the variables of the role for Ansible, which releases before 2d22cfcc lack.
+// roleVariables returns the variables of the role for Ansible.
 func (b build) roleVariables(t *testing.T) (lines []string) {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(b.source, "packaging/ansible/roles/etcdkit/defaults/main.yaml"))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
 	check(t, err)
 	for _, name := range regexp.MustCompile(`(?m)^etcdkit_\w+`).FindAllString(string(raw), -1) {
 		lines = append(lines, "role variable "+name)

@@ -3,14 +3,11 @@
 package compat_test
 
 import (
-	"archive/zip"
-	"bytes"
 	"context"
 	"encoding/json"
 	"flag"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -38,35 +35,23 @@ func TestRecord(t *testing.T) {
 	}
 	check(t, b.compile(t.Context()))
 
-	names := b.names(t)
-	writeLines(t, filepath.Join(release, "names.txt"), names)
-	recordAPI(t, b, release)
-	has := func(command string) bool { return slices.Contains(names, "command etcdkit "+command) }
-	recordStored(t, b, release, has)
+	forgetOlderInterfaces(t)
+	writeLines(t, filepath.Join(release, "names.txt"), b.names(t))
+	recordStored(t, b, release)
 	recordCalls(t, b, release)
-	if has("snapshot init") {
-		recordMachine(t, b, release)
-	}
-	if has("job set") {
-		recordJobs(t, b, release)
-	}
+	recordMachine(t, b, release)
+	recordJobs(t, b, release)
 }
 
-// recordAPI leaves out the internal packages, which apidiff writes but does not compare.
-func recordAPI(t *testing.T, b build, release string) {
-	b.apidiff(t, "-w", filepath.Join(b.bin, "all.zip"), module)
-	all, err := zip.OpenReader(filepath.Join(b.bin, "all.zip"))
-	check(t, err)
-	defer all.Close()
-	var content bytes.Buffer
-	exported := zip.NewWriter(&content)
-	for _, file := range all.File {
-		if !strings.Contains(file.Name, "/internal/") {
-			check(t, exported.Copy(file))
+// forgetOlderInterfaces deletes the names and the calls of all releases, because only the newest one promises them.
+func forgetOlderInterfaces(t *testing.T) {
+	for _, file := range []string{"names.txt", "calls.txt"} {
+		found, err := filepath.Glob(filepath.Join(releases, "*", file))
+		check(t, err)
+		for _, path := range found {
+			check(t, os.Remove(path))
 		}
 	}
-	check(t, exported.Close())
-	check(t, os.WriteFile(filepath.Join(release, "api.zip"), content.Bytes(), 0o644))
 }
 
 func recordCalls(t *testing.T, b build, release string) {
@@ -76,15 +61,14 @@ func recordCalls(t *testing.T, b build, release string) {
 	for _, call := range readLines(t, "testdata/calls.txt") {
 		facts, stderr := sh.facts(call)
 		if facts[0] == "exit 2" {
-			t.Logf("left out, because the release does not know it: %s\n%s", call, stderr)
-			continue
+			t.Fatalf("the release refuses %s\n%s", call, stderr)
 		}
 		lines = append(lines, call+"\n\t"+strings.Join(facts, "\n\t"))
 	}
 	writeLines(t, filepath.Join(release, "calls.txt"), lines)
 }
 
-func recordStored(t *testing.T, b build, release string, has func(command string) bool) {
+func recordStored(t *testing.T, b build, release string) {
 	server := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0]
 	cluster := etcdtest.Client(t, server.Endpoint)
 	sh := shell{t: t, build: b, dir: t.TempDir(), endpoint: server.Endpoint}
@@ -96,17 +80,16 @@ func recordStored(t *testing.T, b build, release string, has func(command string
 
 	encrypt, decrypt := " --compress zstd --encrypt-to "+identity.Recipient().String(), " --identity age.key"
 	sign, trust := " --sign-with sign.key --trust sign.pub", " --trust sign.pub"
-	all := []repository{{Folder: "plain/"}, {Folder: "compressed/", Write: "--compress zstd"}, {Folder: "encrypted/", Write: encrypt, Read: decrypt}}
-	var logs []repository
-	if has("snapshot archive") { // signatures came with it
-		all = append(all, repository{Folder: "signed/", Write: sign, Read: trust})
-		logs = []repository{{Folder: "log/", Write: "--compress none"}, {Folder: "sealed-log/", Write: encrypt + sign, Read: decrypt + trust}}
+	included := filepath.Join(sh.dir, includedFile)
+	check(t, os.WriteFile(included, []byte("a key of the node\n"), 0o600))
+	all := []repository{
+		{Folder: "plain/"},
+		{Folder: "compressed/", Write: "--compress zstd"},
+		{Folder: "encrypted/", Write: encrypt, Read: decrypt},
+		{Folder: "signed/", Write: sign, Read: trust},
+		{Folder: "files/", Write: encrypt + " --include " + included, Read: decrypt, Included: included},
 	}
-	if has("snapshot rescue") { // included files came with it
-		included := filepath.Join(sh.dir, includedFile)
-		check(t, os.WriteFile(included, []byte("a key of the node\n"), 0o600))
-		all = append(all, repository{Folder: "files/", Write: encrypt + " --include " + includedFile, Read: decrypt, Included: included})
-	}
+	logs := []repository{{Folder: "log/", Write: "--compress none"}, {Folder: "sealed-log/", Write: encrypt + sign, Read: decrypt + trust}}
 	for i := range all {
 		all[i].fill(sh, cluster)
 	}

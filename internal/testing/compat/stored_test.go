@@ -55,6 +55,23 @@ func TestWhatAReleaseStoredOpensAndContinues(t *testing.T) {
 	})
 }
 
+// A key that etcdkit does not know makes the file invalid, so a valid file has been read whole.
+func TestTheConfigurationOfAReleaseOpens(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, "config.yaml", func(t *testing.T, release string) {
+		sh := prepareCalls(t, today, release)
+		const file = " --config config.yaml --context all"
+		sh.must("etcdkit config validate" + file)
+		for command, want := range map[string]string{
+			"view": "etcd-2.invalid:2379", "get-contexts": "etcd-1.invalid:2379", "get-repositories": "s3://backups/etcd/",
+		} {
+			if out := sh.must("etcdkit config %s -w json"+file, command); !strings.Contains(out, want) {
+				t.Errorf("config %s lacks %s:\n%s", command, want, out)
+			}
+		}
+	})
+}
+
 // checkWhole lists, verifies and restores everything in a repository.
 func (r repository) checkWhole(sh shell, cluster *clientv3.Client) {
 	good := map[string]bool{}

@@ -16,22 +16,18 @@ etcdkit job set health --schedule 10m
 etcdkit job set scan
 etcdkit job set defrag
 etcdkit job set paused --kind health --schedule off
-if etcdkit job --help | grep '^  apply ' >/dev/null; then
-  printf '  by-hand:\n    kind: health\n    schedule: 6h\n' >>/etc/etcdkit/jobs.yaml
-  etcdkit job apply -o json >/var/lib/jobs-applied.json
-fi
+printf '  by-hand:\n    kind: health\n    schedule: 6h\n' >>/etc/etcdkit/jobs.yaml
+etcdkit job apply -o json >/var/lib/jobs-applied.json
 
 for job in backup local verify age; do run_scheduled $job; done
-if etcdkit job set --help | grep -e --chat-url >/dev/null; then
-  # The gateway of etcd stands in for a chat, because it accepts any JSON.
-  (umask 077 && echo http://127.0.0.1:2379/v3/maintenance/status >/etc/etcdkit/chat-url)
-  etcdkit job set scan --chat-url file:/etc/etcdkit/chat-url
-  etcdkit job set local --retry-for 10m
-  systemctl stop etcd
-  run_scheduled local &
-  until etcdkit job list local -o json | grep retryCause >/dev/null; do sleep 0.1; done
-  start_etcd
-  wait $!
-fi
+# The gateway of etcd stands in for a chat, because it accepts any JSON.
+(umask 077 && echo http://127.0.0.1:2379/v3/maintenance/status >/etc/etcdkit/chat-url)
+etcdkit job set scan --chat-url file:/etc/etcdkit/chat-url
+etcdkit job set local --retry-for 10m
+systemctl stop etcd
+run_scheduled local &
+until etcdkit job list local -o json | grep retryCause >/dev/null; do sleep 0.1; done
+start_etcd
+wait $!
 run_scheduled scan || [ $? = 3 ] # the Secret is not encrypted
 etcdkit job list -o json >/var/lib/jobs-listed.json

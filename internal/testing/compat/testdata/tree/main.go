@@ -1,5 +1,5 @@
 // Command tree prints the commands, flags and variables of etcdkit; with -all, in every way that they can be
-// reached. It must compile in the source of every release.
+// reached. It is compiled in the source of the release that is recorded.
 package main
 
 import (
