@@ -15,8 +15,6 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
-
-	"github.com/etcdkit/etcdkit/internal/files/text"
 )
 
 // maxLineBytes is how much of a line is read. The fields that matter are at its beginning.
@@ -42,13 +40,7 @@ func decoded(log io.Reader) (io.Reader, error) {
 	if isTar(in) {
 		in = bufio.NewReader(&onlyFile{archive: tar.NewReader(in)})
 	}
-	if begins("\xff\xfe") || begins("\xfe\xff") { // a redirection in PowerShell writes UTF-16
-		utf16 := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder()
-		in = bufio.NewReader(transform.NewReader(in, utf16))
-	}
-	if begins(text.BOM) {
-		_, _ = in.Discard(len(text.BOM)) // it is in the buffer
-	}
+	in = bufio.NewReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop))) // a redirection in PowerShell writes UTF-16
 	// An array, or an answer of Loki or CloudWatch.
 	if slices.ContainsFunc([]string{"[{", "[[", `["`, `{"status":`, `{"events":`, `{"results":`, `{"messageType":`}, begins) {
 		return &arraySplitter{Reader: in}, nil

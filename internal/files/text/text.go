@@ -4,13 +4,14 @@ package text
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"io/fs"
 	"regexp"
 	"strings"
 	"unicode"
-	"unicode/utf16"
+
+	xunicode "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // BOM is the byte order mark with which some editors begin a file in UTF-8.
@@ -19,20 +20,9 @@ const BOM = "\ufeff"
 // Decode returns a text in UTF-8 without a byte order mark. It converts UTF-16, which
 // redirections in PowerShell write.
 func Decode(raw []byte) []byte {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(raw, []byte("\xff\xfe")):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(raw, []byte("\xfe\xff")):
-		order = binary.BigEndian
-	default:
-		return bytes.TrimPrefix(raw, []byte(BOM))
-	}
-	units := make([]uint16, 0, len(raw)/2)
-	for i := 2; i+1 < len(raw); i += 2 {
-		units = append(units, order.Uint16(raw[i:]))
-	}
-	return []byte(string(utf16.Decode(units)))
+	// These decoders replace what is invalid, and never fail.
+	decoded, _, _ := transform.Bytes(xunicode.BOMOverride(transform.Nop), raw)
+	return decoded
 }
 
 // Trimmed returns the lines of a file with keys or certificates, without blank lines and
