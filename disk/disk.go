@@ -5,6 +5,9 @@
 // returned, so the time of that call decides how fast a cluster is and how
 // stable its leader. Check writes small records to a new file, syncs after
 // each, and keeps the time of every call.
+//
+// Other programs can rely on what the example of [Check] uses.
+// All else may change in any release.
 package disk
 
 import (

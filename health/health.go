@@ -4,6 +4,9 @@
 // Only the gathering talks to servers, through interfaces of this package. The judgement is a
 // pure function of the gathered facts. No check passes without evidence: missing evidence is
 // listed as a gap, and a gap in required evidence makes the verdict unknown.
+//
+// Other programs can rely on what the example of [Check] uses.
+// All else may change in any release.
 package health
 
 import (

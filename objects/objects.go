@@ -2,6 +2,9 @@
 // API server. It shows an object as the API server would, and also what a newer
 // or older API server has stored and this package does not know. It does not
 // decrypt objects; package kube does.
+//
+// Other programs can rely on what the example of [NewDecoder] uses.
+// All else may change in any release.
 package objects
 
 import (

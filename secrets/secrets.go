@@ -2,6 +2,9 @@
 // which are in clear text, judged by the stored bytes of a live cluster, a
 // snapshot or a data directory. It reads keys and the first bytes of values. The
 // content of an object never appears in a result, an error or a log.
+//
+// Other programs can rely on what the examples of [ScanCluster] and [ScanDataDir] use.
+// All else may change in any release.
 package secrets
 
 import (

@@ -1,5 +1,8 @@
 // Package page shows the report of a disk as one HTML page that needs nothing else, to be attached to
 // a ticket.
+//
+// Other programs can rely on what the example of [Write] uses.
+// All else may change in any release.
 package page
 
 import (

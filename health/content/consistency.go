@@ -1,5 +1,8 @@
 // Package content reads the live keys of a cluster: it finds the keys that differ between members,
 // and the prefixes that use the most space.
+//
+// Other programs can rely on what the example of [CheckConsistency] uses.
+// All else may change in any release.
 package content
 
 import (

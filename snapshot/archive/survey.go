@@ -13,8 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
-// Survey reads the facts about the logs of one cluster that a timeline asks for. It decides nothing, and is not meant for other
-// programs, which use repository.ReadContents.
+// Survey reads the facts about the logs of one cluster that a timeline asks for. It decides nothing.
 type Survey struct {
 	repo      store.Store
 	clusterID string

@@ -95,8 +95,8 @@ type Options struct {
 	// an error, the restore fails and changes nothing.
 	Accept   func(Copied) error
 	Progress progress.Func
-	Log      *zap.Logger // nil disables logging
-	Now      func() time.Time
+	Log      *zap.Logger      // nil disables logging
+	Now      func() time.Time // nil means time.Now
 }
 
 // Copied describes the snapshot that a restore has read.
@@ -156,6 +156,9 @@ func Run(ctx context.Context, src Source, opts Options) (*Restored, error) {
 	}
 	if opts.Accept == nil {
 		opts.Accept = func(Copied) error { return nil }
+	}
+	if opts.Now == nil {
+		opts.Now = time.Now
 	}
 	m, err := describeMember(opts)
 	if err != nil {
