@@ -28,8 +28,8 @@ TEST = $(GO) test -vet=off -ldflags=-w -p 4 -parallel 6
 # SUMMARY turns the JSON of go test into a report that ends with the skipped tests and their reasons. With PRIVILEGED=1, a
 # skip for lack of root or namespaces is a failure. SLOWEST=20 lists the tests that took longest, VERBOSE=1 shows what
 # they have logged, and FAILED names a file for .ci/retry.
-SUMMARY = $(GO) run ./internal/testing/summary $(if $(PRIVILEGED),-privileged) $(if $(SLOWEST),-slowest $(SLOWEST)) \
-	$(if $(VERBOSE),-v) $(if $(FAILED),-failed '$(FAILED)')
+SUMMARY = GO='$(GO)' SLOWEST='$(SLOWEST)' VERBOSE='$(VERBOSE)' internal/testing/summary/run $(if $(PRIVILEGED),-privileged) \
+	$(if $(FAILED),-failed '$(FAILED)')
 
 # Tests whose names begin with TestLong are the second tier: repetitions, long waits and older versions of etcd.
 LONG = ^TestLong
@@ -157,13 +157,17 @@ test-seeds: reference ## run the generated tests with the seeds of today, or fro
 	$(TEST) -timeout 90m -run '^TestLongCausesOfNewLogs$$' ./commands/internal/slowlog -first-seed $(SEED) -seeds 6 -matrix
 	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./internal/testing/parity
 
-# RUNS is how often test-stress runs the tests.
+# RUNS is how often test-stress runs the tests. Tests that wait for a time in place of a condition fail under its load.
 RUNS ?= 5
 
 .PHONY: test-stress
-test-stress: reference ## run both tiers RUNS times under CPU and disk load (takes hours)
-	$(GO) build -o bin/stress ./internal/testing/stress
-	bin/stress -runs $(RUNS) -cpu 8 -within 2h -- $(GO) test -count=1 -timeout 60m -run . $(PKG)
+test-stress: reference ## run both tiers RUNS times under CPU and disk load (needs stress-ng, takes hours)
+	stress-ng --version
+	stress-ng --quiet --cpu 8 --hdd 1 --hdd-bytes 256M --hdd-write-size 4M --hdd-opts fsync --temp-path "$${TMPDIR:-/tmp}" \
+		--timeout $$((2 * $(RUNS)))h & trap "kill $$!" EXIT; \
+	failed=0; \
+	for run in $$(seq $(RUNS)); do $(GO) test -count=1 -timeout 60m -run . $(PKG) || failed=$$((failed + 1)); done; \
+	echo "$$failed of $(RUNS) runs failed"; [ $$failed = 0 ]
 
 # FUZZTIME is how long make fuzz runs each fuzz test.
 FUZZTIME ?= 1m
@@ -171,11 +175,6 @@ FUZZTIME ?= 1m
 .PHONY: fuzz
 fuzz: ## run each fuzz test for FUZZTIME
 	internal/tools/fuzz $(FUZZTIME) "$(PKG)"
-
-# An endless loop that a mutant causes must not use up the memory of the machine.
-.PHONY: mutants
-mutants: ## change the code in many small ways and list what no test notices
-	ulimit -d 8000000; $(GO) run ./internal/testing/mutate $(if $(PURE),-pure "$(PURE)") $(if $(RUN),-run '$(RUN)') $(PKG) $(FILES)
 
 .PHONY: bench
 bench: build reference ## run benchmarks against upstream's programs
@@ -300,6 +299,7 @@ newest-reference:
 downloads: reference ## fetch and build all that both tiers and compat need, so that they run without a network
 	$(GO) mod download
 	$(GO) tool -n -modfile=internal/tools/kustomize.mod kustomize >/dev/null
+	$(GO) tool -n -modfile=internal/tools/gotestsum.mod gotestsum >/dev/null
 	if command -v apt-get >/dev/null; then $(GO) run ./internal/testing/reference/build etcd-3.4 >/dev/null; fi
 
 .PHONY: clean

@@ -36,6 +36,7 @@ jobs:
       - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
         with:
           go-version-file: go.mod
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends stress-ng
       - run: make test-stress RUNS=3
 
   race:

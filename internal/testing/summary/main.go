@@ -1,7 +1,5 @@
-// Command summary turns the output of "go test -json" into a report for people. It prints a line for each package and
-// the output of failed tests, and ends with the number of skipped tests and their reasons.
-//
-//	go test -json ./... | go run ./internal/testing/summary [-privileged] [-slowest N] [-passed FOLDER] [-failed FILE] [-v]
+// Command summary ends the report of a test run with what gotestsum does not give: the reasons of the skipped tests, the
+// totals, and the lists for a later run. It reads the output of "go test -json"; the script run calls both programs.
 //
 // It exits with 1 if a test or a build has failed, or if no test has run.
 package main
@@ -15,10 +13,8 @@ import (
 func main() {
 	var opts options
 	flag.BoolVar(&opts.isPrivileged, "privileged", false, "fail if a test is skipped for lack of root, namespaces or mounts")
-	flag.IntVar(&opts.slowest, "slowest", 0, "list this many of the slowest tests")
 	flag.StringVar(&opts.passedDir, "passed", "", "list the passed tests in this directory, for the script skip-passed")
 	flag.StringVar(&opts.failedFile, "failed", "", "list the failed tests in this file, if a second run can repeat them alone")
-	flag.BoolVar(&opts.isVerbose, "v", false, "also print what the passed tests have logged")
 	flag.Parse()
 	if err := summarize(os.Stdin, os.Stdout, opts); err != nil {
 		fmt.Fprintln(os.Stderr, "FAIL:", err)

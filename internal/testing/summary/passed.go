@@ -20,9 +20,9 @@ func (r *report) listPassed(dir string) error {
 		}
 	}
 	names := map[string][]string{} // by package
-	for _, e := range r.passed {
-		if !strings.Contains(e.Test, "/") && !isPartial[e.id()] {
-			names[e.Package] = append(names[e.Package], e.Test)
+	for _, id := range r.passed {
+		if !strings.Contains(id.name, "/") && !isPartial[id] {
+			names[id.pkg] = append(names[id.pkg], id.name)
 		}
 	}
 	for pkg, tests := range names {

@@ -17,17 +17,19 @@ func TestSummaryOfRealRuns(t *testing.T) {
 	need.FirstTier(t)
 	for name, c := range map[string]struct {
 		args  string // of go test
-		opts  options
+		flags string // of the script
+		env   string
 		want  []string
 		fails bool
 	}{
-		"skips":          {args: "./testdata/skips", want: []string{"ok  ", "2 skipped: needs root\n", "1 skipped: needs chromium\n", "\n2 passed, 0 failed, 3 skipped\n"}},
-		"a lack of root": {args: "./testdata/skips", opts: options{isPrivileged: true}, fails: true},
-		"another lack":   {args: "./testdata/skips -run Browser", opts: options{isPrivileged: true}},
-		"a failure":      {args: "./testdata/fails", want: []string{"the cause", "--- FAIL: TestFails", "0 passed, 1 failed"}, fails: true},
-		"a timeout":      {args: "./testdata/hangs -timeout 1s", want: []string{"test timed out"}, fails: true},
-		"a broken build": {args: "./testdata/broken", want: []string{"undefined: missing"}, fails: true},
-		"a wrong flag":   {args: "-count=many", fails: true},
+		"skips":             {args: "./testdata/skips", want: []string{"PASS ", "2 skipped: needs root\n", "1 skipped: needs chromium\n", "\n2 passed, 0 failed, 3 skipped\n"}},
+		"a lack of root":    {args: "./testdata/skips", flags: "-privileged", fails: true},
+		"another lack":      {args: "./testdata/skips -run Browser", flags: "-privileged"},
+		"a failure":         {args: "./testdata/fails", want: []string{"the cause", "testdata/fails TestFails (", "0 passed, 1 failed"}, fails: true},
+		"a timeout":         {args: "./testdata/hangs -timeout 1s", want: []string{"test timed out"}, fails: true},
+		"a broken build":    {args: "./testdata/broken", want: []string{"undefined: missing"}, fails: true},
+		"a wrong flag":      {args: "-count=many", fails: true},
+		"the slowest tests": {args: "./testdata/skips", env: "SLOWEST=5", want: []string{"testdata/skips TestPasses 0s"}},
 
 		"a mistyped test":       {args: "./testdata/skips -run Bowser", fails: true},
 		"a mistyped subtest":    {args: "./testdata/skips -run Root/three", fails: true},
@@ -37,7 +39,9 @@ func TestSummaryOfRealRuns(t *testing.T) {
 			t.Parallel()
 			events, _ := exec.CommandContext(t.Context(), "go", strings.Fields("test -json -vet=off "+c.args)...).Output()
 			var out strings.Builder
-			if err := summarize(bytes.NewReader(events), &out, c.opts); (err != nil) != c.fails {
+			script := exec.CommandContext(t.Context(), "bash", append([]string{"./run"}, strings.Fields(c.flags)...)...)
+			script.Stdin, script.Stdout, script.Env = bytes.NewReader(events), &out, append(os.Environ(), "VERBOSE=", "SLOWEST=", c.env)
+			if err := script.Run(); (err != nil) != c.fails {
 				t.Errorf("error %v, want a failure: %t", err, c.fails)
 			}
 			for _, want := range c.want {
