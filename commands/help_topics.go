@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -48,7 +49,7 @@ func nearestTopic(name string) string {
 	for _, t := range helpTopics() {
 		names = append(names, t.name)
 	}
-	return config.Nearest(name, names)
+	return hint.Nearest(name, names)
 }
 
 const readOnlyHelp = "if true, commands that change a cluster, delete backups or rewrite a data directory exit 5. " +

@@ -79,7 +79,7 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 	if below := commandsCalled(cmd, args[0]); below != "" {
 		return hint.With(err, "did you mean:%s", below)
 	}
-	if nearest := config.Nearest(args[0], names); nearest != "" {
+	if nearest := hint.Nearest(args[0], names); nearest != "" {
 		return hint.With(err, "did you mean:\n  %s", cmd.CommandPath()+" "+nearest)
 	}
 	if app.PathOf(cmd) == "disk" {
@@ -125,7 +125,7 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	if habit := kube.KubectlFlagHint(name); habit != "" && app.IsLikeKubectl(cmd) {
 		return hint.With(err, "%s", habit)
 	}
-	if app.PathOf(cmd) == "job set" && config.Nearest(name, jobfile.Keys()) == "" {
+	if app.PathOf(cmd) == "job set" && hint.Nearest(name, jobfile.Keys()) == "" {
 		return hint.With(err, "the flags of the job's command follow after --, for example:%s", hint.Command("etcdkit", "job", "set", "defrag", "--", "--compact"))
 	}
 	namesBucket := slices.ContainsFunc(line, func(word string) bool { return strings.HasPrefix(word, "s3:") })
@@ -172,7 +172,7 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 			names = append(names, f.Name)
 		}
 	})
-	if nearest := config.Nearest(name, names); nearest != "" {
+	if nearest := hint.Nearest(name, names); nearest != "" {
 		return hint.With(err, "did you mean --%s?", nearest)
 	}
 	return err

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -110,7 +109,7 @@ func adviseFormat(err error, cmd *cobra.Command, format string) error {
 	case meansWatch(cmd):
 		return NoWatch()
 	}
-	if nearest := config.Nearest(format, supported); nearest != "" {
+	if nearest := hint.Nearest(format, supported); nearest != "" {
 		return hint.With(err, "did you mean %s?", nearest)
 	}
 	return err

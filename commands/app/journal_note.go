@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/cli/journal"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
 // note records the start of the run in the journal and returns a function that records
@@ -37,7 +38,7 @@ func (a *App) note(cmd *cobra.Command, args []string) func(error) {
 		a.Warn("%v", err)
 		return func(error) {}
 	}
-	if who := cli.WritableByOthers(filepath.Join(dir, journal.File)); who != "" {
+	if who := owner.WritableByOthers(filepath.Join(dir, journal.File)); who != "" {
 		a.Remind("journal %s: %s, who can change its entries", filepath.Join(dir, journal.File), who)
 	}
 	return func(err error) {

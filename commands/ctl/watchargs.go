@@ -4,9 +4,11 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/spf13/pflag"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 var (
@@ -114,7 +116,7 @@ func suggestFlag(fs *pflag.FlagSet, err error) string {
 	}
 	var names []string
 	fs.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-	if nearest := config.Nearest(unknown.GetSpecifiedName(), names); nearest != "" {
+	if nearest := hint.Nearest(unknown.GetSpecifiedName(), names); nearest != "" {
 		return "; did you mean --" + nearest + "?"
 	}
 	return ""

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/browse"
@@ -72,7 +72,7 @@ func (v View) inChildren(children browse.Query) View {
 func (s *session) followListing(ctx context.Context) {
 	unknown, mistyped := errors.AsType[*objects.UnknownResourceError](s.fresh.Failed[Objects])
 	if scope := s.view.scope; mistyped && s.view.job == nil && scope != nil && scope.typedIn != nil && s.view.listing() == s.listing {
-		suggestion := config.Suggestion(scope.name, slices.Concat(unknown.Present, unknown.Known), "press 7 to list the stored ones")
+		suggestion := hint.Suggestion(scope.name, slices.Concat(unknown.Present, unknown.Known), "press 7 to list the stored ones")
 		paused := s.view.Paused
 		s.view, s.stale = *scope.typedIn, true
 		s.view.Paused, s.view.notice = paused, fmt.Sprintf("unknown resource %q; %s", scope.name, suggestion)

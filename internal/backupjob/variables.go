@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
 const maxFileSize = 1 << 20
@@ -79,7 +79,7 @@ func VariablesOf(configFile string) (map[string]string, error) {
 		return nil, err
 	}
 	for _, file := range []string{path, configFile} {
-		if who := cli.WritableByOthers(file); who != "" {
+		if who := owner.WritableByOthers(file); who != "" {
 			return nil, fmt.Errorf("%s: %s", file, who)
 		}
 	}

@@ -39,7 +39,7 @@ func (f *File) checkContext(name string, settings Context) error {
 		if flag == nil {
 			var names []string
 			flags.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
-			return hint.With(withLine(value.Line, fmt.Errorf("context %s: unknown setting %q", name, key)), "%s", Suggestion(key, names,
+			return hint.With(withLine(value.Line, fmt.Errorf("context %s: unknown setting %q", name, key)), "%s", hint.Suggestion(key, names,
 				"settings have the names of the connection flags: endpoints, cacert, cert, key, user, password-file"))
 		}
 		if isReferable(key) && refersElsewhere(value) {

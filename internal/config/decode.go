@@ -48,7 +48,7 @@ func (f *File) decode(root *yaml.Node) error {
 		default:
 			keys := []string{"context", "contexts", "repositories"}
 			err = hint.With(withLine(field.line(), fmt.Errorf("unknown key %q", field.name)), "%s",
-				Suggestion(field.name, keys, "known keys: context, contexts, repositories"))
+				hint.Suggestion(field.name, keys, "known keys: context, contexts, repositories"))
 		}
 		if err != nil {
 			return err

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/etcdkit/etcdkit/internal/files/text"
+	"github.com/etcdkit/etcdkit/internal/files/yamledit"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -17,7 +16,7 @@ import (
 // change, so the comments and the layout of the others stay.
 type Edit struct {
 	File *File // what the edited text must mean
-	doc  *document
+	doc  *yamledit.Document
 }
 
 // NewEdit starts to edit the content of the configuration file at path.
@@ -26,7 +25,7 @@ func NewEdit(path string, content []byte) (*Edit, error) {
 	if err != nil {
 		return nil, text.Fault(fmt.Errorf("configuration file %s: %w", path, err))
 	}
-	return &Edit{File: file, doc: newDocument(string(text.Decode(content)))}, nil
+	return &Edit{File: file, doc: yamledit.New(string(text.Decode(content)))}, nil
 }
 
 // Use selects the context that commands use by default.
@@ -35,7 +34,7 @@ func (e *Edit) Use(name string) error {
 		return err
 	}
 	e.File.Current = name
-	e.doc.change(change{value: scalarNode(name)}, "context")
+	e.doc.Set(name, "context")
 	return nil
 }
 
@@ -69,10 +68,10 @@ func (e *Edit) setSetting(settings map[string]FileSetting, key string, s FileSet
 	case sameSetting(s, settings[key]):
 	case s.Values == nil:
 		delete(settings, key)
-		e.doc.change(change{}, path...)
+		e.doc.Remove(path...)
 	default:
 		settings[key] = s
-		e.doc.change(change{value: s.node()}, path...)
+		s.writeTo(e.doc, path)
 	}
 }
 
@@ -82,10 +81,10 @@ func (e *Edit) Delete(name string) error {
 		return err
 	}
 	delete(e.File.Contexts, name)
-	e.doc.change(change{withComments: true}, "contexts", name)
+	e.doc.RemoveWithComments("contexts", name)
 	if e.File.Current == name {
 		e.File.Current = ""
-		e.doc.change(change{}, "context")
+		e.doc.Remove("context")
 	}
 	return nil
 }
@@ -104,7 +103,7 @@ func (e *Edit) Rename(from, to string) error {
 	}
 	delete(e.File.Contexts, from)
 	e.File.Contexts[to] = settings
-	e.doc.change(change{name: to}, "contexts", from)
+	e.doc.Rename(to, "contexts", from)
 	if e.File.Current == from {
 		return e.Use(to)
 	}
@@ -118,7 +117,7 @@ func (e *Edit) Content() ([]byte, error) {
 	got, err := Parse(want.Path, content)
 	sameContext := func(a, b Context) bool { return maps.EqualFunc(a, b, sameSetting) }
 	sameRepository := func(a, b Repository) bool { return a.URL == b.URL && sameContext(a.Settings, b.Settings) }
-	if err != nil || len(content) > MaxFileSize || got.Current != want.Current ||
+	if err != nil || len(content) > text.MaxFileSize || got.Current != want.Current ||
 		!maps.EqualFunc(got.Contexts, want.Contexts, sameContext) || !maps.EqualFunc(got.Repositories, want.Repositories, sameRepository) {
 		return nil, hint.With(fmt.Errorf("cannot edit %s without affecting other settings; the file is unchanged", want.Path),
 			"make this change in an editor: the file has YAML anchors or an unusual layout")
@@ -136,13 +135,10 @@ func checkContextName(name string) error {
 	return nil
 }
 
-func (s FileSetting) node() *yaml.Node {
-	if !s.List {
-		return scalarNode(s.Values[0])
+func (s FileSetting) writeTo(doc *yamledit.Document, path []string) {
+	if s.List {
+		doc.SetList(s.Values, path...)
+		return
 	}
-	list := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
-	for _, value := range s.Values {
-		list.Content = append(list.Content, scalarNode(value))
-	}
-	return list
+	doc.Set(s.Values[0], path...)
 }

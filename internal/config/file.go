@@ -16,13 +16,12 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
 const (
 	// systemFile is read when the user has no file of their own.
 	systemFile = "/etc/etcdkit/config.yaml"
-	// MaxFileSize bounds a configuration file, in bytes. Real ones have a few KiB.
-	MaxFileSize = 1 << 20
 )
 
 // NoFile instead of a path means that no configuration file is read, not even a
@@ -167,13 +166,13 @@ func read(path string, env *cli.Env) (*File, error) {
 	if err != nil {
 		return nil, text.Fault(fmt.Errorf("configuration file %s: %w", path, err))
 	}
-	if who := cli.WritableByOthers(path); who != "" {
+	if who := owner.WritableByOthers(path); who != "" {
 		file.Warnings = append(file.Warnings, fmt.Sprintf("configuration file %s: %s, who can redirect your commands to another cluster", path, who))
 	}
 	return file, nil
 }
 
-// readBounded reads a regular file of at most MaxFileSize bytes. A file below /proc has no size, and may not end. Some of them
+// readBounded reads a regular file of at most text.MaxFileSize bytes. A file below /proc has no size, and may not end. Some of them
 // refuse a read of a single byte, so it reads a whole page beyond the limit.
 func readBounded(path string) ([]byte, error) {
 	f, err := regular.Open(path)
@@ -181,9 +180,9 @@ func readBounded(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, MaxFileSize+int64(os.Getpagesize())))
-	if len(content) > MaxFileSize {
-		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("the file is larger than %d bytes", MaxFileSize)}
+	content, err := io.ReadAll(io.LimitReader(f, text.MaxFileSize+int64(os.Getpagesize())))
+	if len(content) > text.MaxFileSize {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("the file is larger than %d bytes", text.MaxFileSize)}
 	}
 	return content, err
 }
@@ -245,7 +244,7 @@ func Known(what string, names []string, wrong string) string {
 		return "the file has no " + what
 	}
 	known := "known " + what + ": " + strings.Join(names, ", ")
-	if nearest := Nearest(wrong, names); nearest != "" {
+	if nearest := hint.Nearest(wrong, names); nearest != "" {
 		return known + "; did you mean " + nearest + "?"
 	}
 	return known

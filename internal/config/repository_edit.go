@@ -91,7 +91,7 @@ func (e *Edit) SetRepository(name string, changes Repository) error {
 	}
 	if changes.URL != "" && r.URL != changes.URL {
 		r.URL = changes.URL
-		e.doc.change(change{value: scalarNode(r.URL)}, "repositories", name, "url")
+		e.doc.Set(r.URL, "repositories", name, "url")
 	}
 	for _, flag := range RepositorySettings() {
 		if s, ok := changes.Settings[flag]; ok {
@@ -112,7 +112,7 @@ func (e *Edit) DeleteRepository(name string) error {
 		return hint.With(err, "%s", Known("repositories", slices.Sorted(maps.Keys(e.File.Repositories)), name))
 	}
 	delete(e.File.Repositories, name)
-	e.doc.change(change{withComments: true}, "repositories", name)
+	e.doc.RemoveWithComments("repositories", name)
 	return nil
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -121,7 +122,7 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 // read reads the files of an earlier run.
 func (s *setup) read() error {
 	path := s.directory.Config
-	content, err := regular.ReadFile(path, config.MaxFileSize)
+	content, err := regular.ReadFile(path, text.MaxFileSize)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

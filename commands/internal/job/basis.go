@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
@@ -41,7 +42,7 @@ func (s state) basisFile() string { return string(s) + ".tested" }
 
 // readBasis returns the basis of the last test. Without a readable record, it has no facts.
 func (s state) readBasis() (b basis) {
-	raw, err := regular.ReadFile(s.basisFile(), config.MaxFileSize)
+	raw, err := regular.ReadFile(s.basisFile(), text.MaxFileSize)
 	if err != nil || json.Unmarshal(raw, &b) != nil || b.Salt == "" {
 		return basis{Salt: rand.Text()}
 	}
@@ -117,7 +118,7 @@ func (b basis) addFile(of, path string) {
 	if !filepath.IsAbs(path) || of == backupjob.ConfigVariable { // only a part of that file concerns the job
 		return
 	}
-	if content, err := regular.ReadFile(path, config.MaxFileSize); err == nil {
+	if content, err := regular.ReadFile(path, text.MaxFileSize); err == nil {
 		fact := "content of the file for " + of
 		b.addSecret(fact, b.Facts[fact]+string(content)) // a setting can name several files
 	}

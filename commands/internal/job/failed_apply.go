@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -24,7 +25,7 @@ func (s state) failedApplyFile() string { return string(s) + ".failed" }
 
 // readFailedApply returns the zero value if there is no readable record.
 func (s state) readFailedApply() (f failedApply) {
-	raw, err := regular.ReadFile(s.failedApplyFile(), config.MaxFileSize)
+	raw, err := regular.ReadFile(s.failedApplyFile(), text.MaxFileSize)
 	if err != nil || json.Unmarshal(raw, &f) != nil {
 		return failedApply{}
 	}

@@ -39,7 +39,7 @@ func unknownFlag(flags *pflag.FlagSet, name string) error {
 	var known []string
 	flags.VisitAll(func(flag *pflag.Flag) { known = append(known, flag.Name) })
 	help := "show the flags:" + hint.Command(strings.Fields("etcdkit "+flags.Name()+" --help")...)
-	return hint.With(fmt.Errorf("%s has no flag %q", flags.Name(), name), "%s", config.Suggestion(name, known, help))
+	return hint.With(fmt.Errorf("%s has no flag %q", flags.Name(), name), "%s", hint.Suggestion(name, known, help))
 }
 
 // parseFlags reads flags of a kind's command. Its errors quote no value, because that may be a secret.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/backupjob"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -73,7 +73,7 @@ func (s state) hasRecord() bool {
 
 // read returns the zero record if there is no readable one.
 func (s state) read() (r record) {
-	raw, err := regular.ReadFile(s.recordFile(), config.MaxFileSize)
+	raw, err := regular.ReadFile(s.recordFile(), text.MaxFileSize)
 	if err != nil || json.Unmarshal(raw, &r) != nil {
 		return record{}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 )
@@ -31,7 +31,7 @@ func (s state) trialFile() string { return string(s) + ".trial" }
 
 // takeTrial returns the report of the last test run, and deletes it. A job of an earlier release leaves none.
 func (s state) takeTrial() (r trialReport) {
-	raw, _ := regular.ReadFile(s.trialFile(), config.MaxFileSize)
+	raw, _ := regular.ReadFile(s.trialFile(), text.MaxFileSize)
 	_ = errors.Join(json.Unmarshal(raw, &r), removeFiles(s.trialFile()))
 	return r
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/backupjob"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -18,7 +18,7 @@ import (
 // the two files may be installed one after the other.
 func Validate(a *app.App, path, configFile string) (jobs int, warnings []error, err error) {
 	d := Directory{Machine: machineOf(a), Config: repository.Absolute(configFile), a: a}
-	raw, err := regular.ReadFile(path, config.MaxFileSize)
+	raw, err := regular.ReadFile(path, text.MaxFileSize)
 	if err != nil {
 		return 0, nil, err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -128,7 +127,7 @@ func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words
 		return strings.Join(answers, "\n")
 	}
 	mistake := ""
-	if verb := config.Nearest(words[0], []string{"kill", "stop", "isolate", "wipe", "start", "restart", "status"}); verb != "" && verb != words[0] {
+	if verb := hint.Nearest(words[0], []string{"kill", "stop", "isolate", "wipe", "start", "restart", "status"}); verb != "" && verb != words[0] {
 		mistake = fmt.Sprintf("Unknown word %q. Did you mean %s?\n", words[0], verb)
 	} else if len(words) == 2 && !slices.ContainsFunc(members, func(m *faultyMember) bool { return m.isCalled(words[1]) }) {
 		mistake = fmt.Sprintf("No member is called %q.\n", words[1])

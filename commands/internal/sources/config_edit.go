@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -31,7 +32,7 @@ func EditConfigAt(ctx context.Context, a *app.App, path string, apply func(*conf
 		return nil, false, err
 	}
 	defer unlock()
-	before, err := regular.ReadFile(path, config.MaxFileSize)
+	before, err := regular.ReadFile(path, text.MaxFileSize)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, false, fmt.Errorf("read configuration file: %w", err)
 	}

@@ -177,7 +177,7 @@ func (s *Objects) AdviseMissing(ctx context.Context, err error) error {
 		names = append(names, i.ShownName())
 		return nil
 	})
-	if nearest := config.Nearest(missing.Selection.Name, names); nearest != "" {
+	if nearest := hint.Nearest(missing.Selection.Name, names); nearest != "" {
 		return hint.With(err, "did you mean %s?", nearest)
 	}
 	for _, name := range names {
@@ -261,7 +261,7 @@ func AdviseResource(err error) error {
 		return err
 	}
 	next := "resources with objects: " + strings.Join(unknown.Present, ", ")
-	if similar := config.Suggestion(unknown.Name, unknown.Known, ""); similar != "" {
+	if similar := hint.Suggestion(unknown.Name, unknown.Known, ""); similar != "" {
 		next = similar + " " + next
 	}
 	return cli.Usage(hint.With(err, "%s", next))

@@ -246,7 +246,7 @@ func UnknownRepositoryHint(a *app.App, known []string, name string) string {
 	if len(known) == 0 {
 		return a.Global.File.Searched() + "set --config, or " + add
 	}
-	if config.Nearest(name, known) != "" { // the command would store a typing mistake
+	if hint.Nearest(name, known) != "" { // the command would store a typing mistake
 		return config.Known("repositories", known, name)
 	}
 	return config.Known("repositories", known, name) + "\n" + a.Global.File.Searched() + "set --config, or " + add

@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -183,7 +182,7 @@ func (s *Source) checkFolder(a *app.App, folder string, accepted Kind) error {
 		return nil
 	case MissingAtSign(a, folder) != "":
 		return hint.With(err, "%s", MissingAtSign(a, folder))
-	case s.Backup == "" && config.Nearest(last, []string{Latest}) != "" && HasClusterFolder(filepath.Dir(name)):
+	case s.Backup == "" && hint.Nearest(last, []string{Latest}) != "" && HasClusterFolder(filepath.Dir(name)):
 		return hint.With(fmt.Errorf("find backup %s: %w", last, repository.ErrNoBackup), "did you mean %slatest?", parent)
 	}
 	return hint.With(err, "check the path, and that its disk is mounted; want %s", accepted&^Live)

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -90,7 +89,7 @@ func checkKey(name string) error {
 		return nil
 	}
 	general := "a job has " + strings.Join(Keys(), ", ") + `; the flags of its command belong below "flags:"`
-	return hint.With(unknownKey(name), "%s", config.Suggestion(name, append(Keys(), keyFlags), general))
+	return hint.With(unknownKey(name), "%s", hint.Suggestion(name, append(Keys(), keyFlags), general))
 }
 
 func checkFlagName(name string) error {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/backupjob"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/files/yamledit"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -19,9 +19,9 @@ func (f *File) With(name string, changes Values) (*File, error) {
 		switch {
 		case !isChanged || slices.Equal(values, want[name][key]):
 		case isKey(key):
-			content = config.EditYAML(content, values, keyJobs, name, key)
+			content = withEntry(content, values, keyJobs, name, key)
 		default:
-			content = config.EditYAML(content, values, keyJobs, name, keyFlags, key)
+			content = withEntry(content, values, keyJobs, name, keyFlags, key)
 		}
 	}
 	want[name], _ = f.Settings(name, nil, changes) // the change may correct a mistake
@@ -35,7 +35,21 @@ func (f *File) Without(name string) (*File, error) {
 	}
 	want := f.stored()
 	delete(want, name)
-	return f.edited(config.EditYAML(f.content, nil, keyJobs, name), want)
+	return f.edited(withEntry(f.content, nil, keyJobs, name), want)
+}
+
+// withEntry sets the entry at a path of a YAML text, or removes it if values is nil.
+func withEntry(content string, values []string, path ...string) string {
+	doc := yamledit.New(content)
+	switch {
+	case values == nil:
+		doc.Remove(path...)
+	case len(values) == 1:
+		doc.Set(values[0], path...)
+	default:
+		doc.SetList(values, path...)
+	}
+	return doc.String()
 }
 
 // stored returns the valid settings of each job.

@@ -18,11 +18,10 @@ import (
 	"github.com/spf13/viper"
 
 	"github.com/etcdkit/etcdkit/internal/backupjob"
-	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
 // The keys of a job, except its flags.
@@ -86,7 +85,7 @@ type File struct {
 
 // Read reads a file that no other user can change. A missing file has no jobs.
 func Read(path string) (*File, error) {
-	raw, err := regular.ReadFile(path, config.MaxFileSize)
+	raw, err := regular.ReadFile(path, text.MaxFileSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Parse(path, nil)
 	}
@@ -101,13 +100,13 @@ func Read(path string) (*File, error) {
 
 // IsAt reports whether a file is meant to have jobs: by its name, or because it has their key at the top.
 func IsAt(path string) bool {
-	raw, _ := regular.ReadFile(path, config.MaxFileSize) // the caller reads it again, and reports the error
+	raw, _ := regular.ReadFile(path, text.MaxFileSize) // the caller reads it again, and reports the error
 	return filepath.Base(path) == backupjob.JobsFile || regexp.MustCompile(`(?m)^\{?"?`+keyJobs+`"?:`).Match(text.Decode(raw))
 }
 
 // CheckTrusted returns an error if another user can change a file that a job obeys.
 func CheckTrusted(path string) error {
-	if who := cli.WritableByOthers(path); who != "" {
+	if who := owner.WritableByOthers(path); who != "" {
 		return hint.With(fmt.Errorf("refusing to use %s: %s", path, who), "check its content, then let only this user or root write to the file and its directory")
 	}
 	return nil

@@ -14,6 +14,9 @@ import (
 	"golang.org/x/text/transform"
 )
 
+// MaxFileSize bounds a file with settings or state, in bytes. Real ones have a few KiB.
+const MaxFileSize = 1 << 20
+
 // BOM is the byte order mark with which some editors begin a file in UTF-8.
 const BOM = "\ufeff"
 

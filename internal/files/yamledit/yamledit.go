@@ -1,4 +1,6 @@
-package config
+// Package yamledit changes entries of a YAML text, and leaves its other lines as they are. It edits
+// line by line, because the YAML library drops blank lines and alignment.
+package yamledit
 
 import (
 	"cmp"
@@ -10,15 +12,15 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// document is a YAML text that is edited line by line, because the YAML library drops blank
-// lines and alignment. It does not know every form of YAML: callers must check the result.
-type document struct {
+// Document is a YAML text. It does not know every form of YAML: callers must check the result.
+type Document struct {
 	lines   []string
 	newline string
 }
 
-func newDocument(text string) *document {
-	d := &document{newline: "\n"}
+// New returns the document of a text.
+func New(text string) *Document {
+	d := &Document{newline: "\n"}
 	if strings.Contains(text, "\r\n") {
 		d.newline = "\r\n"
 	}
@@ -28,7 +30,7 @@ func newDocument(text string) *document {
 	return d
 }
 
-func (d *document) String() string { return strings.Join(d.lines, d.newline) + d.newline }
+func (d *Document) String() string { return strings.Join(d.lines, d.newline) + d.newline }
 
 // A change gives an entry a new value or a new name. Without either, it removes the entry.
 type change struct {
@@ -37,8 +39,31 @@ type change struct {
 	withComments bool // also remove the comments directly above and inside the entry
 }
 
+// Set gives the entry at a path one value, and creates missing entries.
+func (d *Document) Set(value string, path ...string) {
+	d.change(change{value: scalarNode(value)}, path...)
+}
+
+// SetList is Set for a list.
+func (d *Document) SetList(values []string, path ...string) {
+	list := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+	for _, value := range values {
+		list.Content = append(list.Content, scalarNode(value))
+	}
+	d.change(change{value: list}, path...)
+}
+
+// Rename gives the entry at a path another key.
+func (d *Document) Rename(to string, path ...string) { d.change(change{name: to}, path...) }
+
+// Remove removes the entry at a path.
+func (d *Document) Remove(path ...string) { d.change(change{}, path...) }
+
+// RemoveWithComments also removes the comments directly above and inside the entry.
+func (d *Document) RemoveWithComments(path ...string) { d.change(change{withComments: true}, path...) }
+
 // change applies c to the entry at path. For a new value, it creates missing entries.
-func (d *document) change(c change, path ...string) {
+func (d *Document) change(c change, path ...string) {
 	var root yaml.Node
 	text := strings.Join(d.lines, "\n")
 	if yaml.Unmarshal([]byte(text), &root) != nil || strings.ContainsAny(text, "\r\u0085\u2028\u2029") { // YAML counts these as lines, too
@@ -75,7 +100,7 @@ func (d *document) change(c change, path ...string) {
 
 // insert adds the entries of path before the line at. A top-level value goes above the
 // other entries and their comments.
-func (d *document) insert(at, indent, step int, path []string, value *yaml.Node) {
+func (d *Document) insert(at, indent, step int, path []string, value *yaml.Node) {
 	if value == nil {
 		return
 	}
@@ -90,7 +115,7 @@ func (d *document) insert(at, indent, step int, path []string, value *yaml.Node)
 	d.lines = slices.Insert(d.lines, at, lines...)
 }
 
-func (d *document) changeEntry(c change, key, value *yaml.Node) {
+func (d *Document) changeEntry(c change, key, value *yaml.Node) {
 	at := key.Line - 1
 	switch {
 	case c.name != "":
@@ -108,7 +133,7 @@ func (d *document) changeEntry(c change, key, value *yaml.Node) {
 }
 
 // replace writes an entry on one line. The comments of its other lines move above it.
-func (d *document) replace(key *yaml.Node, text string) {
+func (d *Document) replace(key *yaml.Node, text string) {
 	at, end := key.Line-1, d.end(key, false)
 	var lines []string
 	for _, line := range d.lines[at+1 : end] {
@@ -122,7 +147,7 @@ func (d *document) replace(key *yaml.Node, text string) {
 
 // replaceItems changes a list that has one item on each line. An item that stays keeps its
 // comments.
-func (d *document) replaceItems(key, old, list *yaml.Node) {
+func (d *Document) replaceItems(key, old, list *yaml.Node) {
 	written, from := map[string][]string{}, key.Line
 	for _, item := range old.Content {
 		written[item.Value], from = d.lines[from:item.Line], item.Line
@@ -139,7 +164,7 @@ func (d *document) replaceItems(key, old, list *yaml.Node) {
 }
 
 // end returns the index of the first line after an entry, or after its indented comments.
-func (d *document) end(key *yaml.Node, withComments bool) int {
+func (d *Document) end(key *yaml.Node, withComments bool) int {
 	end := key.Line
 	for i := key.Line; i < len(d.lines); i++ {
 		text, depth := strings.TrimSpace(d.lines[i]), indentOf(d.lines[i])-(key.Column-1)
@@ -155,7 +180,7 @@ func (d *document) end(key *yaml.Node, withComments bool) int {
 }
 
 // commentsAbove returns the index of the first comment directly above a line.
-func (d *document) commentsAbove(at int) int {
+func (d *Document) commentsAbove(at int) int {
 	mark := strings.Repeat(" ", indentOf(d.lines[at])) + "#"
 	for at > 0 && strings.HasPrefix(d.lines[at-1], mark) {
 		at--
@@ -247,15 +272,3 @@ func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, "
 
 // indented returns the spaces before a key.
 func indented(key *yaml.Node) string { return strings.Repeat(" ", key.Column-1) }
-
-// EditYAML sets the entry at a path of any YAML text, or removes it if there are no values. The other lines stay as they
-// are. The caller must check the result.
-func EditYAML(content string, values []string, path ...string) string {
-	var c change
-	if values != nil {
-		c.value = FileSetting{Values: values, List: len(values) != 1}.node()
-	}
-	d := newDocument(content)
-	d.change(c, path...)
-	return d.String()
-}

@@ -1,6 +1,6 @@
 //go:build !unix
 
-package cli
+package owner
 
 // WritableByOthers knows nothing of rights that are not POSIX permissions.
 func WritableByOthers(string) string { return "" }
