@@ -113,7 +113,7 @@ linters:
             - "${base-path}/secrets/**"
             - "${base-path}/objects/**"
             - "${base-path}/internal/**"
-            - "!${base-path}/internal/tools/gen/**"
+            - "!${base-path}/tools/gen/reference/**"
             - "!${base-path}/internal/testing/**"
           deny:
             - pkg: github.com/etcdkit/etcdkit/snapshot
@@ -125,7 +125,7 @@ linters:
             - "${base-path}/secrets/**"
             - "${base-path}/objects/**"
             - "${base-path}/internal/**"
-            - "!${base-path}/internal/tools/gen/**"
+            - "!${base-path}/tools/gen/reference/**"
             - "!${base-path}/internal/testing/**"
             - "!${base-path}/internal/node/**"
             - "!${base-path}/internal/diagnosis/**"
@@ -141,7 +141,7 @@ linters:
             - "${base-path}/secrets/**"
             - "${base-path}/objects/**"
             - "${base-path}/internal/**"
-            - "!${base-path}/internal/tools/gen/**"
+            - "!${base-path}/tools/gen/reference/**"
             - "!$test"
           deny: [{ pkg: github.com/etcdkit/etcdkit/internal/node$, desc: "only commands import node" }]
         not-disk:
@@ -151,7 +151,7 @@ linters:
             - "${base-path}/secrets/**"
             - "${base-path}/objects/**"
             - "${base-path}/internal/**"
-            - "!${base-path}/internal/tools/gen/**"
+            - "!${base-path}/tools/gen/reference/**"
           deny:
             - pkg: github.com/etcdkit/etcdkit/disk
               desc: "domain packages do not import each other: commands combine them"
@@ -162,7 +162,7 @@ linters:
             - "${base-path}/disk/**"
             - "${base-path}/objects/**"
             - "${base-path}/internal/**"
-            - "!${base-path}/internal/tools/gen/**"
+            - "!${base-path}/tools/gen/reference/**"
           deny:
             - pkg: github.com/etcdkit/etcdkit/secrets
               desc: "domain packages do not import each other: commands combine them"
@@ -173,7 +173,7 @@ linters:
             - "${base-path}/disk/**"
             - "${base-path}/secrets/**"
             - "${base-path}/internal/**"
-            - "!${base-path}/internal/tools/gen/**"
+            - "!${base-path}/tools/gen/reference/**"
           deny:
             - pkg: github.com/etcdkit/etcdkit/objects
               desc: "domain packages do not import each other: commands combine them"
@@ -181,8 +181,8 @@ linters:
           files:
             - "${base-path}/internal/**"
             - "!${base-path}/internal/config/**"
-            - "!${base-path}/internal/tools/gen/**"
-            - "!${base-path}/internal/testing/clitest/**"
+            - "!${base-path}/tools/gen/reference/**"
+            - "!${base-path}/test/support/clitest/**"
             - "!$test"
           deny:
             - pkg: github.com/spf13
@@ -306,7 +306,7 @@ linters:
     generated: strict
     presets: [std-error-handling]
     rules:
-      - path: '^(cmd|internal/tools/(gen|conditions)|internal/testing)/|^internal/cli/[^/]*$|_test\.go$'
+      - path: '^(cmd|tools/(gen|conditions)|internal/testing)/|^internal/cli/[^/]*$|_test\.go$'
         linters: [forbidigo]
       - path: '^(disk/.*_linux|internal/files/dirfd/.*|internal/kube/((schema|sample)/)?gen/.*)\.go$'
         linters: [forbidigo]

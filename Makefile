@@ -14,8 +14,8 @@ GO ?= go
 export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
 
-LINT = $(GO) tool -modfile=internal/tools/golangci-lint.mod golangci-lint
-ACTIONLINT = $(GO) tool -modfile=internal/tools/actionlint.mod actionlint
+LINT = $(GO) tool -modfile=tools/golangci-lint.mod golangci-lint
+ACTIONLINT = $(GO) tool -modfile=tools/actionlint.mod actionlint
 VERSION ?= $(shell git describe --tags --dirty 2>/dev/null || echo devel-$$(git rev-parse --short HEAD 2>/dev/null))
 
 MODULE = github.com/etcdkit/etcdkit
@@ -28,7 +28,7 @@ TEST = $(GO) test -vet=off -ldflags=-w -p 4 -parallel 6
 # SUMMARY turns the JSON of go test into a report that ends with the skipped tests and their reasons. With PRIVILEGED=1, a
 # skip for lack of root or namespaces is a failure. SLOWEST=20 lists the tests that took longest, VERBOSE=1 shows what
 # they have logged, and FAILED names a file for .ci/retry.
-SUMMARY = GO='$(GO)' SLOWEST='$(SLOWEST)' VERBOSE='$(VERBOSE)' internal/testing/summary/run $(if $(PRIVILEGED),-privileged) \
+SUMMARY = GO='$(GO)' SLOWEST='$(SLOWEST)' VERBOSE='$(VERBOSE)' tools/summary/run $(if $(PRIVILEGED),-privileged) \
 	$(if $(FAILED),-failed '$(FAILED)')
 
 # Tests whose names begin with TestLong are the second tier: repetitions, long waits and older versions of etcd.
@@ -45,7 +45,7 @@ build: ## build bin/etcdkit, one static binary
 
 # Linking a test program takes up to five seconds, so make test selects by package. It runs the packages of WHOLE,
 # the tests of DECIDING that start no server, and the recoveries that use each node command.
-WHOLE = ./commands/internal/tour ./internal/testing/parity
+WHOLE = ./commands/internal/tour ./test/parity
 DECIDING = ./disk ./health ./health/maintain ./health/upgrade ./secrets ./snapshot/retention ./snapshot/repository \
 	./snapshot/internal/archiving ./internal/codec ./internal/config ./internal/diagnosis/etcdlog ./internal/diagnosis/slowlog ./internal/mvccdb \
 	./internal/node ./internal/timeline
@@ -69,7 +69,7 @@ endif
 .PHONY: lint
 lint: ## run the linters
 	$(LINT) run --allow-parallel-runners $(PKG)
-	$(GO) run ./internal/tools/conditions
+	$(GO) run ./tools/conditions
 	$(ACTIONLINT)
 
 .PHONY: fmt
@@ -85,7 +85,7 @@ check: lint fmt-check gen-check compat test-all ## run everything that a change 
 test-short: ## run the tests that start no server and build no program
 	$(TEST) -short $(PKG)
 
-WITHOUT_PASSED = -exec '"$(CURDIR)/internal/testing/summary/skip-passed" "$(PASSED)" "$(LONG)"'
+WITHOUT_PASSED = -exec '"$(CURDIR)/tools/summary/skip-passed" "$(PASSED)" "$(LONG)"'
 
 .PHONY: test-all
 test-all: newest-reference ## run the first tier of tests in all packages, or in PKG
@@ -107,18 +107,18 @@ test-long: reference ## run the second tier of tests: repetitions, long waits an
 # RUN selects scenarios, and INCIDENTS=all adds those that run only before a release. If RIG names a folder, the cluster is kept there for the next run.
 .PHONY: test-nodes
 test-nodes: build ## run the commands of the guides on real kubeadm nodes (needs root on Debian 12)
-	$(TEST) -count=1 -tags nodes -timeout $(if $(INCIDENTS),120m,55m) -json -run '$(RUN)' ./internal/testing/nodes | $(SUMMARY)
+	$(TEST) -count=1 -tags nodes -timeout $(if $(INCIDENTS),120m,55m) -json -run '$(RUN)' ./test/nodes | $(SUMMARY)
 
 .PHONY: compat
 compat: ## check that programs and data of earlier releases still work
-	$(TEST) -json -count=1 -tags compat -skip '^TestRecord$$' ./internal/testing/compat | $(SUMMARY)
+	$(TEST) -json -count=1 -tags compat -skip '^TestRecord$$' ./test/compat | $(SUMMARY)
 
 .PHONY: test-race
 test-race: reference ## run both tiers under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(TEST) -timeout 45m -parallel 4 -race -json -run . $(RACEFLAGS) $(PKG) | $(SUMMARY)
 
 # Packages that start goroutines, for the race step of CI. One that only calls them adds time, and finds nothing new.
-# A test of internal/testing/need fails if one is missing, and has the exceptions.
+# A test of test/support/need fails if one is missing, and has the exceptions.
 SHARING = ./commands/app ./commands/ctl ./commands/internal/job ./commands/internal/restore ./commands/internal/sources ./commands/top \
 	./disk ./health ./health/live ./secrets ./snapshot ./snapshot/archive ./snapshot/archiver ./snapshot/follower \
 	./snapshot/repository ./snapshot/restore ./snapshot/verify ./internal/cli ./internal/codec ./internal/diagnosis/examination \
@@ -155,7 +155,7 @@ test-seeds: reference ## run the generated tests with the seeds of today, or fro
 	$(TEST) -timeout 90m -run '^TestLong(Accidents|RescueNeverClaimsMoreThanIsTrue)$$' ./internal/rescue -rescue.seed $(SEED)
 	$(TEST) -timeout 90m -run '^TestLongRandomJobs$$' ./commands/internal/job -first-seed $(SEED) -seeds 200
 	$(TEST) -timeout 90m -run '^TestLongCausesOfNewLogs$$' ./commands/internal/slowlog -first-seed $(SEED) -seeds 6 -matrix
-	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./internal/testing/parity
+	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./test/parity
 
 # RUNS is how often test-stress runs the tests. Tests that wait for a time in place of a condition fail under its load.
 RUNS ?= 5
@@ -174,7 +174,7 @@ FUZZTIME ?= 1m
 
 .PHONY: fuzz
 fuzz: ## run each fuzz test for FUZZTIME
-	internal/tools/fuzz $(FUZZTIME) "$(PKG)"
+	tools/fuzz $(FUZZTIME) "$(PKG)"
 
 .PHONY: bench
 bench: build reference ## run benchmarks against upstream's programs
@@ -188,11 +188,11 @@ fmt-check: ## fail if make fmt would change anything
 
 .PHONY: gen-check
 gen-check: ## fail if generated docs or completions are out of date
-	$(GO) run ./internal/tools/gen -check
+	$(GO) run ./tools/gen/reference -check
 
 .PHONY: size-check
 size-check: build ## fail if the program is too large for a release
-	internal/tools/check-size '$(PROGRAM)'
+	tools/check-size '$(PROGRAM)'
 
 .PHONY: cross
 cross: cross-windows ## vet and build for other operating systems
@@ -205,10 +205,10 @@ cross-windows: ## vet for the system that differs most
 
 .PHONY: vuln
 vuln: ## check the dependencies for known vulnerabilities
-	internal/tools/vuln
+	tools/vuln
 
 # The tag leaves out the clients of all clouds.
-PROMTOOL = $(GO) run -modfile=internal/tools/promtool.mod -tags=remove_all_sd github.com/prometheus/prometheus/cmd/promtool
+PROMTOOL = $(GO) run -modfile=tools/promtool.mod -tags=remove_all_sd github.com/prometheus/prometheus/cmd/promtool
 
 .PHONY: alerts
 alerts: ## check and test the alerts for Prometheus (the first run takes minutes)
@@ -219,13 +219,13 @@ alerts: ## check and test the alerts for Prometheus (the first run takes minutes
 
 .PHONY: gen
 gen: ## regenerate the generated docs and completions
-	$(GO) run ./internal/tools/gen
+	$(GO) run ./tools/gen/reference
 
 .PHONY: gen-kube
 gen-kube: ## regenerate the tables of Kubernetes resources and objects (downloads Kubernetes' modules)
-	cd internal/kube/gen && $(GO) run . ../resources_generated.go
-	cd internal/kube/schema/gen && $(GO) run . ../schema.txt
-	cd internal/kube/sample/gen && $(GO) run . ../cluster.zst
+	cd tools/gen/resources && $(GO) run . ../../../internal/kube/resources_generated.go
+	cd tools/gen/schema && $(GO) run . ../../../internal/kube/schema/schema.txt
+	cd tools/gen/sample && $(GO) run . ../../../internal/kube/sample/cluster.zst
 
 .PHONY: picture
 picture: reference ## draw docs/top.svg from a running cluster
@@ -246,14 +246,14 @@ bin/etcdkit:
 
 .PHONY: install
 install: bin/etcdkit ## install the program, guides, man pages, completions and systemd units below PREFIX
-	internal/tools/install '$(PREFIX)' '$(DESTDIR)' '$(VERSION)'
+	tools/install '$(PREFIX)' '$(DESTDIR)' '$(VERSION)'
 
 # ARCH is the processor of the nodes, such as amd64 or arm64.
 ARCH ?= $(or $(GOARCH),$(shell $(GO) env GOARCH))
 
 .PHONY: dist
 dist: ## build the tarball, the .deb and the .rpm for Linux on ARCH, with checksums, in dist
-	internal/tools/dist '$(VERSION)' '$(ARCH)'
+	tools/dist '$(VERSION)' '$(ARCH)'
 
 # IMAGE is the folder of the image, and PLATFORMS are those that it supports.
 IMAGE ?= dist/image
@@ -261,46 +261,46 @@ PLATFORMS ?= linux/$(shell $(GO) env GOARCH)
 
 .PHONY: image
 image: ## build the container image as an OCI layout, without a container engine
-	internal/tools/image/build $(IMAGE) $(VERSION) $(PLATFORMS)
+	tools/image/build $(IMAGE) $(VERSION) $(PLATFORMS)
 
 .PHONY: release-check
 release-check: ## build and test a release without publishing it (takes long)
-	internal/tools/release-check
+	tools/release-check
 
 .PHONY: release-files
 release-files: ## generate the extra files of a release
 	rm -rf .release
 	mkdir .release
-	if [ -n "$$PACKAGE_KEY_FILE" ]; then cd internal/tools/packages && \
+	if [ -n "$$PACKAGE_KEY_FILE" ]; then cd tools/packages && \
 		$(GO) run . public-key "$$PACKAGE_KEY_FILE" >$(CURDIR)/.release/etcdkit_packages.asc; fi
-	$(GO) run ./internal/tools/gen/notices >.release/THIRD_PARTY_NOTICES.md
-	internal/tools/man-pages .release/man
-	internal/tools/guides .release/guides '$(VERSION)'
+	$(GO) run ./tools/gen/notices >.release/THIRD_PARTY_NOTICES.md
+	tools/man-pages .release/man
+	tools/guides .release/guides '$(VERSION)'
 	cp -R .release/guides .release/guide-folders
 	find .release/guide-folders -type f -delete
 	find .release/guide-folders -exec touch -r .release/guides {} +
 
 .PHONY: compat-record
 compat-record: ## write the record of the tag RELEASE for make compat
-	$(TEST) -count=1 -tags compat -v -run '^TestRecord$$' ./internal/testing/compat -release '$(or $(RELEASE),$(error set RELEASE to a tag))'
+	$(TEST) -count=1 -tags compat -v -run '^TestRecord$$' ./test/compat -release '$(or $(RELEASE),$(error set RELEASE to a tag))'
 
 ##@ Housekeeping
 
 .PHONY: reference
 reference: ## build the upstream programs that tests compare with
-	@$(GO) run ./internal/testing/reference/build >/dev/null
+	@$(GO) run ./test/support/reference/build >/dev/null
 
 .PHONY: newest-reference
 newest-reference:
-	@$(GO) run ./internal/testing/reference/build -newest >/dev/null
+	@$(GO) run ./test/support/reference/build -newest >/dev/null
 
 # The decoy on which CI runs the tests has no network. A system that does not ship etcd 3.4 skips its tests.
 .PHONY: downloads
 downloads: reference ## fetch and build all that both tiers and compat need, so that they run without a network
 	$(GO) mod download
-	$(GO) tool -n -modfile=internal/tools/kustomize.mod kustomize >/dev/null
-	$(GO) tool -n -modfile=internal/tools/gotestsum.mod gotestsum >/dev/null
-	if command -v apt-get >/dev/null; then $(GO) run ./internal/testing/reference/build etcd-3.4 >/dev/null; fi
+	$(GO) tool -n -modfile=tools/kustomize.mod kustomize >/dev/null
+	$(GO) tool -n -modfile=tools/gotestsum.mod gotestsum >/dev/null
+	if command -v apt-get >/dev/null; then $(GO) run ./test/support/reference/build etcd-3.4 >/dev/null; fi
 
 .PHONY: clean
 clean: ## remove build results

@@ -1,11 +1,11 @@
-# Builds the releases. make dist also reads the sections archives and nfpms (internal/tools/packages).
+# Builds the releases. make dist also reads the sections archives and nfpms (tools/packages).
 version: 2
 project_name: etcdkit
 
 before:
   hooks:
-    - bash internal/tools/maintainer {{ .IsSnapshot }}
-    - go run ./internal/tools/gen -check
+    - bash tools/maintainer {{ .IsSnapshot }}
+    - go run ./tools/gen/reference -check
     - make release-files VERSION=v{{ .Version }}
 
 builds:
@@ -56,13 +56,13 @@ sboms:
     artifacts: binary
     documents: ["{{ .ProjectName }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
     cmd: bash
-    args: [../internal/tools/sbom, $artifact, "v{{ .Version }}", $document]
+    args: [../tools/sbom, $artifact, "v{{ .Version }}", $document]
   # This is the only step between the archives and the checksums, so it also makes the Homebrew formula.
   - id: formula
     artifacts: any
     documents: [etcdkit.rb]
     cmd: bash
-    args: [../internal/tools/formula, "{{ .Version }}", etcdkit.rb]
+    args: [../tools/formula, "{{ .Version }}", etcdkit.rb]
 
 # The signature of the checksums covers all files. It needs no key: it proves which workflow
 # has built the release.
@@ -71,7 +71,7 @@ signs:
     artifacts: checksum
     signature: "${artifact}.sigstore.json"
     cmd: go
-    args: [tool, -modfile=internal/tools/cosign.mod, cosign, sign-blob, --yes, "--bundle=$signature", $artifact]
+    args: [tool, -modfile=tools/cosign.mod, cosign, sign-blob, --yes, "--bundle=$signature", $artifact]
 
 nfpms:
   - id: packages

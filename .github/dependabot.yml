@@ -14,7 +14,7 @@ updates:
         exclude-patterns: ["go.etcd.io/*"]
         update-types: [minor, patch]
   - package-ecosystem: gomod
-    directories: [/internal/tools/image, /internal/tools/packages]
+    directories: [/tools/image, /tools/packages]
     schedule:
       interval: monthly
     cooldown:

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
 )
 
 // kubernetesSnapshot returns the absolute path of a snapshot with Kubernetes objects.
 func kubernetesSnapshot(t *testing.T) string {
 	t.Helper()
-	path, err := filepath.Abs("../internal/testing/snapshottest/testdata/kubernetes.db")
+	path, err := filepath.Abs("../test/support/snapshottest/testdata/kubernetes.db")
 	if err != nil {
 		t.Fatal(err)
 	}

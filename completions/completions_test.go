@@ -12,7 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 func TestCompletionsOfACluster(t *testing.T) {

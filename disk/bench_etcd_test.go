@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/disk"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
+	"github.com/etcdkit/etcdkit/test/support/tempdir"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // mounted returns a folder on a new filesystem of its own, on a loop device.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/testing/certs"
+	"github.com/etcdkit/etcdkit/test/support/certs"
 )
 
 // A client refuses a member whose certificate has expired. The certificate is still read, and

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/kubetest"
+	"github.com/etcdkit/etcdkit/test/support/kubetest"
 )
 
 // openshift defines the resources of OpenShift whose objects are masked.

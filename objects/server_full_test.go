@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/kubetest"
+	"github.com/etcdkit/etcdkit/test/support/kubetest"
 )
 
 // Every protobuf object that a current API server writes must decode to the JSON of

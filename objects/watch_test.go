@@ -10,8 +10,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 func TestAWatchSurvivesALostMemberAndACompaction(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/kubetest"
+	"github.com/etcdkit/etcdkit/test/support/kubetest"
 )
 
 // strictAdmission refuses Pods that use their node, unless the labels of their namespace

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // newestAnsible returns a program from the directory of ansible-lint, which CONTRIBUTING.md installs with the newest Ansible.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/guide"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/guide"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 func TestHelpSaysWhereTheGuidesAre(t *testing.T) {
@@ -19,7 +19,7 @@ func TestHelpSaysWhereTheGuidesAre(t *testing.T) {
 	out, err := runScript(t, dir, nil, `set -e
 cp "$(command -v etcdkit)" program
 mkdir -p usr/bin source/bin alone/bin alone/docs; touch alone/docs/{README,outage}.md
-"$SOURCE/internal/tools/guides" usr/share/etcdkit
+"$SOURCE/tools/guides" usr/share/etcdkit
 ln -s "$SOURCE/docs" source; mkdir unpacked; ln -s "$SOURCE/docs" unpacked
 for folder in usr/bin source/bin alone/bin unpacked; do ln program $folder/etcdkit; done
 mkdir linked; ln -s ../unpacked/etcdkit linked`)
@@ -58,7 +58,7 @@ func TestTheLinksOfInstalledGuidesWork(t *testing.T) {
 	t.Parallel()
 	need.FirstTier(t)
 	dir := t.TempDir()
-	if out, err := runScript(t, dir, nil, `"$SOURCE/internal/tools/guides" .`); err != nil {
+	if out, err := runScript(t, dir, nil, `"$SOURCE/tools/guides" .`); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	pages, err := filepath.Glob("../docs/dev/*.md")
@@ -71,7 +71,7 @@ func TestTheLinksOfInstalledGuidesWork(t *testing.T) {
 		for _, found := range link.FindAllStringSubmatch(read(t, installed), -1) {
 			target := found[1]
 			if _, err := os.Stat(filepath.Join(filepath.Dir(installed), target)); err != nil && filepath.Ext(target) != ".go" {
-				t.Errorf("%s links to %s, which internal/tools/guides does not copy", page, target)
+				t.Errorf("%s links to %s, which tools/guides does not copy", page, target)
 			}
 		}
 	}

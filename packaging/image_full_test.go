@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // blob is a reference to another file of an OCI layout.
@@ -94,7 +94,7 @@ func TestTheImageTakesABackup(t *testing.T) {
 	t.Parallel()
 	build := func(name string) (image, digest string) {
 		image = filepath.Join(t.TempDir(), name)
-		cmd := exec.CommandContext(t.Context(), "internal/tools/image/build", image, "v1.2.3", "linux/"+goarch(t))
+		cmd := exec.CommandContext(t.Context(), "tools/image/build", image, "v1.2.3", "linux/"+goarch(t))
 		cmd.Dir = ".."
 		out, err := cmd.Output()
 		fail(t, err)

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // With timers on several nodes, each backup prunes the previous one of the same hour.

@@ -5,17 +5,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m) }
 
-// tool returns the path of a program that internal/tools pins, and builds it if necessary.
+// tool returns the path of a program that tools pins, and builds it if necessary.
 func tool(t *testing.T, name string) string {
 	t.Helper()
 	need.FirstTier(t)
-	cmd := exec.CommandContext(t.Context(), "go", "tool", "-n", "-modfile=../internal/tools/"+name+".mod", name)
+	cmd := exec.CommandContext(t.Context(), "go", "tool", "-n", "-modfile=../tools/"+name+".mod", name)
 	var errs strings.Builder
 	cmd.Stderr = &errs
 	path, err := cmd.Output()

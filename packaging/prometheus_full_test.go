@@ -17,14 +17,14 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/etcdkit/etcdkit/internal/machine"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/genkube"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/genkube"
 )
 
 // promtool runs the tool that comes with Prometheus. To build it takes minutes the first time.
 func promtool(t *testing.T, args ...string) {
 	t.Helper()
-	run := []string{"run", "-modfile=../internal/tools/promtool.mod", "-tags=remove_all_sd", "github.com/prometheus/prometheus/cmd/promtool"}
+	run := []string{"run", "-modfile=../tools/promtool.mod", "-tags=remove_all_sd", "github.com/prometheus/prometheus/cmd/promtool"}
 	if out, err := exec.CommandContext(t.Context(), "go", append(run, args...)...).CombinedOutput(); err != nil {
 		t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 	}

@@ -52,7 +52,7 @@ func TestActionsArePinnedToCommits(t *testing.T) {
 func TestTheFormulaHasTheChecksumOfEachArchive(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	const formula = `"$SOURCE/internal/tools/formula" 1.2.3 etcdkit.rb && cat etcdkit.rb`
+	const formula = `"$SOURCE/tools/formula" 1.2.3 etcdkit.rb && cat etcdkit.rb`
 	if out, err := runScript(t, dir, nil, formula); err == nil {
 		t.Errorf("success without archives:\n%s", out)
 	}
@@ -72,7 +72,7 @@ func TestTheFormulaHasTheChecksumOfEachArchive(t *testing.T) {
 func TestOnlyTheHighestVersionIsTheLatest(t *testing.T) {
 	t.Parallel()
 	out, err := runScript(t, t.TempDir(), nil, `git init -q -b main && git -c user.name=a -c user.email=a@example.org commit -q --allow-empty -m a
-for tag in v1.9.0-rc.1 v1.9.0 v1.10.0 v1.9.1 v1.11.0-rc.1 v1.10.1; do git tag $tag; "$SOURCE/internal/tools/is-latest" $tag; done | xargs`)
+for tag in v1.9.0-rc.1 v1.9.0 v1.10.0 v1.9.1 v1.11.0-rc.1 v1.10.1; do git tag $tag; "$SOURCE/tools/is-latest" $tag; done | xargs`)
 	if want := "false true true false false true\n"; err != nil || out != want {
 		t.Errorf("got %q, %v; want %q", out, err, want)
 	}
@@ -81,7 +81,7 @@ for tag in v1.9.0-rc.1 v1.9.0 v1.10.0 v1.9.1 v1.11.0-rc.1 v1.10.1; do git tag $t
 func TestOnlyTheManifestsOfAReleaseNameItsImage(t *testing.T) {
 	t.Parallel()
 	out, err := runScript(t, t.TempDir(), nil, `for version in v1.2.3 v1.2.3-rc.1 v1.2.3-dirty v1.2.3-4-gabcdef0 devel-abcdef0; do
-  "$SOURCE/internal/tools/guides" . $version && grep -rho 'newTag: [^ ]*' packaging | cut -d' ' -f2 | sort -u
+  "$SOURCE/tools/guides" . $version && grep -rho 'newTag: [^ ]*' packaging | cut -d' ' -f2 | sort -u
 done | xargs`)
 	if want := "v1.2.3 v1.2.3-rc.1 latest latest latest\n"; err != nil || out != want {
 		t.Errorf("got %q, %v; want %q", out, err, want)
@@ -91,7 +91,7 @@ done | xargs`)
 func TestMakeDistPacksWithTheLibraryOfTheRelease(t *testing.T) {
 	t.Parallel()
 	nfpm := regexp.MustCompile(`goreleaser/nfpm/v2 \S+`)
-	release, dist := nfpm.FindString(read(t, "../internal/tools/goreleaser.mod")), nfpm.FindString(read(t, "../internal/tools/packages/go.mod"))
+	release, dist := nfpm.FindString(read(t, "../tools/goreleaser.mod")), nfpm.FindString(read(t, "../tools/packages/go.mod"))
 	if release == "" || dist != release {
 		t.Errorf("a release uses %q, but make dist uses %q", release, dist)
 	}
@@ -99,7 +99,7 @@ func TestMakeDistPacksWithTheLibraryOfTheRelease(t *testing.T) {
 
 func TestMakeDistRefusesAnUnknownProcessor(t *testing.T) {
 	t.Parallel()
-	out, err := runScript(t, t.TempDir(), nil, `"$SOURCE/internal/tools/dist" v1.2.3 intel`)
+	out, err := runScript(t, t.TempDir(), nil, `"$SOURCE/tools/dist" v1.2.3 intel`)
 	if err == nil || !strings.HasPrefix(out, `invalid ARCH "intel": want one of amd64 arm64`) {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // runScript runs shell commands in dir, with programs replaced by functions. $SOURCE is the root
@@ -27,7 +27,7 @@ func runScript(t *testing.T, dir string, programs map[string]string, script stri
 
 func TestAnImageReplacesOnlyAnImage(t *testing.T) {
 	t.Parallel()
-	out, err := runScript(t, t.TempDir(), map[string]string{"go": "false"}, `touch notes; "$SOURCE/internal/tools/image/build" "$PWD" v1 linux/amd64`)
+	out, err := runScript(t, t.TempDir(), map[string]string{"go": "false"}, `touch notes; "$SOURCE/tools/image/build" "$PWD" v1 linux/amd64`)
 	if err == nil || !strings.Contains(out, "refusing to replace") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -55,8 +55,8 @@ func TestInstallWorksWithAnyPrefix(t *testing.T) {
 	t.Parallel()
 	need.FirstTier(t)
 	out, err := runScript(t, t.TempDir(), nil, `set -ex
-mkdir -p bin internal/tools docs/man "a b/opt/bin"; chmod 750 "a b/opt/bin"; touch bin/etcdkit
-cp "$SOURCE"/internal/tools/{install,guides,man-pages} internal/tools; cp "$SOURCE/docs/man/etcdkit.1" docs/man
+mkdir -p bin tools docs/man "a b/opt/bin"; chmod 750 "a b/opt/bin"; touch bin/etcdkit
+cp "$SOURCE"/tools/{install,guides,man-pages} tools; cp "$SOURCE/docs/man/etcdkit.1" docs/man
 ln -s "$SOURCE"/{LICENSE,NOTICE,Makefile,completions,packaging} .
 umask 077; mkdir docs/{dev,reference}; touch {CHANGELOG,CONTRIBUTING,SECURITY}.md docs/{README.md,slow.png,top.svg,reference/etcdkit.md}
 make install PREFIX=/opt DESTDIR="$PWD/a b"

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/commands/commandstest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 func units(t *testing.T, pattern string) []string {

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/gendb"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/gendb"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // sampled is the number of Secrets that are read one by one. The time for all of

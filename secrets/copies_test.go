@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/secrets"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // The member is new and has no objects. A copy beside it has Secrets in clear.

@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/secrets"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // secretInClear returns a Secret in protobuf, as the API server stores it, with a

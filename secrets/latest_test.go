@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 func heap() int64 {

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/secrets"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 const perMember = 8 // data directories made from one member

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/test/support/need"
 
 	"github.com/klauspost/compress/zstd"
 

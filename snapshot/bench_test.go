@@ -16,12 +16,12 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/testing/azuretest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/gendb"
-	"github.com/etcdkit/etcdkit/internal/testing/kubetest"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/test/support/azuretest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/gendb"
+	"github.com/etcdkit/etcdkit/test/support/kubetest"
+	"github.com/etcdkit/etcdkit/test/support/reference"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
 )
 
 // Parts of the measured commands.

@@ -24,7 +24,7 @@ import (
 // in the database, or at once if it is none.
 func TestDecompressionWithoutAManifestIsBounded(t *testing.T) {
 	t.Parallel()
-	good, err := os.ReadFile("../internal/testing/snapshottest/testdata/kubernetes.db")
+	good, err := os.ReadFile("../test/support/snapshottest/testdata/kubernetes.db")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestDecompressionWithoutAManifestIsBounded(t *testing.T) {
 // verify called such a file intact, apart from its missing SHA-256.
 func TestVerifyNamesDataAfterTheDatabase(t *testing.T) {
 	t.Parallel()
-	good, err := os.ReadFile("../internal/testing/snapshottest/testdata/kubernetes.db")
+	good, err := os.ReadFile("../test/support/snapshottest/testdata/kubernetes.db")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestVerifyNamesDataAfterTheDatabase(t *testing.T) {
 // A database can also say that it is huge itself.
 func TestAHugeDatabaseWithoutAManifestNeedsSpace(t *testing.T) {
 	t.Parallel()
-	huge, err := os.ReadFile("../internal/testing/snapshottest/testdata/kubernetes.db")
+	huge, err := os.ReadFile("../test/support/snapshottest/testdata/kubernetes.db")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/test/support/repositorytest"
 )
 
 var errStore = errors.New("input/output error")

@@ -14,13 +14,13 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
-	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/reference"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
+	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
 // With every supported version of etcd, a backup is saved, verified with a drill, restored,

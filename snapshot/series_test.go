@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // countedBucket counts the objects that are read.

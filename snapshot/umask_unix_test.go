@@ -13,9 +13,9 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
+	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
 // etcd-io/etcd#9976: only the owner can read files with data, whatever the umask is.

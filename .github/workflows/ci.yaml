@@ -32,7 +32,7 @@ jobs:
       - uses: actions/cache@668228422ae6a00e4ad889ee87cd7109ec5666a7 # v5.0.4
         with:
           path: ~/.cache/etcdkit/reference
-          key: reference-${{ runner.arch }}-${{ hashFiles('internal/testing/reference/**') }}
+          key: reference-${{ runner.arch }}-${{ hashFiles('test/support/reference/**') }}
       - run: .ci/run
 
   as-root: # the tests of node, and all others that need namespaces or mounts
@@ -67,6 +67,6 @@ jobs:
           go-version-file: go.mod
       - run: go build -trimpath -o bin/ ./cmd/etcdkit
       - run: bin/etcdkit version -w json
-      - run: bin/etcdkit db info internal/testing/snapshottest/testdata/kubernetes.db
+      - run: bin/etcdkit db info test/support/snapshottest/testdata/kubernetes.db
       # The other tests start processes in ways that only Linux has.
       - run: go test ./internal/hint ./internal/output ./objects

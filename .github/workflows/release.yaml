@@ -26,10 +26,10 @@ jobs:
         with:
           go-version-file: go.mod
           cache: false
-      - run: internal/tools/maintainer
+      - run: tools/maintainer
       - id: tag
         run: |
-          latest=$(internal/tools/is-latest "$GITHUB_REF_NAME")
+          latest=$(tools/is-latest "$GITHUB_REF_NAME")
           echo "latest=$latest" >>"$GITHUB_OUTPUT"
       - run: make test-all test-long compat cross vuln # CI does not run for tags
       - run: go clean -cache -modcache # root fills its own caches, and the disk of a runner is small
@@ -62,7 +62,7 @@ jobs:
           echo "PACKAGE_KEY_FILE=$RUNNER_TEMP/package.key" >>"$GITHUB_ENV"
         env:
           PACKAGE_KEY: ${{ secrets.PACKAGE_KEY }}
-      - run: go tool -modfile=internal/tools/goreleaser.mod goreleaser release --clean
+      - run: go tool -modfile=tools/goreleaser.mod goreleaser release --clean
         env:
           GITHUB_TOKEN: ${{ github.token }}
           IS_LATEST: ${{ needs.check.outputs.latest }}
@@ -93,14 +93,14 @@ jobs:
           go-version-file: go.mod
           cache: false
       - run: make image VERSION="$GITHUB_REF_NAME" PLATFORMS="linux/amd64 linux/arm64 linux/ppc64le linux/s390x"
-      - run: go tool -modfile=internal/tools/image/go.mod crane auth login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GITHUB_TOKEN"
+      - run: go tool -modfile=tools/image/go.mod crane auth login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GITHUB_TOKEN"
         env:
           GITHUB_TOKEN: ${{ github.token }}
       - id: push
         run: |
           tags=("$GITHUB_REF_NAME")
           if [ "$IS_LATEST" = true ]; then tags+=(latest); fi
-          digest=$(internal/tools/image/push dist/image ghcr.io/etcdkit/etcdkit "${tags[@]}")
+          digest=$(tools/image/push dist/image ghcr.io/etcdkit/etcdkit "${tags[@]}")
           echo "digest=$digest" >>"$GITHUB_OUTPUT"
         env:
           IS_LATEST: ${{ needs.check.outputs.latest }}

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
 func TestTheCommandsFitTheSelectedRow(t *testing.T) {

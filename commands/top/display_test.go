@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/testing/pty"
+	"github.com/etcdkit/etcdkit/test/support/pty"
 )
 
 // stage runs a display on an emulated terminal. It needs the clock of synctest.

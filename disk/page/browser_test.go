@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/disk/page"
-	"github.com/etcdkit/etcdkit/internal/testing/browser"
+	"github.com/etcdkit/etcdkit/test/support/browser"
 )
 
 // TestABrowserShowsThePage looks at the page as a reader does: at its pixels.

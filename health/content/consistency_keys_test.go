@@ -13,7 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/content"
-	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
 // addRevision writes a revision that no other member has into a stopped member's database.

@@ -14,12 +14,12 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/porttest"
-	"github.com/etcdkit/etcdkit/internal/testing/process"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/healthtest"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/porttest"
+	"github.com/etcdkit/etcdkit/test/support/process"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // A denied read does not return the revision.

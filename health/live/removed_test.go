@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/health/live"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
 // The commands that a live view offers must then use other endpoints than the given one.

@@ -19,9 +19,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // serversAtOnce is the number of clusters that run at the same time. Most of the time, they wait for

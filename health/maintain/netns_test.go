@@ -19,10 +19,10 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
-	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
-	"github.com/etcdkit/etcdkit/internal/testing/netns"
-	"github.com/etcdkit/etcdkit/internal/testing/process"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/healthtest"
+	"github.com/etcdkit/etcdkit/test/support/netns"
+	"github.com/etcdkit/etcdkit/test/support/process"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // farAway is a cluster of upstream's etcd whose members are hosts of a network

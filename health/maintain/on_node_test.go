@@ -6,7 +6,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
 func TestANodeIsAdvisedToRejoin(t *testing.T) {

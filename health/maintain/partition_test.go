@@ -9,7 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
-	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
 // A member behind a partition still answers its clients. It must not count as healthy, and no other

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
 // A common copy-and-paste mistake: every member advertises the URL of the first one. The answers of

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/testing/pty"
+	"github.com/etcdkit/etcdkit/test/support/pty"
 )
 
 // As in etcdctl, a password can come from a pipe or a file.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // nodeWithPeerCertificate returns a member at 127.0.0.2 whose certificate has passed through change.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
 func TestAMessageAboutRemovedDataIsNoCause(t *testing.T) {

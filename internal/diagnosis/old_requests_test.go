@@ -7,9 +7,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // The oracle is etcd 3.7 itself: it crashes while the check finds a problem, and starts after the advised cure.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
 // Messages of the kubelet 1.34 and of containerd 1.6.

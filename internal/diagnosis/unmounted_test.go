@@ -9,7 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/problem"
 	"github.com/etcdkit/etcdkit/internal/recovery"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
 func TestAMissingDiskHasTheOnlySteps(t *testing.T) {

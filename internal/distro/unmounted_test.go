@@ -9,7 +9,7 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
 func TestADiskThatIsNotMounted(t *testing.T) {

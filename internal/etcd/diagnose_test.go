@@ -24,8 +24,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/testing/certs"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/certs"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 func config(endpoints ...string) etcd.Config {

@@ -12,8 +12,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/testing/certs"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/certs"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // The error names the flag and the file that is at fault.

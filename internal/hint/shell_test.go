@@ -48,7 +48,7 @@ func eachLiteral(t *testing.T, visit func(position, text string)) {
 		switch {
 		case err != nil:
 			return err
-		case e.IsDir() && (e.Name() == "testing" || e.Name() == "gen" || e.Name() == "bin"):
+		case e.IsDir() && (e.Name() == "test" || e.Name() == "gen" || e.Name() == "bin"):
 			return fs.SkipDir
 		case e.IsDir(), !strings.HasSuffix(path, ".go"), strings.HasSuffix(path, "_test.go"):
 			return nil

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/testing/kmsplugin"
+	"github.com/etcdkit/etcdkit/test/support/kmsplugin"
 )
 
 const plainVector = "k8s\x00\n\x0c\n\x02v1\x12\x06Secret\x12\x10HIDDEN-MARKER-01"

@@ -10,8 +10,8 @@ import (
 // The table must match the output of the generator for the pinned version of
 // Kubernetes.
 func TestTheTableOfResourcesIsUpToDate(t *testing.T) {
-	cmd := exec.CommandContext(t.Context(), "go", "run", ".", "-check", "../resources_generated.go")
-	cmd.Dir = "gen"
+	cmd := exec.CommandContext(t.Context(), "go", "run", ".", "-check", "../../../internal/kube/resources_generated.go")
+	cmd.Dir = "../../tools/gen/resources"
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}

@@ -1,4 +1,4 @@
-// Code generated from k8s.io/kubernetes v1.37.2 by internal/kube/gen; DO NOT EDIT.
+// Code generated from k8s.io/kubernetes v1.37.2 by tools/gen/resources; DO NOT EDIT.
 
 package kube
 

@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/internal/machine"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
 func TestPath(t *testing.T) {

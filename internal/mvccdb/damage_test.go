@@ -21,7 +21,7 @@ const pageSize = 4096
 // kubernetes returns a snapshot of a real Kubernetes cluster.
 func kubernetes(t testing.TB) []byte {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join("..", "testing", "snapshottest", "testdata", "kubernetes.db"))
+	b, err := os.ReadFile("../../test/support/snapshottest/testdata/kubernetes.db")
 	if err != nil {
 		t.Fatal(err)
 	}

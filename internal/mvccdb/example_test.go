@@ -10,7 +10,7 @@ import (
 )
 
 // smallCluster is a snapshot of a small Kubernetes cluster.
-const smallCluster = "../testing/snapshottest/testdata/kubernetes.db"
+const smallCluster = "../../test/support/snapshottest/testdata/kubernetes.db"
 
 // Check reads the complete file and returns a report. Damage is part of the report, not an
 // error.

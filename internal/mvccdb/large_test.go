@@ -12,7 +12,7 @@ import (
 // some may be missing.
 func TestTheOldestKeysOfAVeryLargeDatabase(t *testing.T) {
 	t.Parallel()
-	b, err := os.ReadFile(filepath.Join("..", "testing", "snapshottest", "testdata", "kubernetes.db"))
+	b, err := os.ReadFile("../../test/support/snapshottest/testdata/kubernetes.db")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/testing/gendb"
+	"github.com/etcdkit/etcdkit/test/support/gendb"
 )
 
 // Batches share memory. After an error, the next batch must not contain records

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/server/v3/lease"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // memoryFile is a mvccdb.StubFile that can be full.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // stream examines b, which it writes in pieces of the given size.

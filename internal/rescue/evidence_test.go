@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 func TestEvidenceBesideTheDatabase(t *testing.T) {

@@ -3,7 +3,7 @@ package rescue_test
 import (
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
 func TestMain(m *testing.M) { machinetest.Main(m) }

@@ -22,7 +22,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/etcdkit/etcdkit/internal/testing/porttest"
+	"github.com/etcdkit/etcdkit/test/support/porttest"
 )
 
 var filmsIn = flag.String("rescue.films", "", "directory in which TestLongAccidents records its clusters, and what each start of etcd "+

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // These accidents need the limits of the rescue, and the exemptions of a summed backup from the rules of a salvage.

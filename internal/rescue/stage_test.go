@@ -21,8 +21,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
-	"github.com/etcdkit/etcdkit/internal/testing/porttest"
-	"github.com/etcdkit/etcdkit/internal/testing/process"
+	"github.com/etcdkit/etcdkit/test/support/porttest"
+	"github.com/etcdkit/etcdkit/test/support/process"
 )
 
 // unreadable begins the keys of which an accident may leave no trace. A partial result need not list them.

@@ -20,10 +20,10 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/porttest"
-	"github.com/etcdkit/etcdkit/internal/testing/process"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/porttest"
+	"github.com/etcdkit/etcdkit/test/support/process"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // kind describes a twin.

@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/etcdkit/etcdkit/internal/rescue"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // expect rescues sources, and compares the result with the ledger.

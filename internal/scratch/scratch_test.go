@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
-	"github.com/etcdkit/etcdkit/internal/testing/sweepers"
+	"github.com/etcdkit/etcdkit/test/support/sweepers"
 )
 
 var kind = Kind{Prefix: ".etcdkit-test-", Marker: "in-use"}

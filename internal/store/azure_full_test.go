@@ -17,8 +17,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/azuretest"
-	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/test/support/azuretest"
+	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 )
 
 func TestSuiteOnAzurite(t *testing.T) {

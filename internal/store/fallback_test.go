@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 func variableMap(text string) map[string]string {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/certs"
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/test/support/certs"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
 )
 
 func TestNetworkErrorsNameTheFlag(t *testing.T) {

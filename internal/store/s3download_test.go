@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 )
 
 // stored puts an object of a few MiB past the proxy and returns the bucket

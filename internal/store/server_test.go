@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
 )
 
 func clearCredentials(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/browse"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // readerOf starts an etcd with these keys and values.

@@ -16,8 +16,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/testing/kubetest"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/test/support/kubetest"
 )
 
 // collected is longer than Kubernetes needs to delete an object whose owner is missing.

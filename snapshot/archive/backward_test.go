@@ -14,8 +14,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // largeLog stores the revisions 11 to 20 in segments of two, with 6 MiB each, so two segments are one part.

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/test/support/repositorytest"
 )
 
 // An earlier lineage has the data that an emptied cluster has lost, so it is checked until it is superseded.

@@ -17,10 +17,10 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
-	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/test/support/repositorytest"
+	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
 // changes returns the revisions and places of all changes after one revision up to another.

@@ -25,8 +25,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 const (

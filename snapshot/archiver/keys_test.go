@@ -10,11 +10,11 @@ import (
 	"aead.dev/minisign"
 	"filippo.io/age"
 
-	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // checkBases writes, runs the archiver once, and checks the number of bases.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // If the whole cluster and the archiver are killed at the same moment, the last seconds are lost, and nothing else.

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // unlistedOnce omits the objects of a backup from its first listing.

@@ -2,7 +2,7 @@
 
 package archiver_test
 
-import "github.com/etcdkit/etcdkit/internal/testing/reference"
+import "github.com/etcdkit/etcdkit/test/support/reference"
 
 // The size of the proof, which is a sample here.
 const (

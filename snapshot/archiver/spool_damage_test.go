@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // spoolChanges makes changes, which a single run leaves in the spool. It returns the data files of all spooled segments.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/test/support/repositorytest"
 )
 
 // repositoryOf returns a repository with one backup for each word, and their names, oldest first. Their

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/sweepers"
+	"github.com/etcdkit/etcdkit/test/support/sweepers"
 )
 
 // A run that is just beginning does not count as dead.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
-	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
 func TestARestoreThatCannotFitIsRefusedAndLeavesNothing(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/sweepers"
+	"github.com/etcdkit/etcdkit/test/support/sweepers"
 )
 
 // The stages of a new restore, in the target and beside a separate WAL directory,

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/test/support/repositorytest"
 )
 
 // The revisions give the true order of these backups, and the ages are what their clocks say. It is 12:30.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/test/support/repositorytest"
 )
 
 // days are the ages of backups over some months.
@@ -39,19 +39,19 @@ func (tc policyCase) check(t *testing.T) {
 func TestWhatEachRuleKeeps(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]policyCase{
-		"last":                                 {retention.Policy{Last: 3}, days, "24h 2h 1h"},
-		"last more than there are":             {retention.Policy{Last: 99}, "2h 1h", "2h 1h"},
-		"hourly takes the newest of each hour": {retention.Policy{Hourly: 2}, "70m 65m 20m 10m", "65m 10m"},
-		"daily takes the newest of each day":   {retention.Policy{Daily: 3}, days, "48h 24h 1h"},
-		"weekly":                               {retention.Policy{Weekly: 3}, days, "480h 170h 1h"},
-		"monthly":                              {retention.Policy{Monthly: 3}, days, "1200h 480h 1h"},
-		"yearly":                               {retention.Policy{Yearly: 3}, days, "2400h 1h"},
-		"rules add up":                         {retention.Policy{Last: 2, Yearly: 2}, days, "2400h 2h 1h"},
-		"within":                               {retention.Policy{Within: 30 * time.Hour}, days, "25h 24h 2h 1h"},
-		"not what is just as old":              {retention.Policy{Within: 24 * time.Hour}, days, "2h 1h"},
-		"the newest backup is always kept":     {retention.Policy{Within: time.Minute}, days, "1h"},
-		"size alone keeps what fits":           {retention.Policy{MaxSize: 350}, days, "24h 2h 1h"},
-		"size limits the rules":                {retention.Policy{Last: 5, MaxSize: 200}, days, "2h 1h"},
+		"last":                                           {retention.Policy{Last: 3}, days, "24h 2h 1h"},
+		"last more than there are":                       {retention.Policy{Last: 99}, "2h 1h", "2h 1h"},
+		"hourly takes the newest of each hour":           {retention.Policy{Hourly: 2}, "70m 65m 20m 10m", "65m 10m"},
+		"daily takes the newest of each day":             {retention.Policy{Daily: 3}, days, "48h 24h 1h"},
+		"weekly":                                         {retention.Policy{Weekly: 3}, days, "480h 170h 1h"},
+		"monthly":                                        {retention.Policy{Monthly: 3}, days, "1200h 480h 1h"},
+		"yearly":                                         {retention.Policy{Yearly: 3}, days, "2400h 1h"},
+		"rules add up":                                   {retention.Policy{Last: 2, Yearly: 2}, days, "2400h 2h 1h"},
+		"within":                                         {retention.Policy{Within: 30 * time.Hour}, days, "25h 24h 2h 1h"},
+		"not what is just as old":                        {retention.Policy{Within: 24 * time.Hour}, days, "2h 1h"},
+		"the newest backup is always kept":               {retention.Policy{Within: time.Minute}, days, "1h"},
+		"size alone keeps what fits":                     {retention.Policy{MaxSize: 350}, days, "24h 2h 1h"},
+		"size limits the rules":                          {retention.Policy{Last: 5, MaxSize: 200}, days, "2h 1h"},
 		"a size below one backup deletes nothing":        {retention.Policy{MaxSize: 50}, "3h 2h 1h", "3h 2h 1h"},
 		"but the other rules still apply":                {retention.Policy{Last: 2, MaxSize: 50}, "3h 2h 1h", "2h 1h"},
 		"size never deletes the newest backup":           {retention.Policy{MaxSize: 100}, days, "1h"},

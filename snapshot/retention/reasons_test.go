@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/test/support/repositorytest"
 )
 
 // Users read these reasons in the output of prune, to check a policy before they

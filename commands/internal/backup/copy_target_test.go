@@ -11,9 +11,9 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
-	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
+	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
 // No request can leave this machine: a target at AWS has a profile without credentials, and a proxy that forwards nothing.

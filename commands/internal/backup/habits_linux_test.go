@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
-	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
+	"github.com/etcdkit/etcdkit/test/support/tempdir"
 )
 
 // asUser returns the home of a user who is not root, and a function that runs commands of a shell as that user.

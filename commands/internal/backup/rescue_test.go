@@ -17,12 +17,12 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/guide"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
-	"github.com/etcdkit/etcdkit/internal/testing/porttest"
-	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/guide"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/porttest"
+	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
 const rescueSecret = "never-print-this-value"

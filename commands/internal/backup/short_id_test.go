@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // An existing file or repository with the same name comes first.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
 )
 
 func TestHiddenBackupsComeBackOnMinIO(t *testing.T) {

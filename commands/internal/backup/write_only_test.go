@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/faultproxy"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
 )
 
 // The job may only write. Another one, with other credentials, checks and prunes.

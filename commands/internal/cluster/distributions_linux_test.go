@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // lenient is a health check that a busy machine passes.

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/porttest"
-	"github.com/etcdkit/etcdkit/internal/testing/process"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/porttest"
+	"github.com/etcdkit/etcdkit/test/support/process"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // An affected patch promotes a learner in its older store alone, and the

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/testing/screens"
+	"github.com/etcdkit/etcdkit/test/support/screens"
 )
 
 func TestScreens(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 const withCerts = " --cacert /ca.crt --cert /good.crt --key /good.key"

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/testing/screens"
+	"github.com/etcdkit/etcdkit/test/support/screens"
 )
 
 func TestScreens(t *testing.T) {

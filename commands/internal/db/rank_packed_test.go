@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
 func TestACompressedFileDoesNotHideTheRankingOfTheOthers(t *testing.T) {

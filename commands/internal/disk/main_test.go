@@ -3,7 +3,7 @@ package disk_test
 import (
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m) }

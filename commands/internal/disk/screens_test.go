@@ -5,7 +5,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/testing/screens"
+	"github.com/etcdkit/etcdkit/test/support/screens"
 )
 
 func TestScreens(t *testing.T) {

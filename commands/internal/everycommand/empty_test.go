@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // A shell variable that is not set must not turn off what a flag protects.

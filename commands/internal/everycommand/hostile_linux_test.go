@@ -18,9 +18,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/tempdir"
 )
 
 const (
@@ -111,7 +111,7 @@ func newHostile(t *testing.T, uid uint32, folders []hostileFolder) *hostile {
 	base := tempdir.New(t)
 	h := &hostile{base: base, outside: filepath.Join(base, "outside"), uid: uid, folders: folders}
 	shared := filepath.Join(base, "shared")
-	snap, err := os.ReadFile("../../../internal/testing/snapshottest/testdata/kubernetes.db")
+	snap, err := os.ReadFile("../../../test/support/snapshottest/testdata/kubernetes.db")
 	err = errors.Join(err, os.Chmod(base, 0o755), os.Mkdir(shared, 0o755), os.WriteFile(filepath.Join(shared, "snap.db"), snap, 0o644),
 		os.Chmod(shared, 0o755), os.Chmod(filepath.Join(shared, "snap.db"), 0o644))
 	if err != nil {

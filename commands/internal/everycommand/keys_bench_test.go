@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/gendb"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/gendb"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // benchKeys is how many keys of 1 KiB the large keyspace has; BENCH_KEYS makes

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
 )
 
 // endless is standard input without an end or a line break. It stops a command that has no limit.

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
 // commandsBelow returns all commands that have no subcommands.

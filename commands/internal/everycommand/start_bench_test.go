@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 // startPairs is how often BenchmarkStart starts each of two programs.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/maintain"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/guide"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/guide"
 )
 
 func TestTheGuideWorks(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m) }
@@ -60,7 +60,7 @@ exec %s/etcdkit "$@"
 	m.write("usr/local/bin/crontab", "#!/bin/sh\n")
 	m.write(map[string]string{"cron": "usr/sbin/cron", "systemd": "run/systemd/system/.keep"}[scheduler], "")
 	m.run(0, `umask 022; install "$SOURCE/testdata/systemctl" usr/local/bin; mkdir -p old etc/etcdkit etc/cron.d
-		tar -C old -xzf "$SOURCE/../../../internal/testing/compat/testdata/releases/dc4653d8/machine.tar.gz" etc
+		tar -C old -xzf "$SOURCE/../../../test/compat/testdata/releases/dc4653d8/machine.tar.gz" etc
 		for file in config.yaml backup.env; do sed -E "/nodeFiles/d; s,([ =])/,\1$R/," old/etc/etcdkit/$file >etc/etcdkit/$file; done
 		echo ETCDKIT_CONTEXT=main >>etc/etcdkit/backup.env
 		echo 'contexts: {main: {endpoints: ["`+endpoint+`"]}}' >>etc/etcdkit/config.yaml

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
 )
 
 func TestKubeGetWatches(t *testing.T) {

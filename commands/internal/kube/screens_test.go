@@ -6,7 +6,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/keyspace/usage"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/testing/screens"
+	"github.com/etcdkit/etcdkit/test/support/screens"
 )
 
 func TestScreens(t *testing.T) {

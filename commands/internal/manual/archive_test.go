@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/guide"
-	"github.com/etcdkit/etcdkit/internal/testing/process"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/guide"
+	"github.com/etcdkit/etcdkit/test/support/process"
 )
 
 // The tutorial ends with the keys that were deleted.

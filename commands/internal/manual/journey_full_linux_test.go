@@ -5,8 +5,8 @@ package manual_test
 import (
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/azuretest"
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/test/support/azuretest"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
 )
 
 func TestJourneyOnOtherStores(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // The page is generated from types. It must have every field that the commands really print.
@@ -22,7 +22,7 @@ func TestTheJSONPageHasEveryField(t *testing.T) {
 	}
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	dir := t.TempDir()
-	repo, file := filepath.Join(dir, "repo")+"/", "../../../internal/testing/snapshottest/testdata/kubernetes.db"
+	repo, file := filepath.Join(dir, "repo")+"/", "../../../test/support/snapshottest/testdata/kubernetes.db"
 	for _, line := range []string{"snapshot save --compress zstd " + repo, "snapshot verify --latest " + repo} {
 		code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", endpoint}, strings.Fields(line)...)...)
 		if code != 0 {

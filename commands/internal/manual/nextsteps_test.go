@@ -16,8 +16,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands/commandstest"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // A command in a message has a line of its own, so that it can be copied, and the program has
@@ -67,7 +67,7 @@ func messages(t *testing.T) []message {
 		switch {
 		case err != nil:
 			return err
-		case e.IsDir() && slices.Contains([]string{"testing", "gen", "tools", "bin", "packaging"}, e.Name()):
+		case e.IsDir() && slices.Contains([]string{"test", "tools", "bin", "packaging"}, e.Name()):
 			return fs.SkipDir
 		case e.IsDir(), !strings.HasSuffix(path, ".go"), strings.HasSuffix(path, "_test.go"):
 			return nil

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/guide"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/guide"
 )
 
 // The tests on real nodes take long and need root. This test finds at once if an edit has removed a block that they run.
 func TestGuidesHaveTheBlocksThatRunOnNodes(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("../../../internal/testing/nodes/*_test.go")
+	files, err := filepath.Glob("../../../test/nodes/*_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,9 +7,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/guide"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/guide"
 )
 
 func TestTheSampleOfARecoveryFromNospaceIsCurrent(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // The guides show output as it appears on a terminal. Numbers and names vary, so only titles and labels are compared.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/etcdkit/etcdkit/internal/testing/guide"
+	"github.com/etcdkit/etcdkit/test/support/guide"
 )
 
 // The manual is read as plain text on nodes. Only tables, code and a single long word may be wider than the terminal.

@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 func TestLongAClusterWithThePackagedEtcd34(t *testing.T) {

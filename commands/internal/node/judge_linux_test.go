@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
 func TestARestoreFromADirectoryThatLacksKeys(t *testing.T) {

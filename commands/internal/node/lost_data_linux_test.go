@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 const quickHealth = "health --sample 0 --max-latency 1m"

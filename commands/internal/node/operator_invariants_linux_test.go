@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // A step is what the invariants judge.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 )
 
 func TestRestoreAndRebuildAskTheStoreOfMain(t *testing.T) {

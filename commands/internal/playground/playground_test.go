@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/porttest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/porttest"
 )
 
 func TestAPlaygroundListensOnTheGivenPort(t *testing.T) {

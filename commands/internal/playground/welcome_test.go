@@ -7,7 +7,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/testing/screens"
+	"github.com/etcdkit/etcdkit/test/support/screens"
 )
 
 func TestTheWelcomeFitsANarrowTerminal(t *testing.T) {

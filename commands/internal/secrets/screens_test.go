@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/testing/screens"
 	"github.com/etcdkit/etcdkit/secrets"
+	"github.com/etcdkit/etcdkit/test/support/screens"
 )
 
 func TestScreens(t *testing.T) {

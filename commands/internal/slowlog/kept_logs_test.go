@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // truthFile stands beside the logs of an incident.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
-	"github.com/etcdkit/etcdkit/internal/testing/porttest"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/porttest"
 )
 
 const slowSync = `{"level":"warn","ts":"2026-03-01T10:00:05.000Z","caller":"wal/wal.go:805","msg":"slow fdatasync","took":"1.5s","expected-duration":"1s"}` + "\n"

@@ -16,8 +16,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 func TestTopNamesAWriteThatChangedNothing(t *testing.T) {

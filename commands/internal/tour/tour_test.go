@@ -11,10 +11,10 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
-	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/need"
+	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m) }
@@ -47,7 +47,7 @@ func setUp(env *testscript.Env, upstreamEtcdutl string) error {
 	env.Setenv("ETCDCTL_COMMAND_TIMEOUT", clitest.Patience)
 	env.Setenv("UPSTREAM_ETCDUTL", upstreamEtcdutl)
 	// A real Kubernetes keyspace.
-	snapshot, err := filepath.Abs("../../../internal/testing/snapshottest/testdata/kubernetes.db")
+	snapshot, err := filepath.Abs("../../../test/support/snapshottest/testdata/kubernetes.db")
 	env.Setenv("SNAPSHOT", snapshot)
 	return err
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
 type events = []etcdlog.Event

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 func TestAReservedPortIsFreeWhileProgramsStart(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/ports"
-	"github.com/etcdkit/etcdkit/internal/testing/need"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // A drill with --scratch must work in a container that has no folder for temporary files.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
+	"github.com/etcdkit/etcdkit/test/support/tempdir"
 )
 
 // Only regular files are opened, and nothing waits.

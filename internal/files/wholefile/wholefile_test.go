@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
-	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
+	"github.com/etcdkit/etcdkit/test/support/tempdir"
 )
 
 // names returns what is in a folder.

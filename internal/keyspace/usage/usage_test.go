@@ -11,10 +11,10 @@ import (
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/keyspace/usage"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/testing/gendb"
+	"github.com/etcdkit/etcdkit/test/support/gendb"
 )
 
-const kubernetesDB = "../../testing/snapshottest/testdata/kubernetes.db"
+const kubernetesDB = "../../../test/support/snapshottest/testdata/kubernetes.db"
 
 // open returns the keyspace of a file.
 func open(t *testing.T, path string) *keyspace.File {

@@ -11,8 +11,8 @@ import (
 // Kubernetes' modules.
 func TestTheSchemaIsUpToDate(t *testing.T) {
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), "go", "run", ".", "-check", "../schema.txt")
-	cmd.Dir = "gen"
+	cmd := exec.CommandContext(t.Context(), "go", "run", ".", "-check", "../../../internal/kube/schema/schema.txt")
+	cmd.Dir = "../../../tools/gen/schema"
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}

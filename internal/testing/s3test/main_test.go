@@ -1,9 +1,0 @@
-package s3test_test
-
-import (
-	"testing"
-
-	"github.com/etcdkit/etcdkit/internal/testing/machinetest"
-)
-
-func TestMain(m *testing.M) { machinetest.Main(m) }
