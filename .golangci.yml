@@ -42,19 +42,19 @@ linters:
           files: ["${base-path}/snapshot/restore/**", "!$test"]
           deny:
             - { pkg: github.com/etcdkit/etcdkit/snapshot$, desc: "snapshot imports restore, never the reverse" }
-            - pkg: github.com/etcdkit/etcdkit/snapshot/archive
+            - pkg: github.com/etcdkit/etcdkit/snapshot/changelog
               desc: "archive may import restore, never the reverse: restore takes a ChangeLog"
             - pkg: github.com/etcdkit/etcdkit/snapshot/repository
               desc: "repository imports restore, never the reverse"
         archive:
-          files: ["${base-path}/snapshot/archive/**", "${base-path}/snapshot/follower/**", "!$test"]
+          files: ["${base-path}/snapshot/changelog/**", "${base-path}/snapshot/changelog/watch/**", "!$test"]
           deny:
             - { pkg: github.com/etcdkit/etcdkit/snapshot$, desc: "snapshot imports archive, never the reverse" }
             - pkg: github.com/etcdkit/etcdkit/snapshot/repository
               desc: "repository imports archive, never the reverse"
             - { pkg: github.com/etcdkit/etcdkit/snapshot/archiver, desc: "archiver imports archive, never the reverse" }
         repository:
-          files: ["${base-path}/snapshot/repository/**", "${base-path}/snapshot/stream/**", "!$test"]
+          files: ["${base-path}/snapshot/repository/**", "${base-path}/snapshot/internal/stream/**", "!$test"]
           deny: &reading
             - { pkg: github.com/etcdkit/etcdkit/snapshot$, desc: "snapshot imports repository, never the reverse" }
             - pkg: github.com/etcdkit/etcdkit/snapshot/archiver
@@ -127,8 +127,8 @@ linters:
             - "${base-path}/internal/**"
             - "!${base-path}/tools/gen/reference/**"
             - "!${base-path}/internal/testing/**"
-            - "!${base-path}/internal/node/**"
-            - "!${base-path}/internal/diagnosis/**"
+            - "!${base-path}/node/**"
+            - "!${base-path}/health/diagnosis/**"
           deny:
             - pkg: github.com/etcdkit/etcdkit/health
               desc: "domain packages do not import each other: commands combine them"
@@ -143,7 +143,7 @@ linters:
             - "${base-path}/internal/**"
             - "!${base-path}/tools/gen/reference/**"
             - "!$test"
-          deny: [{ pkg: github.com/etcdkit/etcdkit/internal/node$, desc: "only commands import node" }]
+          deny: [{ pkg: github.com/etcdkit/etcdkit/node$, desc: "only commands import node" }]
         not-disk:
           files:
             - "${base-path}/snapshot/**"
@@ -261,7 +261,7 @@ linters:
             - *sources
             - *stream
         timeline:
-          files: ["${base-path}/internal/timeline/**"]
+          files: ["${base-path}/snapshot/timeline/**"]
           deny:
             - pkg: github.com/etcdkit/etcdkit
               desc: "timeline is pure: it gets facts, and has no store and no wording"
@@ -285,7 +285,7 @@ linters:
         - { pattern: '^context\.(Background|TODO)$', msg: "take the caller's context" }
         - { pattern: '^log\.', pkg: '^log$', msg: "return errors, or take a *zap.Logger" }
         - pattern: '^os\.(RemoveAll|MkdirTemp|CreateTemp)$'
-          msg: "a folder that others can write to is hostile: use internal/scratch, or dirfd.Dir.RemoveAll"
+          msg: "a folder that others can write to is hostile: use internal/files/scratch, or dirfd.Dir.RemoveAll"
         - { pattern: '^filepath\.Glob$', msg: "a path from outside may hold brackets: use regular.WithEnding" }
         - pattern: '^os\.(ReadFile|Open)$'
           msg: >-
@@ -293,7 +293,7 @@ linters:
             may be a pipe
         - { pattern: '^yaml\.Marshal$', msg: "it changes or refuses some characters of a text: use output.MarshalYAML" }
         - pattern: '^fileutil\.(TryLockFile|LockFile)$'
-          msg: "it follows links and waits at a pipe: use internal/scratch"
+          msg: "it follows links and waits at a pipe: use internal/files/scratch"
     nolintlint:
       require-explanation: true
       require-specific: true

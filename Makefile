@@ -47,8 +47,8 @@ build: ## build bin/etcdkit, one static binary
 # the tests of DECIDING that start no server, and the recoveries that use each node command.
 WHOLE = ./commands/internal/tour ./test/parity
 DECIDING = ./disk ./health ./health/maintain ./health/upgrade ./secrets ./snapshot/retention ./snapshot/repository \
-	./snapshot/internal/archiving ./internal/codec ./internal/config ./internal/diagnosis/etcdlog ./internal/diagnosis/slowlog ./internal/mvccdb \
-	./internal/node ./internal/timeline
+	./snapshot/archiver/plan ./snapshot/codec ./internal/config ./health/etcdlog ./health/slowlog ./internal/mvccdb \
+	./node ./snapshot/timeline
 RECOVERIES = ^Test(RestoreOfThreeNodes|StopAndStartOfAllNodes|ARebuildFinishesAfterARebootAtEachStep)$$
 
 # If PASSED is the absolute path of a folder, make test lists its passed tests there, and make test-all leaves them out.
@@ -120,11 +120,11 @@ test-race: reference ## run both tiers under the race detector (needs a C compil
 # Packages that start goroutines, for the race step of CI. One that only calls them adds time, and finds nothing new.
 # A test of test/support/need fails if one is missing, and has the exceptions.
 SHARING = ./commands/app ./commands/ctl ./commands/internal/job ./commands/internal/restore ./commands/internal/sources ./commands/top \
-	./disk ./health ./health/live ./secrets ./snapshot ./snapshot/archive ./snapshot/archiver ./snapshot/follower \
-	./snapshot/repository ./snapshot/restore ./snapshot/verify ./internal/cli ./internal/codec ./internal/diagnosis/examination \
-	./internal/diagnosis/lookback ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./internal/etcd/load \
-	./internal/etcd/mirror ./internal/keyspace ./internal/kube ./internal/kube/sample ./internal/mvccdb ./internal/node \
-	./internal/progress ./internal/recovery ./internal/store ./objects
+	./disk ./health ./health/live ./secrets ./snapshot ./snapshot/changelog ./snapshot/archiver ./snapshot/changelog/watch \
+	./snapshot/repository ./snapshot/restore ./snapshot/verify ./internal/cli ./snapshot/codec ./health/examine \
+	./health/examine/lookback ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./internal/etcd/load \
+	./internal/etcd/mirror ./internal/keyspace ./internal/kube ./objects/sample ./internal/mvccdb ./node \
+	./internal/output/progress ./health/recovery ./snapshot/store ./objects
 
 # The check of unsafe pointers finds no races, but slows down bbolt.
 NO_CHECKPTR = -gcflags=all=-d=checkptr=0
@@ -152,7 +152,7 @@ test-seeds: reference ## run the generated tests with the seeds of today, or fro
 	$(TEST) -timeout 90m -run '^TestLongModel(OfClocks|OfRollbacks)?$$' ./snapshot -first-seed $(SEED) -seeds 5000
 	$(TEST) -timeout 90m -run '^TestLongRandomOperator$$' ./commands/internal/node -first-seed $(SEED) -seeds 100
 	$(TEST) -timeout 90m -run '^TestLongRandomIncidents$$' ./commands/internal/node -incidents kept
-	$(TEST) -timeout 90m -run '^TestLong(Accidents|RescueNeverClaimsMoreThanIsTrue)$$' ./internal/rescue -rescue.seed $(SEED)
+	$(TEST) -timeout 90m -run '^TestLong(Accidents|RescueNeverClaimsMoreThanIsTrue)$$' ./snapshot/rescue -rescue.seed $(SEED)
 	$(TEST) -timeout 90m -run '^TestLongRandomJobs$$' ./commands/internal/job -first-seed $(SEED) -seeds 200
 	$(TEST) -timeout 90m -run '^TestLongCausesOfNewLogs$$' ./commands/internal/slowlog -first-seed $(SEED) -seeds 6 -matrix
 	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./test/parity
@@ -224,8 +224,8 @@ gen: ## regenerate the generated docs and completions
 .PHONY: gen-kube
 gen-kube: ## regenerate the tables of Kubernetes resources and objects (downloads Kubernetes' modules)
 	cd tools/gen/resources && $(GO) run . ../../../internal/kube/resources_generated.go
-	cd tools/gen/schema && $(GO) run . ../../../internal/kube/schema/schema.txt
-	cd tools/gen/sample && $(GO) run . ../../../internal/kube/sample/cluster.zst
+	cd tools/gen/schema && $(GO) run . ../../../objects/internal/schema/schema.txt
+	cd tools/gen/sample && $(GO) run . ../../../objects/sample/cluster.zst
 
 .PHONY: picture
 picture: reference ## draw docs/top.svg from a running cluster

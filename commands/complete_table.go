@@ -11,9 +11,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/job"
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/disk"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/secrets"
 )
 
@@ -214,7 +214,7 @@ func offerJobs(_ context.Context, p *prompt) (names []string) {
 		names = directory.Names()
 	}
 	if p.cmd.Name() == "set" {
-		names = append(slices.DeleteFunc(names, backupjob.IsKind), backupjob.Kinds()...)
+		names = append(slices.DeleteFunc(names, scheduler.IsKind), scheduler.Kinds()...)
 	}
 	return names
 }

@@ -15,10 +15,10 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/playground"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // commandOfOthers returns etcdkit's command for one that another tool has, or "".
@@ -219,7 +219,7 @@ func valueOfOthers(cmd *cobra.Command, flag *pflag.Flag) error {
 // refuseCronExpression explains a schedule in the syntax of cron, and translates a daily one.
 func refuseCronExpression(schedule string) error {
 	fields := strings.Fields(schedule)
-	_, err := backupjob.ParseSchedule(schedule)
+	_, err := scheduler.ParseSchedule(schedule)
 	if err == nil || len(fields) != 5 {
 		return nil
 	}

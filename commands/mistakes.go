@@ -14,8 +14,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/kube"
 	"github.com/etcdkit/etcdkit/commands/internal/playground"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
 )
 
 // explainMistakes makes errors about the command line name the nearest command or flag,

@@ -11,7 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // acceptSourceEitherWay lets a command that reads one SOURCE accept it both as an argument and with --from.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Names of the metrics about the history. The time of the last compaction exists since etcd 3.5,

@@ -3,10 +3,10 @@ package health
 import (
 	"slices"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // copiedData reports a node that seems to have run as another member. Only that node can tell, because wrong settings look

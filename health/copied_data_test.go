@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 func TestANameThatACopyHasOverwrittenLeadsToTheNodeOfTheCopy(t *testing.T) {

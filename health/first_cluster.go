@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // firstCluster is the cluster that a repeated check has seen first. A member that has lost its disk can look like a

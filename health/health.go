@@ -19,12 +19,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/problem"
-	"github.com/etcdkit/etcdkit/internal/recovery"
 )
 
 // Sentinels for callers that choose an exit code.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Limits are the thresholds of the judgement. A zero field means that of DefaultLimits.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // certs judges the dates of the certificates that the handshakes with a member have shown.

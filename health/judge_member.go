@@ -8,9 +8,9 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // member judges the facts about one member.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // loginNext is the next step for a silent member if no login has succeeded. It may be the last member that runs.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // peersNext is the next step if members run, but do not reach each other.

@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // metricActivePeers is 1 for each peer to which a member has a connection. It stays 1 for minutes

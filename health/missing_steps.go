@@ -3,8 +3,8 @@ package health
 import (
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/problem"
-	"github.com/etcdkit/etcdkit/internal/recovery"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/recovery"
 )
 
 // missing reports a member of the member list that does not answer.

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/problem"
-	"github.com/etcdkit/etcdkit/internal/recovery"
 )
 
 // whyAlone returns the evidence that the member of this node was configured for a cluster only after its first start, or "".

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/recovery"
 )
 
 func TestAClusterOfItsOwn(t *testing.T) {

@@ -16,11 +16,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/problem"
-	"github.com/etcdkit/etcdkit/internal/recovery"
 )
 
 // Peer is the result of a connection from this host to a peer URL of a member.

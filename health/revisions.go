@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/problem"
+	"github.com/etcdkit/etcdkit/health/problem"
 )
 
 // divergence is the evidence that members have applied the same entries with different results.

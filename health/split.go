@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/recovery"
 )
 
 // This file has the steps from several clusters to one that work for any etcd. Package recovery has those with the node commands.

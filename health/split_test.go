@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/recovery"
 )
 
 func TestTheFirstAdviceForAMemberThatIsAlone(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 )
 
 func TestTheWaitForMembersBeginsBeforeTheFirstConnection(t *testing.T) {

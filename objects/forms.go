@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/kube/schema"
+	"github.com/etcdkit/etcdkit/objects/internal/schema"
 )
 
 var errIntOrString = errors.New("a value is neither a number nor a string")

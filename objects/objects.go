@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/kube/schema"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects/internal/schema"
 )
 
 // ErrNotObject means that a value is not a Kubernetes object.

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/etcdkit/etcdkit/internal/kube/schema"
+	"github.com/etcdkit/etcdkit/objects/internal/schema"
 )
 
 // wireField is a field of a message as it is stored.

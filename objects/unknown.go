@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/etcdkit/etcdkit/internal/kube/schema"
+	"github.com/etcdkit/etcdkit/objects/internal/schema"
 )
 
 // maxGuesses bounds how deep messages are looked for in unknown bytes.

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/test/support/certs"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -131,7 +131,7 @@ func changeTheSettings(t *testing.T, n *ansibleNode) {
 
 	n.vars["vault_secret"] = s3.SecretKey
 	n.play(0, "-vvv", "job backup: installed", "write age: {}")
-	if got, err := backupjob.ReadVariables(n.folder + "/etc/etcdkit/backup.env"); err != nil || got.Values["ODD"] != oddSecret {
+	if got, err := scheduler.ReadVariables(n.folder + "/etc/etcdkit/backup.env"); err != nil || got.Values["ODD"] != oddSecret {
 		t.Errorf("the secret has not arrived unchanged: %v", err)
 	}
 	n.run(0, "etcdkit job run backup --test-chat")

@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 )
 
 // Place is where a stored version of an object was found.

@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 )
 
 // walPut is a write in the write-ahead log. Its slices are valid only during the
@@ -103,10 +103,10 @@ func (w *walLog) file(ctx context.Context, path string) (err error) {
 
 // readSettled reads a segment again until its last damage stays in its place, because a
 // running member may have been writing there, or shortening the file.
-func readSettled(ctx context.Context, path string) (*raftlog.Log, error) {
+func readSettled(ctx context.Context, path string) (*wal.Log, error) {
 	before := int64(-1)
 	for try := 1; ; try++ {
-		log, err := raftlog.ReadFile(ctx, path)
+		log, err := wal.ReadFile(ctx, path)
 		if errors.Is(err, io.EOF) && try < maxTries {
 			continue
 		}
@@ -125,12 +125,12 @@ func readSettled(ctx context.Context, path string) (*raftlog.Log, error) {
 }
 
 // entry finds the writes of an entry. If it cannot be decoded, its bytes are searched.
-func (w *walLog) entry(e *raftlog.Entry) error {
+func (w *walLog) entry(e *wal.Entry) error {
 	loaded, err := e.Load()
 	if err != nil {
 		return err
 	}
-	request, err := raftlog.Decode(loaded)
+	request, err := wal.Decode(loaded)
 	if err != nil {
 		return w.search(loaded.GetData(), 0, len(loaded.GetData()))
 	}

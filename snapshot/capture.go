@@ -13,8 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
 var errNoQuorum = errors.New("the member has no quorum, or is a learner")

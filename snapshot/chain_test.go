@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
@@ -133,7 +133,7 @@ func TestTheLinkAtABackupIsChecked(t *testing.T) {
 		t.Errorf("%+v, %v; want that only the log after the second backup is bad", links, err)
 	}
 	moment := repository.Moment{Revision: second.Revision + 1}
-	if _, _, err := l.restore(moment); !errors.Is(err, archive.ErrForeign) {
+	if _, _, err := l.restore(moment); !errors.Is(err, changelog.ErrForeign) {
 		t.Errorf("a restore after the second backup: %v, want ErrForeign", err)
 	}
 	l.save()
@@ -171,7 +171,7 @@ func TestNoBackupOfAnotherHistoryIsCopied(t *testing.T) {
 	l.write(5)
 	l.save()
 	l.archive()
-	if copied, err := snapshot.CopyBackups(t.Context(), l.repo, to, snapshot.CopyOptions{}); len(copied) > 0 || !errors.Is(err, archive.ErrForked) {
+	if copied, err := snapshot.CopyBackups(t.Context(), l.repo, to, snapshot.CopyOptions{}); len(copied) > 0 || !errors.Is(err, changelog.ErrForked) {
 		t.Errorf("%+v, %v; want no backup, and ErrForked", copied, err)
 	}
 }

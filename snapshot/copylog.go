@@ -8,14 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // CopyLogs copies the logs of changes from one repository to another. It skips what already exists. An empty cluster
 // selects all clusters. now is the time by the clock of the second repository, for the locks of its objects.
-func CopyLogs(ctx context.Context, from, to store.Store, cluster string, now time.Time) (all []*archive.CopiedLog, err error) {
+func CopyLogs(ctx context.Context, from, to store.Store, cluster string, now time.Time) (all []*changelog.CopiedLog, err error) {
 	l, err := repository.ReadListing(ctx, from, cluster)
 	if err != nil {
 		return nil, err
@@ -25,8 +25,8 @@ func CopyLogs(ctx context.Context, from, to store.Store, cluster string, now tim
 		if len(l.Logs[id]) == 0 {
 			continue
 		}
-		log := &archive.Log{Repository: from, ClusterID: id}
-		copied, err := log.Copy(ctx, archive.CopyOptions{From: repository.WithoutSigning(from), To: repository.WithoutSigning(to), Now: now}) // signatures are copied unchanged
+		log := &changelog.Log{Repository: from, ClusterID: id}
+		copied, err := log.Copy(ctx, changelog.CopyOptions{From: repository.WithoutSigning(from), To: repository.WithoutSigning(to), Now: now}) // signatures are copied unchanged
 		all, failed = append(all, copied), append(failed, err)
 		if ctx.Err() != nil {
 			break
@@ -40,7 +40,7 @@ func CopyLogs(ctx context.Context, from, to store.Store, cluster string, now tim
 // They would displace the bases of that history there.
 func withoutOtherHistories(ctx context.Context, source, target *repository.Listing, all []*repository.Backup) (_ []*repository.Backup, causes []error) {
 	for _, id := range slices.Sorted(maps.Keys(source.Logs)) {
-		log := &archive.Log{Repository: source.Repo, ClusterID: id}
+		log := &changelog.Log{Repository: source.Repo, ClusterID: id}
 		if err := log.CheckCopy(ctx, repository.WithoutSigning(target.Repo), source.Logs[id], target.Logs[id]); err != nil {
 			all = slices.DeleteFunc(all, func(b *repository.Backup) bool { return b.ClusterID == id })
 			causes = append(causes, fmt.Errorf("no backup of cluster %s was copied: %w", id, err))

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // A log is copied with its signatures. Segments without one are named, and the others are copied.
@@ -24,7 +24,7 @@ func TestASignedLogIsCopied(t *testing.T) {
 	if err != nil || len(copied) != 1 || copied[0].Revision != end || copied[0].Segments < 2 {
 		t.Fatalf("%+v, %v; want all segments up to revision %d", copied, err, end)
 	}
-	log := &archive.Log{Repository: ours.Repository(to), ClusterID: l.first.ClusterID, Lineage: l.first.Lineage}
+	log := &changelog.Log{Repository: ours.Repository(to), ClusterID: l.first.ClusterID, Lineage: l.first.Lineage}
 	segments, err := log.Segments(t.Context(), l.first.Revision, end)
 	if err != nil || len(segments) != copied[0].Segments {
 		t.Errorf("the copy has %d segments, %v; want %d", len(segments), err, copied[0].Segments)

@@ -9,11 +9,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // maxHeads limits the number of lineages that a new backup is compared with.
@@ -80,7 +80,7 @@ func (e *earlier) ask(ctx context.Context, c *candidate, repo store.Store, m *re
 // loggedLineage returns the lineage of a log whose archiver holds or held its lock in this cluster, or "". The key of a lock
 // is unique, so this also proves the lineage of encrypted backups whose keys prove nothing.
 func (k *keeper) loggedLineage(ctx context.Context, c *candidate, m *repository.Manifest) string {
-	lineage, lock, end := archive.LastLock(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID])
+	lineage, lock, end := changelog.LastLock(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID])
 	if lock == "" {
 		return ""
 	}
@@ -97,18 +97,18 @@ func (k *keeper) loggedLineage(ctx context.Context, c *candidate, m *repository.
 // forkedLineages returns the lineages of logs whose end the cluster contradicts. A restore would take these logs for the
 // history of the new backup.
 func (k *keeper) forkedLineages(ctx context.Context, c *candidate, m *repository.Manifest) (lineages []string) {
-	client, ok := c.client.(follower.Client)
+	client, ok := c.client.(watch.Client)
 	if !ok || !m.Quorum {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for _, end := range k.logEnds(ctx, m.ClusterID, 0) {
-		check := follower.Position.Check
-		if m.EarliestRevision()-end.Last >= follower.SafeBacklog {
-			check = follower.Position.CheckWithoutWatch
+		check := watch.Position.Check
+		if m.EarliestRevision()-end.Last >= watch.SafeBacklog {
+			check = watch.Position.CheckWithoutWatch
 		}
-		if errors.Is(check(follower.AfterSegment(end), ctx, client), follower.ErrHistory) {
+		if errors.Is(check(watch.AfterSegment(end), ctx, client), watch.ErrHistory) {
 			lineages = append(lineages, end.Lineage)
 		}
 	}
@@ -133,8 +133,8 @@ func (k *keeper) contradictingLogs(ctx context.Context, m *repository.Manifest) 
 }
 
 // logEnds returns the ends of the logs that go beyond a revision. An unreadable log must not prevent a backup, so it only causes a warning.
-func (k *keeper) logEnds(ctx context.Context, cluster string, revision int64) []*archive.Manifest {
-	ends, unread := archive.EndsBeyond(ctx, k.repo, cluster, k.logs[cluster], revision)
+func (k *keeper) logEnds(ctx context.Context, cluster string, revision int64) []*changelog.Manifest {
+	ends, unread := changelog.EndsBeyond(ctx, k.repo, cluster, k.logs[cluster], revision)
 	if err := repository.FirstFailure(unread); err != nil && k.earlier.err == nil {
 		if text := "cannot check whether the cluster was rolled back: " + err.Error(); !slices.Contains(k.warnings, text) {
 			k.warnings = append(k.warnings, text)

@@ -7,8 +7,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
 // examine reads the file of an unencoded snapshot and sets the manifest's details from it.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 func fail(t *testing.T, err error) {

@@ -13,8 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/test/support/need"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 	"github.com/etcdkit/etcdkit/test/support/s3test"
 )

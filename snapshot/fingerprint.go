@@ -9,8 +9,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // fingerprintOf describes the oldest keys of the snapshot. During a compaction the list

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 func fingerprinted(revision, below int64, keys ...string) *timeline.Backup {

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // If nothing is written, the archive is still as new as the last look at the cluster.
@@ -18,15 +18,15 @@ func TestAnIdleClusterHasAFreshArchive(t *testing.T) {
 	l.archive()
 	end := l.timeOf(last)
 	since, until := end.Add(time.Minute), end.Add(time.Hour)
-	idle := archive.Idle{
+	idle := changelog.Idle{
 		ClusterID: l.first.ClusterID, Lineage: l.first.Lineage,
-		Since: archive.Mark{Revision: last, From: since, To: since}, Until: archive.Mark{Revision: last, From: until, To: until},
+		Since: changelog.Mark{Revision: last, From: since, To: since}, Until: changelog.Mark{Revision: last, From: until, To: until},
 	}
 	other, later := idle, idle
 	other.Lineage = "another"
 	later.Since.Revision, later.Until.Revision = last+1, last+1
 	for name, tc := range map[string]struct {
-		idle  archive.Idle
+		idle  changelog.Idle
 		fresh bool
 	}{
 		"of the end of the log":  {idle, true},
@@ -44,10 +44,10 @@ func TestAnIdleClusterHasAFreshArchive(t *testing.T) {
 			t.Errorf("%s: %+v, %v, want %v", name, f, err, want)
 		}
 		r, _, err := l.restore(repository.Moment{Time: until.Add(-time.Minute)})
-		if (tc.fresh && (err != nil || r.SourceRevision != last)) || (!tc.fresh && !errors.Is(err, archive.ErrTime)) {
+		if (tc.fresh && (err != nil || r.SourceRevision != last)) || (!tc.fresh && !errors.Is(err, changelog.ErrTime)) {
 			t.Errorf("%s: restored %+v, %v", name, r, err)
 		}
-		if _, _, err := l.restore(repository.Moment{Time: until.Add(time.Minute)}); !errors.Is(err, archive.ErrTime) {
+		if _, _, err := l.restore(repository.Moment{Time: until.Add(time.Minute)}); !errors.Is(err, changelog.ErrTime) {
 			t.Errorf("%s: a time after it: %v, want ErrTime", name, err)
 		}
 	}

@@ -21,9 +21,9 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 	"github.com/etcdkit/etcdkit/test/support/s3test"
 )

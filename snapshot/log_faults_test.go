@@ -15,11 +15,11 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
@@ -70,7 +70,7 @@ func (l *logged) duplicate() store.Store {
 
 // readLog reads all changes after a revision from a repository.
 func (l *logged) readLog(repo store.Store, after int64) error {
-	log := &archive.Log{Repository: repo, ClusterID: l.first.ClusterID}
+	log := &changelog.Log{Repository: repo, ClusterID: l.first.ClusterID}
 	return log.Each(l.t.Context(), after, l.at.First-1, func(*mvccdb.Record) error { return nil }, func(int64, int64) error { return nil })
 }
 
@@ -162,7 +162,7 @@ func TestMergingDoesNotChangeWhatIsTrusted(t *testing.T) {
 		t.Errorf("%d unsigned segments are now in a signed pack, %v", removed, err)
 	}
 	losing := writer.Repository(flawed{Store: forged, lost: ".minisig"})
-	if _, err := losing.Put(t.Context(), archive.Folder(l.first.ClusterID)+"segment.json", strings.NewReader("{}"), store.PutOptions{}); err == nil {
+	if _, err := losing.Put(t.Context(), changelog.Folder(l.first.ClusterID)+"segment.json", strings.NewReader("{}"), store.PutOptions{}); err == nil {
 		t.Error("a lost signature was not reported")
 	}
 }
@@ -233,7 +233,7 @@ func TestALogIsCheckedWhileItIsMerged(t *testing.T) {
 	l.write(35)
 	l.archive()
 	removed := 0
-	log := archive.Log{Repository: &mergingLater{Store: l.repo, merge: func() { removed, _ = l.merge(l.repo) }}, ClusterID: l.first.ClusterID}
+	log := changelog.Log{Repository: &mergingLater{Store: l.repo, merge: func() { removed, _ = l.merge(l.repo) }}, ClusterID: l.first.ClusterID}
 	if _, err := log.Check(t.Context(), l.first.Revision, l.at.First-1); err != nil || removed == 0 {
 		t.Errorf("merged %d segments, then %v", removed, err)
 	}
@@ -242,12 +242,12 @@ func TestALogIsCheckedWhileItIsMerged(t *testing.T) {
 // A forged record of pruning would hide every later loss.
 func TestAForgedRecordOfPruningIsNotSigned(t *testing.T) {
 	t.Parallel()
-	ours, folder, key := signer(t), store.NewFolder(t.TempDir()), archive.Folder("c")+"pruned.json"
+	ours, folder, key := signer(t), store.NewFolder(t.TempDir()), changelog.Folder("c")+"pruned.json"
 	if _, err := folder.Put(t.Context(), key, strings.NewReader(`{"a":999}`), store.PutOptions{Size: 9}); err != nil {
 		t.Fatal(err)
 	}
 	for _, lineage := range []string{"a", "b"} {
-		archive.RecordPruned(t.Context(), repository.Signing{Key: ours.Key}.Repository(folder), "c", 5, lineage)
+		changelog.RecordPruned(t.Context(), repository.Signing{Key: ours.Key}.Repository(folder), "c", 5, lineage)
 	}
 	body, _, err := ours.Repository(folder).Get(t.Context(), key)
 	if err != nil {
@@ -268,7 +268,7 @@ func TestAnUnreadablePackIsNotDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	for after := l.first.Revision; after < l.at.First-1; after += 7 {
-		if err := l.readLog(flawed{Store: l.repo, unreadable: ".pack"}, after); archive.IsDamage(err) {
+		if err := l.readLog(flawed{Store: l.repo, unreadable: ".pack"}, after); changelog.IsDamage(err) {
 			t.Error(err)
 		}
 	}
@@ -332,7 +332,7 @@ func TestAPackThatCannotBeRepairedKeepsItsSegmentsAndBlocksNoOtherHour(t *testin
 	}
 	last := l.firstKey(strings.TrimSuffix(rest, ".pack") + ".log.zst")
 	removed, err := l.merge(l.repo)
-	if damaged, ok := errors.AsType[*archive.MergeError](err); !ok || damaged.Last[l.first.Lineage] == 0 || removed == 0 {
+	if damaged, ok := errors.AsType[*changelog.MergeError](err); !ok || damaged.Last[l.first.Lineage] == 0 || removed == 0 {
 		t.Errorf("merged %d segments, %v; want the other hours, and a MergeError", removed, err)
 	}
 	if _, err := l.repo.Stat(t.Context(), last); err != nil {

@@ -10,8 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/test/support/repositorytest"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
@@ -40,7 +40,7 @@ func keeperWithLog(t *testing.T) *keeper {
 	repo := repositorytest.New()
 	repo.Add(t, time.Hour, nil)
 	var data bytes.Buffer
-	w, err := archive.NewSegment(&data, archive.Origin{ClusterID: repositorytest.ClusterID, Lineage: "l", First: 294}, archive.Writer{Run: "0123abcd"}, codec.Codec{})
+	w, err := changelog.NewSegment(&data, changelog.Origin{ClusterID: repositorytest.ClusterID, Lineage: "l", First: 294}, changelog.Writer{Run: "0123abcd"}, codec.Codec{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
@@ -26,7 +26,7 @@ func simulate(t *testing.T, steps func(*simulation)) {
 
 // beginAnew saves a base, and a segment after it that continues no other one.
 func (s *simulation) beginAnew() *repository.Manifest {
-	base := s.save(s.repo, SaveOptions{Base: archive.LaterBase}, true)
+	base := s.save(s.repo, SaveOptions{Base: changelog.LaterBase}, true)
 	s.log = &logEnd{state: s.now, lineage: base.Lineage}
 	s.write()
 	s.storeSegment(s.now.revision)

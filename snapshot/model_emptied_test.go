@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // This file has the checks of TestModel for the alert about an emptied cluster.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -85,7 +85,7 @@ func TestPruningKeepsTheSegmentThatShowsARollback(t *testing.T) {
 		s.write()
 		s.storeSegment(rolledBack.Revision)
 		s.storeSegment(s.now.revision)
-		s.save(s.repo, SaveOptions{Base: archive.LaterBase}, true)
+		s.save(s.repo, SaveOptions{Base: changelog.LaterBase}, true)
 		s.prune()
 		if got := s.restoreLatest(repository.Moment{Revision: rolledBack.Revision + 1}); !errors.Is(got.err, errRolledBack) {
 			s.fail("got %v", got)
@@ -95,11 +95,11 @@ func TestPruningKeepsTheSegmentThatShowsARollback(t *testing.T) {
 
 // loseSegment deletes the manifest of the segment that ends with a revision.
 func (s *simulation) loseSegment(last int64) {
-	objects, err := s.repo.List(s.Context(), archive.Folder(s.cluster))
+	objects, err := s.repo.List(s.Context(), changelog.Folder(s.cluster))
 	s.must(err)
 	s.hurt = true
 	for _, o := range objects {
-		if archive.LastIn(o.Key) == last {
+		if changelog.LastIn(o.Key) == last {
 			s.must(s.repo.Delete(s.Context(), o.Key))
 			s.hurtKeys = append(s.hurtKeys, o.Key)
 		}

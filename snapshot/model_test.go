@@ -17,10 +17,10 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
@@ -80,7 +80,7 @@ func simulateSteps(t *testing.T, seed uint64) {
 	}
 }
 
-var atEnd = repository.Moment{Revision: archive.End}
+var atEnd = repository.Moment{Revision: changelog.End}
 
 // restored is the result of a restore.
 type restored struct {
@@ -118,7 +118,7 @@ func (s *simulation) restore(name string, opts repository.OpenOptions) restored 
 	}
 	defer o.Close()
 	r := restored{state: s.backups[o.Name], base: o.Manifest, said: strings.Join(append(o.Notes, o.Warning), "\n"), omitted: o.Omitted(s.Context())}
-	if log, ok := o.Changes.(*archive.Log); ok {
+	if log, ok := o.Changes.(*changelog.Log); ok {
 		r.state, err = s.replay(log, r.state, o.Revision)
 	} else if o.Source().CheckBase != nil {
 		err = s.askWitness(o.Manifest)
@@ -156,7 +156,7 @@ var (
 )
 
 // replay compares the last change of a base with the log, like a restore, and then applies the log.
-func (s *simulation) replay(log *archive.Log, base *state, revision int64) (*state, error) {
+func (s *simulation) replay(log *changelog.Log, base *state, revision int64) (*state, error) {
 	refuses, err := log.Contradicts(s.Context(), s.change(base), base.revision)
 	if err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func (s *simulation) replay(log *archive.Log, base *state, revision int64) (*sta
 
 // askWitness compares a backup that a time has selected with the log, like a restore.
 func (s *simulation) askWitness(m *repository.Manifest) error {
-	log, base := &archive.Log{Repository: s.repo, ClusterID: s.cluster, Lineage: m.Lineage}, s.backups[m.Name]
+	log, base := &changelog.Log{Repository: s.repo, ClusterID: s.cluster, Lineage: m.Lineage}, s.backups[m.Name]
 	refuses, err := log.Contradicts(s.Context(), s.change(base), base.revision)
 	if refuses {
 		_, err = s.replay(log, base, base.revision+1)
@@ -199,13 +199,13 @@ func (s *simulation) restoreFromOtherBase(o *repository.Opened, wasChosen bool) 
 	if s.repo.unreadable != "" { // any command may fail now
 		return nil
 	}
-	log := &archive.Log{Repository: s.repo, ClusterID: s.cluster, Lineage: o.Manifest.Lineage}
+	log := &changelog.Log{Repository: s.repo, ClusterID: s.cluster, Lineage: o.Manifest.Lineage}
 	other := s.trueBase(log, o.Revision)
 	if spare := path.Base(o.Older(s.repo.url)); s.backups[spare] != nil {
 		// The refusal recommends the spare only if the log leads on from it. Without damage, only a prune can prevent that:
 		// it may keep an old backup for its files, but not the log after it.
 		_, err := log.CheckAfter(s.Context(), s.backups[spare].revision, o.Revision)
-		isPruned := errors.Is(err, archive.ErrGap) && s.backups[spare].revision < s.prunedUpTo && other == ""
+		isPruned := errors.Is(err, changelog.ErrGap) && s.backups[spare].revision < s.prunedUpTo && other == ""
 		if err == nil || (!s.hurt && !isPruned) {
 			other = spare
 		}
@@ -223,7 +223,7 @@ func (s *simulation) restoreFromOtherBase(o *repository.Opened, wasChosen bool) 
 }
 
 // trueBase returns the name of a good backup from which a log leads to the true state at a revision, or "".
-func (s *simulation) trueBase(log *archive.Log, revision int64) string {
+func (s *simulation) trueBase(log *changelog.Log, revision int64) string {
 	all, err := repository.List(s.Context(), s.repo, s.cluster)
 	s.must(err)
 	for _, b := range all {
@@ -345,7 +345,7 @@ func (s *simulation) checkEnd(r report, latest, end restored) {
 	s.must(err)
 	verified, err := l.Windows(s.Context(), r.Backups) // as in verify --chain
 	s.must(err)
-	lastIn := func(windows []archive.Window) (last int64) {
+	lastIn := func(windows []changelog.Window) (last int64) {
 		for _, w := range windows {
 			if r.OtherHistory(s.cluster, w.Lineage) == "" {
 				last = max(last, w.Last)
@@ -422,7 +422,7 @@ func (s *simulation) checkIndex(before report) {
 	_, err := repository.UpdateIndex(s.Context(), s.repo, s.cluster)
 	s.must(err)
 	with := s.report()
-	s.must(s.repo.Delete(s.Context(), archive.Folder(s.cluster)+"index.zst"))
+	s.must(s.repo.Delete(s.Context(), changelog.Folder(s.cluster)+"index.zst"))
 	if without := s.report(); with.String() != without.String() || before.String() != without.String() {
 		s.fail("the index changes the answers from\n%v\nto\n%v\nor\n%v", without, with, before)
 	}
@@ -559,7 +559,7 @@ func (s *simulation) checkBounded(before, r report) {
 		s.fail("too many old backups remain: %q", old)
 	}
 	for _, key := range s.repo.keys {
-		if last := archive.LastIn(key); last > 0 && last < oldest && time.Since(s.repo.objects[key].Modified) > s.policy.Log {
+		if last := changelog.LastIn(key); last > 0 && last < oldest && time.Since(s.repo.objects[key].Modified) > s.policy.Log {
 			s.fail("%s is older than all backups", key)
 		}
 	}

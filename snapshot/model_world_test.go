@@ -24,13 +24,13 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // This file simulates a cluster and its jobs for TestModel. The cluster is simulated, and so are its snapshots and its answers.
@@ -204,15 +204,15 @@ type simulation struct {
 
 	now      *state
 	states   []*state
-	backups  map[string]*state          // by name
-	segments map[string]*state          // the last one of each, by its checksum
-	timings  map[string]*archive.Timing // of each segment, by its checksum
-	lastOf   map[string]*state          // the last archived one, by lineage
-	log      *logEnd                    // nil before the first base
-	skew     time.Duration              // of the clock of the next save
-	skewed   bool                       // a clock has been wrong
-	hurt     bool                       // an object was lost, or has been unreadable
-	hurtKeys []string                   // the keys of these objects
+	backups  map[string]*state            // by name
+	segments map[string]*state            // the last one of each, by its checksum
+	timings  map[string]*changelog.Timing // of each segment, by its checksum
+	lastOf   map[string]*state            // the last archived one, by lineage
+	log      *logEnd                      // nil before the first base
+	skew     time.Duration                // of the clock of the next save
+	skewed   bool                         // a clock has been wrong
+	hurt     bool                         // an object was lost, or has been unreadable
+	hurtKeys []string                     // the keys of these objects
 
 	prunedUpTo int64 // the highest revision up to which a prune has deleted a change log
 	runs       int
@@ -222,7 +222,7 @@ type simulation struct {
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
 	s := &simulation{T: t, Rand: rand.New(rand.NewPCG(seed, 52)), backups: map[string]*state{}, segments: map[string]*state{}, lastOf: map[string]*state{}}
-	s.cluster, s.files, s.timings = modelCluster, map[string]string{}, map[string]*archive.Timing{}
+	s.cluster, s.files, s.timings = modelCluster, map[string]string{}, map[string]*changelog.Timing{}
 	s.ordinary, s.kubernetes, s.encrypted = s.oneIn(3), s.oneIn(2), s.oneIn(2)
 	s.repo = newBucket([]string{"s3://bucket/", "memory/", "memory/", "memory/"}[s.IntN(4)])
 	s.policy = []retention.Policy{{Last: 1}, {Last: 2}, {Last: 1, Daily: 2}, {Within: 12 * time.Hour}}[s.IntN(4)]
@@ -395,13 +395,13 @@ func (s *simulation) answer(e *earlier, quorum bool) {
 // storeSegment archives the revisions up to one.
 func (s *simulation) storeSegment(last int64) {
 	var data bytes.Buffer
-	at := archive.Origin{ClusterID: s.cluster, Lineage: s.log.lineage, First: s.log.revision + 1, Previous: s.log.previous}
-	w, err := archive.NewSegment(&data, at, archive.Writer{Run: s.newRun()}, codec.Codec{})
+	at := changelog.Origin{ClusterID: s.cluster, Lineage: s.log.lineage, First: s.log.revision + 1, Previous: s.log.previous}
+	w, err := changelog.NewSegment(&data, at, changelog.Writer{Run: s.newRun()}, codec.Codec{})
 	s.must(err)
-	timing := *cmp.Or(s.timings[at.Previous], &archive.Timing{After: at.First - 1})
+	timing := *cmp.Or(s.timings[at.Previous], &changelog.Timing{After: at.First - 1})
 	for n := at.First; n <= last; n++ {
 		next := s.now.back(n)
-		mark := archive.Mark{Revision: n, From: next.at, To: next.at}
+		mark := changelog.Mark{Revision: n, From: next.at, To: next.at}
 		s.must(errors.Join(w.Event(s.change(next)), w.Mark(mark)))
 		timing.First, timing.Last = cmp.Or(timing.First, mark), mark
 	}
@@ -424,7 +424,7 @@ func (s *simulation) change(to *state) *mvccdb.Record {
 
 func (s *simulation) merge() {
 	if s.log != nil {
-		removed, err := (&archive.Log{Repository: s.repo, ClusterID: s.cluster, Lineage: s.log.lineage}).Merge(s.Context(), time.Now(), s.newRun())
+		removed, err := (&changelog.Log{Repository: s.repo, ClusterID: s.cluster, Lineage: s.log.lineage}).Merge(s.Context(), time.Now(), s.newRun())
 		s.note("merged %d segments: %v", removed, err)
 	}
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
@@ -30,7 +30,7 @@ type logged struct {
 	client *clientv3.Client
 	repo   store.Store
 	first  *repository.Manifest // of the first backup
-	at     archive.Origin       // where the log continues
+	at     changelog.Origin     // where the log continues
 	values map[int64]string     // of the only key, by revision
 }
 
@@ -41,7 +41,7 @@ func newLogged(t *testing.T, repo store.Store) *logged {
 	etcdtest.Fill(t, l.client, "other/", 20, 100) // prove that later backups belong to the same lineage
 	l.write(5)
 	l.first = l.save()
-	l.at = archive.Origin{ClusterID: l.first.ClusterID, Lineage: l.first.Lineage, First: l.first.Revision + 1}
+	l.at = changelog.Origin{ClusterID: l.first.ClusterID, Lineage: l.first.Lineage, First: l.first.Revision + 1}
 	return l
 }
 
@@ -134,7 +134,7 @@ func TestEveryMomentInALogIsRestored(t *testing.T) {
 		{repository.Moment{Revision: l.first.Revision + 1}, l.first.Revision + 1},
 		{repository.Moment{Revision: second.Revision}, second.Revision},
 		{repository.Moment{Revision: second.Revision + 4}, second.Revision + 4},
-		{repository.Moment{Revision: archive.End}, last},
+		{repository.Moment{Revision: changelog.End}, last},
 		{repository.Moment{Time: l.timeOf(second.Revision + 9).Add(30 * time.Second)}, second.Revision + 9},
 		{repository.Moment{Time: l.first.CreatedAt.Add(30 * time.Minute)}, l.first.Revision}, // the log contradicts the time of the second backup
 	} {
@@ -151,10 +151,10 @@ func TestEveryMomentInALogIsRestored(t *testing.T) {
 		moment repository.Moment
 		want   error
 	}{
-		"after the end":            {repository.Moment{Time: l.timeOf(last + 1)}, archive.ErrTime},
-		"a revision after the end": {repository.Moment{Revision: last + 1}, archive.ErrGap},
+		"after the end":            {repository.Moment{Time: l.timeOf(last + 1)}, changelog.ErrTime},
+		"a revision after the end": {repository.Moment{Revision: last + 1}, changelog.ErrGap},
 		"before the first backup":  {repository.Moment{Time: l.first.CreatedAt.Add(-time.Hour)}, repository.ErrMoment},
-		"a revision in the future": {repository.Moment{Revision: 1 << 40}, archive.ErrGap},
+		"a revision in the future": {repository.Moment{Revision: 1 << 40}, changelog.ErrGap},
 	} {
 		_, _, err := l.restore(tc.moment)
 		if !errors.Is(err, tc.want) || !strings.Contains(hint.Of(err), fmt.Sprintf("revisions %d to %d", l.first.Revision, last)) {
@@ -169,7 +169,7 @@ func TestMembersRestoredMinutesApartAreEqual(t *testing.T) {
 	l := newLogged(t, store.NewFolder(t.TempDir()))
 	l.write(20)
 	l.archive()
-	one, value, err := l.restore(repository.Moment{Revision: archive.End})
+	one, value, err := l.restore(repository.Moment{Revision: changelog.End})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 

@@ -11,11 +11,11 @@ import (
 	"aead.dev/minisign"
 	"filippo.io/age"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
@@ -23,7 +23,7 @@ import (
 // logObjects returns the number of objects in the log.
 func (l *logged) logObjects() int {
 	l.t.Helper()
-	all, err := l.repo.List(l.t.Context(), archive.Folder(l.first.ClusterID))
+	all, err := l.repo.List(l.t.Context(), changelog.Folder(l.first.ClusterID))
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
 		l.write(1)
 		l.save()
 		l.archive()
-		if objects, err := l.repo.List(t.Context(), archive.Folder(l.first.ClusterID)); err != nil {
+		if objects, err := l.repo.List(t.Context(), changelog.Folder(l.first.ClusterID)); err != nil {
 			t.Fatal(err)
 		} else if tc.size != nil { // the manifest of the first segment comes before its data
 			if _, err := l.repo.Put(t.Context(), objects[1].Key, strings.NewReader(strings.Repeat("x", int(tc.size(objects[1].Size)))), store.PutOptions{}); err != nil {
@@ -181,7 +181,7 @@ func (l *logged) saveKind(kind, recipient string) *repository.Manifest {
 	opts.Keep = strings.Contains(kind, "k")
 	var err error
 	if strings.Contains(kind, "a") {
-		opts.Base = archive.LaterBase
+		opts.Base = changelog.LaterBase
 	}
 	if strings.Contains(kind, "e") {
 		opts.Recipients, err = age.ParseRecipients(strings.NewReader(recipient))
@@ -267,7 +267,7 @@ func TestASegmentWithoutItsSignatureCountsAsDamaged(t *testing.T) {
 		l.save()
 	}
 	l.archive()
-	objects, err := l.repo.List(t.Context(), archive.Folder(l.first.ClusterID))
+	objects, err := l.repo.List(t.Context(), changelog.Folder(l.first.ClusterID))
 	if err == nil {
 		_, err = l.repo.Put(t.Context(), objects[4].Key, strings.NewReader("x"), store.PutOptions{}) // the signature of the second segment
 	}

@@ -11,15 +11,15 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/progress"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // Defaults of SaveOptions.
@@ -83,7 +83,7 @@ type SaveOptions struct {
 	// error ends the save.
 	ClearText func() error
 	// Base and Required are set by an archiver, as in repository.Writer.
-	Base     archive.Role
+	Base     changelog.Role
 	Required bool
 
 	examineFile bool // examine the stored file instead of the stream

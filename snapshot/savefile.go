@@ -13,9 +13,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // SaveFile writes a snapshot to the file called name, and its manifest to name.json. An

@@ -15,10 +15,10 @@ import (
 
 	"aead.dev/minisign"
 
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 

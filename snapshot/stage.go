@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 )
 
 // limitBurst is the number of bytes that can be sent at once under a rate limit.

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
@@ -75,15 +75,15 @@ func TestAQuietTimeBeforeAPrunedLogMakesNoGap(t *testing.T) {
 	l.write(3)
 	l.archive()
 	// An Idle from an earlier second than the last segment would not be read.
-	quiet := archive.Mark{Revision: l.first.Revision, To: l.first.CompletedAt().Add(time.Second)}
-	if err := (archive.Idle{ClusterID: l.at.ClusterID, Lineage: l.at.Lineage, Since: quiet, Until: quiet}).Store(t.Context(), l.repo); err != nil {
+	quiet := changelog.Mark{Revision: l.first.Revision, To: l.first.CompletedAt().Add(time.Second)}
+	if err := (changelog.Idle{ClusterID: l.at.ClusterID, Lineage: l.at.Lineage, Since: quiet, Until: quiet}).Store(t.Context(), l.repo); err != nil {
 		t.Fatal(err)
 	}
 	for _, tc := range []struct {
 		pruned  int64
 		windows int
 	}{{l.first.Revision, 2}, {second.Revision, 1}} {
-		archive.RecordPruned(t.Context(), l.repo, l.at.ClusterID, tc.pruned, l.at.Lineage)
+		changelog.RecordPruned(t.Context(), l.repo, l.at.ClusterID, tc.pruned, l.at.Lineage)
 		found, err := repository.ReadContents(t.Context(), l.repo, "")
 		if err != nil {
 			t.Fatal(err)
@@ -100,7 +100,7 @@ func TestARebuiltDatabaseHasItsHistory(t *testing.T) {
 	l := newLogged(t, store.NewFolder(t.TempDir()))
 	last := l.write(10)
 	l.archive()
-	o, err := repository.OpenBackup(t.Context(), l.repo, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
+	o, err := repository.OpenBackup(t.Context(), l.repo, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
 	if err != nil {
 		t.Fatal(err)
 	}

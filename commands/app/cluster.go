@@ -24,8 +24,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
-	"github.com/etcdkit/etcdkit/internal/node"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/node"
 )
 
 // Doors returns functions that inspect the selected cluster, and its endpoints.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 )
 
 // maxOutput is how much of the output of a command is kept, in bytes.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 )
 
 // driver presses keys in a session. It needs the clock of synctest.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/problem"
+	"github.com/etcdkit/etcdkit/health/problem"
 )
 
 const (

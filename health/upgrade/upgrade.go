@@ -10,9 +10,9 @@ import (
 	"github.com/coreos/go-semver/semver"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // Kind is the check for reasons against an upgrade. It runs only on request.

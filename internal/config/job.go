@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // FileOfRepository returns the file that has the repository of this name, or else f.
@@ -20,14 +20,14 @@ import (
 // snapshot init stores it there also if root has a file.
 func (f *File) FileOfRepository(name string, env *cli.Env) *File {
 	_, isOwn := f.Repositories[f.RepositoryName(name)]
-	if isOwn || name != backupjob.Repository || f.defaults == nil {
+	if isOwn || name != scheduler.Repository || f.defaults == nil {
 		return f
 	}
 	system, err := read(systemPath(env), env)
 	if err != nil || system.Repositories[name].URL == "" {
 		return f
 	}
-	if job, _ := backupjob.VariablesOf(system.Path); job[backupjob.ConfigVariable] == "" {
+	if job, _ := scheduler.VariablesOf(system.Path); job[scheduler.ConfigVariable] == "" {
 		return f
 	}
 	return system
@@ -42,7 +42,7 @@ func (f *Flags) OtherJobFile() string {
 	if IsOfPlayground(f.File.Path) { // it has no job, and its commands work only with its variables anyway
 		return ""
 	}
-	if job, _ := backupjob.VariablesOf(f.File.Path); job[backupjob.ConfigVariable] == "" { // opening the repository reports an error
+	if job, _ := scheduler.VariablesOf(f.File.Path); job[scheduler.ConfigVariable] == "" { // opening the repository reports an error
 		return ""
 	}
 	own, _ := os.Stat(f.File.Path) // nil equals no file
@@ -63,8 +63,8 @@ func (f *File) setFromContext(flag *pflag.Flag, context string, env *cli.Env) er
 	if variable == "" || env.Getenv(variable) != "" {
 		return setFromFile(flag, value, env)
 	}
-	job, jobErr := backupjob.VariablesOf(f.Path)
-	if job[backupjob.ContextVariable] == context && job[variable] != "" {
+	job, jobErr := scheduler.VariablesOf(f.Path)
+	if job[scheduler.ContextVariable] == context && job[variable] != "" {
 		return setFlag(flag, FileSetting{Values: []string{job[variable]}})
 	}
 	return ExplainIgnoredJob(setFromFile(flag, value, env), jobErr)
@@ -102,7 +102,7 @@ func SavesCluster(flag *pflag.Flag) {
 // contextOfJob returns the context of the backup job, if the command saves to the job's repository and nothing selects
 // a cluster. Otherwise it returns "". The command would else save the etcd of this node, or lack the password.
 func (f *Flags) contextOfJob(fs *pflag.FlagSet, env *cli.Env) string {
-	if f.SelectedContext() != "" || fs.Arg(0) != "@"+backupjob.Repository {
+	if f.SelectedContext() != "" || fs.Arg(0) != "@"+scheduler.Repository {
 		return ""
 	}
 	var saves, isSelected bool
@@ -116,6 +116,6 @@ func (f *Flags) contextOfJob(fs *pflag.FlagSet, env *cli.Env) string {
 	if !saves || isSelected || fs.Changed("discover") {
 		return ""
 	}
-	job, _ := backupjob.VariablesOf(f.File.Path) // opening the repository reports it
-	return job[backupjob.ContextVariable]
+	job, _ := scheduler.VariablesOf(f.File.Path) // opening the repository reports it
+	return job[scheduler.ContextVariable]
 }

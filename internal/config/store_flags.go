@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // IsStoreFlag reports whether a flag says how to reach a remote store.

@@ -16,19 +16,19 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // Defaults of Options.
 const (
 	DefaultBaseEvery  = 24 * time.Hour
 	DefaultMaxSpool   = 1 << 30
-	DefaultMaxBacklog = follower.SafeBacklog
+	DefaultMaxBacklog = watch.SafeBacklog
 )
 
 // ErrLost means that this run no longer holds the lock, so another one may be active.
@@ -85,7 +85,7 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	if o.Interval <= 0 {
-		o.Interval = follower.DefaultInterval
+		o.Interval = watch.DefaultInterval
 	}
 	if o.BaseEvery <= 0 {
 		o.BaseEvery = DefaultBaseEvery
@@ -113,12 +113,12 @@ type archiver struct {
 	unlocked []unlockedBase // guarded by saving
 
 	idleBase     *repository.Manifest // the latest base when earlierIdles was read
-	earlierIdles []archive.Idle
+	earlierIdles []changelog.Idle
 
 	indexDue       chan struct{}                       // has a value after a base, a merge, or a segment that may overlap another one
 	checkDue       atomic.Bool                         // the end of the log may have two histories, or no base
 	missingBase    atomic.Pointer[repository.Manifest] // the last base that has set checkDue
-	missingSegment atomic.Pointer[archive.Manifest]    // the last segment that has set checkDue
+	missingSegment atomic.Pointer[changelog.Manifest]  // the last segment that has set checkDue
 	indexFailed    bool                                // the last time; only used by updateIndex
 	idleRefused    atomic.Bool                         // the store has refused to replace the Idle
 
@@ -131,21 +131,21 @@ type archiver struct {
 	clock   clock       // Save.Now returns its time
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
 
-	standbyEnd *archive.Manifest // see followEnd; nil after this run has become active
+	standbyEnd *changelog.Manifest // see followEnd; nil after this run has become active
 }
 
 // cursor is where a run reads and writes. Only the goroutine that follows the cluster uses it.
 type cursor struct {
-	writer      archive.Writer
-	secret      *mvccpb.KeyValue   // the key of this run's lock, nil if the cluster lacks it
-	end         *follower.Position // where the next watch begins; nil for the reasons in archiving.NoEnd
-	overdue     int64              // see fallBehind
-	nextBase    time.Time          // earliest start of a base for a backlog; zero until this goroutine has saved a base
-	basePause   time.Duration      // before nextBase, if the log was refused after the last base
-	member      int                // index of the endpoint to watch
-	begun       bool               // something was archived, so every failure counts as transient
-	clockBehind bool               // the clock is behind the last time in the log, which was reported
-	problems    follower.Problems  // that were reported
+	writer      changelog.Writer
+	secret      *mvccpb.KeyValue // the key of this run's lock, nil if the cluster lacks it
+	end         *watch.Position  // where the next watch begins; nil for the reasons in archiving.NoEnd
+	overdue     int64            // see fallBehind
+	nextBase    time.Time        // earliest start of a base for a backlog; zero until this goroutine has saved a base
+	basePause   time.Duration    // before nextBase, if the log was refused after the last base
+	member      int              // index of the endpoint to watch
+	begun       bool             // something was archived, so every failure counts as transient
+	clockBehind bool             // the clock is behind the last time in the log, which was reported
+	problems    watch.Problems   // that were reported
 }
 
 // behind returns the number of revisions up to one that the log lacks, or 0 if there is no log.
@@ -237,15 +237,15 @@ func (a *archiver) archiveWithLock(ctx context.Context) error {
 		case <-active.Done():
 		}
 	}()
-	a.observe(archiving.LockHeld{})
+	a.observe(plan.LockHeld{})
 	ended := a.reportIfStuck(active)
 	err = a.archive(active)
 	ended()
-	a.observe(archiving.LockEnded{})
+	a.observe(plan.LockEnded{})
 	if cause := context.Cause(active); errors.Is(cause, ErrLost) {
 		err = errors.Join(err, cause)
 	}
-	if ctx.Err() != nil && a.state().Need.Has(archiving.Gap) {
+	if ctx.Err() != nil && a.state().Need.Has(plan.Gap) {
 		err = errors.Join(err, hint.With(ErrNoBase, "run the command again; it saves the base"))
 	}
 	if releaseErr := lock.release(ctx); releaseErr != nil && !errors.Is(err, ErrLost) {

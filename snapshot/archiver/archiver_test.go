@@ -16,14 +16,14 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/scratch"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
@@ -141,8 +141,8 @@ func TestARestoredClusterBeginsANewLog(t *testing.T) {
 	fail(t, err)
 	r.lease = lease.ID
 	// others returns the segments of the new history.
-	others := func() []*archive.Manifest {
-		return slices.DeleteFunc(r.segments(), func(m *archive.Manifest) bool { return m.Lineage == r.lineage })
+	others := func() []*changelog.Manifest {
+		return slices.DeleteFunc(r.segments(), func(m *changelog.Manifest) bool { return m.Lineage == r.lineage })
 	}
 	etcdtest.Until(t, "a new log", func(context.Context) bool {
 		r.write(1)
@@ -151,7 +151,7 @@ func TestARestoredClusterBeginsANewLog(t *testing.T) {
 	})
 	end := r.revision()
 	etcdtest.Until(t, "the last change in the new log", func(context.Context) bool {
-		return slices.ContainsFunc(others(), func(m *archive.Manifest) bool { return m.Last >= end })
+		return slices.ContainsFunc(others(), func(m *changelog.Manifest) bool { return m.Last >= end })
 	})
 	if !r.reported("another history") && !r.reported("does not continue the history") {
 		t.Errorf("nothing about the other history was reported: %q", r.events)
@@ -166,9 +166,9 @@ func TestARestoredClusterBeginsANewLog(t *testing.T) {
 
 	// A segment of the old history cannot take the place of a missing one.
 	fail(t, r.Repository.Delete(t.Context(), all[0].Key()))
-	log := &archive.Log{Repository: r.Repository, ClusterID: all[0].ClusterID, Lineage: r.lineage}
+	log := &changelog.Log{Repository: r.Repository, ClusterID: all[0].ClusterID, Lineage: r.lineage}
 	err = log.Each(t.Context(), all[0].First-1, all[0].Last, func(*mvccdb.Record) error { return nil }, func(int64, int64) error { return nil })
-	if !errors.Is(err, archive.ErrGap) {
+	if !errors.Is(err, changelog.ErrGap) {
 		t.Errorf("without a segment: %v, want ErrGap", err)
 	}
 }
@@ -291,7 +291,7 @@ func TestAStandbyTakesOver(t *testing.T) {
 	if err := archiver.Run(t.Context(), once); !errors.Is(err, archiver.ErrActive) {
 		t.Errorf("a third run: %v, want ErrActive", err)
 	}
-	locks, err := r.client.Get(t.Context(), follower.LockKey, append(clientv3.WithFirstCreate(), clientv3.WithPrefix())...)
+	locks, err := r.client.Get(t.Context(), watch.LockKey, append(clientv3.WithFirstCreate(), clientv3.WithPrefix())...)
 	fail(t, err)
 	_, err = r.client.Revoke(t.Context(), clientv3.LeaseID(locks.Kvs[0].Lease))
 	fail(t, err)

@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/scratch"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // retryBase is the longest time between two attempts to save a base beside a running log.
@@ -27,8 +27,8 @@ const retryBase = time.Minute
 const maxBasePause = 10 * time.Minute
 
 // positionAfter returns the position after a base.
-func positionAfter(base *repository.Manifest) follower.Position {
-	at := follower.Position{Origin: archive.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage, First: base.EarliestRevision() + 1}}
+func positionAfter(base *repository.Manifest) watch.Position {
+	at := watch.Position{Origin: changelog.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage, First: base.EarliestRevision() + 1}}
 	if base.Revision > 0 && base.AppliedIndex > 0 {
 		offset := int64(base.AppliedIndex) - base.Revision
 		at.RaftOffset = &offset
@@ -37,23 +37,23 @@ func positionAfter(base *repository.Manifest) follower.Position {
 }
 
 // save saves a base, if possible from a member other than the watched one. copied is only set for archiving.CatchUp.
-func (a *archiver) save(ctx context.Context, task archiving.Action, copied *databaseCopy) (*repository.Manifest, error) {
+func (a *archiver) save(ctx context.Context, task plan.Action, copied *databaseCopy) (*repository.Manifest, error) {
 	a.saving.Lock()
 	defer a.saving.Unlock()
 	a.note("saving a base: %s", a.state().describe(task.Why))
-	a.observe(archiving.BaseStarted{})
+	a.observe(plan.BaseStarted{})
 	opts, need := a.Save, a.state().Need
-	opts.Base, opts.Required = archive.LaterBase, need.Requires(task.Do)
+	opts.Base, opts.Required = changelog.LaterBase, need.Requires(task.Do)
 	opts.RequireQuorum, opts.Confirm = true, nil
 	opts.Apart = func() string { return a.state().apart }
 	opts.Continues = func(logged string) string { return a.state().continued(logged) }
 	switch task.Do {
-	case archiving.BeginLog:
+	case plan.BeginLog:
 		opts.Confirm = a.checkSameCluster
-		if !need.Has(archiving.Gap) {
-			opts.Base = archive.FirstBase
+		if !need.Has(plan.Gap) {
+			opts.Base = changelog.FirstBase
 		}
-	case archiving.CatchUp:
+	case plan.CatchUp:
 		opts.Copy = copied.create
 		opts.Continues = func(string) string {
 			a.compareEnd(ctx, copied, task.FromOwnBase)
@@ -72,7 +72,7 @@ func (a *archiver) save(ctx context.Context, task archiving.Action, copied *data
 	}
 	src.Avoid = a.state().watched.id
 	saved, err := snapshot.Save(ctx, src, a.Repository, opts)
-	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (opts.Base == archive.LaterBase || store.IsTransient(err)) { // another base would not be locked either
+	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (opts.Base == changelog.LaterBase || store.IsTransient(err)) { // another base would not be locked either
 		a.warn("%v", err)
 		if store.IsTransient(err) {
 			a.unlocked = append(a.unlocked, unlockedBase{saved.Manifest, opts.Lock})
@@ -83,7 +83,7 @@ func (a *archiver) save(ctx context.Context, task archiving.Action, copied *data
 	if a.Saved != nil {
 		defer a.Saved(saved)
 	}
-	a.observe(archiving.BaseSaved{For: task.Do, Name: saved.Manifest.Name, Revision: saved.Manifest.EarliestRevision()}, baseStored{saved.Manifest})
+	a.observe(plan.BaseSaved{For: task.Do, Name: saved.Manifest.Name, Revision: saved.Manifest.EarliestRevision()}, baseStored{saved.Manifest})
 	a.requestIndex()
 	return saved.Manifest, nil
 }
@@ -118,8 +118,8 @@ func (a *archiver) watchProvesEnd(ctx context.Context) bool {
 }
 
 // begin saves a base after which the log begins.
-func (a *archiver) begin(ctx context.Context, task archiving.Action) error {
-	afterGap := a.state().Need.Has(archiving.Gap)
+func (a *archiver) begin(ctx context.Context, task plan.Action) error {
+	afterGap := a.state().Need.Has(plan.Gap)
 	base, err := a.save(ctx, task, nil)
 	if err != nil {
 		if !afterGap && a.isStopped() {
@@ -130,7 +130,7 @@ func (a *archiver) begin(ctx context.Context, task archiving.Action) error {
 	if (a.end == nil && afterGap) || (a.end != nil && base.Lineage != a.end.Lineage) {
 		a.reportRejoinedLog(ctx, base)
 	}
-	if task.Why.Has(archiving.SkipsChanges) {
+	if task.Why.Has(plan.SkipsChanges) {
 		a.reportSkipped(base)
 	}
 	a.continueAfter(base)
@@ -144,7 +144,7 @@ func (a *archiver) continueAfter(base *repository.Manifest) {
 		next.LastMark = a.end.LastMark // times never decrease
 	}
 	a.end, a.overdue, a.begun = &next, 0, true
-	a.observe(archiving.LogBegun{Revision: base.EarliestRevision()}, endMoved(next), baseStored{base})
+	a.observe(plan.LogBegun{Revision: base.EarliestRevision()}, endMoved(next), baseStored{base})
 }
 
 // checkSameCluster returns an error unless a member and the watched one agree on the lock of this run. Behind a load balancer,
@@ -167,16 +167,16 @@ func (a *archiver) checkSameCluster(ctx context.Context, member snapshot.Client)
 }
 
 // catchUp saves a base and continues the log with the changes in it.
-func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, task archiving.Action) error {
+func (a *archiver) catchUp(ctx context.Context, f *watch.Follower, task plan.Action) error {
 	if err := a.end.CheckWithoutWatch(ctx, f.Client); err != nil { // the base may have compacted every other sign of a rollback
 		a.member++
 		return fmt.Errorf("%s: %w", a.state().watched.endpoint, err)
 	}
-	c := &databaseCopy{dir: a.Temp, now: a.Save.Now, taken: follower.Taken{From: a.Save.Now()}}
+	c := &databaseCopy{dir: a.Temp, now: a.Save.Now, taken: watch.Taken{From: a.Save.Now()}}
 	defer c.close()
 	base, err := a.save(ctx, task, c)
 	if err != nil {
-		a.observe(archiving.CatchUpFailed{})
+		a.observe(plan.CatchUpFailed{})
 		return err
 	}
 	a.begun = true
@@ -185,17 +185,17 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, task archi
 	case base.Lineage != a.end.Lineage:
 		err = cmp.Or(err, fmt.Errorf("base %s is not proven to continue the change log, so it may have another history", base.Name))
 	case err == nil:
-		if err = a.fill(ctx, f, db, c.taken); !errors.Is(err, follower.ErrCompacted) {
+		if err = a.fill(ctx, f, db, c.taken); !errors.Is(err, watch.ErrCompacted) {
 			return err
 		}
 	case base.EarliestRevision()-a.end.First < a.MaxBacklog: // a watch can read these changes
 		return nil
 	}
-	a.observe(archiving.GapPassed{})
-	if errors.Is(err, follower.ErrCompacted) {
+	a.observe(plan.GapPassed{})
+	if errors.Is(err, watch.ErrCompacted) {
 		a.reportCompacted(err)
 	} else {
-		a.warn("gap in the change log: %v; the change log ends at %s, and continues after the new base", err, archive.Dated(a.end.First-1, a.end.LastMark))
+		a.warn("gap in the change log: %v; the change log ends at %s, and continues after the new base", err, changelog.Dated(a.end.First-1, a.end.LastMark))
 	}
 	a.reportSkipped(base)
 	a.continueAfter(base)
@@ -204,17 +204,17 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, task archi
 
 // fill continues the log with the changes in a base. It waits for room in the spool even
 // while the repository fails, because the cluster may have compacted these changes by now.
-func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB, taken follower.Taken) error {
+func (a *archiver) fill(ctx context.Context, f *watch.Follower, db *mvccdb.DB, taken watch.Taken) error {
 	segments := a.state().segments
 	waiting := *f
-	waiting.Store = func(storing context.Context, m *archive.Manifest, data []byte) error {
+	waiting.Store = func(storing context.Context, m *changelog.Manifest, data []byte) error {
 		a.out.awaitRoom(ctx, m.StoredBytes, !a.Once)
 		return f.Store(storing, m, data)
 	}
 	end, err := waiting.Fill(ctx, *a.end, db, taken)
 	a.end = &end
 	if err == nil {
-		a.observe(archiving.CaughtUp{})
+		a.observe(plan.CaughtUp{})
 	}
 	if a.Once || !errors.Is(err, errStore) || a.state().segments > segments {
 		a.basePause = 0
@@ -229,7 +229,7 @@ func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB
 type databaseCopy struct {
 	dir   string
 	now   func() time.Time
-	taken follower.Taken
+	taken watch.Taken
 	file  *scratch.File
 	size  int64
 	err   error
@@ -273,7 +273,7 @@ func (c *databaseCopy) close() {
 
 // untilMerge returns the time until the next hour can be merged. Few segments then wait for it, so listings stay short.
 func untilMerge(now time.Time) time.Duration {
-	const lastSegment = 2 * follower.DefaultInterval // of an hour is stored after its end
+	const lastSegment = 2 * watch.DefaultInterval // of an hour is stored after its end
 	return now.Add(-lastSegment).Truncate(time.Hour).Add(time.Hour + lastSegment).Sub(now)
 }
 
@@ -290,8 +290,8 @@ func (a *archiver) merge(ctx context.Context) {
 		a.warn("merge the change log: %v", err)
 	}
 	base := a.state().base
-	if damaged, ok := errors.AsType[*archive.MergeError](err); ok && base != nil && damaged.Last[end.Lineage] >= base.EarliestRevision() {
-		a.needBase(archiving.DamagedLog)
+	if damaged, ok := errors.AsType[*changelog.MergeError](err); ok && base != nil && damaged.Last[end.Lineage] >= base.EarliestRevision() {
+		a.needBase(plan.DamagedLog)
 	}
 	if removed > 0 { // a reader needs the manifest of a pack that overlaps a segment
 		a.requestIndex()
@@ -303,7 +303,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	failed, wait := time.Time{}, time.Duration(0)
-	nextCheck := time.Now().Add(min(a.Interval, follower.DefaultInterval) + time.Second) // the first segment is more urgent
+	nextCheck := time.Now().Add(min(a.Interval, watch.DefaultInterval) + time.Second) // the first segment is more urgent
 	for checked := true; ; {
 		select {
 		case <-ctx.Done():
@@ -367,8 +367,8 @@ func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	}
 	ctx, stop := a.dueBaseContext(ctx)
 	defer stop()
-	base, err := a.save(ctx, archiving.Action{Do: archiving.SaveBeside, Why: reason}, nil)
-	if err != nil && errors.Is(context.Cause(ctx), follower.ErrHistory) {
+	base, err := a.save(ctx, plan.Action{Do: plan.SaveBeside, Why: reason}, nil)
+	if err != nil && errors.Is(context.Cause(ctx), watch.ErrHistory) {
 		return false, errors.New("discarded a base, because the history of the cluster changed while it was saved")
 	}
 	if end := a.state().end; err == nil && base.Lineage != end.Lineage { // no watch has proven its history

@@ -24,8 +24,8 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
@@ -234,7 +234,7 @@ func BenchmarkThroughput(b *testing.B) {
 func BenchmarkArchiver(b *testing.B) {
 	const perSecond = 2000
 	s := newStage(b)
-	archiver, stop := s.archive(follower.DefaultInterval)
+	archiver, stop := s.archive(watch.DefaultInterval)
 	defer stop()
 	const duration = 100 * time.Second
 	before := processorTime(b, archiver.Process.Pid)

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // checkRestorable makes a new base due if the end of the log cannot be restored, because objects were deleted or
@@ -21,7 +21,7 @@ import (
 func (a *archiver) checkRestorable(ctx context.Context) (done bool) {
 	s := a.state()
 	waiting, _ := a.out.waiting()
-	if waiting == 0 && !s.Need.Has(archiving.EndsLog) && s.due(a.Save.Now()) == 0 {
+	if waiting == 0 && !s.Need.Has(plan.EndsLog) && s.due(a.Save.Now()) == 0 {
 		a.checkEnd(ctx, s.end.ClusterID, s.end.Lineage, s.archived())
 	}
 	return waiting == 0
@@ -31,13 +31,13 @@ func (a *archiver) checkRestorable(ctx context.Context) (done bool) {
 func (a *archiver) checkEnd(ctx context.Context, cluster, lineage string, end int64) {
 	base, _, err := repository.Choose(ctx, a.Repository, repository.Choice{Cluster: cluster, Name: "latest"})
 	if err == nil && base.Lineage != lineage {
-		a.needBase(archiving.OtherLineage)
+		a.needBase(plan.OtherLineage)
 		return
 	}
 	if err == nil && !a.checkSignature(ctx, base) {
 		return
 	}
-	var h *archive.History
+	var h *changelog.History
 	if err == nil {
 		h, err = repository.TrustedLog(a.Repository, cluster, lineage).CheckAfter(ctx, base.LatestRevision(), end)
 	}
@@ -51,11 +51,11 @@ func (a *archiver) checkEnd(ctx context.Context, cluster, lineage string, end in
 		}
 		a.record(logMeasured(size))
 		if h.Uncompared { // if they differ, a restore stops there
-			a.needBase(archiving.Overlap)
+			a.needBase(plan.Overlap)
 		}
 	case isUnusable(err), errors.Is(err, repository.ErrNoBackup):
 		a.warn("the end of the archive cannot be restored: %v", err)
-		a.needBase(archiving.Gap)
+		a.needBase(plan.Gap)
 	case ctx.Err() == nil:
 		a.warn("check the archive: %v", err)
 	}
@@ -63,7 +63,7 @@ func (a *archiver) checkEnd(ctx context.Context, cluster, lineage string, end in
 
 // handleProblems reports each new problem of the cluster. After an alarm CORRUPT, it makes a new base due, because the last one
 // may come from the member with wrong data.
-func (a *archiver) handleProblems(now follower.Problems) {
+func (a *archiver) handleProblems(now watch.Problems) {
 	if now.AuthDenied && !a.problems.AuthDenied {
 		a.warn("this user lacks the role root: the next base will fail, and changes of users and roles go unnoticed; grant this role, or restart with another user")
 		a.problems.AuthDenied = true
@@ -72,7 +72,7 @@ func (a *archiver) handleProblems(now follower.Problems) {
 	case now.Corrupt && !a.problems.Corrupt:
 		a.warn("the cluster has the alarm CORRUPT, so the last base may have wrong data; a new base follows when the alarm is disarmed")
 	case !now.Corrupt && a.problems.Corrupt:
-		a.needBase(archiving.WasCorrupt)
+		a.needBase(plan.WasCorrupt)
 	}
 	a.problems.Corrupt = now.Corrupt
 }
@@ -88,14 +88,14 @@ func (a *archiver) checkSignature(ctx context.Context, base *repository.Backup) 
 	}
 	_, err := readAll(ctx, repository.Trusted(a.Repository), key)
 	if errors.Is(err, repository.ErrUntrusted) {
-		a.needBase(archiving.Unsigned)
+		a.needBase(plan.Unsigned)
 		return false
 	}
 	return true
 }
 
 // checkRecipients makes a new base due if a recipient of this run could not restore the end of the log. base and newest can be nil.
-func (a *archiver) checkRecipients(base *repository.Manifest, newest *archive.Manifest) {
+func (a *archiver) checkRecipients(base *repository.Manifest, newest *changelog.Manifest) {
 	var used [][]string
 	if base != nil {
 		used = append(used, base.Recipients)
@@ -117,14 +117,14 @@ func (a *archiver) checkRecipients(base *repository.Manifest, newest *archive.Ma
 // requireRecipients makes a new base due unless the recipients of a base or a segment include those of this run.
 func (a *archiver) requireRecipients(recipients []string) {
 	if slices.ContainsFunc(a.Save.RecipientNames(), func(name string) bool { return !slices.Contains(recipients, name) }) {
-		a.needBase(archiving.OtherRecipients)
+		a.needBase(plan.OtherRecipients)
 	}
 }
 
 // checkProtection locks the newest segment, because its run may have ended before that. It makes a new base due if the
 // latest one could be deleted before new segments. A base without a lock gets a short one, so that a repository without
 // object locks fails the run before it stores another base. base and newest can be nil.
-func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifest, newest *archive.Manifest) error {
+func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifest, newest *changelog.Manifest) error {
 	if base == nil || a.Protect == nil || a.Protect().Until.IsZero() {
 		return nil
 	}
@@ -140,7 +140,7 @@ func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifes
 	if err != nil || !lock.Until.Before(needed) { // a user may have the right to set locks, but not to read them
 		return nil //nolint:nilerr // the next regular base is locked
 	}
-	a.needBase(archiving.Unlocked)
+	a.needBase(plan.Unlocked)
 	if !lock.Until.IsZero() {
 		return nil
 	}
@@ -160,5 +160,5 @@ func lockError(ctx context.Context, object string, err error) error {
 
 // isUnusable reports whether a part of the log stays unusable, however often it is read.
 func isUnusable(err error) bool {
-	return archive.IsDamage(err) || errors.Is(err, archive.ErrGap) || errors.Is(err, repository.ErrUntrusted)
+	return changelog.IsDamage(err) || errors.Is(err, changelog.ErrGap) || errors.Is(err, repository.ErrUntrusted)
 }

@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -94,9 +94,9 @@ func TestABaseDuringAReconnectNeedsTheLockAsProof(t *testing.T) {
 func TestARegularBaseDoesNotEndAGap(t *testing.T) {
 	t.Parallel()
 	var s state
-	s.apply(archiving.Found{Reason: archiving.Compacted})
-	s.apply(archiving.BaseSaved{For: archiving.SaveBeside}, baseStored{&repository.Manifest{Lineage: "l"}})
-	if !s.Need.Has(archiving.Gap) {
+	s.apply(plan.Found{Reason: plan.Compacted})
+	s.apply(plan.BaseSaved{For: plan.SaveBeside}, baseStored{&repository.Manifest{Lineage: "l"}})
+	if !s.Need.Has(plan.Gap) {
 		t.Error("the next base would count as the first one of the archive")
 	}
 }

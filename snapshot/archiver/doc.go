@@ -10,9 +10,9 @@
 //
 // # Phases
 //
-// The pure function Next of snapshot/internal/archiving decides what a run does, and its type Reason lists why a base is taken. One
+// The pure function Next of snapshot/archiver/plan decides what a run does, and its type Reason lists why a base is taken. One
 // goroutine owns the state. The others send it what they observe, carry out the action that it returns, and read a published
-// copy. internal/timeline says where the log ends.
+// copy. snapshot/timeline says where the log ends.
 //
 // In this table, "with a log" stands for AtBase, CatchingUp, Following, Reconnecting and WaitingForRoom.
 //

@@ -13,7 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
@@ -27,7 +27,7 @@ func TestLongAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
 	r.awaitLog()
 	other.Start()
 	r.awaitArchived(r.write(1))
-	_, err := r.client.Delete(t.Context(), follower.LockKey+"/", clientv3.WithPrefix()) // the run must get the lock again
+	_, err := r.client.Delete(t.Context(), watch.LockKey+"/", clientv3.WithPrefix()) // the run must get the lock again
 	fail(t, err)
 	etcdtest.Until(t, "a warning", func(context.Context) bool { return r.reported("skipping " + other.Endpoints()[0]) })
 	r.awaitArchived(r.write(1))

@@ -5,8 +5,8 @@ import (
 	"context"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -44,13 +44,13 @@ type lineageLeft string
 func (f lineageLeft) addTo(s *state) {
 	s.apart = string(f)
 	if s.discardBase != nil {
-		s.discardBase(follower.ErrHistory)
+		s.discardBase(watch.ErrHistory)
 	}
 }
 
 // logFound has the end of the log and the latest backup in the repository. Both can be nil.
 type logFound struct {
-	end    *follower.Position
+	end    *watch.Position
 	latest *repository.Manifest
 }
 
@@ -73,13 +73,13 @@ func (f logFound) addTo(s *state) {
 }
 
 // endMoved is the end of the log after a base.
-type endMoved follower.Position
+type endMoved watch.Position
 
 func (f endMoved) addTo(s *state) {
 	if s.end.Lineage != f.Lineage {
-		s.live, s.since, s.auth = archive.Mark{}, archive.Mark{}, mvccdb.Auth{}
+		s.live, s.since, s.auth = changelog.Mark{}, changelog.Mark{}, mvccdb.Auth{}
 	}
-	s.end = follower.Position(f)
+	s.end = watch.Position(f)
 	if s.base != nil && (s.base.Lineage != f.Lineage || s.base.EarliestRevision() < s.archived()) {
 		s.base = nil
 	}
@@ -93,10 +93,10 @@ func (f baseStored) addTo(s *state) {
 }
 
 // segmentStored is a new segment in the repository or in the spool.
-type segmentStored struct{ *archive.Manifest }
+type segmentStored struct{ *changelog.Manifest }
 
 func (f segmentStored) addTo(s *state) {
-	s.end = follower.AfterSegment(f.Manifest)
+	s.end = watch.AfterSegment(f.Manifest)
 	s.segments++
 	s.bytes += f.StoredBytes
 	if s.base == nil || f.Last > s.base.LatestRevision() { // a restore from the base does not need the backlog that was read from it
@@ -109,7 +109,7 @@ func (f segmentStored) addTo(s *state) {
 
 // markRead is a moment at which the revision was read.
 type markRead struct {
-	mark archive.Mark
+	mark changelog.Mark
 	auth mvccdb.Auth // zero if it is unknown
 }
 

@@ -15,9 +15,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 )
 
 const (
@@ -161,54 +161,54 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	defer a.checkFinalLag(ctx, client)
 	defer a.trackRevision(ctx, client)()
 	if key := a.state().lock; key != "" { // read for each connection, because a rollback can remove it
-		a.secret, err = follower.ReadSecret(ctx, client, key, 0)
+		a.secret, err = watch.ReadSecret(ctx, client, key, 0)
 		if err != nil {
 			return false, err
 		}
 	}
 	revision, size := now.Header.GetRevision(), a.out.segmentBytes()
 	isFull := a.out.checkRoom(size) != nil
-	if a.state().Phase == archiving.Reconnecting && !isFull {
+	if a.state().Phase == plan.Reconnecting && !isFull {
 		a.readLatest(ctx)
 	}
-	next := a.observe(archiving.Connected{
+	next := a.observe(plan.Connected{
 		Behind: a.behind(revision), SpoolFull: isFull, HasSaved: !a.nextBase.IsZero(), TooSoon: time.Now().Before(a.nextBase),
 	})
-	if !a.state().Need.Has(archiving.EndsLog) {
+	if !a.state().Need.Has(plan.EndsLog) {
 		a.dropLostBacklog(revision)
 		a.noteBacklog(revision)
 	}
 	switch next.Do {
-	case archiving.AwaitRoom:
+	case plan.AwaitRoom:
 		a.fallBehind(revision)
 		a.out.awaitRoom(ctx, size, false)
 		return false, a.out.checkRoom(size)
-	case archiving.Pause:
+	case plan.Pause:
 		return false, sleep.For(ctx, time.Until(a.nextBase))
-	case archiving.BeginLog, archiving.CatchUp:
+	case plan.BeginLog, plan.CatchUp:
 		return a.saveAndWatch(ctx, client, now, next)
-	case archiving.Watch:
+	case plan.Watch:
 		if next.FromOwnBase && a.end.LastTransaction == "" {
 			a.learnLastTransaction(ctx, client)
 		}
-		return a.watch(ctx, a.newFollower(client), nil, archive.Mark{Revision: revision, From: from, To: a.Save.Now()})
+		return a.watch(ctx, a.newFollower(client), nil, changelog.Mark{Revision: revision, From: from, To: a.Save.Now()})
 	}
-	return next.Do == archiving.Finish, nil
+	return next.Do == plan.Finish, nil
 }
 
 // saveAndWatch saves a base and continues the log after it. The watch starts before the base, so the changes during the upload
 // never become a backlog. A failure of the watch does not affect the base.
-func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv3.GetResponse, next archiving.Action) (done bool, err error) {
+func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv3.GetResponse, next plan.Action) (done bool, err error) {
 	f, started := a.newFollower(client), time.Now()
 	w, watchErr := f.WatchFrom(ctx, output.ID(now.Header.GetClusterId()), now.Header.GetRevision())
 	if watchErr == nil {
 		defer w.Close()
-	} else if errors.Is(watchErr, follower.ErrProxy) { // no log would ever follow the base
+	} else if errors.Is(watchErr, watch.ErrProxy) { // no log would ever follow the base
 		a.member++
 		return false, fmt.Errorf("%s: %w", a.state().watched.endpoint, watchErr)
 	}
 	saving, stop := a.outlastLock(ctx, client, now)
-	if next.Do == archiving.BeginLog {
+	if next.Do == plan.BeginLog {
 		err = a.begin(saving, next)
 	} else {
 		err = a.catchUp(saving, f, next)
@@ -225,13 +225,13 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 		a.leaveWatch(ctx, f, w, err != nil)
 		return false, nil // the next step connects again
 	}
-	present := archive.Mark{Revision: now.Header.GetRevision(), From: from, To: a.Save.Now()}
+	present := changelog.Mark{Revision: now.Header.GetRevision(), From: from, To: a.Save.Now()}
 	if watchErr == nil {
 		watchErr = f.Join(ctx, w, *a.end)
 	}
 	if watchErr != nil {
 		a.warn("the changes after the base must be read again: %v", watchErr)
-		a.leaveWatch(ctx, f, w, !errors.Is(watchErr, follower.ErrBacklog))
+		a.leaveWatch(ctx, f, w, !errors.Is(watchErr, watch.ErrBacklog))
 		return false, nil
 	}
 	return a.watch(ctx, a.newFollower(client), w, present)
@@ -239,25 +239,25 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 
 // leaveWatch ends a watch that is older than a new base, and keeps the last transaction of the base from it. After a failure, the
 // cluster may have been rolled back during the upload, so the log cannot continue without that transaction. w can be nil.
-func (a *archiver) leaveWatch(ctx context.Context, f *follower.Follower, w *follower.Watch, failed bool) {
+func (a *archiver) leaveWatch(ctx context.Context, f *watch.Follower, w *watch.Watch, failed bool) {
 	if w == nil || a.end.LastTransaction != "" {
 		return
 	}
 	a.setEnd(f, w.Complete(ctx, *a.end))
 	if failed && a.end.LastTransaction == "" {
-		a.needBase(archiving.Unproven)
+		a.needBase(plan.Unproven)
 	}
 }
 
 // setEnd sets the position after a new base, with its last transaction.
-func (a *archiver) setEnd(f *follower.Follower, end follower.Position) {
+func (a *archiver) setEnd(f *watch.Follower, end watch.Position) {
 	end.Proof = f.ProofOf(end.LastContent)
 	a.end = &end
 	a.record(endMoved(end))
 }
 
 // watch is the part of step that follows a member. If w is nil, it starts a new watch. A single run ends at the present revision.
-func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.Watch, present archive.Mark) (done bool, err error) {
+func (a *archiver) watch(ctx context.Context, f *watch.Follower, w *watch.Watch, present changelog.Mark) (done bool, err error) {
 	if a.Once {
 		f.UpTo = present.Revision
 		if a.end.LastMark == nil || present.To.After(a.end.LastMark.To) { // else the clock is behind
@@ -266,8 +266,8 @@ func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.
 	}
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
-	a.observe(archiving.Watching{}, watchOpened(cancel))
-	var end follower.Position
+	a.observe(plan.Watching{}, watchOpened(cancel))
+	var end watch.Position
 	if w == nil {
 		end, err = f.Follow(running, *a.end)
 	} else {
@@ -276,13 +276,13 @@ func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.
 	a.record(endProven(err == nil))
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
-	if errors.Is(err, follower.ErrBacklog) { // the next step reads a large one from a base
+	if errors.Is(err, watch.ErrBacklog) { // the next step reads a large one from a base
 		a.fallBehind(end.First)
 		a.note("ended the watch: %s", oneLine(err))
 		return false, nil
 	}
 	if err != nil && !errors.Is(err, errStore) {
-		a.observe(archiving.WatchFailed{})
+		a.observe(plan.WatchFailed{})
 		a.member++
 		err = fmt.Errorf("%s: %w", a.state().watched.endpoint, err)
 	}
@@ -299,12 +299,12 @@ func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
 
 // newFollower returns a follower of a member. Its segments have names of their own: the repository may have stored a
 // segment although it returned an error, and the next attempt must not replace a part of it.
-func (a *archiver) newFollower(client Client) *follower.Follower {
+func (a *archiver) newFollower(client Client) *watch.Follower {
 	a.writer.Run = newRun()
-	return &follower.Follower{
+	return &watch.Follower{
 		Client: client, Codec: a.Save.Codec, Writer: a.writer, Secret: a.secret, Interval: a.Interval, MaxBytes: a.out.segmentBytes(), Now: a.Save.Now,
 		Seen: a.seen, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
-		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
+		Store: func(ctx context.Context, m *changelog.Manifest, data []byte) error {
 			a.out.awaitRoom(ctx, m.StoredBytes, false)
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state().lock
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
@@ -319,17 +319,17 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 }
 
 // seen is called with everything that was read from the cluster. It reports if the clock is behind the times in the log.
-func (a *archiver) seen(s follower.Seen) {
+func (a *archiver) seen(s watch.Seen) {
 	a.record(endProven(true), markRead{s.Mark, s.Auth})
 	a.reportRecovery(false)
 	a.handleProblems(s.Problems)
 	switch behind := output.Duration(s.Behind.Round(time.Second)); {
 	case s.Corrected:
 		a.warn("times in the change log before revision %d are up to %s ahead, because a clock was wrong", s.Revision, behind)
-		a.needBase(archiving.WrongTimes)
+		a.needBase(plan.WrongTimes)
 	case s.Behind > 0 && !a.clockBehind:
 		a.warn("the clock is %s behind the last time in the change log; for up to %s, earlier times are continued, so --to-time may select an older revision",
-			behind, output.Duration(follower.TrustAfter))
+			behind, output.Duration(watch.TrustAfter))
 	}
 	a.clockBehind = s.Behind > 0 && !s.Corrected
 }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -16,13 +16,13 @@ func (a *archiver) endLogAt(err error) bool {
 	switch {
 	case a.end == nil:
 		return false
-	case errors.Is(err, follower.ErrHistory):
-		a.warn("%v; the change log of lineage %s ends at %s, and a new one begins with a new base", err, a.end.Lineage, archive.Dated(a.end.First-1, a.end.LastMark))
-		a.observe(archiving.Found{Reason: archiving.OtherHistory}, lineageLeft(a.end.Lineage))
+	case errors.Is(err, watch.ErrHistory):
+		a.warn("%v; the change log of lineage %s ends at %s, and a new one begins with a new base", err, a.end.Lineage, changelog.Dated(a.end.First-1, a.end.LastMark))
+		a.observe(plan.Found{Reason: plan.OtherHistory}, lineageLeft(a.end.Lineage))
 		a.end = nil
-	case errors.Is(err, follower.ErrCompacted):
+	case errors.Is(err, watch.ErrCompacted):
 		a.reportCompacted(err)
-		a.needBase(archiving.Compacted)
+		a.needBase(plan.Compacted)
 	default:
 		return false
 	}
@@ -30,18 +30,18 @@ func (a *archiver) endLogAt(err error) bool {
 }
 
 func (a *archiver) reportCompacted(err error) {
-	compacted, ok := errors.AsType[*follower.CompactedError](err)
+	compacted, ok := errors.AsType[*watch.CompactedError](err)
 	if !ok || compacted.Revision < a.end.First {
 		a.warn("cannot prove that the cluster continues the change log, because it has compacted revision %d; a new part begins", a.end.First-1)
 		return
 	}
 	a.warn("gap in the change log: the cluster has compacted changes before they were archived; archiving stopped at %s, and continues after a new base",
-		archive.Dated(a.end.First-1, a.end.LastMark))
+		changelog.Dated(a.end.First-1, a.end.LastMark))
 }
 
 // reportSkipped reports the changes between the end of the log and a new base that cannot be restored.
 func (a *archiver) reportSkipped(base *repository.Manifest) {
-	if gap := archive.GapBefore(base.Facts(), a.end.First); gap.First <= gap.Last && !slices.Contains(base.Apart, a.end.Lineage) {
+	if gap := changelog.GapBefore(base.Facts(), a.end.First); gap.First <= gap.Last && !slices.Contains(base.Apart, a.end.Lineage) {
 		a.warn("%s", gap)
 	}
 }
@@ -52,8 +52,8 @@ func (a *archiver) reportRejoinedLog(ctx context.Context, base *repository.Manif
 	if err != nil || newest == nil || newest.Lineage != base.Lineage {
 		return
 	}
-	if gap := archive.GapBefore(base.Facts(), newest.Last+1); gap.First <= gap.Last {
+	if gap := changelog.GapBefore(base.Facts(), newest.Last+1); gap.First <= gap.Last {
 		a.warn("gap in the change log: %s", gap)
-		a.observe(archiving.GapPassed{})
+		a.observe(plan.GapPassed{})
 	}
 }

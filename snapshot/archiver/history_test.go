@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -64,7 +64,7 @@ func TestABaseAfterTheLogCannotReplaceTheNextOne(t *testing.T) {
 	r.once()
 	r.once()
 	r.create("old", 2)
-	r.Save.Base = archive.LaterBase
+	r.Save.Base = changelog.LaterBase
 	r.saveBackup()
 	r.once()
 	if all := r.bases(); !all[len(all)-1].Writer.Required {
@@ -80,7 +80,7 @@ func TestLongARestoreComparesItsBaseWithTheLog(t *testing.T) {
 	fail(t, r.Repository.Delete(t.Context(), key)) // the archiver does not see this backup
 	r.once()
 	fail(t, repository.WriteRecord(t.Context(), r.Repository, key, lost))
-	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
 	fail(t, err)
 	defer o.Close()
 	opts := snapshottest.Single(filepath.Join(t.TempDir(), "restored"))
@@ -186,7 +186,7 @@ func TestLongTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
 	stop := start(t, r.Options)
 	r.awaitLog()
 	r.awaitArchived(r.write(1))
-	firstWindow := func() archive.Window {
+	firstWindow := func() changelog.Window {
 		listing, err := repository.ReadListing(t.Context(), r.Repository, "")
 		fail(t, err)
 		windows, err := listing.Windows(t.Context(), r.bases())
@@ -203,7 +203,7 @@ func TestLongTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
 		if w := firstWindow(); !r.reported("gap") || w.To.Before(quiet) {
 			t.Errorf("the first window ends at %s, want %s or later: %q", w.To, quiet, r.events)
 		}
-		printed, err := time.Parse(time.RFC3339, archive.FormatTime(firstWindow().To))
+		printed, err := time.Parse(time.RFC3339, changelog.FormatTime(firstWindow().To))
 		fail(t, err)
 		o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: printed}})
 		fail(t, err)

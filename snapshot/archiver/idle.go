@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // storeIdle stores since when the cluster has not changed, if the repository contains every change.
@@ -19,7 +19,7 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 		return err
 	}
 	if base := a.state().base; base != nil && base != a.idleBase {
-		a.idleBase, a.earlierIdles = base, archive.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.Facts())
+		a.idleBase, a.earlierIdles = base, changelog.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.Facts())
 	}
 	idle.Earlier = a.earlierIdles
 	if err := idle.Store(ctx, a.Repository); !errors.Is(err, store.ErrProtected) {

@@ -15,13 +15,13 @@ import (
 	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
@@ -72,7 +72,7 @@ func TestALogEndsWhereItCannotBeProven(t *testing.T) {
 	found, err := repository.ReadContents(t.Context(), r.Repository, "")
 	fail(t, err)
 	for _, w := range found.Windows {
-		log := archive.Log{Repository: r.Repository, ClusterID: w.ClusterID, Lineage: w.Lineage}
+		log := changelog.Log{Repository: r.Repository, ClusterID: w.ClusterID, Lineage: w.Lineage}
 		if _, err := log.Segments(t.Context(), w.First, w.Last); err != nil || !r.reported("cannot prove") {
 			t.Errorf("window from %d to %d: %v; %q", w.First, w.Last, err, r.events)
 		}
@@ -193,11 +193,11 @@ func TestARunDoesNotWaitForItsOwnLock(t *testing.T) {
 	r := newRig(t, 1)
 	start(t, r.Options)
 	r.awaitLog()
-	locks, err := r.client.Get(t.Context(), follower.LockKey, clientv3.WithPrefix())
+	locks, err := r.client.Get(t.Context(), watch.LockKey, clientv3.WithPrefix())
 	fail(t, err)
 	old, err := r.client.Grant(t.Context(), 3600)
 	fail(t, err)
-	_, err = r.client.Put(t.Context(), follower.LockKey+"/old", string(locks.Kvs[0].Value), clientv3.WithLease(old.ID))
+	_, err = r.client.Put(t.Context(), watch.LockKey+"/old", string(locks.Kvs[0].Value), clientv3.WithLease(old.ID))
 	fail(t, err)
 	_, err = r.client.Revoke(t.Context(), clientv3.LeaseID(locks.Kvs[0].Lease))
 	fail(t, err)
@@ -218,7 +218,7 @@ func TestLongARunThatLosesItsLockAtTheStartContinues(t *testing.T) {
 		if connections.Add(1) > 1 {
 			return r.Dial(ctx, endpoint)
 		}
-		if _, err := r.client.Delete(ctx, follower.LockKey, clientv3.WithPrefix()); err != nil {
+		if _, err := r.client.Delete(ctx, watch.LockKey, clientv3.WithPrefix()); err != nil {
 			return nil, err
 		}
 		<-ctx.Done()

@@ -11,7 +11,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -81,7 +81,7 @@ func TestARestoreUsesABaseThatItsIdentityFits(t *testing.T) {
 		r.awaitArchived(r.write(writes))
 		for _, optional := range []bool{false, true} {
 			o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{
-				Moment: repository.Moment{Revision: archive.End}, LogOptional: optional, Identities: []age.Identity{id},
+				Moment: repository.Moment{Revision: changelog.End}, LogOptional: optional, Identities: []age.Identity{id},
 			})
 			fail(t, err)
 			fail(t, o.Close())

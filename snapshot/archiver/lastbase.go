@@ -7,13 +7,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
 )
 
 // dueBaseContext returns the context for a base beside a running log. If that log cannot be restored, only this base has the
 // newest data. Any other base is discarded if the history changes.
 func (a *archiver) dueBaseContext(ctx context.Context) (_ context.Context, stop func()) {
-	if !a.state().Need.Has(archiving.Gap) {
+	if !a.state().Need.Has(plan.Gap) {
 		return a.untilApart(ctx)
 	}
 	client, before, err := a.connectTo(ctx, a.state().watched.endpoint)

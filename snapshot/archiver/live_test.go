@@ -11,9 +11,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/s3test"
@@ -190,11 +190,11 @@ func TestTheArchiveIsLocked(t *testing.T) {
 		}
 	}
 	last := r.segments()[0]
-	trimmed, err := archive.Trim(t.Context(), r.Repository, last.ClusterID, log, archive.TrimOptions{UpTo: end + 1, Lineages: []string{last.Lineage}, Now: time.Now()})
+	trimmed, err := changelog.Trim(t.Context(), r.Repository, last.ClusterID, log, changelog.TrimOptions{UpTo: end + 1, Lineages: []string{last.Lineage}, Now: time.Now()})
 	if err != nil || trimmed.Locked != len(log) || trimmed.Objects != 0 {
 		t.Errorf("%+v, %v; want %d locked objects", trimmed, err, len(log))
 	}
-	merging := &archive.Log{Repository: r.Repository, ClusterID: last.ClusterID, Lineage: last.Lineage}
+	merging := &changelog.Log{Repository: r.Repository, ClusterID: last.ClusterID, Lineage: last.Lineage}
 	if removed, err := merging.Merge(t.Context(), time.Now().Add(2*time.Hour), "0123abcd"); err != nil || removed != 0 {
 		t.Errorf("merged %d locked segments, %v", removed, err)
 	}
@@ -210,7 +210,7 @@ func TestARunWithoutAUserNoticesAuthentication(t *testing.T) {
 	start(t, r.Options)
 	etcdtest.Until(t, "a base", func(context.Context) bool { return len(r.bases()) > 0 })
 	etcdtest.Until(t, "a known state of the users", func(ctx context.Context) bool {
-		_, err := r.Repository.Stat(ctx, archive.Folder(r.bases()[0].ClusterID)+"idle.json")
+		_, err := r.Repository.Stat(ctx, changelog.Folder(r.bases()[0].ClusterID)+"idle.json")
 		return err == nil
 	})
 	r.write(1)

@@ -12,8 +12,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 )
 
 const (
@@ -46,7 +46,7 @@ func (a *archiver) lock(ctx context.Context) (*held, error) {
 		if !errors.Is(err, ErrActive) || a.Once {
 			return h, err
 		}
-		a.observe(archiving.LockBusy{})
+		a.observe(plan.LockBusy{})
 		if tries == 1 { // without a lease, this run cannot wait for the lock in etcd
 			a.note("%v; this one is on standby", err)
 		}
@@ -64,7 +64,7 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 		return nil, err
 	}
 	if a.Once {
-		_, err = etcdlock.AwaitAbandoned(ctx, client, follower.LockKey, a.note)
+		_, err = etcdlock.AwaitAbandoned(ctx, client, watch.LockKey, a.note)
 	}
 	var lock *etcdlock.Lock
 	if err == nil {
@@ -72,13 +72,13 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	}
 	switch {
 	case errors.Is(err, etcdlock.ErrHeld) && a.Once:
-		err = fmt.Errorf("%w: it holds the lock %s/", ErrActive, follower.LockKey)
+		err = fmt.Errorf("%w: it holds the lock %s/", ErrActive, watch.LockKey)
 	case errors.Is(err, etcdlock.ErrHeld):
 		a.begun = true // the cluster has answered, so the settings are right
-		a.observe(archiving.LockBusy{})
+		a.observe(plan.LockBusy{})
 		a.note("on standby: another run holds the lock, or was just killed; this one takes over at most %s after that run has ended", output.Duration(lockTTL))
 		stop := a.followEnd(ctx, client)
-		lock, err = etcdlock.Wait(ctx, client, follower.LockKey, a.lockOwner+rand.Text(), lockTTL)
+		lock, err = etcdlock.Wait(ctx, client, watch.LockKey, a.lockOwner+rand.Text(), lockTTL)
 		stop()
 	case errors.Is(err, etcdlock.ErrNoLease):
 		return a.withoutLock(ctx, client, err)
@@ -98,10 +98,10 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 // acquire gets the lock, unless another run holds it. It releases the earlier locks of this run first: they remain if the
 // cluster was unreachable at their release, and etcd renews all leases when it elects a leader.
 func (a *archiver) acquire(ctx context.Context, client *clientv3.Client) (*etcdlock.Lock, error) {
-	if err := etcdlock.ReleaseOwn(ctx, client, follower.LockKey, a.lockOwner); err != nil {
+	if err := etcdlock.ReleaseOwn(ctx, client, watch.LockKey, a.lockOwner); err != nil {
 		return nil, err
 	}
-	return etcdlock.Try(ctx, client, follower.LockKey, a.lockOwner+rand.Text(), lockTTL)
+	return etcdlock.Try(ctx, client, watch.LockKey, a.lockOwner+rand.Text(), lockTTL)
 }
 
 // awaitLoss waits until a lock is no longer held, or ctx is done. Its lease continues if a user deletes its key.
@@ -126,7 +126,7 @@ func awaitLoss(ctx context.Context, lock *etcdlock.Lock) {
 // withoutLock makes this run active although etcd refuses to grant a lease, unless another run holds the
 // lock. It gets the lock as soon as etcd allows that.
 func (a *archiver) withoutLock(ctx context.Context, client *clientv3.Client, refused error) (*held, error) {
-	lease, _, err := etcdlock.Holder(ctx, client, follower.LockKey)
+	lease, _, err := etcdlock.Holder(ctx, client, watch.LockKey)
 	if err == nil && lease != 0 {
 		err = ErrActive
 	}

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
@@ -44,7 +44,7 @@ func TestLongALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
 	prune := func(when string, repo store.Store, force bool, want error) {
 		opts := retention.PruneOptions{Policy: policy, Lineage: base.Lineage, Force: force, Now: time.Now}
 		_, err := retention.Prune(t.Context(), repo, opts)
-		kept := slices.ContainsFunc(r.segments(), func(m *archive.Manifest) bool { return m.Lineage == base.Lineage })
+		kept := slices.ContainsFunc(r.segments(), func(m *changelog.Manifest) bool { return m.Lineage == base.Lineage })
 		if !errors.Is(err, want) || kept != (want != nil) {
 			t.Fatalf("%s: %v, want %v; the log is kept: %t", when, err, want, kept)
 		}
@@ -70,7 +70,7 @@ func TestLongALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
 	fail(t, os.Chtimes(segment, time.Time{}, time.Now()))
 	prune("without a newer backup", r.Repository, true, retention.ErrWholeLog)
 	r.saveBackup()
-	fail(t, archive.Idle{ClusterID: base.ClusterID, Lineage: base.Lineage, Until: archive.Mark{To: time.Now()}}.Store(t.Context(), r.Repository))
+	fail(t, changelog.Idle{ClusterID: base.ClusterID, Lineage: base.Lineage, Until: changelog.Mark{To: time.Now()}}.Store(t.Context(), r.Repository))
 	prune("while it is archived", r.Repository, true, retention.ErrWholeLog)
 	r.saveBackup()
 	policy.Log = time.Hour

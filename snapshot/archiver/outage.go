@@ -11,8 +11,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 )
 
 // outage is the time from a failure until archiving works again.
@@ -63,11 +63,11 @@ const slowUpload = 10 * time.Second
 
 // reportIfSlow warns unless done is called soon, because a store can retry for minutes before it fails. Of several slow
 // uploads in a row, it reports only the first.
-func (o *outbox) reportIfSlow(m *archive.Manifest) (done func()) {
+func (o *outbox) reportIfSlow(m *changelog.Manifest) (done func()) {
 	limit := max(o.Interval, slowUpload)
 	timer := time.AfterFunc(limit, func() {
 		if !o.slow.Swap(true) {
-			o.warn("the repository has not accepted %s within %s; still waiting", archive.Revisions(m.First, m.Last), output.Duration(limit))
+			o.warn("the repository has not accepted %s within %s; still waiting", changelog.Revisions(m.First, m.Last), output.Duration(limit))
 		}
 	})
 	return func() {
@@ -87,7 +87,7 @@ func (a *archiver) reportIfStuck(ctx context.Context) (ended func()) {
 		case <-waiting.Done():
 		}
 		if sleep.For(waiting, slowUpload) == nil {
-			a.observe(archiving.LockEnded{})
+			a.observe(plan.LockEnded{})
 			a.warn("new changes are not archived: %v, and the last write has not ended yet; if this continues, check the repository and the spool", context.Cause(ctx))
 		}
 	})

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/scratch"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // outbox stores segments in the repository. With a spool, they wait there until the repository has
@@ -35,11 +35,11 @@ type outbox struct {
 
 	slow atomic.Bool // the last upload was reported as slow
 
-	lastStored atomic.Pointer[archive.Manifest] // nil before the first segment
+	lastStored atomic.Pointer[changelog.Manifest] // nil before the first segment
 
-	stuckAt atomic.Pointer[archive.Mark] // end of the log in the repository, nil if the spool is uploaded
-	stopped atomic.Bool                  // the last upload has failed, or the run is ending
-	gaveUp  bool                         // the last upload of this run has failed
+	stuckAt atomic.Pointer[changelog.Mark] // end of the log in the repository, nil if the spool is uploaded
+	stopped atomic.Bool                    // the last upload has failed, or the run is ending
+	gaveUp  bool                           // the last upload of this run has failed
 
 	uploading sync.Mutex // held during an upload
 	mu        sync.Mutex // for the rest
@@ -88,7 +88,7 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 }
 
 // put stores a segment in the spool, or without a spool in the repository.
-func (o *outbox) put(ctx context.Context, m *archive.Manifest, data []byte) error {
+func (o *outbox) put(ctx context.Context, m *changelog.Manifest, data []byte) error {
 	if o.spool == nil {
 		return o.store(ctx, m, data)
 	}
@@ -113,7 +113,7 @@ func (o *outbox) put(ctx context.Context, m *archive.Manifest, data []byte) erro
 }
 
 // bypass stores a segment in the repository because the spool has failed. Its disk may be full, or broken.
-func (o *outbox) bypass(ctx context.Context, m *archive.Manifest, data []byte, cause error) error {
+func (o *outbox) bypass(ctx context.Context, m *changelog.Manifest, data []byte, cause error) error {
 	_ = o.spool.Delete(ctx, m.DataKey()) // it may be there without its manifest
 	if err := o.store(ctx, m, data); err != nil {
 		return errors.Join(fmt.Errorf("write to the spool: %w", cause), err)
@@ -168,7 +168,7 @@ func (a *archiver) checkMounted() error {
 }
 
 // store stores a segment in the repository, and protects it from deletion if requested.
-func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) error {
+func (o *outbox) store(ctx context.Context, m *changelog.Manifest, data []byte) error {
 	defer o.reportIfSlow(m)()
 	if err := o.checkMounted(); err != nil {
 		return err
@@ -183,8 +183,8 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 }
 
 // protectListed is protect for a segment of an earlier run, which may lack a signature, or still be in the spool.
-func (o *outbox) protectListed(ctx context.Context, m *archive.Manifest) error {
-	objects, err := o.Repository.List(ctx, archive.Folder(m.ClusterID)+m.Name+".")
+func (o *outbox) protectListed(ctx context.Context, m *changelog.Manifest) error {
+	objects, err := o.Repository.List(ctx, changelog.Folder(m.ClusterID)+m.Name+".")
 	for _, object := range objects {
 		if err := o.protect(ctx, m, object.Key); err != nil {
 			return err
@@ -194,7 +194,7 @@ func (o *outbox) protectListed(ctx context.Context, m *archive.Manifest) error {
 }
 
 // protect locks objects of a segment in the repository, if requested.
-func (o *outbox) protect(ctx context.Context, m *archive.Manifest, keys ...string) error {
+func (o *outbox) protect(ctx context.Context, m *changelog.Manifest, keys ...string) error {
 	if o.Protect == nil {
 		return nil
 	}

@@ -3,7 +3,7 @@ package archiver
 import (
 	"sync/atomic"
 
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
 )
 
 // owner is the goroutine that owns the state of a run. The others send it messages, and read the copy that it publishes. It
@@ -17,15 +17,15 @@ type owner struct {
 
 // message is one change of the state.
 type message struct {
-	observation archiving.Observation // can be nil
+	observation plan.Observation // can be nil
 	facts       []fact
-	reply       chan archiving.Action
+	reply       chan plan.Action
 }
 
 // startOwner starts the goroutine. It runs until stop is called, because a run still stores changes after its context is done.
 func startOwner(opts Options) (_ *owner, stop func()) {
 	o := &owner{messages: make(chan message), quit: make(chan struct{}), statusDue: make(chan struct{}, 1)}
-	o.published.Store(&state{State: archiving.New(archiving.Settings{Once: opts.Once, MaxBacklog: opts.MaxBacklog, BaseEvery: opts.BaseEvery})})
+	o.published.Store(&state{State: plan.New(plan.Settings{Once: opts.Once, MaxBacklog: opts.MaxBacklog, BaseEvery: opts.BaseEvery})})
 	go func() {
 		for {
 			select {
@@ -39,7 +39,7 @@ func startOwner(opts Options) (_ *owner, stop func()) {
 	return o, func() { close(o.quit) }
 }
 
-func (o *owner) handle(m message) archiving.Action {
+func (o *owner) handle(m message) plan.Action {
 	before := o.state()
 	s := *before
 	action := s.apply(m.observation, m.facts...)
@@ -54,13 +54,13 @@ func (o *owner) handle(m message) archiving.Action {
 func (o *owner) state() *state { return o.published.Load() }
 
 // observe sends an observation with its facts, and returns what to do. The published copy then has both.
-func (o *owner) observe(observation archiving.Observation, facts ...fact) archiving.Action {
-	reply := make(chan archiving.Action, 1)
+func (o *owner) observe(observation plan.Observation, facts ...fact) plan.Action {
+	reply := make(chan plan.Action, 1)
 	select {
 	case o.messages <- message{observation, facts, reply}:
 		return <-reply
 	case <-o.quit:
-		return archiving.Action{}
+		return plan.Action{}
 	}
 }
 
@@ -68,7 +68,7 @@ func (o *owner) observe(observation archiving.Observation, facts ...fact) archiv
 func (o *owner) record(facts ...fact) { o.observe(nil, facts...) }
 
 // needBase sends a reason for a base.
-func (o *owner) needBase(why archiving.Reason) { o.observe(archiving.Found{Reason: why}) }
+func (o *owner) needBase(why plan.Reason) { o.observe(plan.Found{Reason: why}) }
 
 // requestStatus causes a report of the status.
 func (o *owner) requestStatus() {

@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -277,7 +277,7 @@ func (r *rig) checkComplete(after, upTo int64) (changes int) {
 	r.t.Helper()
 	base, _, err := repository.Choose(r.t.Context(), r.Repository, repository.Choice{Name: "latest"})
 	fail(r.t, err)
-	log := &archive.Log{Repository: r.Repository, ClusterID: base.ClusterID, Lineage: base.Lineage}
+	log := &changelog.Log{Repository: r.Repository, ClusterID: base.ClusterID, Lineage: base.Lineage}
 	err = log.Each(r.t.Context(), after, upTo, func(*mvccdb.Record) error { changes++; return nil }, func(int64, int64) error { return nil })
 	if err != nil {
 		r.t.Errorf("the log is not complete: %v", err)

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/s3test"
@@ -71,11 +71,11 @@ func TestLongLockedSegmentsAreMergedIntoALockedPack(t *testing.T) {
 	all := r.segments()
 	needed, err := r.Repository.Locked(t.Context(), all[len(all)-2].DataKey())
 	fail(t, err)
-	log := &archive.Log{Repository: r.Repository, ClusterID: all[0].ClusterID, CanLock: true}
+	log := &changelog.Log{Repository: r.Repository, ClusterID: all[0].ClusterID, CanLock: true}
 	if removed, err := log.Merge(t.Context(), time.Now().Add(2*time.Hour), "00000001"); err != nil || removed < 2 {
 		t.Fatalf("removed %d of %d segments: %v", removed, len(all), err)
 	}
-	objects, err := r.Repository.List(t.Context(), archive.Folder(log.ClusterID)+"0")
+	objects, err := r.Repository.List(t.Context(), changelog.Folder(log.ClusterID)+"0")
 	fail(t, err)
 	for _, o := range objects {
 		if lock, err := r.Repository.Locked(t.Context(), o.Key); err != nil || lock.Until.Before(needed.Until.Add(-time.Minute)) {

@@ -16,14 +16,14 @@ import (
 	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
@@ -41,7 +41,7 @@ func (r *rig) once() {
 func (r *rig) checkEnd(atLeast int64) {
 	r.t.Helper()
 	ctx := r.t.Context()
-	o, err := repository.OpenBackup(ctx, r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
+	o, err := repository.OpenBackup(ctx, r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
 	fail(r.t, err)
 	defer o.Close()
 	if now := r.revision(); o.Revision < atLeast || o.Revision > now {
@@ -177,11 +177,11 @@ func TestLongADamagedArchiveGetsANewBase(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	garble := func(path string) error { return os.WriteFile(path, []byte("x"), 0o600) }
-	for name, damage := range map[string]func(dir string, all []*archive.Manifest) error{
-		"a missing segment":       func(dir string, all []*archive.Manifest) error { return os.Remove(dir + all[0].Key()) },
-		"truncated data":          func(dir string, all []*archive.Manifest) error { return garble(dir + all[0].DataKey()) },
-		"appended data":           func(dir string, all []*archive.Manifest) error { return os.Truncate(dir+all[0].DataKey(), 1<<20) },
-		"a damaged last manifest": func(dir string, all []*archive.Manifest) error { return garble(dir + all[1].Key()) },
+	for name, damage := range map[string]func(dir string, all []*changelog.Manifest) error{
+		"a missing segment":       func(dir string, all []*changelog.Manifest) error { return os.Remove(dir + all[0].Key()) },
+		"truncated data":          func(dir string, all []*changelog.Manifest) error { return garble(dir + all[0].DataKey()) },
+		"appended data":           func(dir string, all []*changelog.Manifest) error { return os.Truncate(dir+all[0].DataKey(), 1<<20) },
+		"a damaged last manifest": func(dir string, all []*changelog.Manifest) error { return garble(dir + all[1].Key()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -250,7 +250,7 @@ func TestLongOnceWaitsForAnAbandonedLock(t *testing.T) {
 	for _, ttl := range []int64{4, 5} {
 		lease, err := r.client.Grant(t.Context(), ttl)
 		fail(t, err)
-		_, err = r.client.Put(t.Context(), fmt.Sprintf("%s/%x", follower.LockKey, lease.ID), "", clientv3.WithLease(lease.ID))
+		_, err = r.client.Put(t.Context(), fmt.Sprintf("%s/%x", watch.LockKey, lease.ID), "", clientv3.WithLease(lease.ID))
 		fail(t, err)
 	}
 	r.once()
@@ -262,12 +262,12 @@ func TestLongAStandbyTakesOverARestoredCluster(t *testing.T) {
 	need.SecondTier(t)
 	r := newRig(t, 1)
 	rollBack := r.copyDisk()
-	_, err := r.client.Put(t.Context(), follower.LockKey+"/other", "", clientv3.WithLease(r.lease))
+	_, err := r.client.Put(t.Context(), watch.LockKey+"/other", "", clientv3.WithLease(r.lease))
 	fail(t, err)
 	start(t, r.Options)
 	r.awaitReport("on standby") // before that, the second key is that of its first attempt, and a failure ends the run
 	etcdtest.Until(t, "a standby in the queue", func(ctx context.Context) bool {
-		queue, err := r.client.Get(ctx, follower.LockKey+"/", clientv3.WithPrefix())
+		queue, err := r.client.Get(ctx, watch.LockKey+"/", clientv3.WithPrefix())
 		return err == nil && queue.Count == 2
 	})
 	rollBack()
@@ -292,7 +292,7 @@ func TestADamagedPackDoesNotReplaceItsSegments(t *testing.T) {
 		r.write(2)
 		r.once()
 	}
-	log := archive.Log{Repository: truncating{r.Repository}, ClusterID: r.bases()[0].ClusterID}
+	log := changelog.Log{Repository: truncating{r.Repository}, ClusterID: r.bases()[0].ClusterID}
 	for range 2 {
 		if removed, _ := log.Merge(t.Context(), time.Now().Add(2*time.Hour), "0123abcd"); removed > 0 {
 			t.Errorf("%d segments were removed", removed)
@@ -380,7 +380,7 @@ func TestABaseWithoutASegmentIsFollowedByAReportedGap(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.once()
-	fail(t, os.RemoveAll(r.Repository.URL()+"/"+archive.Folder(r.bases()[0].ClusterID)))
+	fail(t, os.RemoveAll(r.Repository.URL()+"/"+changelog.Folder(r.bases()[0].ClusterID)))
 	r.write(5)
 	r.once()
 	if !r.reported("no segment follows the base") || !r.reported("the change log lacks revisions") {
@@ -397,7 +397,7 @@ func TestABaseWithoutASegmentIsAGapBesideAnotherLineage(t *testing.T) {
 		r.once()
 	}
 	rollBack()
-	log := r.Repository.URL() + "/" + archive.Folder(r.bases()[0].ClusterID)
+	log := r.Repository.URL() + "/" + changelog.Folder(r.bases()[0].ClusterID)
 	before := t.TempDir()
 	fail(t, os.CopyFS(before, os.DirFS(log)))
 	r.once()
@@ -436,7 +436,7 @@ func (r *rig) awaitIdle() {
 	r.t.Helper()
 	revision, stop := r.revision(), start(r.t, r.Options)
 	etcdtest.Until(r.t, "an Idle", func(ctx context.Context) bool {
-		idle := archive.ResumableIdle(ctx, r.Repository, r.bases()[0].ClusterID)
+		idle := changelog.ResumableIdle(ctx, r.Repository, r.bases()[0].ClusterID)
 		return idle != nil && idle.Until.Revision > revision
 	})
 	fail(r.t, stop())

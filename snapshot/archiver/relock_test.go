@@ -15,11 +15,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
@@ -48,7 +48,7 @@ func (a *absent) ListAfter(ctx context.Context, prefix, after string) ([]store.O
 // revokeLock ends the lease of the active run, and waits until the run has noticed it.
 func (r *rig) revokeLock() {
 	r.t.Helper()
-	lock, err := r.client.Get(r.t.Context(), follower.LockKey, clientv3.WithPrefix())
+	lock, err := r.client.Get(r.t.Context(), watch.LockKey, clientv3.WithPrefix())
 	fail(r.t, err)
 	_, err = r.client.Revoke(r.t.Context(), clientv3.LeaseID(lock.Kvs[0].Lease))
 	fail(r.t, err)
@@ -130,7 +130,7 @@ func TestRefusedChangesAreReportedAfterALostLock(t *testing.T) {
 func TestACopiedLockBlocksNoRun(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
-	_, err := r.client.Put(t.Context(), follower.LockKey+"/1234", "copied")
+	_, err := r.client.Put(t.Context(), watch.LockKey+"/1234", "copied")
 	fail(t, err)
 	r.once()
 }

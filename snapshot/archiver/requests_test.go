@@ -11,12 +11,12 @@ import (
 
 	"aead.dev/minisign"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/s3test"
@@ -49,7 +49,7 @@ func continueAWeek(t *testing.T, signing repository.Signing) {
 		if w := found.Windows; len(w) != 1 || len(w[0].Bases) != 15 || len(w[0].Untimed) != 14 {
 			t.Errorf("%s: %+v; want one window with 15 bases and 14 periods without times", cluster, w)
 		}
-		fail(t, r.Repository.Delete(t.Context(), archive.Folder(r.bases()[0].ClusterID)+"idle.json"))
+		fail(t, r.Repository.Delete(t.Context(), changelog.Folder(r.bases()[0].ClusterID)+"idle.json"))
 	}
 	r.once()
 	r.checkEnd(r.revision() - 1)

@@ -21,14 +21,14 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/gendb"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
@@ -75,16 +75,16 @@ func likeKubernetes(random *rand.ChaCha8, n int) (string, bool) {
 }
 
 // writeLog writes changes after a base with one revision for each pod.
-func writeLog(b *testing.B, repo store.Store, next changedKey) *archive.Log {
+func writeLog(b *testing.B, repo store.Store, next changedKey) *changelog.Log {
 	b.Helper()
-	log := &archive.Log{Repository: repo, ClusterID: "00000000000000aa", Lineage: "l"}
+	log := &changelog.Log{Repository: repo, ClusterID: "00000000000000aa", Lineage: "l"}
 	random := rand.NewChaCha8([32]byte{1})
-	at := archive.Origin{ClusterID: log.ClusterID, Lineage: log.Lineage, First: baseKeys + 2}
+	at := changelog.Origin{ClusterID: log.ClusterID, Lineage: log.Lineage, First: baseKeys + 2}
 	for end := at.First + logChanges; at.First < end; {
 		var data bytes.Buffer
-		w, err := archive.NewSegment(&data, at, archive.Writer{Run: "0123abcd"}, codec.Codec{Compression: "zstd"})
+		w, err := changelog.NewSegment(&data, at, changelog.Writer{Run: "0123abcd"}, codec.Codec{Compression: "zstd"})
 		fail(b, err)
-		for rev := at.First; rev < end && w.ContentBytes() < follower.DefaultMaxBytes; rev++ {
+		for rev := at.First; rev < end && w.ContentBytes() < watch.DefaultMaxBytes; rev++ {
 			fail(b, w.Event(changeOf(b, random, rev, next)))
 		}
 		m, err := w.Seal()
@@ -225,7 +225,7 @@ func benchmarkRestore(b *testing.B, base *storedBase, next changedKey) {
 		opts := single(0)
 		plain := costOf(b, func() { restoreBase(b, base, opts, nil) })
 		reading := costOf(b, func() {
-			fail(b, log.Each(b.Context(), baseKeys+1, archive.End, func(*mvccdb.Record) error { return nil }, func(int64, int64) error { return nil }))
+			fail(b, log.Each(b.Context(), baseKeys+1, changelog.End, func(*mvccdb.Record) error { return nil }, func(int64, int64) error { return nil }))
 		})
 		var withLog cost
 		opts = single(baseKeys + 1 + logChanges)

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // findTimeout is how long a run that can continue in its spool waits for the repository. etcd may compact meanwhile.
@@ -21,8 +21,8 @@ const findTimeout = 20 * time.Second
 // storedEnd is what the repository and the spool have at the end of a log. Each field can be nil.
 type storedEnd struct {
 	latest  *repository.Manifest // the backup
-	segment *archive.Manifest
-	idle    *archive.Idle
+	segment *changelog.Manifest
+	idle    *changelog.Idle
 	damage  error // why the last segment is unusable
 }
 
@@ -40,26 +40,26 @@ func (a *archiver) resume(ctx context.Context) error {
 	}
 	if stored == nil {
 		a.writer.Epoch++
-		a.observe(archiving.EndKept{})
+		a.observe(plan.EndKept{})
 		return nil
 	}
 	if err := a.checkProtection(ctx, stored.latest, stored.segment); err != nil {
 		return err
 	}
 	a.checkRecipients(stored.latest, stored.segment)
-	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
+	a.writer = changelog.Writer{Host: a.Save.Host, Epoch: 1}
 	if stored.segment != nil {
 		a.writer.Epoch += stored.segment.Writer.Epoch
 	}
 	found := a.moveTo(ctx, stored, revision)
 	switch a.observe(found, logFound{a.end, stored.latest}).Why {
-	case archiving.DamagedEnd:
+	case plan.DamagedEnd:
 		a.warn("gap in the change log: %v", stored.damage)
 		a.end = nil
-	case archiving.NoSegment:
+	case plan.NoSegment:
 		a.warn("gap in the change log: no segment follows the base at revision %d; archiving continues after a new base", a.end.First-1)
 	}
-	if a.state().Need.Has(archiving.EndsLog) {
+	if a.state().Need.Has(plan.EndsLog) {
 		return nil
 	}
 	a.observeLatest(stored.latest, *a.end)
@@ -100,7 +100,7 @@ func (a *archiver) readEnd(ctx context.Context, client Client, cluster string, r
 		return nil, err
 	}
 	if latest != nil { // without a backup, an Idle continues nothing
-		stored.idle = archive.ResumableIdle(finding, a.Repository, cluster)
+		stored.idle = changelog.ResumableIdle(finding, a.Repository, cluster)
 	}
 	return stored, nil
 }
@@ -108,13 +108,13 @@ func (a *archiver) readEnd(ctx context.Context, client Client, cluster string, r
 // canKeepEnd reports whether a run that has lost its lock can continue at its own end without the repository. Another run may have
 // archived more since, so an end that the cluster no longer proves is not evidence of a gap.
 func (a *archiver) canKeepEnd(ctx context.Context) bool {
-	return a.Spool != "" && !a.state().Need.Has(archiving.EndsLog) && a.watchProvesEnd(ctx)
+	return a.Spool != "" && !a.state().Need.Has(plan.EndsLog) && a.watchProvesEnd(ctx)
 }
 
 // moveTo moves the cursor to the end that the timeline selects, and describes this end. revision is that of the cluster.
-func (a *archiver) moveTo(ctx context.Context, stored *storedEnd, revision int64) archiving.EndFound {
-	found, known := archiving.EndFound{Damaged: stored.damage != nil}, a.end
-	var afterBase follower.Position
+func (a *archiver) moveTo(ctx context.Context, stored *storedEnd, revision int64) plan.EndFound {
+	found, known := plan.EndFound{Damaged: stored.damage != nil}, a.end
+	var afterBase watch.Position
 	if stored.latest != nil {
 		afterBase, found.WasArchived = positionAfter(stored.latest), stored.latest.IsFromArchiver()
 	}
@@ -126,12 +126,12 @@ func (a *archiver) moveTo(ctx context.Context, stored *storedEnd, revision int64
 	case timeline.AfterBase:
 		a.end = &afterBase
 	case timeline.AfterSegment:
-		a.end = new(follower.AfterSegment(stored.segment))
+		a.end = new(watch.AfterSegment(stored.segment))
 		if known != nil && known.Origin == a.end.Origin { // this run has lost its lock, and knows more than an encrypted log shows
 			a.end.LastContent = known.LastContent
 		}
 	case timeline.AfterIdle:
-		a.end = new(follower.AfterIdle(stored.idle))
+		a.end = new(watch.AfterIdle(stored.idle))
 		if a.end.Origin == afterBase.Origin {
 			a.end.RaftOffset = afterBase.RaftOffset
 		}
@@ -154,14 +154,14 @@ func factsOf(m *repository.Manifest) *timeline.Backup {
 	return (&repository.Backup{Manifest: *m}).Facts()
 }
 
-func tipOf(m *archive.Manifest) *timeline.Tip {
+func tipOf(m *changelog.Manifest) *timeline.Tip {
 	if m == nil {
 		return nil
 	}
 	return &timeline.Tip{Lineage: m.Lineage, Revision: m.Last}
 }
 
-func tipOfIdle(i *archive.Idle) *timeline.Tip {
+func tipOfIdle(i *changelog.Idle) *timeline.Tip {
 	if i == nil {
 		return nil
 	}
@@ -169,8 +169,8 @@ func tipOfIdle(i *archive.Idle) *timeline.Tip {
 }
 
 // observeLatest sends the latest backup, which can be nil, with the end of the log.
-func (a *archiver) observeLatest(latest *repository.Manifest, end follower.Position) {
-	a.observe(archiving.LatestRead{Backup: factsOf(latest), End: timeline.Tip{Lineage: end.Lineage, Revision: end.First - 1}})
+func (a *archiver) observeLatest(latest *repository.Manifest, end watch.Position) {
+	a.observe(plan.LatestRead{Backup: factsOf(latest), End: timeline.Tip{Lineage: end.Lineage, Revision: end.First - 1}})
 }
 
 // readLatest looks for a backup that was saved while this run did not watch the cluster. The log must continue even if the
@@ -189,25 +189,25 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 		*a.end, err = a.end.WithContent(ctx, client)
 	}
 	switch {
-	case errors.Is(err, follower.ErrHistory):
+	case errors.Is(err, watch.ErrHistory):
 		a.endLogAt(err)
-	case errors.Is(err, follower.ErrCompacted): // the next step reports the gap
+	case errors.Is(err, watch.ErrCompacted): // the next step reports the gap
 	case err != nil:
 		return err
 	case a.end.LastContent == "":
-		a.observe(archiving.HashMissing{Behind: a.behind(revision)})
+		a.observe(plan.HashMissing{Behind: a.behind(revision)})
 	}
 	return nil
 }
 
 // findEnd returns the latest good backup of a cluster, and the segment with which its log ends in the repository. Both can be
 // nil.
-func findEnd(ctx context.Context, repo store.Store, cluster string, revision int64) (base *repository.Manifest, newest *archive.Manifest, err error) {
+func findEnd(ctx context.Context, repo store.Store, cluster string, revision int64) (base *repository.Manifest, newest *changelog.Manifest, err error) {
 	listing, err := repository.ReadListing(ctx, repo, cluster)
 	if err != nil {
 		return nil, nil, fmt.Errorf("find the end of the change log: %w", err)
 	}
-	log := archive.Log{Repository: repo, ClusterID: cluster}
+	log := changelog.Log{Repository: repo, ClusterID: cluster}
 	base = listing.LatestBase(ctx)
 	if base != nil {
 		log.Lineage = base.Lineage

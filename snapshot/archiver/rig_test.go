@@ -22,13 +22,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 	"github.com/etcdkit/etcdkit/test/support/process"
@@ -229,7 +229,7 @@ func isActive(p *process.Process) bool {
 }
 
 // segments returns the manifests of the log, in the order of their revisions.
-func (r *rig) segments() (all []*archive.Manifest) {
+func (r *rig) segments() (all []*changelog.Manifest) {
 	r.t.Helper()
 	objects, err := r.Repository.List(r.t.Context(), "")
 	fail(r.t, err)
@@ -241,7 +241,7 @@ func (r *rig) segments() (all []*archive.Manifest) {
 		fail(r.t, err)
 		raw, err := io.ReadAll(body)
 		fail(r.t, errors.Join(err, body.Close()))
-		m, err := archive.Parse(o.Key, raw)
+		m, err := changelog.Parse(o.Key, raw)
 		fail(r.t, err)
 		all = append(all, m)
 	}
@@ -338,7 +338,7 @@ func (r *rig) restoreAs(revision int64, opts restore.Options) *restore.Restored 
 	opts.ToRevision = revision
 	restored, err := restore.Run(r.t.Context(), restore.Source{
 		Name: base.Name, Reader: o, Size: o.Size, Revision: base.Revision,
-		Changes: &archive.Log{Repository: r.Repository, ClusterID: base.ClusterID, Lineage: base.Lineage},
+		Changes: &changelog.Log{Repository: r.Repository, ClusterID: base.ClusterID, Lineage: base.Lineage},
 	}, opts)
 	fail(r.t, err)
 	return restored

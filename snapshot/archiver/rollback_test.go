@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
@@ -87,7 +87,7 @@ func TestLongARestartFindsARollbackOfAnEncryptedLog(t *testing.T) {
 				fail(t, err)
 			}
 			r.create("newer", 20)
-			_, err := r.client.Delete(t.Context(), follower.LockKey, clientv3.WithPrefix()) // the rollback has restored it
+			_, err := r.client.Delete(t.Context(), watch.LockKey, clientv3.WithPrefix()) // the rollback has restored it
 			fail(t, err)
 			r.once()
 			if bases := r.bases(); !r.reported(tc.want) || len(bases) != 2 || bases[0].Lineage == bases[1].Lineage {

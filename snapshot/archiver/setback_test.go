@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -41,7 +41,7 @@ func (r *rig) checkSetback(when string, want bool) (advice string) {
 	if found != want || (!want && err != nil) {
 		r.t.Fatalf("%s: age returns %v; want a setback: %t", when, err, want)
 	}
-	o, err := repository.OpenBackup(r.t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
+	o, err := repository.OpenBackup(r.t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
 	fail(r.t, err)
 	defer o.Close()
 	if (o.Warning != "") != want {
@@ -134,7 +134,7 @@ func TestLongALargeBacklogDoesNotHideARollback(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 1)
 			r.loseTwoSegments()
-			for range follower.SafeBacklog + 100 {
+			for range watch.SafeBacklog + 100 {
 				_, err := r.client.Put(t.Context(), "new", "")
 				fail(t, err)
 			}
@@ -179,7 +179,7 @@ func (r *rig) archiveUntil(at time.Time) (last int64) {
 	etcdtest.Until(r.t, "a later end of the log", func(context.Context) bool {
 		last = r.attach("later", 0)
 		r.awaitArchived(last)
-		return slices.ContainsFunc(r.segments(), func(m *archive.Manifest) bool { return m.LastMark != nil && m.LastMark.To.After(at) })
+		return slices.ContainsFunc(r.segments(), func(m *changelog.Manifest) bool { return m.LastMark != nil && m.LastMark.To.After(at) })
 	})
 	return last
 }
@@ -295,7 +295,7 @@ func TestABackupThatMayBeNewerThanTheLogIsNeverIgnoredSilently(t *testing.T) {
 	r.loseTwoSegments()
 	r.saveWriteOnly()
 	r.storeLogLast()
-	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
 	fail(t, err)
 	defer o.Close()
 	if !strings.Contains(strings.Join(o.Notes, " "), "has a lower revision than the change log") {

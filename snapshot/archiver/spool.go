@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 const (
@@ -125,7 +125,7 @@ func (o *outbox) queue() []string {
 func (o *outbox) segmentBytes() int64 {
 	size := o.MaxBytes
 	if size <= 0 {
-		size = follower.DefaultMaxBytes
+		size = watch.DefaultMaxBytes
 	}
 	if o.spool != nil {
 		size = min(size, max(1, o.MaxSpool/2))
@@ -162,11 +162,11 @@ func readAll(ctx context.Context, s store.Store, key string) ([]byte, error) {
 
 // newest returns the last segment of a cluster in the spool, or nil. Only the lineage that was written last counts: after a
 // rollback, an earlier one has higher revisions.
-func (o *outbox) newest(ctx context.Context, cluster string) (last *archive.Manifest, err error) {
+func (o *outbox) newest(ctx context.Context, cluster string) (last *changelog.Manifest, err error) {
 	if o.spool == nil {
 		return nil, nil
 	}
-	objects, err := o.spool.List(ctx, archive.Folder(cluster))
+	objects, err := o.spool.List(ctx, changelog.Folder(cluster))
 	slices.SortStableFunc(objects, func(a, b store.Object) int { return b.Modified.Compare(a.Modified) })
 	for _, object := range objects {
 		if !strings.HasSuffix(object.Key, manifestSuffix) {

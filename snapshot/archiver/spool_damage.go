@@ -13,8 +13,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // damagedSuffix marks files in the spool that are not uploaded. They are kept, because they may be the only copy of some changes.
@@ -52,23 +52,23 @@ func readFile(ctx context.Context, spool store.Store, key string) ([]byte, error
 	if err == nil || ctx.Err() != nil || errors.Is(err, store.ErrNotExist) || errno.Temporary() || errno == syscall.ENOMEM {
 		return raw, err
 	}
-	return nil, fmt.Errorf("%w: %w", archive.ErrDamaged, err)
+	return nil, fmt.Errorf("%w: %w", changelog.ErrDamaged, err)
 }
 
 // readManifest reads a manifest of the spool, and checks its SHA-256 if that can be read.
-func readManifest(ctx context.Context, spool store.Store, key string) (*archive.Manifest, error) {
+func readManifest(ctx context.Context, spool store.Store, key string) (*changelog.Manifest, error) {
 	raw, err := readFile(ctx, spool, key)
 	if err != nil {
 		return nil, err
 	}
 	if sum, err := readFile(ctx, spool, key+sumSuffix); err == nil && string(sum) != sumOf(raw) {
-		return nil, fmt.Errorf("%s: %w: its manifest does not match its checksum", path.Base(key), archive.ErrDamaged)
+		return nil, fmt.Errorf("%s: %w: its manifest does not match its checksum", path.Base(key), changelog.ErrDamaged)
 	}
-	return archive.Parse(key, raw)
+	return changelog.Parse(key, raw)
 }
 
 // remove deletes an uploaded segment, its data first. After a failure, the next run only uploads it again.
-func (o *outbox) remove(ctx context.Context, m *archive.Manifest) {
+func (o *outbox) remove(ctx context.Context, m *changelog.Manifest) {
 	for _, key := range []string{m.DataKey(), m.Key(), m.Key() + sumSuffix} {
 		if err := o.spool.Delete(context.WithoutCancel(ctx), key); err != nil && !errors.Is(err, store.ErrNotExist) {
 			o.warn("delete an uploaded segment from the spool: %v", err)
@@ -78,7 +78,7 @@ func (o *outbox) remove(ctx context.Context, m *archive.Manifest) {
 }
 
 // readSegment reads and checks a segment of the spool. If only its data is missing, it returns the manifest and store.ErrNotExist.
-func readSegment(ctx context.Context, spool store.Store, key string) (*archive.Manifest, []byte, error) {
+func readSegment(ctx context.Context, spool store.Store, key string) (*changelog.Manifest, []byte, error) {
 	m, err := readManifest(ctx, spool, key)
 	if errors.Is(err, store.ErrNotExist) {
 		return nil, nil, fmt.Errorf("%s: %w", path.Base(key), errVanished)
@@ -87,7 +87,7 @@ func readSegment(ctx context.Context, spool store.Store, key string) (*archive.M
 	}
 	data, err := readFile(ctx, spool, m.DataKey())
 	if err == nil && (sumOf(data) != m.StoredSHA256 || int64(len(data)) != m.StoredBytes) {
-		err = fmt.Errorf("%s: %w: its data does not match its manifest", m.Name, archive.ErrDamaged)
+		err = fmt.Errorf("%s: %w: its data does not match its manifest", m.Name, changelog.ErrDamaged)
 	}
 	return m, data, err
 }
@@ -96,7 +96,7 @@ func readSegment(ctx context.Context, spool store.Store, key string) (*archive.M
 func (o *outbox) dropDamagedEnd(ctx context.Context) {
 	for _, key := range slices.Backward(o.queue()) {
 		_, _, err := readSegment(ctx, o.spool, key)
-		if !archive.IsDamage(err) {
+		if !changelog.IsDamage(err) {
 			return
 		}
 		o.warn("%v; its changes must be read from the cluster again", err)

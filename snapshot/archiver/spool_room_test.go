@@ -15,7 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -169,7 +169,7 @@ func TestLongArchivingOnlyWorksAgainWithTheRepository(t *testing.T) {
 	repo.down.Store(true)
 	r.write(5)
 	r.awaitReport("new segments wait")
-	_, err := r.client.Delete(t.Context(), follower.LockKey, clientv3.WithPrefix())
+	_, err := r.client.Delete(t.Context(), watch.LockKey, clientv3.WithPrefix())
 	fail(t, err)
 	r.awaitReport(archiver.ErrLost.Error())
 	before := spooled.Load()

@@ -6,8 +6,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 )
 
 // followEnd reads the end of the log once an interval until stop is called. A standby with a spool can then take over
@@ -34,10 +34,10 @@ func (a *archiver) followEnd(ctx context.Context, client Client) (stop func()) {
 
 // provenStandbyEnd returns the last segment that this run has seen as a standby if the cluster continues it, else nil. The active
 // run may have archived more since, so an end that the cluster does not prove is not evidence of a gap. It never watches a large backlog.
-func (a *archiver) provenStandbyEnd(ctx context.Context, client Client, revision int64) *archive.Manifest {
+func (a *archiver) provenStandbyEnd(ctx context.Context, client Client, revision int64) *changelog.Manifest {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	if a.standbyEnd == nil || revision-a.standbyEnd.Last > a.MaxBacklog || follower.AfterSegment(a.standbyEnd).Check(ctx, client) != nil {
+	if a.standbyEnd == nil || revision-a.standbyEnd.Last > a.MaxBacklog || watch.AfterSegment(a.standbyEnd).Check(ctx, client) != nil {
 		return nil
 	}
 	return a.standbyEnd

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 func TestWhenABaseIsDue(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
-	end := follower.Position{Origin: archive.Origin{Lineage: "l", First: 100}, Auth: mvccdb.Auth{AuthRevision: 5}}
+	end := watch.Position{Origin: changelog.Origin{Lineage: "l", First: 100}, Auth: mvccdb.Auth{AuthRevision: 5}}
 	for name, tc := range map[string]struct {
 		age     time.Duration
 		lineage string // of the base
@@ -28,18 +28,18 @@ func TestWhenABaseIsDue(t *testing.T) {
 		"nothing new":               {time.Hour, "l", func(*state) {}, ""},
 		"a day later":               {24 * time.Hour, "l", func(*state) {}, "older than"},
 		"a base of another log":     {time.Hour, "x", func(*state) {}, "has no base"},
-		"a gap after the base":      {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Origin: archive.Origin{Lineage: "l", First: 200}}) }, "has no base"},
-		"a log that begins with it": {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Origin: archive.Origin{Lineage: "l", First: 51}}) }, ""},
+		"a gap after the base":      {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Origin: changelog.Origin{Lineage: "l", First: 200}}) }, "has no base"},
+		"a log that begins with it": {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Origin: changelog.Origin{Lineage: "l", First: 51}}) }, ""},
 		"a small log": {time.Hour, "l", func(s *state) {
-			s.apply(nil, segmentStored{&archive.Manifest{Last: 100, StoredBytes: archiving.LeastLog}})
+			s.apply(nil, segmentStored{&changelog.Manifest{Last: 100, StoredBytes: plan.LeastLog}})
 		}, ""},
 		"a large change log": {time.Hour, "l", func(s *state) {
-			s.apply(nil, segmentStored{&archive.Manifest{Last: 100, StoredBytes: archiving.LeastLog + 1}})
+			s.apply(nil, segmentStored{&changelog.Manifest{Last: 100, StoredBytes: plan.LeastLog + 1}})
 		}, "larger"},
 		"changed users":               {time.Hour, "l", func(s *state) { s.apply(nil, markRead{auth: mvccdb.Auth{AuthRevision: 6}}) }, "users"},
 		"changed users, a young base": {time.Minute, "l", func(s *state) { s.apply(nil, markRead{auth: mvccdb.Auth{AuthRevision: 6}}) }, ""},
 		"authentication turned on":    {time.Hour, "l", func(s *state) { s.apply(nil, markRead{auth: mvccdb.Auth{AuthRevision: 5, AuthEnabled: true}}) }, "users"},
-		"another log begins":          {48 * time.Hour, "l", func(s *state) { s.apply(archiving.Found{Reason: archiving.OtherHistory}) }, ""},
+		"another log begins":          {48 * time.Hour, "l", func(s *state) { s.apply(plan.Found{Reason: plan.OtherHistory}) }, ""},
 	} {
 		var s state
 		s.BaseEvery = DefaultBaseEvery
@@ -67,7 +67,7 @@ func TestTheBacklogInABaseDoesNotRequireAnotherBase(t *testing.T) {
 	s.BaseEvery = time.Hour
 	s.apply(nil, baseStored{&repository.Manifest{Revision: 10, CreatedAt: now}})
 	for last := int64(9); last <= 11; last++ {
-		s.apply(nil, segmentStored{&archive.Manifest{Last: last, StoredBytes: 2 * archiving.LeastLog}})
+		s.apply(nil, segmentStored{&changelog.Manifest{Last: last, StoredBytes: 2 * plan.LeastLog}})
 		if reason := s.describe(s.due(now)); (reason != "") != (last > 10) {
 			t.Errorf("after revision %d, the reason for a new base is %q", last, reason)
 		}
@@ -88,7 +88,7 @@ func TestAFailureIsReportedOnceForAllSegments(t *testing.T) {
 
 func TestEachReasonForABaseHasAText(t *testing.T) {
 	t.Parallel()
-	for why := archiving.NoLog; why <= archiving.NewUsers; why <<= 1 {
+	for why := plan.NoLog; why <= plan.NewUsers; why <<= 1 {
 		if new(state).describe(why) == "" {
 			t.Errorf("reason %b has none", why)
 		}
@@ -104,7 +104,7 @@ func TestSlowUploadsAreReportedOnce(t *testing.T) {
 			takes   time.Duration
 			reports int64
 		}{{time.Second, 0}, {time.Minute, 1}, {time.Minute, 1}, {time.Second, 1}, {time.Minute, 2}} {
-			done := o.reportIfSlow(&archive.Manifest{})
+			done := o.reportIfSlow(&changelog.Manifest{})
 			time.Sleep(upload.takes)
 			if reports.Load() != upload.reports {
 				t.Errorf("%d reports during upload %d, want %d", reports.Load(), i, upload.reports)

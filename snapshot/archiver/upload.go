@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // lastUpload limits the upload of the spool at the end of a run.
@@ -73,14 +73,14 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 	defer o.uploading.Unlock()
 	for _, key := range o.queue() {
 		switch err := o.uploadOne(ctx, key); {
-		case errors.Is(err, errVanished), archive.IsDamage(err):
-			lost := archiving.SegmentLost{Last: archive.LastIn(key)}
+		case errors.Is(err, errVanished), changelog.IsDamage(err):
+			lost := plan.SegmentLost{Last: changelog.LastIn(key)}
 			if base := o.state().base; base != nil {
 				lost.Base = base.EarliestRevision()
 			}
 			o.observe(lost)
 			o.warn("gap in the change log: %v", err)
-			if archive.IsDamage(err) {
+			if changelog.IsDamage(err) {
 				o.setAside(ctx, key)
 			}
 		case err != nil:
@@ -103,7 +103,7 @@ func (o *outbox) uploadOne(ctx context.Context, key string) error {
 		return err
 	}
 	if end := o.stuckAt.Load(); end == nil || end.Revision != m.First-1 {
-		o.stuckAt.Store(&archive.Mark{Revision: m.First - 1, To: cmp.Or(m.FirstMark, &archive.Mark{To: o.Save.Now()}).To})
+		o.stuckAt.Store(&changelog.Mark{Revision: m.First - 1, To: cmp.Or(m.FirstMark, &changelog.Mark{To: o.Save.Now()}).To})
 	}
 	if err := o.store(ctx, m, data); err != nil {
 		return err
@@ -115,14 +115,14 @@ func (o *outbox) uploadOne(ctx context.Context, key string) error {
 
 // removeUploaded removes a manifest without data, which remains if a run was killed right after the upload. If the repository
 // lacks the changes, the data was lost.
-func (o *outbox) removeUploaded(ctx context.Context, m *archive.Manifest) error {
-	log := &archive.Log{Repository: o.Repository, ClusterID: m.ClusterID, Lineage: m.Lineage}
+func (o *outbox) removeUploaded(ctx context.Context, m *changelog.Manifest) error {
+	log := &changelog.Log{Repository: o.Repository, ClusterID: m.ClusterID, Lineage: m.Lineage}
 	h, err := log.History(ctx, m.First-1, m.Last)
 	if err != nil {
 		return err
 	}
 	if h.Broken != nil {
-		return fmt.Errorf("%s: %w: its data is missing in the spool and in the repository", m.Name, archive.ErrDamaged)
+		return fmt.Errorf("%s: %w: its data is missing in the spool and in the repository", m.Name, changelog.ErrDamaged)
 	}
 	o.remove(ctx, m)
 	return nil

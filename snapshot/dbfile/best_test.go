@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -17,7 +17,7 @@ func member(t *testing.T, dir string, commit, applied int, terms ...uint64) *Can
 	t.Helper()
 	l := &LogState{Commit: uint64(commit)}
 	for i, term := range terms {
-		l.extend(raftlog.Position{Index: uint64(i + 1), Term: term})
+		l.extend(wal.Position{Index: uint64(i + 1), Term: term})
 	}
 	state := mvccdb.State{ConsistentIndex: uint64(applied), Term: terms[applied-1]}
 	return &Candidate{DataDir: dir, Log: l, Report: &mvccdb.Report{State: state}}
@@ -39,7 +39,7 @@ func TestADirectoryThatLacksCommittedWritesIsNeverTheBest(t *testing.T) {
 	logElsewhere.WALDir = "/wal/m3"
 	withRequest := func(index uint64, terms ...uint64) *Candidate {
 		c := damaged(member(t, "m1", 2, 2, terms...), "damaged")
-		c.Log.lastRequest = raftlog.Position{Index: index, Term: terms[index-1]}
+		c.Log.lastRequest = wal.Position{Index: index, Term: terms[index-1]}
 		return c
 	}
 	for name, tc := range map[string]struct {

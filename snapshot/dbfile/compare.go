@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // ErrClusters means that the data directories belong to different clusters.
@@ -143,7 +143,7 @@ func checkNothingIsLost(all []*Candidate, best int) error {
 	}
 	term, end := all[best].LastEntry()
 	for _, c := range all {
-		later := c.writesAfter(raftlog.Position{Index: end, Term: term})
+		later := c.writesAfter(wal.Position{Index: end, Term: term})
 		if c.Usable() || later == "" {
 			continue
 		}
@@ -160,7 +160,7 @@ func checkNothingIsLost(all []*Candidate, best int) error {
 
 // writesAfter describes the writes of a directory that are newer than an entry, or returns "". A member records the commit
 // of an entry only with its next entry, so also a request that is not known to be committed may have been acknowledged.
-func (c *Candidate) writesAfter(end raftlog.Position) string {
+func (c *Candidate) writesAfter(end wal.Position) string {
 	switch {
 	case c.committed() > end.Index:
 		return fmt.Sprintf("committed entries up to %d", c.committed())

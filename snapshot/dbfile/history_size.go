@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/keyspace/usage"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 )
 
 // largeFile is the size from which the content of a defragmented database is worth a second read.

@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 )
 
 // LogState describes a write-ahead log, and how much of it the database contains.
@@ -29,7 +29,7 @@ type LogState struct {
 	begins uint64 // the database must contain all entries before this index
 	terms  []termRun
 	// lastRequest is the newest entry that may be a write, also after damage. The entry with which a leader begins its term is not one.
-	lastRequest raftlog.Position
+	lastRequest wal.Position
 }
 
 // termRun describes consecutive entries with the same term. first is the index
@@ -44,7 +44,7 @@ type LogDamage struct {
 }
 
 func (e *LogDamage) Error() string {
-	return (&raftlog.Fault{File: e.File, Offset: e.Offset, What: e.What}).Error()
+	return (&wal.Fault{File: e.File, Offset: e.Offset, What: e.What}).Error()
 }
 
 // Unapplied returns the number of entries that the database does not contain.
@@ -67,7 +67,7 @@ func (l *LogState) BeyondCommit() uint64 {
 // readLog reads all segments in a directory. It reports damage in
 // LogState.Damage, not as an error.
 func readLog(ctx context.Context, dir string) (*LogState, error) {
-	log, err := raftlog.Read(ctx, dir)
+	log, err := wal.Read(ctx, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func readLog(ctx context.Context, dir string) (*LogState, error) {
 }
 
 // extend makes an entry the last one.
-func (l *LogState) extend(to raftlog.Position) {
+func (l *LogState) extend(to wal.Position) {
 	if n := len(l.terms); n == 0 || l.terms[n-1].term != to.Term {
 		l.terms = append(l.terms, termRun{to.Index, to.Term})
 	}
@@ -131,7 +131,7 @@ func (l *LogState) termOf(index uint64) (term uint64, ok bool) {
 // Entries calls visit with every valid entry after an index, in order. It reads
 // the files again.
 func (l *LogState) Entries(ctx context.Context, after uint64, visit func(*raftpb.Entry) error) (err error) {
-	log, err := raftlog.Read(ctx, l.Dir)
+	log, err := wal.Read(ctx, l.Dir)
 	if err != nil {
 		return err
 	}

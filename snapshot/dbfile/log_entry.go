@@ -4,13 +4,13 @@ import (
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 )
 
 // ClusterVersionOf returns the cluster version that an entry sets, or nil if it
 // does not set one.
 func ClusterVersionOf(e *raftpb.Entry) (*semver.Version, error) {
-	r, err := raftlog.Decode(e)
+	r, err := wal.Decode(e)
 	if err != nil {
 		return nil, err
 	}

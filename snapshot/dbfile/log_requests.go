@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 )
 
@@ -16,12 +16,12 @@ func (f *File) KeyRequests(ctx context.Context, walDir string, key []byte) (foun
 	if f.DataDir == "" {
 		return nil, nil
 	}
-	l, err := raftlog.Read(ctx, partsOf(f.DataDir).WAL(walDir))
+	l, err := wal.Read(ctx, partsOf(f.DataDir).WAL(walDir))
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
-	err = l.EachWrite(ctx, func(e *raftlog.Entry, w raftlog.Write) {
+	err = l.EachWrite(ctx, func(e *wal.Entry, w wal.Write) {
 		if w.Covers(key) {
 			found = append(found, keyspace.Request{Index: e.Index, Key: key, Value: w.Put.GetValue(), Deleted: w.Put == nil, Expected: max(w.Expected, 0)})
 		}

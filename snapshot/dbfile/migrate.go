@@ -12,13 +12,13 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
-	"go.etcd.io/etcd/server/v3/storage/wal"
+	etcdwal "go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -188,9 +188,9 @@ func forceVersion(tx backend.BatchTx, opts MigrateOptions) {
 }
 
 // walVersion returns the version of etcd that the entries of the log require.
-func walVersion(opts MigrateOptions) (v wal.Version, err error) {
+func walVersion(opts MigrateOptions) (v etcdwal.Version, err error) {
 	dir := opts.WALDir
-	snaps, err := wal.ValidSnapshotEntries(opts.Log, dir)
+	snaps, err := etcdwal.ValidSnapshotEntries(opts.Log, dir)
 	if err != nil {
 		return nil, fmt.Errorf("failed to get the lastest snapshot: %w", err)
 	}
@@ -198,12 +198,12 @@ func walVersion(opts MigrateOptions) (v wal.Version, err error) {
 	if len(snaps) > 0 {
 		last = snaps[len(snaps)-1]
 	}
-	w, err := wal.OpenForRead(opts.Log, dir, last)
+	w, err := etcdwal.OpenForRead(opts.Log, dir, last)
 	if err != nil {
 		return nil, fmt.Errorf("failed to open wal: %w", err)
 	}
 	defer func() { _ = w.Close() }() // ignore the error that Close returns because the log was only read
-	v, err = wal.ReadWALVersion(w)
+	v, err = etcdwal.ReadWALVersion(w)
 	if err != nil {
 		return nil, fmt.Errorf("failed to read wal: %w", err)
 	}
@@ -213,7 +213,7 @@ func walVersion(opts MigrateOptions) (v wal.Version, err error) {
 // refusePipes returns an error if a segment is not a regular file. etcd's
 // packages open the segments by their paths, and would wait forever at a pipe.
 func refusePipes(dir string) error {
-	names, _ := raftlog.Files(dir) // the caller reads the log next, and returns the error
+	names, _ := wal.Files(dir) // the caller reads the log next, and returns the error
 	for _, name := range names {
 		f, err := regular.Open(name)
 		if errors.Is(err, regular.ErrNotRegular) {

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 )
 
 // v2KeysPrefix is the folder of users' keys in the v2 store. The members are in /0.
@@ -49,7 +49,7 @@ func (d *DataDir) V2Keys(ctx context.Context) int {
 		return len(keys)
 	}
 	_ = d.Log.Entries(ctx, max(after, d.Log.begins-1), func(e *raftpb.Entry) error {
-		request, _ := raftlog.Decode(e)
+		request, _ := wal.Decode(e)
 		r := request.V2
 		switch {
 		case r == nil || !strings.HasPrefix(r.Path, v2KeysPrefix):

@@ -11,9 +11,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // Errors of Age.
@@ -42,11 +42,11 @@ type Freshness struct {
 	VerifiedMaxSeconds float64   `json:"verifiedMaxSeconds,omitempty"`
 	// LogRevision is the last revision in the log, if the log continues the newest backup. That backup
 	// is then as old as the end of the log.
-	LogRevision int64         `json:"logRevision,omitempty"`
-	LogEnd      time.Time     `json:"logEnd,omitzero"`
-	LogMark     *archive.Mark `json:"-"` // LogEnd with the revision that it selects
-	Problems    []string      `json:"problems,omitempty"`
-	Notes       []string      `json:"notes,omitempty"` // wrong clocks, unreadable backups and missing files
+	LogRevision int64           `json:"logRevision,omitempty"`
+	LogEnd      time.Time       `json:"logEnd,omitzero"`
+	LogMark     *changelog.Mark `json:"-"` // LogEnd with the revision that it selects
+	Problems    []string        `json:"problems,omitempty"`
+	Notes       []string        `json:"notes,omitempty"` // wrong clocks, unreadable backups and missing files
 
 	broken bool // the log continues after LogRevision, but cannot be restored
 }

@@ -9,8 +9,8 @@ import (
 
 	"aead.dev/minisign"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // KeyNames returns a text that is equal for backups with the same recipients and the same signing key. It reads the signature, but does

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // claimTries limits the manifests in which the claims of a cluster are searched. The newest ones lack them if an
@@ -34,7 +34,7 @@ func (l *Listing) Succession(ctx context.Context) (timeline.Succession, error) {
 		}
 		if slices.ContainsFunc(claims, mayDisprove) {
 			archived, err := l.lastArchived(ctx, c.ID)
-			c.Last, c.LogUnread = archive.Later(c.Last, archived), err != nil
+			c.Last, c.LogUnread = changelog.Later(c.Last, archived), err != nil
 		}
 	}
 	return s, context.Cause(ctx)
@@ -44,7 +44,7 @@ func (l *Listing) Succession(ctx context.Context) (timeline.Succession, error) {
 func (l *Listing) readClaims(ctx context.Context) (timeline.Cluster, error) {
 	c := timeline.Cluster{ID: l.Manifests[0].Cluster, First: l.Manifests[0].At}
 	for _, o := range slices.Concat(l.Manifests, l.Seen) {
-		c.Last = archive.Later(c.Last, o.plausible(o.At))
+		c.Last = changelog.Later(c.Last, o.plausible(o.At))
 	}
 	for _, o := range slices.Backward(l.Manifests[max(0, len(l.Manifests)-claimTries):]) {
 		if len(c.Claims) > 0 && o.At.Unix() < c.Claims[len(c.Claims)-1].Since.Unix() {
@@ -57,7 +57,7 @@ func (l *Listing) readClaims(ctx context.Context) (timeline.Cluster, error) {
 		if b == nil {
 			continue
 		}
-		c.Last = archive.Later(c.Last, o.plausible(b.CreatedAt))
+		c.Last = changelog.Later(c.Last, o.plausible(b.CreatedAt))
 		c.ClaimsUnread = c.ClaimsUnread || (b.Schema == 0 && b.Unreadable)
 		if claimedAt(b.Continues).After(claimedAt(c.Claims)) { // names do not order the backups of one second
 			c.Claims = b.Continues
@@ -87,21 +87,21 @@ func (o Object) plausible(t time.Time) time.Time {
 // old changes later. Like a backup, a change log needs no signature to disprove a claim.
 func (l *Listing) lastArchived(ctx context.Context, cluster string) (last time.Time, _ error) {
 	repo := WithoutSigning(l.Repo)
-	ends, errs := archive.EndsBeyond(ctx, repo, cluster, l.Logs[cluster], 0)
+	ends, errs := changelog.EndsBeyond(ctx, repo, cluster, l.Logs[cluster], 0)
 	for _, m := range ends {
 		if mark := m.NewestMark(); mark != nil {
-			last = archive.Later(last, mark.To)
+			last = changelog.Later(last, mark.To)
 		}
 	}
 	for _, o := range l.Logs[cluster] {
-		if !archive.IsIdle(o.Key) {
+		if !changelog.IsIdle(o.Key) {
 			continue
 		}
 		raw, err := readListed(ctx, repo, o.Key)
 		errs = append(errs, err)
-		var idle archive.Idle
+		var idle changelog.Idle
 		if json.Unmarshal(raw, &idle) == nil {
-			last = archive.Later(last, idle.Until.To)
+			last = changelog.Later(last, idle.Until.To)
 		}
 	}
 	return last, errors.Join(errs...)

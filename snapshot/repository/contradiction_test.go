@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 )
 
 // A manifest belongs to a file if everything agrees that both of them say.

@@ -9,12 +9,12 @@ import (
 	"io"
 	"path/filepath"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // errOther means that the data differs from the manifest.

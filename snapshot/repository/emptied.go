@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/timeline"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // emptiedError says that a cluster has lost most of its keys. Like a SetbackError, it has Advice.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/timeline"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // Fingerprint identifies a history, even after compactions. It describes the oldest keys by

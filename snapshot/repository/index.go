@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // An index contains copies of the records of a cluster, so that one request replaces one for each backup.
@@ -37,7 +37,7 @@ const (
 
 var errBadIndex = errors.New("the index is damaged")
 
-func indexKey(cluster string) string { return archive.Folder(cluster) + indexName }
+func indexKey(cluster string) string { return changelog.Folder(cluster) + indexName }
 
 // copied is one line of an index.
 type copied struct {
@@ -47,7 +47,7 @@ type copied struct {
 	// Unchecked means that the ETag is not a checksum of the content.
 	Unchecked bool `json:"unchecked,omitempty"`
 	// Overlaps is only set in the line with the key of the index itself.
-	Overlaps archive.Overlaps `json:"overlaps,omitempty"`
+	Overlaps changelog.Overlaps `json:"overlaps,omitempty"`
 }
 
 // copies contains each copy under its key.
@@ -162,7 +162,7 @@ func (x *indexed) update(ctx context.Context, cluster string) error {
 	if err := x.readAll(reading, l, cluster); err != nil && (reading.Err() == nil || ctx.Err() != nil) {
 		return err
 	}
-	return x.save(ctx, cluster, archive.NewestManifest(l.Logs[cluster]))
+	return x.save(ctx, cluster, changelog.NewestManifest(l.Logs[cluster]))
 }
 
 // readAll reads the records that snapshot list and snapshot age need.

@@ -16,10 +16,10 @@ import (
 
 	"aead.dev/minisign"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/s3test"
@@ -58,7 +58,7 @@ func newIndexedWeek(t *testing.T) *indexedWeek {
 		w.must(repository.WriteRecord(t.Context(), w.trusting, w.keys[i], m))
 		w.must(repository.WriteRecord(t.Context(), w.trusting, indexedCluster+"/"+v.RecordName(), v))
 	}
-	w.must(archive.Idle{ClusterID: indexedCluster, Lineage: "a"}.Store(t.Context(), w.trusting))
+	w.must(changelog.Idle{ClusterID: indexedCluster, Lineage: "a"}.Store(t.Context(), w.trusting))
 	w.updateIndex(w.trusting)
 	return w
 }
@@ -144,7 +144,7 @@ func (w *indexedWeek) list(repo store.Store) int {
 func TestLongTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	w, index := newIndexedWeek(t), archive.Folder(indexedCluster)+"index.zst"
+	w, index := newIndexedWeek(t), changelog.Folder(indexedCluster)+"index.zst"
 	if plain, trusting := w.list(w.plain), w.list(w.trusting); max(plain, trusting) >= len(w.keys) {
 		t.Errorf("%d requests, and %d with signatures; want fewer than backups", plain, trusting)
 	}
@@ -195,9 +195,9 @@ func TestLongTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 func TestAnIdleThatIsReplacedIsReadAgain(t *testing.T) {
 	t.Parallel()
 	w := newIndexedWeek(t)
-	end := archive.Mark{Revision: 30, To: time.Date(2026, 2, 1, 0, 0, 0, 0, time.UTC)}
+	end := changelog.Mark{Revision: 30, To: time.Date(2026, 2, 1, 0, 0, 0, 0, time.UTC)}
 	replace := sync.OnceFunc(func() {
-		w.must(archive.Idle{ClusterID: indexedCluster, Lineage: "a", Since: end, Until: end}.Store(t.Context(), w.trusting))
+		w.must(changelog.Idle{ClusterID: indexedCluster, Lineage: "a", Since: end, Until: end}.Store(t.Context(), w.trusting))
 	})
 	f, err := repository.Age(t.Context(), repository.Signing{Trust: w.trust}.Repository(beforeIdleSignature{w.plain, replace}), "", time.Hour, 0, end.To)
 	if !f.LogEnd.Equal(end.To) {
@@ -241,7 +241,7 @@ func TestLongAnAttachedSignatureHidesNoDamage(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	w := newIndexedWeek(t)
-	w.must(w.plain.Delete(t.Context(), archive.Folder(indexedCluster)+"index.zst"))
+	w.must(w.plain.Delete(t.Context(), changelog.Folder(indexedCluster)+"index.zst"))
 	signature := w.keys[3] + repository.SignatureSuffix
 	trusting := repository.Signing{Trust: w.trust}.Repository
 	stored, err := w.plain.Stat(t.Context(), signature)

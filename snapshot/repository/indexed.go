@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // indexed is a store that answers from the indexes of its clusters, and reads each record only once. It serves one command.
@@ -18,8 +18,8 @@ type indexed struct {
 	signing  Signing // whose signatures a copy must have
 	building bool    // keep everything that is read, for a new index
 
-	overlaps archive.Overlaps // from the indexes, and from this command
-	forked   bool             // see UpdateIndex
+	overlaps changelog.Overlaps // from the indexes, and from this command
+	forked   bool               // see UpdateIndex
 
 	mu      sync.Mutex
 	listed  map[string]store.Object // by key, as the last listings show them
@@ -48,7 +48,7 @@ func (x *indexed) as(repo store.Store) store.Store {
 
 func newIndexed(repo store.Store) *indexed {
 	x := &indexed{
-		Store: WithoutSigning(repo), overlaps: archive.Overlaps{},
+		Store: WithoutSigning(repo), overlaps: changelog.Overlaps{},
 		listed: map[string]store.Object{}, indexes: map[string]error{}, stored: copies{}, fetched: copies{},
 	}
 	if s, ok := repo.(*signed); ok && s.Trusting() {
@@ -73,7 +73,7 @@ func (x *indexed) List(ctx context.Context, prefix string) ([]store.Object, erro
 // Get implements store.Store.
 func (x *indexed) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
 	record := strings.TrimSuffix(key, SignatureSuffix)
-	if archive.IsIdle(record) || !isRecord(record) { // an Idle can be replaced between two attempts to read it with its signature
+	if changelog.IsIdle(record) || !isRecord(record) { // an Idle can be replaced between two attempts to read it with its signature
 		return x.Store.Get(ctx, key)
 	}
 	o, content := x.find(ctx, key)

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // Only the newest backups of a repository are read, in batches.
@@ -36,7 +36,7 @@ type Listing struct {
 	Logs            map[string][]store.Object // objects of the logs, by cluster
 	Probes          []store.Object            // objects of a CheckStore that is running or was killed
 	others          []store.Object            // not written by this program
-	overlaps        archive.Overlaps          // that an index remembers; it can be nil
+	overlaps        changelog.Overlaps        // that an index remembers; it can be nil
 	whole           *Listing                  // of all clusters, nil if only one was listed
 	only            string                    // the cluster that Of has selected; Data still has those of the others
 	// Brief leaves out the fingerprints, which are the largest part of a manifest. A smaller form remains for comparing them.
@@ -70,7 +70,7 @@ func NewListing(repo store.Store, objects []store.Object) *Listing {
 		case strings.HasPrefix(o.Key, ProbePrefix):
 			l.Probes = append(l.Probes, o)
 		case !ok:
-			if cluster, _, below := strings.Cut(o.Key, "/"); below && strings.HasPrefix(o.Key, archive.Folder(cluster)) && isHex(cluster, memberDigits) {
+			if cluster, _, below := strings.Cut(o.Key, "/"); below && strings.HasPrefix(o.Key, changelog.Folder(cluster)) && isHex(cluster, memberDigits) {
 				l.Logs[cluster] = append(l.Logs[cluster], o)
 			} else {
 				l.others = append(l.others, o)

@@ -3,8 +3,8 @@ package repository
 import (
 	"context"
 
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // readEnd returns the end of the history of a good backup, and the window of the log that goes furthest. The window is nil if there is none.
@@ -19,9 +19,9 @@ func (v *View) readEnd(ctx context.Context, b *Backup) (*timeline.End, *timeline
 
 // Omitted is the part of a change log that is newer than a backup.
 type Omitted struct {
-	Archived int64         // the last revision that was archived
-	Revision int64         // the last one that can be restored; it can be that of the backup
-	Mark     *archive.Mark // the last one up to Revision; it can be nil
+	Archived int64           // the last revision that was archived
+	Revision int64           // the last one that can be restored; it can be that of the backup
+	Mark     *changelog.Mark // the last one up to Revision; it can be nil
 	// Base is "" if the end of the log selects Revision. Otherwise it is the name of the backup from which it can be restored.
 	Base string
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // Schema is the version of the manifest format that this program writes. Manifests with a
@@ -104,7 +104,7 @@ type Writer struct {
 	Context string `json:"context,omitempty"` // name of the cluster in the configuration file of Host
 	Run     string `json:"run"`               // random, 8 hex digits
 
-	Base archive.Role `json:"base,omitempty"`
+	Base changelog.Role `json:"base,omitempty"`
 	// Required means that an earlier base and the log cannot replace this base, for example because the keys for encryption have changed.
 	Required bool `json:"required,omitempty"`
 }

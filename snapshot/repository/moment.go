@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // Causes why a moment cannot be restored.
@@ -30,7 +30,7 @@ type Moment struct {
 }
 
 // RequiresLog reports whether only a log can say which revision is meant.
-func (m Moment) RequiresLog() bool { return !m.Time.IsZero() || m.Revision == archive.End }
+func (m Moment) RequiresLog() bool { return !m.Time.IsZero() || m.Revision == changelog.End }
 
 // IsSet reports whether a moment is selected.
 func (m Moment) IsSet() bool { return m.Revision > 0 || m.RequiresLog() }
@@ -41,10 +41,10 @@ type route struct {
 	view     *View
 	location string // of the repository, for hints; ends with a slash
 
-	log      *archive.Log   // nil if the backup contains the revision
-	witness  *archive.Log   // must not contradict the backup; nil if the backup alone says which state is meant
-	written  archive.Period // see Opened.After and Opened.At
-	auth     mvccdb.Auth    // at the revision
+	log      *changelog.Log   // nil if the backup contains the revision
+	witness  *changelog.Log   // must not contradict the backup; nil if the backup alone says which state is meant
+	written  changelog.Period // see Opened.After and Opened.At
+	auth     mvccdb.Auth      // at the revision
 	notes    []string
 	doubtful bool // a note reports a fault or an inexact revision
 }
@@ -114,7 +114,7 @@ func (r *route) findWithoutLog(q timeline.Query) error {
 // find asks the timeline for the route. It sets none if the latest backup can replace it.
 func (r *route) find(ctx context.Context, q timeline.Query, opts OpenOptions) error {
 	v := r.view
-	checker := &logChecker{ctx: ctx, view: v, opts: opts, followed: map[*timeline.Backup]*archive.History{}}
+	checker := &logChecker{ctx: ctx, view: v, opts: opts, followed: map[*timeline.Backup]*changelog.History{}}
 	var target *timeline.Target
 	var refusal *timeline.Refusal
 	err := v.Load(ctx, func() (need timeline.Need) {
@@ -189,7 +189,7 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 // other changes under the same revisions. Its oldest keys stay the same, so both histories can have one lineage.
 func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
 	err := r.witness.CheckBase(ctx, r.view.Backup(r.Base).Facts(), db)
-	if errors.Is(err, archive.ErrOtherHistory) {
+	if errors.Is(err, changelog.ErrOtherHistory) {
 		return r.refuseOtherHistory(ctx, err)
 	}
 	return err

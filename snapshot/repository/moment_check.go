@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // logChecker reads the manifests of a log for a timeline.
@@ -18,12 +18,12 @@ type logChecker struct {
 	view *View
 	opts OpenOptions
 
-	followed map[*timeline.Backup]*archive.History
+	followed map[*timeline.Backup]*changelog.History
 	coarse   bool // a time was found in the manifests alone
 }
 
-func (c *logChecker) logOf(b *timeline.Backup) *archive.Log {
-	return &archive.Log{
+func (c *logChecker) logOf(b *timeline.Backup) *changelog.Log {
+	return &changelog.Log{
 		Repository: c.view.listing.Repo, ClusterID: c.view.cluster, Identities: c.opts.Identities, Base: markOf(b.Mark()),
 		Lineage: cmp.Or(b.Lineage, "none"), // "" would select the logs of all lineages
 	}
@@ -45,7 +45,7 @@ func (c *logChecker) Follow(base *timeline.Backup, revision int64) (broken, err 
 		return h.Broken, nil
 	}
 	c.followed[base] = h
-	if err = log.CheckJoint(c.ctx, base.Latest); archive.IsDamage(err) {
+	if err = log.CheckJoint(c.ctx, base.Latest); changelog.IsDamage(err) {
 		return err, nil
 	}
 	return nil, err
@@ -55,9 +55,9 @@ func (c *logChecker) Follow(base *timeline.Backup, revision int64) (broken, err 
 func (c *logChecker) FollowToEnd(base *timeline.Backup, listed int64) (timeline.Followed, error) {
 	log := c.logOf(base)
 	idle := log.LastIdle(c.ctx) // first, because the log grows
-	h, err := log.History(c.ctx, base.Latest, archive.End)
+	h, err := log.History(c.ctx, base.Latest, changelog.End)
 	if err == nil && h.Last < max(listed, factsOfMark(idle).Revision) {
-		h, err = log.History(c.ctx, base.Latest, archive.End) // its listing may have been incomplete
+		h, err = log.History(c.ctx, base.Latest, changelog.End) // its listing may have been incomplete
 	}
 	if err != nil {
 		return timeline.Followed{}, err
@@ -67,7 +67,7 @@ func (c *logChecker) FollowToEnd(base *timeline.Backup, listed int64) (timeline.
 
 // MarksAround implements timeline.Checker.
 func (c *logChecker) MarksAround(at time.Time, before, after *timeline.Backup) (_, _ timeline.Mark, _ error) {
-	log, upTo := c.logOf(before), int64(archive.End)
+	log, upTo := c.logOf(before), int64(changelog.End)
 	if after != nil {
 		upTo = after.Latest + 1 // the next segment can begin with a mark
 	}
@@ -83,7 +83,7 @@ func (c *logChecker) MarksAround(at time.Time, before, after *timeline.Backup) (
 		found, next, err = log.At(c.ctx, h, *log.Base, rounded)
 	}
 	switch {
-	case after == nil, !errors.Is(err, archive.ErrTime):
+	case after == nil, !errors.Is(err, changelog.ErrTime):
 	case factsOfMark(lastMark(h)).Revision == h.Last && after.Earliest == h.Last && after.Latest == h.Last && at.Before(after.Created):
 		// Nothing was written between the end of the log and the next backup.
 		return timeline.Mark{Revision: h.Last, From: at, At: at}, timeline.Mark{}, nil
@@ -96,14 +96,14 @@ func (c *logChecker) MarksAround(at time.Time, before, after *timeline.Backup) (
 }
 
 // markOf returns nil for the empty mark.
-func markOf(m timeline.Mark) *archive.Mark {
+func markOf(m timeline.Mark) *changelog.Mark {
 	if m == (timeline.Mark{}) {
 		return nil
 	}
-	return &archive.Mark{Revision: m.Revision, From: m.From, To: m.At}
+	return &changelog.Mark{Revision: m.Revision, From: m.From, To: m.At}
 }
 
-func factsOfMark(m *archive.Mark) timeline.Mark {
+func factsOfMark(m *changelog.Mark) timeline.Mark {
 	if m == nil {
 		return timeline.Mark{}
 	}
@@ -111,7 +111,7 @@ func factsOfMark(m *archive.Mark) timeline.Mark {
 }
 
 // lastMark returns the last mark in a history, or nil.
-func lastMark(h *archive.History) *archive.Mark {
+func lastMark(h *changelog.History) *changelog.Mark {
 	for _, m := range slices.Backward(h.Segments) {
 		if m.LastMark != nil {
 			return m.LastMark
@@ -121,7 +121,7 @@ func lastMark(h *archive.History) *archive.Mark {
 }
 
 // completeUntil returns the last mark of a log that ends at a revision: that of its segments, or idle. Both can be nil.
-func completeUntil(last *archive.Mark, revision int64, idle *archive.Mark) *archive.Mark {
+func completeUntil(last *changelog.Mark, revision int64, idle *changelog.Mark) *changelog.Mark {
 	if idle != nil && idle.Revision == revision && (last == nil || idle.To.After(last.To)) {
 		return idle
 	}
@@ -130,12 +130,12 @@ func completeUntil(last *archive.Mark, revision int64, idle *archive.Mark) *arch
 
 // roundedToEnd returns the time with which a history ends if at is that time rounded up, as messages and histories print it.
 // Otherwise it returns at.
-func roundedToEnd(at time.Time, h *archive.History, idle *archive.Mark) time.Time {
+func roundedToEnd(at time.Time, h *changelog.History, idle *changelog.Mark) time.Time {
 	last := lastMark(h)
 	if end := completeUntil(last, h.Last, idle); end != nil && at.After(end.To) && at.Sub(end.To) < time.Millisecond {
 		return end.To
 	}
-	if last != nil && h.Broken == nil && at.Equal(archive.RoundUp(last.To)) && (idle == nil || (idle.Revision <= h.Last && idle.To.Before(at))) {
+	if last != nil && h.Broken == nil && at.Equal(changelog.RoundUp(last.To)) && (idle == nil || (idle.Revision <= h.Last && idle.To.Before(at))) {
 		return last.To
 	}
 	return at

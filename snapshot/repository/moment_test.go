@@ -14,12 +14,12 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/repositorytest"
 )
 
@@ -29,17 +29,17 @@ type timeline struct {
 	*repositorytest.Memory
 	t        *testing.T
 	backups  map[int64]*repository.Manifest // by minute
-	segments map[int64]*archive.Manifest    // by first revision
+	segments map[int64]*changelog.Manifest  // by first revision
 	name     string                         // of the backup to open
 	opts     repository.OpenOptions
-	markOf   func(revision int64) *archive.Mark // if set, it replaces the marks of writeLog; it can return nil
+	markOf   func(revision int64) *changelog.Mark // if set, it replaces the marks of writeLog; it can return nil
 }
 
 // minute returns a time in the hour before the clock of synctest starts.
 func minute(n int64) time.Time { return time.Date(1999, 12, 31, 23, int(n), 0, 0, time.UTC) }
 
 func newTimeline(t *testing.T) *timeline {
-	l := &timeline{Memory: repositorytest.New(), t: t, name: "latest", backups: map[int64]*repository.Manifest{}, segments: map[int64]*archive.Manifest{}}
+	l := &timeline{Memory: repositorytest.New(), t: t, name: "latest", backups: map[int64]*repository.Manifest{}, segments: map[int64]*changelog.Manifest{}}
 	l.addBackups(10, 20, 30)
 	l.writeLog(codec.Codec{}, 0)
 	return l
@@ -76,17 +76,17 @@ func (l *timeline) apply(change func(*timeline)) {
 }
 
 func (l *timeline) writeLog(c codec.Codec, authRevision int64) {
-	at := archive.Origin{ClusterID: repositorytest.ClusterID, Lineage: "l"}
+	at := changelog.Origin{ClusterID: repositorytest.ClusterID, Lineage: "l"}
 	for at.First = 11; at.First < 40; at.First += 5 {
 		var data bytes.Buffer
-		w, err := archive.NewSegment(&data, at, archive.Writer{Run: "0123abcd"}, c)
+		w, err := changelog.NewSegment(&data, at, changelog.Writer{Run: "0123abcd"}, c)
 		l.must(err)
 		for n := at.First; n < at.First+5; n++ {
 			value, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte("k"), CreateRevision: n, ModRevision: n, Version: 1})
 			l.must(err)
 			r, err := mvccdb.DecodeRecord(mvccdb.Element{RawKey: mvcc.RevToBytes(mvcc.Revision{Main: n}, mvcc.NewRevBytes()), RawValue: value})
 			l.must(errors.Join(err, w.Event(&r)))
-			mark := &archive.Mark{Revision: n, From: minute(n), To: minute(n)}
+			mark := &changelog.Mark{Revision: n, From: minute(n), To: minute(n)}
 			if l.markOf != nil {
 				mark = l.markOf(n)
 			}
@@ -120,8 +120,8 @@ func (l *timeline) encryptLog() {
 
 // idleUntil records that nothing was written between revision 40 and a minute.
 func (l *timeline) idleUntil(n int64) {
-	since, until := archive.Mark{Revision: 40, To: minute(40)}, archive.Mark{Revision: 40, To: minute(n)}
-	l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until}.Store(l.t.Context(), l))
+	since, until := changelog.Mark{Revision: 40, To: minute(40)}, changelog.Mark{Revision: 40, To: minute(n)}
+	l.must(changelog.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until}.Store(l.t.Context(), l))
 }
 
 func (l *timeline) failToRead(n int64) {
@@ -218,12 +218,12 @@ func TestWhenABackupAloneContainsARevision(t *testing.T) {
 		"compacted later":        {moment: atRevision(5), err: repository.ErrMoment, change: compactedAt(6)},
 		"compaction unknown":     {moment: atRevision(5), err: repository.ErrMoment, says: "revision 5 is too old: the change log begins at revision 10", omits: "@end"},
 		"named":                  {moment: atRevision(5), base: 20, change: func(l *timeline) { l.name = l.backup(20).Name }},
-		"named, but too old":     {moment: atRevision(41), err: archive.ErrGap, change: func(l *timeline) { l.name = l.backup(20).Name }},
-		"not compacted, too old": {moment: atRevision(41), err: archive.ErrGap, change: compactedAt(0)},
+		"named, but too old":     {moment: atRevision(41), err: changelog.ErrGap, change: func(l *timeline) { l.name = l.backup(20).Name }},
+		"not compacted, too old": {moment: atRevision(41), err: changelog.ErrGap, change: compactedAt(0)},
 		"it may be older":        {moment: atRevision(10), err: repository.ErrMoment, change: func(l *timeline) { l.backup(10).Revision, l.backup(10).RevisionBefore = 0, 9 }},
 		"it may be newer":        {moment: atRevision(10), err: repository.ErrMoment, change: func(l *timeline) { l.backup(10).Revision, l.backup(10).RevisionAfter = 0, 11 }},
 		"after a gap":            {moment: atRevision(20), base: 20, change: func(l *timeline) { l.loseSegments(16) }},
-		"only in another history": {moment: atRevision(18), err: archive.ErrGap, says: "contains revision 18, but has another history", change: func(l *timeline) {
+		"only in another history": {moment: atRevision(18), err: changelog.ErrGap, says: "contains revision 18, but has another history", change: func(l *timeline) {
 			l.loseSegments(16)
 			l.backup(20).Lineage, l.backup(20).CompactRevision, l.backup(30).Apart = "other", new(int64), []string{"other"}
 		}},
@@ -236,12 +236,12 @@ func TestWhenABackupAloneContainsARevision(t *testing.T) {
 		}},
 		"there has been no log": {moment: atRevision(15), base: 20, change: (*timeline).loseLog},
 		"a time requires a log": {moment: during(15), err: repository.ErrNoLog, change: (*timeline).loseLog},
-		"so does the log's end": {moment: atRevision(archive.End), err: repository.ErrNoLog, change: (*timeline).loseLog},
+		"so does the log's end": {moment: atRevision(changelog.End), err: repository.ErrNoLog, change: (*timeline).loseLog},
 	})
 }
 
 func TestWhichRevisionATimeSelects(t *testing.T) {
-	end := atRevision(archive.End)
+	end := atRevision(changelog.End)
 	laterBackup := func(earliest, latest int64) func(*timeline) {
 		return func(l *timeline) {
 			b := l.backup(50)
@@ -258,9 +258,9 @@ func TestWhichRevisionATimeSelects(t *testing.T) {
 		}},
 		"the next backup proves that nothing was written": {moment: during(45), base: 30, revision: 40, change: laterBackup(40, 40)},
 		"the log is more exact than such a backup":        {moment: during(35), base: 30, revision: 35, change: laterBackup(40, 40)},
-		"the next backup may be newer":                    {moment: during(45), err: archive.ErrTime, change: laterBackup(40, 41)},
-		"the next backup may be older":                    {moment: during(45), err: archive.ErrTime, change: laterBackup(39, 40)},
-		"the next backup has no quorum":                   {moment: during(45), err: archive.ErrTime, change: func(l *timeline) { l.backup(50).Revision, l.backup(50).Quorum = 40, false }},
+		"the next backup may be newer":                    {moment: during(45), err: changelog.ErrTime, change: laterBackup(40, 41)},
+		"the next backup may be older":                    {moment: during(45), err: changelog.ErrTime, change: laterBackup(39, 40)},
+		"the next backup has no quorum":                   {moment: during(45), err: changelog.ErrTime, change: func(l *timeline) { l.backup(50).Revision, l.backup(50).Quorum = 40, false }},
 		"the backup before has no quorum":                 {moment: during(13), err: repository.ErrMoment, omits: "revision 13", change: func(l *timeline) { l.backup(10).Quorum = false }},
 
 		"encrypted":            {moment: during(23), err: codec.ErrNoIdentity, change: (*timeline).encryptLog},
@@ -270,7 +270,7 @@ func TestWhichRevisionATimeSelects(t *testing.T) {
 		"the end":              {moment: end, base: 30, revision: 40, says: "ends at revision 40 (1999-12-31T23:40:00.000Z)"},
 		"the end, idle":        {moment: end, base: 30, revision: 40, omits: "MISSING", change: func(l *timeline) { l.idleUntil(50) }},
 		"the end is lost":      {moment: end, base: 30, revision: 35, says: "the revisions 36 to 40 had been archived", change: func(l *timeline) { l.idleUntil(50); l.loseSegments(36) }},
-		"a gap before the end": {moment: end, err: archive.ErrGap, omits: "@end", change: func(l *timeline) { l.loseSegments(31) }},
+		"a gap before the end": {moment: end, err: changelog.ErrGap, omits: "@end", change: func(l *timeline) { l.loseSegments(31) }},
 	})
 }
 
@@ -281,22 +281,22 @@ func TestARefusedMomentNamesWhatCanBeRestored(t *testing.T) {
 	unreadLog := func(l *timeline) { l.Errs["Get "+l.segments[21].Key()] = store.ErrUnreachable }
 	checkMoments(t, map[string]momentCase{
 		"too early":            {moment: during(5), err: repository.ErrMoment, says: "is 4 min 30 s before the beginning of the change log", omits: "@end"},
-		"too late":             {moment: during(45), err: archive.ErrTime, says: "is 5 min 30 s after the end of the change log", omits: "earlier history"},
-		"too late, next step":  {moment: during(45), err: archive.ErrTime, says: "/@end"},
-		"a future revision":    {moment: atRevision(41), err: archive.ErrGap, says: "revision 41 is not in the change log, which ends at revision 40\nthe repository can restore:\n  revisions 10 to 40\n    from 1999-12-31T23:10:00.000Z to 1999-12-31T23:40:00.000Z\nfor the newest state"},
-		"a revision in a gap":  {moment: atRevision(18), err: archive.ErrGap, says: "revision 18 is in a gap: the change log lacks revisions 16 to 19\n", omits: "@end", change: func(l *timeline) { l.loseSegments(16) }},
+		"too late":             {moment: during(45), err: changelog.ErrTime, says: "is 5 min 30 s after the end of the change log", omits: "earlier history"},
+		"too late, next step":  {moment: during(45), err: changelog.ErrTime, says: "/@end"},
+		"a future revision":    {moment: atRevision(41), err: changelog.ErrGap, says: "revision 41 is not in the change log, which ends at revision 40\nthe repository can restore:\n  revisions 10 to 40\n    from 1999-12-31T23:10:00.000Z to 1999-12-31T23:40:00.000Z\nfor the newest state"},
+		"a revision in a gap":  {moment: atRevision(18), err: changelog.ErrGap, says: "revision 18 is in a gap: the change log lacks revisions 16 to 19\n", omits: "@end", change: func(l *timeline) { l.loseSegments(16) }},
 		"a time in a gap":      {moment: during(17), err: repository.ErrMoment, says: "gap of 5 min in the change log, between revision 15 ", change: func(l *timeline) { l.loseSegments(16) }},
 		"in the second gap":    {moment: during(27), err: repository.ErrMoment, says: "between revision 25 ", change: func(l *timeline) { l.loseSegments(16, 26) }},
 		"encrypted, and a gap": {moment: during(13), err: codec.ErrNoIdentity, change: func(l *timeline) { l.encryptLog(); l.loseSegments(26) }},
-		"after a lost segment": {moment: during(38), err: archive.ErrGap, omits: "@end", change: func(l *timeline) { l.loseSegments(31) }},
-		"a damaged segment":    {moment: atRevision(25), err: archive.ErrManifest, says: "--chain", change: func(l *timeline) { l.Objects[l.segments[21].Key()] = []byte("{") }},
+		"after a lost segment": {moment: during(38), err: changelog.ErrGap, omits: "@end", change: func(l *timeline) { l.loseSegments(31) }},
+		"a damaged segment":    {moment: atRevision(25), err: changelog.ErrManifest, says: "--chain", change: func(l *timeline) { l.Objects[l.segments[21].Key()] = []byte("{") }},
 		"no good backup": {moment: atRevision(25), err: repository.ErrMoment, change: func(l *timeline) {
 			l.backup(10).Quorum, l.backup(20).Quorum, l.backup(30).Quorum = false, false, false
 		}},
 		"in an earlier lineage": {moment: atRevision(25), err: repository.ErrMoment, says: "an earlier history", change: func(l *timeline) {
 			l.backup(50).Lineage, l.backup(50).Apart = "new", []string{"l"}
-			last := archive.Mark{Revision: 50, To: minute(55)}
-			l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "new", Since: last, Until: last}.Store(l.t.Context(), l))
+			last := changelog.Mark{Revision: 50, To: minute(55)}
+			l.must(changelog.Idle{ClusterID: repositorytest.ClusterID, Lineage: "new", Since: last, Until: last}.Store(l.t.Context(), l))
 		}},
 		"an unknown name":       {moment: atRevision(25), err: repository.ErrNoBackup, change: func(l *timeline) { l.name = "unknown" }},
 		"two clusters":          {moment: atRevision(25), err: repository.ErrAmbiguous, change: otherCluster},
@@ -347,7 +347,7 @@ func (l *timeline) loseData(n int64) {
 
 // @end follows the newest change log, and does not skip a newer, damaged backup. A revision before a gap gets a note.
 func TestAnOlderHistoryIsNeverSelectedSilently(t *testing.T) {
-	end := atRevision(archive.End)
+	end := atRevision(changelog.End)
 	checkMoments(t, map[string]momentCase{
 		"an unproven backup":        {moment: end, base: 30, revision: 40, omits: "ignoring", change: func(l *timeline) { l.backup(35).Lineage = "new" }},
 		"a backup after a rollback": {moment: end, base: 35, revision: 35, change: func(l *timeline) { l.backup(35).Lineage, l.backup(35).Apart = "new", []string{"l"} }},
@@ -358,11 +358,11 @@ func TestAnOlderHistoryIsNeverSelectedSilently(t *testing.T) {
 		"before a gap": {moment: atRevision(13), base: 10, says: "earlier history", change: func(l *timeline) { l.loseSegments(26) }},
 		"before an archiver's gap": {moment: atRevision(13), base: 10, says: "before a gap", omits: "rolled back", change: func(l *timeline) {
 			l.loseSegments(26)
-			l.backup(30).Writer.Base = archive.LaterBase
+			l.backup(30).Writer.Base = changelog.LaterBase
 		}},
 		"before a backup after that": {moment: atRevision(13), base: 10, says: "rolled back", change: func(l *timeline) {
 			l.loseSegments(26)
-			l.backup(30).Writer.Base, l.backup(50).Writer.Base = archive.LaterBase, ""
+			l.backup(30).Writer.Base, l.backup(50).Writer.Base = changelog.LaterBase, ""
 		}},
 		"without a gap":               {moment: atRevision(13), base: 10, omits: "earlier history"},
 		"a lost base":                 {moment: atRevision(13), err: repository.ErrBase, says: "19991231T231000Z", change: func(l *timeline) { l.loseData(10) }},
@@ -391,11 +391,11 @@ func TestALostBaseIsListed(t *testing.T) {
 // A watched member that lags leaves whole segments without a mark.
 func TestATimeIsFoundIfTheNextMarkIsFarBehindABackup(t *testing.T) {
 	checkMoments(t, map[string]momentCase{"two segments later": {moment: during(19), base: 10, revision: 17, change: func(l *timeline) {
-		l.markOf = func(n int64) *archive.Mark {
+		l.markOf = func(n int64) *changelog.Mark {
 			if n > 17 && n < 28 {
 				return nil
 			}
-			return &archive.Mark{Revision: n, From: minute(n), To: minute(n)}
+			return &changelog.Mark{Revision: n, From: minute(n), To: minute(n)}
 		}
 		l.loseLog()
 		l.writeLog(codec.Codec{}, 0)
@@ -425,10 +425,10 @@ func TestABackupWithItsOwnLineageDoesNotHideTheLog(t *testing.T) {
 		"a later revision":          {moment: atRevision(35), base: 30, omits: "history", change: stray},
 		"an earlier revision":       {moment: atRevision(25), base: 20, change: stray},
 		"a time":                    {moment: during(35), base: 30, revision: 35, change: stray},
-		"another history":           {moment: atRevision(35), err: archive.ErrGap, change: func(l *timeline) { stray(l); l.backup(32).Apart = []string{"l"} }},
+		"another history":           {moment: atRevision(35), err: changelog.ErrGap, change: func(l *timeline) { stray(l); l.backup(32).Apart = []string{"l"} }},
 		"newer than the change log": {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own" }},
-		"an unreadable end":         {moment: atRevision(archive.End), err: store.ErrDenied, change: func(l *timeline) { stray(l); l.failToReadEnd(store.ErrDenied) }},
-		"a damaged end":             {moment: atRevision(archive.End), err: archive.ErrManifest, change: func(l *timeline) { stray(l); l.failToReadEnd(archive.ErrManifest) }},
+		"an unreadable end":         {moment: atRevision(changelog.End), err: store.ErrDenied, change: func(l *timeline) { stray(l); l.failToReadEnd(store.ErrDenied) }},
+		"a damaged end":             {moment: atRevision(changelog.End), err: changelog.ErrManifest, change: func(l *timeline) { stray(l); l.failToReadEnd(changelog.ErrManifest) }},
 		"a quiet cluster":           {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own"; l.idleUntil(55) }},
 	})
 }

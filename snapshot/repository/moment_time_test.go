@@ -10,23 +10,23 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/repositorytest"
 )
 
 // remark writes the log again, with marks that end late and lie between two milliseconds. Some revisions get no mark.
 func (l *timeline) remark(late time.Duration, without ...int64) {
-	l.markOf = func(n int64) *archive.Mark {
+	l.markOf = func(n int64) *changelog.Mark {
 		if len(without) > 0 && n == without[0] {
 			without = without[1:]
 			return nil
 		}
-		return &archive.Mark{Revision: n, From: minute(n), To: minute(n).Add(late + 1234567*time.Nanosecond)}
+		return &changelog.Mark{Revision: n, From: minute(n), To: minute(n).Add(late + 1234567*time.Nanosecond)}
 	}
 	l.writeLog(codec.Codec{}, 0)
 }
@@ -49,8 +49,8 @@ func TestAPrintedTimeSelectsItsRevision(t *testing.T) {
 		"changes after last marks": func(l *timeline) { l.remark(0, 15, 40); l.loseSegments(16) },
 		"idle": func(l *timeline) {
 			l.remark(0)
-			idle := archive.Mark{Revision: 40, To: minute(42).Add(time.Microsecond)}
-			l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: idle, Until: idle}.Store(l.t.Context(), l))
+			idle := changelog.Mark{Revision: 40, To: minute(42).Add(time.Microsecond)}
+			l.must(changelog.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: idle, Until: idle}.Store(l.t.Context(), l))
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -65,7 +65,7 @@ func TestAPrintedTimeSelectsItsRevision(t *testing.T) {
 				return o.Revision, strings.Join(o.Notes, "\n") + "\n"
 			}
 			printed := ""
-			for _, m := range []repository.Moment{during(13), during(17), during(39), during(50), atRevision(18), atRevision(41), atRevision(archive.End)} {
+			for _, m := range []repository.Moment{during(13), during(17), during(39), during(50), atRevision(18), atRevision(41), atRevision(changelog.End)} {
 				_, text := open(m)
 				printed += text
 			}
@@ -107,7 +107,7 @@ func TestATimeNeverSelectsALaterRevision(t *testing.T) {
 			savedAt(map[int64]int64{50: 40})(l)
 			l.Errs["Get "+l.segments[31].DataKey()] = store.ErrUnreachable
 		}},
-		"changes after the last mark": {moment: during(39), err: archive.ErrTime, change: func(l *timeline) {
+		"changes after the last mark": {moment: during(39), err: changelog.ErrTime, change: func(l *timeline) {
 			savedAt(map[int64]int64{50: 40})(l)
 			l.remark(0, 40)
 		}},
@@ -129,7 +129,7 @@ func TestAClusterWithANewerLogHasNoSuccessor(t *testing.T) {
 				describe(m)
 				m.ClusterID, m.Revision, m.AppliedIndex = copied, 50, 8
 			})
-			_, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: atRevision(archive.End)})
+			_, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: atRevision(changelog.End)})
 			ambiguous, ok := errors.AsType[*repository.AmbiguousError](err)
 			if !ok {
 				t.Fatal(err)
@@ -149,7 +149,7 @@ type shortListing struct {
 
 func (s *shortListing) List(ctx context.Context, prefix string) ([]store.Object, error) {
 	all, err := s.timeline.List(ctx, prefix)
-	if prefix == archive.Folder(repositorytest.ClusterID) && !s.listed {
+	if prefix == changelog.Folder(repositorytest.ClusterID) && !s.listed {
 		all, s.listed = all[:len(all)-2], true
 	}
 	return all, err
@@ -159,7 +159,7 @@ func TestOneIncompleteListingDoesNotShortenTheLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := newTimeline(t)
-		o, err := repository.OpenBackup(t.Context(), &shortListing{timeline: l}, "", "latest", repository.OpenOptions{Moment: atRevision(archive.End)})
+		o, err := repository.OpenBackup(t.Context(), &shortListing{timeline: l}, "", "latest", repository.OpenOptions{Moment: atRevision(changelog.End)})
 		l.must(err)
 		l.must(o.Close())
 		if o.Revision != 40 {
@@ -177,8 +177,8 @@ func TestUsersThatChangedAfterTheLastRevision(t *testing.T) {
 		base   int64
 		auth   uint64
 	}{
-		"without a backup":         {atRevision(archive.End), false, 30, 7},
-		"with a backup":            {atRevision(archive.End), true, 50, 7},
+		"without a backup":         {atRevision(changelog.End), false, 30, 7},
+		"with a backup":            {atRevision(changelog.End), true, 50, 7},
 		"a time after the backup":  {during(52), true, 50, 0},
 		"a time before the backup": {during(45), true, 30, 0},
 		"the last revision":        {atRevision(40), true, 30, 0},
@@ -190,8 +190,8 @@ func TestUsersThatChangedAfterTheLastRevision(t *testing.T) {
 					l.backup(50).Revision = 40
 				}
 			})
-			since, until := archive.Mark{Revision: 40, To: minute(40)}, archive.Mark{Revision: 40, To: minute(55)}
-			l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until, Auth: mvccdb.Auth{AuthRevision: 7}}.Store(t.Context(), l))
+			since, until := changelog.Mark{Revision: 40, To: minute(40)}, changelog.Mark{Revision: 40, To: minute(55)}
+			l.must(changelog.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until, Auth: mvccdb.Auth{AuthRevision: 7}}.Store(t.Context(), l))
 			o, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: tc.moment})
 			l.must(err)
 			l.must(o.Close())

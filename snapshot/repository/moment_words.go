@@ -8,9 +8,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // This file words what a timeline has decided about a moment: first the notes, then the refusals.
@@ -40,11 +40,11 @@ func (r *route) noteTarget(ctx context.Context, g *timeline.Target, coarse bool)
 	case !g.Query.Time.IsZero():
 		r.noteClockOfBucket(ctx, r.view.listing.Repo)
 		r.note("%s", describeMarks(g.Mark, g.Next))
-	case g.Query.Revision == archive.End:
-		r.note("the change log ends at %s", archive.Dated(g.Revision, markOf(g.Mark)))
+	case g.Query.Revision == changelog.End:
+		r.note("the change log ends at %s", changelog.Dated(g.Revision, markOf(g.Mark)))
 	}
 	if g.Lost.Revision > 0 {
-		r.noteDoubt("the revisions %d to %d had been archived by %s, but are MISSING in this repository", g.Revision+1, g.Lost.Revision, archive.FormatTime(g.Lost.At))
+		r.noteDoubt("the revisions %d to %d had been archived by %s, but are MISSING in this repository", g.Revision+1, g.Lost.Revision, changelog.FormatTime(g.Lost.At))
 	}
 	for _, refusal := range g.Accepted {
 		r.noteDoubt("%v", r.causeOf(refusal))
@@ -53,12 +53,12 @@ func (r *route) noteTarget(ctx context.Context, g *timeline.Target, coarse bool)
 
 // describeMarks returns a note about the mark that a time selects, and the next one.
 func describeMarks(found, next timeline.Mark) string {
-	note := fmt.Sprintf("revision %d was the newest one at %s", found.Revision, archive.FormatTime(found.At))
+	note := fmt.Sprintf("revision %d was the newest one at %s", found.Revision, changelog.FormatTime(found.At))
 	if span := found.At.Sub(found.From); span >= time.Second { // a clock was set back, or a read or a backup took that long
 		note += fmt.Sprintf(" (uncertain by %s or more)", output.Duration(span.Round(time.Second)))
 	}
 	if next.Revision > found.Revision {
-		note += fmt.Sprintf("; the revisions up to %d were written after that, until %s", next.Revision, archive.FormatTime(next.At))
+		note += fmt.Sprintf("; the revisions up to %d were written after that, until %s", next.Revision, changelog.FormatTime(next.At))
 	}
 	return note
 }
@@ -140,7 +140,7 @@ func (r *route) refuse(ctx context.Context, g *timeline.Target, refusal *timelin
 			"the newest usable state is older; restore it with --older-ok, or select %s and revision %d", r.location+g.Anchor.Name, g.Revision)
 	case refusal.Kind == timeline.Orphaned:
 		return hint.With(cause, "use another copy of the repository, or restore the earlier history:%s", r.planCommand(refusal.Backup, min(g.Revision, r.view.restorableFrom(ctx, refusal.Backup))))
-	case archive.IsDamage(cause): // the windows trust the names of segments
+	case changelog.IsDamage(cause): // the windows trust the names of segments
 		return hint.With(cause, "select a revision from before the damage with %s@REVISION; to check the whole change log, run:%s",
 			r.location, hint.Command("etcdkit", "snapshot", "verify", r.location, "--chain"))
 	}
@@ -157,7 +157,7 @@ func (r *route) refuse(ctx context.Context, g *timeline.Target, refusal *timelin
 		cause = fmt.Errorf("%w: %s", ErrBase, r.view.Backup(place.Lost).fault())
 	case !g.Query.Time.IsZero():
 		cause = explainTime(g.Query.Time, place)
-	case errors.Is(cause, archive.ErrGap), errors.Is(cause, ErrMoment):
+	case errors.Is(cause, changelog.ErrGap), errors.Is(cause, ErrMoment):
 		cause = outside(cause, "revision %d is %s", g.Revision, r.placeOfRevision(place))
 	}
 	if len(windows) == 0 {
@@ -171,7 +171,7 @@ func (r *route) offer(ctx context.Context, g *timeline.Target, windows timeline.
 	v, text := r.view, "the repository can restore:"
 	for _, w := range v.logs.Describe(windows...) {
 		const detail = "\n" + hint.Indent + hint.Indent // indented lines are not wrapped, so each one must be short
-		text += "\n" + hint.Indent + archive.Revisions(w.First, w.Last) + detail + "from " + archive.FormatTime(w.From) + " to " + archive.FormatTime(w.To)
+		text += "\n" + hint.Indent + changelog.Revisions(w.First, w.Last) + detail + "from " + changelog.FormatTime(w.From) + " to " + changelog.FormatTime(w.To)
 		if end := w.End(); end.Revision < w.Last {
 			text += detail + fmt.Sprintf("after revision %d only by revision, not by time", end.Revision)
 		}
@@ -183,7 +183,7 @@ func (r *route) offer(ctx context.Context, g *timeline.Target, windows timeline.
 		}
 	}
 	last, end := windows[len(windows)-1], v.Timeline.Current().End(false)
-	isTooLate := g.Query.Time.After(last.To) || (g.Revision > last.Last && g.Revision != archive.End)
+	isTooLate := g.Query.Time.After(last.To) || (g.Revision > last.Last && g.Revision != changelog.End)
 	if isTooLate && end != nil && v.checkOrphans(ctx) == nil && end.IsSelected(windows.Of(end.Base)) {
 		text += "\nfor the newest state, use " + r.location + "@end"
 	}
@@ -219,10 +219,10 @@ func explainTime(at time.Time, p timeline.Place) error {
 	case timeline.TooOld:
 		return outside(ErrMoment, "%s is %s before the beginning of the change log", formatSecond(at), span(at, after.From))
 	case timeline.TooNew:
-		return outside(archive.ErrTime, "%s is %s after the end of the change log", formatSecond(at), span(before.To, at))
+		return outside(changelog.ErrTime, "%s is %s after the end of the change log", formatSecond(at), span(before.To, at))
 	default:
 		return outside(ErrMoment, "%s is in a gap of %s in the change log, between %s and %s", formatSecond(at), span(before.To, after.From),
-			archive.Dated(before.Last, &archive.Mark{Revision: before.Timed, To: before.To}), archive.Dated(after.First, &archive.Mark{Revision: after.First, To: after.From}))
+			changelog.Dated(before.Last, &changelog.Mark{Revision: before.Timed, To: before.To}), changelog.Dated(after.First, &changelog.Mark{Revision: after.First, To: after.From}))
 	}
 }
 

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // Parts of the names in a repository. The package documentation shows complete names.

@@ -12,13 +12,13 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // Opened is a snapshot that is read, decrypted and decompressed. Reading ends with io.EOF
@@ -137,7 +137,7 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 			o, err = other, otherErr
 		}
 	}
-	if isPast := opts.IsSet() && opts.Revision != archive.End; err != nil || !isLatest(name) || isPast {
+	if isPast := opts.IsSet() && opts.Revision != changelog.End; err != nil || !isLatest(name) || isPast {
 		return o, err
 	}
 	if err := o.checkSetback(ctx, opts); err != nil {
@@ -149,7 +149,7 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 
 // lacksBackup reports whether one more backup could avoid an error. It does not replace a damaged end of the log.
 func lacksBackup(err error, m Moment) bool {
-	return errors.Is(err, ErrNoBackup) || errors.Is(err, ErrBase) || errors.Is(err, ErrMoment) || (errors.Is(err, archive.ErrGap) && !m.RequiresLog())
+	return errors.Is(err, ErrNoBackup) || errors.Is(err, ErrBase) || errors.Is(err, ErrMoment) || (errors.Is(err, changelog.ErrGap) && !m.RequiresLog())
 }
 
 func (l *Listing) openSelected(ctx context.Context, cluster, name string, opts OpenOptions) (*Opened, error) {

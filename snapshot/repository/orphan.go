@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // CheckOrphans returns ErrBase if a log is newer than the latest backup of its cluster, and has lost all backups of its
@@ -34,7 +34,7 @@ func (v *View) describeOrphans() (unread error) {
 		latest := ShortID(v.Timeline.Latest(false).Name)
 		if m := log.Final; m != nil {
 			return fmt.Errorf("%w: the change log up to %s is newer than backup %s, but its lineage %s has no usable backup",
-				ErrBase, archive.Dated(m.Last, markOf(m.Mark)), latest, m.Lineage)
+				ErrBase, changelog.Dated(m.Last, markOf(m.Mark)), latest, m.Lineage)
 		}
 		unread = fmt.Errorf("check whether a change log is newer than backup %s: %w", latest, log.Cause)
 	}
@@ -71,7 +71,7 @@ func (c *Contents) LostBases() (lines []string) {
 }
 
 // DamagedBases returns the damaged or unreadable backups that an archiver may have saved, or that a part of the log needs.
-func (l *Listing) DamagedBases(all []*Backup, windows []archive.Window) (damaged []*Backup) {
+func (l *Listing) DamagedBases(all []*Backup, windows []changelog.Window) (damaged []*Backup) {
 	for _, cluster := range Clusters(all) {
 		v := l.View(cluster, all)
 		own := v.factsOfWindows(windows)

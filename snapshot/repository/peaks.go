@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // ReadPeaks is like ReadContents, but only guarantees the first backup of each cluster, and the backup or window with its highest

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // This file finds the clusters that have had one place, because an alert about lost keys must outlast a new cluster ID.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
-	"github.com/etcdkit/etcdkit/internal/scratch"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 const (

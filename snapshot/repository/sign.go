@@ -17,8 +17,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // SignatureSuffix is appended to the complete name of an object to get the name of its
@@ -210,8 +210,8 @@ func Trusted(repo store.Store) store.Store {
 
 // TrustedLog returns a log as readers see it who trust this run. Merging it does not change what is trusted: the signature of a pack
 // would make a forged segment valid.
-func TrustedLog(repo store.Store, cluster, lineage string) *archive.Log {
-	return &archive.Log{Repository: Trusted(repo), ClusterID: cluster, Lineage: lineage, CannotSign: !IsSigning(repo)}
+func TrustedLog(repo store.Store, cluster, lineage string) *changelog.Log {
+	return &changelog.Log{Repository: Trusted(repo), ClusterID: cluster, Lineage: lineage, CannotSign: !IsSigning(repo)}
 }
 
 // Trusted returns the repository with only those records that have a trusted signature, by default that of its own key.
@@ -247,12 +247,12 @@ func (s *signed) Put(ctx context.Context, key string, src io.Reader, opts store.
 	if _, err := s.Store.Put(ctx, key+SignatureSuffix, bytes.NewReader(signature), store.PutOptions{Size: int64(len(signature))}); err != nil {
 		return 0, err
 	}
-	if cluster, _, _ := strings.Cut(key, "/"); strings.HasPrefix(key, archive.Folder(cluster)) { // a save checks its own objects
+	if cluster, _, _ := strings.Cut(key, "/"); strings.HasPrefix(key, changelog.Folder(cluster)) { // a save checks its own objects
 		if _, err := s.Stat(ctx, key+SignatureSuffix); err != nil {
 			return 0, fmt.Errorf("check the stored signature: %w", err)
 		}
 	}
-	return s.Store.Put(ctx, key, bytes.NewReader(raw), archive.AttachSignature(opts, signature))
+	return s.Store.Put(ctx, key, bytes.NewReader(raw), changelog.AttachSignature(opts, signature))
 }
 
 // Get opens an object. It reads a record and its signature completely, and returns the
@@ -270,7 +270,7 @@ func (s *signed) Get(ctx context.Context, key string) (io.ReadCloser, int64, err
 		return nil, 0, err
 	}
 	// A run that is killed while it replaces the Idle leaves the old one beside the new signature.
-	if archive.IsIdle(key) && s.check(path.Base(key), raw, archive.AttachedSignature(body)) == nil {
+	if changelog.IsIdle(key) && s.check(path.Base(key), raw, changelog.AttachedSignature(body)) == nil {
 		return bodyOf(raw)
 	}
 	signature, err := readObject(ctx, s.Store, key+SignatureSuffix, maxSignature)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // clockStore is a store of which only the clock is asked.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 )
 
 // firstOfEach returns the first backup of each cluster, or nil if they cannot be read.
@@ -31,10 +31,10 @@ func (l *Listing) lastAlive(ctx context.Context, last []*Backup) map[string]time
 	}
 	alive := make(map[string]time.Time)
 	for _, w := range windows {
-		alive[w.ClusterID] = archive.Later(alive[w.ClusterID], w.To)
+		alive[w.ClusterID] = changelog.Later(alive[w.ClusterID], w.To)
 	}
 	for _, o := range l.Seen {
-		alive[o.Cluster] = archive.Later(alive[o.Cluster], o.At)
+		alive[o.Cluster] = changelog.Later(alive[o.Cluster], o.At)
 	}
 	return alive
 }

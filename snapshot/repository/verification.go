@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/scratch"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // Result is the result of a check.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // records creates verifications in the order of time. ok:LEVEL reached that level,

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // View is what has been read about one cluster, and what that means. All commands ask its Timeline.
@@ -18,13 +18,13 @@ type View struct {
 	all        []*Backup // oldest first
 	facts      map[*Backup]*timeline.Backup
 	listed     []string
-	logs       *archive.Survey
+	logs       *changelog.Survey
 	succession timeline.SuccessionFacts // see LoadSuccession
 }
 
 // View returns the view of a cluster with some backups that were already read. It sends no request.
 func (l *Listing) View(cluster string, read []*Backup) *View {
-	v := &View{listing: l.Of(cluster), cluster: cluster, all: ofCluster(read, cluster), logs: archive.NewSurvey(l.Repo, cluster, l.Logs[cluster], l.overlaps)}
+	v := &View{listing: l.Of(cluster), cluster: cluster, all: ofCluster(read, cluster), logs: changelog.NewSurvey(l.Repo, cluster, l.Logs[cluster], l.overlaps)}
 	for _, o := range v.listing.Manifests {
 		v.listed = append(v.listed, o.Base)
 	}
@@ -35,7 +35,7 @@ func (l *Listing) View(cluster string, read []*Backup) *View {
 
 // viewOf returns the view of some backups of one cluster, without its log. They must be sorted by age.
 func viewOf(all []*Backup) *View {
-	v := &View{all: all, logs: &archive.Survey{}}
+	v := &View{all: all, logs: &changelog.Survey{}}
 	v.interpret()
 	return v
 }
@@ -137,7 +137,7 @@ func (v *View) historyOf(b *Backup) *timeline.History {
 }
 
 // Windows returns what the log and the backups that were read can restore, like Listing.Windows.
-func (v *View) Windows(ctx context.Context) ([]archive.Window, error) {
+func (v *View) Windows(ctx context.Context) ([]changelog.Window, error) {
 	found, err := v.loadWindows(ctx, timeline.Stored)
 	return v.logs.Describe(found...), err
 }
@@ -161,7 +161,7 @@ func (v *View) restorableFrom(ctx context.Context, base *timeline.Backup) int64 
 }
 
 // factsOfWindows returns those of a caller's windows that belong to the cluster, without their gaps.
-func (v *View) factsOfWindows(windows []archive.Window) (all timeline.Windows) {
+func (v *View) factsOfWindows(windows []changelog.Window) (all timeline.Windows) {
 	byName := make(map[string]*timeline.Backup, len(v.all))
 	for _, b := range v.Timeline.Backups {
 		byName[b.Name] = b
@@ -196,7 +196,7 @@ func (b *Backup) Facts() *timeline.Backup {
 	f := &timeline.Backup{
 		Name: b.Name, Cluster: b.ClusterID, Known: b.Schema != 0 || b.Problem == "", Unread: b.Unread() != "", Intact: b.isIntact(), Quorum: b.Quorum,
 		Lineage: b.Lineage, Joined: b.Joined, Apart: b.Apart, Supersedes: b.Supersedes, FromArchiver: b.IsFromArchiver(), Required: b.Writer.Required,
-		FirstBase: b.Writer.Base == archive.FirstBase, Unproven: b.Unproven != "", Bytes: b.StoredBytes,
+		FirstBase: b.Writer.Base == changelog.FirstBase, Unproven: b.Unproven != "", Bytes: b.StoredBytes,
 		Oldest: b.oldestRevision(), Earliest: b.EarliestRevision(), Latest: b.LatestRevision(), Keys: b.keys, UndisputedSince: b.UndisputedSince,
 		Host: b.Writer.Host, Created: b.CreatedAt, Completed: b.CompletedAt(), Order: b.Order(), Arrived: b.arrived, DataArrived: b.dataArrived,
 	}

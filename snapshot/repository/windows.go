@@ -9,15 +9,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // Contents is what can be restored from a repository.
 type Contents struct {
 	Backups []*Backup
-	Windows []archive.Window // spans of revisions, each of which can be restored
+	Windows []changelog.Window // spans of revisions, each of which can be restored
 
 	repo    store.Store
 	logs    map[string][]store.Object // by cluster
@@ -114,7 +114,7 @@ func (c *Contents) FindUntimed(ctx context.Context) error {
 
 // Windows returns what the logs and some backups can restore, oldest first for each cluster. Unlike those of ReadContents, a
 // window does not end at a fork.
-func (l *Listing) Windows(ctx context.Context, all []*Backup) (windows []archive.Window, _ error) {
+func (l *Listing) Windows(ctx context.Context, all []*Backup) (windows []changelog.Window, _ error) {
 	read := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.Assumed })
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
 		some, err := l.View(cluster, read).Windows(ctx)
@@ -127,7 +127,7 @@ func (l *Listing) Windows(ctx context.Context, all []*Backup) (windows []archive
 }
 
 // BasesIn returns the bases of a window in its order. all must contain the backups from which the window was found.
-func BasesIn(w archive.Window, all []*Backup) (bases []*Backup) {
+func BasesIn(w changelog.Window, all []*Backup) (bases []*Backup) {
 	for _, name := range w.Bases {
 		if i := slices.IndexFunc(all, func(b *Backup) bool { return b.Name == name && b.ClusterID == w.ClusterID }); i >= 0 {
 			bases = append(bases, all[i])

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
-	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 

@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog/replay"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/internal/replay"
 )
 
 // Replayed describes the entries of the write-ahead log that a restore applied.

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile/repack"
 )
 
 // DefaultLeaseTTL is the default of Options.UnknownLeaseTTL.

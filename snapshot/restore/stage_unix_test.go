@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/internal/owner"
+	"github.com/etcdkit/etcdkit/internal/files/owner"
 )
 
 // stageBesideMember returns a complete stage in a target that already has a member.

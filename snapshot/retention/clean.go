@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // DefaultStaleAfter is the age from which leftovers of unknown runs are removed.

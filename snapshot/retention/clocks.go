@@ -6,8 +6,8 @@ import (
 	"sort"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // The rules take the period of a backup from the time in its manifest, and so from the clock of the machine that saved it. If two

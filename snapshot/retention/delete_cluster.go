@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // checkWhole returns an error unless the decisions are about all backups of one cluster.
@@ -28,13 +28,13 @@ func (p *Pruned) checkWhole(l *repository.Listing, all []*repository.Backup, clu
 // remains is what a cluster has besides its backups: its change log, and its "unchanged" records. They go with its last
 // backup, because no prune looks at a cluster without backups.
 type remains struct {
-	log     archive.Trimmed
+	log     changelog.Trimmed
 	objects [][]string // see store.DeleteAll
 }
 
 // findRemains returns the remains of a cluster, or ErrProtected if a part of its change log is locked.
 func findRemains(ctx context.Context, l *repository.Listing, cluster string, now time.Time) (*remains, error) {
-	r := &remains{log: archive.Trimmed{ClusterID: cluster, UpTo: l.View(cluster, nil).Timeline.Reached()}}
+	r := &remains{log: changelog.Trimmed{ClusterID: cluster, UpTo: l.View(cluster, nil).Timeline.Reached()}}
 	for _, o := range l.Logs[cluster] {
 		lock, err := l.Repo.Locked(ctx, o.Key)
 		reason := lockReason(lock, now)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // Exemption says why pruning keeps a backup even if no rule does, and for how long.

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // trimLog deletes the parts of the log of a cluster that its plan has cut off, and what killed archivers have left behind.
@@ -20,13 +20,13 @@ func (p *Pruned) trimLog(ctx context.Context, d *decider) error {
 	}
 	changed := d.recordDeletedBases(ctx)
 	for _, cut := range append(slices.Clone(d.cuts), timeline.Cut{}) { // the last one removes the leftovers of other lineages
-		opts := archive.TrimOptions{UpTo: cut.Before, StaleAfter: cmp.Or(max(0, d.StaleAfter), DefaultStaleAfter), Now: d.now, DryRun: d.DryRun}
+		opts := changelog.TrimOptions{UpTo: cut.Before, StaleAfter: cmp.Or(max(0, d.StaleAfter), DefaultStaleAfter), Now: d.now, DryRun: d.DryRun}
 		own := objects
 		if cut.Lineage != "" {
 			opts.Lineages = []string{cut.Lineage}
-			own, objects = archive.Partition(objects, cut.Lineage)
+			own, objects = changelog.Partition(objects, cut.Lineage)
 		}
-		t, err := archive.Trim(ctx, d.Repo, d.cluster, own, opts)
+		t, err := changelog.Trim(ctx, d.Repo, d.cluster, own, opts)
 		if t != nil && t.Objects+t.Locked > 0 {
 			p.Logs = append(p.Logs, *t)
 			changed = changed || t.Objects > 0
@@ -49,8 +49,8 @@ func (d *decider) recordDeletedBases(ctx context.Context) (recorded bool) {
 			continue
 		}
 		revision := max(b.LatestRevision(), d.logBegins(b.Lineage))
-		if revision > b.LatestRevision() || b.Writer.Base == archive.FirstBase {
-			archive.RecordPruned(ctx, d.Repo, d.cluster, revision, b.Lineage)
+		if revision > b.LatestRevision() || b.Writer.Base == changelog.FirstBase {
+			changelog.RecordPruned(ctx, d.Repo, d.cluster, revision, b.Lineage)
 			recorded = true
 		}
 	}
@@ -75,8 +75,8 @@ func (d *decider) logBegins(lineage string) int64 {
 // cutsLog reports whether the plan deletes a part of the log.
 func (d *decider) cutsLog() bool {
 	return slices.ContainsFunc(d.cuts, func(cut timeline.Cut) bool {
-		own, _ := archive.Partition(d.Logs[d.cluster], cut.Lineage)
-		return archive.HasPartUpTo(d.cluster, own, cut.Before)
+		own, _ := changelog.Partition(d.Logs[d.cluster], cut.Lineage)
+		return changelog.HasPartUpTo(d.cluster, own, cut.Before)
 	})
 }
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // ErrWholeLog means that a log without backups was not deleted.
@@ -32,7 +32,7 @@ func (d *decider) cutOrphanedLog(ctx context.Context) error {
 	refuse := func(reason string) error {
 		return fmt.Errorf("%w of lineage %s: %s", ErrWholeLog, d.Lineage, reason)
 	}
-	idle := (&archive.Log{Repository: d.Repo, ClusterID: cluster, Lineage: d.Lineage}).LastIdle(ctx)
+	idle := (&changelog.Log{Repository: d.Repo, ClusterID: cluster, Lineage: d.Lineage}).LastIdle(ctx)
 	isNewerThan := func(t time.Time) bool {
 		return log.Stored.After(t) || (idle != nil && idle.To.After(t))
 	}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // prober reads the facts that a plan asks for. It reads those of each backup only once.
@@ -32,8 +32,8 @@ func (p *prober) remember(answers map[*timeline.Backup]bool, b *timeline.Backup,
 	return answers[b]
 }
 
-func (p *prober) logOf(b *timeline.Backup) *archive.Log {
-	return &archive.Log{Repository: p.Repo, ClusterID: p.cluster, Lineage: b.Lineage}
+func (p *prober) logOf(b *timeline.Backup) *changelog.Log {
+	return &changelog.Log{Repository: p.Repo, ClusterID: p.cluster, Lineage: b.Lineage}
 }
 
 // IsIntact reads the data only if the store has no checksums, like [archive.Log.Connects].

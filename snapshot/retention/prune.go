@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // PruneOptions says what to prune.
@@ -36,8 +36,8 @@ type Pruned struct {
 	Decisions []*Decision `json:"backups"`
 	Leftovers []Leftover  `json:"leftovers"`
 	// Logs are the parts of logs that are no longer needed.
-	Logs  []archive.Trimmed `json:"logs,omitempty"`
-	Notes []string          `json:"notes,omitempty"`
+	Logs  []changelog.Trimmed `json:"logs,omitempty"`
+	Notes []string            `json:"notes,omitempty"`
 
 	spared []string // clusters whose backups are kept because they have not been saved for a long time
 }

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // readListing lists a repository for deleting. It omits the storage classes of the data: a backup in an archive

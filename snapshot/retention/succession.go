@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // legacy is what a prune knows about a cluster that another one continues. It is zero for all others.
@@ -38,7 +38,7 @@ func (o PruneOptions) deciders(ctx context.Context, l *repository.Listing, now t
 	add := func(id string) *decider {
 		d := &decider{PruneOptions: o, Listing: l.Of(id), cluster: id, now: now, legacy: legacy{hold: s.Hold(id, now)}}
 		if d.hold != nil && d.Log > 0 {
-			d.Log = max(d.Log, now.Sub(archive.Later(d.hold.From, d.Manifests[0].At)))
+			d.Log = max(d.Log, now.Sub(changelog.Later(d.hold.From, d.Manifests[0].At)))
 		}
 		all = append(all, d)
 		return d
@@ -223,20 +223,20 @@ func (p *Pruned) retire(ctx context.Context, d *decider) error {
 // deleteLog deletes all segments of a cluster, and reports whether none is left.
 func (p *Pruned) deleteLog(ctx context.Context, d *decider) (isGone bool, _ error) {
 	objects := d.Logs[d.cluster]
-	opts := archive.TrimOptions{StaleAfter: DefaultStaleAfter, Now: d.now, DryRun: d.DryRun}
+	opts := changelog.TrimOptions{StaleAfter: DefaultStaleAfter, Now: d.now, DryRun: d.DryRun}
 	for _, b := range d.inside {
 		if log := d.view.Timeline.LogOf(b.Lineage); log != nil {
 			opts.Lineages = append(opts.Lineages, b.Lineage)
 			opts.UpTo = max(opts.UpTo, log.Last+1)
 		}
 	}
-	t, err := archive.Trim(ctx, d.Repo, d.cluster, objects, opts)
+	t, err := changelog.Trim(ctx, d.Repo, d.cluster, objects, opts)
 	if t.Objects+t.Locked > 0 {
 		p.Logs = append(p.Logs, *t)
 	}
 	if err != nil || d.DryRun {
 		return err == nil && t.Locked == 0, err
 	}
-	objects, err = d.Repo.List(ctx, archive.Folder(d.cluster))
-	return err == nil && !archive.HasPartUpTo(d.cluster, objects, math.MaxInt64), err
+	objects, err = d.Repo.List(ctx, changelog.Folder(d.cluster))
+	return err == nil && !changelog.HasPartUpTo(d.cluster, objects, math.MaxInt64), err
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
@@ -125,7 +125,7 @@ func changesInDatabase(db *mvccdb.DB, isWanted func(*mvccdb.Record) bool, ranges
 }
 
 // compareHistory compares the changes after one revision up to another in a log and in a database, which must not have compacted them.
-func compareHistory(ctx context.Context, log *archive.Log, db *mvccdb.DB, after, upTo int64) error {
+func compareHistory(ctx context.Context, log *changelog.Log, db *mvccdb.DB, after, upTo int64) error {
 	if after >= upTo {
 		return nil
 	}

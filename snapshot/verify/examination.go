@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/progress"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 )
 
 // An examination reads every page and revision of a decoded snapshot. That of a local file can begin

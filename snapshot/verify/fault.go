@@ -4,12 +4,12 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
 // IsDamage reports whether err means that a database, its compressed or encrypted form, or the
@@ -17,7 +17,7 @@ import (
 // identity, must not make a good backup count as bad.
 func IsDamage(err error) bool {
 	_, sum := errors.AsType[*restore.ChecksumError](err)
-	return sum || isFault(err, mvccdb.ErrDamaged, mvccdb.ErrNotDatabase, codec.ErrDamaged, stream.ErrIncomplete, archive.ErrDamaged, archive.ErrManifest)
+	return sum || isFault(err, mvccdb.ErrDamaged, mvccdb.ErrNotDatabase, codec.ErrDamaged, stream.ErrIncomplete, changelog.ErrDamaged, changelog.ErrManifest)
 }
 
 // isBackupFault reports whether err makes a backup bad. Unlike a file that was copied from a data
@@ -26,7 +26,7 @@ func isBackupFault(err error) bool { return IsDamage(err) || isFault(err, restor
 
 // isLogFault reports whether err means that a backup and its log cannot be restored.
 func isLogFault(err error) bool {
-	return isBackupFault(err) || isFault(err, archive.ErrForeign, archive.ErrGap, archive.ErrForked, archive.ErrOtherHistory, repository.ErrUntrusted, errReplayed)
+	return isBackupFault(err) || isFault(err, changelog.ErrForeign, changelog.ErrGap, changelog.ErrForked, changelog.ErrOtherHistory, repository.ErrUntrusted, errReplayed)
 }
 
 // isFault reports whether err is one of faults, unless a missing identity or an unknown format caused it.

@@ -8,13 +8,13 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
 func TestOnlyDamageMakesABackupBad(t *testing.T) {
@@ -27,7 +27,7 @@ func TestOnlyDamageMakesABackupBad(t *testing.T) {
 		"too little room":       {freespace.ErrTooLittle, false},
 		"a read error":          {&os.PathError{Op: "read", Path: "db", Err: syscall.EIO}, false},
 		"a stream that was cut": {io.ErrUnexpectedEOF, false},
-		"a missing identity":    {errors.Join(archive.ErrDamaged, codec.ErrNoIdentity), false},
+		"a missing identity":    {errors.Join(changelog.ErrDamaged, codec.ErrNoIdentity), false},
 		"damaged compression":   {codec.ErrDamaged, true},
 		"a damaged page":        {&dbfile.DamageError{First: &mvccdb.Damage{What: "torn"}, Count: 1}, true},
 		"damage found early":    {&mvccdb.Damage{What: "torn"}, true},

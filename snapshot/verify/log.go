@@ -11,15 +11,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // Link is a part of a log, from one backup to the next, or to the end of the log. A damaged base is a link to itself.
@@ -108,13 +108,13 @@ func verifyListed(ctx context.Context, l *repository.Listing, opts Options) ([]*
 			links = append(links, gap("", w.Bases[0], w.GapBefore()))
 		}
 		first := len(links)
-		v := &chainVerifier{repo: repo, opts: opts, log: &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: opts.Identities}}
+		v := &chainVerifier{repo: repo, opts: opts, log: &changelog.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: opts.Identities}}
 		links = append(links, v.verifyWindow(ctx, w, all)...)
 		if first < len(links) && len(damaged) == 0 && lostBeginning(ctx, repo, w, all) {
 			links[first].Warning = fmt.Sprintf("the archive before revision %d is missing, and no trusted record shows that it was pruned; unless you have deleted it, check who can delete in this repository", w.First)
 		}
 		if w.MissingAfter > 0 && !awaitsSegment(w, windows, all, opts.Now()) {
-			links = append(links, gap(w.Bases[len(w.Bases)-1], "", archive.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}))
+			links = append(links, gap(w.Bases[len(w.Bases)-1], "", changelog.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}))
 		}
 		if ctx.Err() != nil {
 			return links, context.Cause(ctx)
@@ -140,7 +140,7 @@ func whyNoWindow(l *repository.Listing) error {
 }
 
 // lostBeginning reports whether the part of the archive before a window was deleted without pruning.
-func lostBeginning(ctx context.Context, repo store.Store, w archive.Window, all []*repository.Backup) bool {
+func lostBeginning(ctx context.Context, repo store.Store, w changelog.Window, all []*repository.Backup) bool {
 	for _, b := range all {
 		if b.Lineage == w.Lineage && b.Good() && b.IsFromArchiver() {
 			return w.LostBeginning(ctx, repo, b.Facts())
@@ -154,8 +154,8 @@ const segmentDelay = 5 * time.Minute
 
 // awaitsSegment reports whether the revisions after a window are probably on their way: the log ends with the window,
 // and all later backups are recent and show that the cluster has not compacted these revisions.
-func awaitsSegment(w archive.Window, windows []archive.Window, all []*repository.Backup, now time.Time) bool {
-	if slices.ContainsFunc(windows, func(later archive.Window) bool { return later.Lineage == w.Lineage && later.First > w.Last }) {
+func awaitsSegment(w changelog.Window, windows []changelog.Window, all []*repository.Backup, now time.Time) bool {
+	if slices.ContainsFunc(windows, func(later changelog.Window) bool { return later.Lineage == w.Lineage && later.First > w.Last }) {
 		return false
 	}
 	return !slices.ContainsFunc(all, func(b *repository.Backup) bool {
@@ -165,7 +165,7 @@ func awaitsSegment(w archive.Window, windows []archive.Window, all []*repository
 }
 
 // gap returns a link for revisions that are missing before or after a backup.
-func gap(from, to string, g archive.Gap) *Link {
+func gap(from, to string, g changelog.Gap) *Link {
 	return &Link{From: from, To: to, Revision: g.Last, Result: ResultGap, Detail: g.String()}
 }
 
@@ -173,12 +173,12 @@ func gap(from, to string, g archive.Gap) *Link {
 type chainVerifier struct {
 	repo   store.Store
 	opts   Options
-	log    *archive.Log
+	log    *changelog.Log
 	proven *repository.Backup // the last one that was equal to the log before it
 }
 
 // verifyWindow returns the links of a window. Each of its backups is in at least one link.
-func (v *chainVerifier) verifyWindow(ctx context.Context, w archive.Window, all []*repository.Backup) (links []*Link) {
+func (v *chainVerifier) verifyWindow(ctx context.Context, w changelog.Window, all []*repository.Backup) (links []*Link) {
 	var before *repository.Backup
 	for _, b := range repository.BasesIn(w, all) {
 		if before != nil {

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
 )
 
 // expired returns PEM data whose first certificate ended an hour ago. ca is the path of its issuer, without the ending.

@@ -20,9 +20,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // ageFlags are the flags of snapshot age.
@@ -240,7 +240,7 @@ func ageResult(f *repository.Freshness, overdue bool) output.Result {
 					row[1] = "ID " + repository.ShortID(row[1])
 				}
 				if i == 0 && f.LogRevision > 0 { // the newest backup is as old as the end of the log
-					output.Text(w, 2, fmt.Sprintf("archive: complete up to %s ago, %s", row[3], archive.Dated(f.LogRevision, f.LogMark)))
+					output.Text(w, 2, fmt.Sprintf("archive: complete up to %s ago, %s", row[3], changelog.Dated(f.LogRevision, f.LogMark)))
 					output.Text(w, 2, fmt.Sprintf("newest backup: %s, which the archive continues", row[1]))
 					continue
 				}

@@ -22,12 +22,12 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/progress"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // archiveFlags are the flags of snapshot archive as they are typed.
@@ -77,7 +77,7 @@ configuration; 5 with --once, another run archives the cluster.`,
 	fs.StringSliceVar(&f.saveFlags.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	config.Env(fs, "metrics-urls")
 	fs.StringVar(&f.Compression, "compress", "zstd", "compression: none, zstd, or zstd:1 to zstd:22")
-	fs.DurationVar(&f.Interval, "interval", follower.DefaultInterval, "how often new changes are stored")
+	fs.DurationVar(&f.Interval, "interval", watch.DefaultInterval, "how often new changes are stored")
 	fs.Var(&f.maxSize, "max-size", "size at which changes are stored before --interval has passed (default 16 MiB)")
 	fs.Var(&f.baseEvery, "base-every", "time between two bases; a large change log or changed users cause an earlier one (default 24h)")
 	fs.BoolVar(&f.Once, "once", false, "store the changes up to now, and exit")
@@ -187,7 +187,7 @@ func (f *archiveFlags) guardClearText(ctx context.Context, a *app.App, opts *arc
 // explainArchive adds the exit code and the next step to the error of a run.
 func explainArchive(err error, location string) error {
 	if etcd.Is(err, rpctypes.ErrPermissionDenied) {
-		return hint.With(err, "use a user with the role root: an archive reads all keys, takes snapshots, and writes its lock below %s/", follower.LockKey)
+		return hint.With(err, "use a user with the role root: an archive reads all keys, takes snapshots, and writes its lock below %s/", watch.LockKey)
 	}
 	if errors.Is(err, archiver.ErrActive) {
 		return cli.Guard(hint.With(err, "only one run can archive a cluster; if the other one writes to this repository, no action is needed\n"+

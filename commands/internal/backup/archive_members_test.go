@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -38,11 +38,11 @@ func TestLongAnArchiveOutlivesItsOnlyEndpoint(t *testing.T) {
 	archived("before")
 	servers.Members[0].Kill()
 	etcdtest.Until(t, "the deletion of the lock", func(ctx context.Context) bool {
-		_, err := client.Delete(ctx, follower.LockKey+"/", clientv3.WithPrefix())
+		_, err := client.Delete(ctx, watch.LockKey+"/", clientv3.WithPrefix())
 		return err == nil
 	})
 	etcdtest.Until(t, "a new lock", func(ctx context.Context) bool {
-		locks, err := client.Get(ctx, follower.LockKey+"/", clientv3.WithPrefix())
+		locks, err := client.Get(ctx, watch.LockKey+"/", clientv3.WithPrefix())
 		return err == nil && locks.Count > 0
 	})
 	archived("after")

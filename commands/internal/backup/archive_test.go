@@ -12,9 +12,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -53,7 +53,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 		}
 	}
 	begin := time.Now().Add(-time.Hour).Truncate(time.Second)
-	at := archive.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage}
+	at := changelog.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage}
 	snapshottest.Archive(t, store.NewFolder(repo), at, snapshottest.Changes(t, snapshottest.Take(t, client), base.Revision), func(rev int64) time.Time {
 		return begin.Add(2*time.Hour + time.Duration(rev-base.Revision)*time.Second)
 	})
@@ -65,7 +65,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 		t.Errorf("the log begins an hour after the base, but the list does not say so:\n%s", out)
 	}
 	out, _ := do(0, "snapshot", "list", repo, "-w", "json")
-	var listed struct{ Windows []archive.Window }
+	var listed struct{ Windows []changelog.Window }
 	if err := json.Unmarshal([]byte(out), &listed); err != nil || len(listed.Windows) != 1 || listed.Windows[0].Last != base.Revision+20 {
 		t.Errorf("list -w json: %v\n%s", err, out)
 	}

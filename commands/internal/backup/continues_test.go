@@ -14,13 +14,13 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/internal/continuation"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/continuation"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
@@ -65,7 +65,7 @@ func (g *generation) logAfter(base repository.Manifest) (end time.Time) {
 	g.run(0, "put", "mark", "archived")
 	changes := snapshottest.Changes(g.t, snapshottest.Take(g.t, etcdtest.Client(g.t, g.Endpoints()...)), base.Revision)
 	now := time.Now()
-	snapshottest.Archive(g.t, store.NewFolder(g.repo), archive.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage}, changes, func(int64) time.Time { return now })
+	snapshottest.Archive(g.t, store.NewFolder(g.repo), changelog.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage}, changes, func(int64) time.Time { return now })
 	return now
 }
 

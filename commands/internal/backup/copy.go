@@ -13,10 +13,10 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 func newSnapshotCopyCmd(a *app.App) *cobra.Command {
@@ -107,7 +107,7 @@ func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts
 		a.Note("no backups in %s", from.URL())
 		noteForeign(ctx, a, from)
 	}
-	var logs []*archive.CopiedLog
+	var logs []*changelog.CopiedLog
 	var logErr error
 	switch {
 	case ctx.Err() != nil || errors.Is(err, store.ErrUnreachable):
@@ -121,7 +121,7 @@ func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts
 	return errors.Join(a.Print(copiedResult(copied, logs)), err, logErr)
 }
 
-func copiedResult(copied []snapshot.CopiedBackup, logs []*archive.CopiedLog) output.Result {
+func copiedResult(copied []snapshot.CopiedBackup, logs []*changelog.CopiedLog) output.Result {
 	rows := func() [][]string {
 		var rows [][]string
 		for _, c := range copied {
@@ -151,8 +151,8 @@ func copiedResult(copied []snapshot.CopiedBackup, logs []*archive.CopiedLog) out
 	return output.Result{
 		JSON: struct {
 			Backups []snapshot.CopiedBackup `json:"backups"`
-			Logs    []*archive.CopiedLog    `json:"logs"`
-		}{copied, append([]*archive.CopiedLog{}, logs...)},
+			Logs    []*changelog.CopiedLog  `json:"logs"`
+		}{copied, append([]*changelog.CopiedLog{}, logs...)},
 		Routine: !slices.ContainsFunc(copied, func(c snapshot.CopiedBackup) bool { return c.Problem != "" }),
 		Simple: func(w io.Writer) {
 			for _, row := range rows() {

@@ -15,9 +15,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 func newSnapshotDeleteCmd(a *app.App) *cobra.Command {

@@ -11,11 +11,11 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -48,7 +48,7 @@ store lacks a permission, or the backup is damaged; 4 no quorum, or the drill
 has no result; 5 another setting, key or job exists.`
 
 // mainRepository is the repository that snapshot init sets up.
-const mainRepository = "@" + backupjob.Repository
+const mainRepository = "@" + scheduler.Repository
 
 type initFlags struct {
 	sources.RepoFlags
@@ -155,7 +155,7 @@ func (s *setup) asJob(ctx context.Context, file string, command func(*app.App) *
 		_, isStored := s.variables.Values[name]
 		return isStored
 	})
-	env.Environ = append(env.Environ, backupjob.Environ(s.variables.Values)...)
+	env.Environ = append(env.Environ, scheduler.Environ(s.variables.Values)...)
 	if err := cli.Export(env, s.variables.Values); err != nil {
 		return err
 	}

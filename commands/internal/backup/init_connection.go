@@ -7,17 +7,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // planConnection makes the connection of this shell the context of the job.
 func (s *setup) planConnection() error {
 	g := &s.a.Global
-	ofJob := s.variables.Values[backupjob.ContextVariable]
+	ofJob := s.variables.Values[scheduler.ContextVariable]
 	selected := cmp.Or(g.Context, ofJob, g.File.Current, s.file.Current)
 	isGiven := func(flag string) bool { return g.Typed(flag) || g.Variable(flag) != "" }
 	hasEndpoints := isGiven("endpoints") || isGiven("discovery-srv") || (g.Typed("discover") && g.Discover != "none")
@@ -30,7 +30,7 @@ func (s *setup) planConnection() error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	s.context, s.connection = cmp.Or(ofJob, backupjob.Repository), config.Context{}
+	s.context, s.connection = cmp.Or(ofJob, scheduler.Repository), config.Context{}
 	switch {
 	case usesContext && g.File.Contexts[selected] == nil && s.file.Contexts[selected] == nil:
 		return cli.Usage(hint.With(fmt.Errorf("context %q is not in the configuration file", selected), "%s", config.AddContext(selected)))
@@ -58,8 +58,8 @@ func (s *setup) checkConnection() error {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite settings of context %s in %s: %s", s.context, s.file.Path, strings.Join(other, ", ")),
 			"omit them, or change them first with config set-context; for another cluster, name a file in another directory with --config"))
 	}
-	_, isSetUp := s.file.Repositories[backupjob.Repository]
-	if isSetUp && len(s.variables.Values) > 0 && s.context != cmp.Or(s.variables.Values[backupjob.ContextVariable], s.file.Current) {
+	_, isSetUp := s.file.Repositories[scheduler.Repository]
+	if isSetUp && len(s.variables.Values) > 0 && s.context != cmp.Or(s.variables.Values[scheduler.ContextVariable], s.file.Current) {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to change the connection of the job in %s", s.folder),
 			"omit the flags and variables that select a cluster; for another cluster, name a file in another directory with --config"))
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/disk"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -71,9 +71,9 @@ func (s *setup) save(ctx context.Context) (*repository.Manifest, error) {
 		job = a
 		return newSnapshotSaveCmd(a, flags)
 	}
-	args := []string{mainRepository, "--cluster", "--require-quorum", backupjob.NoPrune}
+	args := []string{mainRepository, "--cluster", "--require-quorum", scheduler.NoPrune}
 	if hasSaved := newestOfThisHost(ctx, s.listing.Of(s.clusterID)) != nil; hasSaved || (s.wasSetUp && s.cannotRead) {
-		args = append(args, backupjob.TestBackup)
+		args = append(args, scheduler.TestBackup)
 	}
 	if err := s.asJob(ctx, s.file.Path, save, args...); err != nil {
 		return nil, err

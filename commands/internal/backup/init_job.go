@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/internal/job"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // setupJob is the part of snapshot init that concerns the scheduler.
@@ -27,18 +27,18 @@ type setupJob struct {
 }
 
 // planJob finds the job of these settings, and checks that it can get a schedule. "" means that the job stays as it is.
-func (s *setup) planJob(ctx context.Context, schedule backupjob.Schedule) (err error) {
+func (s *setup) planJob(ctx context.Context, schedule scheduler.Schedule) (err error) {
 	var writes []string
 	if !store.IsRemote(s.repository.URL) {
 		writes = []string{s.repository.URL}
 	}
 	j := &s.job
-	j.Installation, err = s.directory.Installation(ctx, backupjob.Main, writes...)
+	j.Installation, err = s.directory.Installation(ctx, scheduler.Main, writes...)
 	j.Schedule = schedule
 	switch {
-	case errors.Is(err, backupjob.ErrNoScheduler) && !j.Installs():
+	case errors.Is(err, scheduler.ErrNoScheduler) && !j.Installs():
 		return nil
-	case errors.Is(err, backupjob.ErrNoScheduler):
+	case errors.Is(err, scheduler.ErrNoScheduler):
 		return hint.Append(err, "or omit --schedule")
 	case err != nil && schedule == "": // the rest works without a scheduler
 		s.a.Warn("cannot check whether a job is scheduled: %v", err)
@@ -46,10 +46,10 @@ func (s *setup) planJob(ctx context.Context, schedule backupjob.Schedule) (err e
 	case err != nil:
 		return err
 	}
-	if err := s.variables.CheckPortable(); err != nil && j.Form == backupjob.Direct && j.IsToRun() && !j.Before.RecordsRuns {
+	if err := s.variables.CheckPortable(); err != nil && j.Form == scheduler.Direct && j.IsToRun() && !j.Before.RecordsRuns {
 		return cli.Usage(err) // a shell reads the file for this job
 	}
-	j.lastRun = s.directory.LastRun(backupjob.Main, j.Before)
+	j.lastRun = s.directory.LastRun(scheduler.Main, j.Before)
 	s.planJobSettings()
 	if j.Installs() {
 		j.files, err = j.Plan(ctx)
@@ -63,11 +63,11 @@ func (s *setup) planJob(ctx context.Context, schedule backupjob.Schedule) (err e
 // planJobSettings decides the changes of jobs.yaml. The other settings of the job are the operator's.
 func (s *setup) planJobSettings() {
 	j := &s.job
-	isInFile := slices.Contains(s.directory.Names(), backupjob.Main)
+	isInFile := slices.Contains(s.directory.Names(), scheduler.Main)
 	if j.Installs() && !isInFile {
-		j.Changes[jobfile.KeyKind] = []string{string(backupjob.Backup)}
+		j.Changes[jobfile.KeyKind] = []string{string(scheduler.Backup)}
 	}
-	if j.Installs() || (j.Schedule == backupjob.Off && isInFile) {
+	if j.Installs() || (j.Schedule == scheduler.Off && isInFile) {
 		j.Changes[jobfile.KeySchedule] = []string{j.Schedule.String()}
 	}
 }
@@ -112,7 +112,7 @@ func (s *setup) applyJob(ctx context.Context) (err error) {
 	if j.IsTested && s.cannotRead {
 		s.addUnproven("that the test run of the job has stored a backup, because these credentials cannot read; it has ended without an error")
 	}
-	if j.Installs() && j.Form == backupjob.Managed && !j.After.Has(j.Schedule) {
+	if j.Installs() && j.Form == scheduler.Managed && !j.After.Has(j.Schedule) {
 		s.a.Warn("your own drop-in for %s overrides the schedule %s", j.Scheduler.Name(), j.Schedule)
 		j.Schedule = "" // the report shows the times of the timer
 	}
@@ -123,7 +123,7 @@ func (s *setup) applyJob(ctx context.Context) (err error) {
 	if j.After.Problem != "" {
 		s.a.Warn("the job will not run, because %s", j.After.Problem)
 	}
-	s.variables, err = backupjob.ReadVariables(s.variables.Path) // with the limit of the age check
+	s.variables, err = scheduler.ReadVariables(s.variables.Path) // with the limit of the age check
 	return err
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/job"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
@@ -27,8 +26,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // setup is one run of snapshot init.
@@ -40,7 +40,7 @@ type setup struct {
 	folder         string
 	file           *config.File // as it was before
 	content        []byte       // of file
-	variables      *backupjob.Variables
+	variables      *scheduler.Variables
 	hasNewSettings bool // this run has changed these files
 	wasSetUp       bool // an earlier run has written these files
 
@@ -76,9 +76,9 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 		return nil, err
 	}
 	s := &setup{a: a, flags: f, directory: directory}
-	var schedule backupjob.Schedule
+	var schedule scheduler.Schedule
 	if f.schedule != "" {
-		schedule, err = backupjob.ParseSchedule(f.schedule)
+		schedule, err = scheduler.ParseSchedule(f.schedule)
 		if err != nil {
 			return nil, cli.Usagef("invalid --schedule %v", err)
 		}
@@ -86,7 +86,7 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 	if err := s.read(); err != nil {
 		return nil, cli.Usage(err)
 	}
-	if s.isInPlayground() && schedule != "" && schedule != backupjob.Off {
+	if s.isInPlayground() && schedule != "" && schedule != scheduler.Off {
 		return nil, cli.Guard(hint.With(errors.New("refusing to schedule backups of a playground: the job would stay when the playground ends"),
 			"omit --schedule, and take further backups yourself:%s", hint.Command("etcdkit", "snapshot", "save", mainRepository)))
 	}
@@ -107,7 +107,7 @@ func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*s
 		return nil, err
 	}
 	isSetUp := bytes.Equal(draft, s.content) && s.has("encrypt-to") && s.wasSetUp
-	s.keepsSettings = isSetUp && (f.dryRun || s.job.Schedule == backupjob.Off)
+	s.keepsSettings = isSetUp && (f.dryRun || s.job.Schedule == scheduler.Off)
 	if s.keepsSettings {
 		s.lookForLastBackup(ctx)
 		return s, s.planKey()
@@ -131,8 +131,8 @@ func (s *setup) read() error {
 		return err
 	}
 	s.folder, s.file, s.content = filepath.Dir(path), edit.File, content
-	s.variables, err = backupjob.ReadVariables(filepath.Join(s.folder, backupjob.VariablesFile))
-	s.wasSetUp = err == nil && s.variables.Values[backupjob.ConfigVariable] != ""
+	s.variables, err = scheduler.ReadVariables(filepath.Join(s.folder, scheduler.VariablesFile))
+	s.wasSetUp = err == nil && s.variables.Values[scheduler.ConfigVariable] != ""
 	return err
 }
 
@@ -153,8 +153,8 @@ func (s *setup) planRepository(args []string) error {
 		return cli.Usage(err)
 	}
 	from := s.file
-	stored, exists := from.Repositories[backupjob.Repository]
-	if own := s.a.Global.File.Repositories[backupjob.Repository]; !exists && (given.URL == "" || own.IsAt(given.URL)) {
+	stored, exists := from.Repositories[scheduler.Repository]
+	if own := s.a.Global.File.Repositories[scheduler.Repository]; !exists && (given.URL == "" || own.IsAt(given.URL)) {
 		from, stored = s.a.Global.File, own
 	}
 	s.repository = config.Repository{URL: cmp.Or(stored.URL, given.URL), Settings: given.Settings}
@@ -163,7 +163,7 @@ func (s *setup) planRepository(args []string) error {
 	}
 	other := differing(stored.Settings, given.Settings)
 	change := sources.GivenFlags(s.flags.FlagSet, func(flag string) bool { return slices.Contains(other, flag) })
-	change = append([]string{"etcdkit", "config", "set-repository", backupjob.Repository, "--config", from.Path}, change...)
+	change = append([]string{"etcdkit", "config", "set-repository", scheduler.Repository, "--config", from.Path}, change...)
 	if given.URL != "" && !s.repository.IsAt(given.URL) {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to change the location of %s from %s to %s", mainRepository, sources.ShownURL(stored), given.URL),
 			"to keep the location, omit the argument; for a second cluster, name a configuration file in another directory with --config; "+
@@ -189,15 +189,15 @@ func differing(stored, given map[string]config.FileSetting) (names []string) {
 
 // planVariables gives the job those variables of this shell that it needs.
 func (s *setup) planVariables() error {
-	own := map[string]string{backupjob.ConfigVariable: s.file.Path}
+	own := map[string]string{scheduler.ConfigVariable: s.file.Path}
 	if s.context != "" { // config use-context must not send the job to another cluster
-		own[backupjob.ContextVariable] = s.context
+		own[scheduler.ContextVariable] = s.context
 	}
 	if other := s.variables.Add(own); other != nil {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite %s in %s", strings.Join(other, ", "), s.variables.Path),
 			"that job has another context or configuration file; to change it, delete the line first; for a second cluster, name a file in another directory with --config"))
 	}
-	access := backupjob.StoreVariables(s.a.Environ, s.repository.URL)
+	access := scheduler.StoreVariables(s.a.Environ, s.repository.URL)
 	for _, settings := range []config.Context{s.connection, s.repository.Settings} {
 		for flag, setting := range settings {
 			if name, ok := strings.CutPrefix(strings.Join(setting.Values, ""), "env:"); ok && config.Secret(flag) && s.a.Getenv(name) != "" {
@@ -219,7 +219,7 @@ func (s *setup) planVariables() error {
 
 // edit adds the repository and the context to a configuration file.
 func (s *setup) edit(e *config.Edit) error {
-	if err := e.SetRepository(backupjob.Repository, s.repository); err != nil || s.context == "" {
+	if err := e.SetRepository(scheduler.Repository, s.repository); err != nil || s.context == "" {
 		return err
 	}
 	node := s.a.Global.Node()
@@ -245,7 +245,7 @@ func (s *setup) draft() ([]byte, error) {
 // lookForLastBackup asks the store for the last run of a cron job. The job is shown even if the store does not answer.
 func (s *setup) lookForLastBackup(ctx context.Context) {
 	const patience = 30 * time.Second
-	if !s.job.needsLastBackup() || s.job.Schedule == backupjob.Off {
+	if !s.job.needsLastBackup() || s.job.Schedule == scheduler.Off {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -335,7 +335,7 @@ func (s *setup) planDefaults() {
 // planKey finds the secret key of this machine, or decides to create one. It takes no recipient from the store,
 // because whoever can write there could then read the next backup.
 func (s *setup) planKey() error {
-	path := filepath.Join(s.folder, backupjob.KeyFile)
+	path := filepath.Join(s.folder, scheduler.KeyFile)
 	isNamed := s.has("identity")
 	if isNamed {
 		path = s.repository.Settings["identity"].Values[0]

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // setupReport is the result of snapshot init.
@@ -55,10 +55,10 @@ func (s *setup) result() output.Result {
 		URL: s.repository.URL, Settings: config.Context(s.repository.Settings).Shown(), Context: s.context,
 		Files: append([]string{s.file.Path, s.variables.Path}, s.job.files...), Variables: slices.Sorted(maps.Keys(s.variables.Values)),
 		Key: s.key, NewKey: s.createsKey, Backup: s.backup, Drilled: s.drill != nil && s.drill.Level == repository.LevelRestored,
-		CheckLines:   backupjob.CheckLines(s.file.Path, s.limit()),
+		CheckLines:   scheduler.CheckLines(s.file.Path, s.limit()),
 		RestoreNeeds: s.restoreNeeds(), Unproven: s.unproven,
 	}
-	if schedule := cmp.Or(s.job.Schedule, s.job.After.Schedule); schedule != backupjob.Off {
+	if schedule := cmp.Or(s.job.Schedule, s.job.After.Schedule); schedule != scheduler.Off {
 		r.Schedule = schedule.String()
 		r.Job = s.job.report(s.flags.dryRun)
 	}
@@ -74,12 +74,12 @@ func (s *setup) limit() string {
 	if s.flags.dryRun && s.job.Installs() {
 		return s.job.Schedule.MaxAge()
 	}
-	return cmp.Or(s.variables.Values[backupjob.MaxAgeVariable], backupjob.Hourly.MaxAge())
+	return cmp.Or(s.variables.Values[scheduler.MaxAgeVariable], scheduler.Hourly.MaxAge())
 }
 
 func (j *setupJob) report(isDryRun bool) *jobReport {
 	r := &jobReport{Scheduler: j.Scheduler.Name(), Tested: j.IsTested, LastRun: j.Before.Last, LastResult: j.Before.LastResult, Problem: j.After.Problem}
-	if j.lastRun != nil && j.Form == backupjob.Managed {
+	if j.lastRun != nil && j.Form == scheduler.Managed {
 		r.LastRun, r.LastResult = j.lastRun.Start, j.lastRun.Sentence()
 	}
 	if j.needsLastBackup() {
@@ -193,7 +193,7 @@ func (s *setup) describeLastRun(job *jobReport) string {
 
 func (s *setup) writeReport(w io.Writer, r setupReport) {
 	place := mainRepository + " at " + r.URL
-	switch endsJob := s.keepsSettings && s.job.Schedule == backupjob.Off; {
+	switch endsJob := s.keepsSettings && s.job.Schedule == scheduler.Off; {
 	case s.showsOnly():
 		output.Text(w, 2, place+" is set up")
 	case s.isReused || (r.DryRun && !r.Changed && !endsJob):
@@ -243,7 +243,7 @@ func (s *setup) nextStep(r setupReport) string {
 		return "start " + s.job.starterName() + ", or no backup is taken"
 	case s.job.NewLimit != "":
 		return fmt.Sprintf("on the machine that checks the backups, set %s=%s in %s, or --max %[2]s in its cron line",
-			backupjob.MaxAgeVariable, s.limit(), backupjob.VariablesFile)
+			scheduler.MaxAgeVariable, s.limit(), scheduler.VariablesFile)
 	case r.Key != "":
 		return s.moveKey()
 	case s.isSystemFolder() && store.IsRemote(r.URL): // the services cannot write to every folder
@@ -263,7 +263,7 @@ func (j *setupJob) starterName() string {
 }
 
 func (s *setup) isSystemFolder() bool {
-	return s.folder == s.a.Machine.Path(backupjob.SystemFolder)
+	return s.folder == s.a.Machine.Path(scheduler.SystemFolder)
 }
 
 // moveKey returns the step that only the operator can take. Its mkdir fails if the copy could replace another key.

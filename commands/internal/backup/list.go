@@ -15,12 +15,12 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 func newSnapshotListCmd(a *app.App) *cobra.Command {
@@ -139,10 +139,10 @@ func listResult(found *repository.Contents, stays exemptions, foreign []reposito
 	return output.Result{
 		JSON: struct {
 			Backups []listedBackup       `json:"backups"`
-			Windows []archive.Window     `json:"windows"`
+			Windows []changelog.Window   `json:"windows"`
 			Foreign []repository.Foreign `json:"foreign"`
 			Dated   []repository.Foreign `json:"dated,omitempty"` // backups that were saved to file names below REPO
-		}{list, append([]archive.Window{}, found.Windows...), foreign, dated},
+		}{list, append([]changelog.Window{}, found.Windows...), foreign, dated},
 		Simple: func(w io.Writer) {
 			if len(all) == 0 {
 				writeForeign(w, foreign, location, false)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // maxUntimedLines is the number of periods without times that get a line each. With --once, each run adds such a period.
@@ -37,7 +37,7 @@ func writeWindows(w io.Writer, found *repository.Contents, location string, now 
 		if slices.Index(titles, title) < i {
 			continue
 		}
-		var own []archive.Window
+		var own []changelog.Window
 		for j, window := range windows {
 			if titles[j] == title {
 				own = append(own, window)
@@ -55,7 +55,7 @@ func writeWindows(w io.Writer, found *repository.Contents, location string, now 
 }
 
 // writeHistory writes the windows of one history, the gaps between them, and their totals.
-func writeHistory(w io.Writer, line *timeline.Timeline, windows []archive.Window, now time.Time) {
+func writeHistory(w io.Writer, line *timeline.Timeline, windows []changelog.Window, now time.Time) {
 	zone, offset := now.Local().Zone()
 	t := periodTable{zone: time.FixedZone(zone, offset)}
 	bases, stored := 0, int64(0)
@@ -111,7 +111,7 @@ func (t *periodTable) add(from, to time.Time, revisions, restorable string) {
 }
 
 // addGap adds the gap between a revision and the next window. from is zero if it is unknown.
-func (t *periodTable) addGap(from time.Time, after int64, next archive.Window) {
+func (t *periodTable) addGap(from time.Time, after int64, next changelog.Window) {
 	text := "GAP"
 	if !from.IsZero() && next.From.Sub(from) >= time.Second {
 		text += " of " + output.Roughly(next.From.Sub(from))
@@ -122,12 +122,12 @@ func (t *periodTable) addGap(from time.Time, after int64, next archive.Window) {
 	}
 	if next.RestorableBefore > 0 {
 		t.notes = append(t.notes, fmt.Sprintf("in the gap, %s can be restored from backup %s",
-			archive.Revisions(next.First-next.RestorableBefore, next.First-1), repository.ShortID(next.Bases[0])))
+			changelog.Revisions(next.First-next.RestorableBefore, next.First-1), repository.ShortID(next.Bases[0])))
 	}
 }
 
 // addWindow adds a window, and a note for its periods without times.
-func (t *periodTable) addWindow(w archive.Window) {
+func (t *periodTable) addWindow(w changelog.Window) {
 	restorable := "every second"
 	if len(w.Untimed) > 0 {
 		restorable = "every revision"
@@ -138,14 +138,14 @@ func (t *periodTable) addWindow(w archive.Window) {
 	}
 	untimed, text := w.Untimed, "only by revision, not by time"
 	if n := len(untimed); n > maxUntimedLines {
-		untimed, text = []archive.Period{{From: untimed[0].From, To: untimed[n-1].To}}, fmt.Sprintf("only by revision in %d periods", n)
+		untimed, text = []changelog.Period{{From: untimed[0].From, To: untimed[n-1].To}}, fmt.Sprintf("only by revision in %d periods", n)
 	}
 	for _, p := range untimed {
-		end := archive.RoundUp(p.To)
+		end := changelog.RoundUp(p.To)
 		if end.After(w.To) {
 			end = w.To
 		}
-		t.notes = append(t.notes, fmt.Sprintf("%s: %s to %s", text, t.format(archive.Later(p.From, w.FirstSecond())), t.format(end)))
+		t.notes = append(t.notes, fmt.Sprintf("%s: %s to %s", text, t.format(changelog.Later(p.From, w.FirstSecond())), t.format(end)))
 	}
 }
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // exemptions says why backups stay without a rule.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
 // remedy is what an operator does about the losses of a resource.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
 func TestLossesAreGroupedWithTheMostUrgentFirst(t *testing.T) {

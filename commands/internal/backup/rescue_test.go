@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/machine"
-	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile/repack"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/guide"

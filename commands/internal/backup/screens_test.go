@@ -9,7 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/test/support/screens"
@@ -61,13 +61,13 @@ func sampleBackups() []*repository.Backup {
 	return all
 }
 
-func sampleWindows() []archive.Window {
+func sampleWindows() []changelog.Window {
 	at := func(day, hour, minute int) time.Time { return time.Date(2026, 11, day, hour, minute, 39, 0, time.UTC) }
-	return []archive.Window{{
+	return []changelog.Window{{
 		From: at(29, 20, 22), To: at(30, 20, 18), First: 4200, Last: 123456700, Bases: []string{"a"}, Bytes: 11 << 20,
 	}, {
 		From: at(30, 20, 22), To: time.Date(2026, 12, 1, 7, 59, 58, 0, time.UTC), GapSeconds: 240, MissingBefore: 88, RestorableBefore: 9,
-		First: 123456789, Last: 123498119, Bases: []string{sampleBackups()[1].Name}, Bytes: 20 << 20, Untimed: []archive.Period{{From: at(30, 22, 0), To: at(30, 22, 2)}},
+		First: 123456789, Last: 123498119, Bases: []string{sampleBackups()[1].Name}, Bytes: 20 << 20, Untimed: []changelog.Period{{From: at(30, 22, 0), To: at(30, 22, 2)}},
 	}}
 }
 

@@ -16,9 +16,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
 	"github.com/etcdkit/etcdkit/commands/internal/top"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/examine"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/examination"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
@@ -38,7 +38,7 @@ type healthOptions struct {
 	minFree     string
 	upgrade     upgradeFlags
 
-	examiner *examination.Examiner // set when the command has connected
+	examiner *examine.Examiner // set when the command has connected
 }
 
 // maxReads limits the load that one check puts on a cluster.
@@ -251,7 +251,7 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 	if ctx.Err() != nil {
 		return report, context.Cause(ctx)
 	}
-	if err != nil && !examination.HasAnswer(report.Facts) {
+	if err != nil && !examine.HasAnswer(report.Facts) {
 		err = explainNoAnswer(a, err)
 	}
 	if opts.upgrade.to != "" && len(report.Members) > 0 {

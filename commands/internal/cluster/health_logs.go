@@ -14,9 +14,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/logfiles"
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/diagnosis"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/examination"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/etcdlog"
+	"github.com/etcdkit/etcdkit/health/examine"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -44,7 +44,7 @@ func runHealthOfLogs(ctx context.Context, a *app.App, paths []string) error {
 	if err != nil {
 		return err
 	}
-	report := examination.LogReport{Problems: []diagnosis.LogProblem{}}
+	report := examine.LogReport{Problems: []diagnosis.LogProblem{}}
 	var unread []string
 	var unknownLines int64
 	for _, log := range logs {
@@ -58,7 +58,7 @@ func runHealthOfLogs(ctx context.Context, a *app.App, paths []string) error {
 			unread, unknownLines = append(unread, log.Label), unknownLines+unknown
 		}
 		report.Problems = append(report.Problems, problems...)
-		report.Logs = append(report.Logs, examination.Log{Name: log.Label, Files: log.Files, Understood: understood, Unknown: unknown})
+		report.Logs = append(report.Logs, examine.Log{Name: log.Label, Files: log.Files, Understood: understood, Unknown: unknown})
 	}
 	if len(unread) == len(logs) {
 		return logfiles.NotUnderstood(unknownLines, strings.Join(unread, ", "))
@@ -70,7 +70,7 @@ func runHealthOfLogs(ctx context.Context, a *app.App, paths []string) error {
 	return errors.Join(a.Print(logsView(report)), app.Judged(verdict))
 }
 
-func logsView(r examination.LogReport) output.Result {
+func logsView(r examine.LogReport) output.Result {
 	return output.Result{JSON: logsResult{LogReport: r}, Simple: func(w io.Writer) {
 		var labels []string
 		var understood, unknown int64
@@ -98,6 +98,6 @@ func logsView(r examination.LogReport) output.Result {
 
 // logsResult is the JSON of health --logs.
 type logsResult struct {
-	examination.LogReport
+	examine.LogReport
 	OK bool `json:"ok"` // always false, because the exit code is never 0
 }

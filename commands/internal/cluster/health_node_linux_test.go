@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded/issuer"
 	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/examination"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/lookback"
+	"github.com/etcdkit/etcdkit/health/examine"
+	"github.com/etcdkit/etcdkit/health/examine/lookback"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -128,7 +128,7 @@ func healthWords(w io.Writer, r health.Report, contextName string) {
 		r.Gaps = slices.DeleteFunc(slices.Clone(r.Gaps), isRoutine)
 	}
 	// If no member answers, the problems already explain why nothing was checked.
-	if len(r.Problems) == 0 || len(r.Members) == 0 || examination.HasAnswer(r.Facts) {
+	if len(r.Problems) == 0 || len(r.Members) == 0 || examine.HasAnswer(r.Facts) {
 		writeGaps(w, r.Gaps)
 	}
 	if len(r.Members)+len(r.Problems)+len(r.Gaps) > 0 {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded/issuer"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/need"

@@ -14,12 +14,12 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // JobChecks are what the commands for jobs know about the files beside a configuration file.
@@ -73,7 +73,7 @@ func validate(ctx context.Context, a *app.App, jobs JobChecks, args []string) (v
 		return v, cli.Usagef("no configuration file found; name the file to check")
 	}
 	if jobfile.IsAt(v.File) {
-		beside := filepath.Join(filepath.Dir(v.File), backupjob.ConfigFile)
+		beside := filepath.Join(filepath.Dir(v.File), scheduler.ConfigFile)
 		if _, err := os.Stat(beside); err != nil || a.Global.ConfigFile != "" {
 			beside = cmp.Or(a.Global.File.Path, beside)
 		}
@@ -88,10 +88,10 @@ func validate(ctx context.Context, a *app.App, jobs JobChecks, args []string) (v
 	if leak := jobs.Variables(ctx, a, v.File); leak != nil {
 		v.warn(a, leak)
 	}
-	if filepath.Base(v.File) != backupjob.ConfigFile && v.File != a.Global.File.Path { // a draft, for which no job is meant yet
+	if filepath.Base(v.File) != scheduler.ConfigFile && v.File != a.Global.File.Path { // a draft, for which no job is meant yet
 		return v, nil
 	}
-	path := filepath.Join(filepath.Dir(v.File), backupjob.JobsFile)
+	path := filepath.Join(filepath.Dir(v.File), scheduler.JobsFile)
 	count, warnings, err := jobs.Jobs(a, path, v.File)
 	v.warn(a, warnings...)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) { // it is root's, and the result does not name it

@@ -9,18 +9,18 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
-	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
 // Mismatch returns why the intact WAL l does not continue the database of a data directory. It waits for the lock of the database.
-func Mismatch(ctx context.Context, dir string, l *raftlog.Log, wait time.Duration) (faults []string) {
+func Mismatch(ctx context.Context, dir string, l *wal.Log, wait time.Duration) (faults []string) {
 	both, err := dbfile.OpenDataDir(ctx, dir, l.Dir, wait)
 	if errors.Is(err, dbfile.ErrNoLog) {
 		return []string{err.Error()}
@@ -47,7 +47,7 @@ func Examine(ctx context.Context, a *app.App, node distro.Node) (data diagnosis.
 	}
 	defer a.Waiting(0, "the check of %s", node.DataDir)()
 	parts, source := datadir.At(node.DataDir), rescue.Source{Path: node.DataDir, WALDir: node.WALDir}
-	l, err := raftlog.Read(ctx, parts.WAL(node.WALDir))
+	l, err := wal.Read(ctx, parts.WAL(node.WALDir))
 	if err == nil {
 		defer l.Close()
 	}

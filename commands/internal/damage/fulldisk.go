@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
-	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
 const freeSpace = `if etcd has exited with "no space left on device", no data is lost: free space on the disk of the WAL, ` +
@@ -15,7 +15,7 @@ const freeSpace = `if etcd has exited with "no space left on device", no data is
 // the advice be to start etcd, because a start destroys the evidence of other damage.
 func mayLackOnlyRoom(ctx context.Context, source rescue.Source) bool {
 	parts, _ := datadir.Find(source.Path) // reading a part reports that it is missing
-	l, err := raftlog.Read(ctx, parts.WAL(source.WALDir))
+	l, err := wal.Read(ctx, parts.WAL(source.WALDir))
 	if err != nil {
 		return false
 	}

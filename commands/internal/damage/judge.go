@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
 // Ruling says whether a command may accept a data directory.

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 )
 
 const dbHistoryHelp = `Shows every revision of a key that is still stored: when it was created, updated and
@@ -38,7 +38,7 @@ const prefixHistoryLimit = 50
 
 func newDBHistoryCmd(a *app.App) *cobra.Command {
 	var o histories.Options
-	var filter archive.Filter
+	var filter changelog.Filter
 	var prefix bool
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgSource, app.ArgSourceKey).Lists(),
@@ -134,7 +134,7 @@ func keyHistoryResult(key string, events []objects.Event) output.Result {
 // between describes a time that is between two others, which are zero if they are unknown. The later one is
 // rounded up, so it includes the change if it is used as a moment.
 func between(earliest, latest time.Time) string {
-	from, to := output.Time(earliest), output.Time(archive.RoundUp(latest))
+	from, to := output.Time(earliest), output.Time(changelog.RoundUp(latest))
 	switch {
 	case earliest.IsZero() && latest.IsZero():
 		return "unknown"

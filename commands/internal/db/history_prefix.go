@@ -11,14 +11,14 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 )
 
 // runPrefixHistory shows the revisions in a log that changed keys with a prefix.
-func runPrefixHistory(ctx context.Context, r *histories.Reader, source string, filter archive.Filter) error {
+func runPrefixHistory(ctx context.Context, r *histories.Reader, source string, filter changelog.Filter) error {
 	if len(filter.Prefix) == 0 { // each run of the archiver writes and deletes its lock
-		filter.Except = []byte(follower.LockKey)
+		filter.Except = []byte(watch.LockKey)
 	}
 	all, total, err := r.ReadTransactions(ctx, source, filter)
 	if err != nil {
@@ -51,7 +51,7 @@ func noteBeforeDeletion(a *app.App, repo sources.Ref, revision int64) {
 		hint.Command("etcdkit", "snapshot", "restore", at(revision-1), "--data-dir", "restored"))
 }
 
-func transactionsResult(all []archive.Transaction) output.Result {
+func transactionsResult(all []changelog.Transaction) output.Result {
 	rows := make([][]string, len(all))
 	for i := range all {
 		t := &all[i]
@@ -60,7 +60,7 @@ func transactionsResult(all []archive.Transaction) output.Result {
 	}
 	return output.Result{
 		JSON: struct {
-			Revisions []archive.Transaction `json:"revisions"`
+			Revisions []changelog.Transaction `json:"revisions"`
 		}{all},
 		Table: func() ([]string, [][]string) {
 			return []string{"revision", "time", "written", "deleted", "first key"}, rows

@@ -12,13 +12,13 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/progress"
-	"github.com/etcdkit/etcdkit/internal/rescue"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
 // checkWALDir returns an error unless --wal-dir names a WAL, and SOURCE a data directory.
@@ -29,7 +29,7 @@ func checkWALDir(source, walDir string) error {
 	if !datadir.Is(source) {
 		return cli.Usagef("--wal-dir requires a data directory as SOURCE, and %s is not a data directory", source)
 	}
-	_, err := raftlog.Files(walDir)
+	_, err := wal.Files(walDir)
 	return cli.CannotTell(hint.With(err, "name the directory in etcd's --wal-dir flag"))
 }
 

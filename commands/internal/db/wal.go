@@ -17,11 +17,11 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/stream"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
 const dbWALHelp = `Lists the entries of a write-ahead log (WAL): index, term, operation, key and
@@ -91,12 +91,12 @@ func runDBWAL(ctx context.Context, a *app.App, dir string) (err error) {
 
 // readWAL reads the WAL in a folder, or that of a data directory, which is in walDir unless that is "".
 // While etcd runs, an incomplete end does not count as damage.
-func readWAL(ctx context.Context, dir, walDir string) (*raftlog.Log, error) {
+func readWAL(ctx context.Context, dir, walDir string) (*wal.Log, error) {
 	folder := dir
 	if parts, err := datadir.Find(dir); err == nil {
 		folder = parts.WAL(walDir)
 	}
-	l, err := raftlog.Read(ctx, folder)
+	l, err := wal.Read(ctx, folder)
 	if err != nil || len(l.Faults) == 0 || !damage.InUse(dir) {
 		return l, err
 	}
@@ -106,7 +106,7 @@ func readWAL(ctx context.Context, dir, walDir string) (*raftlog.Log, error) {
 	return l, nil
 }
 
-func eachWALEntry(ctx context.Context, l *raftlog.Log, fn func(walEntry) error) error {
+func eachWALEntry(ctx context.Context, l *wal.Log, fn func(walEntry) error) error {
 	faults := l.Faults
 	for i := 0; i < len(l.Entries) || len(faults) > 0; {
 		var row walEntry
@@ -121,7 +121,7 @@ func eachWALEntry(ctx context.Context, l *raftlog.Log, fn func(walEntry) error) 
 				return err
 			}
 			row = walEntry{Index: e.Index, Term: e.Term, Operation: "unknown", Bytes: int(e.Size), Replaced: e.Replaced}
-			if request, err := raftlog.Decode(loaded); err == nil {
+			if request, err := wal.Decode(loaded); err == nil {
 				row.describe(request)
 			}
 		}
@@ -132,7 +132,7 @@ func eachWALEntry(ctx context.Context, l *raftlog.Log, fn func(walEntry) error) 
 	return nil
 }
 
-func (e *walEntry) describe(request raftlog.Request) {
+func (e *walEntry) describe(request wal.Request) {
 	writes := request.Writes()
 	e.Operation, e.Writes = request.Operation(), len(writes)
 	if len(writes) == 0 {

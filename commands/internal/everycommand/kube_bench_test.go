@@ -17,7 +17,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/kube/sample"
+	"github.com/etcdkit/etcdkit/objects/sample"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/gendb"
 	"github.com/etcdkit/etcdkit/test/support/genkube"

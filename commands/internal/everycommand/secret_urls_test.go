@@ -122,7 +122,7 @@ func TestThePingsURLIsCalledAndNeverShown(t *testing.T) {
 	if code, shown := save("127.0.0.1:1", url); code != 1 || called != "/t0ken/fail?key=hunter2" {
 		t.Errorf("after a failure: exit code %d, called %q\n%s", code, called, shown)
 	}
-	status = http.StatusNotFound // internal/notify tests the failures that are repeated
+	status = http.StatusNotFound // jobs/notify tests the failures that are repeated
 	for name, bad := range map[string]string{
 		"it answers 404": url, "no host": "http:///t0ken", "no URL": "http://ho st/t0ken", "no scheme": "t0ken", "no such variable": "env:NOTHING",
 	} {

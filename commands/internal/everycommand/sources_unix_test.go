@@ -19,9 +19,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -198,7 +198,7 @@ func sourceForms(t *testing.T) (run func(line string) (int, string), forms map[s
 	b, id := saved[0], repository.ShortID(saved[0].Name)
 	changes := snapshottest.Changes(t, snapshottest.Take(t, etcdtest.Client(t, endpoint)), b.Revision)
 	logged := time.Now()
-	snapshottest.Archive(t, repo, archive.Origin{ClusterID: b.ClusterID, Lineage: b.Lineage}, changes, func(int64) time.Time { return logged })
+	snapshottest.Archive(t, repo, changelog.Origin{ClusterID: b.ClusterID, Lineage: b.Lineage}, changes, func(int64) time.Time { return logged })
 	url, likeCluster, likeID := "s3://"+bucket+"/etcd/", dir+"x/0123456789abcdef/", "s3://"+bucket+"/etcd/20260131"
 	for _, to := range []string{url, likeCluster, likeID + "/"} {
 		do("snapshot copy @main " + to)

@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/diagnosis"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/examination"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/examine"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 func (s *evidenceSources) Backups() diagnosis.Backups {
@@ -36,7 +36,7 @@ func (s *evidenceSources) Backups() diagnosis.Backups {
 }
 
 // LocateBackups sets flags, so only the function that it returns may run beside a check.
-func (s *evidenceSources) LocateBackups(name string) examination.LatestBackup {
+func (s *evidenceSources) LocateBackups(name string) examine.LatestBackup {
 	location, err := s.locate(name)
 	flags := *s.store
 	flags.RetryFor = time.Nanosecond // no retries; 0 selects the default

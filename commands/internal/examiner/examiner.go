@@ -13,13 +13,13 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/peers"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/diagnosis"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/examination"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/examine"
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
-	"github.com/etcdkit/etcdkit/internal/node"
-	"github.com/etcdkit/etcdkit/internal/recovery"
+	"github.com/etcdkit/etcdkit/node"
 )
 
 // DefaultSample is the time between two readings of the metrics, unless the user chooses another.
@@ -30,12 +30,12 @@ const LongestSample = 5 * time.Second
 
 // New returns an examiner of the selected cluster. store has the command's flags for the default repository. If it is
 // nil, only variables and the configuration file apply.
-func New(a *app.App, store *sources.RepoFlags) (*examination.Examiner, error) {
+func New(a *app.App, store *sources.RepoFlags) (*examine.Examiner, error) {
 	conn, err := a.Connection()
 	if err != nil {
 		return nil, err
 	}
-	x := &examination.Examiner{
+	x := &examine.Examiner{
 		Root: a.Machine, Node: a.Global.Found, Now: a.Now,
 		MayBeOtherCluster:    a.Global.Typed("endpoints"),
 		IsAnonymous:          conn.Auth == etcd.Auth{} && conn.TLS.Cert == "",

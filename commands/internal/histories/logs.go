@@ -8,15 +8,15 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/objects"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // LogSource is the source of the events that were found in a change log. It is a value in JSON, so it keeps its words.
@@ -24,9 +24,9 @@ const LogSource = "log of changes"
 
 // withoutLogged removes the backups whose revisions are in a log. Only the first one of each window contains earlier
 // ones.
-func withoutLogged(backups []*repository.Backup, windows []archive.Window) []*repository.Backup {
+func withoutLogged(backups []*repository.Backup, windows []changelog.Window) []*repository.Backup {
 	return slices.DeleteFunc(backups, func(b *repository.Backup) bool {
-		return slices.ContainsFunc(windows, func(w archive.Window) bool { return slices.Index(w.Bases, b.Name) > 0 })
+		return slices.ContainsFunc(windows, func(w changelog.Window) bool { return slices.Index(w.Bases, b.Name) > 0 })
 	})
 }
 
@@ -48,7 +48,7 @@ func (r *Reader) readLogs(ctx context.Context, repo store.Store, found *reposito
 	reader := &objects.Reader{Prefixes: r.Prefixes, Opener: opener}
 	keys := r.History.Selection.Keys(r.Prefixes)
 	for _, w := range found.Windows {
-		log := &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
+		log := &changelog.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
 		changes, err := changesIn(ctx, log, w, found.Backups, func(c *mvccdb.Record) bool { return slices.Contains(keys, string(c.Key)) })
 		if err != nil && ctx.Err() == nil {
 			r.App.Warn("changes may be missing: %v", err)
@@ -61,12 +61,12 @@ func (r *Reader) readLogs(ctx context.Context, repo store.Store, found *reposito
 
 // changesIn returns the wanted changes in a window. If the log begins with other recipients, it returns that error
 // with the changes after the first base that the identities can decrypt.
-func changesIn(ctx context.Context, log *archive.Log, w archive.Window, all []*repository.Backup, isWanted func(*mvccdb.Record) bool) (changes []objects.LoggedChange, err error) {
+func changesIn(ctx context.Context, log *changelog.Log, w changelog.Window, all []*repository.Backup, isWanted func(*mvccdb.Record) bool) (changes []objects.LoggedChange, err error) {
 	for i, b := range repository.BasesIn(w, all) {
 		if i > 0 && (b.LatestRevision() >= w.Last || codec.LocksOut(b.Recipients, log.Identities)) {
 			continue
 		}
-		some, failure := log.Changes(ctx, archive.Mark{Revision: b.LatestRevision(), From: b.CreatedAt}, w.Last, isWanted)
+		some, failure := log.Changes(ctx, changelog.Mark{Revision: b.LatestRevision(), From: b.CreatedAt}, w.Last, isWanted)
 		for _, c := range some {
 			changes = append(changes, objects.LoggedChange{Record: recordOf(c), After: c.After, Before: c.Before})
 		}
@@ -87,7 +87,7 @@ func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened
 		r.Unread++
 		return context.Cause(ctx)
 	}
-	i := slices.IndexFunc(found.Windows, func(w archive.Window) bool { return slices.Contains(w.Bases, moment.Manifest.Name) })
+	i := slices.IndexFunc(found.Windows, func(w changelog.Window) bool { return slices.Contains(w.Bases, moment.Manifest.Name) })
 	last := min(moment.Revision, cmp.Or(r.Revision, moment.Revision))
 	if i < 0 && len(found.Windows) > 0 && found.Windows[0].First < last {
 		r.App.Note("ignored the change log, because it does not reach this backup; to read it, omit the point in time")
@@ -101,7 +101,7 @@ func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened
 	}
 	w.Last, w.BrokenUpTo = min(w.Last, last), 0
 	bases := repository.BasesIn(w, found.Backups)
-	r.HasLog, found = true, &repository.Contents{Backups: bases, Windows: []archive.Window{w}}
+	r.HasLog, found = true, &repository.Contents{Backups: bases, Windows: []changelog.Window{w}}
 	r.Revision = 0
 	if w.Bases[0] != moment.Manifest.Name || !r.hasResource() { // all its revisions are earlier
 		r.readBackup(ctx, bases[0])
@@ -114,7 +114,7 @@ func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened
 
 // windowsOf returns the windows that have the history of the newest backup. The same revision means another change
 // in the others. A broken log is reported and counted.
-func (r *Reader) windowsOf(found *repository.Contents) (windows []archive.Window) {
+func (r *Reader) windowsOf(found *repository.Contents) (windows []changelog.Window) {
 	for _, w := range found.Windows {
 		if found.OtherHistory(w.ClusterID, w.Lineage) != "" {
 			r.App.Note("ignored the change log from %s to %s, which has a different history; to read it, use REPO/@TIME", output.Time(w.FirstSecond()), output.Time(w.To))
@@ -129,7 +129,7 @@ func (r *Reader) windowsOf(found *repository.Contents) (windows []archive.Window
 	return windows
 }
 
-func recordOf(c archive.Change) *keyspace.Record {
+func recordOf(c changelog.Change) *keyspace.Record {
 	return &keyspace.Record{
 		Key: c.Key, Value: c.Value, CreateRevision: c.CreateRevision, ModRevision: c.Rev.Main,
 		Version: c.Version, Lease: c.Lease, Deleted: c.Tombstone,
@@ -137,7 +137,7 @@ func recordOf(c archive.Change) *keyspace.Record {
 }
 
 // ReadTransactions reads the logs of a repository. A log that cannot be read is reported and counted.
-func (r *Reader) ReadTransactions(ctx context.Context, source string, filter archive.Filter) (all []archive.Transaction, total int, err error) {
+func (r *Reader) ReadTransactions(ctx context.Context, source string, filter changelog.Filter) (all []changelog.Transaction, total int, err error) {
 	r.Source, err = r.Resolve(ctx, r.App, sources.LiveOr(source), sources.Databases|sources.Live|sources.Pipe)
 	if err != nil {
 		return nil, 0, sources.Unreachable(err)
@@ -164,7 +164,7 @@ func (r *Reader) ReadTransactions(ctx context.Context, source string, filter arc
 		for _, gap := range sources.GapsOf(w) {
 			r.App.Warn("%s", gap)
 		}
-		log := &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
+		log := &changelog.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
 		some, n, err := log.Transactions(ctx, w, filter)
 		if err != nil && ctx.Err() == nil {
 			r.App.Warn("changes may be missing: %v", err)

@@ -9,14 +9,14 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/objects"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // hasResource reports whether a source has shown what the resource of the object is.
@@ -41,13 +41,13 @@ func (r *Reader) choose(ctx context.Context, s *sources.Objects) error {
 // findInWAL finds a resource of which the database has neither a definition nor an object any more.
 func (r *Reader) findInWAL(ctx context.Context, s *sources.Objects, name string, unknown error) (objects.Resource, error) {
 	parts, _ := datadir.Find(s.File.DataDir) // Read reports a missing WAL
-	l, err := raftlog.Read(ctx, parts.WAL(r.WALDir))
+	l, err := wal.Read(ctx, parts.WAL(r.WALDir))
 	if err != nil {
 		return objects.Resource{}, unknown
 	}
 	defer l.Close()
 	past := objects.NewPastResources(s.Prefixes)
-	err = l.EachWrite(ctx, func(_ *raftlog.Entry, w raftlog.Write) {
+	err = l.EachWrite(ctx, func(_ *wal.Entry, w wal.Write) {
 		if w.Put != nil {
 			past.Add(w.Key, w.Put.GetValue())
 		}
@@ -91,7 +91,7 @@ func (r *Reader) chooseInLogs(ctx context.Context, repo store.Store, found *repo
 		r.Prefixes = finder.Prefixes()
 	}
 	if len(r.Prefixes) == 0 && len(found.Windows) > 0 && unread == nil { // with few objects, only base and log together show the prefix
-		s, err := r.ObjectsOf(ctx, r.App, r.Source.Select(r.Source.AtRevision(archive.End)))
+		s, err := r.ObjectsOf(ctx, r.App, r.Source.Select(r.Source.AtRevision(changelog.End)))
 		if err != nil {
 			return sources.JudgeOpening(r.From, err)
 		}
@@ -116,7 +116,7 @@ func (r *Reader) eachLoggedValue(ctx context.Context, repo store.Store, found *r
 		return err
 	}
 	for _, w := range found.Windows {
-		log := &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
+		log := &changelog.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
 		_, failure := changesIn(ctx, log, w, found.Backups, func(c *mvccdb.Record) bool {
 			if !c.Tombstone {
 				fn(c.Key, c.Value)

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 )
 
 // View is what kube history shows.
@@ -66,7 +66,7 @@ func ViewOf(events []objects.Event, diff bool) *View {
 			h.Earliest, h.Latest = TimeOrNil(e.Earliest), TimeOrNil(e.Latest)
 		}
 		if !e.Logged.IsZero() { // as a moment, the time in the object would select the state before the change
-			h.Time = new(archive.RoundUp(e.Logged))
+			h.Time = new(changelog.RoundUp(e.Logged))
 		}
 		if e.Writer != nil {
 			h.Manager, h.Operation, h.Subresource = e.Writer.Name, e.Writer.Operation, e.Writer.Subresource
@@ -180,11 +180,11 @@ func (e *Event) when() string {
 	case e.Time != nil:
 		return output.Time(*e.Time)
 	case e.Earliest != nil && e.Latest != nil:
-		return "between " + output.Time(*e.Earliest) + " and " + output.Time(archive.RoundUp(*e.Latest))
+		return "between " + output.Time(*e.Earliest) + " and " + output.Time(changelog.RoundUp(*e.Latest))
 	case e.Earliest != nil:
 		return "after " + output.Time(*e.Earliest)
 	case e.Latest != nil:
-		return "before " + output.Time(archive.RoundUp(*e.Latest))
+		return "before " + output.Time(changelog.RoundUp(*e.Latest))
 	}
 	return "unknown"
 }

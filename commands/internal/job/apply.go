@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 const applyHelp = `Makes the timers or cron lines of this machine agree with all of jobs.yaml. It
@@ -129,11 +129,11 @@ func inOrderOfNeed(file *jobfile.File) []string {
 	rank := func(name string) int {
 		own, _ := file.Settings(name, nil, nil) // applying the job reports a mistake
 		switch kind, _ := kindOf(name, own); {
-		case name == backupjob.Main:
+		case name == scheduler.Main:
 			return 0
-		case kind == backupjob.Backup:
+		case kind == scheduler.Backup:
 			return 1
-		case kind == backupjob.Verify: // an age job wants a verified backup
+		case kind == scheduler.Verify: // an age job wants a verified backup
 			return 2
 		}
 		return 3
@@ -150,6 +150,6 @@ func (d Directory) unlisted(ctx context.Context, file *jobfile.File) []string {
 			return true
 		}
 		_, status, _ := d.locate(ctx, d.job(name)) // after an error, the job counts as not installed
-		return status.Schedule == backupjob.Off || status.Form != backupjob.Managed
+		return status.Schedule == scheduler.Off || status.Form != scheduler.Managed
 	})
 }

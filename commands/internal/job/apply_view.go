@@ -4,8 +4,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // application is the result of job apply.
@@ -49,7 +49,7 @@ func (in *Installation) change(name string) change {
 	switch {
 	case !c.Changed:
 		c.Action = actionUnchanged
-	case in.Schedule == backupjob.Off:
+	case in.Schedule == scheduler.Off:
 		c.Action = actionDisabled
 	case !in.Existed():
 		c.Action = actionInstalled
@@ -63,7 +63,7 @@ func (c change) words(isDryRun bool) string {
 	case c.Action == actionFailed:
 		return "FAILED: " + c.Error
 	case c.Action == actionUnlisted:
-		return "installed, but not in " + backupjob.JobsFile + ", so each run fails"
+		return "installed, but not in " + scheduler.JobsFile + ", so each run fails"
 	case c.Changed && isDryRun:
 		return "would be " + string(c.Action)
 	case c.Tested:

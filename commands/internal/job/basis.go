@@ -13,13 +13,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // basis is everything that a test run of a job relies on. As long as it stays the same, the last test still holds.
@@ -66,12 +66,12 @@ func (d Directory) basisOf(s settings, program, salt string) basis {
 		}
 	}
 	for name, value := range s.variables {
-		if name != backupjob.MaxAgeVariable && name != backupjob.FlagsVariable { // they are among the values of the jobs that use them
-			b.addSecret(name+" in "+backupjob.VariablesFile, value)
+		if name != scheduler.MaxAgeVariable && name != scheduler.FlagsVariable { // they are among the values of the jobs that use them
+			b.addSecret(name+" in "+scheduler.VariablesFile, value)
 			b.addFile(name, value)
 		}
 	}
-	if name := cmp.Or(s.values.First("context"), s.variables[backupjob.ContextVariable]); name != "" && s.config != nil {
+	if name := cmp.Or(s.values.First("context"), s.variables[scheduler.ContextVariable]); name != "" && s.config != nil {
 		for flag, setting := range s.config.Contexts[name] {
 			b.addSetting(flag+" of the context", flag, setting.Values)
 		}
@@ -115,7 +115,7 @@ func (b basis) addSecret(fact, value string) {
 
 // addFile adds nothing unless path is that of a small file.
 func (b basis) addFile(of, path string) {
-	if !filepath.IsAbs(path) || of == backupjob.ConfigVariable { // only a part of that file concerns the job
+	if !filepath.IsAbs(path) || of == scheduler.ConfigVariable { // only a part of that file concerns the job
 		return
 	}
 	if content, err := regular.ReadFile(path, text.MaxFileSize); err == nil {

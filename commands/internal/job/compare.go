@@ -6,26 +6,26 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // Compare sets Differences to what Apply would change or test again, and refuses what Apply must not do. It changes nothing.
 func (in *Installation) Compare(ctx context.Context) error {
 	in.Differences = nil
-	if in.Form == backupjob.Managed {
+	if in.Form == scheduler.Managed {
 		before, after, err := in.edit()
 		if err != nil {
 			return err
 		}
 		if !after.Equal(before) {
-			in.differs("%s gets the new settings", backupjob.JobsFile)
+			in.differs("%s gets the new settings", scheduler.JobsFile)
 		}
 	}
 	switch {
-	case in.Schedule == backupjob.Off && in.Existed():
+	case in.Schedule == scheduler.Off && in.Existed():
 		in.differs("%s still runs the job", in.Scheduler.Name())
 	case in.IsToRun():
 		return cmp.Or(in.compareScheduler(ctx), in.compareBasis(ctx))
@@ -51,7 +51,7 @@ func (in *Installation) compareScheduler(ctx context.Context) error {
 	case !in.Existed():
 		in.differs("it is not installed")
 	case in.Before.Form != in.Form:
-		in.differs("it does not use %s yet", backupjob.JobsFile)
+		in.differs("it does not use %s yet", scheduler.JobsFile)
 	case hasOtherTimes && !isOperatorsTimes:
 		in.differs("schedule is now %s (was %s)", in.Schedule, cmp.Or(in.Before.Schedule.String(), in.Before.Times))
 	default:
@@ -68,7 +68,7 @@ func (in *Installation) compareScheduler(ctx context.Context) error {
 // compareBasis finds out whether the last test run still holds.
 func (in *Installation) compareBasis(ctx context.Context) error {
 	s, err := in.wantedSettings()
-	if err != nil && in.Form == backupjob.Direct { // its own command reads these settings
+	if err != nil && in.Form == scheduler.Direct { // its own command reads these settings
 		in.differs("only a test run can check its settings")
 		return nil
 	}
@@ -96,14 +96,14 @@ func (in *Installation) compareBasis(ctx context.Context) error {
 
 // wantedSettings returns the settings that the job will have.
 func (in *Installation) wantedSettings() (settings, error) {
-	file, err := jobfile.Parse(in.d.path(backupjob.JobsFile), nil)
-	if in.Form == backupjob.Managed {
+	file, err := jobfile.Parse(in.d.path(scheduler.JobsFile), nil)
+	if in.Form == scheduler.Managed {
 		_, file, err = in.edit()
 	}
 	switch {
 	case err != nil:
 		return settings{}, err
-	case in.Form == backupjob.Managed && !file.Has(in.name):
+	case in.Form == scheduler.Managed && !file.Has(in.name):
 		return settings{}, in.d.unknownJob(in.name)
 	}
 	return in.d.resolve(file, in.name, nil)

@@ -11,12 +11,12 @@ import (
 	"path/filepath"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
+	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/owner"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -25,7 +25,7 @@ const draftFile = ".jobs-draft.yaml"
 
 // Directory is a configuration directory with its jobs.
 type Directory struct {
-	Machine backupjob.Machine
+	Machine scheduler.Machine
 	Config  string // the absolute path of its configuration file, which may be missing
 
 	a *app.App
@@ -33,16 +33,16 @@ type Directory struct {
 
 // DirectoryOf returns the directory that a command line selects.
 func DirectoryOf(a *app.App) (Directory, error) {
-	d := Directory{Machine: machineOf(a), Config: cmp.Or(a.Global.ConfigFile, a.Getenv(backupjob.ConfigVariable)), a: a}
+	d := Directory{Machine: machineOf(a), Config: cmp.Or(a.Global.ConfigFile, a.Getenv(scheduler.ConfigVariable)), a: a}
 	if file := a.Global.File; file != nil && file.CheckEnabled() != nil {
 		return d, cli.Usage(file.CheckEnabled())
 	}
 	switch {
 	case d.Config != "":
 	case d.Machine.IsRoot:
-		d.Config = filepath.Join(a.Machine.Path(backupjob.SystemFolder), backupjob.ConfigFile)
+		d.Config = filepath.Join(a.Machine.Path(scheduler.SystemFolder), scheduler.ConfigFile)
 	case d.Machine.ConfigHome != "":
-		d.Config = filepath.Join(d.Machine.ConfigHome, "etcdkit", backupjob.ConfigFile)
+		d.Config = filepath.Join(d.Machine.ConfigHome, "etcdkit", scheduler.ConfigFile)
 	default:
 		return d, cli.Usage(hint.With(errors.New("HOME is not set"), "name the configuration file with --config"))
 	}
@@ -50,8 +50,8 @@ func DirectoryOf(a *app.App) (Directory, error) {
 	return d, nil
 }
 
-func machineOf(a *app.App) backupjob.Machine {
-	m := backupjob.Machine{Root: a.Machine, ConfigHome: a.Getenv("XDG_CONFIG_HOME"), Home: a.Getenv("HOME")}
+func machineOf(a *app.App) scheduler.Machine {
+	m := scheduler.Machine{Root: a.Machine, ConfigHome: a.Getenv("XDG_CONFIG_HOME"), Home: a.Getenv("HOME")}
 	rootOwner := owner.Of(m.Root.Path("/"))
 	m.IsRoot = os.Geteuid() == 0 || (rootOwner != nil && rootOwner.UID == os.Geteuid())
 	if m.ConfigHome == "" && m.Home != "" {
@@ -78,7 +78,7 @@ func inDirectory(a *app.App, command func(ctx context.Context, d Directory, args
 func (d Directory) path(file string) string { return filepath.Join(filepath.Dir(d.Config), file) }
 
 func (d Directory) readJobs() (*jobfile.File, error) {
-	file, err := jobfile.Read(d.path(backupjob.JobsFile))
+	file, err := jobfile.Read(d.path(scheduler.JobsFile))
 	if err != nil {
 		return nil, cli.Usage(err)
 	}
@@ -95,17 +95,17 @@ func (d Directory) Names() []string {
 }
 
 // readVariables returns the variables of the jobs.
-func (d Directory) readVariables() (*backupjob.Variables, error) {
-	path := d.path(backupjob.VariablesFile)
+func (d Directory) readVariables() (*scheduler.Variables, error) {
+	path := d.path(scheduler.VariablesFile)
 	if err := cmp.Or(jobfile.CheckTrusted(path), jobfile.CheckTrusted(d.Config)); err != nil {
 		return nil, err
 	}
-	variables, err := backupjob.ReadVariables(path)
+	variables, err := scheduler.ReadVariables(path)
 	if err != nil {
 		return nil, err
 	}
 	// Only the names are compared, because the directory may be a copy in another place.
-	if own := variables.Values[backupjob.ConfigVariable]; own != "" && filepath.Base(own) != filepath.Base(d.Config) {
+	if own := variables.Values[scheduler.ConfigVariable]; own != "" && filepath.Base(own) != filepath.Base(d.Config) {
 		return nil, hint.With(fmt.Errorf("the jobs of this directory use %s, and not %s", own, d.Config), "name that file with --config")
 	}
 	return variables, nil
@@ -121,11 +121,11 @@ func (d Directory) configValue() string {
 
 func (d Directory) readConfig() (*config.File, error) { return config.Load(d.configValue(), d.a.Env) }
 
-func (d Directory) job(name string) backupjob.Job { return backupjob.Job{Name: name, Config: d.Config} }
+func (d Directory) job(name string) scheduler.Job { return scheduler.Job{Name: name, Config: d.Config} }
 
 // locate returns the scheduler that has a job or would get it, and what it knows. After an error, the schedule is off.
-func (d Directory) locate(ctx context.Context, j backupjob.Job) (backupjob.Scheduler, backupjob.Status, error) {
-	off := backupjob.Status{Schedule: backupjob.Off}
+func (d Directory) locate(ctx context.Context, j scheduler.Job) (scheduler.Scheduler, scheduler.Status, error) {
+	off := scheduler.Status{Schedule: scheduler.Off}
 	var err error
 	j.Host, _ = os.Hostname()
 	j.Program, err = program()
@@ -165,5 +165,5 @@ func (d Directory) withConfig(words ...string) string {
 }
 
 func (d Directory) unknownJob(name string) error {
-	return cli.Usage(hint.With(fmt.Errorf("job %q is not in %s", name, d.path(backupjob.JobsFile)), "show the jobs:%s", d.command("list")))
+	return cli.Usage(hint.With(fmt.Errorf("job %q is not in %s", name, d.path(scheduler.JobsFile)), "show the jobs:%s", d.command("list")))
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // cleanupTime is how long a command may take to end after its time limit. One that hangs on a disk never does.
@@ -36,7 +36,7 @@ func (d Directory) variablesOf(s settings) map[string]string {
 		}
 	}
 	maps.Copy(variables, s.variables)
-	variables[backupjob.ConfigVariable] = d.configValue()
+	variables[scheduler.ConfigVariable] = d.configValue()
 	if d.a.ReadOnly() { // a job must not be a way around the caller's protection
 		variables[config.ReadOnlyVariable] = "true"
 	}
@@ -57,7 +57,7 @@ func (d Directory) exportVariables(s settings) error {
 // environmentOf returns the process as a job sees it: with its own variables, and nobody to ask.
 func (d Directory) environmentOf(s settings) *cli.Env {
 	env := cli.Unattended(d.a.Env, io.Discard, io.Discard)
-	env.Environ = backupjob.Environ(d.variablesOf(s))
+	env.Environ = scheduler.Environ(d.variablesOf(s))
 	return env
 }
 

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
 )
 
 // failedApply is a failure of job apply, after which no apply or run of the job has succeeded.

@@ -12,15 +12,15 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // flagsOf returns the flags of a kind's command, with the global ones. They belong to a tree that never runs.
-func flagsOf(a *app.App, kind backupjob.Kind) *pflag.FlagSet {
+func flagsOf(a *app.App, kind scheduler.Kind) *pflag.FlagSet {
 	cmd, _, err := a.Tree().Find(strings.Fields(kind.Traits().Command))
 	app.Must(err)
 	flags := pflag.NewFlagSet(kind.Traits().Command, pflag.ContinueOnError)
@@ -43,7 +43,7 @@ func unknownFlag(flags *pflag.FlagSet, name string) error {
 }
 
 // parseFlags reads flags of a kind's command. Its errors quote no value, because that may be a secret.
-func parseFlags(a *app.App, kind backupjob.Kind, words []string) (jobfile.Values, error) {
+func parseFlags(a *app.App, kind scheduler.Kind, words []string) (jobfile.Values, error) {
 	values, flags := jobfile.Values{}, flagsOf(a, kind)
 	err := flags.ParseAll(words, func(flag *pflag.Flag, value string) error {
 		if strings.TrimSpace(value) == "" {
@@ -82,7 +82,7 @@ func refuseFlags(values jobfile.Values) error {
 		case name == "context" && strings.Contains(values.First(name), ","):
 			return errors.New("context: want one name; add a job for each cluster")
 		case name == "password", name == "auth-jwt-token", name == "user" && strings.Contains(values.First(name), ":"):
-			return hint.With(fmt.Errorf("%s: refusing to keep a secret among the flags", name), "use password-file, or a variable in %s", backupjob.VariablesFile)
+			return hint.With(fmt.Errorf("%s: refusing to keep a secret among the flags", name), "use password-file, or a variable in %s", scheduler.VariablesFile)
 		}
 	}
 	return nil

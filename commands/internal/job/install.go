@@ -11,22 +11,22 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // Installation changes one job, for job apply, job set and snapshot init. It compares what is wanted with what is there, and
 // does nothing if they agree. Otherwise it tests the new settings, stores them, and then changes the scheduler. So wherever
 // it is killed, a scheduled job has settings that have worked.
 type Installation struct {
-	Scheduler     backupjob.Scheduler // nil if this machine has none
-	Before, After backupjob.Status
+	Scheduler     scheduler.Scheduler // nil if this machine has none
+	Before, After scheduler.Status
 
-	Schedule backupjob.Schedule // "" only tests the job that is installed
-	Form     backupjob.Form
+	Schedule scheduler.Schedule // "" only tests the job that is installed
+	Form     scheduler.Form
 	Changes  jobfile.Values
 	// Confirm looks for the effect of a test run that has ended without an error. It may be nil.
 	Confirm func(context.Context) error
@@ -56,7 +56,7 @@ func (d Directory) Installation(ctx context.Context, name string, writes ...stri
 	return d.installationOf(ctx, j)
 }
 
-func (d Directory) installationOf(ctx context.Context, j backupjob.Job) (*Installation, error) {
+func (d Directory) installationOf(ctx context.Context, j scheduler.Job) (*Installation, error) {
 	scheduler, status, err := d.locate(ctx, j)
 	in := &Installation{Scheduler: scheduler, Before: status, After: status, Form: status.Form, Changes: jobfile.Values{}, d: d, name: j.Name}
 	in.program, _ = program() // locate has returned this error
@@ -64,10 +64,10 @@ func (d Directory) installationOf(ctx context.Context, j backupjob.Job) (*Instal
 }
 
 // Installs reports whether the job gets a schedule.
-func (in *Installation) Installs() bool { return in.Schedule != "" && in.Schedule != backupjob.Off }
+func (in *Installation) Installs() bool { return in.Schedule != "" && in.Schedule != scheduler.Off }
 
 // Existed reports whether the job was scheduled before.
-func (in *Installation) Existed() bool { return in.Before.Schedule != backupjob.Off }
+func (in *Installation) Existed() bool { return in.Before.Schedule != scheduler.Off }
 
 // IsToRun reports whether the machine has the job afterwards.
 func (in *Installation) IsToRun() bool { return in.Installs() || (in.Existed() && in.Schedule == "") }
@@ -77,7 +77,7 @@ func (in *Installation) IsChanged() bool { return len(in.Differences) > 0 }
 
 func (in *Installation) schedulerFiles(ctx context.Context) ([]string, error) {
 	files, err := in.Scheduler.Plan(ctx, in.Schedule, in.Form)
-	if errors.Is(err, backupjob.ErrOtherJob) {
+	if errors.Is(err, scheduler.ErrOtherJob) {
 		return nil, cli.Guard(err)
 	}
 	return files, err
@@ -86,11 +86,11 @@ func (in *Installation) schedulerFiles(ctx context.Context) ([]string, error) {
 // Plan returns the files that Apply would write to install the job, or why it would refuse.
 func (in *Installation) Plan(ctx context.Context) ([]string, error) {
 	files, err := in.schedulerFiles(ctx)
-	if err != nil || in.Form == backupjob.Direct {
+	if err != nil || in.Form == scheduler.Direct {
 		return files, err
 	}
 	_, _, err = in.edit()
-	return append(files, in.d.path(backupjob.JobsFile)), err
+	return append(files, in.d.path(scheduler.JobsFile)), err
 }
 
 // edit returns the file as it is now, and with the changes.
@@ -108,7 +108,7 @@ func (in *Installation) edit() (before, after *jobfile.File, err error) {
 
 // store reads the file again, because somebody may have edited it during the test run.
 func (in *Installation) store() error {
-	if in.Form == backupjob.Direct {
+	if in.Form == scheduler.Direct {
 		return nil
 	}
 	before, after, err := in.edit()
@@ -142,7 +142,7 @@ func (in *Installation) install(ctx context.Context) error {
 	}
 	defer unlock()
 	switch {
-	case in.Schedule == backupjob.Off:
+	case in.Schedule == scheduler.Off:
 		err = in.disable(ctx)
 	case in.Installs() && in.IsChanged():
 		err = in.Scheduler.Install(ctx, in.Schedule, in.Form, in.testAndStore)
@@ -184,7 +184,7 @@ func (in *Installation) disable(ctx context.Context) error {
 			return err
 		}
 	}
-	if in.Form == backupjob.Managed && (in.Existed() || state.hasRecord()) {
+	if in.Form == scheduler.Managed && (in.Existed() || state.hasRecord()) {
 		if err := removeFiles(results...); err != nil {
 			return err
 		}
@@ -197,7 +197,7 @@ func (in *Installation) disable(ctx context.Context) error {
 
 // testAndStore runs the job as its scheduler will, and stores its settings if that works.
 func (in *Installation) testAndStore(ctx context.Context) error {
-	if in.Form == backupjob.Managed {
+	if in.Form == scheduler.Managed {
 		if err := in.prepareTest(); err != nil {
 			return err
 		}
@@ -237,7 +237,7 @@ func (in *Installation) prepareTest() error {
 	switch {
 	case in.creates && s.localRepository() != "":
 		err = os.MkdirAll(s.localRepository(), 0o700)
-	case s.kind == backupjob.Verify:
+	case s.kind == scheduler.Verify:
 		err = os.MkdirAll(in.d.Machine.ScratchDirectory(in.d.job(in.name)), 0o700)
 	}
 	if err != nil {
@@ -247,7 +247,7 @@ func (in *Installation) prepareTest() error {
 }
 
 // writeDraft writes a file with only this job, for its test run.
-func (in *Installation) writeDraft(kind backupjob.Kind) error {
+func (in *Installation) writeDraft(kind scheduler.Kind) error {
 	_, file, err := in.edit()
 	if err != nil {
 		return err
@@ -270,20 +270,20 @@ func (in *Installation) writeDraft(kind backupjob.Kind) error {
 
 // writeLimit fits the limit of the age check to a new schedule of the main job. Otherwise a limit of the operator stays.
 func (in *Installation) writeLimit() error {
-	if in.name != backupjob.Main || !in.Installs() || !in.After.Has(in.Schedule) {
+	if in.name != scheduler.Main || !in.Installs() || !in.After.Has(in.Schedule) {
 		return nil
 	}
-	variables, err := backupjob.ReadVariables(in.d.path(backupjob.VariablesFile))
+	variables, err := scheduler.ReadVariables(in.d.path(scheduler.VariablesFile))
 	if err != nil {
 		return err
 	}
-	limit := variables.Values[backupjob.MaxAgeVariable]
+	limit := variables.Values[scheduler.MaxAgeVariable]
 	if limit != "" && in.Schedule.Interval() == in.Before.Schedule.Interval() {
 		return nil
 	}
 	if limit != "" && limit != in.Schedule.MaxAge() {
 		in.NewLimit = in.Schedule.MaxAge()
 	}
-	variables.Set(backupjob.MaxAgeVariable, in.Schedule.MaxAge())
+	variables.Set(scheduler.MaxAgeVariable, in.Schedule.MaxAge())
 	return variables.Write()
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 func newListCmd(a *app.App) *cobra.Command {
@@ -117,7 +117,7 @@ const (
 // report is one job.
 type report struct {
 	Name        string            `json:"name"`
-	Kind        backupjob.Kind    `json:"kind,omitempty"`
+	Kind        scheduler.Kind    `json:"kind,omitempty"`
 	Status      jobStatus         `json:"status"`              // active, off, not installed, stopped (its scheduler), broken (its binary or its repository is gone), overdue, invalid (its settings) or unknown
 	Schedule    string            `json:"schedule,omitempty"`  // that of the scheduler if the job is installed, else that of the file
 	Scheduler   string            `json:"scheduler,omitempty"` // the timer, or the place with the cron line; missing unless the job is installed
@@ -176,11 +176,11 @@ func (d Directory) describe(ctx context.Context, file *jobfile.File, name string
 	isInFile := file != nil && file.Has(name)
 	r = report{Name: name, Status: statusInvalid, Managed: true}
 	if err := jobfile.CheckName(name); err != nil {
-		r.note(err.Error(), "rename it in "+d.path(backupjob.JobsFile))
+		r.note(err.Error(), "rename it in "+d.path(scheduler.JobsFile))
 		return r, isInFile
 	}
-	scheduler, status, err := d.locate(ctx, d.job(name))
-	isInstalled := status.Schedule != backupjob.Off
+	runner, status, err := d.locate(ctx, d.job(name))
+	isInstalled := status.Schedule != scheduler.Off
 	r.Kind, _ = kindOf(name, nil)
 	r.LastRun = d.LastRun(name, status)
 	if f := d.stateOf(name).readFailedApply(); f.Error != "" {
@@ -189,18 +189,18 @@ func (d Directory) describe(ctx context.Context, file *jobfile.File, name string
 		r.note("job apply FAILED at "+output.Time(f.Time)+": "+f.Error, strings.TrimSpace(f.Next+"\n"+next))
 	}
 	switch {
-	case err != nil && !errors.Is(err, backupjob.ErrNoScheduler):
+	case err != nil && !errors.Is(err, scheduler.ErrNoScheduler):
 		r.Status = statusUnknown
 		r.note("cannot ask the scheduler: "+err.Error(), hint.Of(err))
 	case isInstalled:
-		r.addScheduler(scheduler.Name(), status)
+		r.addScheduler(runner.Name(), status)
 	default:
 		r.Status = statusNotInstalled
 	}
-	exists = isInFile || isInstalled || (r.Status == statusUnknown && name == backupjob.Main)
+	exists = isInFile || isInstalled || (r.Status == statusUnknown && name == scheduler.Main)
 	switch {
 	case !r.Managed:
-		r.note("it does not use "+backupjob.JobsFile+"; its settings are in "+strings.Replace(r.Scheduler, ".timer", ".service", 1),
+		r.note("it does not use "+scheduler.JobsFile+"; its settings are in "+strings.Replace(r.Scheduler, ".timer", ".service", 1),
 			"it goes on as it is. To take it over:"+d.command("set", name))
 	case isInFile:
 		d.addSettings(&r, file, status)
@@ -219,7 +219,7 @@ func (d Directory) describe(ctx context.Context, file *jobfile.File, name string
 
 // addOverdue looks for a run that should have ended by now. The scheduler starts one in each interval, as long as the machine
 // is on and the job installed.
-func (d Directory) addOverdue(r *report, s settings, status backupjob.Status) {
+func (d Directory) addOverdue(r *report, s settings, status scheduler.Status) {
 	const (
 		timerDelay = 11 * time.Minute // the longest random delay, and the accuracy
 		summerTime = time.Hour
@@ -227,7 +227,7 @@ func (d Directory) addOverdue(r *report, s settings, status backupjob.Status) {
 	interval := status.Schedule.Interval()
 	installed, err := os.Stat(d.stateOf(r.Name).basisFile())
 	if err != nil { // an earlier release has installed it
-		installed, err = os.Stat(d.path(backupjob.JobsFile))
+		installed, err = os.Stat(d.path(scheduler.JobsFile))
 	}
 	if interval == 0 || err != nil { // the operator's own times can have any gaps
 		return
@@ -250,11 +250,11 @@ func (d Directory) addOverdue(r *report, s settings, status backupjob.Status) {
 	}
 }
 
-func (r *report) addScheduler(name string, status backupjob.Status) {
+func (r *report) addScheduler(name string, status scheduler.Status) {
 	r.Status = statusActive
 	r.Scheduler = name
 	r.Schedule = cmp.Or(status.Schedule.String(), status.Times)
-	r.Managed = status.Form == backupjob.Managed
+	r.Managed = status.Form == scheduler.Managed
 	r.NextRun = status.Next.UTC()
 	r.Output = status.Output
 	if status.Problem != "" {
@@ -270,7 +270,7 @@ func (r *report) addScheduler(name string, status backupjob.Status) {
 	}
 }
 
-func (d Directory) addSettings(r *report, file *jobfile.File, status backupjob.Status) {
+func (d Directory) addSettings(r *report, file *jobfile.File, status scheduler.Status) {
 	s, err := d.resolve(file, r.Name, nil)
 	r.Kind = s.kind
 	if r.Scheduler == "" || status.Has(s.schedule) {
@@ -282,7 +282,7 @@ func (d Directory) addSettings(r *report, file *jobfile.File, status backupjob.S
 		r.Status = statusInvalid
 		r.note(err.Error(), hint.Of(err))
 		return
-	case r.Status == statusNotInstalled && s.schedule == backupjob.Off:
+	case r.Status == statusNotInstalled && s.schedule == scheduler.Off:
 		r.Status = statusOff
 	case r.Status == statusNotInstalled:
 		r.note("no scheduler of this machine runs the job", install)
@@ -290,7 +290,7 @@ func (d Directory) addSettings(r *report, file *jobfile.File, status backupjob.S
 		if status.RecordsRuns {
 			install = "a drop-in of your own for the timer wins. If you have none, " + install
 		}
-		r.note(fmt.Sprintf("%s says %q, but %s says %q", backupjob.JobsFile, s.schedule, r.Scheduler, r.Schedule), install)
+		r.note(fmt.Sprintf("%s says %q, but %s says %q", scheduler.JobsFile, s.schedule, r.Scheduler, r.Schedule), install)
 	}
 	switch missing := d.checkRepositoryName(s); {
 	case r.Scheduler == "":

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // verdict is what --strict adds to a result of job list.
@@ -33,7 +33,7 @@ type listing struct {
 
 func (d Directory) listResult(jobs []report, v verdict) output.Result {
 	result := output.Result{
-		JSON:     listing{verdict: v, File: d.path(backupjob.JobsFile), Jobs: jobs},
+		JSON:     listing{verdict: v, File: d.path(scheduler.JobsFile), Jobs: jobs},
 		WideOnly: []string{"scheduler"}, Widens: true, Optional: []string{"kind"},
 		Table: func() (header []string, rows [][]string) {
 			for _, r := range jobs {
@@ -81,9 +81,9 @@ func (r *Run) verdict() string {
 func (r *Run) Sentence() string {
 	switch r.Result {
 	case running:
-		return backupjob.StillRunning
+		return scheduler.StillRunning
 	case failed, killed:
-		return backupjob.FailedPrefix + r.Error
+		return scheduler.FailedPrefix + r.Error
 	}
 	return string(r.Result)
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/secrets"
 )
 
@@ -35,7 +35,7 @@ func (d Directory) writeMetrics(s settings, run record) error {
 	if gauges == nil {
 		gauges = asFailed(metricsfile.Read(d.Machine.MetricsFile(j)))
 	}
-	if !backupjob.IsReserved(d.Machine.ID(j)) {
+	if !scheduler.IsReserved(d.Machine.ID(j)) {
 		metricsfile.Label(gauges, nameLabel, d.Machine.Label(j))
 	}
 	gauges = append(gauges, d.jobMetrics(s.name, run.Kind, run.Schedule, run.metrics()...)...)
@@ -52,7 +52,7 @@ func (d Directory) metricsFiles(s settings) []string {
 }
 
 // jobMetrics adds the interval and the labels of a job to gauges.
-func (d Directory) jobMetrics(name string, kind backupjob.Kind, schedule backupjob.Schedule, gauges ...metricsfile.Gauge) []metricsfile.Gauge {
+func (d Directory) jobMetrics(name string, kind scheduler.Kind, schedule scheduler.Schedule, gauges ...metricsfile.Gauge) []metricsfile.Gauge {
 	if interval := schedule.Interval(); interval > 0 {
 		gauges = append(gauges, metricsfile.One("etcdkit_job_interval_seconds", "Time between two scheduled runs.", interval.Seconds()))
 	}
@@ -64,7 +64,7 @@ func (d Directory) jobMetrics(name string, kind backupjob.Kind, schedule backupj
 // announce writes the metrics of a job that has not run yet. The operator can then link its file, and an alert notices
 // if the first run never comes.
 func (in *Installation) announce() error {
-	if in.Form != backupjob.Managed || !in.IsToRun() {
+	if in.Form != scheduler.Managed || !in.IsToRun() {
 		return nil
 	}
 	s, err := in.wantedSettings()

@@ -9,8 +9,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
-	"github.com/etcdkit/etcdkit/internal/notify"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/notify"
 )
 
 // urlKeys returns the settings of a job that are secret URLs.

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 func newRemoveCmd(a *app.App) *cobra.Command {
@@ -56,10 +56,10 @@ func (d Directory) remove(ctx context.Context, name string) error {
 	}
 	defer unlock()
 	in, err := d.installationOf(ctx, d.job(name))
-	if err != nil && !errors.Is(err, backupjob.ErrNoScheduler) {
+	if err != nil && !errors.Is(err, scheduler.ErrNoScheduler) {
 		return err
 	}
-	in.Form = backupjob.Managed
+	in.Form = scheduler.Managed
 	file, err := d.readJobs()
 	if err != nil {
 		return err

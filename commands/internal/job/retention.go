@@ -8,18 +8,18 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // checkRetention returns an error if another job uses the same repository with other retention rules.
 // Pruning does not know which job has saved a backup, so the stricter rules would apply to the backups of both.
 func (d Directory) checkRetention(file *jobfile.File, s settings) error {
-	if s.kind != backupjob.Backup && !s.prunes() {
+	if s.kind != scheduler.Backup && !s.prunes() {
 		return nil
 	}
-	for _, name := range append(file.Names(), backupjob.Main) { // a job of an earlier release is not in the file
+	for _, name := range append(file.Names(), scheduler.Main) { // a job of an earlier release is not in the file
 		other, _ := d.resolve(file, name, nil) // a job with a mistake still has its backups
 		if name == s.name || !s.competesWith(other) || !s.sharesRepository(other) {
 			continue
@@ -36,14 +36,14 @@ func (d Directory) checkRetention(file *jobfile.File, s settings) error {
 
 // competesWith reports whether two jobs must agree on their rules. A prune job is meant for the backups of a job that has none.
 func (s settings) competesWith(other settings) bool {
-	bothSave := s.kind == backupjob.Backup && other.kind == backupjob.Backup
+	bothSave := s.kind == scheduler.Backup && other.kind == scheduler.Backup
 	return bothSave || (s.prunes() && other.prunes())
 }
 
 // prunes reports whether the job deletes backups.
 func (s settings) prunes() bool {
 	hasRule := slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), func(flag string) bool { return s.effective(flag) != "" })
-	return (s.kind == backupjob.Backup || s.kind == backupjob.Prune) && hasRule && s.effective("no-prune") != "true"
+	return (s.kind == scheduler.Backup || s.kind == scheduler.Prune) && hasRule && s.effective("no-prune") != "true"
 }
 
 // sharesRepository reports whether two jobs name the same place. An endpoint that is not set may be any.

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 type runFlags struct {
@@ -68,7 +68,7 @@ func (d Directory) run(ctx context.Context, name string, f runFlags) error {
 	if err := jobfile.CheckName(name); err != nil {
 		return cli.Usage(err)
 	}
-	path := d.path(backupjob.JobsFile)
+	path := d.path(scheduler.JobsFile)
 	if f.draft {
 		path = d.path(draftFile)
 	}
@@ -89,11 +89,11 @@ func (d Directory) run(ctx context.Context, name string, f runFlags) error {
 	} else if !f.draft && d.stateOf(name).hasLostKey(s) { // job set has decided about a draft
 		err = cli.Usage(d.lostKey(s))
 	} else if conflict := d.checkRetention(file, s); conflict != nil && !f.draft { // the file was edited by hand
-		if s.kind == backupjob.Prune {
+		if s.kind == scheduler.Prune {
 			err = cli.Usage(conflict)
 		} else {
 			d.a.Warn("this run does not prune: %v; %s", conflict, hint.Of(conflict))
-			s.arguments = append(s.arguments, backupjob.NoPrune)
+			s.arguments = append(s.arguments, scheduler.NoPrune)
 		}
 	}
 	switch {
@@ -110,7 +110,7 @@ func (d Directory) run(ctx context.Context, name string, f runFlags) error {
 // isExpected reports whether a scheduler calls job run with this name. A mistyped name must leave no metrics behind.
 func (d Directory) isExpected(ctx context.Context, name string) bool {
 	_, status, _ := d.locate(ctx, d.job(name))
-	return (status.Schedule != backupjob.Off && status.Form == backupjob.Managed) || d.stateOf(name).hasRecord()
+	return (status.Schedule != scheduler.Off && status.Form == scheduler.Managed) || d.stateOf(name).hasRecord()
 }
 
 // runAndReport runs a job unless its settings have an error, and reports the outcome.

@@ -15,11 +15,11 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -58,7 +58,7 @@ func newSetCmd(a *app.App) *cobra.Command {
 	cmd.RunE = a.Run(inDirectory(a, func(ctx context.Context, d Directory, args []string) error {
 		return d.set(ctx, args[0], fs, args[1:], opts)
 	}))
-	fs.String(jobfile.KeyKind, "", "what the job does: "+strings.Join(backupjob.Kinds(), ", ")+" (default NAME)")
+	fs.String(jobfile.KeyKind, "", "what the job does: "+strings.Join(scheduler.Kinds(), ", ")+" (default NAME)")
 	fs.String(jobfile.KeySchedule, "", "when the job runs: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', 'sun 04:30', or off")
 	fs.String(jobfile.KeyRepository, "", "directory, bucket or @NAME of a backup, verify, age or prune job (default @main)")
 	fs.String(jobfile.KeyPingURL, "", "URL to call after success, or with /fail appended after failure; may be env:NAME or file:PATH")
@@ -69,7 +69,7 @@ func newSetCmd(a *app.App) *cobra.Command {
 	fs.String(jobfile.KeyTimeLimit, "", "end a run after this time, such as 30m (default depends on the kind)")
 	fs.StringSlice("unset", nil, "settings or flags to remove from the job, such as ping-url")
 	config.Filled(fs, append(jobfile.Keys(), "unset")...)
-	app.DeclareValues(cmd, jobfile.KeyKind, backupjob.Kinds()...)
+	app.DeclareValues(cmd, jobfile.KeyKind, scheduler.Kinds()...)
 	app.DeclareValues(cmd, jobfile.KeySchedule, "hourly", "daily", "weekly", "6h", "off")
 	app.DeclareValues(cmd, jobfile.KeyTimeLimit, "10m", "2h")
 	app.DeclareValues(cmd, jobfile.KeyRetryFor, "10m", "off")
@@ -128,10 +128,10 @@ func (d Directory) checkUnset(file *jobfile.File, name string, typed jobfile.Val
 		case typed[key] != nil || after.values[key] == nil:
 		case source == sourceDefault:
 			d.a.Note("%s has its default, %s", key, after.values.First(key))
-		case before.sources[key] == backupjob.JobsFile:
+		case before.sources[key] == scheduler.JobsFile:
 			d.a.Warn("%s is still set, by %s", key, source)
 		default:
-			return hint.With(fmt.Errorf("%s is not set in %s, but by %s", key, backupjob.JobsFile, source), "remove it there, in %s", filepath.Dir(d.Config))
+			return hint.With(fmt.Errorf("%s is not set in %s, but by %s", key, scheduler.JobsFile, source), "remove it there, in %s", filepath.Dir(d.Config))
 		}
 	}
 	return nil
@@ -201,10 +201,10 @@ func (d Directory) planSet(ctx context.Context, file *jobfile.File, name string,
 	j := d.job(name)
 	j.Kind, j.Writes = s.kind, s.writes()
 	in, err := d.installationOf(ctx, j)
-	if err != nil && (s.schedule != backupjob.Off || !errors.Is(err, backupjob.ErrNoScheduler)) {
+	if err != nil && (s.schedule != scheduler.Off || !errors.Is(err, scheduler.ErrNoScheduler)) {
 		return nil, s, err
 	}
-	in.Form, in.Changes = backupjob.Managed, typed
+	in.Form, in.Changes = scheduler.Managed, typed
 	if err := in.complete(file, s); err != nil {
 		return nil, s, cli.Usage(err)
 	}
@@ -213,7 +213,7 @@ func (d Directory) planSet(ctx context.Context, file *jobfile.File, name string,
 		return nil, s, cli.Usage(err)
 	}
 	in.Schedule = s.schedule
-	in.creates = s.kind == backupjob.Backup && in.hasNewPlace(file, s)
+	in.creates = s.kind == scheduler.Backup && in.hasNewPlace(file, s)
 	return in, s, nil
 }
 
@@ -224,13 +224,13 @@ func (in *Installation) hasNewPlace(file *jobfile.File, s settings) bool {
 		return tested != s.place()
 	}
 	before, _ := in.d.resolve(file, s.name, nil)
-	isFromInit := s.repository() == mainRepository && s.variables[backupjob.ConfigVariable] != ""
+	isFromInit := s.repository() == mainRepository && s.variables[scheduler.ConfigVariable] != ""
 	return !isFromInit && (!in.Existed() || before.repository() != s.repository())
 }
 
 // complete adds what a job needs in the file to stay the same: its kind, its schedule and its context.
 func (in *Installation) complete(file *jobfile.File, s settings) error {
-	takesOver := in.Existed() && in.Before.Form == backupjob.Direct
+	takesOver := in.Existed() && in.Before.Form == scheduler.Direct
 	if file.Has(s.name) && !takesOver {
 		return nil
 	}
@@ -252,7 +252,7 @@ func (in *Installation) complete(file *jobfile.File, s settings) error {
 	switch {
 	case takesOver: // it has followed the current context so far
 		context = s.config.Current
-	case s.variables[backupjob.ConfigVariable] == "": // else snapshot init has chosen the etcd of this node
+	case s.variables[scheduler.ConfigVariable] == "": // else snapshot init has chosen the etcd of this node
 		context = cmp.Or(in.d.a.Global.Context, s.config.Current)
 	}
 	if context != "" {
@@ -280,6 +280,6 @@ func (d Directory) warnAfterSet(in *Installation, s settings) {
 		d.a.Warn("job %s has no retention rules, and never deletes a backup; to add one, run:%s", s.name, d.command("set", s.name)+" -- --keep-last 24")
 	}
 	if in.NewLimit != "" {
-		d.a.Note("if another machine checks the age of the backups, set %s=%s in its %s", backupjob.MaxAgeVariable, in.NewLimit, backupjob.VariablesFile)
+		d.a.Note("if another machine checks the age of the backups, set %s=%s in its %s", scheduler.MaxAgeVariable, in.NewLimit, scheduler.VariablesFile)
 	}
 }

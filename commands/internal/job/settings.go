@@ -10,21 +10,21 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-const mainRepository = "@" + backupjob.Repository
+const mainRepository = "@" + scheduler.Repository
 
 // settings are everything that decides what a job does.
 type settings struct {
 	name      string
-	kind      backupjob.Kind
-	schedule  backupjob.Schedule
+	kind      scheduler.Kind
+	schedule  scheduler.Schedule
 	timeLimit time.Duration
 	retryFor  time.Duration
 	values    jobfile.Values
@@ -37,7 +37,7 @@ type settings struct {
 func (s settings) repository() string { return s.values.First(jobfile.KeyRepository) }
 
 // defaultsOf returns the defaults of a kind.
-func defaultsOf(kind backupjob.Kind) jobfile.Values {
+func defaultsOf(kind scheduler.Kind) jobfile.Values {
 	defaults := jobfile.Values{}
 	for name, value := range kind.Traits().Defaults {
 		defaults[name] = []string{value}
@@ -49,19 +49,19 @@ func defaultsOf(kind backupjob.Kind) jobfile.Values {
 }
 
 // kindOf returns the kind of a job with these settings.
-func kindOf(name string, own jobfile.Values) (backupjob.Kind, error) {
-	kind, all := own.First(jobfile.KeyKind), strings.Join(backupjob.Kinds(), ", ")
+func kindOf(name string, own jobfile.Values) (scheduler.Kind, error) {
+	kind, all := own.First(jobfile.KeyKind), strings.Join(scheduler.Kinds(), ", ")
 	switch {
-	case backupjob.IsKind(name) && (kind == "" || kind == name):
-		return backupjob.Kind(name), nil
+	case scheduler.IsKind(name) && (kind == "" || kind == name):
+		return scheduler.Kind(name), nil
 	case kind == "":
 		return "", hint.With(errors.New("kind is missing"), "set --kind to one of %s, or use one of these as the name", all)
-	case !backupjob.IsKind(kind):
+	case !scheduler.IsKind(kind):
 		return "", fmt.Errorf("invalid kind %q: want one of %s", kind, all)
-	case backupjob.IsReserved(name):
+	case scheduler.IsReserved(name):
 		return "", fmt.Errorf("invalid kind %s: this name is reserved for a job of the kind %s", kind, name)
 	}
-	return backupjob.Kind(kind), nil
+	return scheduler.Kind(kind), nil
 }
 
 // resolve layers and checks the settings of a job. After an error, it returns those that it could read.
@@ -81,7 +81,7 @@ func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values
 	s.sources = map[string]string{}
 	defaults, defaultsErr := d.defaultsFor(s)
 	for name := range own {
-		s.sources[name] = backupjob.JobsFile
+		s.sources[name] = scheduler.JobsFile
 	}
 	s.values, _ = file.Settings(name, defaults, typed)
 	err = cmp.Or(s.parseKeys(), refuseFlags(own))
@@ -105,10 +105,10 @@ func (d Directory) defaultsFor(s settings) (defaults jobfile.Values, err error) 
 	}
 	add(sourceDefault, defaultsOf(s.kind))
 	add(mainRepository+" in "+filepath.Base(d.Config), inheritedFromMain(s))
-	switch limit := s.variables[backupjob.MaxAgeVariable]; {
-	case s.kind == backupjob.Age && limit != "":
-		add(backupjob.MaxAgeVariable+" in "+backupjob.VariablesFile, jobfile.Values{"max": {limit}})
-	case s.kind == backupjob.Verify:
+	switch limit := s.variables[scheduler.MaxAgeVariable]; {
+	case s.kind == scheduler.Age && limit != "":
+		add(scheduler.MaxAgeVariable+" in "+scheduler.VariablesFile, jobfile.Values{"max": {limit}})
+	case s.kind == scheduler.Verify:
 		if s.values["level"] != nil || s.values["chain"] != nil {
 			delete(defaults, "drill")
 		}
@@ -116,12 +116,12 @@ func (d Directory) defaultsFor(s settings) (defaults jobfile.Values, err error) 
 		if _, err := os.Stat(scratch); err == nil { // job set creates it
 			add(sourceDefault, jobfile.Values{"scratch": {scratch}})
 		}
-	case s.name == backupjob.Main:
+	case s.name == scheduler.Main:
 		add(sourceDefault, jobfile.Values{jobfile.KeyRepository: {mainRepository}})
-		flags, err := parseFlags(d.a, s.kind, splitWords(s.variables[backupjob.FlagsVariable]))
-		add(backupjob.FlagsVariable+" in "+backupjob.VariablesFile, flags)
+		flags, err := parseFlags(d.a, s.kind, splitWords(s.variables[scheduler.FlagsVariable]))
+		add(scheduler.FlagsVariable+" in "+scheduler.VariablesFile, flags)
 		if err != nil {
-			return defaults, fmt.Errorf("%s: %s: %w", d.path(backupjob.VariablesFile), backupjob.FlagsVariable, err)
+			return defaults, fmt.Errorf("%s: %s: %w", d.path(scheduler.VariablesFile), scheduler.FlagsVariable, err)
 		}
 	}
 	return defaults, nil
@@ -136,7 +136,7 @@ func inheritedFromMain(s settings) jobfile.Values {
 	}
 	inherited := jobfile.Values{}
 	for _, flag := range s.kind.Traits().Inherits {
-		if values := s.config.Repositories[backupjob.Repository].Settings[flag].Values; values != nil && own[flag].Values == nil {
+		if values := s.config.Repositories[scheduler.Repository].Settings[flag].Values; values != nil && own[flag].Values == nil {
 			inherited[flag] = values
 		}
 	}
@@ -162,12 +162,12 @@ func (s settings) encrypts() bool {
 			hasKey = hasKey || (r.Settings[flag].Values != nil && r.IsAt(store.WithSlash(s.repository())))
 		}
 	}
-	return s.kind == backupjob.Backup && hasKey
+	return s.kind == scheduler.Backup && hasKey
 }
 
 // storesClearText reports whether a backup job would save without encryption. One without a repository saves nothing.
 func (s settings) storesClearText() bool {
-	return s.kind == backupjob.Backup && s.configured().URL != "" && !s.encrypts()
+	return s.kind == scheduler.Backup && s.configured().URL != "" && !s.encrypts()
 }
 
 // checkRepositoryName returns an error if the configuration lacks the repository that a job names with @.
@@ -180,12 +180,12 @@ func (d Directory) checkRepositoryName(s settings) error {
 		return hint.With(err, "set up encrypted backups first, to a directory or a bucket:%s",
 			d.withConfig("etcdkit", "snapshot", "init", "/var/backups/etcd/", "--schedule", "hourly"))
 	}
-	return hint.With(err, "name one of its repositories in %s, or with --repository:%s", backupjob.JobsFile, d.withConfig("etcdkit", "config", "get-repositories"))
+	return hint.With(err, "name one of its repositories in %s, or with --repository:%s", scheduler.JobsFile, d.withConfig("etcdkit", "config", "get-repositories"))
 }
 
 // parseKeys reads and checks the settings that are not flags of the command.
 func (s *settings) parseKeys() (err error) {
-	s.schedule, err = backupjob.ParseSchedule(s.switchable(jobfile.KeySchedule, backupjob.Off.String()))
+	s.schedule, err = scheduler.ParseSchedule(s.switchable(jobfile.KeySchedule, scheduler.Off.String()))
 	if err != nil {
 		return fmt.Errorf("invalid schedule %w", err)
 	}

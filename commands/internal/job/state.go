@@ -11,19 +11,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
-	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // record is the last run of a job.
 type record struct {
-	Kind      backupjob.Kind     `json:"kind"`
-	Schedule  backupjob.Schedule `json:"schedule"`
+	Kind      scheduler.Kind     `json:"kind"`
+	Schedule  scheduler.Schedule `json:"schedule"`
 	Start     time.Time          `json:"start"`
 	End       time.Time          `json:"end,omitzero"` // zero while it runs, and if it was killed
 	Error     string             `json:"error,omitempty"`
@@ -58,7 +58,7 @@ func (s state) recordFile() string { return string(s) + ".json" }
 func (s state) commandMetrics() string { return string(s) + ".metrics" }
 
 // metricsFlag returns the flag that names that file, if the command has metrics.
-func (s state) metricsFlag(kind backupjob.Kind) []string {
+func (s state) metricsFlag(kind scheduler.Kind) []string {
 	if !kind.Traits().HasMetrics {
 		return nil
 	}
@@ -213,22 +213,22 @@ func (s state) recorded() *Run {
 }
 
 // LastRun returns the last run of a job, or nil. Only systemd knows of a direct job, or of a service that could not start.
-func (d Directory) LastRun(name string, status backupjob.Status) *Run {
+func (d Directory) LastRun(name string, status scheduler.Status) *Run {
 	own := d.stateOf(name).recorded()
 	isOwnNewer := own != nil && (own.Result == running || !status.Last.After(own.Start))
 	switch {
 	case isOwnNewer || status.Last.IsZero():
 		return own
-	case status.LastResult == "" && status.Form == backupjob.Managed: // systemd also stamps a timer when it is first started
+	case status.LastResult == "" && status.Form == scheduler.Managed: // systemd also stamps a timer when it is first started
 		return own
 	case status.LastResult == "":
 		return &Run{Start: status.Last}
-	case status.LastResult == backupjob.Succeeded:
+	case status.LastResult == scheduler.Succeeded:
 		return &Run{Start: status.Last, Result: succeeded}
-	case status.LastResult == backupjob.StillRunning:
+	case status.LastResult == scheduler.StillRunning:
 		return &Run{Start: status.Last, Result: running}
 	}
-	return &Run{Start: status.Last, Result: failed, Error: strings.TrimPrefix(status.LastResult, backupjob.FailedPrefix)}
+	return &Run{Start: status.Last, Result: failed, Error: strings.TrimPrefix(status.LastResult, scheduler.FailedPrefix)}
 }
 
 // replaceWithEmpty leaves a new, empty file. That needs no block, so it works on a full disk.

@@ -13,13 +13,13 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health/maintain"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
-	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // trialReport is what a test run leaves for the command that has started it through the scheduler.
@@ -47,11 +47,11 @@ func (d Directory) testRun(ctx context.Context, s settings, isDraft bool) error 
 	d.a.Witness = &cli.Witness{}
 	try := d.try(ctx, s, time.Now().Add(s.timeLimit), s.kind.Traits().TestFlags...)
 	err := d.conclude(s, try)
-	if failed, ok := errors.AsType[*commandError](err); ok && try.code == app.ExitVerdict && s.kind != backupjob.Backup {
+	if failed, ok := errors.AsType[*commandError](err); ok && try.code == app.ExitVerdict && s.kind != scheduler.Backup {
 		d.a.Warn("the job works, and has found a problem: %v", failed)
 		err = nil
 	}
-	if err == nil && s.kind == backupjob.Defrag {
+	if err == nil && s.kind == scheduler.Defrag {
 		d.warnOfDefragRisks(ctx, s)
 	}
 	if state := d.stateOf(s.name); err == nil && isDraft {

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
-	"github.com/etcdkit/etcdkit/internal/config/jobfile"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -50,7 +50,7 @@ func CheckVariables(ctx context.Context, a *app.App, configFile string) error {
 }
 
 func (d Directory) checkVariables(ctx context.Context) error {
-	variables, err := backupjob.ReadVariables(d.path(backupjob.VariablesFile))
+	variables, err := scheduler.ReadVariables(d.path(scheduler.VariablesFile))
 	if err != nil || variables.CheckForSystemd() == nil { // each job reports a file that it cannot read
 		return nil
 	}
@@ -58,7 +58,7 @@ func (d Directory) checkVariables(ctx context.Context) error {
 		_, status, _ := d.locate(ctx, d.job(name))
 		return status.LoadsVariables
 	}
-	if d.Machine.HasOtherServices(d.job(backupjob.Main)) || slices.ContainsFunc(d.Machine.PossibleNames(ctx), loadsThem) {
+	if d.Machine.HasOtherServices(d.job(scheduler.Main)) || slices.ContainsFunc(d.Machine.PossibleNames(ctx), loadsThem) {
 		return variables.CheckForSystemd()
 	}
 	return nil

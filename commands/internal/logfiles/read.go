@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/diagnosis"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/kube/sample"
+	"github.com/etcdkit/etcdkit/objects/sample"
 	"github.com/etcdkit/etcdkit/test/support/certs"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"

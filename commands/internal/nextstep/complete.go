@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // Flags are the arguments of this run that suggested commands may need, each as --NAME or --NAME=VALUE.

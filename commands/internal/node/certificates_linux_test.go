@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded/issuer"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/reference"

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/node"
+	"github.com/etcdkit/etcdkit/node"
 )
 
 const groupHelp = `These commands act on the machine on which they run, as root: on the static pods

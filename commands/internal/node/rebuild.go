@@ -15,8 +15,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/node"
-	"github.com/etcdkit/etcdkit/internal/node/kubeadm"
+	"github.com/etcdkit/etcdkit/node"
+	"github.com/etcdkit/etcdkit/node/kubeadm"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )

@@ -10,7 +10,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/etcdkit/etcdkit/internal/owner"
+	"github.com/etcdkit/etcdkit/internal/files/owner"
 )
 
 // kubeadm hands out the manifests and the certificate that the machine had before it was emptied.

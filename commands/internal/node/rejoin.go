@@ -11,8 +11,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/node"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/node"
 )
 
 const rejoinHelp = `Sets the data of this node aside, and joins the cluster that runs: after a

@@ -17,11 +17,11 @@ import (
 	restoring "github.com/etcdkit/etcdkit/commands/internal/restore"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/continuation"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/node"
+	"github.com/etcdkit/etcdkit/node"
+	"github.com/etcdkit/etcdkit/snapshot/continuation"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 

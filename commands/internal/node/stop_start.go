@@ -8,7 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/node"
+	"github.com/etcdkit/etcdkit/node"
 )
 
 const stopHelp = `Stops the API server and then etcd on this machine, and waits until both have

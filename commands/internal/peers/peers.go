@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/node"
+	"github.com/etcdkit/etcdkit/node"
 )
 
 // Endpoints returns the client URLs of the other members that answer. It returns nil unless discovery has selected the member of this node.

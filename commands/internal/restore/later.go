@@ -11,7 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -33,14 +33,14 @@ func findLaterChanges(ctx context.Context, o *repository.Opened, source *sources
 	}
 	l := &laterChanges{last: omitted.Archived, bare: source.Backup == ""}
 	own, cluster := o.Manifest.LatestRevision(), source.In(o.Manifest.ClusterID)
-	l.summary = fmt.Sprintf("this backup ends at revision %d, but the change log continues up to %s", own, archive.Dated(omitted.Revision, omitted.Mark))
+	l.summary = fmt.Sprintf("this backup ends at revision %d, but the change log continues up to %s", own, changelog.Dated(omitted.Revision, omitted.Mark))
 	switch {
 	case omitted.Revision == own:
 		l.summary = fmt.Sprintf("this backup ends at revision %d; the change log had reached revision %d, but cannot be restored", own, omitted.Archived)
 	case omitted.Base != "":
 		l.source, l.upTo = cluster.Named(omitted.Base).String(), omitted.Revision
 	default:
-		l.source = cluster.AtRevision(archive.End).String()
+		l.source = cluster.AtRevision(changelog.End).String()
 	}
 	return l
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
@@ -21,7 +21,7 @@ import (
 // adviseOlder adds the command that restores the next older backup to the error of a damaged one. After a
 // damaged segment, the command restores the revision before it.
 func (s *source) adviseOlder(err error, flags []string) error {
-	if broken, ok := errors.AsType[*archive.SegmentError](err); ok {
+	if broken, ok := errors.AsType[*changelog.SegmentError](err); ok {
 		return hint.With(err, "the backup is not affected; to restore the last revision before this segment, run:%s", revisionCommand(s.pinned.Text, broken.Good, flags))
 	}
 	if !s.inRepository() || !verify.IsDamage(err) {

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 

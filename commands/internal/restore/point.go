@@ -13,7 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -43,7 +43,7 @@ func (r *revisionFlag) String() string {
 	switch *r {
 	case 0:
 		return ""
-	case archive.End:
+	case changelog.End:
 		return "end"
 	}
 	return strconv.FormatInt(int64(*r), 10)
@@ -51,11 +51,11 @@ func (r *revisionFlag) String() string {
 
 func (r *revisionFlag) Set(s string) error {
 	if s == "end" {
-		*r = archive.End
+		*r = changelog.End
 		return nil
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || n < 1 || n == archive.End {
+	if err != nil || n < 1 || n == changelog.End {
 		return errors.New("want a revision of at least 1, or end")
 	}
 	*r = revisionFlag(n)

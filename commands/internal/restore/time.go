@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 )
 
 // dataTime is the period that the restored data is from. An edge is zero if it is unknown.
@@ -41,12 +41,12 @@ func (d *dataTime) String() string {
 		return output.Time(d.Latest)
 	}
 	day := d.Earliest.Local().Format(time.DateOnly) + " "
-	return "between " + output.Time(d.Earliest) + " and " + strings.TrimPrefix(output.Time(archive.RoundUp(d.Latest)), day)
+	return "between " + output.Time(d.Earliest) + " and " + strings.TrimPrefix(output.Time(changelog.RoundUp(d.Latest)), day)
 }
 
 // withAge is String with the age of the data.
 func (d *dataTime) withAge(now time.Time) string {
-	at := archive.Later(d.Earliest, d.Latest)
+	at := changelog.Later(d.Earliest, d.Latest)
 	if at.After(now) { // the clocks disagree
 		return d.String()
 	}

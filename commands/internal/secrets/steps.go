@@ -9,7 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/datadir/raftlog"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/secrets"
@@ -75,7 +75,7 @@ func isForEtcdsFiles(s secrets.Step) bool {
 func (f *secretsFlags) clusterID(ctx context.Context, a *app.App, isLive bool, dataDir string) string {
 	var id uint64
 	if dir, err := datadir.Find(dataDir); err == nil && dataDir != "" {
-		id, _ = raftlog.ClusterID(dir.WAL(f.walDir))
+		id, _ = wal.ClusterID(dir.WAL(f.walDir))
 	} else if isLive || a.Global.ClusterTyped() {
 		id, _ = a.AskClusterID(ctx)
 	}

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/health/etcdlog"
+	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"

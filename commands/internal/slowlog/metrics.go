@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"

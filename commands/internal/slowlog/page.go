@@ -13,13 +13,13 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/examiner"
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/examination"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/health/examine"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/output/htmlreport"
-	"github.com/etcdkit/etcdkit/internal/problem"
 	"github.com/etcdkit/etcdkit/internal/version"
 )
 
@@ -46,7 +46,7 @@ func writeReport(ctx context.Context, a *app.App, w io.Writer, f findings) error
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if !examination.HasAnswer(report.Facts) {
+	if !examine.HasAnswer(report.Facts) {
 		a.Note("the report has no verdict of health, because no cluster was reached")
 		return writePage(w, f, nil, a.Now())
 	}

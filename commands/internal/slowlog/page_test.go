@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/health/etcdlog"
+	"github.com/etcdkit/etcdkit/health/slowlog"
 )
 
 func TestTheHeadlineNamesSyncsThatOnlyHealthHasSeen(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/diagnosis/etcdlog"
-	"github.com/etcdkit/etcdkit/internal/diagnosis/slowlog"
+	"github.com/etcdkit/etcdkit/health/etcdlog"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/problem"
 )
 
 // findings is the result of slowlog.

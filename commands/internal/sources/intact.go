@@ -7,8 +7,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
-	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
 // ShowIntact calls show, which opens a SOURCE with these flags and prints a part of it. If damage makes show fail,

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // jobAt returns the repository of the backup job and the job's variables, if location is in that repository.
@@ -17,25 +17,25 @@ func jobAt(a *app.App, location string) (config.Repository, map[string]string, e
 	if a.Global.File == nil {
 		return config.Repository{}, nil, nil
 	}
-	file := a.Global.File.FileOfRepository(backupjob.Repository, a.Env)
-	r := file.Repositories[backupjob.Repository]
+	file := a.Global.File.FileOfRepository(scheduler.Repository, a.Env)
+	r := file.Repositories[scheduler.Repository]
 	if r.URL == "" || !strings.HasPrefix(store.WithSlash(location), store.WithSlash(r.URL)) {
 		return r, nil, nil
 	}
-	variables, err := backupjob.VariablesOf(file.Path)
+	variables, err := scheduler.VariablesOf(file.Path)
 	return r, variables, err
 }
 
 // jobVariablesFile returns the file that jobAt reads.
 func jobVariablesFile(a *app.App) string {
-	file := a.Global.File.FileOfRepository(backupjob.Repository, a.Env)
-	return filepath.Join(filepath.Dir(file.Path), backupjob.VariablesFile)
+	file := a.Global.File.FileOfRepository(scheduler.Repository, a.Env)
+	return filepath.Join(filepath.Dir(file.Path), scheduler.VariablesFile)
 }
 
 // JobLimit returns the age that the checks of the backup job allow, if location is its repository. Otherwise it returns "".
 func JobLimit(a *app.App, location string) string {
 	_, variables, _ := jobAt(a, location) // opening the repository has reported it, if it matters
-	return variables[backupjob.MaxAgeVariable]
+	return variables[scheduler.MaxAgeVariable]
 }
 
 // jobAccess returns the variables with which the backup job reaches the store at a location. There are none unless the
@@ -49,11 +49,11 @@ func (f *RepoFlags) jobAccess(a *app.App, location string) (map[string]string, e
 	if variables == nil {
 		return nil, err
 	}
-	job := &cli.Env{Environ: backupjob.Environ(variables)}
+	job := &cli.Env{Environ: scheduler.Environ(variables)}
 	if !f.usesServerOf(job, r, a.Env) {
 		return nil, nil
 	}
-	access := backupjob.StoreVariables(job.Environ, r.URL)
+	access := scheduler.StoreVariables(job.Environ, r.URL)
 	if name, ok := strings.CutPrefix(f.Proxy, "env:"); ok && variables[name] != "" {
 		access[name] = variables[name]
 	}

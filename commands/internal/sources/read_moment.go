@@ -11,9 +11,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/scratch"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -35,7 +35,7 @@ func TemporaryFolder(parent string) (*scratch.Folder, error) {
 func (f *Flags) openStored(ctx context.Context, a *app.App, source *Source) (db *dbfile.File, taken time.Time, err error) {
 	opts := ReadOptions()
 	if source.Kind == Repository && !f.IgnoreLog {
-		opts.LogOptional, opts.Revision = true, cmp.Or(f.Revision, archive.End)
+		opts.LogOptional, opts.Revision = true, cmp.Or(f.Revision, changelog.End)
 	}
 	backup, err := f.Open(ctx, a, source, opts)
 	if err != nil {
@@ -99,7 +99,7 @@ func (f *Flags) warnLaterChanges(a *app.App, source *Source, o *repository.Opene
 		a.Remind("reading the latest backup (revision %d); the change log continues to revision %d, but its end cannot be read: see snapshot list", backup, end)
 		return
 	}
-	newest := source.AtRevision(archive.End).String()
+	newest := source.AtRevision(changelog.End).String()
 	next := "use " + newest
 	args := slices.Clone(f.FlagSet.Args())
 	if i := slices.Index(args, source.Text); i >= 0 {
@@ -110,12 +110,12 @@ func (f *Flags) warnLaterChanges(a *app.App, source *Source, o *repository.Opene
 }
 
 // GapsOf describes the revisions that are missing before and after a window.
-func GapsOf(w archive.Window) (gaps []string) {
+func GapsOf(w changelog.Window) (gaps []string) {
 	if w.MissingBefore > 0 {
 		gaps = append(gaps, w.GapBefore().String())
 	}
 	if w.MissingAfter > 0 {
-		gaps = append(gaps, archive.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}.String()+", which may not be archived yet")
+		gaps = append(gaps, changelog.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}.String()+", which may not be archived yet")
 	}
 	return gaps
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // Latest is the name that selects the newest good backup.
@@ -65,7 +65,7 @@ func parseMoment(repo, text string, now time.Time) (repository.Moment, error) {
 	revision, err := strconv.ParseInt(text, 10, 64)
 	switch {
 	case text == endOfLog:
-		return repository.Moment{Revision: archive.End}, nil
+		return repository.Moment{Revision: changelog.End}, nil
 	case err == nil && revision > 0:
 		return repository.Moment{Revision: revision}, nil
 	case err == nil:
@@ -111,7 +111,7 @@ func (r Ref) Folder() string { return store.WithSlash(store.WithSlash(r.Location
 // String returns the SOURCE for a command line.
 func (r Ref) String() string {
 	switch {
-	case r.Moment.Revision == archive.End:
+	case r.Moment.Revision == changelog.End:
 		return r.Folder() + "@" + endOfLog
 	case r.Moment.Revision > 0:
 		return r.Folder() + "@" + strconv.FormatInt(r.Moment.Revision, 10)

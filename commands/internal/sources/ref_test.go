@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -27,7 +27,7 @@ func TestParse(t *testing.T) {
 		"/r/" + cluster:                  {Location: "/r/", Cluster: cluster},
 		"s3://b/" + cluster + "/" + name: {Location: "s3://b/", Cluster: cluster, Backup: name},
 		"r/" + cluster + "/@7":           {Location: "r/", Cluster: cluster, Moment: repository.Moment{Revision: 7}},
-		"r/@end":                         {Location: "r/", Moment: repository.Moment{Revision: archive.End}},
+		"r/@end":                         {Location: "r/", Moment: repository.Moment{Revision: changelog.End}},
 		"r/@6m":                          {Location: "r/", Moment: repository.Moment{Time: now.Add(-6 * time.Minute)}},
 	} {
 		for _, text := range []string{text, want.String()} {

@@ -12,13 +12,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // DefaultRepositoryHelp explains the default repository to the user.
@@ -239,8 +239,8 @@ func UnknownRepositoryHint(a *app.App, known []string, name string) string {
 		return err.Error() + ": " + hint.Of(err)
 	}
 	add := "add @" + name + ", with a directory or s3://BUCKET/PREFIX/ as URL:" + ConfigCommand(a, "set-repository", name, "URL")
-	if name == backupjob.Repository {
-		add += "\nif another node takes the backups, work there, or copy its directory " + backupjob.SystemFolder +
+	if name == scheduler.Repository {
+		add += "\nif another node takes the backups, work there, or copy its directory " + scheduler.SystemFolder +
 			"\nif you have no backups yet, set them up, which creates @" + name + ":" + withConfigFile(a, "etcdkit", "snapshot", "init", "/var/backups/etcd/")
 	}
 	if len(known) == 0 {

@@ -11,11 +11,11 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -51,7 +51,7 @@ func spareKeyFile(a *app.App) string {
 	if a.Global.File == nil || a.Global.File.Path == "" {
 		return ""
 	}
-	return repository.Absolute(filepath.Join(filepath.Dir(a.Global.File.Path), backupjob.KeyFile))
+	return repository.Absolute(filepath.Join(filepath.Dir(a.Global.File.Path), scheduler.KeyFile))
 }
 
 // UnnamedKey returns the file that has decrypted a backup, if the flags for access name none.

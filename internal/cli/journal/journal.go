@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
-	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded/issuer"
 )
 
 // Certs are the throwaway certificates of a cluster, in a private folder.

@@ -20,10 +20,10 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/etcdkit/etcdkit/internal/etcd/ports"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded/ports"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/latemetrics"
-	"github.com/etcdkit/etcdkit/internal/scratch"
 )
 
 // MaxMembers is the largest cluster that Start builds: etcd's documentation

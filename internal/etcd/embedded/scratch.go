@@ -1,6 +1,6 @@
 package embedded
 
-import "github.com/etcdkit/etcdkit/internal/scratch"
+import "github.com/etcdkit/etcdkit/internal/files/scratch"
 
 // clusterFolders are the temporary folders of clusters.
 func clusterFolders() scratch.Kind { return scratch.Kind{Prefix: "etcdkit-cluster-", Marker: "in-use"} }

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
-	"github.com/etcdkit/etcdkit/internal/owner"
+	"github.com/etcdkit/etcdkit/internal/files/owner"
 )
 
 // File is an unfinished file. Call Keep or Discard to finish it.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded/issuer"
 )
 
 // CA is a certificate authority that lives as long as a test.

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/kube/sample"
+	"github.com/etcdkit/etcdkit/objects/sample"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/genkube"
 )

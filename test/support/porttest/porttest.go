@@ -5,7 +5,7 @@ package porttest
 import (
 	"testing"
 
-	"github.com/etcdkit/etcdkit/internal/etcd/ports"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded/ports"
 )
 
 // Reserve keeps a free loopback port for the test and returns its address.

@@ -4,15 +4,15 @@ import (
 	"context"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // Windows returns what a stored log can restore from intact bases that are not stored. Of their revisions, bases need only
 // Latest. objects is a listing of the log. Unless overlaps is nil, a window ends at a fork.
-func Windows(ctx context.Context, repo store.Store, cluster string, objects []store.Object, bases []timeline.Backup, overlaps archive.Overlaps) ([]archive.Window, error) {
-	survey, depth := archive.NewSurvey(repo, cluster, objects, overlaps), timeline.Stored
+func Windows(ctx context.Context, repo store.Store, cluster string, objects []store.Object, bases []timeline.Backup, overlaps changelog.Overlaps) ([]changelog.Window, error) {
+	survey, depth := changelog.NewSurvey(repo, cluster, objects, overlaps), timeline.Stored
 	if overlaps != nil {
 		depth = timeline.Restorable
 	}

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // Changes returns the changes after a revision from a snapshot.
@@ -43,7 +43,7 @@ func Changes(t testing.TB, b []byte, after int64) (all []*mvccdb.Record) {
 
 // Archive stores changes in segments of seven revisions, and returns the place of the next segment. If timeOf is
 // set, there is a mark with its time after each revision.
-func Archive(t testing.TB, repo store.Store, at archive.Origin, all []*mvccdb.Record, timeOf func(revision int64) time.Time) archive.Origin {
+func Archive(t testing.TB, repo store.Store, at changelog.Origin, all []*mvccdb.Record, timeOf func(revision int64) time.Time) changelog.Origin {
 	t.Helper()
 	fail := func(err error) {
 		if err != nil {
@@ -54,17 +54,17 @@ func Archive(t testing.TB, repo store.Store, at archive.Origin, all []*mvccdb.Re
 	for len(all) > 0 {
 		at.First = all[0].Rev.Main
 		var data bytes.Buffer
-		w, err := archive.NewSegment(&data, at, archive.Writer{Run: "0123abcd"}, codec.Codec{Compression: "zstd"})
+		w, err := changelog.NewSegment(&data, at, changelog.Writer{Run: "0123abcd"}, codec.Codec{Compression: "zstd"})
 		fail(err)
 		for len(all) > 0 && all[0].Rev.Main < at.First+7 {
 			if all[0].Lease != 0 {
-				fail(w.Lease(archive.Lease{ID: all[0].Lease, TTL: 3600}))
+				fail(w.Lease(changelog.Lease{ID: all[0].Lease, TTL: 3600}))
 			}
 			fail(w.Event(all[0]))
 			rev := all[0].Rev.Main
 			all = all[1:]
 			if timeOf != nil && (len(all) == 0 || all[0].Rev.Main > rev) {
-				fail(w.Mark(archive.Mark{Revision: rev, From: timeOf(rev), To: timeOf(rev)}))
+				fail(w.Mark(changelog.Mark{Revision: rev, From: timeOf(rev), To: timeOf(rev)}))
 			}
 		}
 		m, err := w.Seal()

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/problem"
+	"github.com/etcdkit/etcdkit/health/problem"
 )
 
 const fieldsIntroduction = `# JSON fields

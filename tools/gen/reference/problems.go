@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/problem"
+	"github.com/etcdkit/etcdkit/health/problem"
 )
 
 const problemsIntroduction = `# Problem codes

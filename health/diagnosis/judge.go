@@ -1,0 +1,205 @@
+package diagnosis
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-semver/semver"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/etcdlog"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// KindNode is the check that finds problems of the machine of a member.
+const KindNode health.Kind = "node"
+
+// Result is the judgement of a node.
+type Result struct {
+	// Why says why the member does not answer, and Next what to do about it. Each can be empty.
+	Why  string
+	Next hint.Steps
+	// Findings are the other problems. The caller sets their Member.
+	Findings []health.Problem
+	// RenewCA is the next step for every certificate, if a CA has expired.
+	RenewCA hint.Steps
+}
+
+// Judge returns what the facts mean.
+func Judge(f Facts) (r Result) {
+	obstacles := slices.Concat(f.damage(), f.noSpace(), f.newAddress(), f.access(), f.version(), f.oldFlags(), f.sharedName())
+	if f.isBlockedByDrift() {
+		obstacles = append(obstacles, f.driftOfEtcd()...)
+	}
+	if f.lacksDisk() { // these are not the files that count
+		obstacles = nil
+	}
+	switch {
+	case f.isDown():
+		r.Why, r.Next = f.explain(obstacles)
+		obstacles = obstacles[min(1, len(obstacles)):]
+	case f.State == Silent && !f.Holding.IsOwn(): // it waits for peers that will not come
+		r.Why, r.Next = f.Holding.Evidence, f.toJoin()
+	case f.hasStartedMeanwhile():
+		r.Why, r.Next = "etcd has started during this check", hint.Steps{checkAgain()}
+	}
+	r.Findings, r.RenewCA = f.expiry()
+	r.Findings = slices.Concat(f.missingDisk(), f.hiddenDatabase(), f.copiedData(), r.Findings, f.oldCA(), f.unusablePeerCertificate(), f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.apiCrashes(), f.littleSpace(), f.restart())
+	return r
+}
+
+func (f Facts) hasFailed() bool {
+	return f.State == Silent && f.failure.text != "" && !f.failure.isPast
+}
+
+// isDown reports whether etcd has ended. A silent one may also hang, or wait for its peers.
+func (f Facts) isDown() bool { return f.isStopped || f.hasFailed() || f.Data.Damage != "" }
+
+// hasStartedMeanwhile reports whether etcd was stopped when it was asked, and has begun another run since. It may end again at once.
+func (f Facts) hasStartedMeanwhile() bool {
+	return f.State == Silent && f.failure.isPast && strings.Contains(f.Member.Error, etcd.ErrConnectionRefused.Error())
+}
+
+// explain prefers the files to the last message, whose cause may have been repaired since.
+func (f Facts) explain(obstacles []health.Problem) (why string, next hint.Steps) {
+	cause, isKnown := causeOf(f.failure.text)
+	isExplainedRemoval := f.hasFailed() && strings.Contains(f.failure.text, etcdlog.MemberRemoved) && f.Holding.IsOnlyRemoved()
+	switch {
+	case f.lacksDisk(): // what the files and the last message show follows from that
+		why, next = "etcd is stopped", f.toMount().Flat()
+	case len(obstacles) > 0:
+		why, next = obstacles[0].Evidence, obstacles[0].Advice()
+	case f.wasEmptiedSince, f.Data.IsEmpty && !f.hasFailed():
+		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
+		next = f.withoutData()
+	case !f.Holding.IsOwn() && !isExplainedRemoval:
+		why, next = "etcd is stopped; "+f.Holding.Evidence, f.toJoin()
+	case f.hasFailed() && containsAny(f.failure.text, fullDisk().Messages) && len(f.disks) > 0: // without room, there would be an obstacle
+		why = "the disk was full, and now has " + output.Bytes(f.fullest().free) + " free"
+		next = append(f.start(""), hint.Step{
+			If: "it ends again", Why: "free more space, and check the disk's quota and inodes", Command: hint.ShellLine("df", "-i", f.fullest().path),
+		})
+	case f.hasFailed() && isKnown:
+		why, next = cause.What, cause.nextOn(f)
+	case f.hasFailed():
+		next = append(hint.Steps{readMessages(f.Node)}, f.start("when the cause is repaired, ")...)
+	default:
+		why = "etcd is stopped"
+		next = f.start("on this node, ")
+		if repair := f.adviseOnEnding(); repair != nil {
+			next = append(repair, f.start("then ")...)
+		}
+	}
+	if f.hasFailed() {
+		why = strings.TrimPrefix(why+"; "+f.failure.String(), "; ")
+	} else if f.lacksRoot {
+		next = append(hint.Prose("only root can read the messages and the data of etcd: run the command with sudo"), next...)
+	}
+	if ending := f.describeEnding(); ending != "" {
+		why += "; " + ending
+	}
+	return why, next
+}
+
+func (f failure) String() string {
+	return fmt.Sprintf("etcd ended at %s UTC with: %s", f.time.UTC().Format(time.DateTime), f.text)
+}
+
+func find(s health.Severity, code problem.Code, next, evidence string, args ...any) []health.Problem {
+	return []health.Problem{health.NewProblem(s, code, fmt.Sprintf(evidence, args...), next)}
+}
+
+// advise is find for a problem with steps.
+func advise(s health.Severity, code problem.Code, steps hint.Steps, evidence string, args ...any) []health.Problem {
+	return []health.Problem{find(s, code, "", evidence, args...)[0].WithSteps(steps...)}
+}
+
+func (f Facts) damage() []health.Problem {
+	if f.Data.Damage == "" {
+		return nil
+	}
+	return find(health.Warning, problem.DataDamaged, f.Data.Repair, "its data directory is damaged: %s", f.Data.Damage)
+}
+
+// segmentBytes is the size of a file of the WAL. etcd ends if it cannot reserve the next one.
+const segmentBytes = 64_000_000
+
+func (f Facts) noSpace() []health.Problem {
+	if len(f.disks) == 0 || f.fullest().free >= segmentBytes {
+		return nil
+	}
+	return advise(health.Critical, problem.DiskFull, fullDisk().nextOn(f), "the disk of %s is full: %s free, but the next WAL file needs %s",
+		f.fullest().path, output.Bytes(f.fullest().free), output.Bytes(segmentBytes))
+}
+
+func (f Facts) littleSpace() []health.Problem {
+	need := f.InUseBytes + segmentBytes
+	for _, d := range f.disks {
+		if d.path == f.Node.DataDir && segmentBytes <= d.free && d.free < need {
+			return advise(health.Warning, problem.DiskNearlyFull, fullDisk().nextOn(f), "the disk of %s has %s free, but a defragmentation needs %s", d.path, output.Bytes(d.free), output.Bytes(need))
+		}
+	}
+	return nil
+}
+
+func (f Facts) access() []health.Problem {
+	if len(f.denied) == 0 {
+		return nil
+	}
+	return advise(health.Warning, problem.FilesDenied, noAccess().nextOn(f), "etcd runs as %s, and cannot open files of another user: %s", f.Node.Etcd.User, strings.Join(f.denied, ", "))
+}
+
+func (f Facts) version() []health.Problem {
+	image := imageVersion(f.manifest)
+	if !IsOlder(image, f.Data.Version) {
+		return nil
+	}
+	return advise(health.Warning, problem.DataIsNewer, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
+}
+
+// oldFlags needs no message: after a change of the manifest, the kubelet can take minutes to try it.
+func (f Facts) oldFlags() (all []health.Problem) {
+	image, gone := imageVersion(f.manifest), removedFlags()
+	for _, name := range slices.Sorted(maps.Keys(gone)) {
+		if image != "" && !IsOlder(image, gone[name].in) && f.Node.EtcdFlags.IsFlag(name) {
+			all = append(all, advise(health.Warning, problem.RemovedFlag, f.dropRemoved(name, gone[name]), "etcd %s does not start with --%s", image, name)...)
+		}
+	}
+	return all
+}
+
+// IsOlder reports whether both minor versions are known, and a is before b.
+func IsOlder(a, b string) bool {
+	first, err := semver.NewVersion(a + ".0")
+	second, otherErr := semver.NewVersion(b + ".0")
+	return err == nil && otherErr == nil && first.LessThan(*second)
+}
+
+// restart reports an etcd that runs between two failures, or has just been repaired.
+func (f Facts) restart() []health.Problem {
+	if !f.failure.isPast || f.Now.Sub(f.failure.time) > recently {
+		return nil
+	}
+	next := hint.Steps{readMessages(f.Node)}.String()
+	if cause, ok := causeOf(f.failure.text); ok {
+		next = cause.Next
+	}
+	return find(health.Info, problem.RecentFailure, "if it ends again: "+next, "before its last start, %s", f.failure)
+}
+
+func (f Facts) apiServer() (all []health.Problem) {
+	if f.isAPIAstray {
+		all = find(health.Critical, problem.APIServerAstray, "set --etcd-servers of the API server to "+f.Node.LocalURL,
+			"the API server looks for etcd at %s, where nothing listens", shown(f.Node.APIFlags["etcd-servers"]))
+	}
+	if f.apiFault != "" {
+		all = append(all, advise(health.Critical, problem.WrongClientCertificate, f.replaceAPICertificate(), "the API server cannot log in to etcd: %s", f.apiFault)...)
+	}
+	return all
+}

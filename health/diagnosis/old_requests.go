@@ -1,0 +1,73 @@
+package diagnosis
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/datadir/wal"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// MayHaveOldRequests reports whether JudgeWAL applies to a member before an upgrade. A member that runs 3.5 is not ready
+// for 3.7 anyway, and one that runs 3.7 has already read its WAL.
+func MayHaveOldRequests(m health.Member, to string) bool {
+	return to == "3.7" && m.Status != nil && strings.HasPrefix(m.Status.Version, "3.6.")
+}
+
+// JudgeWAL returns a problem if etcd 3.7 would crash on the WAL of the member of this node. An error means that this is unknown.
+func JudgeWAL(ctx context.Context, n distro.Node, memberID uint64) ([]health.Problem, error) {
+	if n.DataDir == "" {
+		return nil, errors.New("its data directory is unknown")
+	}
+	wal, err := wal.Read(ctx, datadir.At(n.DataDir).WAL(n.WALDir))
+	if err != nil {
+		return nil, err
+	}
+	defer wal.Close()
+	if wal.MemberID != memberID {
+		return nil, errors.New(wal.Dir + " belongs to another member")
+	}
+	count, err := countOldRequests(ctx, wal)
+	if count == 0 {
+		return nil, err
+	}
+	evidence := "etcd 3.7 would crash at each start: the WAL has " + output.Count(count, "request") + " of etcd 3.5 after its newest raft snapshot"
+	next := "make a raft snapshot, on one member at a time: set " + n.EtcdFlags.Spelling("data-dir", "snapshot-count=1") + inSettings(n) +
+		", and restart the member with etcd 3.6\nwhen this check passes, restart it with its former settings"
+	return []health.Problem{health.NewProblem(health.Critical, problem.UpgradeOldRequests, evidence, next)}, nil
+}
+
+// countOldRequests counts the requests of the v2 API that etcd applies again at its next start.
+//
+// etcd begins after the newest raft snapshot that the WAL records as committed. 3.7 decodes each later entry as a request of the
+// v3 API, and panics if that fails. It fails for every v2 request with a path, such as the one with which 3.5 publishes its name.
+func countOldRequests(ctx context.Context, wal *wal.Log) (count int, _ error) {
+	var start uint64
+	for _, s := range wal.Snapshots {
+		if s.Index <= wal.Commit() {
+			start = s.Index
+		}
+	}
+	for i := range wal.Entries {
+		entry := &wal.Entries[i]
+		if entry.Replaced || entry.Index <= start {
+			continue
+		}
+		request, err := entry.Request()
+		if err = errors.Join(err, context.Cause(ctx)); err != nil {
+			return count, err
+		}
+		if request.V2 != nil && request.V2.Path != "" {
+			count++
+		}
+	}
+	if len(wal.Faults) > 0 { // it may hide requests; a record that etcd is just writing can look like this, too
+		return count, wal.Faults[0]
+	}
+	return count, nil
+}

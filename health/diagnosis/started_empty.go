@@ -1,0 +1,82 @@
+package diagnosis
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// Backup is the latest backup of the cluster.
+type Backup struct {
+	Source   string   // names exactly this backup, because a job may save the empty cluster at any time
+	Clusters []string // the IDs that a restored cluster continues
+	Revision int64
+	Time     time.Time
+
+	// Setback is set in place of the other fields if a job has already saved the empty cluster. It says which earlier
+	// backups are ahead, and SetbackNext how to restore them or to accept the new data.
+	Setback, SetbackNext string
+}
+
+// Position is how far a member has followed its cluster.
+type Position struct {
+	ClusterID uint64
+	Revision  int64
+	RaftIndex uint64
+}
+
+// restoreArguments returns what follows "etcdkit node restore".
+func (b Backup) restoreArguments() []string {
+	return []string{b.Source, "--continues", strings.Join(b.Clusters, ",")}
+}
+
+// MayHaveStartedEmpty reports whether the etcd of a node is worth comparing with its backups, which costs requests to the store.
+//
+// Only a start can lose the data, and etcd touches its member directory at each start. A day later, the backup job and
+// "snapshot age" have reported the loss.
+func MayHaveStartedEmpty(n distro.Node, now time.Time) bool {
+	if n.LocalURL == "" {
+		return false
+	}
+	member, err := os.Stat(datadir.At(n.DataDir).Member)
+	return err == nil && now.Sub(member.ModTime()) < 24*time.Hour
+}
+
+// CompareWith returns a problem if the revision of the cluster is below that of its backup.
+func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
+	if b.Setback != "" {
+		return k.backupIsAhead(hint.Prose(b.SetbackNext), b.Setback)
+	}
+	if revision >= b.Revision {
+		return nil
+	}
+	steps := k.restoreFrom(b.restoreArguments()...).Or(hint.Step{
+		If: "you have reinstalled the cluster on purpose", Why: "take a backup, which prints how to accept the new data",
+		Command: hint.ShellLine("etcdkit", "snapshot", "save", k.Backups.Repository),
+	})
+	return k.backupIsAhead(steps, fmt.Sprintf("DATA WAS LOST: the cluster is at revision %d, but its backup of %s has revision %d", revision, output.Time(b.Time), b.Revision))
+}
+
+// AsSource returns a backup with what its restore needs on this node.
+func (k Known) AsSource(b Backup) *recovery.Backup {
+	return &recovery.Backup{Time: b.Time, Arguments: b.restoreArguments(), Preparation: k.fetchKey()}
+}
+
+// backupIsAhead is only a warning, because a cluster that was reinstalled on purpose looks the same.
+func (k Known) backupIsAhead(lastResort hint.Steps, evidence string) []health.Problem {
+	found := health.NewProblem(health.Warning, problem.DataLost, evidence, "").WithSteps(distro.AfterDataLoss(lastResort...)...)
+	found.Check = KindNode
+	if k.lacksDisk() {
+		found = withWays(found, k.toMount())
+	}
+	return []health.Problem{found}
+}

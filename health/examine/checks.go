@@ -1,0 +1,130 @@
+package examine
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/examine/lookback"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+)
+
+// A check finds problems in the evidence. It reads nothing else, and changes nothing.
+type check struct {
+	role role
+	find func(*evidence) []health.Problem
+}
+
+// A role says whether a check also runs for a caller that waits for the verdict, or decides about an upgrade.
+type role int
+
+const (
+	advises role = iota // it does not, so that a new check cannot hold up a script
+	blocks
+)
+
+// checks returns all checks. Problems of one severity keep this order, so causes come before their effects.
+func checks() []check {
+	return []check{
+		{advises, closedPeerPorts},
+		{blocks, nodeFaults},
+		{blocks, answersElsewhere},
+		{blocks, upgradeObstacles},
+		{blocks, brakes},
+		{advises, nodeDrift},
+		{advises, lostPackets},
+		{advises, liveKeysFillQuota},
+		{blocks, memberProblems},
+		{advises, wasteFillsQuota},
+		{advises, lockedOut},
+		{advises, lostData}, // after the members, whose problems may lead to one that still has the data
+		{blocks, memoryLimit},
+		{advises, pastTrouble},
+		{blocks, riskySettings},
+	}
+}
+
+func nodeFaults(e *evidence) []health.Problem {
+	problems := e.ofOwnMember(slices.Concat(e.diagnosis.Findings, e.unfinished))
+	for i, p := range problems {
+		if preventsRestart := p.Code == problem.WrongPeerCertificate || p.Code == problem.OldCA; preventsRestart && e.UpgradeTo != "" {
+			problems[i].Severity = health.Critical // an upgrade restarts each member
+		}
+	}
+	return problems
+}
+
+// answersElsewhere reports another node that runs as the member of this one. The members then look healthy, although the
+// etcd of this node is down. Package health sees such a copy only if it has left its name in the member list.
+func answersElsewhere(e *evidence) []health.Problem {
+	m := e.known.Member
+	isAtOtherAddress := m.Reachable && !health.HasURL(m.ClientURLs, m.Endpoint)
+	runsHere := slices.ContainsFunc(m.Peers, func(p health.Peer) bool { return p.Answers })
+	if e.ownOutage == nil || !isAtOtherAddress || runsHere {
+		return nil
+	}
+	node := etcd.HostOf(m.Endpoint)
+	found := health.NewProblem(health.Critical, problem.CopiedData, "it answers as the member of this node, as with a copy of its data", "")
+	found.Member = node
+	return []health.Problem{found.WithSteps(distro.CheckWhoseData(node))}
+}
+
+func nodeDrift(e *evidence) []health.Problem { return e.ofOwnMember(diagnosis.JudgeDrift(e.node)) }
+
+func lockedOut(e *evidence) []health.Problem { return e.ofOwnMember(diagnosis.JudgeLockout(e.node)) }
+
+// ofOwnMember gives problems to the member of this node.
+func (e *evidence) ofOwnMember(problems []health.Problem) []health.Problem {
+	for i, p := range problems {
+		if p.Code != problem.OldCA { // it names the members that have to restart, and this one may be done
+			p.Member = e.own
+		}
+		restartsMember := p.Code == problem.CertificateFileExpires || p.Code == problem.ManifestNotApplied || p.Code == problem.APIServerOlderThanRestore
+		stopsMember := (p.Code == problem.DiskNotMounted || p.Code == problem.DatabaseHidden) && e.known.State == diagnosis.Answers
+		if (restartsMember || stopsMember) && p.Severity == health.Warning {
+			p = e.members.DeferRestart(p)
+		}
+		problems[i] = p
+	}
+	return problems
+}
+
+// memberProblems returns what the answers of the members show, and what the files of this node say about the silence of its member.
+func memberProblems(e *evidence) []health.Problem {
+	problems := slices.Clone(e.members.Problems)
+	for i, p := range problems {
+		problems[i] = e.withLocalCause(p)
+	}
+	if e.diagnosis.Why == "" {
+		return problems
+	}
+	i := slices.IndexFunc(problems, func(p health.Problem) bool { return p.Check == health.KindReach && p.Member == e.own })
+	if i < 0 {
+		i, problems = len(problems), append(problems, health.NewProblem(health.Warning, problem.NoAnswer, "", ""))
+	}
+	silence := e.node.WithNext(problems[i], e.diagnosis)
+	silence.Member, silence.Evidence = e.own, strings.TrimPrefix(silence.Evidence+"; "+e.diagnosis.Why, "; ")
+	problems[i] = silence
+	return problems
+}
+
+func memoryLimit(e *evidence) []health.Problem {
+	return lookback.MemoryLimit(e.own, e.after, lookback.RaftLogOf(e.known.Member, e.known.Node.EtcdFlags))
+}
+
+func pastTrouble(e *evidence) []health.Problem {
+	return slices.Concat(e.recent.Problems(e.own, e.known.Now), lookback.Throttled(e.own, e.after), lookback.Counters(e.members))
+}
+
+func riskySettings(e *evidence) (notes []health.Problem) {
+	if e.own != "" {
+		notes = lookback.NoFsync(e.own, e.known.Node.EtcdFlags)
+	}
+	if e.IsAnonymous {
+		notes = append(notes, lookback.OpenAccess(e.members, e.own, e.known.Node.EtcdFlags)...)
+	}
+	return notes
+}

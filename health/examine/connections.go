@@ -1,0 +1,55 @@
+package examine
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// This file joins what the connections to the members have shown with the certificates and the settings of this node.
+
+// findRejections notes who rejects the certificates of this node.
+func (e *evidence) findRejections(ctx context.Context, doors health.Doors, opts health.Options) {
+	for _, m := range e.members.Members {
+		if e.ShowsNodeCertificate && strings.Contains(m.Error, etcd.ErrCertificateRejected.Error()) {
+			e.known.Rejections.AtClientPort = append(e.known.Rejections.AtClientPort, m.Label())
+		}
+	}
+	n, peers := e.known.Node, e.picture.Survey
+	hasCAOfItsOwn := n.PeerTLS.CACert != "" && n.PeerTLS.CACert != n.TLS.CACert // otherwise the client port has shown the same
+	if e.known.State == diagnosis.Answers && hasCAOfItsOwn && doors.AskPeer != nil && len(n.PeerURLs) > 0 {
+		peers = e.ports(doors, opts).Ask(ctx, recovery.Peer{Name: e.own, PeerURLs: n.PeerURLs})
+	}
+	e.known.Rejections.AtPeerPort = slices.ContainsFunc(peers, func(seen recovery.Sighting) bool {
+		return seen.Tie.IsKnown() && etcd.IsTLSAlert(seen.Err)
+	})
+}
+
+// withLocalCause returns a problem of package health. That package cannot read the files of a node, so its steps for
+// certificates and endpoints give way to those that the files allow.
+func (e *evidence) withLocalCause(p health.Problem) health.Problem {
+	isUnreached := !HasAnswer(e.members.Facts)
+	hasShownCerts := func(m health.Member) bool { return m.Label() == p.Member && len(m.Certs) > 0 }
+	isAboutCerts := p.Check == health.KindCerts || (isUnreached && slices.ContainsFunc(e.members.Members, hasShownCerts))
+	isRejected := (p.Check == health.KindReach || p.Code == problem.ServesNoClients) && (isUnreached || slices.Contains(e.node.Rejections.AtClientPort, p.Member))
+	switch {
+	case isAboutCerts && e.diagnosis.RenewCA != nil:
+		return e.members.DeferRestart(p.WithSteps(e.diagnosis.RenewCA...))
+	case isRejected && e.node.LoadCA() != nil:
+		return p.WithSteps(e.node.LoadCA()...)
+	case p.Code == problem.CertificateExpires && p.Severity == health.Warning:
+		return e.members.DeferRestart(p.WithSteps(e.node.RenewalFor(p.Member)...))
+	case p.Code == problem.CertificateExpires:
+		return p.WithSteps(e.node.RenewalFor(p.Member)...)
+	case p.Check == health.KindReach && isUnreached && e.UnreachedNext != "":
+		return p.WithSteps(hint.Prose(e.UnreachedNext)...)
+	}
+	return p
+}

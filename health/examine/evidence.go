@@ -1,0 +1,226 @@
+package examine
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/examine/lookback"
+	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/recovery"
+)
+
+// evidence is all that a check may read.
+type evidence struct {
+	*Examiner
+	slowEvidence
+
+	members health.Report // what the members have answered, with the problems that health.Judge finds in it
+	own     string        // the label of this node's member, or ""
+	known   diagnosis.Known
+	// ownOutage is the failure of an examination that had to ask the other members, whatever they say.
+	ownOutage error
+	// before and after are the process of this node's etcd at both ends of the time that the examination covers.
+	before, after lookback.Process
+}
+
+// slowEvidence takes programs, large files or a store to read.
+type slowEvidence struct {
+	readAt time.Time
+	readIn situation
+
+	node       diagnosis.Facts
+	diagnosis  diagnosis.Result
+	unfinished []health.Problem
+	wal        []health.Problem // before an upgrade
+	recent     lookback.Recent
+	backup     comparison
+	picture    recovery.Picture // its survey is nil while all members serve
+	looks      failedLooks
+	quota      quotaUse
+	gaps       []health.Gap
+}
+
+// A situation is what the slow evidence depends on. If it changes, that evidence is read again at once.
+type situation struct {
+	own       diagnosis.State
+	hasQuorum bool
+	isFull    bool
+	silent    string // the members that show no sign of life
+}
+
+// renewal is how long a live view keeps its slow evidence.
+const renewal = 30 * time.Second
+
+func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (*evidence, error) {
+	e := &evidence{Examiner: x, before: x.process}
+	if !x.IsLive || opts.Previous == nil {
+		e.before = lookback.ReadProcess(x.Root, x.Node, x.Now())
+	}
+	var early *earlyEvidence
+	if !x.IsLive || x.Now().Sub(x.slow.readAt).Abs() >= renewal {
+		early = x.beginEarly(ctx, doors, endpoints[0], opts)
+	}
+	var timedOut sync.Map
+	if err := e.askMembers(ctx, noteScrapeTimeouts(doors, &timedOut), endpoints, opts); err != nil {
+		return e, err
+	}
+	e.findOwnMember(opts)
+	if e.own != "" {
+		e.after = lookback.ReadProcess(x.Root, x.Node, x.Now())
+	}
+
+	now := situation{e.known.State, e.known.HasQuorum, slices.ContainsFunc(e.members.Problems, isAboutQuota), fmt.Sprint(e.silentMembers())}
+	if early == nil && now != x.slow.readIn {
+		early = x.beginEarly(ctx, doors, endpoints[0], opts)
+	}
+	e.slowEvidence = x.slow
+	if early != nil {
+		e.slowEvidence = slowEvidence{readAt: x.Now(), readIn: now}
+		if e.after.IsHidden {
+			e.gap(e.own, health.KindResources, "the limits of etcd's cgroup are not visible from here: run health on the host")
+		}
+		e.takePicture(ctx, doors, opts)
+		e.findRejections(ctx, doors, opts)
+		e.readNode(ctx, opts, <-early.drift)
+		e.finishEarly(ctx, early, opts)
+		if !x.IsDeciding {
+			timeout := cmp.Or(opts.Timeout, health.DefaultTimeout)
+			e.looks, e.quota = e.lookAgain(ctx, doors, &timedOut, timeout), e.measureQuota(ctx, doors, timeout)
+		}
+	}
+	x.slow, x.process = e.slowEvidence, e.after
+	return e, context.Cause(ctx)
+}
+
+// askMembers checks the cluster at the endpoints. If nothing answers there, it tries the peers that the files of this node name.
+func (e *evidence) askMembers(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) error {
+	facts, err := health.Gather(ctx, doors, endpoints, opts)
+	if err == nil && !opts.Only && !HasAnswer(facts) && len(facts.Listed()) == 0 {
+		if others := e.Sources.Peers(ctx); len(others) > 0 {
+			e.ownOutage = ownMemberDown{endpoints[0]}
+			opts.Previous = nil
+			facts, err = health.Gather(ctx, doors, others, opts)
+		}
+	}
+	e.members.Facts = facts
+	if err == nil {
+		e.members = health.Judge(facts, opts)
+	}
+	return err
+}
+
+// HasAnswer reports whether any member has answered.
+func HasAnswer(facts health.Facts) bool {
+	return slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Reachable })
+}
+
+// ownMemberDown is a bad verdict, even if the cluster is only degraded.
+type ownMemberDown struct{ endpoint string }
+
+func (d ownMemberDown) Error() string {
+	return "the etcd of this node does not answer at " + d.endpoint
+}
+
+func (ownMemberDown) Is(target error) bool { return target == health.ErrUnhealthy }
+
+// findOwnMember notes what the answers of the members say about this node.
+func (e *evidence) findOwnMember(opts health.Options) {
+	k := diagnosis.Known{
+		Now: e.Now(), CertExpiry: cmp.Or(opts.Limits.CertExpiry, health.DefaultLimits().CertExpiry),
+		CAFile: e.CAFile, ShowsNodeCertificate: e.ShowsNodeCertificate,
+		HasPeers: len(e.members.Members) > 1, HasQuorum: health.ReadsServed(e.members.Facts),
+	}
+	for _, m := range e.members.Members {
+		for _, c := range m.Certs {
+			k.Presented = append(k.Presented, diagnosis.Certificate{Subject: c.Subject, Issuer: c.Issuer, NotAfter: c.NotAfter})
+		}
+		isOwn := health.WithoutScheme(m.Endpoint) == health.WithoutScheme(e.Node.LocalURL) || health.SharesURL(m.PeerURLs, e.Node.PeerURLs)
+		if e.Node.LocalURL == "" || !isOwn || !m.Asked() || k.State == diagnosis.Answers {
+			continue
+		}
+		e.own, k.State = m.Label(), diagnosis.Silent
+		k.Member = m
+		if m.Reachable {
+			k.State = diagnosis.Answers
+		}
+		if m.Status != nil {
+			k.InUseBytes = m.Status.InUseBytes
+		}
+	}
+	if e.own != "" || !e.MayBeOtherCluster {
+		k.Node = e.Node
+	}
+	e.known = k
+}
+
+// readNode reads the files of this node, and the data of its member if that is silent.
+func (e *evidence) readNode(ctx context.Context, opts health.Options, drift diagnosis.Drift) {
+	known := e.known
+	if known.Node.Name != "" { // otherwise the member of this node does not belong to the cluster
+		known.Drift = drift
+	}
+	if known.State == diagnosis.Silent {
+		known.Data, known.Backups = e.readData(ctx, opts), e.Sources.Backups()
+	}
+	known.Holding, known.IsHeld = e.picture.Own.Holding, e.picture.Own.IsHeld
+	e.node = diagnosis.Gather(ctx, e.Root, known)
+	e.diagnosis = diagnosis.Judge(e.node)
+	e.unfinished = e.Sources.Unfinished(ctx, known)
+	if e.UpgradeTo != "" {
+		e.readForUpgrade(ctx)
+	}
+}
+
+// readData gives up early in a live view, which a large database would otherwise freeze.
+func (e *evidence) readData(ctx context.Context, opts health.Options) diagnosis.Data {
+	if !e.IsLive {
+		return e.Sources.Data(ctx, e.Node)
+	}
+	ctx, cancel := context.WithTimeout(ctx, live.Patience(opts.Timeout))
+	defer cancel()
+	data := e.Sources.Data(ctx, e.Node)
+	if ctx.Err() != nil {
+		e.gap(e.own, diagnosis.KindNode, "its data directory is too large for a live view: run health once")
+		return diagnosis.Data{}
+	}
+	return data
+}
+
+// earlyEvidence is read while the members are asked, because it does not depend on their answers.
+type earlyEvidence struct {
+	drift  chan diagnosis.Drift
+	recent func() lookback.Recent // nil if the messages of this node's etcd do not count
+	backup *pendingComparison     // nil if the backups do not count
+}
+
+func (x *Examiner) beginEarly(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *earlyEvidence {
+	early := &earlyEvidence{drift: make(chan diagnosis.Drift, 1)}
+	go func() { early.drift <- diagnosis.ReadDrift(ctx, x.Root, x.Node, x.Now()) }()
+	if x.Node.LocalURL != "" && !x.IsDeciding {
+		early.recent = lookback.StartRecent(ctx, x.Root, x.Node, x.Now())
+		early.backup = x.beginComparison(ctx, doors, endpoint, opts)
+	}
+	return early
+}
+
+func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence, opts health.Options) {
+	if early.backup != nil {
+		e.compareWithBackups(ctx, early.backup, opts)
+	}
+	if early.recent != nil && e.known.State == diagnosis.Answers { // otherwise the diagnosis explains its silence
+		e.recent = early.recent()
+		if e.recent.Unread != "" {
+			e.gap(e.own, health.KindHistory, e.recent.Unread)
+		}
+	}
+}
+
+func (e *evidence) gap(member string, check health.Kind, reason string) {
+	e.gaps = append(e.gaps, health.Gap{Member: member, Check: check, Reason: reason})
+}

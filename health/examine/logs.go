@@ -1,0 +1,47 @@
+package examine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+)
+
+// LogReport is the examination of logs, without a cluster.
+type LogReport struct {
+	Verdict  health.Verdict         `json:"verdict"` // never healthy, which no log can prove
+	Problems []diagnosis.LogProblem `json:"problems"`
+	Logs     []Log                  `json:"logs"`
+}
+
+// Log is the log of one member.
+type Log struct {
+	Name       string   `json:"name"` // of the member, or else of its file
+	Files      []string `json:"files"`
+	Understood int64    `json:"understoodLines"` // messages of etcd
+	Unknown    int64    `json:"unknownLines"`    // other lines, such as those of other programs
+}
+
+// Doubt returns what the logs show if they name no problem.
+func (r *LogReport) Doubt() string {
+	if slices.ContainsFunc(r.Problems, func(p diagnosis.LogProblem) bool { return p.Lasts }) {
+		return "a log ends with a warning or a signal that may be harmless"
+	}
+	return "no problem lasts to the end of a log"
+}
+
+// Conclude sorts the problems, and derives the verdict from those that last. It returns the verdict as an error.
+func (r *LogReport) Conclude() error {
+	diagnosis.SortLogProblems(r.Problems)
+	r.Verdict = health.Unknown
+	if len(r.Problems) == 0 || r.Problems[0].Severity == health.Info {
+		return fmt.Errorf("%w: %s, but a log cannot prove more", health.ErrUnknown, r.Doubt())
+	}
+	worst := r.Problems[0]
+	r.Verdict = health.Unhealthy
+	if worst.Severity == health.Warning {
+		r.Verdict = health.Degraded
+	}
+	return fmt.Errorf("%w: the log of %s ends with a problem", health.ErrUnhealthy, worst.Member)
+}

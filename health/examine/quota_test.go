@@ -1,0 +1,62 @@
+package examine
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+)
+
+// reader notes what a client has received.
+type reader struct {
+	health.Client
+	secrets, bytes int
+}
+
+func (r *reader) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	resp, err := r.Client.Get(ctx, key, opts...)
+	if err != nil {
+		return nil, err
+	}
+	for _, kv := range resp.Kvs {
+		r.bytes += len(kv.Value)
+		if len(kv.Value) > 0 && strings.Contains(string(kv.Key), "/secrets/") {
+			r.secrets++
+		}
+	}
+	return resp, nil
+}
+
+func TestLiveKeysAreMeasuredWithoutSecretsAndWithoutTheWholeFlood(t *testing.T) {
+	t.Parallel()
+	client := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	const size, flood = 1000, 2000
+	etcdtest.Fill(t, client, "/own/pods/shop/", 150, size)
+	etcdtest.Fill(t, client, "/own/secrets/shop/", 120, size)
+	etcdtest.Fill(t, client, "/own/widgets/shop/", flood, size)
+	for name, tc := range map[string]struct {
+		inUse             int64
+		isLive, isHistory bool
+		mostBytes         int
+	}{
+		"the flood":                {3 * flood * size / 2, true, false, 300 * size},
+		"the Secrets may be large": {20 << 20, false, false, (150 + flood) * size},
+		"the history":              {1 << 30, false, true, (150 + flood) * size},
+	} {
+		use, r := quotaUse{status: health.Status{InUseBytes: tc.inUse}}, &reader{Client: client}
+		if err := use.readLiveKeys(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+		if use.isMostlyLive() != tc.isLive || use.isMostlyHistory() != tc.isHistory || use.secrets != 120 {
+			t.Errorf("%s: got %+v", name, use)
+		}
+		if r.secrets > 0 || r.bytes > tc.mostBytes {
+			t.Errorf("%s: read %d Secrets and %d bytes, want none and at most %d", name, r.secrets, r.bytes, tc.mostBytes)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package problem_test
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/health/problem"
+)
+
+func TestEachCodeHasOneRow(t *testing.T) {
+	t.Parallel()
+	source, err := os.ReadFile("problem.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var declared, described []string
+	for _, found := range regexp.MustCompile(`Code = "(.*)"`).FindAllStringSubmatch(string(source), -1) {
+		declared = append(declared, found[1])
+	}
+	for _, row := range problem.Table() {
+		if slices.Contains(described, string(row.Code)) || row.Code.Check() == "" || row.Meaning == "" {
+			t.Errorf("the row %v is repeated or incomplete", row)
+		}
+		described = append(described, string(row.Code))
+	}
+	if !slices.Equal(declared, described) {
+		t.Errorf("the constants and the table differ:\n%s\n%s", strings.Join(declared, " "), strings.Join(described, " "))
+	}
+}

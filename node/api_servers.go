@@ -1,0 +1,105 @@
+package node
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/node/internal/apiserver"
+)
+
+// knockAtAPIServer is knock for the port of an API server, which a load balancer may have. That accepts connections
+// also when nothing runs behind it. A listener that says nothing counts, because a starting API server is one.
+func (m *Machine) knockAtAPIServer(ctx context.Context, address string) portState {
+	if state := m.knock(ctx, address); state != listening {
+		return state
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
+	defer cancel()
+	if _, answers := apiserver.Probe(ctx, address, ""); answers || ctx.Err() != nil {
+		return listening
+	}
+	return closed
+}
+
+// apiServersIn returns the addresses of the API servers that used some keys at their last revision. Each one keeps a
+// key with its --advertise-address there. Source: pkg/controlplane/reconcilers/lease.go in Kubernetes.
+func apiServersIn(ctx context.Context, keys keyspace.Source, prefix string) (hosts []string, err error) {
+	leases := keyspace.Range{Prefix: prefix + "/masterleases/", KeysOnly: true}
+	_, err = keys.Each(ctx, leases, func(r *keyspace.Record) error {
+		if ip := net.ParseIP(strings.TrimPrefix(string(r.Key), leases.Prefix)); ip != nil {
+			hosts = append(hosts, ip.String())
+		}
+		return nil
+	})
+	return hosts, err
+}
+
+// apiServersWithoutEtcd returns the machines that have an API server, but no member, according to the data of this
+// node and to a source of its own cluster. kubespray and an external etcd have such machines.
+func (m *Machine) apiServersWithoutEtcd(ctx context.Context, p *Plan, source Source) (hosts []string) {
+	m.readNewest(ctx, func(db *mvccdb.DB) bool {
+		hosts, _ = apiServersIn(ctx, &keyspace.File{DB: db}, m.keyPrefix("")) // damaged data tells less
+		return true
+	})
+	if source.Contents != nil && !p.isCopy {
+		hosts = append(hosts, source.Contents.apiServers...)
+	}
+	slices.Sort(hosts)
+	return slices.DeleteFunc(slices.Compact(hosts), func(host string) bool {
+		isPeer := slices.ContainsFunc(p.Job.Peers, func(peer Peer) bool { return peer.Host() == host })
+		return isPeer || m.isOwnAPIServer(ctx, host)
+	})
+}
+
+// isOwnAPIServer reports whether the API server of this node, which the restore stops itself, advertises a host.
+func (m *Machine) isOwnAPIServer(ctx context.Context, host string) bool {
+	if m.APIServer.Manager == distro.Unmanaged {
+		return false
+	}
+	listener := net.ParseIP(m.APIFlags["bind-address"])
+	if listener == nil {
+		listener = net.IPv4zero
+	}
+	return host == m.APIFlags["advertise-address"] || m.leadsTo(ctx, host, listener)
+}
+
+// refuseAPIServers returns an error if an API server answers on one of the hosts. It would serve the old state from its cache.
+func (m *Machine) refuseAPIServers(ctx context.Context, p *Plan, hosts []string) error {
+	states := atOnce(hosts, func(host string) portState {
+		return m.knockAtAPIServer(ctx, net.JoinHostPort(host, portOf(m.APIAddress)))
+	})
+	var running []string
+	for i, host := range hosts {
+		switch states[i] {
+		case listening:
+			running = append(running, host)
+		case silent:
+			p.warn("no answer from %s, where an API server of this cluster may still run", host)
+		case closed:
+		}
+	}
+	names := strings.Join(running, ", ")
+	switch {
+	case ctx.Err() != nil || running == nil:
+		return context.Cause(ctx)
+	case m.Force:
+		p.warn("an API server answers on %s; if it uses this etcd, restart it after the restore", names)
+		return nil
+	}
+	return hint.With(refuse("an API server answers on %s, and would go on with the old state", names),
+		"on %s, stop it:%s\nif that address now belongs to another cluster, add --force", names, hint.Command("etcdkit", "node", "stop"))
+}
+
+// startAPIServers returns the step that follows a restore on the hosts, if there are any.
+func startAPIServers(hosts []string) hint.Steps {
+	if len(hosts) == 0 {
+		return nil
+	}
+	return hint.Steps{{Where: hint.OnNodes(hosts...), Why: "start the API server", Command: startCommand}}
+}

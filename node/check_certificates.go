@@ -1,0 +1,62 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// hasUsableCertificates refuses a procedure that would change the node, and then wait in vain for its start. The
+// refusal does not mention --force, which cannot make the start succeed.
+func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
+	n := m.Node
+	n.TLS = m.Client.TLS
+	faults, repair := diagnosis.UnusableCertificates(ctx, m.Root, n, m.Now())
+	if faults == nil {
+		return nil
+	}
+	evidence := "this node cannot work with its certificates: " + strings.Join(faults, "; ")
+	if m.Force {
+		p.warn("%s", evidence)
+		return nil
+	}
+	next := hint.Steps{{Why: "then check the cluster, which may need no " + string(p.Job.Procedure), Command: checkHealth().Command}}
+	if p.Job.Procedure == Start {
+		repeat := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "repeat the start", Command: startCommand}}
+		next = append(repeat, diagnosis.AfterReissue(ctx, m.Root, n)...)
+	}
+	return hint.WithSteps(refuse("%s", evidence), append(repair, next...)...)
+}
+
+// adviseOnTLS adds the next step to a refusal if a member runs, but has failed the TLS handshake. No restore repairs that.
+func adviseOnTLS(refusal error, failed recovery.Survey) error {
+	if !slices.ContainsFunc(failed, func(a answer) bool { return etcd.IsTLSError(a.Err) }) {
+		return refusal
+	}
+	return hint.WithSteps(refusal, hint.Step{
+		Where: hint.On(hint.EachNode), Why: "check the certificates, because a member runs but fails the TLS handshake", Command: checkHealth().Command,
+	})
+}
+
+// diagnosed returns the answers of some endpoints with the causes that gRPC hides.
+func (m *Machine) diagnosed(ctx context.Context, endpoints []string, answers recovery.Survey) recovery.Survey {
+	return atOnce(endpoints, func(endpoint string) answer {
+		a := answers[slices.Index(endpoints, endpoint)]
+		a.Err = etcd.Diagnose(ctx, m.Client.At(endpoint), a.Err)
+		return a
+	})
+}
+
+// outdatedControllerSteps restart the controllers if a renewal or a new address has changed their kubeconfig files.
+func (m *Machine) outdatedControllerSteps(p *Plan) []Step {
+	if distro.OutdatedControllers(m.Root, m.Now()) == nil {
+		return nil
+	}
+	return m.controllerSteps(p)
+}

@@ -1,0 +1,126 @@
+package changelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+)
+
+// A repository can be rolled back with its cluster, for example on one virtual machine. It then continues its lineage with other
+// changes, and only a copy still has the earlier ones. Both histories in one log would make each of them impossible to restore.
+
+// CheckCopy returns ErrForked if the log in another repository may have other changes for the same revisions. objects and there are
+// the listings of both logs. It skips what it cannot read, because Copy reports that.
+func (l *Log) CheckCopy(ctx context.Context, to store.Store, objects, there []store.Object) error {
+	c := &logCopier{Log: l, CopyOptions: CopyOptions{To: to}}
+	source, copied := onlyIn(spansOf(l.ClusterID, objects), nil), onlyIn(spansOf(l.ClusterID, there), nil)
+	others := onlyIn(slices.Clone(copied), source)
+	for _, s := range onlyIn(slices.Clone(source), copied) {
+		if !slices.ContainsFunc(others, func(other *span) bool { return other.first <= s.last && s.first <= other.last }) {
+			continue
+		}
+		segments, err := c.readSpan(ctx, s)
+		if err == nil {
+			err = c.checkSameHistory(ctx, segments, source, others)
+		}
+		if errors.Is(err, ErrForked) || errors.Is(err, store.ErrUnreachable) {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// onlyIn returns the complete segments and packs of one listing that another one lacks.
+func onlyIn(all, other []*span) []*span {
+	shared := make(map[string]bool, len(other))
+	for _, s := range other {
+		shared[s.key()] = true
+	}
+	return slices.DeleteFunc(all, func(s *span) bool { return !s.listed || shared[s.key()] })
+}
+
+// checkSameHistory returns ErrForked if the copy may have other changes for the revisions of some segments. source is the
+// log that is copied, and others are the parts that only the copy has.
+func (c *logCopier) checkSameHistory(ctx context.Context, segments []*Manifest, source, others []*span) error {
+	copied := &Log{Repository: c.To, ClusterID: c.ClusterID}
+	first, last := segments[0], segments[len(segments)-1]
+	added := withoutPresent(ctx, copied, segments, others)
+	for _, s := range others {
+		if s.tag != tagOf(first.Lineage) || s.last < first.First || s.first > last.Last || isAmong(s, segments) || c.isPacked(ctx, s, source) {
+			continue
+		}
+		earlier, _ := copied.readSpan(ctx, s) // an unreadable segment cannot be compared
+		for _, a := range earlier {
+			for _, b := range added {
+				if err := c.compare(ctx, copied, a, b); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// withoutPresent returns the segments of a pack that a copy does not have alone. The others add no history to it.
+func withoutPresent(ctx context.Context, copied *Log, segments []*Manifest, there []*span) []*Manifest {
+	added := slices.Clone(segments)
+	for _, s := range there {
+		if !isAmong(s, segments) {
+			continue
+		}
+		if own, err := copied.readSpan(ctx, s); err == nil {
+			added = slices.DeleteFunc(added, func(m *Manifest) bool { return m.StoredSHA256 == own[0].StoredSHA256 })
+		}
+	}
+	return added
+}
+
+func isAmong(s *span, segments []*Manifest) bool {
+	return !s.packed && slices.ContainsFunc(segments, func(m *Manifest) bool { return m.Name == s.name })
+}
+
+// isPacked reports whether the source has merged a segment into one of its packs.
+func (c *logCopier) isPacked(ctx context.Context, segment *span, source []*span) bool {
+	return slices.ContainsFunc(source, func(p *span) bool {
+		if !p.mayContain(segment) {
+			return false
+		}
+		segments, _ := c.readSpan(ctx, p) // an unreadable pack proves nothing
+		return isAmong(segment, segments)
+	})
+}
+
+// compare returns ErrForked unless a segment in the copy and one in the source have the same changes for their common revisions.
+func (c *logCopier) compare(ctx context.Context, copied *Log, earlier, m *Manifest) error {
+	first, last := max(earlier.First, m.First), min(earlier.Last, m.Last)
+	if first > last || earlier.StoredSHA256 == m.StoredSHA256 {
+		return nil
+	}
+	there, errThere := copied.hashes(ctx, earlier, first, last)
+	here, errHere := c.hashes(ctx, m, first, last)
+	problem := "has other changes"
+	switch err := errors.Join(errThere, errHere); {
+	case errors.Is(err, codec.ErrNoIdentity):
+		problem = "has another encrypted segment"
+	case IsDamage(errThere): // the source repairs it
+		return nil
+	case err != nil:
+		return err
+	case maps.Equal(there, here):
+		return nil
+	}
+	return hint.With(forkedCopyError(fmt.Sprintf("the copy %s for %s than segment %s of the source", problem, Revisions(first, last), m.Name)),
+		"if the source was rolled back with its cluster, only this copy has the lost changes; keep it, and copy the source to a new repository")
+}
+
+// forkedCopyError matches ErrForked.
+type forkedCopyError string
+
+func (e forkedCopyError) Error() string      { return string(e) }
+func (forkedCopyError) Is(target error) bool { return target == ErrForked }

@@ -1,0 +1,9 @@
+package changelog_test
+
+import (
+	"testing"
+
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
+)
+
+func TestMain(m *testing.M) { machinetest.Main(m) }

@@ -1,3 +1,0 @@
-// Package follower watches a cluster and cuts its changes into the segments of package archive. It first proves that
-// the cluster continues the history of the log.
-package follower
