@@ -24,12 +24,12 @@ linters:
           files: ["${base-path}/snapshot/**", "!$test"]
           deny: &domain
             - pkg: github.com/spf13
-              desc: "only cmd, commands, completions and internal/config may use flags and configuration files"
+              desc: "only cmd, commands, completions and commands/shared/settings may use flags and configuration files"
             - { pkg: github.com/etcdkit/etcdkit/commands, desc: "commands import domain packages, never the reverse" }
             - pkg: github.com/etcdkit/etcdkit/completions
               desc: "commands import domain packages, never the reverse"
-            - { pkg: github.com/etcdkit/etcdkit/internal/cli, desc: "take a writer or a func, return data and errors" }
-            - { pkg: github.com/etcdkit/etcdkit/internal/config, desc: "take options, return data and errors" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/shared/cli, desc: "take a writer or a func, return data and errors" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/shared/settings, desc: "take options, return data and errors" }
             - { pkg: github.com/etcdkit/etcdkit/internal/testing, desc: "only for tests" }
         # Within a topic: inspecting files, then restoring, then the log, then repositories, then verifying and
         # deleting backups, then taking them, then archiving.
@@ -180,13 +180,13 @@ linters:
         internal:
           files:
             - "${base-path}/internal/**"
-            - "!${base-path}/internal/config/**"
+            - "!${base-path}/commands/shared/settings/**"
             - "!${base-path}/tools/gen/reference/**"
             - "!${base-path}/test/support/clitest/**"
             - "!$test"
           deny:
             - pkg: github.com/spf13
-              desc: "below commands, only internal/config may use flags and configuration files"
+              desc: "below commands, only commands/shared/settings may use flags and configuration files"
             - { pkg: github.com/etcdkit/etcdkit/commands, desc: "commands import internal packages, never the reverse" }
         # Each directory of commands/internal is a family of commands, unless "allow" lists it as shared. Families
         # do not import each other, and what they share imports no family. A new family needs no line here.
@@ -200,22 +200,22 @@ linters:
             - pkg: github.com/etcdkit/etcdkit/commands/internal/
               desc: "families of commands do not import each other: move what they share to a package of its own"
           allow:
-            - &damage github.com/etcdkit/etcdkit/commands/internal/damage$
-            - &examiner github.com/etcdkit/etcdkit/commands/internal/examiner$
-            - &flagvalue github.com/etcdkit/etcdkit/commands/internal/flagvalue$
-            - &histories github.com/etcdkit/etcdkit/commands/internal/histories$
-            - &logfiles github.com/etcdkit/etcdkit/commands/internal/logfiles$
-            - &nextstep github.com/etcdkit/etcdkit/commands/internal/nextstep$
-            - &peers github.com/etcdkit/etcdkit/commands/internal/peers$
-            - &restore github.com/etcdkit/etcdkit/commands/internal/restore$
-            - &sources github.com/etcdkit/etcdkit/commands/internal/sources$
-            - &stream github.com/etcdkit/etcdkit/commands/internal/stream$
+            - &damage github.com/etcdkit/etcdkit/commands/shared/damage$
+            - &examiner github.com/etcdkit/etcdkit/commands/shared/examiner$
+            - &flagvalue github.com/etcdkit/etcdkit/commands/shared/flagvalue$
+            - &histories github.com/etcdkit/etcdkit/commands/shared/histories$
+            - &logfiles github.com/etcdkit/etcdkit/commands/shared/logfiles$
+            - &nextstep github.com/etcdkit/etcdkit/commands/shared/nextstep$
+            - &peers github.com/etcdkit/etcdkit/commands/shared/peers$
+            - &restore github.com/etcdkit/etcdkit/commands/shared/restoring$
+            - &sources github.com/etcdkit/etcdkit/commands/shared/sources$
+            - &stream github.com/etcdkit/etcdkit/commands/shared/listing$
         family-backup:
-          files: ["${base-path}/commands/internal/backup/**", "!$test"]
+          files: ["${base-path}/commands/snapshot/**", "!$test"]
           list-mode: lax
           deny: *families
           allow:
-            - github.com/etcdkit/etcdkit/commands/internal/job$ # snapshot init installs a job
+            - github.com/etcdkit/etcdkit/commands/job$ # snapshot init installs a job
             - *damage
             - *examiner
             - *flagvalue
@@ -227,11 +227,11 @@ linters:
             - *sources
             - *stream
         family-cluster:
-          files: ["${base-path}/commands/internal/cluster/**", "!$test"]
+          files: ["${base-path}/commands/health/**", "!$test"]
           list-mode: lax
           deny: *families
           allow:
-            - github.com/etcdkit/etcdkit/commands/internal/top$ # health --watch shares the flag --bandwidth
+            - github.com/etcdkit/etcdkit/commands/top$ # health --watch shares the flag --bandwidth
             - *damage
             - *examiner
             - *flagvalue
@@ -243,13 +243,13 @@ linters:
             - *sources
             - *stream
         family-top:
-          files: ["${base-path}/commands/internal/top/**", "!$test"]
+          files: ["${base-path}/commands/top/**", "!$test"]
           list-mode: lax
           deny: *families
           allow:
-            - github.com/etcdkit/etcdkit/commands/internal/backup$ # the screen offers the actions and views of these three
-            - github.com/etcdkit/etcdkit/commands/internal/config$
-            - github.com/etcdkit/etcdkit/commands/internal/kube$
+            - github.com/etcdkit/etcdkit/commands/snapshot$ # the screen offers the actions and views of these three
+            - github.com/etcdkit/etcdkit/commands/config$
+            - github.com/etcdkit/etcdkit/commands/kube$
             - *damage
             - *examiner
             - *flagvalue
@@ -270,10 +270,10 @@ linters:
           files: ["${base-path}/cmd/**", "${base-path}/commands/**", "${base-path}/completions/**", "!$test"]
           deny:
             - { pkg: github.com/etcdkit/etcdkit/internal/testing, desc: "only for tests" }
-            - { pkg: github.com/etcdkit/etcdkit/commands/commandstest, desc: "only for tests" }
+            - { pkg: github.com/etcdkit/etcdkit/test/support/commandstest, desc: "only for tests" }
             - { pkg: go.etcd.io/etcd/etcdctl/v3, desc: "it changes cobra's globals and exits from helpers" }
             - { pkg: k8s.io/apiserver, desc: "it costs 4 ms at every start" }
-    # What belongs to the process is known to main and internal/cli alone;
+    # What belongs to the process is known to main and commands/shared/cli alone;
     # everybody else is handed it.
     forbidigo:
       analyze-types: true
@@ -306,7 +306,7 @@ linters:
     generated: strict
     presets: [std-error-handling]
     rules:
-      - path: '^(cmd|tools/(gen|conditions)|internal/testing)/|^internal/cli/[^/]*$|_test\.go$'
+      - path: '^(cmd|tools/(gen|conditions)|internal/testing)/|^commands/shared/cli/[^/]*$|_test\.go$'
         linters: [forbidigo]
       - path: '^(disk/.*_linux|internal/files/dirfd/.*|internal/kube/((schema|sample)/)?gen/.*)\.go$'
         linters: [forbidigo]

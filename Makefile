@@ -45,9 +45,9 @@ build: ## build bin/etcdkit, one static binary
 
 # Linking a test program takes up to five seconds, so make test selects by package. It runs the packages of WHOLE,
 # the tests of DECIDING that start no server, and the recoveries that use each node command.
-WHOLE = ./commands/internal/tour ./test/parity
+WHOLE = ./test/tour ./test/parity
 DECIDING = ./disk ./health ./health/maintain ./health/upgrade ./secrets ./snapshot/retention ./snapshot/repository \
-	./snapshot/archiver/plan ./snapshot/codec ./internal/config ./health/etcdlog ./health/slowlog ./internal/mvccdb \
+	./snapshot/archiver/plan ./snapshot/codec ./commands/shared/settings ./health/etcdlog ./health/slowlog ./internal/mvccdb \
 	./node ./snapshot/timeline
 RECOVERIES = ^Test(RestoreOfThreeNodes|StopAndStartOfAllNodes|ARebuildFinishesAfterARebootAtEachStep)$$
 
@@ -58,7 +58,7 @@ test: newest-reference ## show that the product works: every command, against re
 	@echo 'Running every command against real servers. The first result takes a minute or two.'
 	@( failed=0; \
 	  $(TEST) -json -skip '$(LONG)' $(WHOLE) || failed=1; \
-	  $(TEST) -json -run '$(RECOVERIES)' ./commands/internal/node || failed=1; \
+	  $(TEST) -json -run '$(RECOVERIES)' ./commands/node || failed=1; \
 	  $(TEST) -json -short $(DECIDING) || failed=1; \
 	  exit $$failed ) | $(SUMMARY) $(if $(PASSED),-passed '$(PASSED)')
 	@echo 'To run the tests of all packages, also those that -short has left out: make test-all'
@@ -93,7 +93,7 @@ test-all: newest-reference ## run the first tier of tests in all packages, or in
 
 # Each long test of CROWDED runs a whole cluster of imitated nodes. They would starve the tests of other packages, so
 # they run afterward.
-CROWDED = $(MODULE)/commands/internal/node
+CROWDED = $(MODULE)/commands/node
 long-tests-in = $(if $1,$(TEST) -json -timeout 30m -run '$(or $(RUN),$(LONG))' $(sort $1) || failed=1;)
 
 .PHONY: test-long
@@ -119,10 +119,10 @@ test-race: reference ## run both tiers under the race detector (needs a C compil
 
 # Packages that start goroutines, for the race step of CI. One that only calls them adds time, and finds nothing new.
 # A test of test/support/need fails if one is missing, and has the exceptions.
-SHARING = ./commands/app ./commands/ctl ./commands/internal/job ./commands/internal/restore ./commands/internal/sources ./commands/top \
+SHARING = ./commands/shared/app ./commands/ctl ./commands/job ./commands/shared/restoring ./commands/shared/sources ./commands/top/screen \
 	./disk ./health ./health/live ./secrets ./snapshot ./snapshot/changelog ./snapshot/archiver ./snapshot/changelog/watch \
-	./snapshot/repository ./snapshot/restore ./snapshot/verify ./internal/cli ./snapshot/codec ./health/examine \
-	./health/examine/lookback ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./internal/etcd/load \
+	./snapshot/repository ./snapshot/restore ./snapshot/verify ./commands/shared/cli ./snapshot/codec ./health/examine \
+	./health/examine/lookback ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./commands/ctl/internal/load \
 	./internal/etcd/mirror ./internal/keyspace ./internal/kube ./objects/sample ./internal/mvccdb ./node \
 	./internal/output/progress ./health/recovery ./snapshot/store ./objects
 
@@ -150,11 +150,11 @@ SEED ?= $(shell echo $$(($$(date -u +%s) / 86400 * 10000)))
 test-seeds: reference ## run the generated tests with the seeds of today, or from SEED on, and the kept incidents
 	@echo 'To repeat this run: make test-seeds SEED=$(SEED)'
 	$(TEST) -timeout 90m -run '^TestLongModel(OfClocks|OfRollbacks)?$$' ./snapshot -first-seed $(SEED) -seeds 5000
-	$(TEST) -timeout 90m -run '^TestLongRandomOperator$$' ./commands/internal/node -first-seed $(SEED) -seeds 100
-	$(TEST) -timeout 90m -run '^TestLongRandomIncidents$$' ./commands/internal/node -incidents kept
+	$(TEST) -timeout 90m -run '^TestLongRandomOperator$$' ./commands/node -first-seed $(SEED) -seeds 100
+	$(TEST) -timeout 90m -run '^TestLongRandomIncidents$$' ./commands/node -incidents kept
 	$(TEST) -timeout 90m -run '^TestLong(Accidents|RescueNeverClaimsMoreThanIsTrue)$$' ./snapshot/rescue -rescue.seed $(SEED)
-	$(TEST) -timeout 90m -run '^TestLongRandomJobs$$' ./commands/internal/job -first-seed $(SEED) -seeds 200
-	$(TEST) -timeout 90m -run '^TestLongCausesOfNewLogs$$' ./commands/internal/slowlog -first-seed $(SEED) -seeds 6 -matrix
+	$(TEST) -timeout 90m -run '^TestLongRandomJobs$$' ./commands/job -first-seed $(SEED) -seeds 200
+	$(TEST) -timeout 90m -run '^TestLongCausesOfNewLogs$$' ./commands/slowlog -first-seed $(SEED) -seeds 6 -matrix
 	ETCDKIT_PARITY_SEED=$(SEED) $(TEST) -timeout 90m -run '^TestLongRandomSessions$$' ./test/parity
 
 # RUNS is how often test-stress runs the tests. Tests that wait for a time in place of a condition fail under its load.
@@ -229,7 +229,7 @@ gen-kube: ## regenerate the tables of Kubernetes resources and objects (download
 
 .PHONY: picture
 picture: reference ## draw docs/top.svg from a running cluster
-	$(GO) test -count=1 -tags picture -run TestDrawThePictureOfTop -timeout 10m ./commands/internal/top
+	$(GO) test -count=1 -tags picture -run TestDrawThePictureOfTop -timeout 10m ./commands/top
 
 ##@ Install and release
 

@@ -97,7 +97,7 @@ nfpms:
       - { src: NOTICE, dst: /usr/share/doc/etcdkit/NOTICE, packager: deb, file_info: *readable }
       - { src: .release/THIRD_PARTY_NOTICES.md, dst: /usr/share/doc/etcdkit/THIRD_PARTY_NOTICES.md, packager: deb, file_info: *readable }
       - { src: CHANGELOG.md, dst: /usr/share/doc/etcdkit/CHANGELOG.md, packager: deb, file_info: *readable }
-      - { src: commands/internal/config/example.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml, packager: deb, file_info: *readable }
+      - { src: commands/config/example.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml, packager: deb, file_info: *readable }
       - { src: packaging/systemd/on-failure.example, dst: /usr/share/doc/etcdkit/examples/on-failure, packager: deb, file_info: *readable }
       - { src: packaging/prometheus/rules.yaml, dst: /usr/share/doc/etcdkit/examples/prometheus-rules.yaml, packager: deb, file_info: *readable }
       - { src: packaging/prometheus/prometheusrule.yaml, dst: /usr/share/doc/etcdkit/examples/prometheusrule.yaml, packager: deb, file_info: *readable }
@@ -107,7 +107,7 @@ nfpms:
       - { src: NOTICE, dst: /usr/share/licenses/etcdkit/NOTICE, type: license, file_info: *readable }
       - { src: .release/THIRD_PARTY_NOTICES.md, dst: /usr/share/licenses/etcdkit/THIRD_PARTY_NOTICES.md, type: license, file_info: *readable }
       - { src: CHANGELOG.md, dst: /usr/share/doc/etcdkit/CHANGELOG.md, type: doc, file_info: *readable }
-      - { src: commands/internal/config/example.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml, type: doc, file_info: *readable }
+      - { src: commands/config/example.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml, type: doc, file_info: *readable }
       - { src: packaging/systemd/on-failure.example, dst: /usr/share/doc/etcdkit/examples/on-failure, type: doc, file_info: *readable }
       - { src: packaging/prometheus/rules.yaml, dst: /usr/share/doc/etcdkit/examples/prometheus-rules.yaml, type: doc, file_info: *readable }
       - { src: packaging/prometheus/prometheusrule.yaml, dst: /usr/share/doc/etcdkit/examples/prometheusrule.yaml, type: doc, file_info: *readable }

@@ -16,7 +16,7 @@ func TestNarrowTablesKeepWhatPeopleComeFor(t *testing.T) {
 	t.Parallel()
 	lists := regexp.MustCompile(`(?s)[oO]ptional\w*(?:\(\) \[\]string \{\s*return|:| :?=)\s*\[\]string\{([^}]*)\}`)
 	// Here, the member is only the name inside a data directory, and the key is that of an encryption. A backup keeps its ID.
-	permitted := []string{"internal/db/rank.go: member", "internal/secrets/view.go: KEY", "internal/backup/list.go: name"}
+	permitted := []string{"db/rank.go: member", "secrets/view.go: KEY", "snapshot/list.go: name"}
 	found := 0
 	err := filepath.WalkDir(".", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/internal/job"
+	"github.com/etcdkit/etcdkit/commands/job"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/disk"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/secrets"
@@ -58,7 +58,7 @@ func kindCompleter(kind app.ArgKind, place int) completer {
 		app.ArgPermission:         offerWords("read", "write", "readwrite"),
 		app.ArgRepository:         offerRepositories,
 		app.ArgRepositoryName:     func(_ context.Context, p *prompt) []string { return p.repositoryNames() },
-		app.ArgRepositorySettings: offerList(offerWords(config.RepositorySettings()...)),
+		app.ArgRepositorySettings: offerList(offerWords(settings.RepositorySettings()...)),
 		app.ArgRole:               offerLive(completions.Roles),
 		app.ArgRoleOfUser:         offerRolesOfUser,
 		app.ArgSource:             offerSources,
@@ -131,7 +131,7 @@ func pathCompleter(flag string) completer {
 	case "data-dir", "wal-dir", "source-wal-dir", "scratch", "spool", "stage", "files-to":
 		return offerFolders
 	case "config":
-		return offerFilesOr(config.NoFile)
+		return offerFilesOr(settings.NoFile)
 	case "encryption-config":
 		return offerFilesOr("auto")
 	case "from":

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
 )
 
 func TestADurationMeansTheSameEverywhereExceptForMonths(t *testing.T) {

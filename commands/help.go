@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/nextstep"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 )
 
 // setHelp makes help pages fit a screen: lines are broken between words, and flags that
@@ -111,7 +111,7 @@ func pageFlags(cmd *cobra.Command) *pflag.FlagSet {
 	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
 	flags.SortFlags = cmd.Flags().SortFlags
 	add := func(f *pflag.Flag) {
-		if f.Name != "help" && !config.IsStoreFlag(f.Name) && cmd.Root().PersistentFlags().Lookup(f.Name) != f {
+		if f.Name != "help" && !settings.IsStoreFlag(f.Name) && cmd.Root().PersistentFlags().Lookup(f.Name) != f {
 			flags.AddFlag(f)
 		}
 	}
@@ -192,7 +192,7 @@ func hideShared(cmd *cobra.Command) (bucket bool, restore func()) {
 	}
 	cmd.Root().PersistentFlags().VisitAll(hide)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if config.IsStoreFlag(f.Name) {
+		if settings.IsStoreFlag(f.Name) {
 			bucket = true
 			hide(f)
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
@@ -153,7 +153,7 @@ func TestLargeHelpPagesGroupTheirFlags(t *testing.T) {
 		}
 		leaf.InitDefaultHelpFlag()
 		leaf.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			shared := leaf.Root().PersistentFlags().Lookup(f.Name) != nil || config.IsStoreFlag(f.Name) || strings.HasPrefix(f.Name, "to-s3-")
+			shared := leaf.Root().PersistentFlags().Lookup(f.Name) != nil || settings.IsStoreFlag(f.Name) || strings.HasPrefix(f.Name, "to-s3-")
 			if !shared && !f.Hidden && f.Deprecated == "" && !names["--"+f.Name] {
 				t.Errorf("%s does not list --%s", leaf.CommandPath(), f.Name)
 			}

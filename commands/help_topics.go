@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -61,13 +61,13 @@ func environmentPage(root *cobra.Command) string {
 	usages := map[string]string{}
 	eachCommand(root, func(cmd *cobra.Command) {
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if name := config.Variable(f); name != "" && usages[name] == "" {
+			if name := settings.Variable(f); name != "" && usages[name] == "" {
 				_, usages[name] = pflag.UnquoteUsage(f)
 			}
 		})
 	})
-	usages[config.OutputVariable] = "output format, like -o"
-	usages[config.ReadOnlyVariable] = readOnlyHelp
+	usages[settings.OutputVariable] = "output format, like -o"
+	usages[settings.ReadOnlyVariable] = readOnlyHelp
 	var terms []output.Term
 	for _, name := range slices.Sorted(maps.Keys(usages)) {
 		terms = append(terms, output.Term{Name: "  " + name, Text: usages[name]})

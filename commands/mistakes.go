@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/internal/kube"
-	"github.com/etcdkit/etcdkit/commands/internal/playground"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/kube"
+	"github.com/etcdkit/etcdkit/commands/playground"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 )
@@ -199,7 +199,7 @@ func explainFlagValue(cmd *cobra.Command, err error) error {
 		}
 	}
 	if !ok {
-		return config.ExplainInvalid(err)
+		return settings.ExplainInvalid(err)
 	}
 	flag := missing.GetFlag()
 	err = fmt.Errorf("--%s requires a value", flag.Name)

@@ -1,6 +1,6 @@
 // Package commands is the root of the etcdkit command tree, with its help, completion and
-// suggestions. Each family of native commands has a package below internal; the commands
-// of etcdctl and etcdutl are in packages ctl and utl.
+// suggestions. Each family of native commands has a package that is named as it is typed. The commands
+// of etcdctl and etcdutl are in packages ctl and utl, and what several families need is below shared.
 package commands
 
 import (
@@ -12,23 +12,23 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/config"
 	"github.com/etcdkit/etcdkit/commands/ctl"
-	"github.com/etcdkit/etcdkit/commands/internal/backup"
-	"github.com/etcdkit/etcdkit/commands/internal/cluster"
-	"github.com/etcdkit/etcdkit/commands/internal/config"
-	"github.com/etcdkit/etcdkit/commands/internal/db"
-	"github.com/etcdkit/etcdkit/commands/internal/disk"
-	"github.com/etcdkit/etcdkit/commands/internal/job"
-	"github.com/etcdkit/etcdkit/commands/internal/kube"
-	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
-	"github.com/etcdkit/etcdkit/commands/internal/node"
-	"github.com/etcdkit/etcdkit/commands/internal/playground"
-	"github.com/etcdkit/etcdkit/commands/internal/secrets"
-	"github.com/etcdkit/etcdkit/commands/internal/slowlog"
-	"github.com/etcdkit/etcdkit/commands/internal/top"
+	"github.com/etcdkit/etcdkit/commands/db"
+	"github.com/etcdkit/etcdkit/commands/disk"
+	"github.com/etcdkit/etcdkit/commands/health"
+	"github.com/etcdkit/etcdkit/commands/job"
+	"github.com/etcdkit/etcdkit/commands/kube"
+	"github.com/etcdkit/etcdkit/commands/node"
+	"github.com/etcdkit/etcdkit/commands/playground"
+	"github.com/etcdkit/etcdkit/commands/secrets"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/nextstep"
+	"github.com/etcdkit/etcdkit/commands/slowlog"
+	"github.com/etcdkit/etcdkit/commands/snapshot"
+	"github.com/etcdkit/etcdkit/commands/top"
 	"github.com/etcdkit/etcdkit/commands/utl"
-	"github.com/etcdkit/etcdkit/internal/cli"
 )
 
 // program is one of the programs that this binary can be.
@@ -136,7 +136,7 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 	root.SetIn(a.In)
 	root.CompletionOptions.DisableDefaultCmd = true // it has its own
 	native := branches(a)
-	added := ctl.Additions{Alarm: cluster.NewAlarmRecoverCmd, Check: cluster.NewCheckConsistencyCmd, Member: cluster.NewMemberReplaceCmd}
+	added := ctl.Additions{Alarm: health.NewAlarmRecoverCmd, Check: health.NewCheckConsistencyCmd, Member: health.NewMemberReplaceCmd}
 	app.Grow(root, groupByTask(root, append(ctl.Native(a, added), native...)), line)
 	var names []string
 	for _, b := range native {
@@ -177,13 +177,13 @@ func branches(a *app.App) []app.Branch {
 		{"hashkv", nextstep.Local, utl.NativeHashKV},
 		{"migrate", nextstep.Local, utl.NativeMigrate},
 		{"db", nextstep.Local, db.NewCmd},
-		{"snapshot", nextstep.Local, backup.NewCmd},
+		{"snapshot", nextstep.Local, snapshot.NewCmd},
 		{"job", nextstep.Local, job.NewCmd},
-		{"health", nextstep.Cluster, cluster.NewHealthCmd},
+		{"health", nextstep.Cluster, health.NewHealthCmd},
 		{"node", nextstep.Local, node.NewCmd},
 		{"top", nextstep.Cluster, top.NewCmd},
 		{"slowlog", nextstep.Local, slowlog.NewCmd},
-		{"defrag-all", nextstep.Cluster, cluster.NewDefragAllCmd},
+		{"defrag-all", nextstep.Cluster, health.NewDefragAllCmd},
 		{"disk", nextstep.Local, disk.NewCmd},
 		{"secrets", nextstep.Local, secrets.NewCmd},
 		{"kube", nextstep.Cluster, kube.NewCmd},

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -23,7 +23,7 @@ func acceptSourceEitherWay(cmd *cobra.Command) {
 		rewriteArguments(cmd, sourceToFlag)
 	case !hasFromFlag && beginsWithOnlySource(app.ArgKinds(cmd)):
 		cmd.Flags().String("from", "", "same as the argument SOURCE")
-		config.Filled(cmd.Flags(), "from")
+		settings.Filled(cmd.Flags(), "from")
 		app.Must(cmd.Flags().MarkHidden("from"))
 		rewriteArguments(cmd, sourceToArgument)
 	}

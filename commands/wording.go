@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/duration"
 )
 
@@ -19,7 +19,7 @@ func reword(root *cobra.Command) {
 		}
 		cmd.Use = strings.Replace(cmd.Use, " [options]", "", 1) // cobra appends [flags]
 		shorten := func(f *pflag.Flag) {
-			config.ReadDecimal(f)
+			settings.ReadDecimal(f)
 			_, done := f.Value.(shortDuration)
 			_, formatsItself := f.Value.(app.Guesser)
 			if !done && !formatsItself && f.Value.Type() == "duration" {

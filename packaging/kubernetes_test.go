@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/etcdkit/etcdkit/commands/commandstest"
+	"github.com/etcdkit/etcdkit/test/support/commandstest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
 

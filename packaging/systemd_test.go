@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/commands/commandstest"
+	"github.com/etcdkit/etcdkit/test/support/commandstest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
 

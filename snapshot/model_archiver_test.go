@@ -11,7 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
-// archiverRun is one run of the archiver. The timeline says where it continues, and archiving.Next says what it does. Only the
+// archiverRun is one run of the archiver. The timeline says where it continues, and plan.Next says what it does. Only the
 // answers of the cluster are simulated.
 type archiverRun struct {
 	*simulation

@@ -20,4 +20,4 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make gen-check
-      - run: go test -run '^Test(Links|Guides|CommandsInGuides)' ./commands/internal/manual ./internal/hint
+      - run: go test -run '^Test(Links|Guides|CommandsInGuides)' ./test/manual ./internal/hint

@@ -10,13 +10,13 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/cli/start"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/cli/start"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 )
 
 func main() {
 	env := cli.System()
 	env.GRPCLog, env.GCPercent, env.LowerPriority = grpclog.SetLoggerV2, start.SetGCPercent, cli.LowerPriority
-	os.Exit(commands.Main(context.Background(), config.TakeArgs(), env))
+	os.Exit(commands.Main(context.Background(), settings.TakeArgs(), env))
 }

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc/grpclog"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -26,12 +26,12 @@ func (t *tree) connection() (etcd.Config, error) {
 		return t.Connection()
 	}
 	log := t.upstreamLog()
-	if err := config.FillUpstream(t.inheritedFlags(), t.Env, log); err != nil {
+	if err := settings.FillUpstream(t.inheritedFlags(), t.Env, log); err != nil {
 		return etcd.Config{}, coded(exitError, errors.Join(err, errPrinted))
 	}
 	t.setGRPCLog()
 	c, err := t.Global.UpstreamConnection(func(flag string) bool { return t.cmd.Flags().Changed(flag) }, t.Env)
-	if empty, ok := errors.AsType[*config.EmptyFileError](err); ok {
+	if empty, ok := errors.AsType[*settings.EmptyFileError](err); ok {
 		return c, coded(exitBadArgs, empty)
 	}
 	if err != nil {
@@ -125,7 +125,7 @@ func (t *tree) setGRPCLog() {
 	log := grpclog.NewLoggerV2(io.Discard, io.Discard, t.Err)
 	if t.Global.Debug {
 		log = grpclog.NewLoggerV2WithVerbosity(t.Err, t.Err, t.Err, 4)
-		config.Dump(t.Err, t.inheritedFlags())
+		settings.Dump(t.Err, t.inheritedFlags())
 	}
 	if t.GRPCLog != nil {
 		t.GRPCLog(log)

@@ -14,9 +14,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/mirror"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -110,7 +110,7 @@ func (o *mirrorOptions) destination(t *tree, endpoint string) (etcd.Config, erro
 	if err != nil {
 		return c, cli.Usage(err)
 	}
-	c.Auth, err = config.UpstreamAuth(c.Auth, "Destination Password: ", t.Env)
+	c.Auth, err = settings.UpstreamAuth(c.Auth, "Destination Password: ", t.Env)
 	return c, err
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 )
 
 func newOptionsCmd(t *tree) *cobra.Command {
@@ -64,7 +64,7 @@ func bucketFlags(root *cobra.Command) *pflag.FlagSet {
 	all := pflag.NewFlagSet("bucket", pflag.ContinueOnError)
 	if cmd, _, err := root.Find([]string{"snapshot", "save"}); err == nil {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			if config.IsStoreFlag(f.Name) {
+			if settings.IsStoreFlag(f.Name) {
 				all.AddFlag(f)
 			}
 		})

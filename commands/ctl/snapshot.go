@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/client/v3/snapshot"
 
-	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
 )
 
 // newSnapshotCmd is etcdctl's snapshot command, for upstream's dialect only. The

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -94,7 +94,7 @@ func parseWatchLine(words []string, envKey, envRange string, upstream bool) (wat
 		if errors.Is(err, pflag.ErrHelp) {
 			err = errors.New(err.Error()) // cobra would show the help of the whole command
 		}
-		return watchTarget{}, opts, reworded(err, "%v%s", config.ExplainInvalid(err), suggestFlag(fs, err))
+		return watchTarget{}, opts, reworded(err, "%v%s", settings.ExplainInvalid(err), suggestFlag(fs, err))
 	}
 	line.before = fs.Args()
 	if dash := fs.ArgsLenAtDash(); dash >= 0 {

@@ -6,8 +6,8 @@ package utl
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
 )
 
 // New returns the etcdutl tree and the function that reports its errors.

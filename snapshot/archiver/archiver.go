@@ -59,8 +59,8 @@ type Options struct {
 	// Protect, if set, returns the present protection of new bases and segments from deletion.
 	Protect func() store.Lock
 
-	Interval  time.Duration // after which a segment is stored; 0 selects follower.DefaultInterval
-	MaxBytes  int64         // size at which a segment is stored earlier; 0 selects follower.DefaultMaxBytes
+	Interval  time.Duration // after which a segment is stored; 0 selects watch.DefaultInterval
+	MaxBytes  int64         // size at which a segment is stored earlier; 0 selects watch.DefaultMaxBytes
 	BaseEvery time.Duration // 0 selects DefaultBaseEvery
 	// MaxBacklog is the number of revisions that are read with a watch when the log continues. If there
 	// are more, they are read from a new base. 0 selects DefaultMaxBacklog.
@@ -138,7 +138,7 @@ type archiver struct {
 type cursor struct {
 	writer      changelog.Writer
 	secret      *mvccpb.KeyValue // the key of this run's lock, nil if the cluster lacks it
-	end         *watch.Position  // where the next watch begins; nil for the reasons in archiving.NoEnd
+	end         *watch.Position  // where the next watch begins; nil for the reasons in plan.NoEnd
 	overdue     int64            // see fallBehind
 	nextBase    time.Time        // earliest start of a base for a backlog; zero until this goroutine has saved a base
 	basePause   time.Duration    // before nextBase, if the log was refused after the last base

@@ -36,7 +36,7 @@ func positionAfter(base *repository.Manifest) watch.Position {
 	return at
 }
 
-// save saves a base, if possible from a member other than the watched one. copied is only set for archiving.CatchUp.
+// save saves a base, if possible from a member other than the watched one. copied is only set for plan.CatchUp.
 func (a *archiver) save(ctx context.Context, task plan.Action, copied *databaseCopy) (*repository.Manifest, error) {
 	a.saving.Lock()
 	defer a.saving.Unlock()

@@ -1,5 +1,5 @@
 // Package archiver archives a cluster continuously: it takes backups, called bases, and writes every
-// change after them to the log of package archive.
+// change after them to the log of package changelog.
 //
 // The log has no gap as long as the cluster still has the changes after its end. Run therefore continues
 // after every failure that can pass. If changes were lost, or if the cluster was restored from a backup,

@@ -150,7 +150,7 @@ func readRevision(ctx context.Context, client Client) (*clientv3.GetResponse, er
 	return client.Get(ctx, probeKey, clientv3.WithCountOnly())
 }
 
-// step connects to a member, and does what archiving.Next says. done is true if the log is complete and the run is to end.
+// step connects to a member, and does what plan.Next says. done is true if the log is complete and the run is to end.
 func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	from := a.Save.Now()
 	client, now, err := a.connect(ctx)

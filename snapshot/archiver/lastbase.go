@@ -27,7 +27,7 @@ func (a *archiver) dueBaseContext(ctx context.Context) (_ context.Context, stop 
 	}
 }
 
-// untilApart returns a context that ends with follower.ErrHistory if the cluster leaves the lineage of the log.
+// untilApart returns a context that ends with watch.ErrHistory if the cluster leaves the lineage of the log.
 func (a *archiver) untilApart(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	a.record(discardIfApart(cancel))

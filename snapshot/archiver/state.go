@@ -82,7 +82,7 @@ func (s *state) forgetLog() {
 	s.live, s.since = changelog.Mark{}, changelog.Mark{}
 }
 
-// apply adds facts, and then passes an observation, which can be nil, to archiving.Next.
+// apply adds facts, and then passes an observation, which can be nil, to plan.Next.
 func (s *state) apply(o plan.Observation, facts ...fact) (action plan.Action) {
 	for _, f := range facts {
 		f.addTo(s)

@@ -24,7 +24,7 @@ var (
 
 // Moment selects a state of a cluster in the past. The zero value selects the newest backup.
 type Moment struct {
-	Revision int64 // archive.End selects the end of the log
+	Revision int64 // changelog.End selects the end of the log
 	// Time, if set, selects the last revision that had certainly been written by then.
 	Time time.Time
 }

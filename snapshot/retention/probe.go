@@ -36,7 +36,7 @@ func (p *prober) logOf(b *timeline.Backup) *changelog.Log {
 	return &changelog.Log{Repository: p.Repo, ClusterID: p.cluster, Lineage: b.Lineage}
 }
 
-// IsIntact reads the data only if the store has no checksums, like [archive.Log.Connects].
+// IsIntact reads the data only if the store has no checksums, like [changelog.Log.Connects].
 func (p *prober) IsIntact(b *timeline.Backup) bool {
 	return store.TraitsOf(p.Repo).Checksums || p.remember(p.intact, b, func(b *repository.Backup) bool { return b.IsIntact(p.ctx, p.Repo) })
 }

@@ -1,3 +1,3 @@
-// Package watch watches a cluster and cuts its changes into the segments of package archive. It first proves that
+// Package watch watches a cluster and cuts its changes into the segments of package changelog. It first proves that
 // the cluster continues the history of the log.
 package watch

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 	"github.com/etcdkit/etcdkit/test/support/process"
@@ -30,7 +30,7 @@ func Main(m *testing.M) {
 		env := cli.System()
 		env.GRPCLog = grpclog.SetLoggerV2                                            // as main does
 		env.CompletionTimeout, _ = time.ParseDuration(os.Getenv(CompletionVariable)) // without it, the default applies
-		os.Exit(commands.Main(context.Background(), config.TakeArgs(), env))
+		os.Exit(commands.Main(context.Background(), settings.TakeArgs(), env))
 	}
 	programs := map[string]func(){"etcdkit": run, "etcdctl": run, "etcdutl": run}
 	time.Local = time.UTC             // golden files contain times

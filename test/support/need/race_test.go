@@ -16,14 +16,14 @@ import (
 
 // onlyAtNight are the packages that start goroutines, but that the race step of CI leaves to the nightly make test-race.
 var onlyAtNight = map[string]string{
-	"commands":                     onlyAResult,
-	"commands/internal/backup":     "its one goroutine draws the progress of the archiver, and its tests take minutes",
-	"commands/internal/kube":       onlyAResult,
-	"commands/internal/logfiles":   noTests,
-	"commands/internal/peers":      noTests,
-	"commands/internal/playground": "its goroutines only run a member or the traffic, and close a channel at the end",
-	"commands/internal/top":        onlyAResult,
-	"health/maintain":              onlyAResult,
+	"commands":                 onlyAResult,
+	"commands/snapshot":        "its one goroutine draws the progress of the archiver, and its tests take minutes",
+	"commands/kube":            onlyAResult,
+	"commands/shared/logfiles": noTests,
+	"commands/shared/peers":    noTests,
+	"commands/playground":      "its goroutines only run a member or the traffic, and close a channel at the end",
+	"commands/top":             onlyAResult,
+	"health/maintain":          onlyAResult,
 }
 
 const (

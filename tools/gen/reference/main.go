@@ -20,8 +20,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	generated "github.com/etcdkit/etcdkit/completions"
-	"github.com/etcdkit/etcdkit/internal/cli"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 

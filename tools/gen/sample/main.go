@@ -1,4 +1,4 @@
-// Gen writes the objects of a small, invented Kubernetes cluster for package sample:
+// Command sample writes the objects of a small, invented Kubernetes cluster for package sample:
 //
 //	go run . FILE
 //

@@ -1,0 +1,324 @@
+package db
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/etcd/mirror"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/wholefile"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+const putBackHelp = `Writes the keys with a prefix from SOURCE into the live cluster, for example after
+they were deleted by mistake. It shows their number and asks first; without a
+terminal, it requires --yes.
+
+Only keys that do not exist are written. --overwrite also replaces those with
+another value, after it has saved them to a file that put-back can read. A key is
+skipped if somebody writes it meanwhile, or if its lease is gone. The keys get
+new revisions. After a failure, run the command again.
+
+Keys of Kubernetes are refused without --force, because they would bypass the API
+server: use "etcdkit kube extract".
+
+` + sources.Help + `
+SOURCE can also be "live" with --rev, or a file from "get -o json".
+
+Exit codes: 0 done, or nothing to write; 1 failed, or SOURCE has no such keys; 2
+wrong usage; 3 SOURCE is damaged; 4 SOURCE is unreadable; 5 refused or not
+confirmed.`
+
+type putBackOptions struct {
+	sources.Flags
+	prefix, saveTo    string
+	overwrite, dryRun bool
+}
+
+func newDBPutBackCmd(a *app.App) *cobra.Command {
+	var o putBackOptions
+	cmd := &cobra.Command{
+		Annotations: app.Changes(1, app.Guarded).Takes(app.ArgSourceOrLive).FlagTakes("prefix", app.ArgSourceKey).FlagTakes("save-to", app.ArgFile).
+			CommonFlags("prefix rev dry-run overwrite"),
+		Use: "put-back SOURCE --prefix PREFIX", Short: "Write deleted keys back into the live cluster", Long: putBackHelp,
+		Example: "  etcdkit db put-back @main/latest --prefix /app/ --dry-run\n  etcdkit db put-back live --rev 4711 --prefix /app/\n" +
+			"  etcdkit db put-back dump.json --prefix '' --overwrite",
+		Args: cobra.ExactArgs(1),
+	}
+	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
+		if err := o.check(args[0]); err != nil {
+			return err
+		}
+		return o.run(ctx, a, args[0])
+	})
+	o.Bind(cmd)
+	o.BindTimeout(cmd)
+	fs := cmd.Flags()
+	fs.StringVar(&o.prefix, "prefix", "", "write the keys with this prefix; '' for all keys")
+	fs.Int64Var(&o.Revision, "rev", 0, "read SOURCE at this revision (default the latest revision)")
+	fs.BoolVar(&o.overwrite, "overwrite", false, "also replace keys that exist with another value")
+	fs.StringVar(&o.saveTo, "save-to", "", "new file for the keys that --overwrite replaces (default replaced-TIME.json)")
+	fs.BoolVar(&o.dryRun, "dry-run", false, "only list the keys that would be created and replaced")
+	settings.Filled(fs, "save-to")
+	return cmd
+}
+
+func (o *putBackOptions) check(source string) error {
+	switch {
+	case !o.FlagSet.Changed("prefix"):
+		return cli.Usage(hint.With(errors.New("--prefix is required"), "for all keys, write --prefix ''"))
+	case o.Revision < 0:
+		return cli.Usagef("--rev %d: a revision cannot be negative", o.Revision)
+	case o.saveTo != "" && !o.overwrite:
+		return cli.Usagef("--save-to requires --overwrite")
+	case sources.LiveOr(source) == "" && o.Revision == 0:
+		return cli.Usage(hint.With(errors.New("live requires --rev, a revision before the keys were lost"),
+			"find the revision that deleted one of the keys:%s", hint.Command("etcdkit", "db", "history", "live", "KEY")))
+	}
+	return nil
+}
+
+func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (err error) {
+	from, err := o.open(ctx, a, source)
+	if err != nil {
+		return sources.JudgeOpening(sources.LiveOr(source), err)
+	}
+	defer func() { err = errors.Join(err, from.Close()) }()
+	to, err := o.OpenKeys(ctx, a, "")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, to.Close()) }()
+	p := &mirror.PutBack{From: keyspace.Side{Source: from.Source, Range: keyspace.Range{Prefix: o.prefix, Revision: o.Revision}}, To: to.Live}
+	p.Guarded, err = kubernetesPrefixes(ctx, a, from, to)
+	if err != nil {
+		return sources.JudgeSource(err)
+	}
+	replaced := &replacedKeys{path: o.saveTo, discard: o.dryRun}
+	defer replaced.abandon()
+	if o.overwrite {
+		if replaced.path == "" {
+			replaced.path = "replaced-" + a.Now().UTC().Format("20060102T150405.000Z") + ".json"
+		}
+		p.SaveReplaced = replaced.add
+	}
+	if err := p.Plan(ctx); err != nil {
+		return sources.JudgeSource(err)
+	}
+	if from.File != nil {
+		sources.NoteLog(ctx, a, from.File)
+	}
+	if err := o.checkPlan(a, source, p.Outcome); err != nil {
+		return err
+	}
+	if o.dryRun || p.Created+p.Replaced == 0 {
+		return a.Print(putBackResult(p, o.dryRun, ""))
+	}
+	if err := a.Confirm(fmt.Sprintf("create %s and replace %d in %s?", output.Count(p.Created, "key"), p.Replaced, to.Name)); err != nil {
+		return err
+	}
+	saved, err := replaced.keep()
+	if err != nil {
+		return err
+	}
+	err = hint.With(p.Write(ctx), "run the command again to write the other keys")
+	return errors.Join(a.Print(putBackResult(p, false, saved)), err)
+}
+
+// open opens a dump, or any other source.
+func (o *putBackOptions) open(ctx context.Context, a *app.App, source string) (*sources.Keyspace, error) {
+	file, err := regular.Open(source)
+	if err == nil {
+		defer file.Close()
+	}
+	isDump := err == nil && keyspace.IsDump(file) && sources.SnapshotOfManifest(source) == ""
+	if sources.LiveOr(source) == "" || !isDump {
+		return o.OpenKeys(ctx, a, sources.LiveOr(source))
+	}
+	if o.Revision != 0 {
+		return nil, cli.Usagef("--rev cannot be used with a dump, which has no history")
+	}
+	if info, err := file.Stat(); err == nil && info.Size() > keyspace.MaxDump {
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s is larger than %s", source, output.Bytes(keyspace.MaxDump)), "use a snapshot instead"))
+	}
+	dump, err := keyspace.ReadDump(file)
+	if err != nil {
+		return nil, cli.Usage(fmt.Errorf("%s: %w", source, err))
+	}
+	if dump.More {
+		a.Warn("%s was written with a limit, so keys are missing from it", source)
+	}
+	return &sources.Keyspace{Source: dump, Name: source, Close: func() error { return nil }}, nil
+}
+
+// kubernetesPrefixes returns where Kubernetes keeps its keys in one of the keyspaces.
+func kubernetesPrefixes(ctx context.Context, a *app.App, all ...*sources.Keyspace) ([]string, error) {
+	prefixes := slices.Clone(a.Global.Found.KeyPrefixes)
+	for _, keys := range all {
+		found, _, err := keys.Kubernetes(ctx)
+		if etcd.Is(err, rpctypes.ErrPermissionDenied) { // this user cannot look, so the usual places count
+			found, err = kube.UsualPrefixes(), nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		prefixes = append(prefixes, found...)
+	}
+	if len(prefixes) > 0 {
+		prefixes = append(prefixes, distro.BootstrapPrefix)
+	}
+	return prefixes, nil
+}
+
+// checkPlan refuses a source without the keys, and keys of Kubernetes.
+func (o *putBackOptions) checkPlan(a *app.App, source string, plan mirror.Outcome) error {
+	if plan.Created+plan.Replaced+plan.Same+plan.Different+len(plan.NoLease) == 0 {
+		return hint.With(fmt.Errorf("%s has no keys with the prefix %q", source, o.prefix), "check the prefix, or use a backup or a revision from before the keys were lost")
+	}
+	if plan.BelowGuard == 0 || a.Global.Force {
+		return nil
+	}
+	extract := []string{"etcdkit", "kube", "extract", "recovered", "--clean", "-n", "NAMESPACE"}
+	if sources.LiveOr(source) != "" {
+		extract = append(extract, "--from", source)
+	}
+	if o.Revision != 0 {
+		extract = append(extract, "--rev", fmt.Sprint(o.Revision))
+	}
+	return cli.Guard(hint.With(fmt.Errorf("refusing to write %s of Kubernetes below %s without --force", output.Count(plan.BelowGuard, "key"), plan.GuardedPrefix),
+		"a write to etcd bypasses the API server; write the objects to files for kubectl apply instead:%s", hint.Command(append(extract, sources.AccessFlags(o.FlagSet)...)...)))
+}
+
+// replacedKeys is the file for what --overwrite replaces. It appears only before the first write.
+type replacedKeys struct {
+	path    string
+	discard bool
+	file    *wholefile.File
+	dump    *keyspace.DumpWriter
+}
+
+func (r *replacedKeys) add(key *keyspace.Record) (err error) {
+	if r.discard {
+		return nil
+	}
+	if r.file == nil {
+		if _, err := os.Lstat(r.path); err == nil {
+			return cli.Usage(hint.With(fmt.Errorf("%s exists", r.path), "name a new file with --save-to"))
+		}
+		r.file, err = wholefile.Create(r.path)
+		if err != nil {
+			return hint.With(fmt.Errorf("save the keys that would be replaced: %v", err), "name another file with --save-to") //nolint:errorlint // not about SOURCE
+		}
+		r.dump = keyspace.NewDumpWriter(r.file)
+	}
+	return r.dump.Add(key)
+}
+
+// keep completes the file, and returns its name, or "" if no key is replaced.
+func (r *replacedKeys) keep() (string, error) {
+	if r.file == nil {
+		return "", nil
+	}
+	if err := r.dump.Close(); err != nil {
+		return "", fmt.Errorf("save the keys that would be replaced: %w", err)
+	}
+	file := r.file
+	r.file = nil
+	return r.path, file.Keep()
+}
+
+func (r *replacedKeys) abandon() {
+	if r.file != nil {
+		_ = r.file.Discard() // the command has failed already
+	}
+}
+
+// putBackView is the result of db put-back.
+type putBackView struct {
+	DryRun    bool     `json:"dryRun"`    // nothing was written; the numbers are those of the plan
+	Created   int      `json:"created"`   // keys that did not exist
+	Replaced  int      `json:"replaced"`  // keys that had another value
+	Same      int      `json:"same"`      // keys that already have the value
+	Different int      `json:"different"` // keys that keep another value, without --overwrite
+	LeaseGone []string `json:"leaseGone"` // keys that were skipped, because their lease is gone
+	Changed   []string `json:"changed"`   // keys that were skipped, because somebody wrote them meanwhile
+	SavedTo   string   `json:"savedTo"`   // the file with the replaced keys
+
+	WouldCreate  []string `json:"wouldCreate"`  // names of the keys; only with --dry-run
+	WouldReplace []string `json:"wouldReplace"` // names of the keys; only with --dry-run
+}
+
+func putBackResult(p *mirror.PutBack, dryRun bool, saved string) output.Result {
+	var create, replace []string
+	if dryRun {
+		create, replace = p.Planned()
+	}
+	v := putBackView{
+		DryRun: dryRun, Created: p.Created, Replaced: p.Replaced, Same: p.Same, Different: p.Different, SavedTo: saved,
+		LeaseGone: shownKeys(p.NoLease), Changed: shownKeys(p.Changed), WouldCreate: shownKeys(create), WouldReplace: shownKeys(replace),
+	}
+	return output.Result{JSON: v, Simple: v.simple}
+}
+
+func shownKeys(keys []string) []string {
+	shown := make([]string, len(keys))
+	for i, key := range keys {
+		shown[i] = output.Printable(kube.ShownKey([]byte(key)))
+	}
+	return shown
+}
+
+func (v putBackView) simple(w io.Writer) {
+	for _, key := range v.WouldCreate {
+		fmt.Fprintln(w, "create ", key)
+	}
+	for _, key := range v.WouldReplace {
+		fmt.Fprintln(w, "replace", key)
+	}
+	format := "Created %s, replaced %d"
+	if v.DryRun {
+		format = "Would create %s, and replace %d"
+	}
+	output.Text(w, 2, fmt.Sprintf(format, output.Count(v.Created, "key"), v.Replaced))
+	if v.Same > 0 {
+		output.Text(w, 2, fmt.Sprintf("Already there: %s with the same value", output.Count(v.Same, "key")))
+	}
+	if v.Different > 0 {
+		output.Text(w, 2, fmt.Sprintf("Kept: %s with another value; --overwrite replaces such keys", output.Count(v.Different, "key")))
+	}
+	writeSkipped(w, v.LeaseGone, "whose lease is gone")
+	writeSkipped(w, v.Changed, "that somebody wrote meanwhile")
+	if v.SavedTo != "" {
+		output.Text(w, 2, "The replaced keys are in "+v.SavedTo+"; to undo the replacing, run:")
+		fmt.Fprintln(w, hint.Indent+hint.ShellLine("etcdkit", "db", "put-back", v.SavedTo, "--prefix", "", "--overwrite"))
+	}
+}
+
+func writeSkipped(w io.Writer, keys []string, why string) {
+	const shown = 10
+	if len(keys) == 0 {
+		return
+	}
+	names := strings.Join(keys[:min(len(keys), shown)], ", ")
+	if len(keys) > shown {
+		names += ", and others; -o json lists all"
+	}
+	output.Text(w, 2, fmt.Sprintf("Skipped: %s %s: %s", output.Count(len(keys), "key"), why, names))
+}

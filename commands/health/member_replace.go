@@ -1,0 +1,147 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// NewMemberReplaceCmd returns the command "member replace".
+func NewMemberReplaceCmd(a *app.App) *cobra.Command {
+	var opts maintain.ReplaceOptions
+	var abort string
+	cmd := &cobra.Command{
+		Annotations: app.Unabbreviated(app.Changes(1, app.Guarded)).Takes(app.ArgMember),
+		Use:         "replace OLD | replace --abort ID",
+		Short:       "Replace a member with a new one",
+		Long: `Replaces the member OLD (its ID, its name, or one of its URLs) and shows how
+each step affects the quorum. The new member is added as a learner. The command
+prints how to start the new member, waits until it has caught up, and promotes
+it.
+
+If OLD is not alive, or if the new member takes over its peer URL, OLD is
+removed first. Otherwise OLD stays until the new member has a vote. If OLD
+is a living voter and must be removed first, the command asks for confirmation.
+It does not ask with --yes, or if standard input is not a terminal.
+
+If the member keeps its machine, and etcd is a static pod or a systemd service,
+run "etcdkit node rejoin" there instead. On a node of a distribution that adds
+members itself, such as k3s, the command changes nothing and prints its steps.
+
+All steps are checked before the first one starts. If the command is
+interrupted, run it again to resume, or cancel the replacement with --abort,
+which removes the new member if it is still a learner.
+
+Exit codes: 0 replaced; 1 failed, or the new member was not ready by --deadline;
+2 wrong usage; 4 no endpoint answered; 5 not confirmed, or refused: the quorum
+is or would be lost, etcd would not accept the new member, or another
+maintenance command is running; 129, 130, 131, 143 ended by a signal.`,
+		Example: "  etcdkit member replace m2 --name m4 --peer-urls https://10.0.0.4:2380 \\\n      --dry-run\n  etcdkit member replace --abort 8f1a3c5d7e9b2046",
+		Args:    app.Named(cobra.MaximumNArgs(1)),
+		RunE: a.Run(func(ctx context.Context, args []string) error {
+			if abort != "" {
+				return abortReplace(ctx, a, args, maintain.AbortOptions{Old: abort, DryRun: opts.DryRun})
+			}
+			if len(args) == 0 {
+				return cli.Usagef("missing argument: the member to replace (its ID, its name, or one of its URLs)")
+			}
+			opts.Old, opts.Force = args[0], a.Global.Force
+			return runMemberReplace(ctx, a, opts)
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&opts.Name, "name", "", "name of the new member")
+	f.StringSliceVar(&opts.PeerURLs, "peer-urls", nil, "peer URLs of the new member")
+	f.DurationVar(&opts.Deadline, "deadline", maintain.DefaultReplaceDeadline, "how long to wait for the new member to start and catch up")
+	f.StringVar(&abort, "abort", "", "cancel the unfinished replacement of the member with this ID")
+	f.BoolVar(&opts.DryRun, "dry-run", false, "show the plan and change nothing")
+	return cmd
+}
+
+func abortReplace(ctx context.Context, a *app.App, args []string, opts maintain.AbortOptions) error {
+	if len(args) > 0 {
+		return cli.Usagef("--abort ID accepts no further arguments, got %q", args[0])
+	}
+	tools, endpoints, err := a.Tools(ctx, nil)
+	if err != nil {
+		return err
+	}
+	report := newOutcomeReport(a)
+	report.follow(&tools)
+	out, err := maintain.AbortReplace(ctx, tools, endpoints, opts)
+	return errors.Join(a.Print(report.result(out, err)), app.Judged(err))
+}
+
+func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOptions) error {
+	if _, err := a.Settings(); err != nil {
+		return err
+	}
+	node := a.Global.Found
+	if node.Advice.OwnsMembers {
+		return cli.Guard(hint.With(fmt.Errorf("%w: %s adds, names and starts its members itself", maintain.ErrRefused, node.Name),
+			"%s\n%s", distro.BeforeReplacing(), node.Advice.Replace))
+	}
+	if node.Operable() {
+		a.Note("if the member keeps its machine, one command does everything; %s", node.ToReplace("that node"))
+	}
+	if node.Advice.Replace != nil {
+		a.Note("this command replaces only the member; %s can replace the whole node:\n%s", node.Name, node.Advice.Replace)
+	}
+	if opts.Name == "" || len(opts.PeerURLs) == 0 {
+		return cli.Usagef("--name and --peer-urls of the new member are required")
+	}
+	opts.PeerURLs = health.CleanURLs(opts.PeerURLs)
+	if err := app.CheckPeerURLs(opts.PeerURLs); err != nil {
+		return err
+	}
+	tools, endpoints, err := a.Tools(ctx, nil)
+	if err != nil {
+		return err
+	}
+	report := newOutcomeReport(a)
+	report.endWith(opts.DryRun, func(o *maintain.Outcome, err error) string {
+		if err != nil || len(o.Steps) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("OK: the new member %s has replaced %s", opts.Name, opts.Old)
+	})
+	report.follow(&tools)
+	opts.Added = func(command string) {
+		report.clear()
+		if pod := distro.PodOf(opts.PeerURLs, a.Getenv); pod != nil {
+			fmt.Fprintf(a.Err, "\n%s\n\n", pod.ToJoin())
+			return
+		}
+		if node.Name != "" {
+			fmt.Fprintf(a.Err, "\n%s\n\n", node.ToJoin())
+			return
+		}
+		fmt.Fprintf(a.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n\n", etcd.AddTLS(opts.PeerURLs), command)
+	}
+	if a.InTTY { // a job cannot answer
+		opts.ConfirmRemoval = func(old health.Member) error {
+			if len(report.heldPlan) > 0 && !a.Global.Yes { // the answer depends on it
+				report.print(func(w io.Writer) { writePlan(w, "plan:", report.heldPlan) })
+			}
+			return a.Confirm(fmt.Sprintf("%s is alive and has a vote. Remove it, and replace it with a new, empty member?", old.Named()))
+		}
+	}
+	opts.Progress = app.TellPromotion(report.progress)
+	out, err := maintain.Replace(ctx, tools, endpoints, opts)
+	if a.LockExpired(ctx, out, err) {
+		report.plans, report.steps = 0, 0
+		out, err = maintain.Replace(ctx, tools, endpoints, opts)
+	}
+	return errors.Join(a.Print(report.result(out, err)), app.Judged(err))
+}

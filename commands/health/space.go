@@ -1,0 +1,72 @@
+package health
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/flagvalue"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// bindSpace defines the flags for the free disk space of members.
+func bindSpace(f *pflag.FlagSet, diskFree, dataDirs *[]string) {
+	f.StringSliceVar(diskFree, "disk-free", nil, "free disk space of a member on another host, as NAME=SIZE; may be repeated")
+	f.StringSliceVar(dataDirs, "data-dir", nil, "data directory of a member on this host, as NAME=DIR, to measure its free disk space; may be repeated")
+}
+
+// freeSpace returns the free bytes of each member given by the flags.
+func freeSpace(diskFree, dataDirs []string) (map[string]int64, error) {
+	free := map[string]int64{}
+	for _, pair := range diskFree {
+		name, size, ok := strings.Cut(pair, "=")
+		if !ok {
+			return nil, cli.Usagef("invalid --disk-free %q: want NAME=SIZE, such as m1=20GiB", pair)
+		}
+		n, err := flagvalue.ParseBytes(size)
+		if err != nil {
+			return nil, cli.Usagef("--disk-free %s: %w", name, err)
+		}
+		free[name] = n
+	}
+	for _, pair := range dataDirs {
+		name, dir, ok := strings.Cut(pair, "=")
+		if !ok {
+			return nil, cli.Usagef("invalid --data-dir %q: want NAME=DIR, such as m1=/var/lib/etcd", pair)
+		}
+		n, err := freespace.Of(dir)
+		if err != nil {
+			return nil, cli.Usagef("--data-dir %s: %w", name, err)
+		}
+		free[name] = int64(n)
+	}
+	return free, nil
+}
+
+// addLocalSpace adds the free disk space of the member that discovery found on this host. It asks
+// the member for its ID, because several members can advertise its URL.
+func addLocalSpace(ctx context.Context, a *app.App, doors health.Doors, free map[string]int64) {
+	node := a.Global.Found
+	if node.DataDir == "" || node.LocalURL == "" {
+		return
+	}
+	n, err := freespace.Of(node.DataDir)
+	if err != nil {
+		return
+	}
+	ctx, cancel := a.Timeout(ctx)
+	defer cancel()
+	client, err := doors.Dial(ctx, node.LocalURL)
+	if err != nil {
+		return // the plan reports the member, and its disk as not checked
+	}
+	defer client.Close()
+	if status, err := client.Status(ctx, node.LocalURL); err == nil {
+		free[output.ID(status.Header.GetMemberId())] = int64(n)
+	}
+}

@@ -1,2 +1,0 @@
-// Package backup is the snapshot commands: they save, list, verify, prune and copy backups.
-package backup

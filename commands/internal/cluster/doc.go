@@ -1,3 +1,0 @@
-// Package cluster is the commands that check and maintain a running cluster: health, defrag-all, alarm recover,
-// check consistency and member replace.
-package cluster

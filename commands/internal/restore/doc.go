@@ -1,2 +1,0 @@
-// Package restore is snapshot restore, and the steps of it that other commands take: see [Flags.Pin].
-package restore

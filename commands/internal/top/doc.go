@@ -1,2 +1,0 @@
-// Package top is the top command. It feeds the screens of commands/top from a cluster.
-package top

@@ -1,0 +1,289 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+)
+
+// Installation changes one job, for job apply, job set and snapshot init. It compares what is wanted with what is there, and
+// does nothing if they agree. Otherwise it tests the new settings, stores them, and then changes the scheduler. So wherever
+// it is killed, a scheduled job has settings that have worked.
+type Installation struct {
+	Scheduler     scheduler.Scheduler // nil if this machine has none
+	Before, After scheduler.Status
+
+	Schedule scheduler.Schedule // "" only tests the job that is installed
+	Form     scheduler.Form
+	Changes  jobfile.Values
+	// Confirm looks for the effect of a test run that has ended without an error. It may be nil.
+	Confirm func(context.Context) error
+
+	Differences []string // in words; see Compare
+	IsTested    bool
+	Warnings    []string // of the test run
+	NewLimit    string   // of the age check, if it has replaced another one
+
+	d       Directory
+	name    string
+	program string
+	applyOptions
+	creates bool   // the test run may create the repository
+	tested  *basis // of the test run that has passed
+}
+
+// Installation finds a job, and returns an installation that keeps its form. It is usable even after an error. The job
+// may write in these directories, and in those that its stored settings name.
+func (d Directory) Installation(ctx context.Context, name string, writes ...string) (*Installation, error) {
+	j := d.job(name)
+	j.Writes = writes
+	if file, err := d.readJobs(); err == nil && file.Has(name) { // Plan and the test run report the errors
+		s, _ := d.resolve(file, name, nil)
+		j.Writes = append(j.Writes, s.writes()...)
+	}
+	return d.installationOf(ctx, j)
+}
+
+func (d Directory) installationOf(ctx context.Context, j scheduler.Job) (*Installation, error) {
+	scheduler, status, err := d.locate(ctx, j)
+	in := &Installation{Scheduler: scheduler, Before: status, After: status, Form: status.Form, Changes: jobfile.Values{}, d: d, name: j.Name}
+	in.program, _ = program() // locate has returned this error
+	return in, err
+}
+
+// Installs reports whether the job gets a schedule.
+func (in *Installation) Installs() bool { return in.Schedule != "" && in.Schedule != scheduler.Off }
+
+// Existed reports whether the job was scheduled before.
+func (in *Installation) Existed() bool { return in.Before.Schedule != scheduler.Off }
+
+// IsToRun reports whether the machine has the job afterwards.
+func (in *Installation) IsToRun() bool { return in.Installs() || (in.Existed() && in.Schedule == "") }
+
+// IsChanged reports whether Compare has found a difference.
+func (in *Installation) IsChanged() bool { return len(in.Differences) > 0 }
+
+func (in *Installation) schedulerFiles(ctx context.Context) ([]string, error) {
+	files, err := in.Scheduler.Plan(ctx, in.Schedule, in.Form)
+	if errors.Is(err, scheduler.ErrOtherJob) {
+		return nil, cli.Guard(err)
+	}
+	return files, err
+}
+
+// Plan returns the files that Apply would write to install the job, or why it would refuse.
+func (in *Installation) Plan(ctx context.Context) ([]string, error) {
+	files, err := in.schedulerFiles(ctx)
+	if err != nil || in.Form == scheduler.Direct {
+		return files, err
+	}
+	_, _, err = in.edit()
+	return append(files, in.d.path(scheduler.JobsFile)), err
+}
+
+// edit returns the file as it is now, and with the changes.
+func (in *Installation) edit() (before, after *jobfile.File, err error) {
+	before, err = in.d.readJobs()
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(in.Changes) == 0 {
+		return before, before, nil
+	}
+	after, err = before.With(in.name, in.Changes)
+	return before, after, err
+}
+
+// store reads the file again, because somebody may have edited it during the test run.
+func (in *Installation) store() error {
+	if in.Form == scheduler.Direct {
+		return nil
+	}
+	before, after, err := in.edit()
+	if err != nil || after.Equal(before) {
+		return err
+	}
+	return cmp.Or(os.MkdirAll(filepath.Dir(after.Path), 0o700), after.Write())
+}
+
+// Apply gives the job its settings and its schedule, unless it has them.
+func (in *Installation) Apply(ctx context.Context) error {
+	if err := in.Compare(ctx); err != nil || in.dryRun {
+		return err
+	}
+	if in.IsChanged() || in.retest {
+		if err := in.install(ctx); err != nil {
+			return err
+		}
+	}
+	in.d.forgetFailedApply(in.name)
+	if err := in.announce(); err != nil {
+		in.d.a.Warn("job %s has no metrics until its first run: %v", in.name, err)
+	}
+	return nil
+}
+
+func (in *Installation) install(ctx context.Context) error {
+	unlock, err := in.d.a.LockConfig(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	switch {
+	case in.Schedule == scheduler.Off:
+		err = in.disable(ctx)
+	case in.Installs() && in.IsChanged():
+		err = in.Scheduler.Install(ctx, in.Schedule, in.Form, in.testAndStore)
+	case in.Existed():
+		err = in.testAndStore(ctx)
+	}
+	if err != nil || in.Scheduler == nil {
+		return err
+	}
+	in.After, err = in.Scheduler.Status(ctx, in.d.a.Now())
+	if err != nil {
+		return err
+	}
+	if err := in.recordTest(ctx); err != nil {
+		in.d.a.Warn("cannot record the test run of job %s, so the next one will be repeated: %v", in.name, err)
+	}
+	return in.writeLimit()
+}
+
+// recordTest comes last, so that an installation that was killed is repeated.
+func (in *Installation) recordTest(ctx context.Context) error {
+	if in.tested == nil {
+		return nil
+	}
+	definition, err := in.Scheduler.Definition(ctx)
+	if err != nil {
+		return err
+	}
+	in.tested.addSecret(factDefinition, definition)
+	return in.d.stateOf(in.name).writeBasis(*in.tested)
+}
+
+// disable ends the job. The results of a managed one are deleted, or the alerts would report that it has stopped.
+func (in *Installation) disable(ctx context.Context) error {
+	state := in.d.stateOf(in.name)
+	results := []string{in.d.Machine.MetricsFile(in.d.job(in.name)), state.commandMetrics(), state.recordFile(), state.chatMark()} // named after the units
+	if in.Scheduler != nil {
+		if err := in.Scheduler.Remove(ctx); err != nil {
+			return err
+		}
+	}
+	if in.Form == scheduler.Managed && (in.Existed() || state.hasRecord()) {
+		if err := removeFiles(results...); err != nil {
+			return err
+		}
+	}
+	if err := in.store(); err != nil {
+		return fmt.Errorf("the job is disabled, but its settings are unchanged: %w", err)
+	}
+	return nil
+}
+
+// testAndStore runs the job as its scheduler will, and stores its settings if that works.
+func (in *Installation) testAndStore(ctx context.Context) error {
+	if in.Form == scheduler.Managed {
+		if err := in.prepareTest(); err != nil {
+			return err
+		}
+		defer os.Remove(in.d.path(draftFile))
+	}
+	state := in.d.stateOf(in.name)
+	s, settingsErr := in.wantedSettings() // before the test, so that an edit during it does not count as tested
+	relied := in.d.basisOf(s, in.program, state.readBasis().Salt)
+	done := in.d.a.Waiting(2*time.Second, "a test run of the job")
+	printed, err := in.Scheduler.Try(ctx, in.Form)
+	done()
+	in.Warnings = state.takeTrial().Warnings
+	if err == nil && in.Confirm != nil {
+		err = in.Confirm(ctx)
+	}
+	printed = strings.TrimSpace(printed)
+	if err != nil && printed != "" {
+		err = hint.Replace(err, "the job has printed:\n> %s", strings.ReplaceAll(output.PrintableLines(printed), "\n", "\n> "))
+	}
+	if err != nil {
+		return fmt.Errorf("the job fails as %s runs it: %w", in.Scheduler.Name(), err)
+	}
+	in.IsTested = true
+	if err := in.store(); err != nil || settingsErr != nil { // only a direct job passes with settings that cannot be read
+		return err
+	}
+	in.tested = &relied
+	return state.rememberKey(s)
+}
+
+// prepareTest creates the directories that a job cannot create in its sandbox, and the draft of its settings.
+func (in *Installation) prepareTest() error {
+	s, err := in.wantedSettings()
+	if err != nil {
+		return cli.Usage(err)
+	}
+	switch {
+	case in.creates && s.localRepository() != "":
+		err = os.MkdirAll(s.localRepository(), 0o700)
+	case s.kind == scheduler.Verify:
+		err = os.MkdirAll(in.d.Machine.ScratchDirectory(in.d.job(in.name)), 0o700)
+	}
+	if err != nil {
+		return err
+	}
+	return in.writeDraft(s.kind)
+}
+
+// writeDraft writes a file with only this job, for its test run.
+func (in *Installation) writeDraft(kind scheduler.Kind) error {
+	_, file, err := in.edit()
+	if err != nil {
+		return err
+	}
+	values := jobfile.Values{jobfile.KeyKind: {string(kind)}}
+	if in.creates {
+		values["no-create"] = []string{"false"}
+	}
+	own, _ := file.Settings(in.name, nil, nil) // resolve has checked them
+	maps.Copy(values, own)
+	draft, err := jobfile.Parse(in.d.path(draftFile), nil)
+	if err == nil {
+		draft, err = draft.With(in.name, values)
+	}
+	if err != nil {
+		return err
+	}
+	return cmp.Or(os.MkdirAll(filepath.Dir(draft.Path), 0o700), draft.Write())
+}
+
+// writeLimit fits the limit of the age check to a new schedule of the main job. Otherwise a limit of the operator stays.
+func (in *Installation) writeLimit() error {
+	if in.name != scheduler.Main || !in.Installs() || !in.After.Has(in.Schedule) {
+		return nil
+	}
+	variables, err := scheduler.ReadVariables(in.d.path(scheduler.VariablesFile))
+	if err != nil {
+		return err
+	}
+	limit := variables.Values[scheduler.MaxAgeVariable]
+	if limit != "" && in.Schedule.Interval() == in.Before.Schedule.Interval() {
+		return nil
+	}
+	if limit != "" && limit != in.Schedule.MaxAge() {
+		in.NewLimit = in.Schedule.MaxAge()
+	}
+	variables.Set(scheduler.MaxAgeVariable, in.Schedule.MaxAge())
+	return variables.Write()
+}

@@ -1,0 +1,262 @@
+package job
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/internal/duration"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+)
+
+const mainRepository = "@" + scheduler.Repository
+
+// jobSettings are everything that decides what a job does.
+type jobSettings struct {
+	name      string
+	kind      scheduler.Kind
+	schedule  scheduler.Schedule
+	timeLimit time.Duration
+	retryFor  time.Duration
+	values    jobfile.Values
+	sources   map[string]string // where each value stands
+	variables map[string]string
+	arguments []string // of the kind's command, with its name
+	config    *settings.File
+}
+
+func (s jobSettings) repository() string { return s.values.First(jobfile.KeyRepository) }
+
+// defaultsOf returns the defaults of a kind.
+func defaultsOf(kind scheduler.Kind) jobfile.Values {
+	defaults := jobfile.Values{}
+	for name, value := range kind.Traits().Defaults {
+		defaults[name] = []string{value}
+	}
+	if kind.Traits().Retries {
+		defaults[jobfile.KeyRetryFor] = []string{"10m"}
+	}
+	return defaults
+}
+
+// kindOf returns the kind of a job with these settings.
+func kindOf(name string, own jobfile.Values) (scheduler.Kind, error) {
+	kind, all := own.First(jobfile.KeyKind), strings.Join(scheduler.Kinds(), ", ")
+	switch {
+	case scheduler.IsKind(name) && (kind == "" || kind == name):
+		return scheduler.Kind(name), nil
+	case kind == "":
+		return "", hint.With(errors.New("kind is missing"), "set --kind to one of %s, or use one of these as the name", all)
+	case !scheduler.IsKind(kind):
+		return "", fmt.Errorf("invalid kind %q: want one of %s", kind, all)
+	case scheduler.IsReserved(name):
+		return "", fmt.Errorf("invalid kind %s: this name is reserved for a job of the kind %s", kind, name)
+	}
+	return scheduler.Kind(kind), nil
+}
+
+// resolve layers and checks the settings of a job. After an error, it returns those that it could read.
+func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values) (s jobSettings, err error) {
+	own, mistake := file.Settings(name, nil, typed)
+	s = jobSettings{name: name, values: own}
+	variables, variablesErr := d.readVariables()
+	if variablesErr == nil {
+		s.variables = variables.Values
+	}
+	s.kind, err = kindOf(name, own)
+	if err != nil {
+		return s, cmp.Or(mistake, file.Fault(name, err))
+	}
+	var configErr error
+	s.config, configErr = d.readConfig()
+	s.sources = map[string]string{}
+	defaults, defaultsErr := d.defaultsFor(s)
+	for name := range own {
+		s.sources[name] = scheduler.JobsFile
+	}
+	s.values, _ = file.Settings(name, defaults, typed)
+	err = cmp.Or(s.parseKeys(), refuseFlags(own))
+	if err == nil {
+		s.arguments, err = argumentsOf(d.a, s)
+	}
+	return s, cmp.Or(mistake, file.Fault(name, err), variablesErr, configErr, defaultsErr)
+}
+
+// sourceDefault is the source of a setting that stands in no file.
+const sourceDefault = "default"
+
+// defaultsFor adds what the other files of the directory say to the defaults of a kind, and notes each source in s.
+// s has only the job's own values.
+func (d Directory) defaultsFor(s jobSettings) (defaults jobfile.Values, err error) {
+	defaults = jobfile.Values{}
+	add := func(source string, values jobfile.Values) {
+		for name, value := range values {
+			defaults[name], s.sources[name] = value, source
+		}
+	}
+	add(sourceDefault, defaultsOf(s.kind))
+	add(mainRepository+" in "+filepath.Base(d.Config), inheritedFromMain(s))
+	switch limit := s.variables[scheduler.MaxAgeVariable]; {
+	case s.kind == scheduler.Age && limit != "":
+		add(scheduler.MaxAgeVariable+" in "+scheduler.VariablesFile, jobfile.Values{"max": {limit}})
+	case s.kind == scheduler.Verify:
+		if s.values["level"] != nil || s.values["chain"] != nil {
+			delete(defaults, "drill")
+		}
+		scratch := d.Machine.ScratchDirectory(d.job(s.name))
+		if _, err := os.Stat(scratch); err == nil { // job set creates it
+			add(sourceDefault, jobfile.Values{"scratch": {scratch}})
+		}
+	case s.name == scheduler.Main:
+		add(sourceDefault, jobfile.Values{jobfile.KeyRepository: {mainRepository}})
+		flags, err := parseFlags(d.a, s.kind, splitWords(s.variables[scheduler.FlagsVariable]))
+		add(scheduler.FlagsVariable+" in "+scheduler.VariablesFile, flags)
+		if err != nil {
+			return defaults, fmt.Errorf("%s: %s: %w", d.path(scheduler.VariablesFile), scheduler.FlagsVariable, err)
+		}
+	}
+	return defaults, nil
+}
+
+// inheritedFromMain returns the keys of @main and the content of its backups, for a repository without a key of its own.
+// It never returns retention rules.
+func inheritedFromMain(s jobSettings) jobfile.Values {
+	own := s.configured().Settings
+	if s.config == nil || s.repository() == "" || own["encrypt-to"].Values != nil {
+		return nil
+	}
+	inherited := jobfile.Values{}
+	for _, flag := range s.kind.Traits().Inherits {
+		if values := s.config.Repositories[scheduler.Repository].Settings[flag].Values; values != nil && own[flag].Values == nil {
+			inherited[flag] = values
+		}
+	}
+	return inherited
+}
+
+// configured returns the repository of the job. Only one that is named with @ has settings.
+func (s jobSettings) configured() settings.Repository {
+	rest, isNamed := strings.CutPrefix(s.repository(), "@")
+	if !isNamed || s.config == nil {
+		return settings.Repository{URL: s.repository()}
+	}
+	name, _, _ := strings.Cut(rest, "/")
+	return s.config.Repositories[s.config.RepositoryName(name)]
+}
+
+// encrypts reports whether a backup job has a recipient. A location also gets that of a configured repository at the same place.
+func (s jobSettings) encrypts() bool {
+	const flag = "encrypt-to"
+	hasKey := s.effective(flag) != "" || s.variables["ETCDKIT_ENCRYPT_TO"] != ""
+	if s.config != nil && !strings.HasPrefix(s.repository(), "@") {
+		for _, r := range s.config.Repositories {
+			hasKey = hasKey || (r.Settings[flag].Values != nil && r.IsAt(store.WithSlash(s.repository())))
+		}
+	}
+	return s.kind == scheduler.Backup && hasKey
+}
+
+// storesClearText reports whether a backup job would save without encryption. One without a repository saves nothing.
+func (s jobSettings) storesClearText() bool {
+	return s.kind == scheduler.Backup && s.configured().URL != "" && !s.encrypts()
+}
+
+// checkRepositoryName returns an error if the configuration lacks the repository that a job names with @.
+func (d Directory) checkRepositoryName(s jobSettings) error {
+	if !s.kind.Traits().UsesRepository || s.configured().URL != "" {
+		return nil
+	}
+	err := fmt.Errorf("the repository %s is not in %s", s.repository(), d.Config)
+	if s.config == nil || len(s.config.Repositories) == 0 {
+		return hint.With(err, "set up encrypted backups first, to a directory or a bucket:%s",
+			d.withConfig("etcdkit", "snapshot", "init", "/var/backups/etcd/", "--schedule", "hourly"))
+	}
+	return hint.With(err, "name one of its repositories in %s, or with --repository:%s", scheduler.JobsFile, d.withConfig("etcdkit", "config", "get-repositories"))
+}
+
+// parseKeys reads and checks the settings that are not flags of the command.
+func (s *jobSettings) parseKeys() (err error) {
+	s.schedule, err = scheduler.ParseSchedule(s.switchable(jobfile.KeySchedule, scheduler.Off.String()))
+	if err != nil {
+		return fmt.Errorf("invalid schedule %w", err)
+	}
+	limit := s.values.First(jobfile.KeyTimeLimit)
+	s.timeLimit, err = duration.Parse(limit)
+	if err != nil || s.timeLimit <= 0 {
+		return fmt.Errorf("invalid time-limit %q: want a duration such as 30m or 2h", limit)
+	}
+	retry := s.switchable(jobfile.KeyRetryFor, "0s")
+	s.retryFor, err = duration.Parse(cmp.Or(retry, "0s"))
+	if err != nil || s.retryFor < 0 {
+		return fmt.Errorf("invalid retry-for %q: want a duration such as 10m, or off", retry)
+	}
+	switch repository, metrics := s.repository(), s.values.First(jobfile.KeyMetricsFile); {
+	case s.retryFor > 0 && !s.kind.Traits().Retries:
+		return fmt.Errorf("a job of the kind %s does not try again, so it has no retry-for", s.kind)
+	case metrics != "" && !filepath.IsAbs(metrics):
+		return errors.New("invalid metrics-file: want an absolute path")
+	case repository != "" && !s.kind.Traits().UsesRepository:
+		return fmt.Errorf("a job of the kind %s has no repository", s.kind)
+	case repository == "" && s.kind.Traits().UsesRepository:
+		return hint.With(errors.New("repository is missing"), "set --repository to the directory or bucket for this copy")
+	case store.IsRemote(repository) && strings.Contains(repository, "@"):
+		return errors.New("invalid repository: want a URL without credentials")
+	case repository != "" && repository[0] != '@' && !store.IsRemote(repository) && !filepath.IsAbs(repository):
+		return errors.New(`invalid repository: want "@NAME", a bucket, or the absolute path of a directory`)
+	}
+	return nil
+}
+
+// switchable returns the value of a key, or whenOff if that is off. Ansible reads an unquoted off as a boolean, and writes false.
+func (s jobSettings) switchable(key, whenOff string) string {
+	value := s.values.First(key)
+	if strings.EqualFold(value, "off") || strings.EqualFold(value, "false") {
+		return whenOff
+	}
+	return value
+}
+
+// localRepository returns the directory of the job's repository, or "".
+func (s jobSettings) localRepository() string {
+	if url := s.configured().URL; !store.IsRemote(url) {
+		return url
+	}
+	return ""
+}
+
+// writes returns the directories in which the job writes, besides those of its results.
+func (s jobSettings) writes() []string {
+	directories := []string{s.values.First("stage"), s.values.First("scratch")}
+	if s.kind.Traits().WritesRepository {
+		directories = append(directories, s.localRepository())
+	}
+	if metrics := s.values.First(jobfile.KeyMetricsFile); metrics != "" {
+		directories = append(directories, filepath.Dir(metrics))
+	}
+	return slices.DeleteFunc(directories, func(path string) bool { return !filepath.IsAbs(path) })
+}
+
+// cluster says what selects the cluster of the job. It is "" for the etcd that the job finds on this machine.
+func (s jobSettings) cluster() string {
+	for _, flag := range []string{"endpoints", "discovery-srv", "context", "discover"} {
+		if s.values[flag] != nil {
+			return flag + " " + strings.Join(s.values[flag], ",")
+		}
+	}
+	for _, flag := range []string{"endpoints", "discovery-srv", "context", "discover"} {
+		suffix := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+		if value := cmp.Or(s.variables["ETCDKIT_"+suffix], s.variables["ETCDCTL_"+suffix]); value != "" {
+			return flag + " " + value
+		}
+	}
+	return ""
+}

@@ -1,0 +1,90 @@
+package node
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/node"
+)
+
+const stopHelp = `Stops the API server and then etcd on this machine, and waits until both have
+ended. It warns if the cluster loses its quorum. It restarts the kubelet, which
+could otherwise ignore the stop. Other pods keep running.
+
+The stop holds across a reboot, until "node start": manifests move to
+` + distro.StoppedManifests + `, and a systemd service gets a drop-in.`
+
+const startHelp = `Starts etcd and then the API server on this machine. It waits until both serve,
+unless the cluster needs further nodes for its quorum. It restarts the controller
+manager and the scheduler if their kubeconfig files have changed. If a pod has
+failed, it restarts the kubelet, which could otherwise ignore a corrected
+manifest.
+
+It refuses if a peer answers for another cluster, as after a restore: then use
+"node rejoin". If that cluster appears during the start, etcd is stopped again.
+Without --force, it also refuses an empty data directory, a member that its
+peers do not know, another cluster on a former peer, and certificates that have
+expired or lack the address of this node.`
+
+func newStopCmd(a *app.App) *cobra.Command {
+	var o options
+	var abandon bool
+	cmd := &cobra.Command{
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)),
+		Use:         "stop", Short: "Stop the API server and etcd on this machine", Long: stopHelp + sharedHelp,
+		Example: "  etcdkit node stop --dry-run\n  etcdkit node stop --yes",
+		Args:    cobra.NoArgs,
+		RunE: a.Run(func(ctx context.Context, _ []string) error {
+			return o.switchServices(ctx, a, node.Stop, func(m *node.Machine) (*node.Plan, error) { return m.PlanStop(ctx, abandon) })
+		}),
+	}
+	o.bind(cmd)
+	cmd.Flags().BoolVar(&abandon, "abandon", false, "also give up an unfinished restore, rejoin or rebuild, and show the way back")
+	return cmd
+}
+
+func newStartCmd(a *app.App) *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Annotations: app.Changes(0, app.Guarded),
+		Use:         "start", Short: "Start etcd and the API server on this machine", Long: startHelp + sharedHelp,
+		Example: "  etcdkit node start --dry-run\n  etcdkit node start --yes",
+		Args:    cobra.NoArgs,
+		RunE: a.Run(func(ctx context.Context, _ []string) error {
+			return o.switchServices(ctx, a, node.Start, func(m *node.Machine) (*node.Plan, error) { return m.PlanStart(ctx) })
+		}),
+	}
+	o.bind(cmd)
+	return cmd
+}
+
+// switchServices stops or starts a node, also one that has only an API server.
+func (o *options) switchServices(ctx context.Context, a *app.App, procedure node.Procedure, plan func(*node.Machine) (*node.Plan, error)) error {
+	if err := refuseRemote(a, "context"); err != nil {
+		return err
+	}
+	found, err := discover(a)
+	isHalfBuilt := procedure == node.Stop && !found.Operable() && node.IsRebuilding(a.Machine) // nothing runs yet, but the job can be given up
+	if err != nil && !isHalfBuilt {
+		return err
+	}
+	onlyAPIServer := found.LocalURL == "" && found.Etcd.Manager == distro.Unmanaged && found.APIServer.Manager != distro.Unmanaged
+	if !found.Operable() && !onlyAPIServer && !isHalfBuilt {
+		step := hint.Step{Why: string(procedure) + " etcd by hand, with the tool that runs it on this node", Command: found.Advice.Start}
+		if procedure == node.Stop {
+			step.Command = found.Advice.Stop
+		}
+		return byHand(found, hint.Steps{step})
+	}
+	return o.onMachine(ctx, a, found, procedure, func(m *node.Machine) error {
+		p, err := plan(m)
+		if err != nil {
+			return err
+		}
+		return o.run(ctx, a, m, p, nil)
+	})
+}

@@ -1,0 +1,65 @@
+package secrets
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/secrets"
+)
+
+var errNoConfig = errors.New("objects are encrypted, but the API server of this node has no --encryption-provider-config, so it cannot read them")
+
+// judgeAPIServer compares the scan of a live cluster with the API server of this node, and changes the next steps.
+func judgeAPIServer(a *app.App, r *secrets.Report) error {
+	node := a.Global.Found
+	isLive := func(k secrets.KeyUse) bool { return k.Counts[secrets.Live] > 0 }
+	ownPrefixes := node.KeyPrefixes
+	if ownPrefixes == nil {
+		ownPrefixes = []string{"/registry"}
+	}
+	switch {
+	case a.Global.Typed("endpoints"): // it may be another cluster
+	case node.LacksEncryption() && slices.Equal(r.Prefixes, ownPrefixes) && slices.ContainsFunc(r.Keys, isLive):
+		r.Next = []secrets.Step{{
+			Goal:    "give the API server its encryption configuration back",
+			Why:     "find the encryption configuration with these keys, on a control-plane node or in a backup, and check it; a new key cannot read the objects",
+			Command: "etcdkit secrets scan --decrypt-check --encryption-config FILE",
+		}, {Why: "pass that file to the API server with --encryption-provider-config, mount it into its pod if it has one, and restart it"}}
+		if node.Name == distro.Kubeadm {
+			r.Next = append(r.Next, secrets.Step{
+				Why:     "add both to extraArgs and extraVolumes of apiServer, because an upgrade removes them from the manifest",
+				Command: "kubectl -n kube-system edit configmap kubeadm-config",
+			})
+		}
+		return cli.Verdict(errNoConfig)
+	case node.HasUnloadedEncryption(a.Machine):
+		a.Warn("the API server of this node has not loaded %s since its last change", node.EncryptionConfig)
+		restart := secrets.Step{Why: "restart the API server, which has not loaded this configuration; first check that the file has every key in use, and that the other API servers know its first key"}
+		if node.APIServer.Manager != distro.Unmanaged {
+			restart.Command = distro.RestartCommand
+		}
+		// The steps without a command correct the file.
+		at := slices.IndexFunc(r.Next, func(s secrets.Step) bool { return s.Command != "" })
+		if at < 0 {
+			at = len(r.Next)
+		}
+		r.Next = slices.Insert(r.Next, at, restart)
+	}
+	return nil
+}
+
+// forMetrics returns the report, in which all encrypted objects count as unreadable if the API server has no keys.
+func forMetrics(r *secrets.Report, apiErr error) *secrets.Report {
+	if apiErr == nil {
+		return r
+	}
+	counted, encrypted := *r, 0
+	for _, k := range r.Keys {
+		encrypted += k.Counts[secrets.Live]
+	}
+	counted.NotOpened = max(r.NotOpened, encrypted)
+	return &counted
+}

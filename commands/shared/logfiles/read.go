@@ -1,0 +1,72 @@
+package logfiles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/etcdlog"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// ErrSeveralMembers means that a log was read to its end, but tells the story of no single member.
+var ErrSeveralMembers = errors.New("the messages of several members")
+
+// Read passes the files of a log to a reader, and returns what they show about starts, quorum and other clusters.
+func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]diagnosis.LogProblem, error) {
+	var story diagnosis.Story
+	reader.VisitLine = story.Add
+	for _, file := range l.Files {
+		story.File = NameOf(file)
+		reader.SkipRepeats()
+		err := readFile(ctx, a, reader, file)
+		switch {
+		case errors.Is(err, etcdlog.ErrArchive):
+			return nil, cli.CannotTell(hint.With(err, "unpack it, and pass the directory"))
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			a.Warn("%s is cut off; only its beginning was read", filepath.Base(story.File))
+		case err != nil:
+			return nil, err
+		}
+	}
+	if reader.IsReversed() {
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s has its newest messages first", l.Label), "run journalctl without -r or logcli with --forward, or reverse the lines with tac"))
+	}
+	if story.IsOfSeveralMembers() {
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s has %w", story.File, ErrSeveralMembers), "pass a file for each member, or a directory with them"))
+	}
+	return story.Problems(l.Member, l.Label), nil
+}
+
+func readFile(ctx context.Context, a *app.App, reader *etcdlog.Reader, name string) error {
+	in := a.Input()
+	if name != StandardInput {
+		file, err := os.Open(name) //nolint:gosec,forbidigo // the user names the file, which can be the pipe of <(kubectl logs)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		defer context.AfterFunc(ctx, func() { _ = file.Close() })() // this ends a read from a pipe
+		in = file
+	}
+	err := reader.Read(ctx, in)
+	if _, hasName := errors.AsType[*fs.PathError](err); err != nil && !hasName {
+		return fmt.Errorf("read %s: %w", NameOf(name), err)
+	}
+	return err
+}
+
+// NotUnderstood returns the failure for logs without a message of etcd.
+func NotUnderstood(lines int64, labels string) error {
+	err := fmt.Errorf("found no message of etcd in %s of %s", output.Count(int(lines), "line"), labels)
+	return cli.CannotTell(hint.With(err, "pass the messages of an etcd server, as text or JSON (not CSV), plain or compressed with gzip; "+
+		"join indented messages with jq -c; for slowlog, etcd 3.4 needs --logger=zap"))
+}

@@ -1,0 +1,111 @@
+package nextstep
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+)
+
+// Flags are the arguments of this run that suggested commands may need, each as --NAME or --NAME=VALUE.
+type Flags struct {
+	Connection, Store []string
+	// Tree returns all commands. If it is nil, each command counts as one that connects.
+	Tree func() *cobra.Command
+}
+
+// Complete returns a shell line in which each call of etcdkit has the flags that it needs.
+func (f Flags) Complete(line string) string {
+	if len(f.Connection)+len(f.Store) == 0 {
+		return line
+	}
+	var done []string
+	for rest := hint.Words(line); len(rest) > 0; {
+		word := rest[0]
+		done, rest = append(done, word), rest[1:]
+		if word != "etcdkit" {
+			continue
+		}
+		end := slices.IndexFunc(rest, endsCall)
+		if end < 0 {
+			end = len(rest)
+		}
+		done, rest = append(done, f.completeCall(rest[:end])...), rest[end:]
+	}
+	return strings.Join(done, " ")
+}
+
+func endsCall(word string) bool {
+	return slices.Contains([]string{"|", "||", "&&", ";", "#", `\`}, word)
+}
+
+// completeCall gets the words after "etcdkit" as they are written, with their quotes.
+func (f Flags) completeCall(written []string) []string {
+	words := make([]string, len(written))
+	for i, word := range written {
+		unquoted, _ := hint.ShellWords(word)
+		words[i] = unquoted[0]
+	}
+	return slices.Concat(quoted(f.connectionFor(words)), written, quoted(f.storeFor(words)))
+}
+
+func (f Flags) connectionFor(words []string) []string {
+	if len(words) == 0 || isFlag(words[0]) { // it names its cluster itself
+		return nil
+	}
+	reach := Cluster
+	if f.Tree != nil {
+		cmd, args := find(f.Tree(), words)
+		if !cmd.HasParent() {
+			return nil
+		}
+		reach = ReachOf(cmd, args)
+	}
+	hasConfig := slices.ContainsFunc(words, func(word string) bool { return flagName(word) == "config" })
+	if reach == Configuration && hasConfig {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(f.Connection), func(arg string) bool { return !reach.needs(flagName(arg)) })
+}
+
+// storeFor returns the flags for a call that names a bucket. Without them, it would ask AWS.
+func (f Flags) storeFor(words []string) []string {
+	hasOwn := slices.ContainsFunc(words, func(word string) bool { return settings.IsStoreFlag(flagName(word)) })
+	if hasOwn || !slices.ContainsFunc(words, store.ContainsURL) {
+		return nil
+	}
+	return f.Store
+}
+
+// find returns the command that the words begin with, and the words after its name. Unlike cobra's Find, it changes nothing in the tree.
+func find(cmd *cobra.Command, words []string) (*cobra.Command, []string) {
+	for _, sub := range cmd.Commands() {
+		if len(words) > 0 && sub.Name() == words[0] {
+			return find(sub, words[1:])
+		}
+	}
+	return cmd, words
+}
+
+func isFlag(word string) bool { return strings.HasPrefix(word, "-") }
+
+// flagName returns the name of the long flag that a word sets, or "".
+func flagName(word string) string {
+	flag, ok := strings.CutPrefix(word, "--")
+	if !ok {
+		return ""
+	}
+	name, _, _ := strings.Cut(flag, "=")
+	return name
+}
+
+func quoted(args []string) (words []string) {
+	for _, arg := range args {
+		words = append(words, hint.ShellLine(arg))
+	}
+	return words
+}

@@ -1,0 +1,162 @@
+package settings
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+)
+
+const (
+	repositoryVariable = nativePrefix + "REPOSITORY"
+	// RepositorySetting is the setting of a context that names its repository.
+	RepositorySetting = "repository"
+)
+
+// ErrNoRepository means that neither the variable nor the configuration file names any repository.
+var ErrNoRepository = errors.New("no repository is configured")
+
+// DefaultRepository is the repository of commands that do not name one.
+type DefaultRepository struct {
+	Location  string // @NAME, or a folder or bucket that ends with a slash
+	Reason    string // why it is the default
+	OfContext bool   // the context in use names it
+}
+
+// DefaultRepository returns the repository of the variable, else that of the context, else the only one. It returns an
+// error if that repository may belong to another cluster. Call Fill first.
+func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
+	own, err := f.repositoryInFile()
+	location := strings.TrimSpace(env.Getenv(repositoryVariable)) // a file with variables may have the line ends of Windows
+	typed := f.sources["context"] == sourceFlag
+	if location == "" || (typed && own.OfContext) { // a typed context overrides the variables for a cluster
+		return own, err
+	}
+	if before, _, found := strings.Cut(location, "@"); found && strings.Contains(before, ":") {
+		return DefaultRepository{}, fmt.Errorf("invalid %s: want a directory, s3://BUCKET/PREFIX/ or @NAME, without credentials", repositoryVariable)
+	}
+	if !strings.HasPrefix(location, "@") {
+		location = store.WithSlash(location)
+	}
+	switch {
+	case own.Location == location:
+		return own, nil
+	case typed, !own.OfContext && f.isOfAnotherContext(location):
+		return DefaultRepository{}, hint.With(fmt.Errorf("no repository given, and %s may belong to another cluster than context %s", repositoryVariable, cmp.Or(f.Context, f.File.Current)),
+			"name the repository, or unset %s", repositoryVariable)
+	case !own.OfContext:
+		return DefaultRepository{Location: location, Reason: "from " + repositoryVariable}, nil
+	}
+	return DefaultRepository{}, hint.With(fmt.Errorf("%s is %s, but %s is %s", repositoryVariable, location, own.Reason, own.Location),
+		"name the repository, or unset %s", repositoryVariable)
+}
+
+// repositoryInFile returns the repository of the context, or the only repository of a file with at most one cluster.
+func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
+	names := slices.Sorted(maps.Keys(f.File.Repositories))
+	name := cmp.Or(f.Context, f.File.Current)
+	settings := f.File.Contexts[name]
+	own := settings.repository()
+	if len(names) == 0 && own == "" {
+		return none, ErrNoRepository
+	}
+	choose := "name one of: @" + strings.Join(names, ", @")
+	switch {
+	case len(f.File.Contexts) > 0 && !f.connectsTo(settings):
+		return none, hint.With(errors.New("no repository given, and the cluster is not selected by a context"), "%s", choose)
+	case own != "":
+		if err := f.File.CheckRepositoryOf(settings); err != nil {
+			return none, err
+		}
+		if other := f.File.otherClusterAt(f.File.Repositories[own].URL, settings); other != "" {
+			return none, hint.With(fmt.Errorf("no repository given, and the contexts %s and %s share @%s", name, other, own), "give each cluster its own repository, or %s", choose)
+		}
+		return DefaultRepository{Location: "@" + own, Reason: "the repository of context " + name, OfContext: true}, nil
+	case len(names) == 1 && len(f.File.Contexts) <= 1:
+		return DefaultRepository{Location: "@" + names[0], Reason: "the only configured repository"}, nil
+	case name == "":
+		return none, hint.With(errors.New("no repository given, and several are configured"), "set %s, or %s", repositoryVariable, choose)
+	}
+	return none, hint.With(fmt.Errorf("no repository given, and context %s does not name one", name), "%s\nor set the default of this context:%s",
+		choose, hint.Command("etcdkit", "config", "set-context", name, "--repository", "NAME"))
+}
+
+// connectsTo reports whether this run uses the cluster of a context, which flags and variables can override.
+func (f *Flags) connectsTo(settings Context) bool {
+	overridden := func(flag string) bool { return f.sources[flag] != "" && f.sources[flag] != sourceFile }
+	return settings != nil && !overridden("discovery-srv") && (!overridden("endpoints") || f.isSubset("endpoints", contextChoice{settings: settings}))
+}
+
+// ConnectedContext returns the name of the context whose cluster this run uses, or "". Call Fill first.
+func (f *Flags) ConnectedContext() string {
+	if name := f.ContextInUse(); f.connectsTo(f.File.Contexts[name]) {
+		return name
+	}
+	return ""
+}
+
+// ClusterTyped reports whether the command line selects a cluster. Call Fill first.
+func (f *Flags) ClusterTyped() bool {
+	return f.Typed("context") || f.Typed("endpoints")
+}
+
+// ClusterNamed reports whether the command line or ETCDKIT_CONTEXT selects a cluster. Call Fill first.
+func (f *Flags) ClusterNamed() bool {
+	return f.ClusterTyped() || strings.HasPrefix(f.sources["context"], sourcePrefix)
+}
+
+// ClusterSelected reports whether a flag, a variable or the configuration file selects a cluster. Call Fill first.
+func (f *Flags) ClusterSelected() bool {
+	return f.sources["endpoints"] != "" || f.sources["discovery-srv"] != "" || f.Typed("discover")
+}
+
+// Typed reports whether a flag is on the command line. Call Fill first.
+func (f *Flags) Typed(name string) bool { return f.sources[name] == sourceFlag }
+
+// isOfAnotherContext reports whether this run uses a context, and the file assigns location to another cluster.
+func (f *Flags) isOfAnotherContext(location string) bool {
+	if name, ok := strings.CutPrefix(location, "@"); ok {
+		location = f.File.Repositories[f.File.RepositoryName(strings.TrimSuffix(name, "/"))].URL
+	}
+	settings := f.File.Contexts[f.ContextInUse()]
+	return settings != nil && f.File.otherClusterAt(location, settings) != ""
+}
+
+// otherClusterAt returns a context with a repository at location and with other endpoints than c, or "".
+func (f *File) otherClusterAt(location string, c Context) string {
+	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
+		other := f.Contexts[name]
+		sameCluster := slices.Equal(other.endpoints(), c.endpoints()) && other.first("discovery-srv") == c.first("discovery-srv")
+		if f.Repositories[other.repository()].IsAt(location) && !sameCluster {
+			return name
+		}
+	}
+	return ""
+}
+
+// IsAt reports whether location is another spelling of the repository's folder or bucket. It does not
+// follow links, because the disk of a repository that this run does not use may hang.
+func (r Repository) IsAt(location string) bool {
+	own, ownErr := filepath.Abs(r.URL)
+	other, otherErr := filepath.Abs(location)
+	return r.URL != "" && (r.URL == location || (ownErr == nil && otherErr == nil && own == other))
+}
+
+// repository returns the name of the context's repository, or "".
+func (c Context) repository() string { return strings.TrimPrefix(c.first(RepositorySetting), "@") }
+
+// CheckRepositoryOf returns an error if a context names a repository that the file does not have.
+func (f *File) CheckRepositoryOf(c Context) error {
+	if _, ok := f.Repositories[c.repository()]; ok || c.first(RepositorySetting) == "" {
+		return nil
+	}
+	return hint.With(fmt.Errorf("unknown repository %q: want the name of a configured repository", c.repository()), "%s\nto add one, run:%s",
+		Known("repositories", slices.Sorted(maps.Keys(f.Repositories)), c.repository()), hint.Command("etcdkit", "config", "set-repository", "NAME", "URL"))
+}

@@ -1,0 +1,193 @@
+package settings
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// The values of --discover that are not names of layouts.
+const (
+	discoverAuto = distro.Auto
+	discoverNone = "none"
+)
+
+// discover connects to the etcd that it finds in the node's files, unless a setting says where
+// to connect. Both are mixed only on request, because that could send the credentials of one
+// cluster to another.
+func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
+	if f.Discover == discoverNone {
+		return nil
+	}
+	onlyCertificates := f.wantsLocalCertificates()
+	if f.directed() && !onlyCertificates {
+		return f.refuseIgnoredDiscovery()
+	}
+	found, err := distro.Find(f.Root, f.Discover)
+	isNamed := f.Discover != discoverAuto && f.Discover != ""
+	if kine, isKine := errors.AsType[*distro.Kine](err); isKine && !onlyCertificates {
+		f.Kine, found, err = kine, kine.Node.On(f.Root), nil
+		scheme, socket, _ := strings.Cut(found.Endpoints[0], "://")
+		found.Endpoints = []string{scheme + "://" + f.Root.Path(socket)}
+	}
+	switch {
+	case errors.Is(err, distro.ErrNothingFound) && !isNamed:
+		return nil
+	case err != nil && !isNamed:
+		f.discoveryErr = err
+		f.notify(env, "warning: %v; trying %s without certificates", err, c.Endpoints[0])
+		return nil
+	case errors.Is(err, fs.ErrPermission):
+		return cli.Usage(hint.Replace(err, useSudo))
+	case err != nil:
+		return cli.Usage(hint.With(err, "use --discover auto to search for all layouts, or set --endpoints"))
+	}
+	f.Found = found
+	c.TLS.CACert, c.TLS.Cert, c.TLS.Key = found.TLS.CACert, found.TLS.Cert, found.TLS.Key
+	if onlyCertificates {
+		return nil
+	}
+	c.Endpoints = slices.Clone(found.Endpoints)
+	f.owesAnnouncement = !f.Quiet
+	if !f.QuietDiscovery || f.Debug {
+		f.AnnounceDiscovery(env)
+	}
+	return nil
+}
+
+// AnnounceDiscovery prints the note that QuietDiscovery has held back, if there is one.
+func (f *Flags) AnnounceDiscovery(env *cli.Env) {
+	if f.owesAnnouncement {
+		f.notify(env, "found %s on this node: %s", f.Found.Title(), f.Found.Endpoints[0])
+	}
+	f.owesAnnouncement = false
+}
+
+// notify prints a line about the discovery, unless the command runs inside another one, which has printed it.
+func (f *Flags) notify(env *cli.Env, format string, args ...any) {
+	if f.outer == nil {
+		fmt.Fprintf(env.Err, "etcdkit: "+format+"\n", args...)
+	}
+}
+
+// wantsLocalCertificates reports whether the command line has both --discover NAME and the
+// endpoints of another member, and no setting names certificates.
+func (f *Flags) wantsLocalCertificates() bool {
+	named := f.Typed("discover") && f.Discover != discoverAuto && f.Discover != discoverNone
+	return named && f.Typed("endpoints") && f.onlyEndpointsSet()
+}
+
+// onlyEndpointsSet reports whether a flag or a variable sets the endpoints, without a context or certificates from any source.
+func (f *Flags) onlyEndpointsSet() bool {
+	certificates := cmp.Or(f.sources["cacert"], f.sources["cert"], f.sources["key"])
+	return f.sources["endpoints"] != "" && certificates == "" && f.SelectedContext() == ""
+}
+
+// useSudo is the next step if discovery may not read the files of the node.
+const useSudo = "only root can read the certificates of this node: run the command with sudo"
+
+// ReachNext returns what to try first if no member could be reached, and the cause may be the
+// lack of this node's certificates. Otherwise it returns "". Call Connection first.
+func (f *Flags) ReachNext() string {
+	if errors.Is(f.discoveryErr, fs.ErrPermission) {
+		return useSudo
+	}
+	if f.discoveryErr != nil {
+		return "set --endpoints, or correct this first: " + f.discoveryErr.Error()
+	}
+	if f.Discover != discoverAuto || !f.onlyEndpointsSet() {
+		return ""
+	}
+	found, err := distro.Find(f.Root, "")
+	flags := "--discover " + found.Name
+	if variable := f.Variable("endpoints"); variable != "" { // only typed endpoints get the certificates
+		flags += ` --endpoints "$` + variable + `"`
+	}
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return "to use the certificates of this node, run the command with sudo and " + flags
+	case err == nil && found.TLS.Cert != "":
+		return "to use the certificates of this node, add " + flags
+	}
+	return ""
+}
+
+// refuseIgnoredDiscovery returns an error if the user asks for the etcd of this node, but a setting
+// outside the command line selects the cluster.
+func (f *Flags) refuseIgnoredDiscovery() error {
+	source := cmp.Or(f.sources["endpoints"], f.sources["discovery-srv"], sourceFlag)
+	if f.sources["discover"] != sourceFlag || f.Discover == discoverAuto || source == sourceFlag {
+		return nil
+	}
+	return cli.Usage(hint.With(fmt.Errorf("--discover %s selects the etcd of this node, but the %s selects a cluster too", f.Discover, source),
+		"omit --discover, or use --config none and unset the connection variables"))
+}
+
+// DefaultEndpoint reports whether neither a setting nor discovery selected an endpoint.
+// Call Connection first.
+func (f *Flags) DefaultEndpoint() bool {
+	return f.sources["endpoints"] == "" && f.DiscoverySRV == "" && f.Found.Name == ""
+}
+
+// directed reports whether a flag, a variable or a context sets the endpoints or
+// the certificates.
+func (f *Flags) directed() bool {
+	if f.Context != "" {
+		return true
+	}
+	for _, name := range []string{"endpoints", "cacert", "cert", "key", "discovery-srv"} {
+		if f.sources[name] != "" {
+			return true
+		}
+	}
+	for _, source := range f.sources {
+		if source == sourceFile { // the current context
+			return true
+		}
+	}
+	return false
+}
+
+// NodeAt returns the etcd of this node if dataDir is its data directory, and otherwise the zero Node.
+func (f *Flags) NodeAt(dataDir string) distro.Node {
+	found := f.Node()
+	if found.DataDir == "" {
+		found.DataDir = f.Root.Path(distro.UsualDataDir(f.Root, found.Name))
+	}
+	if found.DataDir == "" || !isSameFolder(dataDir, found.DataDir) {
+		return distro.Node{}
+	}
+	return found
+}
+
+// isSameFolder reports whether path is the absolute folder dir, which need not exist, or another way to it.
+func isSameFolder(path, dir string) bool {
+	if abs, err := filepath.Abs(path); err == nil && abs == filepath.Clean(dir) {
+		return true
+	}
+	one, err := os.Stat(path)
+	other, otherErr := os.Stat(dir)
+	return err == nil && otherErr == nil && os.SameFile(one, other)
+}
+
+// Node returns the etcd of this node, whatever the connection settings are, or the zero value.
+func (f *Flags) Node() distro.Node {
+	if f.Discover == discoverNone {
+		return distro.Node{}
+	}
+	found, err := distro.Find(f.Root, "")
+	if err != nil {
+		return distro.Node{}
+	}
+	return found
+}

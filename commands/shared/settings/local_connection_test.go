@@ -1,0 +1,84 @@
+package settings_test
+
+import (
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/test/support/machinetest"
+)
+
+func kubeadmNode(t *testing.T) machine.Root {
+	node := fstest.MapFS{}
+	for _, file := range []string{"ca.crt", "healthcheck-client.crt", "healthcheck-client.key"} {
+		node["etc/kubernetes/pki/etcd/"+file] = &fstest.MapFile{}
+	}
+	return machinetest.New(t, node)
+}
+
+// withoutRoot returns a node whose private key cannot be read.
+func withoutRoot(t *testing.T) machine.Root {
+	root := kubeadmNode(t)
+	machinetest.Forbid(t, root, "/etc/kubernetes/pki/etcd/healthcheck-client.key")
+	return root
+}
+
+// connectOn returns what a command line prints while it finds its connection.
+func connectOn(t *testing.T, f *settings.Flags, args string) (string, error) {
+	t.Helper()
+	set := pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.Bind(set, cli.Native)
+	if err := set.Parse(strings.Fields(args)); err != nil {
+		t.Fatal(err)
+	}
+	var stderr strings.Builder
+	env := &cli.Env{Err: &stderr, Environ: []string{"ETCDKIT_CONFIG=none"}}
+	if err := f.Fill(set, env); err != nil {
+		t.Fatal(err)
+	}
+	_, err := f.Connection(env)
+	return stderr.String(), err
+}
+
+func TestTheNextStepLeadsToTheCertificatesOfTheNode(t *testing.T) {
+	for name, tc := range map[string]struct {
+		node       machine.Root
+		args, want string
+	}{
+		"root":                         {kubeadmNode(t), "", ""},
+		"no root":                      {withoutRoot(t), "", "with sudo"},
+		"no root, by name":             {withoutRoot(t), "--discover kubeadm", "with sudo"},
+		"another member":               {kubeadmNode(t), "--endpoints a:1", "add --discover kubeadm"},
+		"another member, without root": {withoutRoot(t), "--endpoints a:1", "sudo and --discover kubeadm"},
+		"certificates are set":         {kubeadmNode(t), "--endpoints a:1 --cacert x", ""},
+		"not a node":                   {machinetest.New(t), "--endpoints a:1", ""},
+	} {
+		f := &settings.Flags{Root: tc.node}
+		_, err := connectOn(t, f, tc.args)
+		next := f.ReachNext()
+		if err != nil {
+			next = hint.Of(err)
+		}
+		if !strings.Contains(next, tc.want) || (next == "") != (tc.want == "") {
+			t.Errorf("%s: got %q, want %q", name, next, tc.want)
+		}
+	}
+}
+
+func TestTheDiscoveryNoticeIsOneLineAndPrintedOnce(t *testing.T) {
+	outer, inner := &settings.Flags{Root: kubeadmNode(t)}, &settings.Flags{Root: kubeadmNode(t)}
+	if notice, err := connectOn(t, outer, ""); err != nil || strings.Count(notice, "\n") != 1 || len(notice) > 80 {
+		t.Errorf("got %q, %v; want one line of at most 80 columns", notice, err)
+	}
+	inner.Inherit(outer, etcd.Auth{})
+	if notice, err := connectOn(t, inner, ""); err != nil || notice != "" || inner.Found.Name != "kubeadm" {
+		t.Errorf("inside another command: found %q, printed %q, %v", inner.Found.Name, notice, err)
+	}
+}

@@ -1,0 +1,82 @@
+package sources
+
+import (
+	"cmp"
+	"path/filepath"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+)
+
+// jobAt returns the repository of the backup job and the job's variables, if location is in that repository.
+func jobAt(a *app.App, location string) (settings.Repository, map[string]string, error) {
+	if a.Global.File == nil {
+		return settings.Repository{}, nil, nil
+	}
+	file := a.Global.File.FileOfRepository(scheduler.Repository, a.Env)
+	r := file.Repositories[scheduler.Repository]
+	if r.URL == "" || !strings.HasPrefix(store.WithSlash(location), store.WithSlash(r.URL)) {
+		return r, nil, nil
+	}
+	variables, err := scheduler.VariablesOf(file.Path)
+	return r, variables, err
+}
+
+// jobVariablesFile returns the file that jobAt reads.
+func jobVariablesFile(a *app.App) string {
+	file := a.Global.File.FileOfRepository(scheduler.Repository, a.Env)
+	return filepath.Join(filepath.Dir(file.Path), scheduler.VariablesFile)
+}
+
+// JobLimit returns the age that the checks of the backup job allow, if location is its repository. Otherwise it returns "".
+func JobLimit(a *app.App, location string) string {
+	_, variables, _ := jobAt(a, location) // opening the repository has reported it, if it matters
+	return variables[scheduler.MaxAgeVariable]
+}
+
+// jobAccess returns the variables with which the backup job reaches the store at a location. There are none unless the
+// location is the job's repository, at the job's server. A command that deletes gets them only for @NAME, see inherit.
+func (f *RepoFlags) jobAccess(a *app.App, location string) (map[string]string, error) {
+	deletes := f.Deletes || !f.Retention.Rules().IsZero()
+	if !store.IsRemote(location) || (deletes && !f.named) {
+		return nil, nil
+	}
+	r, variables, err := jobAt(a, location)
+	if variables == nil {
+		return nil, err
+	}
+	job := &cli.Env{Environ: scheduler.Environ(variables)}
+	if !f.usesServerOf(job, r, a.Env) {
+		return nil, nil
+	}
+	access := scheduler.StoreVariables(job.Environ, r.URL)
+	if name, ok := strings.CutPrefix(f.Proxy, "env:"); ok && variables[name] != "" {
+		access[name] = variables[name]
+	}
+	return access, nil
+}
+
+// usesServerOf reports whether this command would send its requests for a repository to the same server as the job.
+func (f *RepoFlags) usesServerOf(job *cli.Env, r settings.Repository, shell *cli.Env) bool {
+	flag := settings.EndpointFlag(r.URL)
+	ofFlag := f.Endpoint
+	if flag == "azure-endpoint" {
+		ofFlag = f.AzureEndpoint
+	}
+	byDefault := settings.StoreVariable(job, r.URL, flag)
+	ofJob := cmp.Or(job.Getenv("ETCDKIT_"+strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))), strings.Join(r.Settings[flag].Values, ""), byDefault)
+	own := cmp.Or(ofFlag, settings.StoreVariable(shell, r.URL, flag), byDefault)
+	return store.WithSlash(own) == store.WithSlash(ofJob)
+}
+
+// proxyURL resolves the reference in --s3-proxy, also with a variable of the job.
+func proxyURL(value string, env *cli.Env, ofJob map[string]string) (string, error) {
+	if name, ok := strings.CutPrefix(value, "env:"); ok && ofJob[name] != "" {
+		return cmp.Or(env.Getenv(name), ofJob[name]), nil
+	}
+	return settings.Reference(value, env)
+}

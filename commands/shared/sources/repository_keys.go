@@ -1,0 +1,108 @@
+package sources
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// ReadIdentities reads the identity files, or else the key beside the configuration file.
+func (f *RepoFlags) ReadIdentities(a *app.App) ([]age.Identity, error) {
+	return readIdentities(a, f.identity)
+}
+
+func readIdentities(a *app.App, files []string) ([]age.Identity, error) {
+	if len(files) == 0 {
+		return spareIdentities(a), nil
+	}
+	var all []age.Identity
+	for _, name := range files {
+		raw, err := a.ReadFile(name, cli.MaxSecretFile)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = hint.With(err, "copy the secret key of the backups to this machine, or name its file with --identity FILE")
+		}
+		if err != nil {
+			return nil, cli.Usage(fmt.Errorf("read identity: %w", err))
+		}
+		ids, err := repository.ParseIdentities(raw)
+		if err != nil {
+			return nil, cli.Usage(hint.With(fmt.Errorf("identity file %s: %w", name, err), "name the file that snapshot keygen or age-keygen has created"))
+		}
+		all = append(all, ids...)
+	}
+	return all, nil
+}
+
+// spareKeyFile returns the path of the backup.key beside the configuration file, or "" without a configuration file.
+func spareKeyFile(a *app.App) string {
+	if a.Global.File == nil || a.Global.File.Path == "" {
+		return ""
+	}
+	return repository.Absolute(filepath.Join(filepath.Dir(a.Global.File.Path), scheduler.KeyFile))
+}
+
+// UnnamedKey returns the file that has decrypted a backup, if the flags for access name none.
+func UnnamedKey(a *app.App, access []string) []string {
+	path := spareKeyFile(a)
+	if path == "" || slices.ContainsFunc(access, func(flag string) bool { return strings.HasPrefix(flag, "--identity") }) {
+		return nil
+	}
+	return []string{path}
+}
+
+// spareIdentities returns the keys in the backup.key beside the configuration file. Nobody has asked for that file, so it
+// fails no command.
+func spareIdentities(a *app.App) []age.Identity {
+	path := spareKeyFile(a)
+	if path == "" {
+		return nil
+	}
+	raw, err := regular.ReadFile(path, cli.MaxSecretFile)
+	var ids []age.Identity
+	if err == nil {
+		ids, err = repository.ParseIdentities(raw)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		a.Note("not using the secret key in %s: %v", path, err)
+	}
+	return codec.Spare(ids)
+}
+
+const createAgeKey = "to create a key and print its recipient, run:\n  etcdkit snapshot keygen backup.key"
+
+// ReadRecipients parses the values of --encrypt-to: recipients, or files with recipients.
+func (f *RepoFlags) ReadRecipients(a *app.App) ([]age.Recipient, error) {
+	var all []age.Recipient
+	for _, value := range f.encryptTo {
+		raw := []byte(value)
+		if !strings.HasPrefix(strings.TrimSpace(value), "age1") {
+			var err error
+			raw, err = a.ReadFile(value, cli.MaxSecretFile)
+			if err != nil {
+				return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "a recipient begins with age1; any other value is the name of a file with recipients; %s", createAgeKey))
+			}
+		}
+		some, err := repository.ParseRecipients(raw)
+		if own := repository.RecipientOf(raw); own != "" {
+			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %s contains a secret key", value), "use its public key:%s", hint.Command("--encrypt-to", own)))
+		}
+		if err != nil {
+			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "%s", createAgeKey))
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}

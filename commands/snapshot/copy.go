@@ -1,0 +1,164 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+)
+
+func newSnapshotCopyCmd(a *app.App) *cobra.Command {
+	var from, to sources.RepoFlags
+	var opts snapshot.CopyOptions
+	cmd := &cobra.Command{
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository, app.ArgRepository, app.ArgBackup, app.ArgMore).
+			CommonFlags("cluster-id to-s3-endpoint to-s3-profile"),
+		Use:   "copy FROM TO [NAME...]",
+		Short: "Copy backups to another repository, or one to a plain file",
+		Long: `Copies all backups, or only those named, from FROM to TO. Each of the two is a
+directory, an s3:// or azblob:// URL, or @NAME; latest names the newest backup. Backups
+that TO already has are skipped. Between buckets of one account, the S3 service
+copies the data itself; otherwise the data is checked against the manifest on
+the way. The --s3-* and --azure-* flags apply to FROM, those with --to- to TO.
+So a bucket as TO is at AWS unless it has an endpoint of its own.
+
+Without names, the logs of "snapshot archive" are copied, too, and each run adds
+what is new.
+
+If FROM is a snapshot file, also one that another tool has packed, it is checked
+and imported as a backup. It is compressed, encrypted and signed as TO is
+configured, or as --encrypt-to says.
+
+If TO is a new local file NAME.db, one backup is written to it as a plain
+snapshot, which etcdutl accepts. The file is not encrypted.
+
+Exit codes: 0 copied, or already in TO; 1 failed; 2 wrong usage or
+configuration.`,
+		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy @main/latest etcd.db\n  etcdkit snapshot copy /var/backups/etcd/ s3://offsite/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
+		Args:    app.Named(cobra.MinimumNArgs(2)),
+		RunE: a.Run(func(ctx context.Context, args []string) error {
+			src, err := from.ResolveIn(ctx, a, args[0], sources.Files|sources.Repositories|sources.Backup, &opts.Cluster)
+			if err != nil {
+				return err
+			}
+			target, err := sources.ParseCopyTarget(args[1])
+			if err != nil {
+				return err
+			}
+			if target.Kind == sources.File {
+				return runExport(ctx, a, &from, src, target, args[2:], opts.Cluster)
+			}
+			target.Path, err = to.Locate(a, target.Text)
+			if err != nil {
+				return err
+			}
+			if err := to.RefuseMisplacedEndpoint(a.Env, src.Path, target.Path); err != nil {
+				return err
+			}
+			to.WarnIfTargetIsAWS(a, src, target)
+			if src.Kind.Has(sources.Files) {
+				return runImport(ctx, a, &from, &to, src, args, opts.Cluster)
+			}
+			if from.FlagSet.Changed("encrypt-to") || from.FlagSet.Changed("identity") {
+				return cli.Usagef("--encrypt-to and --identity require a file as FROM or TO: backups are copied as they are stored")
+			}
+			dst, err := to.OpenTarget(ctx, a, target.Path)
+			if err != nil {
+				return err
+			}
+			opts.Names = args[2:]
+			if src.Backup != "" {
+				opts.Names = append(opts.Names, src.Backup)
+			}
+			return sources.StoreKind(repository.AdviseCluster(runSnapshotCopy(ctx, a, src.Store, dst, opts), src.Text))
+		}),
+	}
+	from.BindS3(cmd, "")
+	from.BindTrust()
+	from.BindIdentity()
+	from.BindEncryption()
+	to.BindS3(cmd, "to-")
+	bindCluster(cmd.Flags(), &opts.Cluster, "copy only backups of this cluster; for a file, the cluster that it belongs to")
+	return cmd
+}
+
+func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts snapshot.CopyOptions) error {
+	copied, err := snapshot.CopyBackups(ctx, from, to, opts)
+	if several, ok := errors.AsType[*repository.AmbiguousError](err); ok && several.Succession.Current() != "" {
+		opts.Cluster = several.Succession.Current()
+		copied, err = snapshot.CopyBackups(ctx, from, to, opts)
+	}
+	if err != nil && len(copied) == 0 {
+		return err
+	}
+	if len(copied) == 0 {
+		a.Note("no backups in %s", from.URL())
+		noteForeign(ctx, a, from)
+	}
+	var logs []*changelog.CopiedLog
+	var logErr error
+	switch {
+	case ctx.Err() != nil || errors.Is(err, store.ErrUnreachable):
+	case len(opts.Names) == 0:
+		logs, logErr = snapshot.CopyLogs(ctx, from, to, opts.Cluster, a.Now())
+	default:
+		if found, _ := snapshot.HasLog(ctx, from, opts.Cluster); found {
+			a.Warn("the change log was not copied: omit the names of backups to copy it, too")
+		}
+	}
+	return errors.Join(a.Print(copiedResult(copied, logs)), err, logErr)
+}
+
+func copiedResult(copied []snapshot.CopiedBackup, logs []*changelog.CopiedLog) output.Result {
+	rows := func() [][]string {
+		var rows [][]string
+		for _, c := range copied {
+			how := "already exists"
+			switch {
+			case c.Problem != "":
+				how = "not copied, incomplete backup: " + c.Problem
+			case c.ServerSide:
+				how = "copied by the S3 service"
+			case c.Copied:
+				how = "copied"
+			}
+			rows = append(rows, []string{c.Name, how, output.Bytes(c.Bytes)})
+		}
+		for _, l := range logs {
+			if l.Revision == 0 { // an error follows, or the log has no segment yet
+				continue
+			}
+			how := "copied " + output.Count(l.Segments, "segment")
+			if l.Segments == 0 {
+				how = "already exists"
+			}
+			rows = append(rows, []string{"log of cluster " + l.ClusterID, fmt.Sprintf("%s, up to revision %d", how, l.Revision), output.Bytes(l.Bytes)})
+		}
+		return rows
+	}
+	return output.Result{
+		JSON: struct {
+			Backups []snapshot.CopiedBackup `json:"backups"`
+			Logs    []*changelog.CopiedLog  `json:"logs"`
+		}{copied, append([]*changelog.CopiedLog{}, logs...)},
+		Routine: !slices.ContainsFunc(copied, func(c snapshot.CopiedBackup) bool { return c.Problem != "" }),
+		Simple: func(w io.Writer) {
+			for _, row := range rows() {
+				output.Text(w, 2, fmt.Sprintf("%s: %s, %s", row[0], row[1], row[2]))
+			}
+		},
+		Table: func() ([]string, [][]string) { return []string{"name", "result", "stored"}, rows() },
+	}
+}

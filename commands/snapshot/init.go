@@ -1,0 +1,184 @@
+package snapshot
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+const initHelp = `Sets up encrypted backups to URL: a directory, s3://BUCKET/PREFIX/ or
+azblob://CONTAINER/PREFIX/. It checks the store, creates a key, takes the first
+backup, and proves that it can be restored. It then runs the job once as its
+scheduler will, and fails if that fails. It never prunes, and overwrites no key
+and no setting. Of several machines that run it at once, only one creates a key.
+
+It can be repeated, then also without URL. If nothing has changed, it verifies
+the last backup of this machine again, and takes none. No retention rule counts
+the backup of a repetition or of a test run.
+
+On a machine that is set up, --schedule changes or disables the job. Its name
+is backup: job list shows it, and job set changes its other settings.
+
+The key, the repository @main, the connection, and the store's variables in this
+shell, such as AWS_SECRET_ACCESS_KEY, go to /etc/etcdkit. For another user than
+root, they go to ~/.config/etcdkit, and with --config to the directory of that file.
+Each directory has a job of its own, so a second cluster needs a second directory.
+
+The defaults are --compress zstd, --node-files on a node, and for a repository
+without backups --keep-within 24h --keep-hourly 48 --keep-daily 14
+--keep-weekly 8 --keep-log 7d. If there is a recipient, no key is created, and
+the drill runs only with its identity. If memory or disk space is short, the
+backup is verified without a drill.
+
+Exit codes: 0 set up; 1 a step failed; 2 wrong usage or configuration; 3 the
+store lacks a permission, or the backup is damaged; 4 no quorum, or the drill
+has no result; 5 another setting, key or job exists.`
+
+// mainRepository is the repository that snapshot init sets up.
+const mainRepository = "@" + scheduler.Repository
+
+type initFlags struct {
+	sources.RepoFlags
+	schedule string
+	dryRun   bool
+	noPrune  bool
+	all      *cobra.Command // has the global flags, too
+}
+
+func newSnapshotInitCmd(a *app.App) *cobra.Command {
+	f := &initFlags{}
+	cmd := &cobra.Command{
+		Annotations: app.AddsContexts().Takes(app.ArgFolder).
+			CommonFlags("schedule dry-run s3-endpoint encrypt-to").
+			FlagGroup("Setting up", "schedule dry-run").
+			FlagGroup("Which backups to keep", "no-prune "+sources.KeepFlagNames).
+			FlagGroup("What to save", "node-files include compress").
+			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
+		Use:   "init [URL]",
+		Short: "Set up scheduled, encrypted and tested backups",
+		Long:  initHelp,
+		Example: "  etcdkit snapshot init s3://backups/etcd/ --schedule hourly\n" +
+			"  etcdkit snapshot init /var/backups/etcd/ --schedule daily --dry-run\n" +
+			"  etcdkit snapshot init --schedule 6h",
+		Args: app.Named(cobra.MaximumNArgs(1)),
+		RunE: a.Run(func(ctx context.Context, args []string) error {
+			s, err := planSetup(ctx, a, f, args)
+			if err == nil && !f.dryRun {
+				err = s.apply(ctx)
+			}
+			if err != nil {
+				return err
+			}
+			return a.Print(s.result())
+		}),
+	}
+	f.all = cmd
+	f.BindSettings(&cobra.Command{})
+	fs := cmd.Flags()
+	for _, name := range settings.RepositorySettings() {
+		fs.AddFlag(f.FlagSet.Lookup(name))
+	}
+	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', or off")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
+	fs.BoolVar(&f.noPrune, "no-prune", false, "set no retention rules, and accept credentials that cannot delete or can only write")
+	settings.Filled(fs, "schedule")
+	app.DeclareValues(cmd, "schedule", "hourly", "daily", "6h", "off")
+	return cmd
+}
+
+// apply writes the settings, proves them, and then schedules the job.
+func (s *setup) apply(ctx context.Context) error {
+	if s.keepsSettings { // a job must end even if the cluster or the store is gone
+		return s.applyJob(ctx)
+	}
+	if err := s.checkStore(ctx); err != nil {
+		return err
+	}
+	if err := s.claimKey(ctx); err != nil {
+		return err
+	}
+	if err := s.write(ctx); err != nil { // a key may exist now, so its claim stays
+		return err
+	}
+	if err := s.saveAndDrill(ctx); err != nil {
+		return hint.Append(err, s.adviseRepeating())
+	}
+	return s.applyJob(ctx)
+}
+
+func (s *setup) adviseRepeating() string {
+	return "the settings stay in " + s.folder + ", but this run has scheduled nothing; repeat it when the cause is gone"
+}
+
+// write stores the key first, so that no setting names a key that does not exist.
+func (s *setup) write(ctx context.Context) error {
+	if err := os.MkdirAll(s.folder, 0o700); err != nil {
+		return err
+	}
+	if s.createsKey {
+		recipient, err := repository.CreateIdentity(s.key)
+		if err != nil {
+			return err
+		}
+		s.setDefault("encrypt-to", recipient)
+	}
+	hasNewVariables := len(s.variables.Changed) > 0
+	if err := s.variables.Write(); err != nil {
+		return err
+	}
+	_, isEdited, err := sources.EditConfigAt(ctx, s.a, s.file.Path, s.edit)
+	s.hasNewSettings = hasNewVariables || isEdited
+	return err
+}
+
+// asJob runs a command as the job would: with its variables, a configuration file, and nobody to ask. Its result
+// is shown only if it fails.
+func (s *setup) asJob(ctx context.Context, file string, command func(*app.App) *cobra.Command, args ...string) error {
+	var result bytes.Buffer
+	env := cli.Unattended(s.a.Env, &result, s.a.Err)
+	env.Live, env.Piped, env.ErrWidth = s.a.Live, s.a.Piped, s.a.ErrWidth // the operator sees the progress
+	env.Environ = slices.DeleteFunc(slices.Clone(env.Environ), func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		_, isStored := s.variables.Values[name]
+		return isStored
+	})
+	env.Environ = append(env.Environ, scheduler.Environ(s.variables.Values)...)
+	if err := cli.Export(env, s.variables.Values); err != nil {
+		return err
+	}
+	a := app.New(s.a.Name, s.a.Dialect, env)
+	a.Tree = s.a.Tree
+	cmd := command(a)
+	a.Global.Bind(cmd.Flags(), a.Dialect)
+	cmd.SetContext(ctx)
+	args = append(args, sources.GivenFlags(s.flags.all.Flags(), func(flag string) bool {
+		return slices.Contains([]string{"quiet", "debug", "expect-cluster-id", "dial-timeout", "command-timeout"}, flag) || (flag == "discover" && s.context == "")
+	})...)
+	if s.context != "" {
+		args = append(args, "--context", s.context)
+	}
+	if err := cmd.ParseFlags(append(args, "--config", file, "--write-out", "simple")); err != nil {
+		return err
+	}
+	if err := a.Prepare(cmd, nil); err != nil {
+		return err
+	}
+	err := cmd.RunE(cmd, cmd.Flags().Args())
+	if err != nil && s.a.Format == output.Simple {
+		output.Raw(s.a.Out, result.String())
+	}
+	return err
+}

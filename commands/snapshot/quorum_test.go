@@ -1,0 +1,79 @@
+package snapshot_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+)
+
+// A job that saves an outdated backup must not look like a success, but the backup may be the last one.
+func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	cluster.Members[1].Kill()
+	repo := t.TempDir() + "/"
+	save := []string{"etcdkit", "--endpoints", cluster.Endpoints()[0], "--command-timeout", "2s", "snapshot", "save", repo, "--keep-last", "1"}
+	if code, _, stderr := clitest.Run(t, save...); code != 0 || !strings.Contains(stderr, "quorum") {
+		t.Errorf("exit code %d, want a warning:\n%s", code, stderr)
+	}
+	code, stdout, stderr := clitest.Run(t, append(save, "--require-quorum")...)
+	if code != 4 || !strings.HasPrefix(stdout, "Saved ") || !strings.Contains(stderr, "has no quorum") {
+		t.Errorf("exit code %d, want 4 and a backup:\n%s%s", code, stdout, stderr)
+	}
+	metrics := filepath.Join(t.TempDir(), "save.prom")
+	code, _, stderr = clitest.Run(t, append(save, "--metrics-file", metrics)...)
+	if written, _ := os.ReadFile(metrics); code != 4 || !strings.Contains(string(written), "etcdkit_backup_success 0") {
+		t.Errorf("exit code %d, want the same failure as in the metrics:\n%s%s", code, stderr, written)
+	}
+	if code, _, stderr := clitest.Run(t, "etcdkit", "snapshot", "age", repo); code != 3 || !strings.Contains(stderr, "without quorum") {
+		t.Errorf("age: exit code %d, want 3 and the cause:\n%s", code, stderr)
+	}
+	files, _ := filepath.Glob(repo + "*/*.db")
+	for _, args := range [][]string{{files[0]}, {repo, "--all"}} {
+		if code, _, stderr := clitest.Kit(t, append([]string{"snapshot", "verify"}, args...)...); code != 0 || !strings.Contains(stderr, "without quorum") {
+			t.Errorf("verify %s: exit code %d, want a warning:\n%s", args, code, stderr)
+		}
+	}
+	if _, stdout, _ := clitest.Run(t, "etcdkit", "snapshot", "list", repo); strings.Count(stdout, "without quorum") != 3 {
+		t.Errorf("want all backups:\n%s", stdout)
+	}
+	if code, _, stderr := clitest.Kit(t, "db", "info", repo+"latest"); code != 0 || !strings.Contains(stderr, "without quorum") {
+		t.Errorf("db info: exit code %d, want the only backups that exist, and a warning:\n%s", code, stderr)
+	}
+}
+
+// An operator must not inspect one backup and restore another.
+func TestLatestIsTheSameBackupInEveryCommand(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	repo := t.TempDir() + "/"
+	must := func(args ...string) {
+		if code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", cluster.Endpoints()[0]}, args...)...); code != 0 {
+			t.Fatalf("%s: exit code %d:\n%s", args, code, stderr)
+		}
+	}
+	must("put", "k", "with quorum")
+	must("snapshot", "save", repo)
+	must("put", "k", "later")
+	cluster.Members[1].Kill()
+	must("--command-timeout", "2s", "snapshot", "save", repo)
+	for _, source := range []string{repo, repo + "latest"} {
+		if _, stdout, stderr := clitest.Kit(t, "db", "get", source, "k"); !strings.Contains(stdout, "with quorum") || !strings.Contains(stderr, "skipped the newer backup") {
+			t.Errorf("%s:\n%s%s", source, stdout, stderr)
+		}
+	}
+	_, stdout, _ := clitest.Kit(t, "snapshot", "list", repo, "-o", "name")
+	id := repository.ShortID(strings.Fields(stdout)[0])
+	for typed, meant := range map[string]string{"lastest": repo + "latest", id[:5]: id} {
+		for _, command := range []string{"db info", "snapshot verify", "snapshot show", "snapshot restore --dry-run"} {
+			if code, _, stderr := clitest.Kit(t, append(strings.Fields(command), repo+typed)...); code == 0 || !strings.Contains(stderr, "did you mean "+meant+"?") {
+				t.Errorf("%s %s: exit code %d\n%s", command, typed, code, stderr)
+			}
+		}
+	}
+}

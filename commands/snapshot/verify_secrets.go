@@ -1,0 +1,62 @@
+package snapshot
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// noteSecrets says whether the Secrets that Kubernetes has encrypted can be opened after a restore. It says the same only once.
+func noteSecrets(a *app.App, results []*repository.Verification) {
+	var said []string
+	for _, v := range slices.Backward(results) { // the newest backup first
+		if v.Secrets == nil {
+			continue
+		}
+		text, wrong := describeSecrets(v.Secrets)
+		if slices.Contains(said, text) {
+			continue
+		}
+		said = append(said, text)
+		if len(results) > 1 {
+			text = repository.Label(v.Name) + ": " + text
+		}
+		if wrong {
+			a.Warn("%s", text)
+		} else {
+			a.Note("%s", text)
+		}
+	}
+}
+
+// describeSecrets returns the note about encrypted Secrets, and whether a configuration has failed to open some.
+func describeSecrets(s *repository.Secrets) (text string, wrong bool) {
+	var closed, external []string
+	for _, key := range s.Keys {
+		name := fmt.Sprintf("%s (%s)", output.Printable(strings.TrimSpace(key.Provider+" "+key.Name)), output.Count(key.Secrets, "Secret"))
+		switch {
+		case key.KMS && s.Config != "":
+			external = append(external, name)
+		case !key.Opens:
+			closed = append(closed, name)
+		}
+	}
+	config := "--encryption-config"
+	if s.Config == repository.ConfigStored {
+		config = "the encryption configuration in the backup"
+	}
+	switch {
+	case s.Config == "":
+		return "Kubernetes has encrypted Secrets, and etcdkit has not stored an encryption configuration with the backup. A restore will need these keys: " + strings.Join(closed, ", ") +
+			". Test yours with --encryption-config FILE, and save with --node-files", false
+	case len(closed) > 0:
+		return config + " does NOT open the Secrets that need these keys: " + strings.Join(closed, ", "), true
+	case len(external) > 0:
+		return "only the key management service can decrypt the Secrets of " + strings.Join(external, ", ") + "; a restore will need it", false
+	}
+	return "Secrets will be readable after a restore: " + config + " has their keys", false
+}

@@ -1,6 +1,0 @@
-//go:build !linux
-
-package config
-
-// overwrite does nothing: os.Args is a copy of what the system shows.
-func overwrite(string) {}
