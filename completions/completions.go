@@ -1,5 +1,5 @@
 // Package completions contains the generated shell completions, and completes
-// members, endpoints and keys of the cluster. Package gen generates the scripts.
+// members, endpoints and keys of the cluster. "make gen" generates the scripts.
 //
 // A prompt must never hang or show an error, so callers must set a deadline and
 // treat an error as "no completions".

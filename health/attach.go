@@ -83,7 +83,7 @@ func claim(given []*probe, m *pb.Member, all []*pb.Member) *probe {
 		switch {
 		case !HasURL(m.GetClientURLs(), p.Endpoint):
 		case p.who.member != 0:
-			other := &OtherMemberError{URL: p.Endpoint, Member: p.who.member, Cluster: p.who.cluster}
+			other := &otherMemberError{URL: p.Endpoint, Member: p.who.member, Cluster: p.who.cluster}
 			found.otherAnswered(other)
 			found.Endpoint, found.Error = p.Endpoint, other.Error()
 		case p.Reachable && owners(all, p.Endpoint) == 1:
@@ -232,7 +232,7 @@ func (p *probe) isShared(ctx context.Context, opts Options, tries int) bool {
 	for range tries { // at the same time, because one of the members may hang
 		wg.Go(func() {
 			_, err := p.client.Status(ctx, p.Endpoint)
-			if _, other := errors.AsType[*OtherMemberError](err); other {
+			if _, other := errors.AsType[*otherMemberError](err); other {
 				shared.Store(true)
 				cancel()
 			}

@@ -158,7 +158,7 @@ func (f *Facts) withoutOtherClusters(probes []*probe) (_ []*probe, others []Othe
 			return false
 		}
 		if !f.hasMemberAt(p.Endpoint) { // a member is asked again, and has a problem of its own
-			others = append(others, (&OtherMemberError{p.Endpoint, p.who.member, p.who.cluster}).answer())
+			others = append(others, (&otherMemberError{p.Endpoint, p.who.member, p.who.cluster}).answer())
 		}
 		closeAll([]*probe{p})
 		return true

@@ -338,7 +338,7 @@ func refreshStatus(ctx context.Context, doors Doors, probes []*probe, opts Optio
 		ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 		defer cancel()
 		if err := p.status(ctx); err != nil {
-			other, isOther := errors.AsType[*OtherMemberError](err)
+			other, isOther := errors.AsType[*otherMemberError](err)
 			p.shared = p.shared || (isOther && other.Cluster == p.who.cluster)
 			p.markUnreachable()
 			p.explain(ctx, doors, err)
@@ -428,9 +428,9 @@ func LeaderID(members []Member) (id uint64) {
 	return id
 }
 
-// Within runs one request with DefaultTimeout. Without a timeout, a member without quorum would
+// withinTimeout runs one request with DefaultTimeout. Without a timeout, a member without quorum would
 // never answer.
-func Within[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
+func withinTimeout[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
 	return ask(ctx)

@@ -319,7 +319,7 @@ func (p *probe) hashSource() HashSource {
 	return HashSource{
 		Member: p.Label(), Endpoint: p.Endpoint,
 		State: func(ctx context.Context) (HashState, error) {
-			resp, err := Within(ctx, func(ctx context.Context) (*clientv3.StatusResponse, error) { return p.client.Status(ctx, p.Endpoint) })
+			resp, err := withinTimeout(ctx, func(ctx context.Context) (*clientv3.StatusResponse, error) { return p.client.Status(ctx, p.Endpoint) })
 			return HashStateOf(resp), err
 		},
 		Hash: func(ctx context.Context, revision int64) (MemberHash, error) {

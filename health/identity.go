@@ -16,16 +16,16 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// OtherMemberError means that another member answered. The state of the requested member is
+// otherMemberError means that another member answered. The state of the requested member is
 // unknown.
-type OtherMemberError struct {
+type otherMemberError struct {
 	URL             string
 	Member, Cluster uint64 // who answered
 }
 
-func (e *OtherMemberError) Error() string { return e.answer().String() }
+func (e *otherMemberError) Error() string { return e.answer().String() }
 
-func (e *OtherMemberError) answer() OtherAnswer {
+func (e *otherMemberError) answer() OtherAnswer {
 	return OtherAnswer{URL: e.URL, MemberID: e.Member, MemberIDHex: output.ID(e.Member), ClusterIDHex: output.ID(e.Cluster)}
 }
 
@@ -40,12 +40,12 @@ func (e *UnexpectedClusterError) Error() string {
 // identity is the member that an answer must come from. The zero value accepts any member.
 type identity struct{ member, cluster uint64 }
 
-// check returns an OtherMemberError if the header of an answer belongs to another member or
+// check returns an otherMemberError if the header of an answer belongs to another member or
 // cluster. A zero ID in the identity accepts any.
 func (i identity) check(url string, h *pb.ResponseHeader) error {
 	other := (i.member != 0 && h.GetMemberId() != i.member) || (i.cluster != 0 && h.GetClusterId() != i.cluster)
 	if other {
-		return &OtherMemberError{URL: url, Member: h.GetMemberId(), Cluster: h.GetClusterId()}
+		return &otherMemberError{URL: url, Member: h.GetMemberId(), Cluster: h.GetClusterId()}
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (a *Answers) Note(url string, h *pb.ResponseHeader) error {
 	}
 	first, known := a.members[h.GetMemberId()]
 	if known && first != url {
-		return fmt.Errorf("%w, which also answered at %s", &OtherMemberError{URL: url, Member: h.GetMemberId(), Cluster: h.GetClusterId()}, first)
+		return fmt.Errorf("%w, which also answered at %s", &otherMemberError{URL: url, Member: h.GetMemberId(), Cluster: h.GetClusterId()}, first)
 	}
 	a.members[h.GetMemberId()] = url
 	return nil

@@ -48,7 +48,7 @@ func (p *probe) ask(ctx context.Context, doors Doors, opts Options) {
 	defer cancel()
 	client, err := p.dial(ctx, doors, opts)
 	if other, ok := errors.AsType[*UnexpectedClusterError](err); ok && (p.FromList || (opts.Previous != nil && opts.Previous.first != nil)) {
-		err = &OtherMemberError{URL: p.Endpoint, Cluster: other.Got}
+		err = &otherMemberError{URL: p.Endpoint, Cluster: other.Got}
 	}
 	if err != nil {
 		if doors.Final != nil && doors.Final(err) {
@@ -100,7 +100,7 @@ func (p *probe) dial(ctx context.Context, doors Doors, opts Options) (Client, er
 
 // explain stores the cause of a failed answer, and the next step.
 func (p *probe) explain(ctx context.Context, doors Doors, err error) {
-	if other, ok := errors.AsType[*OtherMemberError](err); ok {
+	if other, ok := errors.AsType[*otherMemberError](err); ok {
 		p.otherAnswered(other)
 		p.Error = err.Error()
 		return
@@ -125,7 +125,7 @@ func (p *probe) identify(h *pb.ResponseHeader) {
 	p.ID, p.IDHex = p.who.member, output.ID(p.who.member)
 }
 
-func (p *probe) otherAnswered(e *OtherMemberError) {
+func (p *probe) otherAnswered(e *otherMemberError) {
 	p.OtherAnswers = append(p.OtherAnswers, e.answer())
 }
 

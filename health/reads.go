@@ -57,7 +57,7 @@ func (p *probe) read(ctx context.Context, opts Options) *Reads {
 	for range readTurns(ctx, opts) {
 		start := time.Now()
 		revision, err := p.readOnce(ctx, opts.timeout())
-		other, isOther := errors.AsType[*OtherMemberError](err)
+		other, isOther := errors.AsType[*otherMemberError](err)
 		if isOther && !p.Listed && other.Cluster == p.who.cluster {
 			err = nil // the endpoint belongs to the cluster, not to one member
 		}

@@ -41,7 +41,7 @@ func (f *Facts) separateTwins(ctx context.Context, probes []*probe, opts Options
 		if !slices.ContainsFunc(twins, isOther) {
 			return false
 		}
-		f.others = append(f.others, (&OtherMemberError{p.Endpoint, p.who.member, p.who.cluster}).answer())
+		f.others = append(f.others, (&otherMemberError{p.Endpoint, p.who.member, p.who.cluster}).answer())
 		closeAll([]*probe{p})
 		return true
 	}), nil

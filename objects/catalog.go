@@ -33,7 +33,7 @@ type Resource struct {
 	Converted bool
 	// Columns are the additional columns of a custom resource in tables.
 	Columns []Column
-	// Objects is the number of stored objects. Only [Reader.Present] and [Reader.Resources] set it.
+	// Objects is the number of stored objects. Only Reader.presentResources and [Reader.Resources] set it.
 	Objects int
 }
 
@@ -146,8 +146,8 @@ func columns(fields Fields) (all []Column) {
 // Resources returns all resources. The built-in ones come first.
 func (c *Catalog) Resources() []Resource { return slices.Clone(c.resources) }
 
-// Category returns the resources in a category, such as "all", in the order of kubectl.
-func (c *Catalog) Category(name string) (all []Resource) {
+// category returns the resources in a category, such as "all", in the order of kubectl.
+func (c *Catalog) category(name string) (all []Resource) {
 	for _, r := range c.resources {
 		if slices.Contains(r.Categories, strings.ToLower(name)) {
 			all = append(all, r)

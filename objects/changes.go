@@ -11,9 +11,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// RemoveServerFields removes what the API server and controllers write all the time:
+// removeServerFields removes what the API server and controllers write all the time:
 // the status, managedFields, resourceVersion and generation.
-func (o *Object) RemoveServerFields() {
+func (o *Object) removeServerFields() {
 	for _, path := range [][]string{{"status"}, {"metadata", "managedFields"}, {"metadata", "resourceVersion"}, {"metadata", "generation"}} {
 		o.Fields = o.Fields.without(path)
 	}

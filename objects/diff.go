@@ -12,7 +12,7 @@ import (
 type DiffOptions struct {
 	Selects func(*Item) bool // nil selects all objects
 	// All includes what changes all the time: events, leases, the internal data of the API
-	// server, and the fields that RemoveServerFields removes.
+	// server, and the fields that removeServerFields removes.
 	All     bool
 	Patches bool
 }
@@ -119,7 +119,7 @@ func (d *differ) differs(found *Difference) bool {
 			return true
 		}
 		if !d.opts.All {
-			decoded[i].RemoveServerFields()
+			decoded[i].removeServerFields()
 		}
 	}
 	if both {

@@ -25,9 +25,9 @@ func (e *UnknownResourceError) Error() string {
 
 func (e *UnknownResourceError) Unwrap() error { return ErrUnknownResource }
 
-// Present returns the resources that have objects, in the order of their names. It
+// presentResources returns the resources that have objects, in the order of their names. It
 // reads all keys.
-func (r *Reader) Present(ctx context.Context) ([]Resource, error) {
+func (r *Reader) presentResources(ctx context.Context) ([]Resource, error) {
 	namespaced, counts := make(map[kube.GroupResource]bool), make(map[string]int)
 	for _, prefix := range r.Prefixes {
 		keys := keyspace.Range{Prefix: prefix + "/", Revision: r.Revision, KeysOnly: true}
@@ -71,7 +71,7 @@ func (r *Reader) Resources(ctx context.Context, skipped func(error)) ([]Resource
 	if err != nil {
 		return nil, err
 	}
-	present, err := r.Present(ctx)
+	present, err := r.presentResources(ctx)
 	all := catalog.resources
 	for _, p := range present {
 		if i := slices.IndexFunc(all, func(known Resource) bool { return known.GroupResource == p.GroupResource }); i >= 0 {
@@ -130,16 +130,16 @@ func (f *finder) find(ctx context.Context, name string) (Resource, error) {
 
 // findAll finds a resource, or all resources in a category.
 func (f *finder) findAll(ctx context.Context, name string) ([]Resource, error) {
-	for f.catalog == nil || (f.stage < 2 && len(f.catalog.Category(name)) > 0) { // custom resources can be in it, too
+	for f.catalog == nil || (f.stage < 2 && len(f.catalog.category(name)) > 0) { // custom resources can be in it, too
 		if err := f.learn(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if all := f.catalog.Category(name); len(all) > 0 {
+	if all := f.catalog.category(name); len(all) > 0 {
 		return all, nil
 	}
 	found, err := f.find(ctx, name)
-	if all := f.catalog.Category(name); errors.Is(err, ErrUnknownResource) && len(all) > 0 {
+	if all := f.catalog.category(name); errors.Is(err, ErrUnknownResource) && len(all) > 0 {
 		return all, nil
 	}
 	return []Resource{found}, err
@@ -154,7 +154,7 @@ func (f *finder) learn(ctx context.Context) (err error) {
 	case 2:
 		f.catalog, err = NewCatalog(ctx, f.Keys, f.Prefixes, f.Revision, f.skipped)
 	default: // OpenShift's resources, and custom ones without a definition
-		f.present, err = f.Present(ctx)
+		f.present, err = f.presentResources(ctx)
 		for _, r := range f.present {
 			f.catalog.add(r)
 		}

@@ -24,12 +24,12 @@ func (i *Item) Meta() (*Meta, error) {
 // Decode decodes an item. Errors are those of [Decoder.Decode], and errOtherKind.
 func (i *Item) Decode(d *Decoder) (*Object, error) { return i.DecodePart(d, nil) }
 
-// DecodePart decodes a part of an item. Errors are those of Decode.
+// decodePart decodes a part of an item. Errors are those of Decode.
 func (i *Item) DecodePart(d *Decoder, part Part) (*Object, error) {
 	if i.Err != nil {
 		return nil, fmt.Errorf("decode %s: %w", i.shownKey(), i.Err)
 	}
-	o, err := d.DecodePart(i.shownKey(), i.Value, part)
+	o, err := d.decodePart(i.shownKey(), i.Value, part)
 	if err != nil {
 		return nil, err
 	}

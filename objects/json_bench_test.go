@@ -15,7 +15,7 @@ func BenchmarkCustomResource(b *testing.B) {
 		`"spec":{"items":[` + strings.Repeat(`{"weight":12,"name":"a \"text\"","list":["a","b"]},`, 400) + `{}]}}`)
 	d := NewDecoder()
 	for name, read := range map[string]func() error{
-		"last writer": func() error { LastWriter(value); return nil },
+		"last writer": func() error { lastWriter(value); return nil },
 		"metadata":    func() error { _, err := ReadMeta("w", value); return err },
 		"everything":  func() error { _, err := d.Decode("w", value); return err },
 	} {

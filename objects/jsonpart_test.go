@@ -59,7 +59,7 @@ func FuzzMetadataAlone(f *testing.F) {
 	f.Add([]byte(`{"kind":"W","spec":{"a":"\\\""},"kind":"V"}`))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		part, err := parseJSONPart(value, Part{"metadata": nil})
-		LastWriter(value)
+		lastWriter(value)
 		if !json.Valid(value) {
 			return
 		}

@@ -43,7 +43,7 @@ type Manager struct {
 	Fields      []byte // the fields as JSON, in the format FieldsV1
 }
 
-// LastWriter returns the field manager that wrote last, or "" if the object does not
+// lastWriter returns the field manager that wrote last, or "" if the object does not
 // say. The times have a resolution of a second. Of several managers with the same
 // time, the last one in the list counts.
 func (m *Meta) LastWriter() string {
@@ -60,7 +60,7 @@ func (m *Meta) LastWriter() string {
 }
 
 // ReadMeta reads the metadata of a stored object, and finds only some damage in the rest.
-// Errors contain nothing of the value. As in [Decoder.Decode], they wrap an [*EncryptedError] or [ErrNotObject].
+// Errors contain nothing of the value. As in [Decoder.Decode], they wrap an [*EncryptedError] or errNotObject.
 func ReadMeta(key string, value []byte) (*Meta, error) {
 	m, err := readMeta(value)
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/etcdkit/etcdkit/objects/internal/schema"
 )
 
-// ErrNotObject means that a value is not a Kubernetes object.
-var ErrNotObject = errors.New("not a Kubernetes object")
+// errNotObject means that a value is not a Kubernetes object.
+var errNotObject = errors.New("not a Kubernetes object")
 
 // EncryptedError means that a value is encrypted.
 type EncryptedError struct{ Provider, Key string }
@@ -68,7 +68,7 @@ var (
 
 // Decode decodes the value of an etcd key. Errors name the key and contain
 // nothing of the value. The error wraps an [*EncryptedError] if the value is
-// encrypted, and [ErrNotObject] if an API server cannot have written it.
+// encrypted, and errNotObject if an API server cannot have written it.
 func (d *Decoder) Decode(key string, value []byte) (*Object, error) {
 	o, err := d.decode(value, 0)
 	if err != nil {
@@ -77,9 +77,9 @@ func (d *Decoder) Decode(key string, value []byte) (*Object, error) {
 	return o, nil
 }
 
-// DecodePart is like [Decoder.Decode], but it skips most fields that are not in the part,
+// decodePart is like [Decoder.Decode], but it skips most fields that are not in the part,
 // which is much faster. It does not find all damage in them.
-func (d *Decoder) DecodePart(key string, value []byte, part Part) (*Object, error) {
+func (d *Decoder) decodePart(key string, value []byte, part Part) (*Object, error) {
 	d.part = part
 	defer func() { d.part = nil }()
 	return d.Decode(key, value)
@@ -99,7 +99,7 @@ func (d *Decoder) decode(value []byte, depth int) (*Object, error) {
 	}
 	o.APIVersion, o.Kind = o.Fields.text("apiVersion"), o.Fields.text("kind")
 	if o.Kind == "" && depth == 0 { // what is secret in it would be unknown, too
-		return nil, ErrNotObject
+		return nil, errNotObject
 	}
 	m := d.types.Kind(o.APIVersion, o.Kind)
 	if m == nil && o.Kind == "Secret" { // of an unknown version, so be careful
@@ -122,7 +122,7 @@ func readFields(value []byte, part Part) (format kube.Format, fields Fields, err
 	case kube.Encrypted:
 		return storage.Format, nil, &EncryptedError{Provider: storage.Provider, Key: storage.Key}
 	default:
-		return storage.Format, nil, ErrNotObject
+		return storage.Format, nil, errNotObject
 	}
 	if err != nil {
 		err = fmt.Errorf("invalid %s: %w", storage.Format, err)

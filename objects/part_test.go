@@ -12,7 +12,7 @@ func TestAPartOfAnObjectIsDecoded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	part, err := d.DecodePart(key, value, PartOf("spec.template.spec.containers.image", "spec.replicas", "status", "status.replicas"))
+	part, err := d.decodePart(key, value, PartOf("spec.template.spec.containers.image", "spec.replicas", "status", "status.replicas"))
 	if err != nil {
 		t.Fatal(err)
 	}

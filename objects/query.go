@@ -72,7 +72,7 @@ func (r *Reader) Select(ctx context.Context, targets []Target, namespace string,
 func Expected(ctx context.Context, targets []Target, namespace string, revision int64) (all []keyspace.Range) {
 	builtIn, _ := NewCatalog(ctx, nil, nil, revision, nil) // fails only if it reads keys
 	for _, t := range targets {
-		resources := builtIn.Category(t.Resource)
+		resources := builtIn.category(t.Resource)
 		if resource, err := builtIn.Find(t.Resource); err == nil || t.Key != "" {
 			resources = []Resource{resource}
 		} else { // custom resources, so their definitions are needed

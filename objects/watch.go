@@ -20,7 +20,7 @@ import (
 const (
 	WatchAdded    = "ADDED"
 	WatchModified = "MODIFIED"
-	WatchDeleted  = "DELETED"
+	watchDeleted  = "DELETED"
 )
 
 // watchRetry is the pause between attempts to resume a watch.
@@ -176,7 +176,7 @@ func (w *Watch) track(i *Item) (event string, err error) {
 		return "", err
 	case !matches:
 		delete(w.listed, string(i.Record.Key))
-		return WatchDeleted, nil
+		return watchDeleted, nil
 	}
 	w.Listed(i)
 	if listed {

@@ -9,19 +9,19 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
-// Names that LastWriter returns if an object does not name its field manager.
+// Names that lastWriter returns if an object does not name its field manager.
 const (
-	UnknownWriter   = "(unknown)"
-	EncryptedWriter = "(encrypted)"
+	unknownWriter   = "(unknown)"
+	encryptedWriter = "(encrypted)"
 )
 
-// LastWriter returns the field manager that wrote a stored object last, as
-// [Meta.LastWriter] does, and the size of the managed fields. It reads nothing else, and
+// lastWriter returns the field manager that wrote a stored object last, as
+// Meta.lastWriter does, and the size of the managed fields. It reads nothing else, and
 // is several times faster than [ReadMeta]. The manager may share the memory of value.
-func LastWriter(value []byte) (manager []byte, managedFields int) {
+func lastWriter(value []byte) (manager []byte, managedFields int) {
 	switch kube.Classify(value).Format {
 	case kube.Encrypted:
-		return []byte(EncryptedWriter), 0
+		return []byte(encryptedWriter), 0
 	case kube.Protobuf:
 		manager, managedFields = protobufWriter(protobufBody(value))
 	case kube.JSON:
@@ -32,12 +32,12 @@ func LastWriter(value []byte) (manager []byte, managedFields int) {
 		}
 	}
 	if len(manager) == 0 {
-		manager = []byte(UnknownWriter)
+		manager = []byte(unknownWriter)
 	}
 	return manager, managedFields
 }
 
-// WriterOf returns a function that works as LastWriter, but first decrypts a value with
+// WriterOf returns a function that works as lastWriter, but first decrypts a value with
 // opener, unless that is nil.
 func WriterOf(ctx context.Context, opener Opener) func(key kube.Key, etcdKey, value []byte) (manager []byte, managedFields int) {
 	return func(key kube.Key, etcdKey, value []byte) ([]byte, int) {
@@ -46,7 +46,7 @@ func WriterOf(ctx context.Context, opener Opener) func(key kube.Key, etcdKey, va
 				value = plain
 			}
 		}
-		return LastWriter(value)
+		return lastWriter(value)
 	}
 }
 

@@ -4,21 +4,21 @@ import (
 	"testing"
 )
 
-// LastWriter returns the same as the complete metadata, for every object of a real API
+// lastWriter returns the same as the complete metadata, for every object of a real API
 // server.
 func TestLastWriter(t *testing.T) {
 	t.Parallel()
 	managed := 0
 	for key, value := range stored(t) {
-		manager, size := LastWriter(value)
-		want, wantSize := UnknownWriter, 0
+		manager, size := lastWriter(value)
+		want, wantSize := unknownWriter, 0
 		if m, err := ReadMeta(key, value); err == nil {
 			wantSize = m.ManagersBytes
 			if name := m.LastWriter(); name != "" {
 				want = name
 			}
 		} else if len(value) > 8 && string(value[:8]) == "k8s:enc:" {
-			want = EncryptedWriter
+			want = encryptedWriter
 		}
 		if string(manager) != want || size != wantSize {
 			t.Errorf("%s: got %q and %d bytes, want %q and %d", key, manager, size, want, wantSize)
@@ -32,7 +32,7 @@ func TestLastWriter(t *testing.T) {
 	}
 	// The last of several managers with the same time counts.
 	same := []byte(`{"kind":"W","metadata":{"managedFields":[{"manager":"a","time":"2026-01-02T00:00:00Z"},{"manager":"b","time":"2026-01-02T00:00:00Z"},{"manager":"c","time":"2026-01-01T00:00:00Z"}]}}`)
-	if manager, _ := LastWriter(same); string(manager) != "b" {
+	if manager, _ := lastWriter(same); string(manager) != "b" {
 		t.Errorf("got %q, want b", manager)
 	}
 }
@@ -41,5 +41,5 @@ func FuzzLastWriter(f *testing.F) {
 	for _, value := range stored(f) {
 		f.Add(value)
 	}
-	f.Fuzz(func(_ *testing.T, value []byte) { LastWriter(value) })
+	f.Fuzz(func(_ *testing.T, value []byte) { lastWriter(value) })
 }

@@ -14,7 +14,7 @@ import (
 // Names that Writes uses if a change has no resource or no field manager.
 const (
 	OtherKeys      = "(not Kubernetes)"
-	DeletionWriter = "(deletions)" // a deletion does not say who made it
+	deletionWriter = "(deletions)" // a deletion does not say who made it
 )
 
 // Writes turns the changes of a keyspace into rates: what is written now, and by whom.
@@ -75,7 +75,7 @@ type Rates struct {
 
 // NewWrites begins to count.
 func NewWrites(prefixes []string, now time.Time) *Writes {
-	w := &Writes{prefixes: prefixes, Writer: func(_ kube.Key, _, value []byte) ([]byte, int) { return LastWriter(value) }}
+	w := &Writes{prefixes: prefixes, Writer: func(_ kube.Key, _, value []byte) ([]byte, int) { return lastWriter(value) }}
 	w.begin(now)
 	return w
 }
@@ -90,7 +90,7 @@ func (w *Writes) begin(now time.Time) {
 // Add counts a change.
 func (w *Writes) Add(r *keyspace.Record) {
 	key, ok := kube.Locate(w.prefixes, r.Key)
-	manager := []byte(DeletionWriter)
+	manager := []byte(deletionWriter)
 	if ok && !r.Deleted {
 		manager, _ = w.Writer(key, r.Key, r.Value) // without the lock, because a plugin may decrypt slowly
 	}

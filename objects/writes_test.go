@@ -58,7 +58,7 @@ func TestWritersOfEncryptedObjects(t *testing.T) {
 	t.Parallel()
 	sealed := &keyspace.Record{Key: []byte("/registry/secrets/a/b"), Value: []byte("k8s:enc:aescbc:v1:key1:" + strings.Repeat("x", 32))}
 	secret := replacer(`{"kind":"Secret","apiVersion":"v1","metadata":{"managedFields":[{"manager":"helm"}]}}`)
-	for want, opener := range map[string]Opener{EncryptedWriter: nil, "helm": secret} {
+	for want, opener := range map[string]Opener{encryptedWriter: nil, "helm": secret} {
 		w := NewWrites([]string{"/registry"}, time.Time{})
 		w.Writer = WriterOf(t.Context(), opener)
 		w.Add(sealed)

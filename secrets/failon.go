@@ -100,7 +100,7 @@ func (f FailOn) Weaknesses(r *Report) []Weakness {
 	return slices.DeleteFunc(slices.Clone(r.Weaknesses), func(w Weakness) bool { return !f.matches(w.Condition, "") })
 }
 
-// Verdict returns ErrHit or ErrNotOpened if the scan found a problem, and
+// Verdict returns ErrHit or errNotOpened if the scan found a problem, and
 // ErrIncomplete if it found none but could not read everything.
 func (r *Report) Verdict(f FailOn) error {
 	var bad []error
@@ -111,7 +111,7 @@ func (r *Report) Verdict(f FailOn) error {
 		bad = append(bad, fmt.Errorf("%w: %s", ErrHit, w.Condition))
 	}
 	if r.NotOpened > 0 {
-		bad = append(bad, fmt.Errorf("%w: %d failed", ErrNotOpened, r.NotOpened))
+		bad = append(bad, fmt.Errorf("%w: %d failed", errNotOpened, r.NotOpened))
 	}
 	if bad != nil {
 		return errors.Join(bad...)

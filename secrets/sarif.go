@@ -90,7 +90,7 @@ func (r *Report) SARIF(failOn FailOn) SARIFLog {
 	}
 	done := sarifInvocation{ExecutionSuccessful: true}
 	if r.NotOpened > 0 {
-		done.ToolExecutionNotifications = []sarifNotification{{Level: "error", Message: sarifText{fmt.Sprintf("%v: %d failed", ErrNotOpened, r.NotOpened)}}}
+		done.ToolExecutionNotifications = []sarifNotification{{Level: "error", Message: sarifText{fmt.Sprintf("%v: %d failed", errNotOpened, r.NotOpened)}}}
 	}
 	for _, w := range failOn.Weaknesses(r) {
 		done.ToolExecutionNotifications = append(done.ToolExecutionNotifications, sarifNotification{Level: "error", Message: sarifText{w.Text}})

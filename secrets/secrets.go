@@ -65,8 +65,8 @@ var (
 	ErrNotKubernetes = errors.New("no Kubernetes objects found")
 	// ErrHit means that the scan found something that FailOn lists.
 	ErrHit = errors.New("stored objects are not encrypted as required")
-	// ErrNotOpened means that the configured keys do not decrypt a stored value.
-	ErrNotOpened = errors.New("stored objects cannot be decrypted with the configured keys")
+	// errNotOpened means that the configured keys do not decrypt a stored value.
+	errNotOpened = errors.New("stored objects cannot be decrypted with the configured keys")
 	// ErrIncomplete means that a place could not be read completely.
 	ErrIncomplete = errors.New("the scan is incomplete")
 )

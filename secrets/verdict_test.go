@@ -31,12 +31,12 @@ func TestVerdict(t *testing.T) {
 		"in clear where somebody asked":    {Report{Summary: count(Plain, Live), Places: read}, "stale,plain@live", []error{ErrHit}},
 		"a credential":                     {Report{Credentials: []Credential{{Place: Live, Count: 1}}, Places: read}, "credentials", []error{ErrHit}},
 		"a credential that nobody asked":   {Report{Credentials: []Credential{{Place: Live, Count: 1}}, Places: read}, "", nil},
-		"a value does not open":            {Report{NotOpened: 1, Places: read}, "", []error{ErrNotOpened}},
-		"in clear, and another is closed":  {Report{Summary: count(Plain, Live), NotOpened: 1, Places: read}, "", []error{ErrHit, ErrNotOpened}},
+		"a value does not open":            {Report{NotOpened: 1, Places: read}, "", []error{errNotOpened}},
+		"in clear, and another is closed":  {Report{Summary: count(Plain, Live), NotOpened: 1, Places: read}, "", []error{ErrHit, errNotOpened}},
 		"a place was not read":             {Report{Summary: count(Encrypted, Live), Places: unread}, "", []error{ErrIncomplete}},
 		"in clear, and a place not read":   {Report{Summary: count(Plain, Live), Places: unread}, "", []error{ErrHit}},
 		"a plugin did not answer":          {Report{CannotTell: 1, Places: read}, "", []error{ErrIncomplete}},
-		"a value is closed, a plugin mute": {Report{CannotTell: 1, NotOpened: 1, Places: read}, "", []error{ErrNotOpened}},
+		"a value is closed, a plugin mute": {Report{CannotTell: 1, NotOpened: 1, Places: read}, "", []error{errNotOpened}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -49,7 +49,7 @@ func TestVerdict(t *testing.T) {
 				}
 			}
 			err := tc.report.Verdict(failOn)
-			for _, known := range []error{ErrHit, ErrNotOpened, ErrIncomplete} {
+			for _, known := range []error{ErrHit, errNotOpened, ErrIncomplete} {
 				if errors.Is(err, known) != slices.Contains(tc.want, known) {
 					t.Errorf("got %v, want %v", err, tc.want)
 				}

@@ -63,8 +63,8 @@ func (e *Extracted) Keep() error { return e.folder.Close() }
 // Discard removes what was written.
 func (e *Extracted) Discard() error { return e.folder.Discard() }
 
-// RestoresItself reports whether a backup is from a distribution that restores a plain snapshot with a program of its own.
-func RestoresItself(m *repository.Manifest) bool {
+// restoresItself reports whether a backup is from a distribution that restores a plain snapshot with a program of its own.
+func restoresItself(m *repository.Manifest) bool {
 	return m != nil && m.Files != nil && distro.AdviceOf(m.Files.Distribution).Restore != nil
 }
 
@@ -78,7 +78,7 @@ func (e *Extracted) AddSnapshot(o *repository.Opened) error {
 	name := "snapshot_" + date + ".db"
 	e.Snapshot = filepath.Join(e.Dir, name)
 	err := e.folder.Create(name, func(w io.Writer) error { return codec.Copy(w, o) })
-	if err != nil || !RestoresItself(o.Manifest) || o.Manifest.Files.Distribution != "openshift" {
+	if err != nil || !restoresItself(o.Manifest) || o.Manifest.Files.Distribution != "openshift" {
 		return err
 	}
 	resources := staticResources(e.files)

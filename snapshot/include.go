@@ -30,12 +30,12 @@ type Include struct {
 	Timeout time.Duration
 }
 
-// IsSet reports whether any files are to be stored.
-func (i Include) IsSet() bool { return len(i.Paths) > 0 || i.Node != nil }
+// isSet reports whether any files are to be stored.
+func (i Include) isSet() bool { return len(i.Paths) > 0 || i.Node != nil }
 
 // Check returns ErrOptions if files would be stored without encryption.
 func (i Include) Check(c codec.Codec) error {
-	if !i.IsSet() || len(c.Recipients) > 0 {
+	if !i.isSet() || len(c.Recipients) > 0 {
 		return nil
 	}
 	return hint.With(fmt.Errorf("%w: --include and --node-files require encryption, because such files are the keys to the cluster", ErrOptions),
@@ -84,7 +84,7 @@ func (i Include) collect(ctx context.Context) collected {
 // storeFiles stores the included files of a backup, and adds them to its manifest. The snapshot is worth more than the
 // files, so failures only appear in saved.Omitted.
 func (k *keeper) storeFiles(ctx context.Context, saved *Saved) {
-	if !k.opts.Include.IsSet() {
+	if !k.opts.Include.isSet() {
 		return
 	}
 	c, m := k.opts.Include.collect(ctx), saved.Manifest

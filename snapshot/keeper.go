@@ -77,7 +77,7 @@ func (k *keeper) sink(ctx context.Context) sink {
 	}}
 	s.begin = func(ctx context.Context, c *candidate, m *repository.Manifest) { m.Continues = k.readClaims(ctx, c) }
 	s.stored = func(ctx context.Context, c *candidate, m *repository.Manifest) { k.earlier = k.readEarlier(ctx, c, m) }
-	if k.opts.SkipUnchanged && !k.opts.Include.IsSet() { // the stored files are encrypted, so they cannot be compared
+	if k.opts.SkipUnchanged && !k.opts.Include.isSet() { // the stored files are encrypted, so they cannot be compared
 		s.skip = func(c *candidate) *repository.Manifest { return k.unchanged(ctx, c) }
 	}
 	return s

@@ -23,7 +23,7 @@ func (s *simulation) chooseFiles(opts *SaveOptions, content string) {
 	if s.oneIn(10) || (s.months && s.oneIn(2)) {
 		opts.Include = Include{Paths: []string{"/ca.key"}, Root: fstest.MapFS{"ca.key": {Data: []byte(content)}}}
 	}
-	if s.months && opts.Include.IsSet() && s.oneIn(4) {
+	if s.months && opts.Include.isSet() && s.oneIn(4) {
 		opts.Include.Paths = append(opts.Include.Paths, "/missing")
 	}
 }

@@ -358,7 +358,7 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 	if len(opts.Include.Paths) < 2 {
 		s.must(errors.Join(saved.Omitted...))
 	}
-	if opts.Include.IsSet() {
+	if opts.Include.isSet() {
 		s.files[m.Name] = run
 	}
 	s.backups[m.Name], s.skew = s.now, 0

@@ -225,7 +225,7 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 // SaveTo writes a snapshot to w, encoded as opts say. If the member fails after the first
 // byte was written, SaveTo fails too, because it cannot start again with another member.
 func SaveTo(ctx context.Context, src Source, w io.Writer, opts SaveOptions) (*Saved, error) {
-	if opts.Include.IsSet() {
+	if opts.Include.isSet() {
 		return nil, errIncludeTarget()
 	}
 	opts, err := opts.plan()

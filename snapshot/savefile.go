@@ -22,7 +22,7 @@ import (
 // existing file is only replaced after the new snapshot was examined. Temporary files that
 // killed runs left behind for the same name are removed first.
 func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*Saved, error) {
-	if opts.Include.IsSet() {
+	if opts.Include.isSet() {
 		return nil, errIncludeTarget()
 	}
 	opts, err := opts.plan()

@@ -28,8 +28,8 @@ const (
 	groupUtility     = "utility"
 )
 
-// Groups returns the groups that the commands are in, for the root of a tree.
-func Groups() []*cobra.Group {
+// groups returns the groups that the commands are in, for the root of a tree.
+func groups() []*cobra.Group {
 	return []*cobra.Group{
 		{ID: groupKV, Title: "Key-value commands"},
 		{ID: groupMaintenance, Title: "Cluster maintenance commands"},
@@ -53,7 +53,7 @@ func New(env *cli.Env, line []string) (*cobra.Command, func(error) int) {
 	global := root.PersistentFlags()
 	t.Global.Bind(global, t.Dialect)
 	t.CompleteValues(root, "write-out", app.UpstreamFormats()...)
-	root.AddGroup(Groups()...)
+	root.AddGroup(groups()...)
 	root.CompletionOptions.DisableDefaultCmd = true // it has its own
 	app.Grow(root, branches(t), line)
 	root.SetHelpCommandGroupID(groupUtility)

@@ -65,7 +65,7 @@ func (r *Reader) readLine(line string) {
 		return
 	}
 	isRest := r.isRest
-	record, isWrapped := Unwrap(line)
+	record, isWrapped := unwrap(line)
 	r.isRest = record.IsPart
 	if isWrapped {
 		line = record.Text

@@ -15,8 +15,8 @@ type Record struct {
 	Run    string // systemd's ID of this run of the unit, or ""
 }
 
-// Unwrap reads a line of CRI, of Docker, or of "journalctl -o json". It returns false for all other lines.
-func Unwrap(line string) (Record, bool) {
+// unwrap reads a line of CRI, of Docker, or of "journalctl -o json". It returns false for all other lines.
+func unwrap(line string) (Record, bool) {
 	switch {
 	case strings.HasPrefix(line, usualBeginning):
 		return Record{}, false

@@ -66,7 +66,7 @@ func podRuns(root fs.FS, since time.Time) (runs []Run) {
 func JournalRuns(out []byte) (runs []Run) {
 	current := ""
 	for text := range strings.Lines(string(out)) {
-		record, ok := Unwrap(text)
+		record, ok := unwrap(text)
 		if !ok {
 			continue
 		}
@@ -83,7 +83,7 @@ func JournalRuns(out []byte) (runs []Run) {
 func ContainerRun(text string) (lines Run) {
 	isRest := len(text) >= tailBytes
 	for raw := range strings.Lines(text) {
-		record, ok := Unwrap(raw)
+		record, ok := unwrap(raw)
 		if !ok {
 			continue
 		}

@@ -66,7 +66,7 @@ func (t *Tick) continueFrom(before *Tick) {
 	if t.Answered() && before.Answered() {
 		now.Revisions = t.RevisionRate
 	}
-	t.Course = append(slices.DeleteFunc(slices.Clone(before.Course), func(m Moment) bool { return t.Time.Sub(m.Time) > Window }), now)
+	t.Course = append(slices.DeleteFunc(slices.Clone(before.Course), func(m Moment) bool { return t.Time.Sub(m.Time) > window }), now)
 	t.Events = slices.Clip(before.Events)
 	t.clusterID = cmp.Or(t.clusterID, before.clusterID)
 	if before.clusterID != 0 && t.clusterID != before.clusterID {

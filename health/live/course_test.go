@@ -56,7 +56,7 @@ func TestTheCourseAndTheEventsAreLimited(t *testing.T) {
 	var m Monitor
 	var last *Tick
 	for i, begin := 0, time.Now(); i < 2*maxEvents; i++ {
-		r := twoMembers(begin.Add(time.Duration(i) * Window / 10))
+		r := twoMembers(begin.Add(time.Duration(i) * window / 10))
 		r.Cluster.Leader = r.Members[i%2].Name
 		last = m.add(r)
 	}

@@ -51,7 +51,7 @@ func (h *history) add(at time.Time, m health.Member) {
 		h.silent = &at
 	}
 	old := 0
-	for old < len(h.points) && at.Sub(h.points[old].at) > Window {
+	for old < len(h.points) && at.Sub(h.points[old].at) > window {
 		old++
 	}
 	h.points = append(h.points[old:], p)
@@ -118,7 +118,7 @@ type Growth struct {
 const minGrowthTime = 10 * time.Second
 
 // maxForecast limits a forecast to this multiple of the measured time: a day for a whole Window.
-const maxForecast = float64(24 * time.Hour / Window)
+const maxForecast = float64(24 * time.Hour / window)
 
 func (h *history) growth() (g Growth, measured bool) {
 	var first *point

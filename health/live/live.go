@@ -13,8 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
-// Window is the time that the series and the growth cover.
-const Window = 10 * time.Minute
+// window is the time that the series and the growth cover.
+const window = 10 * time.Minute
 
 // previewTime is the pause after a preview.
 const previewTime = 500 * time.Millisecond

@@ -68,12 +68,12 @@ type Operation struct {
 	Name string   `json:"name"` // such as "apply Txn"
 	Rate float64  `json:"perSecond"`
 	P99  *float64 `json:"p99Seconds"` // since the last tick; null without events
-	Slow uint64   `json:"slow"`       // took longer than SlowSeconds, since the monitor started
+	Slow uint64   `json:"slow"`       // took longer than slowSeconds, since the monitor started
 }
 
-// SlowSeconds is the duration from which an operation counts as slow. etcd logs operations that take
+// slowSeconds is the duration from which an operation counts as slow. etcd logs operations that take
 // longer than 100 ms; this is the nearest bound in its metrics.
-const SlowSeconds = 0.1024
+const slowSeconds = 0.1024
 
 // ownOf returns how many requests the monitor itself has sent to the process of a member. All
 // members of a playground run in one process, which counts their requests together.
@@ -189,7 +189,7 @@ func (r rates) operations(begin health.Samples) []Operation {
 		{"etcd_server_apply_duration_seconds", "op", "apply "},
 		{"etcd_server_range_duration_seconds", "", "range"}, // since etcd 3.6
 	} {
-		slow, before := r.last.Slower(source.metric, source.by, SlowSeconds), begin.Slower(source.metric, source.by, SlowSeconds)
+		slow, before := r.last.Slower(source.metric, source.by, slowSeconds), begin.Slower(source.metric, source.by, slowSeconds)
 		timings := r.last.Timings(r.first, source.metric, source.by)
 		for _, op := range slices.Sorted(maps.Keys(timings)) {
 			t := timings[op]

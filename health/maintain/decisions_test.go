@@ -109,7 +109,7 @@ func TestThePlanExplainsEachMember(t *testing.T) {
 		if tc.change != nil {
 			tc.change(&facts.Members[1])
 		}
-		plan, _ := PlanDefrag(facts, tc.opts)
+		plan, _ := planDefrag(facts, tc.opts)
 		i := slices.IndexFunc(plan, func(a Action) bool { return a.Member == "b" && a.Action != actionMove })
 		if i < 0 || plan[i].Detail != want {
 			t.Errorf("want %q in %+v", want, plan)
@@ -128,13 +128,13 @@ func TestTheDiskMustHaveSpaceForACopy(t *testing.T) {
 	free := func(bytes int64) DefragOptions {
 		return DefragOptions{DiskFree: map[string]int64{"b": bytes}, MustExist: []string{"b"}}
 	}
-	if _, err := PlanDefrag(fragmented(), free(need)); err != nil {
+	if _, err := planDefrag(fragmented(), free(need)); err != nil {
 		t.Errorf("exactly enough: %v", err)
 	}
-	if _, err := PlanDefrag(fragmented(), free(need-1)); !errors.Is(err, ErrRefused) {
+	if _, err := planDefrag(fragmented(), free(need-1)); !errors.Is(err, ErrRefused) {
 		t.Errorf("a byte too little: got %v, want a refusal", err)
 	}
-	if _, err := PlanDefrag(sound(), free(1)); err != nil {
+	if _, err := planDefrag(sound(), free(1)); err != nil {
 		t.Errorf("nothing to defragment: %v", err)
 	}
 	if err := fitsAfterCompaction(sound(), free(1)); !errors.Is(err, ErrRefused) {

@@ -67,7 +67,7 @@ type Outcome struct {
 	Problems []health.Problem `json:"problems,omitempty"`
 }
 
-// Defrag defragments the members that PlanDefrag selects, one at a time. Before each member, it
+// Defrag defragments the members that planDefrag selects, one at a time. Before each member, it
 // waits until the cluster is healthy. The leader comes last, after leadership has moved to
 // another member. If ctx is cancelled, Defrag finishes the running step and starts no other. The
 // outcome is complete even with an error.
@@ -181,7 +181,7 @@ func (r *maintenance) plan(ctx context.Context) (health.Facts, error) {
 	}
 	opts := r.opts
 	opts.Compact = opts.Compact && newestRevision(facts) > opts.Keep
-	plan, err := PlanDefrag(facts, opts)
+	plan, err := planDefrag(facts, opts)
 	if r.opts.Compact {
 		plan = slices.Insert(plan, 0, planCompaction(facts, r.opts.Keep))
 	}

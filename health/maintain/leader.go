@@ -22,9 +22,9 @@ const (
 	moveInterval = 100 * time.Millisecond
 )
 
-// Successors returns the voters that are alive and can replace the leader, the best first: those
+// successors returns the voters that are alive and can replace the leader, the best first: those
 // that have applied the most entries, then those with the fastest reads.
-func Successors(facts health.Facts, leader uint64) []health.Member {
+func successors(facts health.Facts, leader uint64) []health.Member {
 	var out []health.Member
 	for _, m := range facts.Members {
 		if m.ID != leader && m.Listed && !m.Learner && m.Life().Alive {
@@ -115,7 +115,7 @@ func MoveLeader(ctx context.Context, tools Tools, facts health.Facts, from uint6
 	}
 	defer func() { _ = old.Close() }()
 	var failures []error
-	for _, to := range Successors(facts, from) {
+	for _, to := range successors(facts, from) {
 		leader, err := moveTo(ctx, old, facts.Members[i].Endpoint, to)
 		if err == nil {
 			j := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == leader })

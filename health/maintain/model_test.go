@@ -224,7 +224,7 @@ func (w *world) checkSight(seen map[string]int, facts health.Facts) {
 			w.hurt("name %s of %d members: %v", s.m.Name, len(same), err)
 		}
 	}
-	for _, m := range Successors(facts, health.LeaderID(facts.Members)) {
+	for _, m := range successors(facts, health.LeaderID(facts.Members)) {
 		if !w.alive(m.ID) || w.server(m.ID).m.IsLearner {
 			w.hurt("%s cannot lead", m.Named())
 		}

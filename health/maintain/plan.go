@@ -102,11 +102,11 @@ type Step struct {
 	TookSeconds float64 `json:"tookSeconds"`
 }
 
-// PlanDefrag returns the actions of a defragmentation in order: skipped members, followers, then
+// planDefrag returns the actions of a defragmentation in order: skipped members, followers, then
 // the leader. Learners are skipped, because they serve no clients. The error is ErrRefused if the
 // cluster could lose quorum or a disk could fill up, ErrUnhealthy if an alarm is armed, and
 // ErrUnknown if too few members answer. The plan is complete even with an error.
-func PlanDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
+func planDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
 	choice, err := choose(facts.Members, opts)
 	if err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func removeDead(facts health.Facts) string {
 // refusal has to come first.
 func fitsAfterCompaction(facts health.Facts, opts DefragOptions) error {
 	opts.All = true
-	_, err := PlanDefrag(facts, opts)
+	_, err := planDefrag(facts, opts)
 	return err
 }
 

@@ -31,7 +31,7 @@ func (tc planCase) check(t *testing.T) {
 	if tc.change != nil {
 		tc.change(&facts)
 	}
-	plan, err := PlanDefrag(facts, tc.opts)
+	plan, err := planDefrag(facts, tc.opts)
 	var got []string
 	for _, a := range plan {
 		got = append(got, a.Action+" "+a.Member)
@@ -144,7 +144,7 @@ func TestWhenADefragmentationIsRefused(t *testing.T) {
 }
 
 func TestPlanEstimates(t *testing.T) {
-	plan, err := PlanDefrag(fragmented(), DefragOptions{DiskFree: map[string]int64{"a": 1 << 40}})
+	plan, err := planDefrag(fragmented(), DefragOptions{DiskFree: map[string]int64{"a": 1 << 40}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestSuccessors(t *testing.T) {
 				tc.change(&facts)
 			}
 			var got []string
-			for _, m := range Successors(facts, 1) {
+			for _, m := range successors(facts, 1) {
 				got = append(got, m.Name)
 			}
 			if !slices.Equal(got, tc.want) {

@@ -249,7 +249,7 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 	if err := r.checkInterrupted(ctx); err != nil {
 		return err
 	}
-	plan, err := PlanDefrag(facts, r.defragOptions(facts, armed))
+	plan, err := planDefrag(facts, r.defragOptions(facts, armed))
 	if err != nil {
 		return err
 	}
@@ -353,7 +353,7 @@ func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error
 		c.Detail += r.fitted
 	}
 	plan := []Action{c}
-	defrag, err := PlanDefrag(facts, r.defragOptions(facts, armed))
+	defrag, err := planDefrag(facts, r.defragOptions(facts, armed))
 	for i, a := range defrag {
 		if a.Action == actionDefrag {
 			defrag[i].ReclaimBytes = 0 // not known before the compaction

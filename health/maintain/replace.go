@@ -342,7 +342,7 @@ func (r *replacement) checkSteps(facts health.Facts, plan []Action) error {
 				return err
 			}
 		case actionMove:
-			if !promoted && len(Successors(facts, r.old.ID)) == 0 { // after the promotion, the new member can lead
+			if !promoted && len(successors(facts, r.old.ID)) == 0 { // after the promotion, the new member can lead
 				return hint.With(fmt.Errorf("%w: %w: no other voter is alive", ErrRefused, ErrNoSuccessor), "%s", health.AliveFirst(facts))
 			}
 		}

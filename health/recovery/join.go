@@ -148,7 +148,7 @@ func (s Side) endpoint() string {
 func toListURL(single Sighting) hint.Step {
 	return hint.Step{
 		Where: PlaceOf(single.Peer), Why: "correct the peer URL in its member list, which is etcd's default",
-		Command: hint.ShellLine("etcdkit", "--expect-cluster-id", output.ID(single.Cluster), "member", "update", output.ID(single.Self().ID), "--peer-urls", single.URL),
+		Command: hint.ShellLine("etcdkit", "--expect-cluster-id", output.ID(single.Cluster), "member", "update", output.ID(single.self().ID), "--peer-urls", single.URL),
 	}
 }
 

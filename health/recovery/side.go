@@ -36,7 +36,7 @@ func (s Side) HasThisNode() bool { return len(s.Nodes.Elsewhere()) < len(s.Nodes
 
 // Serving returns the nodes of its voters that answer clients.
 func (s Side) Serving() Survey {
-	return s.Nodes.in(Runs).where(func(seen Sighting) bool { return seen.Status != nil && !seen.Self().Learner })
+	return s.Nodes.in(Runs).where(func(seen Sighting) bool { return seen.Status != nil && !seen.self().Learner })
 }
 
 // newest returns the node that has come furthest. A member that was removed answers with an old list at each start.

@@ -70,8 +70,8 @@ const (
 	Off                  // no connection gets through: its machine is off, or cut off from this one
 )
 
-// Self returns the member that has answered, or the zero value if its cluster has several, and lists none at its address.
-func (s Sighting) Self() Peer {
+// self returns the member that has answered, or the zero value if its cluster has several, and lists none at its address.
+func (s Sighting) self() Peer {
 	if len(s.Members) == 1 {
 		return s.Members[0]
 	}
@@ -83,7 +83,7 @@ func (s Sighting) Self() Peer {
 
 // ownName returns a name for a node that this one does not know. Members on one machine differ only in their ports.
 func (s Sighting) ownName() string {
-	self := s.Self()
+	self := s.self()
 	switch {
 	case isLoopback(s.URL):
 		return cmp.Or(self.Name, s.URL)
@@ -129,7 +129,7 @@ func (s Sighting) IsTwinOf(single Sighting) bool {
 // mayBeCopy reports whether the node may run with a copy of another member's data. Such an etcd answers with the ID of
 // that member, and soon publishes its own name for it. If that member is the only one, the list lacks the node.
 func (s Sighting) mayBeCopy() bool {
-	self := s.Self()
+	self := s.self()
 	hasTakenName := func(m Peer) bool { return m.ID != self.ID && m.Name == self.Name && m.HasNameOfCopy(s.Members) }
 	isOtherMember := s.Status != nil && s.State == Runs && self.ID != 0 && s.Status.Member != self.ID
 	return isOtherMember || (len(s.Members) == 1 && !s.isAlone()) || slices.ContainsFunc(s.Members, hasTakenName)
@@ -139,7 +139,7 @@ func (s Sighting) statusOrZero() Status { return *cmp.Or(s.Status, &Status{}) }
 
 // Endpoint returns a client URL of the node at which this one reaches it, or "".
 func (s Sighting) Endpoint() string {
-	self := s.Self()
+	self := s.self()
 	if self.HasNameOfCopy(s.Members) { // then they lead to the copy
 		self.ClientURLs = nil
 	}
@@ -171,8 +171,8 @@ func (s Survey) Answered() Survey {
 // Failed returns the others.
 func (s Survey) Failed() Survey { return s.where(func(seen Sighting) bool { return seen.Err != nil }) }
 
-// Related returns all but the answers of clusters that have nothing to do with this node.
-func (s Survey) Related() Survey {
+// related returns all but the answers of clusters that have nothing to do with this node.
+func (s Survey) related() Survey {
 	return s.where(func(seen Sighting) bool { return !seen.IsUnrelated })
 }
 

@@ -79,7 +79,7 @@ func (p Ports) AskKnown(ctx context.Context, k Known) Survey { return k.relate(p
 func (p Ports) AskAround(ctx context.Context, k Known) Survey {
 	first := p.AskKnown(ctx, k)
 	k.Past.Names = slices.Clone(k.Past.Names)
-	for _, seen := range first.Answered().Related() {
+	for _, seen := range first.Answered().related() {
 		k = k.With(seen.Tie.ofListed(), Others(k.Node, seen.Members)...)
 		for _, m := range seen.Members {
 			k.Past.Names = append(k.Past.Names, m.Name)
@@ -94,9 +94,9 @@ const replayPause = 200 * time.Millisecond
 
 // Survey is AskAround with what the client ports add, and without the clusters that have nothing to do with this node.
 func (p Ports) Survey(ctx context.Context, k Known) Survey {
-	s := p.AskAround(ctx, k).Related()
+	s := p.AskAround(ctx, k).related()
 	if len(s.Sides()) > 1 && sleep.For(ctx, replayPause) == nil {
-		s = p.AskAround(ctx, k).Related()
+		s = p.AskAround(ctx, k).related()
 	}
 	p.Inquire(ctx, s)
 	return s

@@ -106,7 +106,7 @@ func TestWhichAnswersHaveToDoWithThisNode(t *testing.T) {
 		"a caller that lists this node":       {clusters: map[int]etcd.Roster{2: old}, callers: []int{2}, want: "cp3"},
 		"a caller that only has a known name": {clusters: map[int]etcd.Roster{2: without}, callers: []int{2}},
 	} {
-		if got := around(t, tc.clusters, tc.callers...).Answered().Related().Place().String(); got != tc.want {
+		if got := around(t, tc.clusters, tc.callers...).Answered().related().Place().String(); got != tc.want {
 			t.Errorf("%s: the answers of %q count, want %q", name, got, tc.want)
 		}
 	}

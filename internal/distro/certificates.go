@@ -16,12 +16,12 @@ const (
 	AdminKubeconfig = kubernetesFolder + "/admin.conf"
 )
 
-// CopiesAdminKubeconfig holds on a node that was set up as "kubeadm init" suggests.
-const CopiesAdminKubeconfig hint.Condition = "~/.kube/config is a copy of admin.conf"
+// copiesAdminKubeconfig holds on a node that was set up as "kubeadm init" suggests.
+const copiesAdminKubeconfig hint.Condition = "~/.kube/config is a copy of admin.conf"
 
 // CopyAdminKubeconfig returns the step that follows a change of that file.
 func CopyAdminKubeconfig() hint.Step {
-	return hint.Step{If: CopiesAdminKubeconfig, Why: "update the copy", Command: "cp " + AdminKubeconfig + " ~/.kube/config"}
+	return hint.Step{If: copiesAdminKubeconfig, Why: "update the copy", Command: "cp " + AdminKubeconfig + " ~/.kube/config"}
 }
 
 // ToRenew returns how to renew the certificates of this node's cluster, as far as its distribution decides that.

@@ -75,5 +75,5 @@ const (
 	DeleteFiles    hint.Chore = "delete-files"
 	OpenPort       hint.Chore = "open-port"
 	CopyData       hint.Chore = "copy-data" // of each node, before a repair by hand
-	DeleteKeys     hint.Chore = "delete-keys"
+	deleteKeys     hint.Chore = "delete-keys"
 )

@@ -110,7 +110,7 @@ func ToDeleteLiveKeys(isKubernetes bool) hint.Steps {
 	if !isKubernetes {
 		return hint.Steps{
 			{Why: "show the sizes of the keys", Command: "etcdkit db du"},
-			{Why: "delete keys that you do not need (etcd still allows this)", Chore: DeleteKeys},
+			{Why: "delete keys that you do not need (etcd still allows this)", Chore: deleteKeys},
 		}
 	}
 	return hint.Steps{
@@ -118,7 +118,7 @@ func ToDeleteLiveKeys(isKubernetes bool) hint.Steps {
 		{Why: "find its writer, and stop that", Command: "etcdkit kube du --by manager"},
 		{
 			Why:   "delete the objects; under NOSPACE that still works, but deleting a namespace or scaling does not",
-			Chore: DeleteKeys, Command: "kubectl -n NAMESPACE delete RESOURCE NAME",
+			Chore: deleteKeys, Command: "kubectl -n NAMESPACE delete RESOURCE NAME",
 		},
 	}
 }

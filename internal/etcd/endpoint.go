@@ -80,9 +80,9 @@ func (c Config) address(endpoint string) (addr string, secure bool, err error) {
 	return u.Host, u.Scheme == "https", nil
 }
 
-// ListenURL returns the listen URL for an advertised URL. etcd binds to addresses
+// listenURL returns the listen URL for an advertised URL. etcd binds to addresses
 // only, so a host name becomes 0.0.0.0.
-func ListenURL(advertised string) string {
+func listenURL(advertised string) string {
 	u, err := url.Parse(advertised)
 	if err != nil || u.Port() == "" || u.Hostname() == "localhost" || net.ParseIP(u.Hostname()) != nil {
 		return advertised

@@ -72,11 +72,11 @@ func (s Start) Endpoints() (clients []string) {
 func (s Start) parts() []string {
 	var listenPeers, listenClients []string
 	for _, u := range s.PeerURLs {
-		listenPeers = append(listenPeers, ListenURL(u))
+		listenPeers = append(listenPeers, listenURL(u))
 	}
 	clients := s.Endpoints()
 	for _, u := range clients {
-		if listen := ListenURL(u); !slices.Contains(listenClients, listen) {
+		if listen := listenURL(u); !slices.Contains(listenClients, listen) {
 			listenClients = append(listenClients, listen)
 		}
 	}

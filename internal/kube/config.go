@@ -67,14 +67,14 @@ type KMSConfig struct {
 	Timeout    time.Duration
 }
 
-// ConfigError is a problem in an EncryptionConfiguration. It never quotes text
+// configError is a problem in an EncryptionConfiguration. It never quotes text
 // that may be a key.
-type ConfigError struct {
+type configError struct {
 	Line    int // 0 for a problem of the complete file
 	Problem string
 }
 
-func (e *ConfigError) Error() string {
+func (e *configError) Error() string {
 	if e.Line == 0 {
 		return "read encryption configuration: " + e.Problem
 	}

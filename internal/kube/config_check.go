@@ -56,7 +56,7 @@ func (c *EncryptionConfig) check() error {
 		for _, gr := range rule.Resources {
 			for _, by := range wildcardsFor(gr) {
 				if earlier[by] {
-					return &ConfigError{Line: rule.Line, Problem: "resource " + shownKeyName(gr.String()) + " is hidden by the earlier rule for " + shownKeyName(by.String())}
+					return &configError{Line: rule.Line, Problem: "resource " + shownKeyName(gr.String()) + " is hidden by the earlier rule for " + shownKeyName(by.String())}
 				}
 			}
 			earlier[gr] = true
@@ -66,7 +66,7 @@ func (c *EncryptionConfig) check() error {
 				continue
 			}
 			if plugins[p.KMS.Name] && p.KMS.APIVersion != "v1" {
-				return &ConfigError{Line: rule.Line, Problem: "two kms providers are named " + shownKeyName(p.KMS.Name)}
+				return &configError{Line: rule.Line, Problem: "two kms providers are named " + shownKeyName(p.KMS.Name)}
 			}
 			plugins[p.KMS.Name] = true
 		}

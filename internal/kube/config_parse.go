@@ -22,15 +22,15 @@ import (
 const defaultKMSTimeout = 3 * time.Second
 
 // ParseEncryptionConfig parses an EncryptionConfiguration in YAML or JSON. It accepts what
-// an API server accepts: like older ones, it ignores unknown fields. Its error is a [*ConfigError].
+// an API server accepts: like older ones, it ignores unknown fields. Its error is a *configError.
 func ParseEncryptionConfig(data []byte) (*EncryptionConfig, error) {
 	doc, err := text.ParseYAML(data) // API servers ignore further documents, too
 	if syntax, ok := errors.AsType[*text.SyntaxError](err); ok {
-		return nil, &ConfigError{Line: syntax.Line, Problem: syntax.Problem}
+		return nil, &configError{Line: syntax.Line, Problem: syntax.Problem}
 	}
 	root := doc.Root
 	if root == nil {
-		return nil, &ConfigError{Problem: "the file is empty"}
+		return nil, &configError{Problem: "the file is empty"}
 	}
 	var c EncryptionConfig
 	var version, kind string
@@ -275,7 +275,7 @@ func resolve(n *yaml.Node) *yaml.Node {
 }
 
 func problem(n *yaml.Node, format string, args ...any) error {
-	return &ConfigError{Line: n.Line, Problem: fmt.Sprintf(format, args...)}
+	return &configError{Line: n.Line, Problem: fmt.Sprintf(format, args...)}
 }
 
 // shownKeyName quotes a name from the file, unless it may be a misplaced key.

@@ -93,7 +93,7 @@ func TestInvalidEncryptionConfigs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, err := ParseEncryptionConfig([]byte(tc.text))
-			var bad *ConfigError
+			var bad *configError
 			if !errors.As(err, &bad) {
 				t.Fatalf("got %+v, %v; want a ConfigError", c, err)
 			}
@@ -150,7 +150,7 @@ func FuzzEncryptionConfig(f *testing.F) {
 		if err == nil && len(c.Rules) == 0 {
 			t.Error("accepted a configuration without rules")
 		}
-		if _, ok := errors.AsType[*ConfigError](err); err != nil && !ok {
+		if _, ok := errors.AsType[*configError](err); err != nil && !ok {
 			t.Errorf("got an error of type %T, want a *ConfigError", err)
 		}
 	})

@@ -74,7 +74,7 @@ func (p *Plugin) decryptValue(ctx context.Context, etcdKey, sealed []byte) ([]by
 	if p.v1 {
 		dek, data, ok := splitV1(sealed)
 		if !ok {
-			return nil, ErrOpen
+			return nil, errOpen
 		}
 		request := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), "v1beta1")
 		request = protowire.AppendBytes(protowire.AppendTag(request, 2, protowire.BytesType), dek)
@@ -90,7 +90,7 @@ func (p *Plugin) decryptValue(ctx context.Context, etcdKey, sealed []byte) ([]by
 	}
 	e, err := parseEnvelope(sealed)
 	if err != nil {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	key, err := p.key(ctx, methodDecrypt, e.cacheKey(), e.request())
 	if err != nil {
@@ -137,7 +137,7 @@ func (p *Plugin) key(ctx context.Context, method, cacheKey string, request []byt
 	}
 	key, ok := bytesField(reply, 1)
 	if !ok {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

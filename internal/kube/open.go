@@ -14,13 +14,13 @@ import (
 )
 
 var (
-	// ErrNoKey means that the configuration has no key for a stored value.
-	ErrNoKey = errors.New("the key is not in the configuration")
+	// errNoKey means that the configuration has no key for a stored value.
+	errNoKey = errors.New("the key is not in the configuration")
 	// ErrPlugin means that the KMS plugin did not respond or has refused, so it is unknown
 	// whether the value can be decrypted.
 	ErrPlugin = errors.New("the KMS plugin did not return the key")
-	// ErrOpen means that the key does not decrypt the value.
-	ErrOpen = errors.New("the key does not decrypt the value")
+	// errOpen means that the key does not decrypt the value.
+	errOpen = errors.New("the key does not decrypt the value")
 
 	errEnvelope = errors.New("not a KMS v2 envelope")
 )
@@ -51,7 +51,7 @@ func (o *Opener) Open(ctx context.Context, key Key, etcdKey, value []byte) ([]by
 		return value, nil
 	}
 	if s.Format != Encrypted {
-		return nil, fmt.Errorf("decrypt value: unknown format: %w", ErrOpen)
+		return nil, fmt.Errorf("decrypt value: unknown format: %w", errOpen)
 	}
 	_, sealed := o.config.split(value, true)
 	providers, _ := o.config.Providers(GroupResource{Group: key.Group, Resource: key.Resource})
@@ -62,14 +62,14 @@ func (o *Opener) Open(ctx context.Context, key Key, etcdKey, value []byte) ([]by
 		}
 		known = true
 		plain, err := o.openWith(ctx, p, s, etcdKey, sealed)
-		if !errors.Is(err, ErrNoKey) {
+		if !errors.Is(err, errNoKey) {
 			return plain, err
 		}
 	}
 	if known {
-		return nil, fmt.Errorf("decrypt value with %s key %s: %w", s.Provider, shownKeyName(s.Key), ErrNoKey)
+		return nil, fmt.Errorf("decrypt value with %s key %s: %w", s.Provider, shownKeyName(s.Key), errNoKey)
 	}
-	return nil, fmt.Errorf("decrypt value with %s: %w", s.Provider, ErrNoKey)
+	return nil, fmt.Errorf("decrypt value with %s: %w", s.Provider, errNoKey)
 }
 
 func (o *Opener) openWith(ctx context.Context, p Provider, s Storage, etcdKey, sealed []byte) ([]byte, error) {
@@ -93,7 +93,7 @@ func (o *Opener) openWith(ctx context.Context, p Provider, s Storage, etcdKey, s
 			return openSecretbox(k.secret(), sealed)
 		}
 	}
-	return nil, ErrNoKey
+	return nil, errNoKey
 }
 
 // openCBC decrypts AES-CBC with PKCS #7 padding. The first block is the
@@ -102,22 +102,22 @@ func (o *Opener) openWith(ctx context.Context, p Provider, s Storage, etcdKey, s
 func openCBC(key, sealed []byte) ([]byte, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil || len(sealed) < 2*aes.BlockSize || len(sealed)%aes.BlockSize != 0 {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	plain := make([]byte, len(sealed)-aes.BlockSize)
 	cipher.NewCBCDecrypter(block, sealed[:aes.BlockSize]).CryptBlocks(plain, sealed[aes.BlockSize:])
 	pad := int(plain[len(plain)-1])
 	if pad == 0 || pad > aes.BlockSize {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	for _, b := range plain[len(plain)-pad:] {
 		if int(b) != pad {
-			return nil, ErrOpen
+			return nil, errOpen
 		}
 	}
 	plain = plain[:len(plain)-pad]
 	if !Classify(plain).Format.Plain() {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	return plain, nil
 }
@@ -125,15 +125,15 @@ func openCBC(key, sealed []byte) ([]byte, error) {
 func openGCM(key, etcdKey, sealed []byte) ([]byte, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil || len(sealed) < gcmNonce {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	aead, err := cipher.NewGCM(block)
 	if err != nil {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	plain, err := aead.Open(nil, sealed[:gcmNonce], sealed[gcmNonce:], etcdKey)
 	if err != nil {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	return plain, nil
 }
@@ -141,11 +141,11 @@ func openGCM(key, etcdKey, sealed []byte) ([]byte, error) {
 func openSecretbox(key, sealed []byte) ([]byte, error) {
 	const nonceSize = 24
 	if len(key) != 32 || len(sealed) < nonceSize {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	plain, ok := secretbox.Open(nil, sealed[nonceSize:], (*[nonceSize]byte)(sealed), (*[32]byte)(key))
 	if !ok {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	return plain, nil
 }
@@ -154,11 +154,11 @@ func openSecretbox(key, sealed []byte) ([]byte, error) {
 // bytes of the data.
 func openSeeded(seed, etcdKey, data []byte) ([]byte, error) {
 	if len(data) < hkdfInfo {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	key, err := hkdf.Expand(sha256.New, seed, string(data[:hkdfInfo]), derivedSize)
 	if err != nil {
-		return nil, ErrOpen
+		return nil, errOpen
 	}
 	return openGCM(key, etcdKey, data[hkdfInfo:])
 }

@@ -80,12 +80,12 @@ func TestOpenErrors(t *testing.T) {
 		at    string
 		want  error
 	}{
-		"another key's name":                {"k8s:enc:aescbc:v1:gone:" + strings.Repeat("x", 48), "/registry/secrets/ns/a", ErrNoKey},
-		"another provider":                  {string(vectors["aesgcm"].Value), "/registry/secrets/ns/a", ErrNoKey},
-		"a value of another object":         {string(vectors["aesgcm"].Value), "/registry/configmaps/ns/other", ErrOpen},
-		"an unknown format":                 {"hunter2", "/registry/secrets/ns/a", ErrOpen},
+		"another key's name":                {"k8s:enc:aescbc:v1:gone:" + strings.Repeat("x", 48), "/registry/secrets/ns/a", errNoKey},
+		"another provider":                  {string(vectors["aesgcm"].Value), "/registry/secrets/ns/a", errNoKey},
+		"a value of another object":         {string(vectors["aesgcm"].Value), "/registry/configmaps/ns/other", errOpen},
+		"an unknown format":                 {"hunter2", "/registry/secrets/ns/a", errOpen},
 		"a missing plugin":                  {string(vectors["kms v2 with a seed"].Value), "/registry/secrets/ns/kms2", ErrPlugin},
-		"a resource that is not configured": {string(vectors["aescbc"].Value), "/registry/pods/ns/a", ErrNoKey},
+		"a resource that is not configured": {string(vectors["aescbc"].Value), "/registry/pods/ns/a", errNoKey},
 	} {
 		t.Run(name, func(t *testing.T) {
 			key, _ := ParseKey("/registry", []byte(tc.at))

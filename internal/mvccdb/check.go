@@ -111,7 +111,7 @@ func (db *DB) Check(ctx context.Context, opts CheckOptions) (*Report, error) {
 	g, ctx := errgroup.WithContext(ctx)
 	if !opts.SkipTrailer {
 		g.Go(func() error { return c.checkTrailer(ctx) })
-	} else if db.HasTrailer() {
+	} else if db.hasTrailer() {
 		r.Trailer = TrailerUnchecked
 	}
 	g.Go(func() error { return c.scan(ctx) })
@@ -280,7 +280,7 @@ func (c *checker) checkTrailer(ctx context.Context) error {
 		return err
 	}
 	c.report.SHA256 = sum
-	if !c.db.HasTrailer() {
+	if !c.db.hasTrailer() {
 		return nil
 	}
 	var want [sha256.Size]byte
@@ -296,7 +296,7 @@ func (c *checker) checkTrailer(ctx context.Context) error {
 
 // CheckTrailer compares the SHA-256 at the end of the file with the database, and checks nothing else.
 func CheckTrailer(ctx context.Context, db *DB) (Trailer, error) {
-	if !db.HasTrailer() {
+	if !db.hasTrailer() {
 		return TrailerNone, nil
 	}
 	c := &checker{db: db}

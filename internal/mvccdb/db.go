@@ -29,7 +29,7 @@ type DB struct {
 // Scan reports other damage.
 func Open(r io.ReaderAt, size int64) (*DB, error) {
 	db := &DB{r: r, size: size, file: size}
-	if db.HasTrailer() {
+	if db.hasTrailer() {
 		db.size -= sha256.Size
 	}
 	if err := db.readMeta(); err != nil {
@@ -38,11 +38,11 @@ func Open(r io.ReaderAt, size int64) (*DB, error) {
 	return db, nil
 }
 
-// HasTrailer reports whether the file ends with a SHA-256, like every snapshot
+// hasTrailer reports whether the file ends with a SHA-256, like every snapshot
 // that etcd sends.
-func (db *DB) HasTrailer() bool { return HasTrailer(db.file) }
+func (db *DB) hasTrailer() bool { return HasTrailer(db.file) }
 
-// HasTrailer reports whether a file of size bytes ends with a SHA-256.
+// hasTrailer reports whether a file of size bytes ends with a SHA-256.
 func HasTrailer(size int64) bool { return size%TrailerUnit == sha256.Size }
 
 // Size returns the size of the database in bytes, without the trailer.
@@ -66,7 +66,7 @@ func (db *DB) PageSize() int { return int(db.meta.pageSize) }
 func (db *DB) Refresh(size int64) (changed bool, err error) {
 	before := db.meta
 	fresh := &DB{r: db.r, size: size, file: size}
-	if fresh.HasTrailer() {
+	if fresh.hasTrailer() {
 		fresh.size -= sha256.Size
 	}
 	if err := fresh.readMeta(); err != nil {

@@ -34,7 +34,7 @@
 //
 // Free pages contain old data until they are used again. A complete scan adds
 // all pages in use to Options.Reached. Then Unreachable returns the free pages,
-// ReadPages reads them, and Salvage returns the elements of old leaf pages.
+// readPages reads them, and Salvage returns the elements of old leaf pages.
 //
 // OpenWreck reads a file that Open refuses, or whose newest tree is damaged: its
 // previous commit, trees that no meta page names, and the records of any leaf.

@@ -90,7 +90,7 @@ func (db *DB) freelistDamage(reached *PageSet) ([]*Damage, error) {
 	if h.id != id || h.flags != flagFreelist || uint64(h.overflow) >= db.present()-id || int64(h.overflow)*int64(ps) > maxOverflow {
 		return nil, nil
 	}
-	list, err := db.ReadPages(Run{First: id, Count: uint64(h.overflow) + 1}, nil)
+	list, err := db.readPages(Run{First: id, Count: uint64(h.overflow) + 1}, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -65,8 +65,8 @@ func (db *DB) Unreachable(reached *PageSet) iter.Seq[Run] {
 	}
 }
 
-// ReadPages returns the bytes of a run. It uses buf if it is large enough.
-func (db *DB) ReadPages(run Run, buf []byte) ([]byte, error) {
+// readPages returns the bytes of a run. It uses buf if it is large enough.
+func (db *DB) readPages(run Run, buf []byte) ([]byte, error) {
 	size := run.Count * uint64(db.meta.pageSize)
 	if uint64(cap(buf)) < size {
 		buf = make([]byte, size)

@@ -100,7 +100,7 @@ func (w *Wreck) eachPage(ctx context.Context, skip *PageSet, visit func(*page)) 
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		buf, err = w.pages.ReadPages(run, buf)
+		buf, err = w.pages.readPages(run, buf)
 		if err != nil {
 			return err
 		}
@@ -179,7 +179,7 @@ func (w *Wreck) BeginsSubtree(ctx context.Context, rev Revision, inUse *PageSet)
 		}
 	})
 	for _, id := range children {
-		b, err := w.pages.ReadPages(Run{First: id, Count: 1}, nil)
+		b, err := w.pages.readPages(Run{First: id, Count: 1}, nil)
 		if err != nil {
 			return false, err
 		}
@@ -255,7 +255,7 @@ func (w *Wreck) IsBlank(id uint64) (bool, error) {
 			return true, nil
 		}
 		var err error
-		b, err = w.pages.ReadPages(Run{First: at, Count: 1}, b)
+		b, err = w.pages.readPages(Run{First: at, Count: 1}, b)
 		if err != nil || allZero(b) {
 			return true, err
 		}

@@ -126,7 +126,7 @@ func (t *cronTable) isInUse() bool {
 
 // isDirect reports whether a command is that of the job, as an earlier release has installed it.
 func (t *cronTable) isDirect(command string) bool {
-	return t.job.Name == Main && hasWords(command, saveCommand) && strings.Contains(command, " "+escapeForCron(hint.ShellLine(t.job.Variables())))
+	return t.job.Name == Main && hasWords(command, saveCommand) && strings.Contains(command, " "+escapeForCron(hint.ShellLine(t.job.variables())))
 }
 
 // isOwn reports whether a line is that of the job.
@@ -146,7 +146,7 @@ func (t *cronTable) isRival(line string) bool {
 	}
 	doesWork := hasWords(command, t.job.runCommand()) || ((IsReserved(t.job.Name) || t.job.Kind == kind) && hasWords(command, work))
 	namesSettings := strings.Contains(command, VariablesFile) || strings.Contains(command, "--config")
-	namesDirectory := strings.Contains(strings.ReplaceAll(command, "=", " "), " "+t.job.Directory()+"/")
+	namesDirectory := strings.Contains(strings.ReplaceAll(command, "=", " "), " "+t.job.directory()+"/")
 	return doesWork && !t.isOwn(line) && (!namesSettings || namesDirectory)
 }
 

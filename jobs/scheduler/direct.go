@@ -16,18 +16,18 @@ import (
 const (
 	saveCommand = "snapshot save @" + Repository
 	saveCluster = saveCommand + " --cluster --require-quorum"
-	saveLine    = saveCluster + " " + NoCreate
+	saveLine    = saveCluster + " " + noCreate
 )
 
 // refuseEdited returns the error for a job whose changes would be lost if it called job run.
 func refuseEdited(j Job, place string) error {
 	return hint.With(fmt.Errorf("%w: its command or its environment was edited in %s", ErrOtherJob, place),
-		"the job is unchanged. Move your variables to %s, undo your edits, and repeat this command with your flags after --", j.Variables())
+		"the job is unchanged. Move your variables to %s, undo your edits, and repeat this command with your flags after --", j.variables())
 }
 
 // isUneditedSave reports whether a command is as an earlier release wrote it, with any path of the binary.
 func (t *cronTable) isUneditedSave(command string) bool {
-	variables := regexp.QuoteMeta(escapeForCron(hint.ShellLine(t.job.Variables())))
+	variables := regexp.QuoteMeta(escapeForCron(hint.ShellLine(t.job.variables())))
 	return regexp.MustCompile(`^set -a; \. ` + variables + `; (\S+|'[^']+') ` + saveLine + ` --quiet\s*$`).MatchString(command)
 }
 
@@ -81,7 +81,7 @@ func (t *timer) usualLines() (lines []string) {
 	all := strings.Join([]string{
 		packaging.Unit(unitPrefix + t.job.Name + ".service"), packaging.Unit(sandboxFile),
 		t.serviceDropIn(Managed), t.directCommand(), t.plainService(Direct),
-		"EnvironmentFile=-" + withoutSpecifiers(t.job.Variables()),
+		"EnvironmentFile=-" + withoutSpecifiers(t.job.variables()),
 	}, "\n")
 	for line := range strings.SplitSeq(all, "\n") {
 		lines = append(lines, comparableLine(line))
@@ -105,7 +105,7 @@ func (t *timer) directSettings() (lines string) {
 	j, root := t.job, t.machine.Root
 	hasOwnUnits := t.unit != shippedUnit
 	if hasOwnUnits || !t.machine.isUsual(j) {
-		lines += "EnvironmentFile=\nEnvironmentFile=" + withoutSpecifiers(j.Variables()) + "\n"
+		lines += "EnvironmentFile=\nEnvironmentFile=" + withoutSpecifiers(j.variables()) + "\n"
 	}
 	lines += t.writablePaths()
 	isUsualProgram := j.Program == root.Path("/usr/local/bin/etcdkit") || j.Program == root.Path("/usr/bin/etcdkit")

@@ -31,8 +31,8 @@ const (
 	MaxAgeVariable = "BACKUP_MAX_AGE"
 	// FlagsVariable has more flags for the main backup job.
 	FlagsVariable = "BACKUP_FLAGS"
-	// NoCreate makes a job fail if the repository is gone, as with an unmounted disk.
-	NoCreate = "--no-create"
+	// noCreate makes a job fail if the repository is gone, as with an unmounted disk.
+	noCreate = "--no-create"
 	// NoPrune makes a save ignore the retention rules.
 	NoPrune = "--no-prune"
 )
@@ -50,11 +50,11 @@ type Job struct {
 	Writes  []string // the directories in which it writes
 }
 
-// Directory returns the directory with the settings of the job.
-func (j Job) Directory() string { return filepath.Dir(j.Config) }
+// directory returns the directory with the settings of the job.
+func (j Job) directory() string { return filepath.Dir(j.Config) }
 
-// Variables returns the path of the job's VariablesFile.
-func (j Job) Variables() string { return filepath.Join(j.Directory(), VariablesFile) }
+// variables returns the path of the job's VariablesFile.
+func (j Job) variables() string { return filepath.Join(j.directory(), VariablesFile) }
 
 func (j Job) runCommand() string { return "job run " + j.Name }
 

@@ -19,15 +19,15 @@ const unitPrefix = "etcdkit-"
 // isUsual reports whether a job is in the default directory of this user. It ignores XDG_CONFIG_HOME, which cron does not set.
 func (m Machine) isUsual(j Job) bool {
 	if m.IsRoot {
-		return j.Directory() == filepath.Clean(m.Root.Path(SystemFolder))
+		return j.directory() == filepath.Clean(m.Root.Path(SystemFolder))
 	}
-	return j.Directory() == filepath.Join(m.Home, ".config", "etcdkit")
+	return j.directory() == filepath.Join(m.Home, ".config", "etcdkit")
 }
 
 // directoryWords returns a short name of the job's directory, and a checksum that tells equal names apart.
 func (j Job) directoryWords() (word, sum string) {
-	word = regexp.MustCompile(`[^A-Za-z0-9_]+`).ReplaceAllString(strings.TrimPrefix(filepath.Base(j.Directory()), unitPrefix), "_")
-	return word, fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(j.Directory())))
+	word = regexp.MustCompile(`[^A-Za-z0-9_]+`).ReplaceAllString(strings.TrimPrefix(filepath.Base(j.directory()), unitPrefix), "_")
+	return word, fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(j.directory())))
 }
 
 // ID returns a name that no other job of this user has, in any directory. The units and files of the job are named after it.
@@ -52,7 +52,7 @@ func (m Machine) Label(j Job) string {
 	if m.isUsual(j) {
 		return j.Name
 	}
-	return j.Name + "@" + j.Directory()
+	return j.Name + "@" + j.directory()
 }
 
 // StateDirectory returns where jobs keep their results. No variable changes it, so a shell and a scheduler agree.

@@ -31,9 +31,9 @@ func every(interval time.Duration) Schedule {
 	return cmp.Or(named[interval], Schedule(hoursAndMinutes(interval)))
 }
 
-// Intervals returns the schedules without a time of day. Cron and the calendar of systemd start again with each hour
+// intervals returns the schedules without a time of day. Cron and the calendar of systemd start again with each hour
 // and each day, so only an interval that divides them stays even.
-func Intervals() (all []Schedule) {
+func intervals() (all []Schedule) {
 	for _, minutes := range []time.Duration{5, 6, 10, 12, 15, 20, 30} {
 		all = append(all, every(minutes*time.Minute))
 	}
@@ -46,10 +46,10 @@ func Intervals() (all []Schedule) {
 // ParseSchedule reads a named schedule, an interval, or a day with a time.
 func ParseSchedule(text string) (Schedule, error) {
 	words := strings.ToLower(strings.Join(strings.Fields(text), " "))
-	if s := Schedule(words); s == Off || slices.Contains(Intervals(), s) {
+	if s := Schedule(words); s == Off || slices.Contains(intervals(), s) {
 		return s, nil
 	}
-	if interval, err := duration.Parse(words); err == nil && interval%time.Minute == 0 && slices.Contains(Intervals(), every(interval)) {
+	if interval, err := duration.Parse(words); err == nil && interval%time.Minute == 0 && slices.Contains(intervals(), every(interval)) {
 		return every(interval), nil
 	}
 	if s := parseDayAndTime(words); s != "" {
@@ -152,8 +152,8 @@ func (s Schedule) calendar() string {
 // parseCalendar is the reverse of calendar. Midnight has two spellings, of which exact is the one with a time.
 func parseCalendar(calendar string) (s, exact Schedule) {
 	exact = parseDayAndTime(strings.ToLower(strings.Replace(strings.TrimSuffix(calendar, ":00"), "*-*-* ", "", 1)))
-	if i := slices.IndexFunc(Intervals(), func(s Schedule) bool { return s.calendar() == calendar }); i >= 0 {
-		return Intervals()[i], exact
+	if i := slices.IndexFunc(intervals(), func(s Schedule) bool { return s.calendar() == calendar }); i >= 0 {
+		return intervals()[i], exact
 	}
 	return exact, exact
 }

@@ -25,7 +25,7 @@ func TestSchedulesAndTheirLimits(t *testing.T) {
 
 func TestEveryIntervalIsEvenUnderCron(t *testing.T) {
 	t.Parallel()
-	for _, s := range Intervals() {
+	for _, s := range intervals() {
 		for _, minute := range []int{0, 17, 59} {
 			if got := parseCronTimes(s.cronTimes(minute)).schedule(); got != s {
 				t.Errorf("%s is written as %q, which means %q", s, s.cronTimes(minute), got)
@@ -39,7 +39,7 @@ func TestSystemdKeepsTheFormOfEveryInterval(t *testing.T) {
 	t.Parallel()
 	analyze := need.Program(t, "systemd-analyze")
 	forms := map[string]Schedule{"hourly": Hourly, "daily": Daily, "weekly": Weekly}
-	for _, s := range Intervals() {
+	for _, s := range intervals() {
 		forms[s.calendar()] = s
 	}
 	for form, s := range forms {

@@ -189,11 +189,11 @@ func TestTheDropInRunsTheShippedCommand(t *testing.T) {
 func TestAnEditedCronLineKeepsItsEdits(t *testing.T) {
 	m := newMachine(t, "/usr/sbin/cron")
 	job := Job{Program: "/opt/other", Name: Main, Config: m.Root.Path("/100%/config.yaml")}
-	write(t, job.Variables(), "OF_FILE=1\n")
+	write(t, job.variables(), "OF_FILE=1\n")
 	write(t, "bin/etcdkit", "#!/bin/sh\necho $OF_FILE $ABOVE $BELOW $OF_SHELL $*\n")
 	t.Setenv("OF_SHELL", "4")
 	above := "PATH=" + m.Root.Path("/bin\nABOVE = '2'\n#0 * * * * root etcdkit snapshot save @main\n")
-	command := " * * * root set -a; . " + escapeForCron(hint.ShellLine(job.Variables())) + "; etcdkit snapshot save @main --keep # mine\nBELOW=3\n"
+	command := " * * * root set -a; . " + escapeForCron(hint.ShellLine(job.variables())) + "; etcdkit snapshot save @main --keep # mine\nBELOW=3\n"
 	write(t, m.Root.Path(cronFile), above+"5 3"+command)
 
 	if out, err := schedulerOf(t, m, job).Try(t.Context(), Direct); err != nil || out != "1 2 snapshot save @main --no-prune --label=etcdkit/test=true --keep\n" {

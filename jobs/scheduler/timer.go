@@ -51,7 +51,7 @@ func (t *timer) isOwn() bool {
 	if t.job.Name != Main {
 		return t.isInstalled(t.Name()) || t.isInstalled(t.service())
 	}
-	return t.variablesOf(t.unit) == t.job.Variables()
+	return t.variablesOf(t.unit) == t.job.variables()
 }
 
 // hasJob reports whether the timer is enabled for the job.

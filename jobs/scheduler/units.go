@@ -30,7 +30,7 @@ func (t *timer) chooseUnit() string {
 	}
 	word, sum := t.job.directoryWords()
 	names := []string{shippedUnit, shippedUnit + "-" + word, shippedUnit + "-" + word + "-" + sum}
-	for _, wanted := range []string{t.job.Variables(), ""} {
+	for _, wanted := range []string{t.job.variables(), ""} {
 		if i := slices.IndexFunc(names, func(name string) bool { return t.variablesOf(name) == wanted }); i >= 0 {
 			return names[i]
 		}
@@ -49,7 +49,7 @@ func (t *timer) variablesOf(name string) string {
 		return strings.ReplaceAll(line[1], "%%", "%")
 	}
 	if config := unitWordIn(text, `.* job run \S+ --config `); config != "" {
-		return Job{Config: strings.ReplaceAll(config, "$$", "$")}.Variables()
+		return Job{Config: strings.ReplaceAll(config, "$$", "$")}.variables()
 	}
 	isShipped := t.machine.IsRoot && name == shippedUnit
 	if isShipped && (exists(t.machine.systemVariables()) || t.isEnabled(name)) {
@@ -128,7 +128,7 @@ func (t *timer) plainService(f Form) string {
 	if f == Managed {
 		return head + t.managedSettings()
 	}
-	return head + fmt.Sprintf("EnvironmentFile=%s\nExecStart=%s %s\nTimeoutStartSec=2h\n", withoutSpecifiers(t.job.Variables()), unitWord(t.job.Program), saveLine)
+	return head + fmt.Sprintf("EnvironmentFile=%s\nExecStart=%s %s\nTimeoutStartSec=2h\n", withoutSpecifiers(t.job.variables()), unitWord(t.job.Program), saveLine)
 }
 
 func (t *timer) plainTimer(s Schedule) string {
@@ -167,7 +167,7 @@ func timerLines(s Schedule) string {
 // succeed there, and its backup would be lost.
 func (t *timer) checkSandbox() error {
 	root := t.machine.Root
-	for _, path := range append([]string{t.job.Program, t.job.Variables()}, t.job.Writes...) {
+	for _, path := range append([]string{t.job.Program, t.job.variables()}, t.job.Writes...) {
 		if t.machine.IsRoot && isBelow(resolveLinks(path), root.Path("/tmp"), root.Path("/var/tmp")) {
 			return hint.With(fmt.Errorf("cannot schedule the job: the service cannot see %s", path), "move it out of the temporary directory")
 		}

@@ -24,8 +24,8 @@ import (
 // MaxRows limits a list, and with it the memory.
 const MaxRows = 2000
 
-// Ungrouped is the group of the keys that are not in a folder.
-const Ungrouped = "(other keys)"
+// ungrouped is the group of the keys that are not in a folder.
+const ungrouped = "(other keys)"
 
 // Query selects the rows of a list.
 type Query struct {
@@ -85,7 +85,7 @@ func groupOf(prefixes []string, key []byte) string {
 	if at := strings.IndexByte(name[min(1, len(name)):], '/'); at >= 0 {
 		return name[:at+2]
 	}
-	return Ungrouped
+	return ungrouped
 }
 
 // Groups counts the keys of each group, the largest first. It reads all keys without their values.
@@ -117,7 +117,7 @@ func Groups(ctx context.Context, r *objects.Reader) (*List, error) {
 }
 
 // IsFolder reports whether a group consists of keys outside Kubernetes.
-func IsFolder(group string) bool { return group == Ungrouped || strings.HasSuffix(group, "/") }
+func IsFolder(group string) bool { return group == ungrouped || strings.HasSuffix(group, "/") }
 
 var errFull = errors.New("the list is full")
 
@@ -155,7 +155,7 @@ func (l *List) add(row Row) error {
 func (l *List) addKeys(ctx context.Context, r *objects.Reader) error {
 	l.Columns = []Column{{"writes", true, 1}, {"last revision", true, 2}, {Title: "key"}}
 	keys := keyspace.Range{Prefix: l.Group, KeysOnly: true}
-	if l.Group == Ungrouped {
+	if l.Group == ungrouped {
 		keys.Prefix = ""
 	}
 	_, err := r.Keys.Each(ctx, keys, func(rec *keyspace.Record) error {

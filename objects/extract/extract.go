@@ -19,8 +19,8 @@ import (
 var (
 	// ErrNoObjects means that the source has no keys below its etcd prefix.
 	ErrNoObjects = errors.New("no Kubernetes objects found")
-	// ErrNotEmpty means that the target folder contains files.
-	ErrNotEmpty = errors.New("the directory is not empty")
+	// errNotEmpty means that the target folder contains files.
+	errNotEmpty = errors.New("the directory is not empty")
 	// ErrPrefixes means that the source has several control planes, whose objects must
 	// not be mixed.
 	ErrPrefixes = errors.New("objects below several etcd prefixes cannot be extracted together")

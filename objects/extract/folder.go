@@ -52,7 +52,7 @@ func openFolder(path string, perm fs.FileMode) (*folder, error) {
 	}
 	names, err := f.dir.Names()
 	if err == nil && len(names) > 0 {
-		err = hint.With(fmt.Errorf("%s: %w", path, ErrNotEmpty), "choose a directory that is empty or does not exist")
+		err = hint.With(fmt.Errorf("%s: %w", path, errNotEmpty), "choose a directory that is empty or does not exist")
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.dir.Close())

@@ -23,7 +23,7 @@ func TestTheFolderMustBeEmpty(t *testing.T) {
 	if _, err := extractTo(t, dir, m, Options{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := extractTo(t, dir, m, Options{}); !errors.Is(err, ErrNotEmpty) {
+	if _, err := extractTo(t, dir, m, Options{}); !errors.Is(err, errNotEmpty) {
 		t.Errorf("a second extract into the directory: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "10-a", "20-configmaps-x.yaml")); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
-// packed has the writes of the invented cluster. The command gen generates it, and
+// packed has the writes of the invented cluster. "make gen-kube" generates it, and
 // explains its form.
 //
 //go:embed cluster.zst

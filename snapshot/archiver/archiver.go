@@ -27,7 +27,7 @@ import (
 // Defaults of Options.
 const (
 	DefaultBaseEvery  = 24 * time.Hour
-	DefaultMaxSpool   = 1 << 30
+	defaultMaxSpool   = 1 << 30
 	DefaultMaxBacklog = watch.SafeBacklog
 )
 
@@ -74,7 +74,7 @@ type Options struct {
 	FollowMembers bool
 
 	Spool    string // folder for segments that the repository does not accept at the moment; "" means none
-	MaxSpool int64  // maximum size of the spool in bytes; 0 selects DefaultMaxSpool
+	MaxSpool int64  // maximum size of the spool in bytes; 0 selects defaultMaxSpool
 	Temp     string // folder for a temporary copy of a base, and for changes that wait for an upload; "" means that of the system
 
 	Report func(Event)
@@ -94,7 +94,7 @@ func (o Options) withDefaults() Options {
 		o.MaxBacklog = DefaultMaxBacklog
 	}
 	if o.MaxSpool <= 0 {
-		o.MaxSpool = DefaultMaxSpool
+		o.MaxSpool = defaultMaxSpool
 	}
 	if o.Save.Now == nil {
 		o.Save.Now = time.Now

@@ -26,8 +26,8 @@ func Partition(objects []store.Object, lineage string) (own, others []store.Obje
 // isLost reports whether an object is damaged or deleted, so that reading it again cannot help.
 func isLost(err error) bool { return IsDamage(err) || errors.Is(err, store.ErrNotExist) }
 
-// Beyond returns the newest intact segment in a listing that contains a later revision than the given one, or nil.
-func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) (*Manifest, error) {
+// beyond returns the newest intact segment in a listing that contains a later revision than the given one, or nil.
+func beyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) (*Manifest, error) {
 	for _, o := range slices.Backward(manifestsIn(objects)) {
 		if LastIn(o.Key) <= revision {
 			continue
@@ -70,7 +70,7 @@ func (l *Log) lastSegments(ctx context.Context, spans []*span, revision int64) (
 
 // LastLock returns the lineage, the Lock and the last revision of the last writer in a listing. All are zero if they are unknown.
 func LastLock(ctx context.Context, repo store.Store, clusterID string, objects []store.Object) (lineage, lock string, revision int64) {
-	m, _ := Beyond(ctx, repo, clusterID, objects, 0)
+	m, _ := beyond(ctx, repo, clusterID, objects, 0)
 	if i := readIdle(ctx, repo, clusterID); i != nil && (m == nil || !i.isOlderThan(m)) {
 		return i.Lineage, i.Lock, i.Until.Revision
 	}

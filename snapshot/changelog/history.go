@@ -164,7 +164,7 @@ func (k *linker) joins(m *Manifest) error {
 			return nil
 		}
 	}
-	return m.Follows(k.found[len(k.found)-1])
+	return m.follows(k.found[len(k.found)-1])
 }
 
 // missing returns the error for a revision that no segment contains, or nil at the end of the log.

@@ -188,8 +188,8 @@ func isHex(s string, digits int) bool {
 
 var errOtherPrevious = errors.New("it continues another segment")
 
-// Follows returns an error unless m continues the log directly after another segment.
-func (m *Manifest) Follows(before *Manifest) error {
+// follows returns an error unless m continues the log directly after another segment.
+func (m *Manifest) follows(before *Manifest) error {
 	switch {
 	case m.ClusterID != before.ClusterID || m.Lineage != before.Lineage:
 		return fmt.Errorf("%s: %w: it has lineage %s of cluster %s, but %s has lineage %s of cluster %s",

@@ -65,7 +65,7 @@ func (a *archive) findDatabase() (isFound bool, _ error) {
 		limited := &io.LimitedReader{R: content, N: math.MaxInt64}
 		a.file.Reset(limited)
 		format := peekFormat(a.file)
-		if format == Database {
+		if format == formatDatabase {
 			a.snapshots, a.entries = append(a.snapshots, name), a.entries+1
 			return true, nil
 		}

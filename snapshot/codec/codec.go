@@ -352,7 +352,7 @@ func IsEncoded(file io.ReaderAt) bool {
 	head := make([]byte, headSize)
 	n, _ := file.ReadAt(head, 0)
 	format := formatOf(head[:n])
-	return format != "" && format != Database
+	return format != "" && format != formatDatabase
 }
 
 const (

@@ -21,18 +21,18 @@ import (
 // ErrFormat means that intact data may have a snapshot in a form that Unpack does not know, or none. It is no damage.
 var ErrFormat = errors.New("unknown format")
 
-// Format is a way to store a snapshot.
-type Format string
+// fileFormat is a way to store a snapshot.
+type fileFormat string
 
 // The formats that are recognised by their first bytes.
 const (
-	Database Format = "db"
-	Age      Format = "age"
-	Zstd     Format = "zstd" // Talos
-	Gzip     Format = "gzip" // kOps, Gardener
-	Zlib     Format = "zlib" // Gardener
-	Zip      Format = "zip"  // k3s, RKE2
-	Tar      Format = "tar"  // k0s, inside gzip
+	formatDatabase fileFormat = "db"
+	formatAge      fileFormat = "age"
+	formatZstd     fileFormat = "zstd" // Talos
+	formatGzip     fileFormat = "gzip" // kOps, Gardener
+	formatZlib     fileFormat = "zlib" // Gardener
+	formatZip      fileFormat = "zip"  // k3s, RKE2
+	formatTar      fileFormat = "tar"  // k0s, inside gzip
 )
 
 const (
@@ -46,26 +46,26 @@ const (
 )
 
 // formatOf recognises data by its first bytes. It returns "" for an unknown format.
-func formatOf(head []byte) Format {
+func formatOf(head []byte) fileFormat {
 	has := func(at int, mark string) bool { return len(head) >= at && bytes.HasPrefix(head[at:], []byte(mark)) }
 	meta := string(binary.NativeEndian.AppendUint32(nil, 0xED0CDAED))
 	switch {
 	case has(16, meta):
-		return Database
+		return formatDatabase
 	case isEncrypted(head):
-		return Age
+		return formatAge
 	case has(0, zstdMagic):
-		return Zstd
+		return formatZstd
 	case has(0, "\x1f\x8b\x08"):
-		return Gzip
+		return formatGzip
 	case has(0, "PK\x03\x04"):
-		return Zip
+		return formatZip
 	case has(257, "ustar"):
-		return Tar
+		return formatTar
 	case has(0, "\x78\x01"), has(0, "\x78\x5e"), has(0, "\x78\x9c"), has(0, "\x78\xda"):
-		return Zlib
+		return formatZlib
 	case has(4096+16, meta): // the first page is damaged
-		return Database
+		return formatDatabase
 	}
 	return ""
 }
@@ -81,7 +81,7 @@ func Unpack(src io.Reader, identities []age.Identity) (plain io.ReadCloser, enco
 	if len(u.formats) == 0 {
 		return io.NopCloser(snapshot), false, nil
 	}
-	return &decoding{stored: u.stored, encrypted: slices.Contains(u.formats, Age), ReadCloser: struct {
+	return &decoding{stored: u.stored, encrypted: slices.Contains(u.formats, formatAge), ReadCloser: struct {
 		io.Reader
 		io.Closer
 	}{snapshot, u}}, true, nil
@@ -96,7 +96,7 @@ func identify(src io.Reader, isInArchive bool) string {
 	u := &unpacker{stored: &source{Reader: src}, skippable: skippable, isInArchive: isInArchive}
 	defer u.Close()
 	snapshot, err := u.unpack()
-	if !errors.Is(err, ErrNoIdentity) && (err != nil || peekFormat(snapshot) != Database) {
+	if !errors.Is(err, ErrNoIdentity) && (err != nil || peekFormat(snapshot) != formatDatabase) {
 		return ""
 	}
 	names := []string{}
@@ -104,7 +104,7 @@ func identify(src io.Reader, isInArchive bool) string {
 		names = append([]string{string(f)}, names...)
 	}
 	if len(names) == 0 {
-		return string(Database)
+		return string(formatDatabase)
 	}
 	return strings.Join(names, "+")
 }
@@ -113,14 +113,14 @@ func identify(src io.Reader, isInArchive bool) string {
 type unpacker struct {
 	stored     *source
 	identities []age.Identity
-	skippable  int64    // bytes of other files that may still be read
-	formats    []Format // the outermost first
+	skippable  int64        // bytes of other files that may still be read
+	formats    []fileFormat // the outermost first
 	closers    []io.Closer
 	// isInArchive means that the data is a file of an archive. Archives are searched to a depth of two.
 	isInArchive bool
 }
 
-func peekFormat(r *bufio.Reader) Format {
+func peekFormat(r *bufio.Reader) fileFormat {
 	head, _ := r.Peek(headSize) // the next read returns an error again
 	return formatOf(head)
 }
@@ -135,13 +135,13 @@ func (u *unpacker) unpack() (*bufio.Reader, error) {
 			return nil, err
 		case format == "" && foreign:
 			return nil, u.noSnapshot()
-		case format == "", format == Database: // the reader of databases judges the rest
+		case format == "", format == formatDatabase: // the reader of databases judges the rest
 			return r, nil
 		case len(u.formats) == mostLayers:
 			return nil, fmt.Errorf("%w: the data is packed more than %d times", ErrFormat, mostLayers)
 		}
 		u.formats = append(u.formats, format)
-		foreign = foreign || (format != Age && format != Zstd)
+		foreign = foreign || (format != formatAge && format != formatZstd)
 		inner, err := u.open(format, r, head)
 		if err != nil {
 			return nil, err
@@ -151,21 +151,21 @@ func (u *unpacker) unpack() (*bufio.Reader, error) {
 }
 
 // open returns the content of r, which begins with head.
-func (u *unpacker) open(format Format, r *bufio.Reader, head []byte) (io.Reader, error) {
+func (u *unpacker) open(format fileFormat, r *bufio.Reader, head []byte) (io.Reader, error) {
 	switch format {
-	case Age:
+	case formatAge:
 		return decrypt(r, head, u.identities)
-	case Zstd:
+	case formatZstd:
 		d, err := decompress(r)
 		if err == nil {
 			u.closers = append(u.closers, d)
 		}
 		return d, err
-	case Gzip:
+	case formatGzip:
 		return gzip.NewReader(r)
-	case Zlib:
+	case formatZlib:
 		return zlib.NewReader(r)
-	case Zip:
+	case formatZip:
 		return u.openArchive(func() (string, io.Reader, error) { return nextInZip(r) })
 	default:
 		files := tar.NewReader(r)

@@ -20,8 +20,8 @@ import (
 // maxClaims limits the claims of a cluster. The manifests of the old clusters have the earlier ones.
 const maxClaims = 16
 
-// Key returns the key with the claims of a cluster.
-func Key(cluster uint64) string { return "etcdkit/continues/" + output.ID(cluster) }
+// keyOf returns the key with the claims of a cluster.
+func keyOf(cluster uint64) string { return "etcdkit/continues/" + output.ID(cluster) }
 
 // Getter reads keys of a cluster.
 type Getter interface {
@@ -30,9 +30,9 @@ type Getter interface {
 
 // Read returns the claims of a running cluster, oldest first. It needs no quorum.
 func Read(ctx context.Context, from Getter, cluster uint64) ([]timeline.Claim, error) {
-	resp, err := from.Get(ctx, Key(cluster), clientv3.WithSerializable())
+	resp, err := from.Get(ctx, keyOf(cluster), clientv3.WithSerializable())
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", Key(cluster), err)
+		return nil, fmt.Errorf("read %s: %w", keyOf(cluster), err)
 	}
 	if len(resp.Kvs) == 0 {
 		return nil, nil
@@ -44,10 +44,10 @@ func Read(ctx context.Context, from Getter, cluster uint64) ([]timeline.Claim, e
 func Write(ctx context.Context, to clientv3.KV, cluster uint64, claims []timeline.Claim) error {
 	value, err := json.Marshal(tidy(cluster, claims))
 	if err == nil {
-		_, err = to.Put(ctx, Key(cluster), string(value))
+		_, err = to.Put(ctx, keyOf(cluster), string(value))
 	}
 	if err != nil {
-		return fmt.Errorf("write %s: %w", Key(cluster), err)
+		return fmt.Errorf("write %s: %w", keyOf(cluster), err)
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func decode(cluster uint64, value []byte) ([]timeline.Claim, error) {
 	var claims []timeline.Claim
 	isInvalid := func(c timeline.Claim) bool { return len(c.ClusterID) != len(output.ID(0)) || c.Since.IsZero() }
 	if json.Unmarshal(value, &claims) != nil || slices.ContainsFunc(claims, isInvalid) {
-		return nil, fmt.Errorf("the key %s has a value that etcdkit did not write", Key(cluster))
+		return nil, fmt.Errorf("the key %s has a value that etcdkit did not write", keyOf(cluster))
 	}
 	return tidy(cluster, claims), nil
 }

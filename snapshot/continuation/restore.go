@@ -52,7 +52,7 @@ func Record(ctx context.Context, r Restore) error {
 	}
 	value, err := json.Marshal(tidy(r.ClusterID, claims))
 	if err == nil {
-		err = putOffline(datadir.ToBackendFileName(r.DataDir), Key(r.ClusterID), value)
+		err = putOffline(datadir.ToBackendFileName(r.DataDir), keyOf(r.ClusterID), value)
 	}
 	if err != nil {
 		return fmt.Errorf("record which cluster this one continues: %w", err)
@@ -76,7 +76,7 @@ func stored(ctx context.Context, path string, cluster uint64) (claims []timeline
 		return nil
 	}
 	keys := &keyspace.File{DB: db, Damage: func(*mvccdb.Damage) error { return nil }}
-	_, _ = keys.Each(ctx, keyspace.Range{Prefix: Key(cluster), Exact: true}, func(r *keyspace.Record) (err error) {
+	_, _ = keys.Each(ctx, keyspace.Range{Prefix: keyOf(cluster), Exact: true}, func(r *keyspace.Record) (err error) {
 		claims, err = decode(cluster, r.Value)
 		return err
 	})

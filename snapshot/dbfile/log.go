@@ -36,14 +36,14 @@ type LogState struct {
 // of the first one. The term is 0 after damage.
 type termRun struct{ first, term uint64 }
 
-// LogDamage means that a write-ahead log is damaged before its end.
-type LogDamage struct {
+// logDamage means that a write-ahead log is damaged before its end.
+type logDamage struct {
 	File   string
 	Offset int64
 	What   string
 }
 
-func (e *LogDamage) Error() string {
+func (e *logDamage) Error() string {
 	return (&wal.Fault{File: e.File, Offset: e.Offset, What: e.What}).Error()
 }
 
@@ -156,7 +156,7 @@ func (l *LogState) Entries(ctx context.Context, after uint64, visit func(*raftpb
 	}
 	if len(log.Faults) > 0 {
 		f := log.Faults[0]
-		return &LogDamage{File: f.File, Offset: f.Offset, What: f.What}
+		return &logDamage{File: f.File, Offset: f.Offset, What: f.What}
 	}
 	if next <= l.Last {
 		return fmt.Errorf("the write-ahead log in %s lacks entry %d", l.Dir, next)

@@ -7,9 +7,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 )
 
-// ClusterVersionOf returns the cluster version that an entry sets, or nil if it
+// clusterVersionOf returns the cluster version that an entry sets, or nil if it
 // does not set one.
-func ClusterVersionOf(e *raftpb.Entry) (*semver.Version, error) {
+func clusterVersionOf(e *raftpb.Entry) (*semver.Version, error) {
 	r, err := wal.Decode(e)
 	if err != nil {
 		return nil, err

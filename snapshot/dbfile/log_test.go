@@ -152,7 +152,7 @@ func FuzzALog(f *testing.F) {
 			return
 		}
 		_ = l.Entries(context.Background(), 0, func(e *raftpb.Entry) error {
-			_, err := ClusterVersionOf(e)
+			_, err := clusterVersionOf(e)
 			return err
 		})
 	})

@@ -163,7 +163,7 @@ func refuseNewerLog(ctx context.Context, opts MigrateOptions) error {
 		walDir = ""
 	}
 	return l.Entries(ctx, max(l.SnapshotIndex, l.begins-1), func(e *raftpb.Entry) error {
-		v, err := ClusterVersionOf(e)
+		v, err := clusterVersionOf(e)
 		if err != nil || v == nil || !opts.Target.LessThan(*v) {
 			return err
 		}

@@ -59,8 +59,8 @@ func parsePrint(s string) (p KeyPrint, ok bool) {
 	return p, true
 }
 
-// Prints returns the entries by create revision. f can be nil.
-func (f *Fingerprint) Prints() map[int64]KeyPrint {
+// prints returns the entries by create revision. f can be nil.
+func (f *Fingerprint) prints() map[int64]KeyPrint {
 	all := map[int64]KeyPrint{}
 	if f != nil {
 		for _, s := range f.Keys {

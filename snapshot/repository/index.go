@@ -73,7 +73,7 @@ func (x *indexed) readIndex(ctx context.Context, index store.Object) (copies, er
 	ctx, cancel := context.WithTimeout(ctx, indexRequestTime)
 	defer cancel()
 	raw, err := readObject(ctx, x.Store, index.Key, maxIndex)
-	if err != nil && !errors.Is(err, ErrManifest) && !errors.Is(err, store.ErrNotExist) && !errors.Is(err, store.ErrArchived) {
+	if err != nil && !errors.Is(err, errManifest) && !errors.Is(err, store.ErrNotExist) && !errors.Is(err, store.ErrArchived) {
 		return nil, err
 	}
 	plain, compressed, err := codec.Decode(bytes.NewReader(raw), nil)

@@ -367,7 +367,7 @@ func (l *Listing) backup(ctx context.Context, o Object) (*Backup, error) {
 	if err != nil && isFatal(ctx, err) {
 		return nil, err
 	}
-	b := &Backup{records: l.Records[o.Base], signatures: l.SignaturesOf(o), Unreadable: err != nil && !errors.Is(err, ErrManifest)}
+	b := &Backup{records: l.Records[o.Base], signatures: l.SignaturesOf(o), Unreadable: err != nil && !errors.Is(err, errManifest)}
 	if b.Unreadable {
 		b.cause = err
 	}
@@ -377,7 +377,7 @@ func (l *Listing) backup(ctx context.Context, o Object) (*Backup, error) {
 	}
 	if err == nil && (m.Name != o.Base || m.ClusterID != o.Cluster ||
 		!strings.HasPrefix(m.Data, m.Name+".") || strings.Contains(m.Data, "/")) {
-		err = fmt.Errorf("%w: it describes another backup", ErrManifest)
+		err = fmt.Errorf("%w: it describes another backup", errManifest)
 	}
 	if err != nil {
 		b.Manifest = Manifest{Name: o.Base, ClusterID: o.Cluster, CreatedAt: o.At, Writer: Writer{Run: o.Run}}

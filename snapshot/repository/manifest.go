@@ -131,20 +131,20 @@ func (m *Manifest) OpenEnded() bool { return m.MemberLost && m.Revision == 0 }
 // Encrypted reports whether the data can only be read with an identity.
 func (m *Manifest) Encrypted() bool { return len(m.Recipients) > 0 }
 
-// ErrManifest means that an object is not a manifest that this program can read.
-var ErrManifest = errors.New("invalid manifest")
+// errManifest means that an object is not a manifest that this program can read.
+var errManifest = errors.New("invalid manifest")
 
 // ParseManifest decodes a manifest and checks the required fields.
 func ParseManifest(raw []byte) (*Manifest, error) {
 	var m Manifest
 	if err := json.Unmarshal(raw, &m); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrManifest, err)
+		return nil, fmt.Errorf("%w: %w", errManifest, err)
 	}
 	switch {
 	case m.Schema > Schema:
-		return nil, fmt.Errorf("%w: it has format %d, but this binary only supports formats up to %d", ErrManifest, m.Schema, Schema)
+		return nil, fmt.Errorf("%w: it has format %d, but this binary only supports formats up to %d", errManifest, m.Schema, Schema)
 	case m.Schema < 1, m.Name == "", m.Data == "", m.CreatedAt.IsZero(), m.StoredBytes <= 0, m.SnapshotBytes <= 0, len(m.StoredSHA256) != 64, len(m.SnapshotSHA256) != 64:
-		return nil, fmt.Errorf("%w: required fields are missing", ErrManifest)
+		return nil, fmt.Errorf("%w: required fields are missing", errManifest)
 	}
 	return &m, nil
 }
@@ -196,7 +196,7 @@ func readBody(body io.ReadCloser, size int64, key string, limit int64) ([]byte, 
 }
 
 func tooLarge(key string, limit int64) error {
-	return fmt.Errorf("%w: %s is larger than %d bytes", ErrManifest, key, limit)
+	return fmt.Errorf("%w: %s is larger than %d bytes", errManifest, key, limit)
 }
 
 // WriteRecord stores a value as an indented JSON object.

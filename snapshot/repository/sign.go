@@ -29,14 +29,14 @@ const SignatureSuffix = ".minisig"
 // comments and 180 bytes.
 const maxSignature = 8 << 10
 
-// ErrUntrusted means that no trusted key has signed an object. It also matches ErrManifest,
+// ErrUntrusted means that no trusted key has signed an object. It also matches errManifest,
 // because an untrusted manifest does not count as one.
 var ErrUntrusted error = untrusted{}
 
 type untrusted struct{}
 
 func (untrusted) Error() string        { return "not signed by a trusted key" }
-func (untrusted) Is(target error) bool { return target == ErrManifest }
+func (untrusted) Is(target error) bool { return target == errManifest }
 
 // Signing contains the key that signs written records, and the keys that are trusted when
 // records are read. Signatures have the format of minisign. Each is a file of its own, and

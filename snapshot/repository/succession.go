@@ -107,8 +107,8 @@ func (m *Manifest) hasDataOf(old *Manifest) bool {
 	if int64(m.AppliedIndex)-m.Revision >= max(0, int64(old.AppliedIndex)-old.Revision) {
 		return false
 	}
-	shared, oldKeys := false, old.Fingerprint.Prints()
-	for created, now := range m.Fingerprint.Prints() {
+	shared, oldKeys := false, old.Fingerprint.prints()
+	for created, now := range m.Fingerprint.prints() {
 		then, known := oldKeys[created]
 		if !known {
 			if created < old.Fingerprint.Below && created <= old.Revision {

@@ -136,8 +136,8 @@ func (v *View) historyOf(b *Backup) *timeline.History {
 	return v.facts[b].History()
 }
 
-// Windows returns what the log and the backups that were read can restore, like Listing.Windows.
-func (v *View) Windows(ctx context.Context) ([]changelog.Window, error) {
+// windows returns what the log and the backups that were read can restore, like Listing.Windows.
+func (v *View) windows(ctx context.Context) ([]changelog.Window, error) {
 	found, err := v.loadWindows(ctx, timeline.Stored)
 	return v.logs.Describe(found...), err
 }

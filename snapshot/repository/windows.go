@@ -117,7 +117,7 @@ func (c *Contents) FindUntimed(ctx context.Context) error {
 func (l *Listing) Windows(ctx context.Context, all []*Backup) (windows []changelog.Window, _ error) {
 	read := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.Assumed })
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
-		some, err := l.View(cluster, read).Windows(ctx)
+		some, err := l.View(cluster, read).windows(ctx)
 		if err != nil {
 			return nil, err
 		}

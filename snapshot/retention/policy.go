@@ -23,8 +23,8 @@ type Policy struct {
 	ByMember bool          // apply the rules to the backups of each member separately
 }
 
-// ErrPolicy means that a policy has no rule.
-var ErrPolicy = errors.New("no retention rule is set")
+// errPolicy means that a policy has no rule.
+var errPolicy = errors.New("no retention rule is set")
 
 // IsZero reports whether the policy has no rule.
 func (p Policy) IsZero() bool { return p == Policy{} || p == Policy{ByMember: true} }
@@ -37,7 +37,7 @@ func (p Policy) Validate() error {
 		}
 	}
 	if p.IsZero() {
-		return ErrPolicy
+		return errPolicy
 	}
 	return nil
 }

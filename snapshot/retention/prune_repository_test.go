@@ -125,7 +125,7 @@ func TestPruningStopsAtAnError(t *testing.T) {
 		o.Runs.Dir = "/dev/null/runs"
 	}
 	checkPrunes(t, map[string]pruneCase{
-		"no rule":                             {Policy{}, nil, "", ErrPolicy, ""},
+		"no rule":                             {Policy{}, nil, "", errPolicy, ""},
 		"the listing fails":                   {Policy{Last: 2}, func(s *repositorytest.Memory, _ []*repository.Manifest, _ *PruneOptions) { s.Errs["List"] = errStore }, "", errStore, ""},
 		"the newest backup cannot be reached": {Policy{Last: 2}, unreachable(5, ""), "", store.ErrUnreachable, ""},
 		"the newest backup cannot be reached, and all stay":     {Policy{Last: 9}, unreachable(5, ""), "", store.ErrUnreachable, ""},

@@ -17,7 +17,7 @@ import (
 
 // Defaults of Options.
 const (
-	DefaultStallTimeout = 60 * time.Second
+	defaultStallTimeout = 60 * time.Second
 	DefaultRetryFor     = 2 * time.Minute
 )
 
@@ -112,7 +112,7 @@ type remote struct {
 
 func newRemote(l Location, opts Options) (*remote, error) {
 	if opts.StallTimeout <= 0 {
-		opts.StallTimeout = DefaultStallTimeout
+		opts.StallTimeout = defaultStallTimeout
 	}
 	if opts.RetryFor <= 0 {
 		opts.RetryFor = DefaultRetryFor

@@ -209,8 +209,8 @@ func (a *awsAccount) profileHasSource() bool {
 		cmp.Or(p.CredentialSource, p.CredentialProcess, p.WebIdentityTokenFile, p.SSOSessionName, p.SSOStartURL, p.LoginSession) != ""
 }
 
-// ErrNoS3Credentials accompanies ErrConfig if no source has credentials.
-var ErrNoS3Credentials = errors.New("no S3 credentials found")
+// errNoS3Credentials accompanies ErrConfig if no source has credentials.
+var errNoS3Credentials = errors.New("no S3 credentials found")
 
 // check returns an error with the reason if there are no credentials.
 func (a *awsAccount) check(ctx context.Context) error {
@@ -231,7 +231,7 @@ func (a *awsAccount) check(ctx context.Context) error {
 			"check the profile in ~/.aws/config, for example with: aws sts get-caller-identity")
 	}
 	return hint.With(fmt.Errorf("%w: %w: AWS_ACCESS_KEY_ID or AWS_SECRET_ACCESS_KEY is not set%s; role of this machine or pod: %s",
-		ErrConfig, ErrNoS3Credentials, a.unread, whyNoCredentials(err)),
+		ErrConfig, errNoS3Credentials, a.unread, whyNoCredentials(err)),
 		"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or --%ss3-profile, or fix the source that should have credentials", a.opts.FlagPrefix)
 }
 

@@ -75,7 +75,7 @@ func (r remains) firstLost(w *Window, since time.Time) *Backup {
 	}
 	checked := int64(0)
 	for _, b := range needed {
-		reach := b.Reach()
+		reach := b.reach()
 		// A base that leads no further than an earlier one has no moments that were not checked already.
 		if reach > checked && !r.restores(b.History(), Span{b.Latest, reach}) {
 			return b
@@ -142,6 +142,6 @@ func (r remains) restores(h *History, s Span) bool {
 		if r.original[b].History() != h || !b.isGood() {
 			return false
 		}
-		return b.Latest <= s.First && b.Reach() >= s.Last
+		return b.Latest <= s.First && b.reach() >= s.Last
 	})
 }

@@ -143,7 +143,7 @@
 //	which backups have one history       [New]
 //	which backup is the newest           [Newest], and [Timeline.Latest] for a whole repository
 //	whether a damaged one is newer       [Backup.MayHideNewerState]
-//	how far the log leads from a backup  [Backup.Reach]
+//	how far the log leads from a backup  Backup.reach
 //	where the log ends                   [History.End]
 //	where an archiver resumes            [JointOf]
 //	what can be restored, and the gaps   [Timeline.Windows]

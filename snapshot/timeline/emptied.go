@@ -307,7 +307,7 @@ func (h *History) needSinceJudged(latest *Backup) Need {
 	case since.History() == h && since.staysFullUntil(latest):
 		return Need{}
 	case slices.ContainsFunc(h.t.Unread(h.t.facts.Listed...), func(name string) bool { return name > since.Name }):
-		return h.t.NeedOlder()
+		return h.t.needOlder()
 	}
 	return Need{}
 }

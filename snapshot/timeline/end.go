@@ -23,7 +23,7 @@ func (h *History) Latest(anyQuorum bool) *Backup {
 	if h == nil {
 		return nil
 	}
-	return Newest(h.Backups, func(b *Backup) bool { return b.IsUsable(anyQuorum) })
+	return Newest(h.Backups, func(b *Backup) bool { return b.isUsable(anyQuorum) })
 }
 
 // Newest returns the newest backup that fits among some of one history, oldest first, or nil. It is the last one with the highest
@@ -60,8 +60,8 @@ func (b *Backup) log() *Log {
 	return nil
 }
 
-// IsArchived reports whether the lineage of a backup has a log, or is about to get one.
-func (b *Backup) IsArchived() bool { return b.FromArchiver || b.log() != nil }
+// isArchived reports whether the lineage of a backup has a log, or is about to get one.
+func (b *Backup) isArchived() bool { return b.FromArchiver || b.log() != nil }
 
 // End is the newest state of a history.
 type End struct {
@@ -86,7 +86,7 @@ func (h *History) End(anyQuorum bool) *End {
 	if latest == nil {
 		return nil
 	}
-	e := &End{Latest: latest, Revision: latest.Reach(), Base: latest, Archived: latest.Latest, Tip: latest}
+	e := &End{Latest: latest, Revision: latest.reach(), Base: latest, Archived: latest.Latest, Tip: latest}
 	if own := latest.log(); own != nil {
 		e.Archived = max(e.Archived, own.Last)
 	}
@@ -95,7 +95,7 @@ func (h *History) End(anyQuorum bool) *End {
 		base := h.lastBase(name, math.MaxInt64, anyQuorum)
 		reach := int64(0)
 		if base != nil {
-			reach = base.Reach()
+			reach = base.reach()
 		}
 		// The log of a quiet cluster ends with the revision of a backup, but says that it is still current.
 		isQuiet := reach == e.Archived && e.Tip != nil && e.Tip.log() == nil
@@ -162,7 +162,7 @@ func (h *History) logged() []string {
 // lastBase returns the usable backup of a lineage with the highest revision up to a limit, or nil.
 func (h *History) lastBase(lineage string, limit int64, anyQuorum bool) (last *Backup) {
 	for _, b := range h.Backups {
-		isBase := b.Lineage == lineage && b.IsUsable(anyQuorum) && b.Latest <= limit
+		isBase := b.Lineage == lineage && b.isUsable(anyQuorum) && b.Latest <= limit
 		if isBase && (last == nil || b.Latest >= last.Latest) {
 			last = b
 		}
@@ -185,7 +185,7 @@ func (h *History) unknownLogs(revision int64) []*Log {
 // A later time is not enough if the manifest shows a lower revision in the same lineage: that member was just behind. In another
 // lineage, a lower revision may be the newest state after a rollback.
 func (b *Backup) MayHideNewerState(latest *Backup) bool {
-	if !b.IsDamaged() || b.IsOlder(latest) {
+	if !b.IsDamaged() || b.isOlder(latest) {
 		return false
 	}
 	hasSameLineage := b.Known && b.Lineage != "" && b.Lineage == latest.Lineage
@@ -215,7 +215,7 @@ func (h *History) Bases(anyQuorum bool) []*Backup {
 	if h == nil {
 		return nil
 	}
-	bases := slices.DeleteFunc(slices.Clone(h.Backups), func(b *Backup) bool { return !b.IsUsable(anyQuorum) })
+	bases := slices.DeleteFunc(slices.Clone(h.Backups), func(b *Backup) bool { return !b.isUsable(anyQuorum) })
 	slices.Reverse(bases)
 	slices.SortStableFunc(bases, func(a, b *Backup) int { return cmp.Compare(b.Latest, a.Latest) })
 	return bases
@@ -225,7 +225,7 @@ func (h *History) Bases(anyQuorum bool) []*Backup {
 // compaction, so no other one reaches further back from there.
 func (h *History) FirstWith(revision int64, anyQuorum bool) (first *Backup) {
 	for _, b := range h.Backups {
-		hasRevision := b.IsUsable(anyQuorum) && b.Earliest >= revision
+		hasRevision := b.isUsable(anyQuorum) && b.Earliest >= revision
 		isEarlier := first == nil || b.Earliest < first.Earliest
 		if hasRevision && isEarlier {
 			first = b
@@ -282,7 +282,7 @@ func (s *Setback) IsEmptied() bool {
 func (h *History) supersededBy(successor *History) (marked []*Backup) {
 	last := h.Last()
 	for _, b := range h.t.Backups {
-		if (b.History() == successor || last.IsOlder(b)) && slices.ContainsFunc(b.Supersedes, h.Has) {
+		if (b.History() == successor || last.isOlder(b)) && slices.ContainsFunc(b.Supersedes, h.Has) {
 			marked = append(marked, b)
 		}
 	}

@@ -63,18 +63,18 @@ type Backup struct {
 	group *lineageGroup // its Lineage and the lineages joined with it; nil without a valid manifest
 }
 
-// IsUsable reports whether a backup can be restored. One without quorum only counts with anyQuorum.
-func (b *Backup) IsUsable(anyQuorum bool) bool { return b.Intact && (b.Quorum || anyQuorum) }
+// isUsable reports whether a backup can be restored. One without quorum only counts with anyQuorum.
+func (b *Backup) isUsable(anyQuorum bool) bool { return b.Intact && (b.Quorum || anyQuorum) }
 
-func (b *Backup) isGood() bool { return b.IsUsable(false) }
+func (b *Backup) isGood() bool { return b.isUsable(false) }
 
 func (b *Backup) isLaterBase() bool { return b.FromArchiver && !b.FirstBase }
 
 // IsDamaged reports whether a backup is unusable for another reason than a missing quorum.
 func (b *Backup) IsDamaged() bool { return !b.Intact && (b.Quorum || !b.Known) }
 
-// IsOlder reports whether a backup is certainly older than another one. Without a manifest, only its second is known.
-func (b *Backup) IsOlder(other *Backup) bool {
+// isOlder reports whether a backup is certainly older than another one. Without a manifest, only its second is known.
+func (b *Backup) isOlder(other *Backup) bool {
 	if !b.Known {
 		return b.Created.Unix() < other.Created.Unix()
 	}

@@ -89,7 +89,7 @@ func (h *History) needToKeepFiles(doomed map[*Backup]bool, now time.Time) (n Nee
 			return Need{Backups: h.t.Unread(slices.Concat(later[:near], later[len(later)-near:])...)}
 		})
 		if n.IsEmpty() && !f.isNewest && !now.Before(f.until) {
-			n = h.t.NeedOlder()
+			n = h.t.needOlder()
 		}
 		if !n.IsEmpty() {
 			break

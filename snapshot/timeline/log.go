@@ -127,9 +127,9 @@ func (s Span) isContinuedBy(p Part, restarts []int64) bool {
 	return p.First <= s.Last
 }
 
-// Reach returns the last revision to which the log leads from a backup. Windows, ends, routes and pruning all depend on this
+// reach returns the last revision to which the log leads from a backup. Windows, ends, routes and pruning all depend on this
 // answer. A log is only applied to its own lineage.
-func (b *Backup) Reach() int64 {
+func (b *Backup) reach() int64 {
 	if log := b.log(); log != nil {
 		for _, s := range log.Spans {
 			if s.Has(b.Latest+1) && !log.isOtherHistory(b, s.Last) {
@@ -187,7 +187,7 @@ func (l *Log) forkIn(s Span) int64 {
 // storedAfter returns the last revision of the log if it is after one that can be restored, else 0. A lost part only counts if
 // it is the next one, because anyone may have stored an unsigned one.
 func (l *Log) storedAfter(restorable int64) (end int64) {
-	if p := l.lastPart(Span{restorable + 1, ToEnd}); p != nil {
+	if p := l.lastPart(Span{restorable + 1, toEnd}); p != nil {
 		end = p.Last
 	}
 	for _, lost := range l.Lost {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// ToEnd selects the end of the log instead of a revision.
-const ToEnd = math.MaxInt64
+// toEnd selects the end of the log instead of a revision.
+const toEnd = math.MaxInt64
 
 // Query asks for a state in the past. Resolve finds its revision, and Route the way there.
 type Query struct {
@@ -76,7 +76,7 @@ type Target struct {
 }
 
 // hasRevision reports whether the query says itself which revision it means.
-func (q Query) hasRevision() bool { return q.Time.IsZero() && q.Revision != ToEnd }
+func (q Query) hasRevision() bool { return q.Time.IsZero() && q.Revision != toEnd }
 
 // follows reports whether a backup is from before the moment.
 func (q Query) follows(b *Backup) bool {
@@ -88,7 +88,7 @@ func (q Query) follows(b *Backup) bool {
 
 // HasBases reports whether the newest backups reach back far enough to begin the search: Route tries up to baseTries of them.
 func (q Query) HasBases(newest []*Backup) bool {
-	return len(slices.DeleteFunc(slices.Clone(newest), func(b *Backup) bool { return !b.IsUsable(q.AnyQuorum) || !q.follows(b) })) >= baseTries
+	return len(slices.DeleteFunc(slices.Clone(newest), func(b *Backup) bool { return !b.isUsable(q.AnyQuorum) || !q.follows(b) })) >= baseTries
 }
 
 // needForQuery asks for the bases that backups without a log hide.
@@ -97,11 +97,11 @@ func (t *Timeline) needForQuery(q Query) Need {
 	case q.Named != nil:
 		return Need{}
 	case !q.Time.IsZero():
-		return t.NeedForTime(q.Time, q.AnyQuorum)
-	case q.Revision == ToEnd:
-		return h.NeedForEnd(q.AnyQuorum).or(t.NeedForOrphans)
+		return t.needForTime(q.Time, q.AnyQuorum)
+	case q.Revision == toEnd:
+		return h.needForEnd(q.AnyQuorum).or(t.NeedForOrphans)
 	default:
-		return h.NeedForRevision(q.Revision, q.AnyQuorum).or(t.NeedForOrphans)
+		return h.needForRevision(q.Revision, q.AnyQuorum).or(t.NeedForOrphans)
 	}
 }
 
@@ -175,7 +175,7 @@ func (g *Target) accept(r *Refusal) *Refusal {
 // alone, the log before that backup is asked, too. If they disagree, the lower revision is the certain one.
 func (t *Timeline) resolveTime(g *Target, c Checker) *Refusal {
 	at := g.Query.Time
-	before, after := t.Around(at, g.Query.AnyQuorum)
+	before, after := t.around(at, g.Query.AnyQuorum)
 	if before == nil {
 		return &Refusal{Kind: AllNewer}
 	}
@@ -214,7 +214,7 @@ func (b *Backup) Mark() Mark { return Mark{Revision: b.Latest, From: b.Created, 
 // that time if it is the same in both.
 func (t *Timeline) Between(at time.Time, anyQuorum bool) (before, after *Backup, unchanged bool) {
 	before = t.before(at, anyQuorum)
-	if i := slices.IndexFunc(t.Backups, func(b *Backup) bool { return b.IsUsable(anyQuorum) && b.Created.After(at) }); i >= 0 {
+	if i := slices.IndexFunc(t.Backups, func(b *Backup) bool { return b.isUsable(anyQuorum) && b.Created.After(at) }); i >= 0 {
 		after = t.Backups[i]
 	}
 	return before, after, before != nil && before.History() == after.History() && before.Earliest == after.Latest
@@ -222,24 +222,24 @@ func (t *Timeline) Between(at time.Time, anyQuorum bool) (before, after *Backup,
 
 // before returns the last usable backup that was complete at a time, in any history, or nil.
 func (t *Timeline) before(at time.Time, anyQuorum bool) *Backup {
-	return t.lastSaved(func(b *Backup) bool { return !b.Completed.After(at) && b.IsUsable(anyQuorum) })
+	return t.lastSaved(func(b *Backup) bool { return !b.Completed.After(at) && b.isUsable(anyQuorum) })
 }
 
-// Around returns the backups between which the log says what was written at a time. Either can be nil. Backups without a log
+// around returns the backups between which the log says what was written at a time. Either can be nil. Backups without a log
 // do not hide one that they do not contradict. One that was being taken at the time is neither: the log has later revisions.
-func (t *Timeline) Around(at time.Time, anyQuorum bool) (before, after *Backup) {
+func (t *Timeline) around(at time.Time, anyQuorum bool) (before, after *Backup) {
 	last := t.before(at, anyQuorum)
 	if last == nil {
 		return nil, nil
 	}
-	before = t.lastSaved(func(b *Backup) bool { return !b.Completed.After(at) && b.IsUsable(anyQuorum) && b.IsArchived() })
+	before = t.lastSaved(func(b *Backup) bool { return !b.Completed.After(at) && b.isUsable(anyQuorum) && b.isArchived() })
 	if before == nil || last.group.isApartFrom(before.Lineage) {
 		before = last
 	}
 	for _, b := range t.Backups {
 		isLater := b.Lineage == before.Lineage && b.Created.After(at) && b.Latest > before.Latest
 		isNearer := after == nil || b.Latest < after.Latest
-		if isLater && isNearer && b.IsUsable(anyQuorum) {
+		if isLater && isNearer && b.isUsable(anyQuorum) {
 			after = b
 		}
 	}

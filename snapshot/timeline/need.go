@@ -44,8 +44,8 @@ func (t *Timeline) NeedAll() Need {
 	return Need{Backups: t.Unread(t.facts.Listed...)}.or(t.needEnds)
 }
 
-// NeedOlder asks for the next backups. Their number grows, so that a long search has few steps.
-func (t *Timeline) NeedOlder() Need {
+// needOlder asks for the next backups. Their number grows, so that a long search has few steps.
+func (t *Timeline) needOlder() Need {
 	unread := t.Unread(t.facts.Listed...)
 	return Need{Backups: unread[max(0, len(unread)-max(2, len(t.Backups)/2)):]}
 }
@@ -61,8 +61,8 @@ func (t *Timeline) needEnds() (n Need) {
 	return n
 }
 
-// NeedForEnd asks for the base of each log that may continue a history. h can be nil.
-func (h *History) NeedForEnd(anyQuorum bool) Need {
+// needForEnd asks for the base of each log that may continue a history. h can be nil.
+func (h *History) needForEnd(anyQuorum bool) Need {
 	latest := h.Latest(anyQuorum)
 	if latest == nil {
 		return Need{}
@@ -76,8 +76,8 @@ func (h *History) NeedForEnd(anyQuorum bool) Need {
 	return h.needBases(beyond, math.MaxInt64, anyQuorum)
 }
 
-// NeedForRevision asks for a base from before a revision, for each log that may lead to it. h can be nil.
-func (h *History) NeedForRevision(revision int64, anyQuorum bool) Need {
+// needForRevision asks for a base from before a revision, for each log that may lead to it. h can be nil.
+func (h *History) needForRevision(revision int64, anyQuorum bool) Need {
 	if h == nil {
 		return Need{}
 	}
@@ -87,21 +87,21 @@ func (h *History) NeedForRevision(revision int64, anyQuorum bool) Need {
 // needBases asks for older backups until each log that reaches a revision has a base below another one, or has another history.
 func (h *History) needBases(reached, below int64, anyQuorum bool) Need {
 	lacksBase := func(name string) bool {
-		isBase := func(b *Backup) bool { return b.Lineage == name && b.IsUsable(anyQuorum) && b.Latest < below }
+		isBase := func(b *Backup) bool { return b.Lineage == name && b.isUsable(anyQuorum) && b.Latest < below }
 		return h.t.logs[name].Last >= reached && !slices.ContainsFunc(h.Backups, isBase)
 	}
 	if len(h.unknownLogs(reached)) > 0 || slices.ContainsFunc(h.logged(), lacksBase) {
-		return h.t.NeedOlder().or(h.t.needEnds)
+		return h.t.needOlder().or(h.t.needEnds)
 	}
 	return h.t.needEnds()
 }
 
-// NeedForTime asks for the last base of a log from before a time. Newer backups without a log may hide it, see Around.
-func (t *Timeline) NeedForTime(at time.Time, anyQuorum bool) Need {
-	if before, _ := t.Around(at, anyQuorum); before == nil || before.IsArchived() || len(before.Apart) > 0 {
+// needForTime asks for the last base of a log from before a time. Newer backups without a log may hide it, see Around.
+func (t *Timeline) needForTime(at time.Time, anyQuorum bool) Need {
+	if before, _ := t.around(at, anyQuorum); before == nil || before.isArchived() || len(before.Apart) > 0 {
 		return Need{}
 	}
-	return t.NeedOlder()
+	return t.needOlder()
 }
 
 // samples is the number of older backups that are compared if no proof connects the newest and the oldest one.
@@ -116,11 +116,11 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 	}
 	t := h.t
 	lacksRival := h.missingRivals()
-	if n := h.NeedForEnd(anyQuorum); !n.IsEmpty() {
+	if n := h.needForEnd(anyQuorum); !n.IsEmpty() {
 		return n
 	}
 	// A backup without quorum ends no history, but shows that an unread neighbor may have gone further.
-	wentBack := slices.ContainsFunc(h.Backups, func(b *Backup) bool { return b.Earliest > latest.Reach() && b.wentBackTo(latest) })
+	wentBack := slices.ContainsFunc(h.Backups, func(b *Backup) bool { return b.Earliest > latest.reach() && b.wentBackTo(latest) })
 	if wentBack || h.Setback(anyQuorum) != nil {
 		return t.NeedAll()
 	}
@@ -132,7 +132,7 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 	}
 	n := t.needSamples().or(t.needBoundary)
 	if n.IsEmpty() && lacksRival { // a manifest names another history, but the samples have missed it
-		return t.NeedOlder()
+		return t.needOlder()
 	}
 	return n
 }

@@ -57,7 +57,7 @@ func (t *Timeline) NeedForWindows(depth Depth, lineages ...string) (n Need) {
 
 // NeedForWindowAtEnd asks for the end of a history, and for the windows of the logs that lead there. h can be nil.
 func (h *History) NeedForWindowAtEnd(anyQuorum bool) Need {
-	n := h.NeedForEnd(anyQuorum)
+	n := h.needForEnd(anyQuorum)
 	if end := h.End(anyQuorum); n.IsEmpty() && end != nil && end.Tip != nil {
 		return h.t.NeedForWindows(Restorable, end.Tip.Lineage, end.Base.Lineage)
 	}

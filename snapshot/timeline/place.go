@@ -51,7 +51,7 @@ func (t *Timeline) Place(g *Target, all Windows) Place {
 
 func (g *Target) placeOfRevision(all Windows) Place {
 	own := slices.DeleteFunc(slices.Clone(all), func(w *Window) bool { return !g.Anchor.History().Has(w.Lineage) })
-	if len(own) == 0 || g.Revision == ToEnd {
+	if len(own) == 0 || g.Revision == toEnd {
 		return Place{}
 	}
 	for _, w := range own {
@@ -76,11 +76,11 @@ func (t *Timeline) lostBase(g *Target, all Windows) (lost *Backup) {
 	q.Revision = g.Revision
 	for _, b := range t.Backups {
 		hasMoment := q.follows(b) || (q.Time.IsZero() && b.Latest == q.Revision)
-		isBase := b.IsUsable(q.AnyQuorum) && q.follows(b)
+		isBase := b.isUsable(q.AnyQuorum) && q.follows(b)
 		switch {
 		case b.IsDamaged() && hasMoment && all.index(b) < 0:
 			lost = b
-		case lost != nil && isBase && !b.IsOlder(lost):
+		case lost != nil && isBase && !b.isOlder(lost):
 			lost = nil
 		}
 	}
@@ -98,18 +98,18 @@ func (t *Timeline) BackupElsewhere(g *Target) *Backup {
 		return nil
 	}
 	return t.lastSaved(func(b *Backup) bool {
-		return b.History() != g.Anchor.History() && b.IsUsable(g.Query.AnyQuorum) && b.contains(g.Revision)
+		return b.History() != g.Anchor.History() && b.isUsable(g.Query.AnyQuorum) && b.contains(g.Revision)
 	})
 }
 
 // Present returns the backup that shows best what the cluster is now: the last one that was saved, even if it is damaged. After a
 // rollback within a lineage, this is not the one with the highest revision.
 func (t *Timeline) Present(anyQuorum bool) *Backup {
-	last := t.lastSaved(func(b *Backup) bool { return b.IsUsable(anyQuorum) })
+	last := t.lastSaved(func(b *Backup) bool { return b.isUsable(anyQuorum) })
 	if last == nil {
 		return nil
 	}
-	if damaged := t.lastSaved(func(b *Backup) bool { return b.IsDamaged() && !b.IsOlder(last) }); damaged != nil {
+	if damaged := t.lastSaved(func(b *Backup) bool { return b.IsDamaged() && !b.isOlder(last) }); damaged != nil {
 		return damaged
 	}
 	return last

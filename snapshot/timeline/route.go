@@ -111,7 +111,7 @@ func (g *Target) routeAmong(bases []*Backup, c Checker) (*Route, *Refusal) {
 func leadingTo(bases []*Backup, revision int64) []*Backup {
 	before := slices.DeleteFunc(slices.Clone(bases), func(b *Backup) bool { return b.Latest >= revision })
 	logged := slices.DeleteFunc(slices.Clone(before), func(b *Backup) bool { return b.log() == nil || b.log().Last < revision })
-	switch leading := slices.DeleteFunc(slices.Clone(logged), func(b *Backup) bool { return b.Reach() < revision }); {
+	switch leading := slices.DeleteFunc(slices.Clone(logged), func(b *Backup) bool { return b.reach() < revision }); {
 	case len(leading) > 0:
 		return leading
 	case len(logged) == 0:

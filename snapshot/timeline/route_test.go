@@ -75,7 +75,7 @@ type honestNames struct {
 func (c honestNames) CanDecrypt(b *Backup) bool { return b.Name != c.locked }
 
 func (honestNames) Follow(base *Backup, revision int64) (broken, err error) {
-	if base.Reach() < revision {
+	if base.reach() < revision {
 		return errors.New("a gap"), nil
 	}
 	return nil, nil

@@ -132,7 +132,7 @@ func TestABackupThatIsBeingTakenIsNotTheEndOfTheLog(t *testing.T) {
 		b.Completed = b.Created.Add(5 * time.Minute)
 	}
 	for minute, want := range map[time.Duration]string{30: "a100 a200", 62: "a100 a300", 65: "a200 a300", 122: "a200", 130: "a300"} {
-		before, after := New(facts).Around(start.Add(minute*time.Minute), false)
+		before, after := New(facts).around(start.Add(minute*time.Minute), false)
 		if got := names(slices.DeleteFunc([]*Backup{before, after}, func(b *Backup) bool { return b == nil })); got != want {
 			t.Errorf("minute %d: between %s, want %s", minute, got, want)
 		}

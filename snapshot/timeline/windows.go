@@ -138,7 +138,7 @@ func groupByReach(bases []*Backup) (all Windows) {
 		}
 		w.Bases = append(w.Bases, b)
 		w.Bytes += b.Bytes
-		w.Last = max(w.Last, b.Reach())
+		w.Last = max(w.Last, b.reach())
 	}
 	return all
 }

@@ -41,8 +41,8 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(st
 	return func(text string) string { return a.nextStepVia(text, serving) }
 }
 
-// NextSteps is NextStep for steps.
-func (a *App) NextSteps(steps hint.Steps) hint.Steps { return a.stepsVia(steps, nil) }
+// nextSteps is NextStep for steps.
+func (a *App) nextSteps(steps hint.Steps) hint.Steps { return a.stepsVia(steps, nil) }
 
 // Advise applies NextStep to a problem.
 func (a *App) Advise(p health.Problem) health.Problem { return a.problemVia(p, nil) }

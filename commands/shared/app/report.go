@@ -89,7 +89,7 @@ const reportTime = 5 * time.Second
 func (a *App) printError(err error, next string, code int) {
 	// If a flag does not parse, a.Format is not set yet.
 	if (a.Format == output.JSON && a.selected.template == nil) || a.Global.WriteOut == string(output.JSON) {
-		_ = json.NewEncoder(a.Err).Encode(failure{Error: errorText(err), Hint: next, Steps: a.NextSteps(hint.StepsOf(err)), ExitCode: code})
+		_ = json.NewEncoder(a.Err).Encode(failure{Error: errorText(err), Hint: next, Steps: a.nextSteps(hint.StepsOf(err)), ExitCode: code})
 		return
 	}
 	label := "error: "

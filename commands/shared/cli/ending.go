@@ -14,7 +14,7 @@ func (e *Env) EndOn(parent context.Context) (ctx context.Context, stop context.C
 	ctx, stop = parent, func() {}
 	if e.Notify != nil {
 		surviveBrokenPipes()
-		ctx, stop = e.Notify(parent, Endings()...)
+		ctx, stop = e.Notify(parent, endingSignals()...)
 	}
 	e.ending = ctx
 	return ctx, stop

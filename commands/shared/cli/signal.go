@@ -18,11 +18,11 @@ func (e *SignalError) Error() string { return "interrupted by signal: " + e.Sign
 // timeout(1) sends its signal twice, to the process and to its group.
 const RepeatGrace = time.Second
 
-// Endings returns the signals that end a program: an interrupt, a quit, a
+// endingSignals returns the signals that end a program: an interrupt, a quit, a
 // termination and a dropped session, unless nohup(1) wants us to survive that.
 // Left to Go's runtime, a quit would print stacks, end with the exit code of
 // wrong usage, and leave locks and folders behind.
-func Endings() []os.Signal {
+func endingSignals() []os.Signal {
 	signals := []os.Signal{syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
 		signals = append(signals, syscall.SIGHUP)

@@ -165,7 +165,7 @@ func labelOf(log Log, all []Log) string {
 	}
 	switch {
 	case file == StandardInput:
-		return NameOf(file)
+		return nameOf(file)
 	case log.Member != "" && isUnique(func(l Log) string { return l.Member }):
 		return log.Member
 	case isUnique(func(l Log) string { return filepath.Base(l.Files[len(l.Files)-1]) }):
@@ -174,8 +174,8 @@ func labelOf(log Log, all []Log) string {
 	return file
 }
 
-// NameOf returns a path for a sentence.
-func NameOf(path string) string {
+// nameOf returns a path for a sentence.
+func nameOf(path string) string {
 	if path == StandardInput {
 		return "standard input"
 	}

@@ -25,7 +25,7 @@ func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]di
 	var story diagnosis.Story
 	reader.VisitLine = story.Add
 	for _, file := range l.Files {
-		story.File = NameOf(file)
+		story.File = nameOf(file)
 		reader.SkipRepeats()
 		err := readFile(ctx, a, reader, file)
 		switch {
@@ -59,7 +59,7 @@ func readFile(ctx context.Context, a *app.App, reader *etcdlog.Reader, name stri
 	}
 	err := reader.Read(ctx, in)
 	if _, hasName := errors.AsType[*fs.PathError](err); err != nil && !hasName {
-		return fmt.Errorf("read %s: %w", NameOf(name), err)
+		return fmt.Errorf("read %s: %w", nameOf(name), err)
 	}
 	return err
 }

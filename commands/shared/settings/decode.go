@@ -28,7 +28,7 @@ func (f *File) parse(raw []byte) error {
 	if err := f.decode(document.Root); err != nil {
 		return err
 	}
-	f.Current = f.ContextName(f.Current)
+	f.Current = f.contextName(f.Current)
 	return nil
 }
 

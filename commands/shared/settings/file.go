@@ -187,8 +187,8 @@ func readBounded(path string) ([]byte, error) {
 	return content, err
 }
 
-// ContextName returns the name of a context as the file spells it, or name if there is none.
-func (f *File) ContextName(name string) string { return nameIn(f.Contexts, name) }
+// contextName returns the name of a context as the file spells it, or name if there is none.
+func (f *File) contextName(name string) string { return nameIn(f.Contexts, name) }
 
 // RepositoryName returns the name of a repository as the file spells it, or name if there is none.
 func (f *File) RepositoryName(name string) string { return nameIn(f.Repositories, name) }

@@ -48,7 +48,7 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	if f.IgnoreCurrent {
 		file.Current = ""
 	}
-	f.File, f.Context = file, file.ContextName(f.Context)
+	f.File, f.Context = file, file.contextName(f.Context)
 	if err := f.selectSeveral(file); err != nil || f.Several != nil {
 		return errors.Join(err, f.fillShared(fs, env))
 	}

@@ -1,6 +1,5 @@
 // Package settings combines flags, environment variables and the configuration file.
-// Below the command layer it is the only package that uses pflag. Each
-// setting is stored only in the variable of its flag. The package does not connect
+// Each setting is stored only in the variable of its flag. The package does not connect
 // to a cluster.
 package settings
 

@@ -21,7 +21,7 @@ func (f *Flags) SelectedContext() string {
 func (f *Flags) HasContext(name string, env *cli.Env) bool {
 	_, path := variableOf("config", env)
 	file, err := Load(cmp.Or(f.ConfigFile, path), env)
-	return err == nil && file.Contexts[file.ContextName(name)] != nil
+	return err == nil && file.Contexts[file.contextName(name)] != nil
 }
 
 // ReachedContext returns the selected context if all endpoints of this run belong to it, whatever

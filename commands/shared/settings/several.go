@@ -26,7 +26,7 @@ func (f *Flags) selectSeveral(file *File) error {
 		return nil
 	}
 	for _, name := range splitList(f.Context) {
-		name = file.ContextName(name)
+		name = file.contextName(name)
 		if _, err := file.context(name); err != nil {
 			return err
 		}

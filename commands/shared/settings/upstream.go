@@ -16,9 +16,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
-// ErrVariableConflict means that a flag was typed and its variable is set too. The
+// errVariableConflict means that a flag was typed and its variable is set too. The
 // log names the variable.
-var ErrVariableConflict = errors.New("variable and flag are both set")
+var errVariableConflict = errors.New("variable and flag are both set")
 
 // EmptyFileError means that a certificate flag was typed with an empty file name.
 type EmptyFileError struct{ Flag string }
@@ -52,7 +52,7 @@ func FillUpstream(fs *pflag.FlagSet, env *cli.Env, log *zap.Logger) error {
 		case typed[name]:
 			warnAt(log, zapcore.FatalLevel, 86, "conflicting environment variable is shadowed by corresponding command-line flag "+
 				"(either unset environment variable or disable flag))", name)
-			return ErrVariableConflict
+			return errVariableConflict
 		case strings.HasPrefix(name, upstreamPrefix):
 			warnAt(log, zapcore.WarnLevel, 94, "unrecognized environment variable", redactEntry(entry))
 		}

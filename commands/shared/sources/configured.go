@@ -37,7 +37,7 @@ func isSigningFlag(flag string) bool {
 // contains reports whether location is a repository, or a cluster, a backup or a moment in it. Any other folder
 // below it is a repository of its own.
 func contains(r settings.Repository, location string) bool {
-	ref, _ := Parse(location, time.Time{}) // the moment does not matter
+	ref, _ := parseRef(location, time.Time{}) // the moment does not matter
 	return location != "" && (r.IsAt(location) || r.IsAt(ref.Location))
 }
 

@@ -31,9 +31,9 @@ type Ref struct {
 	Moment   repository.Moment
 }
 
-// Parse takes a SOURCE apart. It reads nothing, so it cannot know that a file or a folder has such a name. After
+// parseRef takes a SOURCE apart. It reads nothing, so it cannot know that a file or a folder has such a name. After
 // an invalid moment, the whole text is the location.
-func Parse(text string, now time.Time) (Ref, error) {
+func parseRef(text string, now time.Time) (Ref, error) {
 	parent, last := filepath.Split(text)
 	moment, isMoment := strings.CutPrefix(last, "@")
 	switch {

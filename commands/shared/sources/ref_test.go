@@ -31,13 +31,13 @@ func TestParse(t *testing.T) {
 		"r/@6m":                          {Location: "r/", Moment: repository.Moment{Time: now.Add(-6 * time.Minute)}},
 	} {
 		for _, text := range []string{text, want.String()} {
-			if got, err := Parse(text, now); got != want || err != nil {
+			if got, err := parseRef(text, now); got != want || err != nil {
 				t.Errorf("%s: got %#v, %v; want %#v", text, got, err, want)
 			}
 		}
 	}
 	for _, text := range []string{"r/@0", "r/@soon", "r/@12:00"} {
-		if got, err := Parse(text, now); !errors.Is(err, cli.ErrUsage) || got != (Ref{Location: text}) {
+		if got, err := parseRef(text, now); !errors.Is(err, cli.ErrUsage) || got != (Ref{Location: text}) {
 			t.Errorf("%s: got %#v, %v; want a usage error and a path", text, got, err)
 		}
 	}

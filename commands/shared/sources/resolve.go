@@ -124,8 +124,8 @@ func Refuse(a *app.App, text string, accepted Kind) error {
 // classify decides what the text and the local disk show. located is text with the URL in place of @NAME.
 func classify(a *app.App, text, located string, accepted Kind) (*Source, error) {
 	now := a.Now()
-	ref, invalid := Parse(text, now)
-	stored, _ := Parse(located, now)
+	ref, invalid := parseRef(text, now)
+	stored, _ := parseRef(located, now)
 	if stored.Cluster != ref.Cluster { // @NAME is the folder of one cluster
 		ref = stored
 	}

@@ -57,7 +57,7 @@ func (d Data) memberIndex(label string) int {
 
 // actionPage returns the next steps of a problem and the commands for a row, and the view with one command selected. A
 // next step has conditions, and can remove a member, so it is selected at first only if it changes nothing.
-func (d Data) actionPage(selected item, v View, width int) (fixed []line, items []item, _ View) {
+func (d Data) actionPage(selected item, v viewState, width int) (fixed []line, items []item, _ viewState) {
 	if v.offer.row == nil {
 		v.offer.row = &selected
 	} else if row := v.offer.row; row.key != selected.key || row.member != selected.member { // its problem has ended or changed
@@ -164,7 +164,7 @@ func (d Data) shortcutsFor(selected item) (all []action) {
 }
 
 // chosenFor returns the view with the command of the shortcut that was pressed on a row, or with the reason why there is none.
-func (d Data) chosenFor(selected item, v View) View {
+func (d Data) chosenFor(selected item, v viewState) viewState {
 	key, all := v.shortcut, d.shortcutsFor(selected)
 	switch i := slices.IndexFunc(all, func(a action) bool { return a.key == key }); {
 	case i >= 0:

@@ -31,7 +31,7 @@ func TestTheCommandsFitTheSelectedRow(t *testing.T) {
 		"Esc closes the page": {cluster(), "a\x1b", "1 Overview", "Enter runs"},
 	} {
 		tc.data.NextStep = func(text string) string { return strings.ReplaceAll(text, "etcdkit ", "etcdkit --context=prod ") }
-		lines, _ := Draw(tc.data, pressed(t, tc.keys), Screen{Columns: 160, Rows: 24})
+		lines, _ := drawScreen(tc.data, pressed(t, tc.keys), Screen{Columns: 160, Rows: 24})
 		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, tc.want) || strings.Contains(screen, tc.omit) {
 			t.Errorf("%s: want %q and no %q in\n%s", name, tc.want, tc.omit, screen)
 		}
@@ -43,7 +43,7 @@ func TestAnEmptyPanelSelectsNothing(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	d.Writers = nil
-	if _, v := Draw(d, pressed(t, "3\r"), Screen{Columns: 80, Rows: 24}); v.opened || v.cursor.key != "" {
+	if _, v := drawScreen(d, pressed(t, "3\r"), Screen{Columns: 80, Rows: 24}); v.opened || v.cursor.key != "" {
 		t.Errorf("selected %q", v.cursor.key)
 	}
 }
@@ -53,11 +53,11 @@ func TestTheOverviewFillsTheScreenWithoutProblems(t *testing.T) {
 	d := cluster()
 	d.Tick.Verdict, d.Tick.Problems, d.Tick.Gaps = health.Healthy, nil, nil
 	for size, s := range map[string]Screen{"80x24": {Columns: 80, Rows: 24}, "140x40": {Columns: 140, Rows: 40}} {
-		lines, _ := Draw(d, View{}, s)
+		lines, _ := drawScreen(d, viewState{}, s)
 		compare(t, filepath.Join("testdata", "overview-"+size+".txt"), strings.Join(onScreen(t, lines, s.Columns), "\n")+"\n")
 	}
 	for rows := 14; rows < 60; rows++ {
-		if lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: rows}); strings.Contains(strings.Join(lines, "\n"), "more line") {
+		if lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: rows}); strings.Contains(strings.Join(lines, "\n"), "more line") {
 			t.Errorf("the overview does not fit %d rows:\n%s", rows, strings.Join(lines, "\n"))
 		}
 	}
@@ -67,13 +67,13 @@ func TestTheOverviewFillsTheScreenWithoutProblems(t *testing.T) {
 func TestTheSelectionFollowsItsCommand(t *testing.T) {
 	t.Parallel()
 	d, s := cluster(), Screen{Columns: 80, Rows: 24}
-	_, v := Draw(d, pressed(t, up+"a"+down+down), s)
+	_, v := drawScreen(d, pressed(t, up+"a"+down+down), s)
 	d.Tick.Members[0].Learner = true // one command replaces the first two
-	_, v = Draw(d, v, s)
-	if v, quit := v.Press("p"); !quit || v.Command != "etcdkit snapshot save backups/" {
+	_, v = drawScreen(d, v, s)
+	if v, quit := v.pressKey("p"); !quit || v.Command != "etcdkit snapshot save backups/" {
 		t.Errorf("quit: %v, with %q", quit, v.Command)
 	}
-	if v, _ := v.Press("q"); v.Command != "" {
+	if v, _ := v.pressKey("q"); v.Command != "" {
 		t.Errorf("q prints %q", v.Command)
 	}
 }
@@ -95,17 +95,17 @@ func TestANextStepKeepsItsCondition(t *testing.T) {
 	const replace = "etcdkit '--config=config (1).yaml' member replace a2"
 	d, s := cluster(), Screen{Columns: 80, Rows: 24}
 	d.Tick.Problems[0].Next = "start etcd\nif it cannot be recovered:\n  " + replace
-	lines, v := Draw(d, pressed(t, "a"), s)
+	lines, v := drawScreen(d, pressed(t, "a"), s)
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "start etcd\nif it cannot be recovered:\n  "+replace) || strings.Contains(v.offer.command, "replace") {
 		t.Errorf("%q is selected in\n%s", v.offer.command, screen)
 	}
-	v, _ = v.Press("up")
-	_, v = Draw(d, v, s)
+	v, _ = v.pressKey("up")
+	_, v = drawScreen(d, v, s)
 	if v.offer.command != replace {
 		t.Errorf("%q is selected", v.offer.command)
 	}
 	d.Tick.Problems[0].Member = "control-1" // the row now belongs to another member
-	lines, _ = Draw(d, v, s)
+	lines, _ = drawScreen(d, v, s)
 	if !strings.Contains(strings.Join(lines, "\n"), "COMMANDS FOR control-2") {
 		t.Errorf("the subject has changed:\n%s", strings.Join(lines, "\n"))
 	}

@@ -27,7 +27,7 @@ func (s Source) name() string { return cmp.Or(s.Context, s.Endpoints) }
 func (s *session) show(ctx context.Context, source Source) {
 	s.leave()
 	s.source, s.fresh = source, Data{Endpoints: source.Endpoints, Context: source.Context}
-	s.view, s.lastObject = View{Panel: s.view.Panel, readOnly: s.ReadOnly, hasContexts: len(s.Contexts) > 0}, nil
+	s.view, s.lastObject = viewState{Panel: s.view.Panel, readOnly: s.ReadOnly, hasContexts: len(s.Contexts) > 0}, nil
 	s.startFeed(ctx)
 	ctx, s.leave = context.WithCancel(ctx)
 	s.start(func() {

@@ -27,14 +27,14 @@ func TestNothingOfAClusterRemainsAfterASwitch(t *testing.T) {
 
 func TestPanelKeysWorkOnEveryPage(t *testing.T) {
 	t.Parallel()
-	for name, v := range map[string]View{
+	for name, v := range map[string]viewState{
 		"help": {help: true, opened: true}, "details": {opened: true},
 		"object": {scope: &scope{}, object: &objects.Rate{}}, "menu": {menu: &contextMenu{names: []string{"a"}}},
 	} {
 		v.Panel = Writers
 		s := &session{Program: &Program{}, display: newDisplay(nil, nil, 0), stop: func() {}, view: v}
 		s.press(t.Context(), "2")
-		if !reflect.DeepEqual(s.view, View{Panel: Requests}) {
+		if !reflect.DeepEqual(s.view, viewState{Panel: Requests}) {
 			t.Errorf("%s: got %+v", name, s.view)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 // tabs names the panels with their keys. A narrow screen has less space between them, or only the
 // name of the chosen one.
-func (v View) tabs(width int) (l line) {
+func (v viewState) tabs(width int) (l line) {
 	for _, form := range []struct {
 		margin string
 		named  bool
@@ -37,7 +37,7 @@ func (v View) tabs(width int) (l line) {
 }
 
 // choices shows what the user has chosen for the list below, if anything.
-func (v View) choices(width int) []line {
+func (v viewState) choices(width int) []line {
 	prompt := func(name, examples string) []line {
 		typed := []rune(v.filter) // the end of a long text stays visible
 		typed = typed[max(0, len(typed)-width):]
@@ -76,7 +76,7 @@ func (v View) choices(width int) []line {
 }
 
 // keys returns the keys of the page, the most important first.
-func (v View) keys() []string {
+func (v viewState) keys() []string {
 	page := []string{"q quit", "Esc back", "/ find", "up/down scroll"}
 	list := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", ": resource", "c context", "s sort", "space pause", "up/down select"}
 	switch {
@@ -107,7 +107,7 @@ func (v View) keys() []string {
 }
 
 // isUseless reports whether a key of a list would do nothing.
-func (v View) isUseless(key string) bool {
+func (v viewState) isUseless(key string) bool {
 	key, _, _ = strings.Cut(key, " ")
 	switch key {
 	case "f", "w":
@@ -121,7 +121,7 @@ func (v View) isUseless(key string) bool {
 }
 
 // footer shows the keys for which there is room.
-func (v View) footer(width int) line {
+func (v viewState) footer(width int) line {
 	var l line
 	if v.Paused {
 		l = line{{"PAUSED", chosen}, {text: "   "}}
@@ -147,7 +147,7 @@ func (v View) footer(width int) line {
 }
 
 // shortcuts names the keys that run a command, as far as they fit a width. A key that does not apply now is dimmed, and keeps its place.
-func (v View) shortcuts(all []action, width int) (l line) {
+func (v viewState) shortcuts(all []action, width int) (l line) {
 	applies := func(key string) bool {
 		return slices.ContainsFunc(all, func(a action) bool {
 			r, ok := runnableOf(a.command)

@@ -64,10 +64,10 @@ type item struct {
 	children browse.Query  // that Enter lists instead, if its group is set
 }
 
-// Draw returns the lines of the screen, exactly as many as it has rows. A line that is longer than
+// drawScreen returns the lines of the screen, exactly as many as it has rows. A line that is longer than
 // the screen is wide also fills the next ones. The view comes back with its scrolling and its
 // selected row limited to what there is.
-func Draw(d Data, v View, s Screen) ([]string, View) {
+func drawScreen(d Data, v viewState, s Screen) ([]string, viewState) {
 	previewed := v.preview
 	v.preview = nil
 	if d.Tick == nil && v.menu == nil && !v.help {
@@ -87,7 +87,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	if d.isReading(v) && (v.offset > 0 || v.cursor.chosen || v.cursor.moves != 0) { // the view keeps its place until its rows are read
 		top := v
 		top.offset, top.cursor.chosen, top.cursor.moves = 0, false, 0
-		lines, _ := Draw(d, top, s)
+		lines, _ := drawScreen(d, top, s)
 		v.shortcut = ""
 		return lines, v
 	}
@@ -95,11 +95,11 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	list := d.list(v, s)
 	v, selected := v.selectAmong(members, list.items)
 	if name, ok := strings.CutPrefix(selected.key, groupKey); ok && v.opened {
-		return Draw(d, v.entered(name), s)
+		return drawScreen(d, v.entered(name), s)
 	}
 	v.children = selected.children.Group
 	if v.opened && v.children != "" {
-		return Draw(d, v.inChildren(selected.children), s)
+		return drawScreen(d, v.inChildren(selected.children), s)
 	}
 	if v.shortcut != "" {
 		v = d.chosenFor(selected, v)
@@ -136,7 +136,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 }
 
 // isReading reports whether the list of objects or the page of an object has no data yet.
-func (d Data) isReading(v View) bool {
+func (d Data) isReading(v viewState) bool {
 	if v.object != nil {
 		return d.Object == nil && !v.help && !v.acting && v.menu == nil
 	}
@@ -144,13 +144,13 @@ func (d Data) isReading(v View) bool {
 }
 
 // unselected returns the view while there is no row to select.
-func (v View) unselected() View {
+func (v viewState) unselected() viewState {
 	v.offset, v.cursor, v.opened, v.acting, v.shortcut = 0, cursor{}, false, false, ""
 	return v
 }
 
 // header returns the state of the cluster. Long lists and pages leave room only for the headline.
-func (d Data) header(v View, s Screen) []line {
+func (d Data) header(v viewState, s Screen) []line {
 	switch {
 	case d.Tick == nil:
 		return nil
@@ -161,7 +161,7 @@ func (d Data) header(v View, s Screen) []line {
 }
 
 // below returns what follows a list that leaves this many rows.
-func (d Data) below(v View, s Screen, room int, selected item) []line {
+func (d Data) below(v viewState, s Screen, room int, selected item) []line {
 	switch {
 	case v.typing:
 		return nil
@@ -178,7 +178,7 @@ func (d Data) below(v View, s Screen, room int, selected item) []line {
 }
 
 // page returns the menu, the help, the commands or the details that replace the lists. Their text may be copied, so they have no sides.
-func (d Data) page(selected item, v View, s Screen, height int) ([]line, View) {
+func (d Data) page(selected item, v viewState, s Screen, height int) ([]line, viewState) {
 	p, rows, room := pane{open: true}, []line(nil), max(0, height-borderRows)
 	switch {
 	case v.menu != nil:
@@ -190,7 +190,7 @@ func (d Data) page(selected item, v View, s Screen, height int) ([]line, View) {
 		var items []item
 		p.rows, items, v = d.actionPage(selected, v, s.Columns)
 		room = max(0, room-len(p.rows))
-		rows = View{cursor: cursor{key: v.offer.command}}.listed(items, s.Columns)
+		rows = viewState{cursor: cursor{key: v.offer.command}}.listed(items, s.Columns)
 		// The conditions above a command stay visible as long as possible.
 		p.title, v.offset = titled(v.Panel.title()+" > actions", ""), follow(items, v.offer.command, 0, room)
 	case v.object != nil:
@@ -219,7 +219,7 @@ func (p *pane) show(rows []line, offset, room int) int {
 }
 
 // selectAmong moves the cursor, and returns the selected item. An object stays selected while its page is open.
-func (v View) selectAmong(members, rows []item) (_ View, selected item) {
+func (v viewState) selectAmong(members, rows []item) (_ viewState, selected item) {
 	if v.object != nil {
 		return v, item{key: v.cursor.key, object: v.object}
 	}
@@ -241,7 +241,7 @@ func (v View) selectAmong(members, rows []item) (_ View, selected item) {
 }
 
 // listed returns the lines of items, with the selected one highlighted.
-func (v View) listed(items []item, width int) (all []line) {
+func (v viewState) listed(items []item, width int) (all []line) {
 	for _, i := range items {
 		lines := i.lines
 		if i.key != "" && i.key == v.cursor.key {
@@ -279,7 +279,7 @@ func (s Screen) fill(lines []line, last line) []string {
 }
 
 // members returns the table of members, which only the overview has. On a low screen, it gives its rows to critical problems.
-func (d Data) members(v View, s Screen) (titles line, members []item) {
+func (d Data) members(v viewState, s Screen) (titles line, members []item) {
 	const low = 18
 	isCritical := func(p health.Problem) bool { return p.Severity == health.Critical }
 	if d.Tick == nil || v.Panel != Overview || (s.Rows < low && slices.ContainsFunc(d.Tick.Problems, isCritical)) {

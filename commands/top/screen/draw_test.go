@@ -119,10 +119,10 @@ func silent() Data {
 func TestAnOutageKeepsTheLastValues(t *testing.T) {
 	t.Parallel()
 	for name, keys := range map[string]string{"silent": "", "silent-requests": "2"} {
-		lines, _ := Draw(silent(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
+		lines, _ := drawScreen(silent(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		compare(t, filepath.Join("testdata", name+"-80x24.txt"), strings.Join(onScreen(t, lines, 80), "\n")+"\n")
 	}
-	lines, _ := Draw(silent(), View{Panel: Requests}, Screen{Columns: 80, Rows: 24, Colour: true})
+	lines, _ := drawScreen(silent(), viewState{Panel: Requests}, Screen{Columns: 80, Rows: 24, Colour: true})
 	if i := slices.IndexFunc(lines, func(l string) bool {
 		return strings.Contains(l, "800 µs to control-1")
 	}); i < 0 || !strings.Contains(lines[i], "\x1b[2mcontrol-3") {
@@ -146,7 +146,7 @@ func TestTheHeadlineSaysThatALoginNeedsQuorum(t *testing.T) {
 	t.Parallel()
 	d := silent()
 	d.Tick.Members[0].MayAwaitLogin = true
-	if lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: usualRows}); !strings.Contains(lines[0], "needs quorum") {
+	if lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: usualRows}); !strings.Contains(lines[0], "needs quorum") {
 		t.Error(lines[0])
 	}
 }
@@ -154,7 +154,7 @@ func TestTheHeadlineSaysThatALoginNeedsQuorum(t *testing.T) {
 func TestALowScreenShowsTheWorstProblem(t *testing.T) {
 	t.Parallel()
 	for rows := 10; rows <= usualRows; rows++ {
-		if lines, _ := Draw(lost(), View{}, Screen{Columns: 79, Rows: rows}); !strings.Contains(strings.Join(lines, "\n"), "critical ") {
+		if lines, _ := drawScreen(lost(), viewState{}, Screen{Columns: 79, Rows: rows}); !strings.Contains(strings.Join(lines, "\n"), "critical ") {
 			t.Errorf("%d rows:\n%s", rows, strings.Join(lines, "\n"))
 		}
 	}
@@ -163,12 +163,12 @@ func TestALowScreenShowsTheWorstProblem(t *testing.T) {
 // The first line says what health says, and a forecast would be wrong.
 func TestLostQuorumIsTheHeadline(t *testing.T) {
 	t.Parallel()
-	lines, _ := Draw(lost(), View{}, Screen{Columns: 80, Rows: 40})
+	lines, _ := drawScreen(lost(), viewState{}, Screen{Columns: 80, Rows: 40})
 	screen := strings.Join(lines, "\n")
 	if !strings.HasPrefix(screen, "UNHEALTHY quorum is lost: 1 of 3 voters answers, 2 are needed\n") || strings.Contains(screen, "quota full in") || strings.Contains(screen, "leader    control-1") {
 		t.Errorf("got\n%s", screen)
 	}
-	lines, _ = Draw(lost(), pressed(t, "\r"), Screen{Columns: 80, Rows: 40})
+	lines, _ = drawScreen(lost(), pressed(t, "\r"), Screen{Columns: 80, Rows: 40})
 	screen = strings.Join(lines, "\n")
 	if !strings.Contains(screen, "etcdkit help recovery\n") {
 		t.Errorf("the help topic is missing:\n%s", screen)
@@ -180,7 +180,7 @@ func TestTheHeadlineHasNoDeadLeaderAndNoForecastWithoutSpace(t *testing.T) {
 	d := cluster()
 	d.Tick.Cluster.Leader = "control-2"
 	d.Tick.Members[0].Status.Alarms = []health.Alarm{{MemberID: 0xa3, Kind: health.AlarmNoSpace}}
-	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 24})
+	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 24})
 	screen := strings.Join(lines, "\n")
 	for text, want := range map[string]bool{
 		"leader    control-2": false, "leader    does not answer": true, "quota full in": false, "quota used up, writes refused": true,
@@ -198,12 +198,12 @@ func TestEndedProblemsTakeOneLine(t *testing.T) {
 	for _, member := range []string{"control-1", "control-3", "control-1"} {
 		d.Tick.Problems = append(d.Tick.Problems, health.Problem{Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk", Ended: true})
 	}
-	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 50})
+	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 50})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      control-1, control-3  slow reads (earlier) ") || strings.Count(screen, "slow reads") != 1 {
 		t.Errorf("got\n%s", screen)
 	}
 	whole := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "(earlier)") })
-	lines, _ = Draw(d, View{}, Screen{Columns: 80, Rows: whole + 1})
+	lines, _ = drawScreen(d, viewState{}, Screen{Columns: 80, Rows: whole + 1})
 	if last := lines[whole-1]; !strings.Contains(last, " more lines") {
 		t.Errorf("the last line is %q, want how many are missing", last)
 	}
@@ -213,14 +213,14 @@ func TestEndedProblemsTakeOneLine(t *testing.T) {
 func TestTheFirstRowIsSelectedFromTheStart(t *testing.T) {
 	t.Parallel()
 	d, s := cluster(), Screen{Columns: 80, Rows: 24}
-	_, v := Draw(d, pressed(t, "3"), s)
+	_, v := drawScreen(d, pressed(t, "3"), s)
 	slices.Reverse(d.Writers.Resources)
-	_, v = Draw(d, v, s)
+	_, v = drawScreen(d, v, s)
 	if v.cursor.key != groupKey+"events" {
 		t.Errorf("selected %q, want the first writer", v.cursor.key)
 	}
 	d.Tick.Problems, d.Tick.Gaps = nil, nil
-	_, v = Draw(d, View{}, s)
+	_, v = drawScreen(d, viewState{}, s)
 	if v.cursor.key != "member 00000000000000a1https://10.0.0.1:2379" {
 		t.Errorf("without problems, %q is selected, want the first member", v.cursor.key)
 	}
@@ -232,13 +232,13 @@ func TestSortingComesBackToTheFirstOrder(t *testing.T) {
 		"s": "Members  sorted by MEMBER", "sss": "Members  sorted by LAG", "sS": "", "S": "Members  sorted by VERSION", "ss\x1b": "",
 		"2s": "sorted by MEMBER", "2sS": "", "2ss\x1b": "", strings.Repeat("s", 13): "",
 	} {
-		lines, _ := Draw(cluster(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
+		lines, _ := drawScreen(cluster(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		screen := strings.Join(lines, "\n")
 		if (want == "" && strings.Contains(screen, "sorted by")) || !strings.Contains(screen, want) {
 			t.Errorf("%q: want %q in\n%s", keys, want, screen)
 		}
 	}
-	lines, _ := Draw(cluster(), pressed(t, "sss"), Screen{Columns: 80, Rows: 24})
+	lines, _ := drawScreen(cluster(), pressed(t, "sss"), Screen{Columns: 80, Rows: 24})
 	if all := strings.Join(lines, "\n"); strings.Index(all, "│ control-3") > strings.Index(all, "│ control-1") {
 		t.Errorf("the member that lags is not the first one:\n%s", all)
 	}
@@ -254,7 +254,7 @@ func TestScreens(t *testing.T) {
 		for size, s := range map[string]Screen{"60x20": {Columns: 60, Rows: 20}, "80x24": {Columns: 80, Rows: 24}, "140x40": {Columns: 140, Rows: 40}} {
 			t.Run(name+"-"+size, func(t *testing.T) {
 				t.Parallel()
-				lines, _ := Draw(cluster(), pressed(t, keys), s)
+				lines, _ := drawScreen(cluster(), pressed(t, keys), s)
 				if len(lines) != s.Rows {
 					t.Errorf("%d lines, want %d", len(lines), s.Rows)
 				}
@@ -289,7 +289,7 @@ func TestACommandIsBrokenBetweenWords(t *testing.T) {
 	d := cluster()
 	d.Tick.Problems[0].Next = "if the host is lost:\n  " + command
 	for _, keys := range []string{"", "\r"} {
-		lines, _ := Draw(d, pressed(t, keys), Screen{Columns: 90, Rows: 24})
+		lines, _ := drawScreen(d, pressed(t, keys), Screen{Columns: 90, Rows: 24})
 		pasted := strings.ReplaceAll(strings.Join(onScreen(t, lines, 90), "\n"), "\\\n", "")
 		if !strings.Contains(strings.Join(strings.Fields(pasted), " "), command) {
 			t.Errorf("the command is broken:\n%s", strings.Join(lines, "\n"))
@@ -304,17 +304,17 @@ func TestACommandIsBrokenBetweenWords(t *testing.T) {
 func TestTheSelectionFollowsItsRow(t *testing.T) {
 	t.Parallel()
 	d, s := cluster(), Screen{Columns: 80, Rows: 24}
-	_, v := Draw(d, pressed(t, "3"+down+down), s)
+	_, v := drawScreen(d, pressed(t, "3"+down+down), s)
 	d.Writers.Resources = append([]objects.Rate{{Name: "pods", Writes: 1000}}, d.Writers.Resources...)
 	for range 30 {
 		d.Writers.Resources = append([]objects.Rate{{Name: fmt.Sprint("r", len(d.Writers.Resources))}}, d.Writers.Resources...)
 	}
-	lines, v := Draw(d, v, s)
+	lines, v := drawScreen(d, v, s)
 	if !slices.ContainsFunc(lines, func(l string) bool { return strings.Contains(l, "\x1b[7;1m") && strings.Contains(l, "events") }) || v.cursor.key != groupKey+"events" {
 		t.Errorf("selected %+v in\n%s", v.cursor, strings.Join(lines, "\n"))
 	}
 	d.Writers.Resources = d.Writers.Resources[:3]
-	_, v = Draw(d, v, s)
+	_, v = drawScreen(d, v, s)
 	if v.cursor.key != groupKey+d.Writers.Resources[2].Name {
 		t.Errorf("the row is gone: selected %+v", v.cursor)
 	}
@@ -325,7 +325,7 @@ func TestAPauseStopsEveryPanel(t *testing.T) {
 	d := cluster()
 	d.Writers, d.Leases = nil, nil
 	for _, panel := range []string{"3", "4"} {
-		lines, _ := Draw(d, pressed(t, " "+panel), Screen{Columns: 80, Rows: 24})
+		lines, _ := drawScreen(d, pressed(t, " "+panel), Screen{Columns: 80, Rows: 24})
 		if !strings.Contains(strings.Join(lines, "\n"), "before the pause") {
 			t.Errorf("panel %s:\n%s", panel, strings.Join(lines, "\n"))
 		}
@@ -344,7 +344,7 @@ func TestAnEmptyPanelSaysWhy(t *testing.T) {
 	}{
 		"3g": {other, "Only keys outside Kubernetes were written."}, "3": {idle, "Nothing was written."}, "3/nope\r": {cluster(), `No row matches "nope".`},
 	} {
-		lines, _ := Draw(tc.data, pressed(t, keys), Screen{Columns: 80, Rows: 24})
+		lines, _ := drawScreen(tc.data, pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		if !strings.Contains(strings.Join(lines, "\n"), tc.want) {
 			t.Errorf("%s: want %q in\n%s", keys, tc.want, strings.Join(lines, "\n"))
 		}
@@ -352,12 +352,12 @@ func TestAnEmptyPanelSaysWhy(t *testing.T) {
 }
 
 // pressed returns the view after these keys.
-func pressed(t *testing.T, typed string) (v View) {
+func pressed(t *testing.T, typed string) (v viewState) {
 	t.Helper()
 	keys := keysIn(typed)
 	for _, key := range keys {
 		var quit bool
-		v, quit = v.Press(key)
+		v, quit = v.pressKey(key)
 		if quit {
 			t.Fatalf("%q quits", key)
 		}
@@ -390,14 +390,14 @@ func TestEveryScreenSizeIsDrawn(t *testing.T) {
 	for _, d := range []Data{{}, {Tick: &live.Tick{}}, cluster(), many, failed} {
 		for panel := range panels {
 			for _, size := range []Screen{{}, {Columns: 1, Rows: 1}, {Columns: 20, Rows: 5, Colour: true}, {Columns: 500, Rows: 200}} {
-				lines, v := Draw(d, View{Panel: panel, offset: 1000}, size)
+				lines, v := drawScreen(d, viewState{Panel: panel, offset: 1000}, size)
 				if len(lines) != size.Rows || (v.offset > 1000-1 && !d.isReading(v)) {
 					t.Errorf("%dx%d: %d lines, scrolled by %d", size.Columns, size.Rows, len(lines), v.offset)
 				}
 			}
 		}
 	}
-	lines, _ := Draw(many, View{}, Screen{Columns: 80, Rows: 24})
+	lines, _ := drawScreen(many, viewState{}, Screen{Columns: 80, Rows: 24})
 	if text := strings.Join(lines, "\n"); !strings.Contains(text, "more members") || !strings.Contains(text, "Problems") {
 		t.Errorf("33 members leave no room for the panel:\n%s", text)
 	}
@@ -412,7 +412,7 @@ func TestNothingFromOutsideControlsTheTerminal(t *testing.T) {
 	d.Tick.Events[0].Text = "m\x1b[2J is the leader"
 	d.Writers.Resources[0].Name = "w\r\n"
 	for panel := range panels {
-		lines, _ := Draw(d, View{Panel: panel}, Screen{Columns: 200, Rows: 50})
+		lines, _ := drawScreen(d, viewState{Panel: panel}, Screen{Columns: 200, Rows: 50})
 		if text := strings.NewReplacer("\x1b[7;1m", "", "\x1b[m", "").Replace(strings.Join(lines, "")); strings.ContainsAny(text, "\x1b\x07\r\n\u202e") {
 			t.Errorf("%s: %q", panel.title(), text)
 		}

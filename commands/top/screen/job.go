@@ -20,9 +20,9 @@ type Run func(ctx context.Context, args []string, clusterID string, terminal cli
 // job is a command that the user runs in the view. Only one runs at a time.
 type job struct {
 	runnable
-	clusterID string // that was shown when the user chose the command
-	from      View   // to which Esc returns
-	previous  string // where the previous backup went, if the command would save elsewhere
+	clusterID string    // that was shown when the user chose the command
+	from      viewState // to which Esc returns
+	previous  string    // where the previous backup went, if the command would save elsewhere
 
 	visible  bool      // the page reaches the end of the question
 	drawn    time.Time // when the question was sent to the terminal completely
@@ -251,7 +251,7 @@ func (p *Program) Finish(w io.Writer) (code int) {
 }
 
 // jobPage returns the page of a command below the members, which show its effect.
-func (d Data) jobPage(v View, s Screen) ([]string, View) {
+func (d Data) jobPage(v viewState, s Screen) ([]string, viewState) {
 	const leastRows = 9 // of the page
 	j, all := v.job, d.summary(s.Columns)
 	all = append(all, d.memberLines(v, s)...)

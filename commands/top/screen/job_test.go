@@ -43,7 +43,7 @@ func (d *driver) send(keys string) (screen string, quit bool) {
 	d.draw(d.t.Context(), 80, d.rows)
 	d.tick(time.Now(), true)
 	time.Sleep(d.pause)
-	lines, _ := Draw(d.shown, d.view, d.Screen)
+	lines, _ := drawScreen(d.shown, d.view, d.Screen)
 	return strings.Join(lines, "\n"), quit
 }
 

@@ -21,7 +21,7 @@ const (
 )
 
 // memberPane returns the table of the members in a frame, which says how to read their values.
-func (d Data) memberPane(v View, s Screen, titles line, members []item) pane {
+func (d Data) memberPane(v viewState, s Screen, titles line, members []item) pane {
 	p := pane{title: titled("Members", "")}
 	p.rows = append([]line{titles}, v.listed(members, p.inner(s))...)
 	if v.members > 0 {
@@ -49,7 +49,7 @@ func sharesMetrics(m health.Member) bool {
 }
 
 // memberRows returns the table of members. The bars use the room that the columns leave. A filter that matches no member is meant for the problems.
-func (d Data) memberRows(v View, s Screen) (titles line, members []item) {
+func (d Data) memberRows(v viewState, s Screen) (titles line, members []item) {
 	free := s.Columns - d.memberTable(s, minSpark).narrowed(s.Columns).width()
 	all := d.memberTable(s, min(maxSpark, minSpark+max(0, free)/2)).sorted(v.members)
 	if found := all.matching(v.filter); len(found.rows) > 0 {

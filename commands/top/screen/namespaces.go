@@ -20,19 +20,19 @@ func namespacesOf(l *browse.List) (all []string) {
 }
 
 // namespaceChoices returns what the key n selects from: "" for all namespaces, the known ones, and the selected one.
-func (v View) namespaceChoices() []string {
+func (v viewState) namespaceChoices() []string {
 	all := slices.Concat([]string{"", v.scope.namespace}, v.namespaces)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
 // hasNamespaces reports whether the list can show another namespace.
-func (v View) hasNamespaces() bool {
+func (v viewState) hasNamespaces() bool {
 	return v.Panel == Objects && v.scope != nil && v.scope.parent == "" && len(v.namespaceChoices()) > 1
 }
 
 // inNextNamespace lists the objects of the next namespace, or with step -1 of the previous one.
-func (v View) inNextNamespace(step int) View {
+func (v viewState) inNextNamespace(step int) viewState {
 	all, next := v.namespaceChoices(), *v.scope
 	next.namespace = all[(slices.Index(all, next.namespace)+step+len(all))%len(all)]
 	v.scope = &next
@@ -40,7 +40,7 @@ func (v View) inNextNamespace(step int) View {
 }
 
 // namespaceBar names the namespaces of a list of objects. It begins late enough for the selected one to fit the width.
-func (v View) namespaceBar(width int) []line {
+func (v viewState) namespaceBar(width int) []line {
 	if !v.hasNamespaces() {
 		return nil
 	}

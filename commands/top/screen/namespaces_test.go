@@ -14,11 +14,11 @@ func TestAKeySelectsTheNextNamespace(t *testing.T) {
 	for _, name := range []string{"shop", "kube-system", "monitoring", "shop"} {
 		d.List.Rows = append(d.List.Rows, browse.Row{Key: name, Cells: []browse.Cell{{Text: name}}})
 	}
-	_, v := Draw(d, pressed(t, ":pods\r"), s)
+	_, v := drawScreen(d, pressed(t, ":pods\r"), s)
 	for _, step := range [][3]string{{"n", "kube-system", "[kube-system]"}, {"N", "", "[all]"}, {"N", "shop", "[shop]"}, {"n", "", "[all]"}} {
 		var lines []string
-		v, _ = v.Press(step[0])
-		lines, v = Draw(d, v, s)
+		v, _ = v.pressKey(step[0])
+		lines, v = drawScreen(d, v, s)
 		if v.listing().Namespace != step[1] || !strings.Contains(strings.Join(lines, "\n"), step[2]) {
 			t.Errorf("namespace %q, want %q and %s in\n%s", v.listing().Namespace, step[1], step[2], strings.Join(lines, "\n"))
 		}
@@ -28,9 +28,9 @@ func TestAKeySelectsTheNextNamespace(t *testing.T) {
 func TestAListKeepsItsPlaceWhileItIsReadAgain(t *testing.T) {
 	t.Parallel()
 	d, s := cluster(), Screen{Columns: 80, Rows: 24}
-	_, v := Draw(d, pressed(t, "7"+down), s)
+	_, v := drawScreen(d, pressed(t, "7"+down), s)
 	d.List = nil
-	if _, after := Draw(d, v, s); after.cursor != v.cursor {
+	if _, after := drawScreen(d, v, s); after.cursor != v.cursor {
 		t.Errorf("selected %+v, want %+v", after.cursor, v.cursor)
 	}
 }

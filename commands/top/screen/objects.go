@@ -16,7 +16,7 @@ import (
 )
 
 // listing returns the list that the panel Objects needs.
-func (v View) listing() browse.Query {
+func (v viewState) listing() browse.Query {
 	if v.Panel != Objects || v.scope == nil {
 		return browse.Query{}
 	}
@@ -28,12 +28,12 @@ func (v View) listing() browse.Query {
 }
 
 // listsObjects reports whether the panel Objects shows the objects of a resource.
-func (v View) listsObjects() bool {
+func (v viewState) listsObjects() bool {
 	return v.Panel == Objects && v.scope != nil && !browse.IsFolder(v.scope.name)
 }
 
 // filterWords returns the part of the filter that applies to the text of rows. Labels are selected when the list is read.
-func (v View) filterWords() string {
+func (v viewState) filterWords() string {
 	if words, _ := browse.CutSelector(v.filter); v.listsObjects() {
 		return words
 	}
@@ -41,7 +41,7 @@ func (v View) filterWords() string {
 }
 
 // selectorError returns the mistake in the label selector of the filter, or nil.
-func (v View) selectorError() (err error) {
+func (v viewState) selectorError() (err error) {
 	if _, selector := browse.CutSelector(v.filter); v.listsObjects() {
 		_, err = objects.ParseLabelSelector(selector)
 	}
@@ -49,7 +49,7 @@ func (v View) selectorError() (err error) {
 }
 
 // toggled handles f, which lists only the failing objects or all of them again, and the keys for the wide columns.
-func (v View) toggled(key string) View {
+func (v viewState) toggled(key string) viewState {
 	next := *v.scope
 	v.scope = &next
 	if key == "f" {
@@ -61,7 +61,7 @@ func (v View) toggled(key string) View {
 }
 
 // inChildren lists what the selected object contains or controls. Esc returns to the object.
-func (v View) inChildren(children browse.Query) View {
+func (v viewState) inChildren(children browse.Query) viewState {
 	v.opened = false
 	next := v.entered(children.Group)
 	next.scope.namespace, next.scope.parent, next.scope.from = children.Namespace, children.Parent, &v
@@ -84,7 +84,7 @@ func (s *session) followListing(ctx context.Context) {
 }
 
 // listColumns returns the columns of the list that the panel Objects shows, nil while it is being read.
-func (d Data) listColumns(v View) (all []column) {
+func (d Data) listColumns(v viewState) (all []column) {
 	if d.List == nil || d.List.Group != v.listing().Group || d.List.Namespace != v.listing().Namespace || d.List.Parent != v.listing().Parent {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (d Data) listColumns(v View) (all []column) {
 }
 
 // listDoubt says why the list of objects is not what the user has selected, or returns "".
-func (d Data) listDoubt(v View) string {
+func (d Data) listDoubt(v viewState) string {
 	switch {
 	case !v.listsObjects():
 	case v.Paused && d.List.Query != v.listing():

@@ -50,7 +50,7 @@ func TestAProblemIsShownWholeBeforeTheCharts(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	d.Tick.Problems[1].Evidence = strings.Repeat("many words ", 20) + "end"
-	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 24})
+	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 24})
 	if screen := strings.Join(lines, "\n"); strings.Count(screen, "words") != 20 || !strings.Contains(screen, " end ") {
 		t.Error(screen)
 	}
@@ -69,7 +69,7 @@ func TestAPanelKeepsItsRowsAfterAFailure(t *testing.T) {
 	t.Parallel()
 	for why, d := range map[string]Data{"No member answers.": silent(), "without quorum.": lost(), "permission denied.": cluster()} {
 		d.Failed[Writers] = errors.New("permission denied")
-		lines, _ := Draw(d, View{Panel: Writers}, Screen{Columns: 80, Rows: 24})
+		lines, _ := drawScreen(d, viewState{Panel: Writers}, Screen{Columns: 80, Rows: 24})
 		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, why+" These are the last values.") || !strings.Contains(screen, "leases.coordination") {
 			t.Error(screen)
 		}
@@ -87,7 +87,7 @@ func TestALongNameLeavesRoomForTheOtherColumns(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	d.List.Rows[1].Cells[0].Text = strings.Repeat("long-", 30) + "abcde"
-	lines, _ := Draw(d, View{Panel: Objects}, Screen{Columns: 44, Rows: 24})
+	lines, _ := drawScreen(d, viewState{Panel: Objects}, Screen{Columns: 44, Rows: 24})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "long-long-long-lo…g-long-long-abcde    2") {
 		t.Error(screen)
 	}
@@ -95,10 +95,10 @@ func TestALongNameLeavesRoomForTheOtherColumns(t *testing.T) {
 
 func TestAListDoesNotDenyAMatchWhileItIsSearched(t *testing.T) {
 	t.Parallel()
-	d, v := cluster(), View{Panel: Objects, scope: &scope{name: "pods"}, filter: "late"}
+	d, v := cluster(), viewState{Panel: Objects, scope: &scope{name: "pods"}, filter: "late"}
 	for filter, want := range map[string]string{"": "Searching.", "late": "No row matches"} {
 		d.List = &browse.List{Query: browse.Query{Group: "pods", Filter: filter}, Columns: d.List.Columns}
-		if lines, _ := Draw(d, v, Screen{Columns: 80, Rows: 24}); !strings.Contains(strings.Join(lines, "\n"), want) {
+		if lines, _ := drawScreen(d, v, Screen{Columns: 80, Rows: 24}); !strings.Contains(strings.Join(lines, "\n"), want) {
 			t.Errorf("want %q in\n%s", want, strings.Join(lines, "\n"))
 		}
 	}
@@ -165,19 +165,19 @@ func TestAShortListShowsTheSelectedObjectAndTheMembers(t *testing.T) {
 		{Name: "a", Key: "/a", Cells: []browse.Cell{{Text: "a"}}}, {Name: "b", Key: "/b", Cells: []browse.Cell{{Text: "b"}}},
 	}}
 	d.Object = &Object{Key: "/a", Facts: [][2]string{{"size", "7 B"}}, YAML: "data: hidden", Patch: "+hidden"}
-	lines, v := Draw(d, View{Panel: Objects}.entered("configmaps"), large)
+	lines, v := drawScreen(d, viewState{Panel: Objects}.entered("configmaps"), large)
 	if got := strings.Join(lines, "\n"); !strings.Contains(got, "size 7 B") || !strings.Contains(got, "control-1") || strings.Contains(got, "hidden") {
 		t.Errorf("want the facts and the members, and no value:\n%s", got)
 	}
-	if _, again := Draw(d, v, large); v.preview == nil || again.preview != v.preview {
+	if _, again := drawScreen(d, v, large); v.preview == nil || again.preview != v.preview {
 		t.Error("the object is read again for each screen")
 	}
-	v, _ = v.Press("down")
-	lines, _ = Draw(d, v, large)
+	v, _ = v.pressKey("down")
+	lines, _ = drawScreen(d, v, large)
 	if strings.Contains(strings.Join(lines, "\n"), "size 7 B") {
 		t.Error("the facts of another object are shown")
 	}
-	_, v = Draw(d, v, Screen{Columns: 120, Rows: 10})
+	_, v = drawScreen(d, v, Screen{Columns: 120, Rows: 10})
 	if v.preview != nil {
 		t.Error("the selected object is read, but the screen has no room for it")
 	}
@@ -188,7 +188,7 @@ func TestOnlyAnUrgentProblemTakesTheSelection(t *testing.T) {
 	for severity, want := range map[health.Severity]string{health.Info: memberKey, health.Warning: problemKey} {
 		d := cluster()
 		d.Tick.Problems = []health.Problem{{Severity: severity, Member: "control-3", Evidence: "slow"}}
-		if _, v := Draw(d, View{}, Screen{Columns: 80, Rows: 24}); !strings.HasPrefix(v.cursor.key, want) {
+		if _, v := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 24}); !strings.HasPrefix(v.cursor.key, want) {
 			t.Errorf("%s: selected %q", severity, v.cursor.key)
 		}
 	}
@@ -220,7 +220,7 @@ func TestAFilterSelectsMembersIfItMatchesOne(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	for filter, want := range map[string]int{d.Tick.Members[1].Label(): 1, "no such member": len(d.Tick.Members)} {
-		if _, rows := d.members(View{filter: filter}, Screen{Columns: 80, Rows: 40}); len(rows) != want {
+		if _, rows := d.members(viewState{filter: filter}, Screen{Columns: 80, Rows: 40}); len(rows) != want {
 			t.Errorf("%q: %d members, want %d", filter, len(rows), want)
 		}
 	}

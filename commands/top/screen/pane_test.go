@@ -11,7 +11,7 @@ import (
 
 func TestFramesAndChartsNeedNoUnicode(t *testing.T) {
 	t.Parallel()
-	lines, _ := Draw(cluster(), View{}, Screen{Columns: 100, Rows: 50, ASCII: true})
+	lines, _ := drawScreen(cluster(), viewState{}, Screen{Columns: 100, Rows: 50, ASCII: true})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "+- Read time") || strings.ContainsFunc(screen, func(r rune) bool { return r > unicode.MaxASCII }) {
 		t.Error(screen)
 	}
@@ -22,7 +22,7 @@ func TestTheMembersSayHowToReadTheirRates(t *testing.T) {
 	shared := cluster()
 	shared.Tick.Members[0].Metrics.PeerRoundTrips = []health.Trip{{To: "a3"}}
 	for want, d := range map[string]Data{"bars: ": cluster(), "share one process": shared, "requests that fail": lost()} {
-		if got := d.memberPane(View{}, Screen{Columns: 80}, nil, nil).left.plain(); !strings.Contains(got, want) {
+		if got := d.memberPane(viewState{}, Screen{Columns: 80}, nil, nil).left.plain(); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -43,7 +43,7 @@ func TestWideNamesLeaveRoomForTheProblem(t *testing.T) {
 		d.Tick.Members[i].Name += domain
 	}
 	d.Tick.Problems[0].Member += domain
-	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 24})
+	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 24})
 	for _, want := range []string{"control-2: no answer;", "control-2  no answer: connection refused", "FSYNC P99"} {
 		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, want) {
 			t.Errorf("want %q in\n%s", want, screen)

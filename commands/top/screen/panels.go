@@ -29,7 +29,7 @@ func sentence(s string, l look, width int) content {
 
 // list returns the content of the chosen panel. It has no sides if a command continues in the next line, or if a narrow screen
 // needs their room for objects.
-func (d Data) list(v View, s Screen) content {
+func (d Data) list(v viewState, s Screen) content {
 	const wide = 100
 	inner := pane{}.inner(s)
 	hasLine := func(c content, is func(line) bool) bool {
@@ -51,7 +51,7 @@ func (d Data) list(v View, s Screen) content {
 }
 
 // path names the list that is shown, and how the user has reached it.
-func (v View) path() string {
+func (v viewState) path() string {
 	if v.scope == nil {
 		return v.Panel.title()
 	}
@@ -82,7 +82,7 @@ func columnsOf(p Panel) []column {
 }
 
 // panel returns the content of the chosen panel.
-func (d Data) panel(v View, width int) content {
+func (d Data) panel(v viewState, width int) content {
 	if d.Tick == nil {
 		return content{}
 	}

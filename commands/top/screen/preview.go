@@ -17,7 +17,7 @@ const (
 )
 
 // previewOf returns the object whose changes fit below a list that leaves this many rows, or nil. It returns before for the same key.
-func (v View) previewOf(selected item, before *objects.Rate, room int) *objects.Rate {
+func (v viewState) previewOf(selected item, before *objects.Rate, room int) *objects.Rate {
 	switch o := selected.object; {
 	case o == nil || v.Panel != Objects || v.typing || room < leastPreviewRows:
 		return nil
@@ -29,7 +29,7 @@ func (v View) previewOf(selected item, before *objects.Rate, room int) *objects.
 }
 
 // besideList fills the rows below a list with the changes of the selected object, and with the members.
-func (d Data) besideList(v View, s Screen, room int) (all []line) {
+func (d Data) besideList(v viewState, s Screen, room int) (all []line) {
 	members := d.memberLines(v, s)
 	if room < len(members) || (v.preview != nil && room < len(members)+leastPreviewRows) {
 		members = nil
@@ -43,7 +43,7 @@ func (d Data) besideList(v View, s Screen, room int) (all []line) {
 }
 
 // previewPane returns the last changes of the selected object, without its values.
-func (d Data) previewPane(v View, width int) pane {
+func (d Data) previewPane(v viewState, width int) pane {
 	p := pane{title: titled("Selected", v.preview.Name)}
 	switch o := d.Object; {
 	case o == nil || o.Key != v.preview.Object.Key:
@@ -59,8 +59,8 @@ func (d Data) previewPane(v View, width int) pane {
 }
 
 // memberLines returns the pane of the members without a selected row.
-func (d Data) memberLines(v View, s Screen) []line {
-	v = View{members: v.members}
+func (d Data) memberLines(v viewState, s Screen) []line {
+	v = viewState{members: v.members}
 	titles, rows := d.members(v, s)
 	return d.memberPane(v, s, titles, rows).lines(s, s.Columns, 0)
 }

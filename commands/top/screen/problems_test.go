@@ -29,7 +29,7 @@ func TestProblemsAreAListThatLeavesRoomForEvents(t *testing.T) {
 		{"/m3\r\r", "m3: reads take 99.5 ms (median of 3), above the limit of 50 ms\n          next: check its disk", "m1"},
 		{"/certs\r\r", "not checked: control-2: certs: connection refused", "1 Overview"},
 	} {
-		lines, _ := Draw(d, pressed(t, tc.keys), Screen{Columns: 80, Rows: 24})
+		lines, _ := drawScreen(d, pressed(t, tc.keys), Screen{Columns: 80, Rows: 24})
 		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, tc.want) || strings.Contains(screen, tc.omit) {
 			t.Errorf("%q: want %q and no %q in\n%s", tc.keys, tc.want, tc.omit, screen)
 		}
@@ -62,7 +62,7 @@ func TestASmallScreenShowsTheNameOfALongCommand(t *testing.T) {
 	flags := strings.Repeat("--cacert=/etc/kubernetes/pki/etcd/ca.crt '--key=/my keys/etcd/client.key' ", 5)
 	d.Tick.Problems[0].Next = "replace the member:\n  etcdkit " + flags + "member replace control-2 --dry-run"
 	for keys, want := range map[string]string{"": "etcdkit ... member replace control-2 --dry-run", "\r": "'--key=/my keys/etcd/client.key'"} {
-		lines, _ := Draw(d, pressed(t, keys), Screen{Columns: 80, Rows: 24})
+		lines, _ := drawScreen(d, pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, want) {
 			t.Errorf("%q: want %q in\n%s", keys, want, screen)
 		}

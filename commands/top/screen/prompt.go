@@ -10,7 +10,7 @@ import (
 
 // resolve returns the key that stands for a typed command, such as :q, and the view without that command. It returns
 // other keys unchanged.
-func (v View) resolve(key string) (View, string) {
+func (v viewState) resolve(key string) (viewState, string) {
 	command, _, _ := strings.Cut(v.filter, " ")
 	short := map[string]string{"q": "q", "q!": "q", "quit": "q", "ctx": "c", "context": "c", "contexts": "c", "help": "?"}[command]
 	if key != "enter" || !v.jumping || short == "" {
@@ -20,7 +20,7 @@ func (v View) resolve(key string) (View, string) {
 }
 
 // typed changes the filter.
-func (v View) typed(key string) View {
+func (v viewState) typed(key string) viewState {
 	switch {
 	case key == "enter" && v.jumping && strings.TrimSpace(v.filter) != "":
 		return v.jumped()
@@ -42,7 +42,7 @@ func (v View) typed(key string) View {
 
 // jumped lists the resource that was typed, such as "pods", "pods shop" or "pods -n shop -l app=web". The list reports any other text
 // as an unknown resource.
-func (v View) jumped() View {
+func (v viewState) jumped() viewState {
 	resource, selector := browse.CutSelector(v.filter)
 	if at := strings.LastIndexByte(resource, ' '); selector == "" && at > 0 && strings.Contains(resource[at:], "=") { // "pods app=web", as in k9s
 		resource, selector = resource[:at], strings.TrimPrefix(resource[at+1:], "-l")

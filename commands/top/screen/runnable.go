@@ -86,7 +86,7 @@ func (r runnable) savingTo(place, home string) runnable {
 }
 
 // allows reports whether the user may run a command in this view.
-func (v View) allows(r runnable) bool { return !r.changes || !v.readOnly }
+func (v viewState) allows(r runnable) bool { return !r.changes || !v.readOnly }
 
 // planned returns the command that carries out a dry run, if the view may run it.
 func (r runnable) planned() (runnable, bool) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// search finds a text on a page. [Draw] moves it to the next line that contains the text.
+// search finds a text on a page. drawScreen moves it to the next line that contains the text.
 type search struct {
 	text   string
 	typing bool
@@ -54,7 +54,7 @@ func rowsWith(rows []line, text string) (found []int) {
 }
 
 // searchIn highlights the current line of the search. After a key, it also scrolls to that line.
-func (v View) searchIn(rows []line, room, width int) ([]line, View) {
+func (v viewState) searchIn(rows []line, room, width int) ([]line, viewState) {
 	found := rowsWith(rows, v.search.text)
 	v.search.found = len(found)
 	if len(found) == 0 {

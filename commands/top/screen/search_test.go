@@ -16,12 +16,12 @@ func openedPod(t *testing.T, typed string) string {
 	for i := range 100 {
 		d.Object.YAML += fmt.Sprintf("field%d: value\n", i)
 	}
-	v := View{object: &objects.Rate{Name: "pods shop/web", Object: &objects.Written{Key: "k"}}}
+	v := viewState{object: &objects.Rate{Name: "pods shop/web", Object: &objects.Written{Key: "k"}}}
 	keys := keysIn(typed)
-	lines, v := Draw(d, v, s)
+	lines, v := drawScreen(d, v, s)
 	for _, key := range keys {
-		v, _ = v.Press(key)
-		lines, v = Draw(d, v, s)
+		v, _ = v.pressKey(key)
+		lines, v = drawScreen(d, v, s)
 	}
 	return strings.Join(onScreen(t, lines, s.Columns), "\n")
 }

@@ -16,7 +16,7 @@ func TestVotersThatWaitForAnElectionDoNotLookDead(t *testing.T) {
 	for _, i := range []int{0, 2} {
 		d.Tick.Members[i].Reads = &health.Reads{Error: "etcdserver: leader changed"}
 	}
-	lines, _ := Draw(d, View{}, Screen{Columns: 140, Rows: 24})
+	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 140, Rows: 24})
 	if !strings.Contains(lines[0], "2 of 3 voters answer, reads fail on 2") {
 		t.Error(lines[0])
 	}
@@ -29,7 +29,7 @@ func TestAMissingPermissionDoesNotLookLikeAMissingLeader(t *testing.T) {
 	for i := range d.Tick.Members {
 		d.Tick.Members[i].Status = nil
 	}
-	lines, _ := Draw(d, View{}, Screen{Columns: 140, Rows: 24})
+	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 140, Rows: 24})
 	if !strings.Contains(lines[0], "refuse to report their status") {
 		t.Error(lines[0])
 	}
@@ -44,7 +44,7 @@ func TestTheFrameNeverMoves(t *testing.T) {
 	busy.Tick.Members[0].Status.Applied, busy.Tick.Members[0].Status.SizeBytes = 86000, 1000<<20
 	for _, columns := range []int{40, 60, 79, 80, 81, 100, 140, 200} {
 		frame := func(d Data) (places []int, titles, screen string) {
-			lines, _ := Draw(d, View{}, Screen{Columns: columns, Rows: 24})
+			lines, _ := drawScreen(d, viewState{}, Screen{Columns: columns, Rows: 24})
 			for _, label := range []string{"leader  ", "database  ", "growth  ", "MEMBER", "─ Problems", "[1 Overview]"} {
 				row := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, label) })
 				places = append(places, row, strings.Index(lines[row], label))
@@ -94,7 +94,7 @@ func TestTheHeadlineDoesNotDenyAQuorumThatServesReads(t *testing.T) {
 	d := cluster()
 	d.Tick.Cluster.Alive = 1
 	d.Tick.Members[0].Reads, d.Tick.Members[2], d.Tick.Load[2] = &health.Reads{Count: 1}, d.Tick.Members[1], d.Tick.Load[1]
-	lines, v := Draw(d, View{shortcut: "U"}, Screen{Columns: 80, Rows: 24})
+	lines, v := drawScreen(d, viewState{shortcut: "U"}, Screen{Columns: 80, Rows: 24})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(lines[0], "has quorum, but this host sees only 1 of 3") || strings.Contains(screen, "without quorum") || v.wanted == "" {
 		t.Error(screen)
 	}
@@ -109,7 +109,7 @@ func TestProblemsMoveNeitherTheKeysNorTheLowerPanes(t *testing.T) {
 	healthy := cluster()
 	healthy.Tick.Problems, healthy.Tick.Gaps = nil, nil
 	frame := func(d Data) (keys string, events int) {
-		lines, _ := Draw(d, View{}, Screen{Columns: 140, Rows: 40})
+		lines, _ := drawScreen(d, viewState{}, Screen{Columns: 140, Rows: 40})
 		return lines[4], slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "─ Events") })
 	}
 	keys, events := frame(healthy)
@@ -123,7 +123,7 @@ func TestProblemsMoveNeitherTheKeysNorTheLowerPanes(t *testing.T) {
 func TestAKeySaysWhatItNeeds(t *testing.T) {
 	t.Parallel()
 	for want, d := range map[string]Data{"a voter that is alive": cluster(), "a cluster with quorum": lost(), "a member that answers": silent()} {
-		if lines, v := Draw(d, View{shortcut: "L"}, Screen{Columns: 80, Rows: 24}); v.wanted != "" || !strings.HasPrefix(lines[23], "L needs "+want) {
+		if lines, v := drawScreen(d, viewState{shortcut: "L"}, Screen{Columns: 80, Rows: 24}); v.wanted != "" || !strings.HasPrefix(lines[23], "L needs "+want) {
 			t.Errorf("runs %q, and says %q; want %q", v.wanted, lines[23], want)
 		}
 	}

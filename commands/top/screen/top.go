@@ -1,4 +1,4 @@
-// Package screen is the live view of a cluster on a terminal. [Draw] turns what was measured into lines, and
+// Package screen is the live view of a cluster on a terminal. drawScreen turns what was measured into lines, and
 // [Program] shows them and handles the keys. The package does not measure anything itself.
 package screen
 
@@ -56,7 +56,7 @@ type session struct {
 	*Program
 	display *display
 	layout  layout
-	view    View
+	view    viewState
 	fresh   Data // the newest data
 	shown   Data // what the screen shows, which is older during a pause
 	stale   bool // the lines must be drawn again
@@ -176,14 +176,14 @@ func (s *session) pressInView(ctx context.Context, key string) (quit bool) {
 	panel := s.view.Panel
 	s.view, key = s.view.resolve(key)
 	if !s.pressInMenu(ctx, key) {
-		s.view, quit = s.view.Press(key)
+		s.view, quit = s.view.pressKey(key)
 		if quit {
 			return true
 		}
 	}
 	// The next key applies to what this one has opened or selected.
 	if v := s.view; (v.opened || v.acting || v.jumping || v.shortcut != "") && s.Screen.Columns > 0 {
-		_, s.view = Draw(s.shown, v, s.Screen)
+		_, s.view = drawScreen(s.shown, v, s.Screen)
 	}
 	if key == "y" && s.view.menu == nil && s.view.acting && s.view.offer.copied {
 		s.display.copy(s.view.offer.command)
@@ -237,7 +237,7 @@ func (s *session) draw(ctx context.Context, columns, rows int) (lines []string) 
 	s.shown.layout = &s.layout
 	if s.stale || columns != s.Screen.Columns || rows != s.Screen.Rows {
 		s.Screen.Columns, s.Screen.Rows, s.stale = columns, rows, false
-		lines, s.view = Draw(s.shown, s.view, s.Screen)
+		lines, s.view = drawScreen(s.shown, s.view, s.Screen)
 	}
 	s.followListing(ctx)
 	s.followObject(ctx)

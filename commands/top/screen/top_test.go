@@ -67,7 +67,7 @@ func TestALateMeasurementIsReported(t *testing.T) {
 		want  bool
 	}{{4 * time.Second, false}, {12 * time.Second, true}} {
 		s.noteSilence(start.Add(step.after))
-		lines, _ := Draw(s.fresh, View{}, Screen{Columns: 80, Rows: 24})
+		lines, _ := drawScreen(s.fresh, viewState{}, Screen{Columns: 80, Rows: 24})
 		if got := strings.Contains(strings.Join(lines, "\n"), "no update for 12 s"); got != step.want {
 			t.Errorf("after %s: %s", step.after, lines[0])
 		}

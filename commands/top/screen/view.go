@@ -59,8 +59,8 @@ func pageOfKey(key string) objectPage {
 	return map[string]objectPage{"y": yamlPage, "d": descriptionPage}[key]
 }
 
-// View is what the user has chosen to see.
-type View struct {
+// viewState is what the user has chosen to see.
+type viewState struct {
 	Panel  Panel
 	Paused bool
 	// Command is the command with which the user has quit, if any.
@@ -74,7 +74,7 @@ type View struct {
 	filter      string
 	unused      string // the last key, if it has done nothing
 	notice      string // why the last command has done nothing
-	shortcut    string // a key for which [Draw] must find the command
+	shortcut    string // a key for which drawScreen must find the command
 	wanted      string // the command that the user wants to run
 	children    string // the group that Enter lists for the selected object, if any
 	search      search // on a page
@@ -89,7 +89,7 @@ type View struct {
 	scope       *scope        // nil unless the objects of one group are listed
 	object      *objects.Rate // nil unless the page of an object is open
 	preview     *objects.Rate // the selected object, if its changes are shown below the list
-	before      *View         // to which Esc returns while jumping
+	before      *viewState    // to which Esc returns while jumping
 	menu        *contextMenu  // nil unless it is open
 	job         *job          // nil unless the page of a command is open
 	readOnly    bool          // no command may change something
@@ -99,7 +99,7 @@ type View struct {
 	moreNamespaces bool     // the list was too long to see all of them
 }
 
-// cursor selects a row. [Draw] moves it, and finds it again after the rows have changed.
+// cursor selects a row. drawScreen moves it, and finds it again after the rows have changed.
 type cursor struct {
 	key    string // of the selected row, "" if there is none
 	at     int    // its place: the members come first, then the rows of the panel
@@ -111,13 +111,13 @@ type cursor struct {
 const memberKey, problemKey, groupKey = "member ", "problem ", "group "
 
 // chosenAgain returns the view without a selected row, after other rows are shown.
-func (v View) chosenAgain() View {
+func (v viewState) chosenAgain() viewState {
 	v.offset, v.cursor, v.search, v.opened, v.acting = 0, cursor{}, search{}, false, false
 	return v
 }
 
-// Press returns the view after a key. quit is true if the key ends the program.
-func (v View) Press(key string) (_ View, quit bool) {
+// pressKey returns the view after a key. quit is true if the key ends the program.
+func (v viewState) pressKey(key string) (_ viewState, quit bool) {
 	v.unused, v.notice = "", ""
 	switch {
 	case key == "ctrl+c":
@@ -157,7 +157,7 @@ func (v View) Press(key string) (_ View, quit bool) {
 }
 
 // browse handles a key while the lists are shown.
-func (v View) browse(key string) View {
+func (v viewState) browse(key string) viewState {
 	switch {
 	case key == "enter", key == "d", key == "y":
 		v.opened, v.page, v.offset = true, pageOfKey(key), 0
@@ -190,7 +190,7 @@ func (v View) browse(key string) View {
 }
 
 // act handles a key on the page of commands. Enter runs the selected command, p quits with it, and other keys close the page.
-func (v View) act(key string) (_ View, quit bool) {
+func (v viewState) act(key string) (_ viewState, quit bool) {
 	switch key {
 	case "enter":
 		if v.offer.runs {
@@ -211,10 +211,10 @@ func (v View) act(key string) (_ View, quit bool) {
 }
 
 // showsPage reports whether help or details replace the lists.
-func (v View) showsPage() bool { return v.help || v.opened || v.acting || v.object != nil }
+func (v viewState) showsPage() bool { return v.help || v.opened || v.acting || v.object != nil }
 
 // escaped returns from the objects of a group to the groups, or resets the filter and the order.
-func (v View) escaped() View {
+func (v viewState) escaped() viewState {
 	v = v.chosenAgain()
 	if v.listing().Failing {
 		v = v.toggled("f")
@@ -232,7 +232,7 @@ func (v View) escaped() View {
 }
 
 // sortedNext sorts the list by another column. In the overview, that is the list of members.
-func (v View) sortedNext(step int) View {
+func (v viewState) sortedNext(step int) viewState {
 	next := func(by int, columns []column) int { return (by + step + len(columns) + 1) % (len(columns) + 1) }
 	if v.Panel == Overview {
 		v.members = next(v.members, memberColumns())
@@ -244,7 +244,7 @@ func (v View) sortedNext(step int) View {
 }
 
 // panelColumns returns the columns of the list of a panel.
-func (v View) panelColumns() []column {
+func (v viewState) panelColumns() []column {
 	if v.Panel == Objects {
 		return v.columns
 	}
@@ -252,7 +252,7 @@ func (v View) panelColumns() []column {
 }
 
 // read handles a key on the help or on a page of details.
-func (v View) read(key string) View {
+func (v viewState) read(key string) viewState {
 	switch {
 	case stepsOfKey(key) != 0:
 		v.offset = max(0, v.offset+stepsOfKey(key))
@@ -281,7 +281,7 @@ func stepsOfKey(key string) int {
 func isPanelKey(key string) bool { return len(key) == 1 && key[0] >= '1' && key[0] < '1'+byte(panels) }
 
 // showPanel closes all pages and shows the first list of a panel.
-func (v View) showPanel(panel Panel) View {
+func (v viewState) showPanel(panel Panel) viewState {
 	if panel != v.Panel || v.showsPage() || v.scope != nil {
 		v = v.chosenAgain()
 	}
@@ -297,7 +297,7 @@ func (v View) showPanel(panel Panel) View {
 
 // selectIn moves the cursor in rows with these keys, of which the first ones are members. Until the user selects a
 // row, it is the first one of the panel. Without an urgent problem, it is the first member; another empty panel selects nothing.
-func (v View) selectIn(keys []string, members int, urgent bool) View {
+func (v viewState) selectIn(keys []string, members int, urgent bool) viewState {
 	c := v.cursor
 	if len(keys) == 0 || (len(keys) == members && v.Panel != Overview && !c.chosen && c.moves == 0) {
 		v.cursor = cursor{}

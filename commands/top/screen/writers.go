@@ -30,14 +30,14 @@ type Object struct {
 // scope is a group whose objects are listed.
 type scope struct {
 	name          string
-	namespace     string // of its objects, "" for all
-	parent        string // see browse.Query
-	failing, wide bool   // see browse.Query
-	from          *View  // to which Esc returns, nil for the list of groups
-	typedIn       *View  // in which the user has typed its name, if any
-	cursor        cursor // in the list of groups
-	filter        string // of that list
-	sorted        int    // likewise
+	namespace     string     // of its objects, "" for all
+	parent        string     // see browse.Query
+	failing, wide bool       // see browse.Query
+	from          *viewState // to which Esc returns, nil for the list of groups
+	typedIn       *viewState // in which the user has typed its name, if any
+	cursor        cursor     // in the list of groups
+	filter        string     // of that list
+	sorted        int        // likewise
 }
 
 func groupName(name string) string { return cmp.Or(name, "(no namespace)") }
@@ -54,7 +54,7 @@ func (g group) contains(name string, o *objects.Written) bool {
 }
 
 // writers returns the groups of writes, or the objects of the group that the user has entered.
-func writers(r *objects.Rates, v View) (note string, rows []row) {
+func writers(r *objects.Rates, v viewState) (note string, rows []row) {
 	by := v.listedGroup(r)
 	period, last := max(r.Period.Seconds(), 1), output.Duration(r.Period.Round(time.Second))
 	for _, w := range by.of(r) {
@@ -84,14 +84,14 @@ func writers(r *objects.Rates, v View) (note string, rows []row) {
 }
 
 // entered returns the view with the objects of a group.
-func (v View) entered(name string) View {
+func (v viewState) entered(name string) viewState {
 	v.scope, v.filter = &scope{name: name, cursor: v.cursor, filter: v.filter, sorted: v.sorted[v.Panel]}, ""
 	v.sorted[v.Panel], v.namespaces = 0, nil
 	return v.chosenAgain()
 }
 
 // listedGroup returns how the writers panel groups its rows. It lists single keys if the cluster has no Kubernetes resources.
-func (v View) listedGroup(r *objects.Rates) group {
+func (v viewState) listedGroup(r *objects.Rates) group {
 	if v.scope != nil || (v.group == byResource && len(r.Resources) == 1 && r.Resources[0].Name == objects.OtherKeys) {
 		return byObject
 	}
@@ -99,7 +99,7 @@ func (v View) listedGroup(r *objects.Rates) group {
 }
 
 // objectPath returns the title of the page of the opened object. It omits a name that does not fit the width.
-func (v View) objectPath(width int) string {
+func (v viewState) objectPath(width int) string {
 	page := [...]string{"summary", "YAML", "description"}[v.page]
 	if whole := v.Panel.title() + " > " + v.object.Name + " > " + page; text(whole).width() <= width-borderColumns-len("  ") {
 		return whole
@@ -108,7 +108,7 @@ func (v View) objectPath(width int) string {
 }
 
 // objectLines returns the page of the opened object.
-func (d Data) objectLines(v View, width int) (all []line) {
+func (d Data) objectLines(v viewState, width int) (all []line) {
 	o := d.Object
 	if !strings.Contains(v.objectPath(width), " > "+v.object.Name+" > ") {
 		all = wrap(v.object.Name, strong, 0, width)
@@ -220,7 +220,7 @@ func (o *Object) changeLines(width int) []line {
 		t.rows = append(t.rows, r)
 	}
 	titles, items := t.draw(width)
-	return append([]line{nil, titles}, View{}.listed(items, width)...)
+	return append([]line{nil, titles}, viewState{}.listed(items, width)...)
 }
 
 // followObject reads the object that is open or previewed, and stops when it is no longer shown.

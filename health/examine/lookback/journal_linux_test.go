@@ -33,7 +33,7 @@ func TestAJournalThatOnlyRootCanReadIsAGap(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Setenv("PATH", dir)
-		if got := ReadRecent(t.Context(), machine.Root(dir), distro.Node{Journal: "etcd.service"}, noon).Unread; got != tc.want {
+		if got := readRecent(t.Context(), machine.Root(dir), distro.Node{Journal: "etcd.service"}, noon).Unread; got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}

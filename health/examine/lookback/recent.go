@@ -35,10 +35,10 @@ type Recent struct {
 	podRestarts int
 }
 
-// StartRecent runs ReadRecent beside a check, until ctx ends. The result waits for it for at most another second, which
+// StartRecent runs readRecent beside a check, until ctx ends. The result waits for it for at most another second, which
 // is enough for hundreds of megabytes on an idle machine.
 func StartRecent(ctx context.Context, root machine.Root, n distro.Node, now time.Time) (result func() Recent) {
-	return start(ctx, func(ctx context.Context) Recent { return ReadRecent(ctx, root, n, now) })
+	return start(ctx, func(ctx context.Context) Recent { return readRecent(ctx, root, n, now) })
 }
 
 func start(ctx context.Context, read func(context.Context) Recent) (result func() Recent) {
@@ -54,8 +54,8 @@ func start(ctx context.Context, read func(context.Context) Recent) (result func(
 	}
 }
 
-// ReadRecent reads the messages of the etcd of the node below root.
-func ReadRecent(ctx context.Context, root machine.Root, n distro.Node, now time.Time) Recent {
+// readRecent reads the messages of the etcd of the node below root.
+func readRecent(ctx context.Context, root machine.Root, n distro.Node, now time.Time) Recent {
 	r := Recent{restarts: restarts{booted: machine.Booted(root)}}
 	reader := etcdlog.Reader{Since: now.Add(-window), Visit: r.add, VisitEarlier: r.restarts.addEarlier}
 	source, err := reader.ReadNode(ctx, root, n)

@@ -98,7 +98,7 @@ func TestOnlyTheLast15MinutesAreRead(t *testing.T) {
 		text += fmt.Sprintf(`{"level":"warn","ts":%q,"msg":"slow fdatasync","took":"2s"}`+"\n", noon.Add(-minutes*time.Minute).Format(time.RFC3339))
 	}
 	root := fstest.MapFS{"etcd.log": {Data: []byte(text), ModTime: noon}}
-	r := ReadRecent(t.Context(), machinetest.New(t, root), distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
+	r := readRecent(t.Context(), machinetest.New(t, root), distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
 	wantProblems(t, r.Problems("m1", noon), "info m1: etcd has stalled once in the last 15 minutes, most recently 14 min ago, for up to 2 s")
 }
 
@@ -114,7 +114,7 @@ func TestTheEndOfAQuietRunIsRead(t *testing.T) {
 		"ready to serve client requests": "info m1: etcd has restarted once in the last 15 minutes, most recently 1 min ago, after it had ended without a signal to stop",
 	} {
 		root := fstest.MapFS{pod + "0.log": log(time.Hour, last), pod + "1.log": log(time.Minute, "starting an etcd server")}
-		wantProblems(t, ReadRecent(t.Context(), machinetest.New(t, root), distro.Node{}, noon).Problems("m1", noon), want)
+		wantProblems(t, readRecent(t.Context(), machinetest.New(t, root), distro.Node{}, noon).Problems("m1", noon), want)
 	}
 }
 
@@ -126,7 +126,7 @@ func TestARebootIsNoCrash(t *testing.T) {
 		90 * time.Second:  restarted + "because its machine has booted without a shutdown",
 		150 * time.Second: restarted + "after it had ended without a signal to stop",
 	} {
-		r := ReadRecent(t.Context(), machinetest.New(t, fstest.MapFS{"proc/stat": {Data: fmt.Appendf(nil, "btime %d\n", noon.Add(-uptime).Unix())}}), distro.Node{}, noon)
+		r := readRecent(t.Context(), machinetest.New(t, fstest.MapFS{"proc/stat": {Data: fmt.Appendf(nil, "btime %d\n", noon.Add(-uptime).Unix())}}), distro.Node{}, noon)
 		for _, e := range everyMinute(2, start, ready) {
 			r.add(e)
 		}
@@ -141,7 +141,7 @@ func TestTheReadHasTheTimeOfTheCheckAndASecond(t *testing.T) {
 			root := machinetest.New(t, fstest.MapFS{"etcd.log": {ModTime: noon}})
 			result := start(t.Context(), func(ctx context.Context) Recent {
 				time.Sleep(1500 * time.Millisecond) // a slow disk
-				return ReadRecent(ctx, root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
+				return readRecent(ctx, root, distro.Node{EtcdFlags: distro.Settings{"log-outputs": "/etcd.log"}}, noon)
 			})
 			time.Sleep(check)
 			if got := result().Unread; got != want {
@@ -155,7 +155,7 @@ func TestUnreadableMessagesAreReported(t *testing.T) {
 	t.Parallel()
 	root := machinetest.New(t, fstest.MapFS{"var/log/pods": {Mode: fs.ModeDir}})
 	machinetest.Forbid(t, root, "/var/log/pods")
-	if r := ReadRecent(t.Context(), root, distro.Node{}, noon); r.Unread != "only root can read /var/log/pods" {
+	if r := readRecent(t.Context(), root, distro.Node{}, noon); r.Unread != "only root can read /var/log/pods" {
 		t.Errorf("got %q", r.Unread)
 	}
 }

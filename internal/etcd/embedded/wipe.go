@@ -14,7 +14,7 @@ import (
 // Reasons why a member without data cannot join.
 var (
 	ErrNoPeer   = errors.New("no other member is running")
-	ErrNotAdded = errors.New("the cluster does not wait for a new member at this peer URL")
+	errNotAdded = errors.New("the cluster does not wait for a new member at this peer URL")
 )
 
 // Wipe stops the member and deletes its data directory in the cluster's folder, as the loss of a disk would.
@@ -42,7 +42,7 @@ func (m *Member) PrepareJoin(peers []*Member) error {
 			continue
 		}
 		if !slices.ContainsFunc(listed, waitsForUs) {
-			return ErrNotAdded
+			return errNotAdded
 		}
 		members = listed
 	}

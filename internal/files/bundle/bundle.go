@@ -17,8 +17,8 @@ import (
 
 // Limits of a bundle, which is held in memory.
 const (
-	MaxBytes = 64 << 20 // of all contents together
-	MaxFiles = 100_000  // including folders
+	maxBytes = 64 << 20 // of all contents together
+	maxFiles = 100_000  // including folders
 )
 
 // keptBits are the bits of a mode that a bundle keeps. Setuid and setgid are not among them.
@@ -87,7 +87,7 @@ func Encode(w io.Writer, files []File) error {
 
 // Decode reads a tar archive. It accepts only files and folders with relative names, within the limits.
 func Decode(r io.Reader) (files []File, err error) {
-	archive, room := tar.NewReader(r), int64(MaxBytes)
+	archive, room := tar.NewReader(r), int64(maxBytes)
 	for {
 		h, err := archive.Next()
 		if errors.Is(err, io.EOF) {
@@ -102,7 +102,7 @@ func Decode(r io.Reader) (files []File, err error) {
 			return nil, fmt.Errorf("%w: an entry is neither a regular file nor a directory", ErrInvalid)
 		case !fs.ValidPath(f.Name) || !filepath.IsLocal(f.Name) || f.Name == ".":
 			return nil, fmt.Errorf("%w: a name leads outside the directory", ErrInvalid)
-		case h.Size > room || len(files) == MaxFiles:
+		case h.Size > room || len(files) == maxFiles:
 			return nil, fmt.Errorf("%w: %w", ErrInvalid, errFull())
 		}
 		if h.Typeflag == tar.TypeReg {
@@ -116,5 +116,5 @@ func Decode(r io.Reader) (files []File, err error) {
 }
 
 func errFull() error {
-	return fmt.Errorf("the files exceed the limit of %s or %d entries", output.Bytes(MaxBytes), MaxFiles)
+	return fmt.Errorf("the files exceed the limit of %s or %d entries", output.Bytes(maxBytes), maxFiles)
 }

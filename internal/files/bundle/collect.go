@@ -18,7 +18,7 @@ import (
 // root folder; nil means that of this machine. Links are read as their targets. Sockets, pipes and devices inside a
 // folder are ignored. omitted has an error for each path that could not be read.
 func Collect(root fs.FS, paths []string) (files []File, omitted []error) {
-	c := &collector{seen: map[string]bool{}, room: MaxBytes}
+	c := &collector{seen: map[string]bool{}, room: maxBytes}
 	for _, p := range paths {
 		volume := filepath.VolumeName(p)
 		c.root = root
@@ -88,7 +88,7 @@ func (c *collector) add(name string, info fs.FileInfo, above []fs.FileInfo) erro
 	}
 	entries, err := fs.ReadDir(c.root, name)
 	for _, entry := range entries {
-		if len(c.files)+len(c.omitted) >= MaxFiles {
+		if len(c.files)+len(c.omitted) >= maxFiles {
 			return errFull()
 		}
 		below := path.Join(name, entry.Name())
@@ -106,7 +106,7 @@ func (c *collector) addEntry(name string, info fs.FileInfo) error {
 	if c.seen[name] || name == "." {
 		return nil
 	}
-	if len(c.files) >= MaxFiles || (!info.IsDir() && info.Size() > c.room) {
+	if len(c.files) >= maxFiles || (!info.IsDir() && info.Size() > c.room) {
 		return errFull()
 	}
 	header, err := tar.FileInfoHeader(info, "") // it knows the owner on each system

@@ -23,10 +23,10 @@ var (
 	ErrLink = errors.New("is a symbolic link")
 	// ErrNotRegular means that an entry is not a regular file.
 	ErrNotRegular = errors.New("not a regular file")
-	// ErrMount means that another filesystem is mounted at an entry.
-	ErrMount = errors.New("another filesystem is mounted there")
-	// ErrName means that a name has more than one component.
-	ErrName = errors.New("not a valid file name")
+	// errMount means that another filesystem is mounted at an entry.
+	errMount = errors.New("another filesystem is mounted there")
+	// errName means that a name has more than one component.
+	errName = errors.New("not a valid file name")
 )
 
 // Info describes an entry of a folder or an open file.
@@ -60,7 +60,7 @@ func (d *Dir) fail(op, name string, err error) error {
 // checkName returns an error if name has more than one component.
 func checkName(name string) error {
 	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, `/`+string(filepath.Separator)) {
-		return ErrName
+		return errName
 	}
 	return nil
 }

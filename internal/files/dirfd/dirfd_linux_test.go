@@ -67,7 +67,7 @@ func TestWhatIsMountedBelowStays(t *testing.T) {
 		if err := unix.Mount(filepath.Join(base, "outside"), filepath.Join(base, "dead", "sub"), "", unix.MS_BIND, ""); err != nil {
 			t.Fatal(err) // a skip in this process would not be seen
 		}
-		if err := d.RemoveAll("dead"); !errors.Is(err, ErrMount) {
+		if err := d.RemoveAll("dead"); !errors.Is(err, errMount) {
 			t.Errorf("remove: %v, want ErrMount", err)
 		}
 		return

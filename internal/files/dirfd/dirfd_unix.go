@@ -106,7 +106,7 @@ func (d *Dir) explain(name string, err error) error {
 			return ErrLink
 		}
 	case errors.Is(err, unix.EXDEV):
-		return ErrMount
+		return errMount
 	case errors.Is(err, unix.ENXIO): // a pipe without a reader, a socket
 		return ErrNotRegular
 	}

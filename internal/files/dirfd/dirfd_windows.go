@@ -50,7 +50,7 @@ func (d *Dir) OpenDir(name string) (*Dir, error) {
 	case info.Mode&fs.ModeSymlink != 0:
 		return nil, d.fail("open", name, ErrLink)
 	case info.Mode&fs.ModeIrregular != 0:
-		return nil, d.fail("open", name, ErrMount)
+		return nil, d.fail("open", name, errMount)
 	case !info.Mode.IsDir():
 		return nil, d.fail("open", name, errors.New("not a directory"))
 	}

@@ -1,4 +1,4 @@
-// Package owner returns the user and the group that own a file. It does not change them.
+// Package owner says who owns a file, and who else can write to it. It changes nothing.
 package owner
 
 // IDs are the user and the group that own a file.

@@ -43,11 +43,11 @@ func TestWhatIsNotOursIsLeftAlone(t *testing.T) {
 		}, ErrUnsafe, false},
 		"another user's": {func(dir string) error {
 			return errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, kind.Marker), nil, 0o600), os.Chown(dir, 12345, 12345))
-		}, ErrOwner, true},
+		}, errOwner, true},
 		"another user's marker": {func(dir string) error {
 			marker := filepath.Join(dir, kind.Marker)
 			return errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(marker, nil, 0o600), os.Chown(marker, 12345, 12345))
-		}, ErrOwner, true},
+		}, errOwner, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if tc.root {

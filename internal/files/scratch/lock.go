@@ -18,8 +18,8 @@ var (
 	// ErrUnsafe means that another user may have created or changed a file or
 	// folder.
 	ErrUnsafe = errors.New("unsafe")
-	// ErrOwner is an ErrUnsafe: another user owns the file or folder.
-	ErrOwner = fmt.Errorf("%w: owned by another user", ErrUnsafe)
+	// errOwner is an ErrUnsafe: another user owns the file or folder.
+	errOwner = fmt.Errorf("%w: owned by another user", ErrUnsafe)
 )
 
 // newSuffix is the suffix of a locked file that does not have its final name yet.
@@ -158,7 +158,7 @@ func (l *Lock) Remove() error {
 // CheckOwner returns an error if another user owns a file or a folder, or can write to it.
 func CheckOwner(info dirfd.Info) error {
 	if info.UID != os.Geteuid() {
-		return fmt.Errorf("%w (uid %d, not %d)", ErrOwner, info.UID, os.Geteuid())
+		return fmt.Errorf("%w (uid %d, not %d)", errOwner, info.UID, os.Geteuid())
 	}
 	if info.Mode.Perm()&0o022 != 0 {
 		return fmt.Errorf("%w: writable by other users", ErrUnsafe)

@@ -236,7 +236,7 @@ func (k Kind) Sweep(parent string) ([]Left, error) {
 	}
 	left, err := k.SweepIn(p)
 	if shared {
-		left = slices.DeleteFunc(left, func(l Left) bool { return errors.Is(l.Err, ErrOwner) })
+		left = slices.DeleteFunc(left, func(l Left) bool { return errors.Is(l.Err, errOwner) })
 	}
 	return left, errors.Join(err, p.Close())
 }

@@ -208,7 +208,7 @@ func FuzzKubeconfigAndAnswer(f *testing.F) {
 		if user, err := ReadUser(adminConf, files{adminConf: text}.read); err == nil && user.Certificate.PrivateKey == nil {
 			t.Error("a user has no key")
 		}
-		if strings.Contains((&StatusError{Reason: reasonIn([]byte(text))}).Error(), "\x1b") {
+		if strings.Contains((&statusError{Reason: reasonIn([]byte(text))}).Error(), "\x1b") {
 			t.Error("an answer can control the terminal")
 		}
 	})

@@ -25,13 +25,13 @@ type Client struct {
 	TLS     *tls.Config
 }
 
-// StatusError is the answer to a request that has failed.
-type StatusError struct {
+// statusError is the answer to a request that has failed.
+type statusError struct {
 	Code   int
 	Reason string // can be ""
 }
 
-func (e *StatusError) Error() string {
+func (e *statusError) Error() string {
 	status := fmt.Sprint(e.Code, " ", http.StatusText(e.Code))
 	if e.Reason == "" {
 		return status
@@ -41,13 +41,13 @@ func (e *StatusError) Error() string {
 
 // codeOf returns the HTTP status of a failed request, or 0 if it has none.
 func codeOf(err error) int {
-	if status, ok := errors.AsType[*StatusError](err); ok {
+	if status, ok := errors.AsType[*statusError](err); ok {
 		return status.Code
 	}
 	return 0
 }
 
-// Send sends a request. It reads only the answer to a failed one, and returns that as a *StatusError.
+// Send sends a request. It reads only the answer to a failed one, and returns that as a *statusError.
 func (c Client) Send(ctx context.Context, method, path, body string) error {
 	response, err := c.roundTrip(ctx, method, path, body)
 	if err != nil {
@@ -58,7 +58,7 @@ func (c Client) Send(ctx context.Context, method, path, body string) error {
 		return nil
 	}
 	text, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes)) // the code says enough
-	return &StatusError{Code: response.StatusCode, Reason: reasonIn(text)}
+	return &statusError{Code: response.StatusCode, Reason: reasonIn(text)}
 }
 
 func (c Client) roundTrip(ctx context.Context, method, path, body string) (*http.Response, error) {

@@ -1,6 +1,6 @@
 // Package schema describes the objects that Kubernetes stores in etcd as
 // protobuf: the number and type of each field, and how the API server writes it
-// as JSON. The command gen generates the description. The package does not
+// as JSON. "make gen-kube" generates the description. The package does not
 // decode objects; package objects does.
 package schema
 

@@ -25,8 +25,8 @@ const (
 	storeTimeout    = time.Minute // for the received changes, after the context is done
 )
 
-// ErrSilent means that the member has not answered for a while, or has lost its quorum.
-var ErrSilent = errors.New("the member does not answer")
+// errSilent means that the member has not answered for a while, or has lost its quorum.
+var errSilent = errors.New("the member does not answer")
 
 // Follower writes the changes of a cluster to a log while they happen.
 type Follower struct {

@@ -60,7 +60,7 @@ func (f *Follower) startMarks(ctx context.Context, w *Watch) {
 			case etcd.Is(err, rpctypes.ErrUserEmpty): // the watch would go on
 				w.cancel(errAuthEnabled)
 			case err != nil && silent > silence:
-				w.cancel(fmt.Errorf("%w: no read has succeeded for %s: %w", ErrSilent, output.Duration(silent.Round(time.Second)), err))
+				w.cancel(fmt.Errorf("%w: no read has succeeded for %s: %w", errSilent, output.Duration(silent.Round(time.Second)), err))
 			case err == nil:
 				select {
 				case w.marks <- m:

@@ -247,9 +247,9 @@ func TestManyLeasesDoNotDelayTheLog(t *testing.T) {
 			for i := range int64(1000) {
 				_ = w.queue.push(&etcdserverpb.WatchResponse{Events: putsOf(5+i, fromEtcd+i)})
 			}
-			w.queue.end(ErrSilent)
+			w.queue.end(errSilent)
 			err := s.receive(t.Context(), w)
-			if took := time.Since(started); !errors.Is(err, ErrSilent) || took > leaseTimeout || len(s.leases.ids) != want || s.open.LastRevision() != 1004 {
+			if took := time.Since(started); !errors.Is(err, errSilent) || took > leaseTimeout || len(s.leases.ids) != want || s.open.LastRevision() != 1004 {
 				t.Errorf("%d leases up to revision %d in %s, %v; want %d up to 1004", len(s.leases.ids), s.open.LastRevision(), took, err, want)
 			}
 		}

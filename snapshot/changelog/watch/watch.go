@@ -138,7 +138,7 @@ func (w *Watch) fillQueue(ctx context.Context, guard *tearGuard) error {
 }
 
 // isBroken reports whether the watch has lost its member. Another process may answer at the same endpoint by now.
-func (w *Watch) isBroken() bool { return w.broken.Load() || errors.Is(w.queue.cause(), ErrSilent) }
+func (w *Watch) isBroken() bool { return w.broken.Load() || errors.Is(w.queue.cause(), errSilent) }
 
 // checkResponse returns an error if the watch must end before a response.
 func (w *Watch) checkResponse(r *etcdserverpb.WatchResponse) error {
@@ -235,7 +235,7 @@ func (w *Watch) ping() error {
 	case <-w.ended:
 		return w.queue.cause()
 	case <-time.After(silence):
-		return fmt.Errorf("watch the cluster: %w", ErrSilent)
+		return fmt.Errorf("watch the cluster: %w", errSilent)
 	}
 }
 

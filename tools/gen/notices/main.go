@@ -1,4 +1,4 @@
-// notices writes the licences of all modules that are in the binary, for a
+// Command notices writes the licences of all modules that are in the binary, for a
 // release: go run ./tools/gen/notices > THIRD_PARTY_NOTICES.md
 package main
 
