@@ -110,7 +110,7 @@ test-nodes: build ## run the commands of the guides on real kubeadm nodes (needs
 	$(TEST) -count=1 -tags nodes -timeout $(if $(INCIDENTS),120m,55m) -json -run '$(RUN)' ./test/nodes | $(SUMMARY)
 
 .PHONY: compat
-compat: ## check that programs and data of earlier releases still work
+compat: ## check the commands of the newest release, and the stored data of all releases
 	$(TEST) -json -count=1 -tags compat -skip '^TestRecord$$' ./test/compat | $(SUMMARY)
 
 .PHONY: test-race

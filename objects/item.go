@@ -24,7 +24,7 @@ func (i *Item) Meta() (*Meta, error) {
 // Decode decodes an item. Errors are those of [Decoder.Decode], and errOtherKind.
 func (i *Item) Decode(d *Decoder) (*Object, error) { return i.DecodePart(d, nil) }
 
-// decodePart decodes a part of an item. Errors are those of Decode.
+// DecodePart decodes a part of an item. Errors are those of Decode.
 func (i *Item) DecodePart(d *Decoder, part Part) (*Object, error) {
 	if i.Err != nil {
 		return nil, fmt.Errorf("decode %s: %w", i.shownKey(), i.Err)

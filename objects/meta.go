@@ -43,7 +43,7 @@ type Manager struct {
 	Fields      []byte // the fields as JSON, in the format FieldsV1
 }
 
-// lastWriter returns the field manager that wrote last, or "" if the object does not
+// LastWriter returns the field manager that wrote last, or "" if the object does not
 // say. The times have a resolution of a second. Of several managers with the same
 // time, the last one in the list counts.
 func (m *Meta) LastWriter() string {

@@ -16,7 +16,7 @@ const (
 )
 
 // lastWriter returns the field manager that wrote a stored object last, as
-// Meta.lastWriter does, and the size of the managed fields. It reads nothing else, and
+// Meta.LastWriter does, and the size of the managed fields. It reads nothing else, and
 // is several times faster than [ReadMeta]. The manager may share the memory of value.
 func lastWriter(value []byte) (manager []byte, managedFields int) {
 	switch kube.Classify(value).Format {

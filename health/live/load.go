@@ -68,7 +68,7 @@ type Operation struct {
 	Name string   `json:"name"` // such as "apply Txn"
 	Rate float64  `json:"perSecond"`
 	P99  *float64 `json:"p99Seconds"` // since the last tick; null without events
-	Slow uint64   `json:"slow"`       // took longer than slowSeconds, since the monitor started
+	Slow uint64   `json:"slow"`       // took longer than 102.4 ms, since the monitor started
 }
 
 // slowSeconds is the duration from which an operation counts as slow. etcd logs operations that take

@@ -42,7 +42,7 @@ func Open(r io.ReaderAt, size int64) (*DB, error) {
 // that etcd sends.
 func (db *DB) hasTrailer() bool { return HasTrailer(db.file) }
 
-// hasTrailer reports whether a file of size bytes ends with a SHA-256.
+// HasTrailer reports whether a file of size bytes ends with a SHA-256.
 func HasTrailer(size int64) bool { return size%TrailerUnit == sha256.Size }
 
 // Size returns the size of the database in bytes, without the trailer.

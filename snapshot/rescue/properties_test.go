@@ -13,9 +13,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/snapshot/dbfile" //nolint:depguard // the test combines the restore with the judge, as the command does
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/rescue"
-	"github.com/etcdkit/etcdkit/snapshot/restore" //nolint:depguard // the test combines the restore with the judge, as the command does
+	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 

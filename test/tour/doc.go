@@ -5,5 +5,5 @@
 // They share one package, because each test program with all commands takes seconds to link. To run
 // the scripts of one family:
 //
-//	go test ./test/tour -run TestScripts/backup
+//	go test ./test/tour -run TestScripts/snapshot
 package tour

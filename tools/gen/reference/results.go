@@ -16,7 +16,7 @@ const undocumented = ""
 // resultTitles names the results that each file below commands prints, in the order of the file.
 func resultTitles() map[string][]string {
 	return map[string][]string{
-		"app/fleet.go":                {"Several contexts"},
+		"shared/app/fleet.go":         {"Several contexts"},
 		"snapshot/age.go":             {"snapshot age"},
 		"snapshot/chain.go":           {"snapshot verify --chain"},
 		"snapshot/checkstore.go":      {"snapshot check-store"},
