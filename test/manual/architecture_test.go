@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The tables of docs/dev/architecture.md have every folder with code, and no folder that is not there.
+// The floors in docs/dev/architecture.md have every top-level folder with code, and its tables no folder that is not there.
 func TestTheArchitectureIsTheTreeItself(t *testing.T) {
 	t.Parallel()
 	raw, err := os.ReadFile("../../docs/dev/architecture.md")
@@ -18,7 +18,7 @@ func TestTheArchitectureIsTheTreeItself(t *testing.T) {
 	}
 	repository := os.DirFS("../..")
 	told := map[string]bool{}
-	for _, row := range regexp.MustCompile("(?m)^\\| (`.*?`) \\|").FindAllStringSubmatch(string(raw), -1) {
+	for _, row := range regexp.MustCompile("(?m)^(?:\\| \\w+ )?\\| (`.*?`) \\|").FindAllStringSubmatch(string(raw), -1) {
 		for _, name := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(row[1], -1) {
 			for _, folder := range expandBraces(name[1]) {
 				told[folder] = true
@@ -37,7 +37,7 @@ func TestTheArchitectureIsTheTreeItself(t *testing.T) {
 		case path.Ext(name) != ".go":
 			return nil
 		}
-		if dir := path.Dir(name); !told[dir] {
+		if dir, _, _ := strings.Cut(name, "/"); !told[dir] {
 			t.Errorf("it does not have %s", dir)
 			told[dir] = true // one error for each folder
 		}
