@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/disk"
 )
 
+// Without Gentle, Check refuses a disk that a running etcd uses.
 func ExampleCheck() {
 	report, err := disk.Check(context.Background(), disk.Options{Dir: "/var/lib/etcd", Gentle: true})
 	isTooSlow := errors.Is(err, disk.ErrTooSlow) // the report is then complete

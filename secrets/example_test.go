@@ -37,6 +37,6 @@ func ExampleScanDataDir() {
 		log.Fatal(err)
 	}
 	for _, c := range report.Summary {
-		fmt.Println(c.Count, c.Resource, c.Place, c.State)
+		fmt.Println(c.Count, c.Resource, c.Place, c.State, c.Provider, c.Key)
 	}
 }

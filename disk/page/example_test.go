@@ -11,7 +11,7 @@ import (
 )
 
 func ExampleWrite() {
-	report, err := disk.Check(context.Background(), disk.Options{Dir: "/var/lib/etcd"})
+	report, err := disk.Check(context.Background(), disk.Options{Dir: "/var/lib/etcd", Gentle: true})
 	if err != nil && !errors.Is(err, disk.ErrTooSlow) {
 		log.Fatal(err)
 	}
