@@ -107,23 +107,17 @@ func (c *kubernetesContent) advice(dir string) string {
 // restoredContent is the data of a SOURCE.
 type restoredContent struct {
 	options *playgroundOptions
-	auth    bool // the data requires users to log in
 }
 
 func (c *restoredContent) prepare(ctx context.Context, dir string) error {
 	o := c.options
 	return o.With(ctx, o.from, func(f *dbfile.File, update progress.Func) error {
-		state, err := f.State(ctx)
-		if err != nil {
-			return err
-		}
-		c.auth = state.AuthEnabled
 		from := restore.FromFile(f)
 		from.Reader = io.NewSectionReader(f.Handle, 0, f.Size)
 		from.Database = true // a file without a SHA-256 at its end works, too
 		into := restore.Throwaway(dir)
 		into.Now, into.Progress = o.App.Now, update
-		_, err = restore.Run(ctx, from, into)
+		_, err := restore.Run(ctx, from, into)
 		return err
 	})
 }
@@ -132,12 +126,8 @@ func (c *restoredContent) prepare(ctx context.Context, dir string) error {
 const leaseTimeout = 10 * time.Second
 
 // fill renews all leases from now on, because the keys of the SOURCE would otherwise
-// expire.
+// expire. If the data has authentication enabled, the client certificate logs in as root.
 func (c *restoredContent) fill(ctx context.Context, client *clientv3.Client) error {
-	if c.auth {
-		c.options.App.Note("authentication is enabled in this data: log in with --user. Keys with a lease will expire")
-		return nil
-	}
 	listCtx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
 	found, err := client.Leases(listCtx)

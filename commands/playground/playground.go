@@ -64,7 +64,8 @@ certificates are deleted with the cluster. The client certificate names the user
 root. Members talk to each other without TLS.
 
 --from adds the data of a SOURCE, with the same revisions, and never changes the
-SOURCE. Keys with a lease do not expire.
+SOURCE. Keys with a lease do not expire. It implies --tls, and the member has no
+peer port, so that other users of the machine cannot read the data.
 
 ` + sources.Help + `
 
@@ -87,15 +88,18 @@ func NewCmd(a *app.App) *cobra.Command {
 		Use: "playground [-- COMMAND [ARG...]]", Short: "Run a throwaway etcd cluster on this machine", Long: playgroundHelp,
 		Example: "  etcdkit playground --members 3\n  etcdkit playground --kubernetes -- etcdkit kube get pods -A\n  etcdkit playground --from backup.db --port 2379",
 		Args:    argsAfterDash,
-		RunE:    a.Run(func(ctx context.Context, args []string) error { return opts.run(ctx, args) }),
 	}
+	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
+		opts.tls = opts.tls || (opts.from != "" && !cmd.Flags().Changed("tls"))
+		return opts.run(ctx, args)
+	})
 	opts.Bind(cmd)
 	fs := cmd.Flags()
 	fs.IntVar(&opts.members, "members", 1, fmt.Sprintf("number of members (1 to %d)", embedded.MaxMembers))
 	fs.IntVar(&opts.port, "port", 0, "client port of the first member; further members use the next ports (default free ports)")
 	fs.Var(&opts.quota, "quota", "quota of the database, such as 16MiB, to see what happens when it is used up (default 2 GiB)")
 	fs.BoolVar(&opts.kubernetes, "kubernetes", false, "add the objects of a small Kubernetes cluster")
-	fs.BoolVar(&opts.tls, "tls", false, "require TLS and a client certificate, signed by a throwaway CA")
+	fs.BoolVar(&opts.tls, "tls", false, "require TLS and a client certificate, signed by a throwaway CA; implied by --from")
 	fs.StringVar(&opts.from, "from", "", "add the data of this SOURCE: a file, a data directory, or a backup")
 	settings.Filled(fs, "from")
 	return cmd
@@ -131,6 +135,8 @@ func (o *playgroundOptions) check() error {
 		return cli.Usagef("--from starts one member: remove --members")
 	case o.from != "" && o.kubernetes:
 		return cli.Usagef("--from and --kubernetes cannot be used together")
+	case o.from != "" && !o.tls:
+		return cli.Usagef("--from cannot be used with --tls=false: every user of this machine could read the data")
 	}
 	return nil
 }
@@ -143,8 +149,12 @@ func (o *playgroundOptions) run(ctx context.Context, command []string) (err erro
 	if err != nil {
 		return fmt.Errorf("playground: %w", err)
 	}
+	listeners := embedded.ClientsAndPeers
+	if o.from != "" {
+		listeners = embedded.OnlyClients
+	}
 	cluster, err := embedded.Start(ctx, embedded.Options{
-		Members: o.members, Scratch: o.Scratch, Configure: o.configure, Prepare: func(dir string) error { return o.prepare(ctx, content, dir) },
+		Members: o.members, Listeners: listeners, Scratch: o.Scratch, Configure: o.configure, Prepare: func(dir string) error { return o.prepare(ctx, content, dir) },
 		Fsync: len(command) == 0 || o.App.OutTTY, // a person may look at the latency of the disk
 	})
 	if err != nil {

@@ -57,12 +57,12 @@ func (v verifier) drill(ctx context.Context, from *stream.Copy, opts Options) (e
 	start = opts.Now()
 	bootCtx, cancel := context.WithTimeout(ctx, bootTimeout)
 	defer cancel()
-	cluster, err := embedded.Start(bootCtx, embedded.Options{Dir: dir})
+	cluster, err := embedded.Start(bootCtx, embedded.Options{Dir: dir, Listeners: embedded.NoListeners})
 	if ctx.Err() != nil {
 		return errors.Join(err, context.Cause(ctx))
 	}
 	if err != nil {
-		return fmt.Errorf("boot etcd from %s: %w", v.Name, err) // a port or time may be lacking, so the backup is not to blame
+		return fmt.Errorf("boot etcd from %s: %w", v.Name, err) // memory or time may be lacking, so the backup is not to blame
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
 	v.add("boot", repository.ResultOK, "etcd "+version.Version+" started from it", opts.Now().Sub(start))

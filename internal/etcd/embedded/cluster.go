@@ -5,6 +5,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,12 +42,28 @@ const (
 	aloneElectionMs = 100
 )
 
+// Listeners says on which ports the members listen. Every user of the machine can reach a loopback port, and a
+// peer port serves data, too. So a member with real data has no peer port, and a client port only with [Certs].
+type Listeners int
+
+// Only a single member works without a peer port.
+const (
+	ClientsAndPeers Listeners = iota
+	OnlyClients
+	NoListeners // the member is read with StateAt
+)
+
+// unusedURL is what a member advertises in place of a port that it does not have.
+func unusedURL() url.URL { return url.URL{Scheme: "http", Host: "127.0.0.1:0"} }
+
 // Options describes the cluster that Start builds. The zero value is one
 // member over plain HTTP in a temporary folder.
 type Options struct {
 	Members int    // 1 to MaxMembers; 0 means 1
 	Dir     string // holds one data directory a member; "" means a temporary folder, removed by Close
 	Scratch string // parent of the temporary folder; "" means the system's folder for temporary files
+
+	Listeners Listeners
 
 	// Prepare, if set, adds files to the folder before the members start, for example
 	// the data directory of the first member.
@@ -146,19 +163,15 @@ func (c *Cluster) configure(opts Options) error {
 	token := fmt.Sprintf("etcdkit-embedded-%d-%d", os.Getpid(), time.Now().UnixNano())
 	var initial []string
 	for i := range opts.Members {
-		client, err := c.reserve()
-		if err != nil {
-			return err
-		}
-		peer, err := c.reserve()
-		if err != nil {
-			return err
-		}
 		cfg := embed.NewConfig()
+		var clientErr, peerErr error
+		cfg.ListenClientUrls, cfg.AdvertiseClientUrls, clientErr = c.urls(opts.Listeners != NoListeners)
+		cfg.ListenPeerUrls, cfg.AdvertisePeerUrls, peerErr = c.urls(opts.Listeners == ClientsAndPeers)
+		if err := cmp.Or(clientErr, peerErr); err != nil {
+			return fmt.Errorf("start cluster: %w", err)
+		}
 		cfg.Name = fmt.Sprintf("m%d", i+1)
 		cfg.Dir = filepath.Join(c.dir.Through(), cfg.Name+".etcd")
-		cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
-		cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{peer}, []url.URL{peer}
 		cfg.InitialClusterToken = token
 		cfg.UnsafeNoFsync = !opts.Fsync
 		if opts.Members == 1 {
@@ -177,14 +190,18 @@ func (c *Cluster) configure(opts Options) error {
 	return nil
 }
 
-// reserve finds a free loopback port and keeps it for this cluster.
-func (c *Cluster) reserve() (url.URL, error) {
+// urls returns the URLs of one listener. If it is wanted, it gets a free loopback port, which this cluster keeps.
+func (c *Cluster) urls(isWanted bool) (listen, advertise []url.URL, err error) {
+	if !isWanted {
+		return nil, []url.URL{unusedURL()}, nil
+	}
 	r, err := ports.Reserve()
 	if err != nil {
-		return url.URL{}, fmt.Errorf("start cluster: %w", err)
+		return nil, nil, err
 	}
 	c.reserved = append(c.reserved, r)
-	return url.URL{Scheme: "http", Host: r.Addr()}, nil
+	u := url.URL{Scheme: "http", Host: r.Addr()}
+	return []url.URL{u}, []url.URL{u}, nil
 }
 
 // Endpoints returns the client URL of every member, in member order.
