@@ -60,7 +60,7 @@ func writeMetrics(t *testing.T) string {
 		"job run verify --config settings/config.yaml",
 		"snapshot age repository/ --max 1h --verified-max 1h --metrics-file age.prom",
 		"health --metrics-file health.prom",
-		"secrets scan --detect --fail-on stale --metrics-file secrets.prom",
+		"secrets scan --detect --fail-on unknown --metrics-file secrets.prom",
 		"snapshot archive repository/ --once",
 		"put a 1", "put a 2", "compaction %d", // a gap
 		"snapshot archive repository/ --once --metrics-file archive.prom",

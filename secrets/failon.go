@@ -97,7 +97,7 @@ func (f FailOn) Hits(r *Report) int {
 
 // Weaknesses returns those of a report that f lists.
 func (f FailOn) Weaknesses(r *Report) []Weakness {
-	return slices.DeleteFunc(slices.Clone(r.Weaknesses), func(w Weakness) bool { return !f.matches(w.Condition, "") })
+	return slices.DeleteFunc(slices.Clone(r.Weaknesses), func(w Weakness) bool { return !f.matches(w.Condition, Live) })
 }
 
 // Verdict returns ErrHit or errNotOpened if the scan found a problem, and
@@ -108,7 +108,7 @@ func (r *Report) Verdict(f FailOn) error {
 		bad = append(bad, fmt.Errorf("%w: %d found", ErrHit, hits))
 	}
 	for _, w := range f.Weaknesses(r) {
-		bad = append(bad, fmt.Errorf("%w: %s", ErrHit, w.Condition))
+		bad = append(bad, fmt.Errorf("%w: %s: %s", ErrHit, w.Condition, w.Text))
 	}
 	if r.NotOpened > 0 {
 		bad = append(bad, fmt.Errorf("%w: %d failed", errNotOpened, r.NotOpened))
@@ -124,5 +124,21 @@ func (r *Report) Verdict(f FailOn) error {
 	if r.CannotTell > 0 {
 		return fmt.Errorf("%w: %s not decrypted, because the KMS plugin did not answer, or refused", ErrIncomplete, output.Count(r.CannotTell, "value"))
 	}
+	if unjudged := r.unjudgedKeys(f); unjudged > 0 {
+		return fmt.Errorf("%w: without the encryption configuration, %s may be stale", ErrIncomplete, output.Count(unjudged, "encrypted value"))
+	}
 	return nil
+}
+
+// unjudgedKeys returns how many encrypted versions f would reject if they are stale, which only a configuration shows.
+func (r *Report) unjudgedKeys(f FailOn) (versions int) {
+	if slices.ContainsFunc(r.Keys, func(k KeyUse) bool { return k.Configured }) {
+		return 0
+	}
+	for _, c := range r.Summary {
+		if c.State == Encrypted && f.matches(Stale, c.Place) {
+			versions += c.Count
+		}
+	}
+	return versions
 }

@@ -132,7 +132,7 @@ func stepsOf(advice hint.Steps) (steps []Step) {
 
 // encryptSteps make the API servers encrypt new writes. Every API server must know a key before any of them uses it.
 func encryptSteps(r *Report, config *kube.EncryptionConfig, distribution string) []Step {
-	plain := decryptedByRewrite(r, config)
+	plain := writtenInClearText(r, config)
 	for _, resource := range inState(r, Live, Plain, PlainAsConfigured) {
 		if !encrypts(config, resource) && !slices.Contains(plain, resource) {
 			plain = append(plain, resource)

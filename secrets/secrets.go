@@ -246,9 +246,9 @@ type Report struct {
 	// ChangedWhileReading is true if a running member changed the file faster
 	// than it could be read.
 	ChangedWhileReading bool `json:"changedWhileReading,omitempty"`
-	// Weaknesses fail the scan only if FailOn lists them.
+	// Weaknesses fail the scan only if FailOn lists them. New writes in clear text count as the state that they will have.
 	Weaknesses []Weakness `json:"weaknesses,omitempty"`
-	// Warnings name what does not fail the scan yet: new writes in clear text, and missing keys of old revisions, files and backups.
+	// Warnings name what does not fail the scan yet: missing keys of old revisions, files and backups.
 	Warnings []string `json:"warnings,omitempty"`
 	// Notes name the entries of the configuration that are exempt, misspelled or unknown, and its weaknesses.
 	Notes []string `json:"notes,omitempty"`

@@ -212,8 +212,8 @@ func (t *tally) finish(opts Options) {
 		return cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place))
 	})
 	r.Keys = keyUse(r.Summary, opts.Config)
-	r.Warnings = append(clearWritesWarning(r, opts.Config), keyWarnings(r, opts.Config)...)
-	r.Weaknesses = weaknesses(opts.Config)
+	r.Warnings = keyWarnings(r, opts.Config)
+	r.Weaknesses = append(clearWrites(r, opts.Config), weaknesses(opts.Config)...)
 	r.Notes = entryNotes(r, opts.Config)
 	for _, w := range r.Weaknesses {
 		r.Notes = append(r.Notes, w.Text)

@@ -19,12 +19,36 @@ func decryptedByRewrite(r *Report, config *kube.EncryptionConfig) (resources []s
 	return resources
 }
 
-func clearWritesWarning(r *Report, config *kube.EncryptionConfig) []string {
+// writtenInClearText returns the resources of decryptedByRewrite. It adds Secrets if identity is their first provider, and
+// no current one shows that yet.
+func writtenInClearText(r *Report, config *kube.EncryptionConfig) []string {
+	const secrets = "secrets"
 	resources := decryptedByRewrite(r, config)
-	if resources == nil {
-		return nil
+	isShown := slices.Contains(inState(r, Live, Stale, PlainAsConfigured), secrets)
+	if !isShown && isCovered(config, secrets) && !encrypts(config, secrets) {
+		resources = append(resources, secrets)
 	}
-	return []string{"identity is the first provider for " + joinWithCommas(resources) + ", so new writes are stored in clear text"}
+	return resources
+}
+
+func isCovered(config *kube.EncryptionConfig, resource string) bool {
+	if config == nil {
+		return false
+	}
+	_, covered := config.Providers(kube.ParseGroupResource(resource))
+	return covered
+}
+
+// clearWrites returns a weakness for each such resource. Its condition is the state that the next write will have.
+func clearWrites(r *Report, config *kube.EncryptionConfig) (all []Weakness) {
+	for _, resource := range writtenInClearText(r, config) {
+		state, cause := PlainAsConfigured, "identity is the first provider for "
+		if !isCovered(config, resource) {
+			state, cause = Plain, "the configuration has no provider for "
+		}
+		all = append(all, Weakness{state, cause + resource + ", so new writes are stored in clear text"})
+	}
+	return all
 }
 
 // weaknesses judges every key, because an old one still protects its objects. A provider counts only if it encrypts new writes.

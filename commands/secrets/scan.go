@@ -70,7 +70,9 @@ With --encryption-config, the scan checks every resource that the file lists,
 and whether its objects use the first provider and key. On a control-plane node,
 the scan finds this file itself. --decrypt-check also decrypts every value with
 the keys of the file, or with its KMS plugin. A missing key fails the scan if a
-current object of the live cluster needs it; otherwise it is a warning.
+current object of the live cluster needs it; otherwise it is a warning. With
+identity as the first provider, the next write is in clear text, which counts as
+plain-as-configured even while all stored objects are encrypted.
 
 --detect also looks for credentials, such as tokens and private keys, in all
 other objects in clear text and in Helm releases.
@@ -78,7 +80,7 @@ other objects in clear text and in Helm releases.
 Exit codes: 0 found nothing that --fail-on lists; 1 failed; 2 wrong usage or an
 invalid encryption configuration; 3 found something that --fail-on lists, or a
 value that cannot be decrypted; 4 found nothing, but a place could not be read
-completely.`,
+completely, or --fail-on lists stale and the configuration is missing.`,
 		Example: "  etcdkit secrets scan\n" +
 			"  etcdkit secrets scan backup.db --decrypt-check \\\n      --encryption-config /etc/kubernetes/enc.yaml\n" +
 			"  etcdkit secrets scan @main --identity key.txt\n" +

@@ -84,7 +84,7 @@ func TestSecretsScanJudges(t *testing.T) {
 		"in JSON":                               {[]string{db, "-w", "json"}, 3, `"etcdKey":"/registry/secrets/team-a/plain-3"`, ""},
 		"with debug output":                     {[]string{db, "--debug"}, 3, "", ""},
 		"as SARIF":                              {[]string{db, "-w", "sarif"}, 3, `"level":"error"`, ""},
-		"a metrics file that cannot be written": {[]string{db, "--fail-on", "stale", "--metrics-file", t.TempDir() + "/none/x.prom"}, 1, "team-a/plain-3", "metrics file"},
+		"a metrics file that cannot be written": {[]string{db, "--fail-on", "unknown", "--metrics-file", t.TempDir() + "/none/x.prom"}, 1, "team-a/plain-3", "metrics file"},
 	} {
 		t.Run(name, tc.check)
 	}

@@ -1,6 +1,8 @@
 package secrets_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -37,7 +39,7 @@ func TestNoRewriteIsAdvisedThatWouldDecrypt(t *testing.T) {
 	s.Put("/registry/secrets/shop/db", encryptedWith("k"))
 	s.Put("/registry/namespaces/shop", `{"apiVersion":"v1","kind":"Namespace"}`)
 	wantScan(t, s, rule("secrets", newKey, ownKey), "", 0, "OK", rewrite)
-	wantScan(t, s, rule("secrets", identity, ownKey), "", 0, "WARNING: identity is the first provider for secrets", clearWrites,
+	wantScan(t, s, rule("secrets", identity, ownKey), "", 3, "BAD: identity is the first provider for secrets", clearWrites,
 		"every API server has this configuration", "only then move the encrypting provider", "!"+rewrite, "!OK")
 	wantScan(t, s, rule("secrets", identity), "", 3, "back to the configuration", clearWrites, "!"+rewrite)
 	wantScan(t, s, rule("configmaps", ownKey), "", 3, clearWrites, "!"+rewrite)
@@ -46,6 +48,25 @@ func TestNoRewriteIsAdvisedThatWouldDecrypt(t *testing.T) {
 	s.Put("/registry/secrets/shop/new", `{"apiVersion":"v1","kind":"Secret"}`)
 	wantScan(t, s, rule("secrets", identity, ownKey), "", 3, clearWrites, "scan again", "!"+rewrite)
 	wantScan(t, s, rule("secrets", ownKey, identity), "", 3, rewrite, "!"+clearWrites)
+}
+
+func TestIdentityAsTheFirstProviderFailsBeforeTheNextWrite(t *testing.T) {
+	t.Parallel()
+	const bad = "BAD: identity is the first provider for secrets"
+	clearFirst, metrics := rule("secrets", "identity: {}", ownKey), filepath.Join(t.TempDir(), "scan.prom")
+	s := clitest.NewSession(t)
+	s.Put("/registry/namespaces/shop", `{"apiVersion":"v1","kind":"Namespace"}`)
+	s.Put("/registry/configmaps/shop/app", clitest.ConfigMap)
+	wantScan(t, s, clearFirst, "", 3, bad, "only then move the encrypting provider")
+
+	s.Put("/registry/secrets/shop/db", encryptedWith("k"))
+	wantScan(t, s, clearFirst, "--metrics-file "+metrics, 3, bad)
+	if got, err := os.ReadFile(metrics); err != nil || !strings.Contains(string(got), "etcdkit_secrets_hits 1\n") {
+		t.Errorf("the alert would not fire: %v\n%s", err, got)
+	}
+	wantScan(t, s, clearFirst, "-o json", 3, `"ok":false`)
+	wantScan(t, s, clearFirst, "--fail-on plain-as-configured@live", 3, bad)
+	wantScan(t, s, clearFirst, "--fail-on plain,unknown", 0, "new writes are stored in clear text")
 }
 
 func TestWeaknessesOfTheConfigurationFailOnlyOnRequest(t *testing.T) {
@@ -64,8 +85,8 @@ func TestWeaknessesOfTheConfigurationFailOnlyOnRequest(t *testing.T) {
 	if got := s.Run("secrets", "scan", "--fail-on", "example-key"); got.Code != 2 {
 		t.Errorf("a condition that cannot be checked is accepted: %+v", got)
 	}
-	if got := s.Run("secrets", "scan", "--fail-on", "stale"); !strings.Contains(got.Out+got.Err, "--fail-on stale checked nothing") {
-		t.Errorf("a condition that cannot be checked passes without a word: %+v", got)
+	if got := s.Run("secrets", "scan", "--fail-on", "stale"); got.Code != 4 || !strings.Contains(got.Out+got.Err, "--fail-on stale checked nothing") {
+		t.Errorf("a condition that cannot be checked does not exit 4 with the reason: %+v", got)
 	}
 	wantScan(t, s, rule("secrets", weak, ownKey), "", 0, "1. replace the example key", "2. rewrite all secrets")
 }
