@@ -130,7 +130,11 @@ func changeTheSettings(t *testing.T, n *ansibleNode) {
 	n.play(2, "", "etcdkit_variables uses vault_secret, which is undefined")
 
 	n.vars["vault_secret"] = s3.SecretKey
-	n.play(0, "-vvv", "job backup: installed", "write age: {}")
+	n.play(2, "", "age: {}", "schedule: off")
+	n.run(0, "test ! -e /etc/etcdkit/jobs.yaml")
+
+	delete(jobs, "age")
+	n.play(0, "-vvv", "job backup: installed")
 	if got, err := scheduler.ReadVariables(n.folder + "/etc/etcdkit/backup.env"); err != nil || got.Values["ODD"] != oddSecret {
 		t.Errorf("the secret has not arrived unchanged: %v", err)
 	}

@@ -32,7 +32,7 @@ etcdkit_context: {}
 # The variables of backup.env, such as the credentials for the store.
 etcdkit_variables: {}
 
-# The content of jobs.yaml. A job with only default settings is written as NAME: {}.
+# The content of jobs.yaml. A job with only default settings is written as NAME: {}; without a value, it fails the play.
 etcdkit_jobs:
   backup:
     schedule: hourly

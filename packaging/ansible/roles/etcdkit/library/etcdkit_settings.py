@@ -165,9 +165,17 @@ class Node:
         files[JOBS] = HEADER + to_yaml({"jobs": self.jobs})
         return files
 
+    def check_jobs(self):
+        """Refuses a job without a value. Left out like any other null, it would never run, although jobs.yaml accepts the same line."""
+        lines = [f"The job {name} of etcdkit_jobs has no value. For its default settings, write {name}: {{}}. To disable it, give it schedule: off."
+                 for name in sorted(self.jobs.keys() - dict(entries(self.jobs)).keys())]
+        if self.wanted["jobs"] in (None, ""):
+            lines = ["etcdkit_jobs has no value. List its jobs, such as backup: {}. For a node without jobs, write etcdkit_jobs: {}."]
+        if lines:
+            raise Failure(*lines, "The settings of this node are unchanged.")
+
     def run(self):
-        for name in sorted(self.jobs.keys() - dict(entries(self.jobs)).keys()):
-            self.module.warn(f"the job {name} of etcdkit_jobs is null, so it is left out. For its default settings, write {name}: {{}}")
+        self.check_jobs()
         new = self.files()
         old = {name: read(name) for name in new}
         with tempfile.TemporaryDirectory(prefix="etcdkit-") as draft:
