@@ -95,6 +95,8 @@ type Problem struct {
 	Next     string       `json:"next"` // a command or an instruction
 	// Steps are the next step as values. Only the problems of common incidents have them.
 	Steps hint.Packed `json:"steps,omitzero"`
+	// ExpiresIn is the remaining life of a certificate that expires soon.
+	ExpiresIn time.Duration `json:"-"`
 	// Ended means that a monitor still lists the problem, although it no longer counts.
 	Ended bool `json:"-"`
 }

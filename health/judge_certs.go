@@ -34,6 +34,7 @@ func (j *judge) certs(m Member) {
 			j.advise(Critical, who, problem.CertificateExpires, local.Node.ToRenew(), "%s (%s) expired on %s", what, c.Subject, date)
 		case left < j.limits.CertExpiry:
 			j.advise(Warning, who, problem.CertificateExpires, local.Node.ToRenew(), "%s (%s) expires in %s, on %s", what, c.Subject, output.Count(int(left/day), "day"), date)
+			j.problems[len(j.problems)-1].ExpiresIn = left
 		}
 	}
 }

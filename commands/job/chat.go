@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,26 +16,28 @@ import (
 	"github.com/etcdkit/etcdkit/jobs/notify"
 )
 
-// reminderInterval is the least time between two messages about a job that goes on failing.
+// reminderInterval is the least time between two messages about a job that goes on failing for the same reason.
 const reminderInterval = 24 * time.Hour
 
 // chatMark exists while the last message in the chat is a failure, and has the time of that message. It is empty, so
 // that a full disk does not cause a message at each run.
 func (s state) chatMark() string { return string(s) + ".chat" }
 
-// tellChat sends the first failure of a job, a reminder each day, and the recovery. After a message that was not
-// delivered, the next run sends its own.
-func (d Directory) tellChat(ctx context.Context, s jobSettings, run record) error {
+// tellChat sends the first failure of a job, each new cause, a reminder each day, and the recovery. After a message
+// that was not delivered, the next run sends its own.
+func (d Directory) tellChat(ctx context.Context, s jobSettings, run, before record) error {
 	if s.values.First(jobfile.KeyChatURL) == "" {
 		return nil
 	}
-	mark := d.stateOf(s.name).chatMark()
-	told, err := os.Lstat(mark)
+	state := d.stateOf(s.name)
+	told, err := os.Lstat(state.chatMark())
 	knowsFailure, hasFailed := err == nil, run.Error != ""
 	var event string
 	switch {
 	case hasFailed && !knowsFailure:
 		event = "has FAILED"
+	case hasFailed && !state.hasToldCause(run, before):
+		event = "now FAILS for another reason"
 	case hasFailed && d.a.Now().Sub(told.ModTime()).Abs() >= reminderInterval:
 		event = "is still FAILING"
 	case !hasFailed && knowsFailure:
@@ -45,10 +48,9 @@ func (d Directory) tellChat(ctx context.Context, s jobSettings, run record) erro
 	if err := d.post(ctx, s, event, run.explain(run.Error)); err != nil {
 		return err
 	}
+	err = removeFiles(append(state.causeMarks(), state.chatMark())...)
 	if hasFailed {
-		err = replaceWithEmpty(mark)
-	} else {
-		err = removeFiles(mark)
+		err = cmp.Or(err, replaceWithEmpty(state.chatMark()), replaceWithEmpty(state.causeMark(run.causeID())))
 	}
 	if err != nil {
 		d.a.Warn("cannot record the message to the chat, so the next run may repeat it: %v", err)

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
@@ -52,6 +53,7 @@ func DirectoryOf(a *app.App) (Directory, error) {
 
 func machineOf(a *app.App) scheduler.Machine {
 	m := scheduler.Machine{Root: a.Machine, ConfigHome: a.Getenv("XDG_CONFIG_HOME"), Home: a.Getenv("HOME")}
+	m.SkipsMetadata = strings.EqualFold(a.Getenv(scheduler.NoMetadataVariable), "true")
 	rootOwner := owner.Of(m.Root.Path("/"))
 	m.IsRoot = os.Geteuid() == 0 || (rootOwner != nil && rootOwner.UID == os.Geteuid())
 	if m.ConfigHome == "" && m.Home != "" {

@@ -136,15 +136,20 @@ func (d Directory) call(ctx context.Context, s jobSettings, limit time.Time, out
 	return attempt{Outcome: env.Witness.Outcome(), code: code, isOverdue: ctx.Err() == nil && limited.Err() != nil}
 }
 
-// conclude shows what the last try of a run has held back, if somebody should read it, and returns the error of the run.
-func (d Directory) conclude(s jobSettings, t attempt) error {
-	hasFailed := t.code != app.ExitOK
+// showHeldBack shows what the last try of a quiet run has held back, if somebody should read it.
+func (d Directory) showHeldBack(s jobSettings, t attempt, hasFailed bool) {
 	if t.out != nil && (hasFailed || d.a.Global.Typed("write-out")) {
 		output.Raw(d.a.Out, t.out.String())
 	}
 	if t.messages != nil && (hasFailed || s.kind.Traits().ShowsWarnings) {
 		output.Raw(d.a.Err, t.messages.String())
 	}
+}
+
+// conclude ends the output of a run, and returns its error.
+func (d Directory) conclude(s jobSettings, t attempt) error {
+	hasFailed := t.code != app.ExitOK
+	d.showHeldBack(s, t, hasFailed)
 	switch {
 	case !hasFailed:
 		d.warnOfFullMembers(t)

@@ -179,6 +179,7 @@ func (in *Installation) recordTest(ctx context.Context) error {
 func (in *Installation) disable(ctx context.Context) error {
 	state := in.d.stateOf(in.name)
 	results := []string{in.d.Machine.MetricsFile(in.d.job(in.name)), state.commandMetrics(), state.recordFile(), state.chatMark()} // named after the units
+	results = append(results, state.causeMarks()...)
 	if in.Scheduler != nil {
 		if err := in.Scheduler.Remove(ctx); err != nil {
 			return err
@@ -209,23 +210,33 @@ func (in *Installation) testAndStore(ctx context.Context) error {
 	done := in.d.a.Waiting(2*time.Second, "a test run of the job")
 	printed, err := in.Scheduler.Try(ctx, in.Form)
 	done()
-	in.Warnings = state.takeTrial().Warnings
+	report := state.takeTrial()
+	in.Warnings = report.Warnings
+	printed = strings.TrimSpace(printed)
+	if printed != "" {
+		printed = "the job has printed:\n> " + strings.ReplaceAll(output.PrintableLines(printed), "\n", "\n> ")
+	}
+	if in.Form == scheduler.Direct && isClusterInTrouble(scheduler.ExitCode(err)) { // it calls the save itself, and leaves no report
+		report.Trouble, err = cmp.Or(printed, err.Error()), nil
+	}
 	if err == nil && in.Confirm != nil {
 		err = in.Confirm(ctx)
 	}
-	printed = strings.TrimSpace(printed)
 	if err != nil && printed != "" {
-		err = hint.Replace(err, "the job has printed:\n> %s", strings.ReplaceAll(output.PrintableLines(printed), "\n", "\n> "))
+		err = hint.Replace(err, "%s", printed)
 	}
 	if err != nil {
 		return fmt.Errorf("the job fails as %s runs it: %w", in.Scheduler.Name(), err)
+	}
+	if report.Trouble != "" {
+		in.d.warnOfTrouble(in.name, report.Trouble)
 	}
 	in.IsTested = true
 	if err := in.store(); err != nil || settingsErr != nil { // only a direct job passes with settings that cannot be read
 		return err
 	}
 	in.tested = &relied
-	return state.rememberKey(s)
+	return cmp.Or(removeFiles(state.removalMark()), state.rememberKey(s))
 }
 
 // prepareTest creates the directories that a job cannot create in its sandbox, and the draft of its settings.

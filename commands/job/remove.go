@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -74,6 +75,9 @@ func (d Directory) remove(ctx context.Context, name string) error {
 	state := d.stateOf(name) // before the units are gone, after which it is named
 	if err := in.disable(ctx); err != nil {
 		return err
+	}
+	if s, _ := d.resolve(file, name, nil); s.kind == scheduler.Backup {
+		_ = cmp.Or(state.makeDirectory(), replaceWithEmpty(state.removalMark())) // without it, snapshot init creates the repository
 	}
 	if err := removeFiles(state.basisFile(), state.keyMark(), state.failedApplyFile()); err != nil || rest.Equal(file) {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -48,6 +49,9 @@ func (d Directory) executeWithRetries(ctx context.Context, s jobSettings, run *r
 		try := d.try(ctx, s, limit, state.metricsFlag(s.kind)...)
 		isFinal := ctx.Err() != nil || !try.foundAway() || time.Now().Add(pause).After(lastTry)
 		if d.a.InTTY || d.a.OutTTY || isFinal {
+			if s.kind == scheduler.Health {
+				return d.concludeHealth(s, try, run)
+			}
 			return d.conclude(s, try)
 		}
 		run.Retries = Retries{Tries: max(run.Tries, 1), RetryCause: try.Message}

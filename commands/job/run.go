@@ -29,16 +29,23 @@ func newRunCmd(a *app.App) *cobra.Command {
 		Long: `Runs a job now. Its timer or cron line calls this same command. The job gets
 the variables of backup.env; your own variables and the current context do not
 change its cluster or its store. It ends at its time limit, records its result
-for job list, writes its metrics, calls its ping URL, and posts a failure or a
-recovery to its chat. With --quiet, a passing run prints nothing, except the
-warnings of a backup, and of a defragmentation that leaves a quota nearly full.
+for job list, writes its metrics, calls its ping URL, and posts a failure, a
+new cause or a recovery to its chat. With --quiet, a passing run prints nothing,
+except the warnings of a backup, and of a defragmentation that leaves a quota
+nearly full.
 
 Unless it runs on a terminal, a backup, verify or scan job tries again while
-etcd or the store is away, for up to its retry-for.
+etcd or the store is away, for up to its retry-for. A stored backup is never
+repeated, even if the run fails because the cluster is in trouble.
+
+A health job also fails if two runs in a row find that the same voter does not
+answer, a certificate expires within 14 days, the quota or the disk is nearly
+full, or data was lost.
 
 Exit codes: 0 passed; 1 failed, or the time limit has passed; 2 wrong usage or
-settings; 3 the job's command has found a problem; 4 no result; 5 it has
-refused, or the run was skipped because the job is already running.`,
+settings; 3 the job has found a problem; 4 no result, or a backup without
+quorum; 5 its command has refused, or the run was skipped because the job is
+already running.`,
 		Example: "  etcdkit job run backup\n  etcdkit job run defrag --test\n  etcdkit job run backup --test-chat",
 		Args:    app.Named(cobra.ExactArgs(1)),
 	}
@@ -122,7 +129,7 @@ func (d Directory) runAndReport(ctx context.Context, s jobSettings, failure erro
 	}
 	defer unlock()
 	before, failedApply := state.read(), state.readFailedApply()
-	run := record{Kind: cmp.Or(s.kind, before.Kind), Schedule: cmp.Or(s.schedule, before.Schedule), Start: d.a.Now().UTC()}
+	run := record{Kind: cmp.Or(s.kind, before.Kind), Schedule: cmp.Or(s.schedule, before.Schedule), Start: d.a.Now().UTC(), Troubles: before.Troubles}
 	stateErr = cmp.Or(stateErr, state.begin(run))
 	if err := d.exportVariables(s); err != nil {
 		return err
@@ -150,7 +157,7 @@ func (d Directory) runAndReport(ctx context.Context, s jobSettings, failure erro
 		stateErr = cmp.Or(stateErr, errors.Join(d.writeMetrics(s, run), state.end(run)))
 	}
 	run.finish(run.End, cmp.Or(failure, stateErr))
-	if err := d.tellChat(ctx, s, run); err != nil {
+	if err := d.tellChat(ctx, s, run, before); err != nil {
 		d.a.Warn("message to the chat failed: %v", err)
 		run.ChatError = err.Error()
 		stateErr = cmp.Or(stateErr, state.end(run))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,7 +28,8 @@ const setHelp = `Adds or changes a job in jobs.yaml, and applies it. If somethin
 the installed job, it tests the job as its scheduler will run it, and installs
 it. If the test fails, the job stays as it was. A test run does not prune,
 defragment or ping, and no retention rule counts its backup. A check is
-installed if it can run, even if it finds a problem.
+installed if it can run, even if it finds a problem. A backup job is installed
+if it has stored its backup, even if the cluster is in trouble.
 
 The kinds are backup (snapshot save), verify (snapshot verify --drill), age
 (snapshot age), prune (snapshot prune), health, scan (secrets scan) and defrag
@@ -222,6 +224,9 @@ func (d Directory) planSet(ctx context.Context, file *jobfile.File, name string,
 func (in *Installation) hasNewPlace(file *jobfile.File, s jobSettings) bool {
 	if tested := in.d.stateOf(s.name).readBasis().Facts[factPlace]; tested != "" {
 		return tested != s.place()
+	}
+	if _, err := os.Lstat(in.d.stateOf(s.name).removalMark()); err == nil {
+		return true
 	}
 	before, _ := in.d.resolve(file, s.name, nil)
 	isFromInit := s.repository() == mainRepository && s.variables[scheduler.ConfigVariable] != ""

@@ -29,7 +29,10 @@ type record struct {
 	Error     string             `json:"error,omitempty"`
 	Ping      *pingRecord        `json:"ping,omitempty"` // nil if the run has called no URL
 	ChatError string             `json:"chatError,omitempty"`
+	Troubles  []string           `json:"troubles,omitempty"` // that a health job has seen last; see troubleKey
 	Retries
+
+	cause []string // identifies the failure better than Error; may be nil
 }
 
 type pingRecord struct {
@@ -122,6 +125,9 @@ func (s state) hasLostKey(job jobSettings) bool {
 	_, err := os.Lstat(s.keyMark())
 	return err == nil && job.storesClearText()
 }
+
+// removalMark exists from the removal of a backup job to its next test run that passes. That run may create the repository.
+func (s state) removalMark() string { return string(s) + ".removed" }
 
 // makeDirectory creates the directory of the states, and that of the metrics above it. The node exporter runs as another
 // user, so the umask must not close the latter.

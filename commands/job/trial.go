@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
@@ -25,6 +26,15 @@ import (
 // trialReport is what a test run leaves for the command that has started it through the scheduler.
 type trialReport struct {
 	Warnings []string `json:"warnings"`
+	Trouble  string   `json:"trouble,omitempty"` // why a run that has stored its backup would have failed
+}
+
+// isClusterInTrouble reports whether the exit code of a save means that the backup is stored, but that the cluster has lost
+// its data or its quorum, or has a corrupt member. The job works, and such a cluster needs it most.
+func isClusterInTrouble(code int) bool { return code == app.ExitVerdict || code == app.ExitCannotTell }
+
+func (d Directory) warnOfTrouble(name, trouble string) {
+	d.a.Warn("job %s has stored its backup, but its runs will fail while the cluster is in trouble: %s", name, trouble)
 }
 
 func (s state) trialFile() string { return string(s) + ".trial" }
@@ -47,15 +57,27 @@ func (d Directory) testRun(ctx context.Context, s jobSettings, isDraft bool) err
 	d.a.Witness = &cli.Witness{}
 	try := d.try(ctx, s, time.Now().Add(s.timeLimit), s.kind.Traits().TestFlags...)
 	err := d.conclude(s, try)
-	if failed, ok := errors.AsType[*commandError](err); ok && try.code == app.ExitVerdict && s.kind != scheduler.Backup {
+	var report trialReport
+	switch failed, hasFailed := errors.AsType[*commandError](err); {
+	case hasFailed && s.kind == scheduler.Backup:
+		if try.Result != nil && isClusterInTrouble(try.code) {
+			report.Trouble, err = strings.TrimSpace(failed.Error()+"\n"+hint.Of(try.Err)), nil
+		}
+	case hasFailed && try.code == app.ExitVerdict:
 		d.a.Warn("the job works, and has found a problem: %v", failed)
 		err = nil
+	case err == nil && len(try.troubles()) > 0:
+		d.a.Warn("the job works, and has found a problem that will fail it if it lasts: %s", describeTroubles(try.troubles()))
+	}
+	if report.Trouble != "" && !isDraft {
+		d.warnOfTrouble(s.name, try.Message)
 	}
 	if err == nil && s.kind == scheduler.Defrag {
 		d.warnOfDefragRisks(ctx, s)
 	}
 	if state := d.stateOf(s.name); err == nil && isDraft {
-		raw, _ := json.Marshal(trialReport{Warnings: append(try.Warnings, d.a.Witness.Outcome().Warnings...)})
+		report.Warnings = append(try.Warnings, d.a.Witness.Outcome().Warnings...)
+		raw, _ := json.Marshal(report)
 		_ = cmp.Or(state.makeDirectory(), wholefile.Write(state.trialFile(), raw, 0o600)) // the test has passed all the same
 	}
 	return err

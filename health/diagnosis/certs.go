@@ -180,7 +180,9 @@ func (f Facts) expiry() (all []health.Problem, renewCA hint.Steps) {
 			}
 		case left < f.CertExpiry:
 			evidence := fmt.Sprintf("%s expires in %s, on %s", what, output.Count(int(left/day), "day"), date)
-			all = append(all, certificateProblem(health.Warning, next, evidence))
+			found := certificateProblem(health.Warning, next, evidence)
+			found.ExpiresIn = left
+			all = append(all, found)
 		}
 	}
 	return all, renewCA

@@ -320,6 +320,9 @@ func (t *cronTable) Try(ctx context.Context, f Form) (string, error) {
 	command = strings.ReplaceAll(regexp.MustCompile(`([^\\])%.*`).ReplaceAllString(command, "$1"), `\%`, "%")
 	variables := map[string]string{"HOME": t.machine.Home, "LOGNAME": t.machine.User, "PATH": "/usr/bin:/bin", "SHELL": "/bin/sh"}
 	variables[machine.Variable] = t.machine.Root.Path("/")
+	if t.machine.SkipsMetadata {
+		variables[NoMetadataVariable] = "true"
+	}
 	for _, line := range t.lines[:i] {
 		if parts := cronSetting().FindStringSubmatch(line); parts != nil {
 			variables[parts[1]] = parts[2]
@@ -333,5 +336,8 @@ func (t *cronTable) Try(ctx context.Context, f Form) (string, error) {
 	}
 	detach(cmd)
 	out, err := cmd.CombinedOutput()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = &failedTest{error: err, code: exit.ExitCode()}
+	}
 	return string(out), err
 }

@@ -31,6 +31,8 @@ const (
 	MaxAgeVariable = "BACKUP_MAX_AGE"
 	// FlagsVariable has more flags for the main backup job.
 	FlagsVariable = "BACKUP_FLAGS"
+	// NoMetadataVariable keeps a store from asking the cloud for the role of the machine.
+	NoMetadataVariable = "AWS_EC2_METADATA_DISABLED"
 	// noCreate makes a job fail if the repository is gone, as with an unmounted disk.
 	noCreate = "--no-create"
 	// NoPrune makes a save ignore the retention rules.
@@ -80,7 +82,7 @@ type Scheduler interface {
 	// job runs as before, even if this process is killed.
 	Install(ctx context.Context, s Schedule, f Form, prove func(context.Context) error) error
 	// Try makes a test run of the job in a form, and returns what it has printed. A managed job reads the draft of
-	// the JobsFile. Try works in prove, and for a scheduled job.
+	// the JobsFile. Try works in prove, and for a scheduled job. [ExitCode] reads its error.
 	Try(ctx context.Context, f Form) (output string, err error)
 	// Definition returns the text from which the scheduler starts the job, with the operator's additions, but without its times.
 	Definition(ctx context.Context) (string, error)
@@ -130,6 +132,19 @@ func (j Job) asTest(text string, f Form) (string, error) {
 		return "", fmt.Errorf("the job does not run %s", command)
 	}
 	return strings.ReplaceAll(text, command, command+flags), nil
+}
+
+// ExitCode returns the exit code with which a test run has failed, or 0 if the error is of another kind.
+func ExitCode(err error) int {
+	if failed, ok := errors.AsType[*failedTest](err); ok {
+		return failed.code
+	}
+	return 0
+}
+
+type failedTest struct {
+	error
+	code int
 }
 
 // CheckLines returns the lines of /etc/cron.d for the machine that checks the backups.

@@ -67,7 +67,7 @@ func (k Kind) Traits() Traits {
 			Inherits:    []string{"encrypt-to", "compress", "node-files", "include", "sign-with", "sign-password-file", "trust"},
 			TestFlags:   []string{NoPrune, TestBackup, "--keep=false", "--legal-hold=false"},
 			UsesCluster: true, UsesRepository: true, WritesRepository: true, HasMetrics: true, Retries: true,
-			ShowsWarnings: true, // a save succeeds, but warns, if the cluster has lost its data
+			ShowsWarnings: true, // such as of a member that could not send its snapshot
 		},
 		Verify: {
 			Command:        "snapshot verify",

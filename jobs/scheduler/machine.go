@@ -18,6 +18,8 @@ type Machine struct {
 	User       string
 	Home       string // as in the account, which is what cron uses
 	ConfigHome string // of a user who is not root
+	// SkipsMetadata means that the caller has forbidden requests to the cloud's metadata service. A test run obeys that, too.
+	SkipsMetadata bool
 }
 
 // ErrNoScheduler means that the machine cannot run a job for this user.

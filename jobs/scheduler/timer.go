@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -230,6 +231,9 @@ func (t *timer) Try(ctx context.Context, f Form) (output string, err error) {
 	if err != nil {
 		return "", err
 	}
+	if t.machine.SkipsMetadata {
+		definition += "\n[Service]\nEnvironment=" + NoMetadataVariable + "=true\n"
+	}
 	trial := "test-" + t.service()
 	defer func() {
 		ctx := context.WithoutCancel(ctx)
@@ -244,8 +248,15 @@ func (t *timer) Try(ctx context.Context, f Form) (output string, err error) {
 	err = t.systemctl(ctx, "start", trial)
 	_, _ = t.machine.run(ctx, "", "journalctl", "--sync") // only root may
 	journal, _ := t.machine.run(ctx, "", t.command("journalctl", "--unit", trial, "--since", since, "--output", "cat", "--quiet")...)
-	if err != nil && journal != "" { // the error of systemctl only points to the journal of a unit that is about to be deleted
+	if err == nil {
+		return journal, nil
+	}
+	if journal != "" { // the error of systemctl only points to the journal of a unit that is about to be deleted
 		err = errors.New("the service has failed")
 	}
-	return journal, err
+	failed := &failedTest{error: err}
+	if ended, _ := t.properties(ctx, trial, "Result,ExecMainStatus"); ended["Result"] == "exit-code" { // else the status is a signal
+		failed.code, _ = strconv.Atoi(ended["ExecMainStatus"])
+	}
+	return journal, failed
 }

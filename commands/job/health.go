@@ -1,0 +1,73 @@
+package job
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// troubles returns those of the report of a health job.
+func (t attempt) troubles() []health.Problem {
+	if report, isHealth := t.Result.(interface{ Troubles() []health.Problem }); isHealth {
+		return report.Troubles()
+	}
+	return nil
+}
+
+// troubleKey identifies a trouble from one run to the next. The member is part of it, so that a rolling restart fails no run.
+func troubleKey(p health.Problem) string {
+	if p.Check == health.KindReach { // a member that keeps crashing is away in several ways
+		return string(p.Check) + " " + p.Member
+	}
+	return string(p.Code) + " " + p.Member
+}
+
+func describeTroubles(troubles []health.Problem) string {
+	var lines []string
+	for _, p := range troubles {
+		lines = append(lines, strings.TrimPrefix(p.Member+": "+p.Evidence, ": "))
+	}
+	return strings.Join(lines, "; ")
+}
+
+// concludeHealth is conclude for a health job, which also fails for a warning that is a trouble in two runs in a row.
+// It replaces the troubles of the run before with those of this one.
+func (d Directory) concludeHealth(s jobSettings, t attempt, run *record) error {
+	earlier := run.Troubles
+	if hasVerdict := t.code == app.ExitOK || t.code == app.ExitVerdict; hasVerdict { // else the earlier troubles may still be there
+		run.Troubles = nil
+	}
+	var reasons []health.Problem
+	var causes []string
+	for _, p := range t.troubles() {
+		key := troubleKey(p)
+		if p.Severity == health.Critical || slices.Contains(earlier, key) {
+			reasons, causes = append(reasons, p), append(causes, key)
+		}
+		if !slices.Contains(run.Troubles, key) {
+			run.Troubles = append(run.Troubles, key)
+		}
+	}
+	if reasons == nil || t.isOverdue {
+		return d.conclude(s, t)
+	}
+	if t.code == app.ExitOK {
+		run.cause = causes
+		d.showHeldBack(s, t, true)
+		return cli.Verdict(hint.With(fmt.Errorf("found in two runs in a row: %s", describeTroubles(reasons)),
+			"follow the next steps of the report; to check again, run:%s", d.command("run", s.name)))
+	}
+	run.cause = append(causes, fmt.Sprint(t.code))
+	err := d.conclude(s, t)
+	// The error of health names only the first problem.
+	if others := slices.DeleteFunc(reasons, func(p health.Problem) bool { return strings.Contains(t.Message, p.Evidence) }); len(others) > 0 {
+		err = errors.Join(err, errors.New("also: "+describeTroubles(others)))
+	}
+	return err
+}
