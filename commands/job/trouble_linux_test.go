@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded/issuer"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 const runHealth = "etcdkit job run health --quiet"
@@ -115,8 +116,9 @@ func TestTheChatHearsOfEachNewCause(t *testing.T) {
 	c.want("works again")
 }
 
-func TestATestRunPassesWithAWarningIfTheBackupIsStored(t *testing.T) {
+func TestLongATestRunWithoutQuorumPassesWithAWarning(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	for _, scheduler := range []string{"cron", "systemd"} {
 		t.Run(scheduler, func(t *testing.T) {
 			t.Parallel()
