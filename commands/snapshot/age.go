@@ -102,7 +102,7 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	if age == nil {
 		return f.unknown(err)
 	}
-	err = f.withForeign(ctx, a, repo, age, judgeAge(judgeSetback(err, repo)))
+	err = f.withForeign(ctx, a, repo, age, judgeAge(judgeLoss(err, repo.Location)))
 	sources.WarnOfHidden(ctx, a, repo.Store, f.cluster, age.Newest == "")
 	overdue := f.compareWithJob(a, repo.Path, age)
 	for _, note := range age.Notes {
@@ -146,14 +146,11 @@ func judgeAge(err error) error {
 	return sources.Unreachable(err)
 }
 
-// judgeSetback turns a cluster that may have lost data into a verdict with the next steps. It returns other errors as they are.
-func judgeSetback(err error, source *sources.Source) error {
-	type lostData interface { // a repository.SetbackError, or the error for an emptied cluster
-		error
-		Advice(location string) string
-	}
-	if s, found := errors.AsType[lostData](err); found {
-		return cli.Verdict(hint.With(err, "%s", s.Advice(store.WithSlash(source.Location))))
+// judgeLoss turns lost data into a verdict with the next steps. location is the repository as the user has named it.
+// It returns other errors as they are.
+func judgeLoss(err error, location string) error {
+	if loss, found := errors.AsType[repository.Loss](err); found {
+		return cli.Verdict(hint.With(err, "%s", loss.Advice(store.WithSlash(location))))
 	}
 	return err
 }

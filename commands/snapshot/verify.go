@@ -176,7 +176,7 @@ func (f *verifyFlags) checkLatest(ctx context.Context, a *app.App, source *sourc
 		for _, warning := range f.listing.View(latest.ClusterID, chosen).FilesWarnings(ctx) {
 			a.Warn("%s", warning)
 		}
-		return judgeSetback(f.listing.CheckSetback(ctx, latest), source)
+		return judgeLoss(f.listing.CheckSetback(ctx, latest), source.Location)
 	}
 	return nil
 }

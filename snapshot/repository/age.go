@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -55,14 +54,10 @@ type Freshness struct {
 // verified backup with verifiedLimit; zero means no limit. If the repository has backups of
 // several clusters, cluster is required. The error is ErrTooOld if a limit is exceeded,
 // ErrClock if only a backup with a time in the future may be new enough, and ErrUnread if
-// only an unreadable backup may be new enough. It is a *SetbackError if the newest backup may lack lost data.
-// It also fails if the cluster was emptied; that error has the method Advice, too.
+// only an unreadable backup may be new enough. It is a Loss if the cluster has lost data.
 func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedLimit time.Duration, now time.Time) (*Freshness, error) {
 	l, err := readIndexed(ctx, repo, cluster)
 	if err != nil {
-		return nil, err
-	}
-	if err := l.oneCluster(ctx); err != nil {
 		return nil, err
 	}
 	now, clockNotes := nowForAge(ctx, repo, now, len(l.Logs) > 0)
@@ -70,14 +65,11 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	if len(l.Logs) > 0 { // the log contains what the newest backup lacks
 		batch = 1
 	}
-	all, err := l.Newest(ctx, batch, func(all []*Backup) bool {
-		return slices.ContainsFunc(viewOf(all).Timeline.Current().Bases(false), func(b *timeline.Backup) bool { return !InFuture(b.Created, now) })
-	})
+	v, newest, err := l.viewOfNewest(ctx, batch, now) // judgeAge reports that there is no good backup
 	if err != nil {
 		return nil, err
 	}
-	v := l.View(cmp.Or(append(l.Clusters(), "")...), all)
-	newest := v.Backup(v.Timeline.Current().Latest(false)) // judgeAge reports that there is none
+	all := slices.Clone(v.all) // without those that later questions read
 	newer := unusable(all, newest)
 	unread := unreadableBackups(newer)
 	var good, proven []dated
@@ -85,10 +77,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	var lost error
 	if newest != nil {
 		logEnd := f.readLogEnd(ctx, v, newest)
-		lost = v.checkSetback(ctx, newest)
-		if lost == nil {
-			lost = v.checkEmptied(ctx, newest)
-		}
+		lost = v.checkLoss(ctx, newest)
 		good, proven, err = v.stampsOf(ctx, newest, verifiedLimit, now)
 		if err != nil {
 			return nil, err

@@ -11,13 +11,15 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
-// emptiedError says that a cluster has lost most of its keys. Like a SetbackError, it has Advice.
+// emptiedError is the Loss of most keys of a cluster.
 type emptiedError struct{ *timeline.Emptying }
 
 func (e emptiedError) Error() string {
 	return fmt.Sprintf("the cluster was emptied: most of the oldest keys have vanished after backup %s, and it has %s instead of %d",
 		NameBeforeEmptying(e.Emptying), output.Count(int(e.KeysNow), "key"), e.KeysBefore)
 }
+
+func (emptiedError) Unwrap() error { return ErrLoss }
 
 // NameBeforeEmptying names the backup after which the keys have vanished, for people.
 func NameBeforeEmptying(e *timeline.Emptying) string {

@@ -29,6 +29,8 @@ func (s *SetbackError) Error() string {
 	return fmt.Sprintf("the cluster may have lost data: its newest history ends at revision %d, %s", s.revision, s.contrast())
 }
 
+func (*SetbackError) Unwrap() error { return ErrLoss }
+
 // CheckSetback returns a *SetbackError if an earlier history is ahead of the latest backup. Unless it finds one, it reads
 // few backups.
 func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
