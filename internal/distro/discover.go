@@ -232,6 +232,9 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 	if isPackaged := n.Etcd.Manager == Systemd || needsFile; isPackaged {
 		n.Files = slices.Concat(n.Files, keyFiles(member))
 	}
+	if n.APIServer.Manager == Systemd {
+		n.Files = slices.Concat(n.Files, apiServerFiles(api, h.readUnit(programAPIServer).command))
+	}
 	n.Files = h.existing(append(n.Files, n.EncryptionConfig))
 	return n, nil
 }

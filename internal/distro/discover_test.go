@@ -224,6 +224,14 @@ func TestDiscover(t *testing.T) {
 			`default http://10.0.0.5:2379
 			files /etc/default/etcd /pki/ca /pki/peer.crt /pki/peer.key /pki/jwt.crt /pki/jwt.key`,
 		},
+		"the keys that the unit of an API server names": {
+			[]string{"ssl/ca", "ssl/sa.key", "ssl/old.pub", "ssl/sa.pub", "ssl/other.key", "ssl/api.{crt,key}", "etc/systemd/system/kube-apiserver.service\n[Service]\n" +
+				"ExecStart=/usr/bin/kube-apiserver --etcd-servers=http://e1:2379 --service-account-signing-key-file=/ssl/sa.key --service-account-key-file /ssl/old.pub " +
+				"--service-account-key-file=/ssl/sa.pub --client-ca-file=/ssl/ca --tls-sni-cert-key=/ssl/api.crt,/ssl/api.key:a.example,b.example --audit-log-path=/ssl/other.key"},
+			`running http://e1:2379
+			local none
+			files /etc/systemd/system/kube-apiserver.service /ssl/sa.key /ssl/sa.pub /ssl/old.pub /ssl/ca /ssl/api.crt /ssl/api.key`,
+		},
 		"only the manifest of an API server, which a shell starts": {
 			[]string{"ssl/ca", "ssl/n.{crt,key}", manifests + "kube-apiserver.manifest\nspec: {containers: [{name: kube-apiserver, command: [/bin/sh, -c, " +
 				"'exec kube-apiserver --etcd-servers=https://e1:2379 --etcd-servers-overrides=/events#https://e1:2383;https://e2:2383 --etcd-cafile=/ssl/ca --etcd-certfile=/ssl/n.crt --etcd-keyfile /ssl/n.key']}]}"},
