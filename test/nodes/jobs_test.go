@@ -119,6 +119,9 @@ func (m *machine) wantNoBackupUnits() {
 	}
 }
 
+// setKeyOfPods creates backup.key, and puts its public key into the manifests.
+const setKeyOfPods = `rm -f backup.key; sed -i "s/encryptTo: .*/encryptTo: $(etcdkit snapshot keygen backup.key | grep -om1 'age1[a-z0-9]*')/" packaging/kubernetes/*/config.yaml`
+
 func TestCronJobs(t *testing.T) {
 	s := useSite(t)
 	s.loadImage()
@@ -126,6 +129,7 @@ func TestCronJobs(t *testing.T) {
 	s.cp1.run("rm -rf packaging; kubectl delete namespace etcdkit --ignore-not-found")
 	must(t, os.CopyFS(s.cp1.path("/root/packaging/kubernetes"), os.DirFS(project+"packaging/kubernetes")))
 	s.cp1.run("sed -i 's|newTag: latest|newTag: test|; s|backups/etcd/|backups/pods/|; s|endpoint: .*|endpoint: " + examples.Replace("https://s3.example.com") + "|' packaging/kubernetes/base/*")
+	s.cp1.run(setKeyOfPods)
 	s.cp1.run(block(t, "kubernetes.md", "kubectl apply"))
 
 	for _, job := range []struct{ name, want string }{

@@ -80,6 +80,7 @@ func (s *site) startStatefulSet() {
 	s.cp1.run("rm -rf packaging statefulset; " + deleteStatefulSet)
 	must(s.t, os.CopyFS(s.cp1.path("/root/packaging/kubernetes"), os.DirFS(project+"packaging/kubernetes")))
 	must(s.t, os.CopyFS(s.cp1.path("/root/statefulset"), os.DirFS("testdata/statefulset")))
+	s.cp1.run(setKeyOfPods)
 	var aliases []string
 	for i := range s.nodes {
 		s.addVolume(i)

@@ -44,6 +44,6 @@ spec:
         - name: certificates
           secret: {secretName: etcdkit-tls, optional: true, defaultMode: 0440}
         - name: key
-          secret: {secretName: etcdkit-key, optional: true, defaultMode: 0440} # only for encrypted backups
+          secret: {secretName: etcdkit-key, optional: true, defaultMode: 0440} # decrypts the backups
         - name: scratch
           emptyDir: {}

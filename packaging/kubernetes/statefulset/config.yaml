@@ -6,9 +6,9 @@ repositories:
     endpoint: https://s3.example.com
     region: us-east-1
     compress: zstd
-    # To encrypt the backups, add the public key, and the Secret etcdkit-key.
-    # encryptTo: age1...
-    # identity: /etc/etcdkit-key/backup.key
+    # Replace age1... with the public key that "etcdkit snapshot keygen backup.key" prints.
+    encryptTo: age1...
+    identity: /etc/etcdkit-key/backup.key # from the Secret etcdkit-key
     keepWithin: 24h
     keepHourly: 48
     keepDaily: 14

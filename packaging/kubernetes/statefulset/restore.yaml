@@ -59,7 +59,7 @@ spec:
             - name: config
               configMap: {name: etcdkit}
             - name: key
-              secret: {secretName: etcdkit-key, optional: true, defaultMode: 0440} # only for encrypted backups
+              secret: {secretName: etcdkit-key, optional: true, defaultMode: 0440} # decrypts the backups
             - name: scratch
               emptyDir: {}
             - name: data
