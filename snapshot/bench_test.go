@@ -182,7 +182,7 @@ func (r *rig) saveToAzure(b *testing.B) {
 	azure := azuretest.Start(b)
 	r.set("BUCKET="+azure.Container(b), "AZURE_STORAGE_CONNECTION_STRING=AccountName="+azuretest.Account+";AccountKey="+azure.Key+";BlobEndpoint="+azure.URL)
 	bare := newContender("upload", nil, benchBare)
-	r.compare(b, newContender("save", bare, benchSave+`"azblob://$BUCKET/"`), bare)
+	r.compare(b, newContender("save", bare, benchSave+`"azblob://$BUCKET/" --allow-clear-text`), bare)
 }
 
 // writes shows how long the writes of a client take during a save. The shipped units run with a niceness of 10.

@@ -17,12 +17,17 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-var errNoQuorum = errors.New("the member has no quorum, or is a learner")
+var (
+	errNoQuorum = errors.New("the member has no quorum, or is a learner")
+	errCorrupt  = errors.New("the member has the alarm CORRUPT")
+)
 
 // sink stores the encoded bytes of a snapshot.
 type sink struct {
 	// put stores src. If src does not end with io.EOF, put must not store anything.
 	put func(ctx context.Context, m *repository.Manifest, src io.Reader, size int64) error
+	// admit, if set, is called first for each member. ErrClearText ends the save, and after another error, the next member is used.
+	admit func(ctx context.Context, c *candidate) error
 	// begin, if set, is called before the snapshot.
 	begin func(ctx context.Context, c *candidate, m *repository.Manifest)
 	// stored, if set, is called after put and before the member is asked for its revision.
@@ -49,7 +54,14 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 	}
 	for _, c := range usable {
 		c.awaitDefrag(ctx, opts.StallTimeout)
-		if err := c.checkSuits(ctx, opts); err != nil {
+		err := c.checkSuits(ctx, opts)
+		if err == nil && put.admit != nil {
+			err = put.admit(ctx, c)
+		}
+		if errors.Is(err, ErrClearText) {
+			return saved, err
+		}
+		if err != nil {
 			saved.Failed = append(saved.Failed, &MemberError{c.endpoint, err})
 			continue
 		}
@@ -79,6 +91,8 @@ func (c *candidate) checkSuits(ctx context.Context, opts SaveOptions) error {
 	switch {
 	case opts.RequireQuorum && !c.quorum:
 		return errNoQuorum
+	case opts.RequireQuorum && c.isCorrupt():
+		return errCorrupt
 	case opts.Confirm != nil:
 		return opts.Confirm(ctx, c.client)
 	}
@@ -98,7 +112,7 @@ func (s *Saved) failures() error {
 // warn adds the warnings about the member that has sent the snapshot.
 func (s *Saved) warn(c *candidate) {
 	if c.isCorrupt() {
-		s.Warnings = append(s.Warnings, c.endpoint+" has the alarm CORRUPT, so this snapshot may have wrong data; also save one from another member")
+		s.Warnings = append(s.Warnings, c.endpoint+" has the alarm CORRUPT, so this snapshot may have wrong data, and does not count as a good backup; save one from another member")
 	}
 	if c.unexamined != "" {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("the snapshot was stored without a check of its content: %s; verify it:%s", c.unexamined, hint.Command("etcdkit", "snapshot", "verify", s.target)))
@@ -128,7 +142,7 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 	m := &repository.Manifest{
 		Schema: repository.Schema, CreatedAt: start.Truncate(time.Millisecond),
 		ClusterID: output.ID(c.status.Header.GetClusterId()), MemberID: output.ID(c.status.Header.GetMemberId()), MemberName: c.name(ctx),
-		Endpoint: c.endpoint, Quorum: c.quorum, EtcdVersion: c.status.Version, StorageVersion: c.status.StorageVersion,
+		Endpoint: c.endpoint, Quorum: c.isReliable(), Corrupt: c.isCorrupt(), EtcdVersion: c.status.Version, StorageVersion: c.status.StorageVersion,
 		RevisionBefore: c.revision, Compression: opts.Compression, Recipients: opts.RecipientNames(), Labels: maps.Clone(opts.Labels), Keep: opts.Keep,
 		Writer: repository.Writer{Host: opts.Host, Context: opts.Context, Run: run, Base: opts.Base, Required: opts.Required}, ToolVersion: opts.ToolVersion,
 		RaftTerm: c.status.RaftTerm, AppliedIndex: c.status.RaftAppliedIndex,

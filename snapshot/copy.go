@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -19,6 +20,8 @@ type CopyOptions struct {
 	Cluster  string   // "" means all clusters
 	Names    []string // names of backups, or latest; empty means all backups
 	Progress progress.Func
+	// RefuseClearText leaves out the backups with which clear text would begin in the target, and returns ErrClearText.
+	RefuseClearText bool
 }
 
 // CopiedBackup is the result for one backup.
@@ -61,6 +64,11 @@ func CopyBackups(ctx context.Context, from, to store.Store, opts CopyOptions) ([
 	if err != nil {
 		return nil, err
 	}
+	if opts.RefuseClearText {
+		var refused []error
+		wanted, refused = withoutNewClearText(ctx, source, target, wanted, have, len(opts.Names) == 0)
+		failed = append(failed, refused...)
+	}
 	copied := make([]CopiedBackup, len(wanted))
 	done := 0
 	for i, b := range slices.Backward(wanted) { // the newest backup is the most important one
@@ -87,6 +95,41 @@ func CopyBackups(ctx context.Context, from, to store.Store, opts CopyOptions) ([
 		opts.Progress(int64(done), int64(len(wanted)))
 	}
 	return copied, errors.Join(failed...)
+}
+
+// withoutNewClearText removes the backups with which clear text would begin in the target, and returns the refusals. With
+// logs, it also refuses a log without encryption. have are the backups that the target already has.
+func withoutNewClearText(ctx context.Context, source, target *repository.Listing, wanted []*repository.Backup, have map[string]*repository.Backup, logs bool) (
+	_ []*repository.Backup, refused []error,
+) {
+	for _, cluster := range repository.Clusters(wanted) {
+		isNewClearText := func(b *repository.Backup) bool {
+			return b.ClusterID == cluster && b.Problem == "" && !b.Encrypted() && have[b.Name] == nil
+		}
+		var newest *repository.Backup
+		for _, b := range wanted {
+			if isNewClearText(b) {
+				newest = b
+			}
+		}
+		if newest == nil && (!logs || !hasNewClearLog(ctx, source, target, cluster)) {
+			continue
+		}
+		err := precedentIn(ctx, target, cluster).check(target.Repo, func() (bool, error) {
+			if newest == nil {
+				return false, errors.New("the change log has no unencrypted backup")
+			}
+			return backupHasSecrets(ctx, source.Repo, newest)
+		})
+		if err == nil {
+			continue
+		}
+		if !errors.Is(err, ErrClearText) { // the other backups are copied all the same
+			err = fmt.Errorf("%w: %w", ErrClearText, hint.Without(err))
+		}
+		wanted, refused = slices.DeleteFunc(wanted, isNewClearText), append(refused, fmt.Errorf("cluster %s: %w", cluster, err))
+	}
+	return wanted, refused
 }
 
 // chooseAll returns the backups that opts names, or all backups.

@@ -49,6 +49,18 @@ func withoutOtherHistories(ctx context.Context, source, target *repository.Listi
 	return all, causes
 }
 
+// hasNewClearLog reports whether a log of a cluster ends with unencrypted changes that the target lacks.
+func hasNewClearLog(ctx context.Context, source, target *repository.Listing, cluster string) bool {
+	ends, _ := changelog.EndsBeyond(ctx, source.Repo, cluster, source.Logs[cluster], 0) // the copy reports what it cannot read
+	return slices.ContainsFunc(ends, func(end *changelog.Manifest) bool {
+		if len(end.Recipients) > 0 {
+			return false
+		}
+		copied, _ := changelog.EndsBeyond(ctx, repository.WithoutSigning(target.Repo), cluster, target.Logs[cluster], end.Last-1)
+		return !slices.ContainsFunc(copied, func(m *changelog.Manifest) bool { return m.Lineage == end.Lineage })
+	})
+}
+
 // HasLog reports whether a repository contains a log of changes.
 func HasLog(ctx context.Context, repo store.Store, cluster string) (bool, error) {
 	l, err := repository.ReadListing(ctx, repo, cluster)

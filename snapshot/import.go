@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/codec"
@@ -32,6 +31,8 @@ type ImportOptions struct {
 	// Modified is when the file was written. A time in its name takes precedence, because copying changes this one.
 	Modified          time.Time
 	Host, ToolVersion string
+	// RefuseClearText makes the import return ErrClearText instead of beginning clear text in the repository.
+	RefuseClearText bool
 }
 
 // Imported is the result of an import.
@@ -43,12 +44,14 @@ type Imported struct {
 
 // Import checks a snapshot that another tool has taken, and stores it as a backup.
 func Import(ctx context.Context, src *repository.Opened, repo store.Store, opts ImportOptions) (*Imported, error) {
-	existing, err := repository.List(ctx, repo, "")
+	listing, err := repository.ReadListing(ctx, repo, "")
 	if err != nil {
 		return nil, err
 	}
-	if n := len(existing); n > 0 && existing[n-1].Encrypted() && len(opts.Recipients) == 0 {
-		return nil, hint.With(fmt.Errorf("%w: the newest backup in %s is encrypted, but the imported one would not be", ErrOptions, repo.URL()), "add --encrypt-to")
+	listing.Brief = true
+	existing, err := listing.Backups(ctx)
+	if err != nil {
+		return nil, err
 	}
 	unpacked := &stream.Copy{Flag: "TMPDIR"}
 	defer unpacked.Remove()
@@ -68,6 +71,15 @@ func Import(ctx context.Context, src *repository.Opened, repo store.Store, opts 
 	member, err := imported.describe(ctx, unpacked, existing, opts.Cluster)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", src.Name, err)
+	}
+	if opts.RefuseClearText && !m.Encrypted() {
+		cluster := m.ClusterID
+		if imported.Derived { // it may be any cluster of the repository
+			cluster = ""
+		}
+		if err := precedentIn(ctx, listing, cluster).check(repo, func() (bool, error) { return fileHasSecrets(ctx, unpacked, plain.Size) }); err != nil {
+			return nil, err
+		}
 	}
 	m.CreatedAt = beforeLaterStates(cmp.Or(timeInName(src.Name, opts.Modified), opts.Modified), m, existing).UTC().Truncate(time.Millisecond)
 	m.Name = repository.BaseName(m.CreatedAt, member, m.Writer.Run)

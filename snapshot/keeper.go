@@ -29,7 +29,6 @@ type keeper struct {
 	logs      map[string][]store.Object // by cluster, listed before the snapshot and never again
 	clusters  []string                  // that had backups before the snapshot
 	earlier   earlier
-	confirmed bool // SaveOptions.ClearText was called
 	again     bool // clean up again after the save: the last request of a recently killed run may still take effect
 }
 
@@ -56,18 +55,6 @@ func (k *keeper) clean(ctx context.Context) error {
 	return nil
 }
 
-// confirmClearText calls SaveOptions.ClearText if this backup would follow an encrypted one without encryption.
-func (k *keeper) confirmClearText() error {
-	if len(k.opts.Recipients) > 0 || k.opts.ClearText == nil {
-		return nil
-	}
-	if k.listing == nil || !k.listing.NewestIsEncrypted() {
-		return nil
-	}
-	k.confirmed = true
-	return k.opts.ClearText()
-}
-
 func (k *keeper) warn(err error) { k.warnings = append(k.warnings, err.Error()) }
 
 func (k *keeper) sink(ctx context.Context) sink {
@@ -75,6 +62,7 @@ func (k *keeper) sink(ctx context.Context) sink {
 		_, err := k.repo.Put(ctx, m.ClusterID+"/"+m.Data, r, k.opts.putOptions(m, size))
 		return err
 	}}
+	s.admit = k.checkClearText
 	s.begin = func(ctx context.Context, c *candidate, m *repository.Manifest) { m.Continues = k.readClaims(ctx, c) }
 	s.stored = func(ctx context.Context, c *candidate, m *repository.Manifest) { k.earlier = k.readEarlier(ctx, c, m) }
 	if k.opts.SkipUnchanged && !k.opts.Include.isSet() { // the stored files are encrypted, so they cannot be compared
@@ -135,7 +123,7 @@ func (k *keeper) addHiddenByClock(ctx context.Context, cluster string, byName []
 // entry since, else nil. The revision alone is not enough: users, roles, leases and members
 // change without a new revision.
 func (k *keeper) unchanged(ctx context.Context, c *candidate) *repository.Manifest {
-	if !c.quorum {
+	if !c.isReliable() {
 		return nil
 	}
 	all, err := k.newest(ctx, output.ID(c.status.Header.GetClusterId()))
@@ -245,9 +233,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		saved.lastBase = k.hiddenBase(ctx, m.ClusterID, saved.logged)
 		saved.apart = k.contradictingLogs(ctx, m)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
-		if !k.confirmed {
-			saved.compareKeys(k.earlier.backups)
-		}
+		saved.compareKeys(k.earlier.backups)
 		err = saved.setLineage(k.earlier)
 	}
 	if err == nil {

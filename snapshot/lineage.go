@@ -36,14 +36,13 @@ const (
 	another           // different histories
 )
 
-// compareKeys says if the previous backup of the cluster is encrypted, and the new one is not, or only for other keys.
+// compareKeys says if the previous backup of the cluster is encrypted, and the new one only for other keys.
 func (s *Saved) compareKeys(all []*repository.Backup) {
 	last := heads(all)
-	switch {
-	case len(last) == 0 || !last[0].Encrypted():
-	case !s.Manifest.Encrypted():
-		s.Warnings = append(s.Warnings, "this backup is NOT ENCRYPTED, but the previous one is; to encrypt backups, add --encrypt-to")
-	case !slices.ContainsFunc(s.Manifest.Recipients, func(key string) bool { return slices.Contains(last[0].Recipients, key) }):
+	if len(last) == 0 || !last[0].Encrypted() || !s.Manifest.Encrypted() {
+		return
+	}
+	if !slices.ContainsFunc(s.Manifest.Recipients, func(key string) bool { return slices.Contains(last[0].Recipients, key) }) {
 		s.Notes = append(s.Notes, "the key of the previous backup does NOT open this one; keep both keys, or correct --encrypt-to")
 	}
 }

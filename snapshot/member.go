@@ -179,6 +179,9 @@ func (c *candidate) isCorrupt() bool {
 	return slices.Contains(etcd.CorruptMembers(c.status.Errors), c.status.Header.GetMemberId())
 }
 
+// isReliable reports whether a backup of the member counts as a good one.
+func (c *candidate) isReliable() bool { return c.quorum && !c.isCorrupt() }
+
 func closeAll(all []*candidate) error {
 	var errs []error
 	for _, c := range all {

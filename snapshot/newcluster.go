@@ -14,13 +14,17 @@ import (
 
 // readClaims returns which clusters that of a member continues. A failure must not prevent the backup.
 func (k *keeper) readClaims(ctx context.Context, c *candidate) []timeline.Claim {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	claims, err := continuation.Read(ctx, c.client, c.status.Header.GetClusterId())
+	claims, err := readClaimsOf(ctx, c)
 	if err != nil {
 		k.notes = append(k.notes, "it is unknown whether the cluster continues another one: "+err.Error())
 	}
 	return claims
+}
+
+func readClaimsOf(ctx context.Context, c *candidate) ([]timeline.Claim, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	return continuation.Read(ctx, c.client, c.status.Header.GetClusterId())
 }
 
 // noteContinued adds a note if the cluster of a new backup has taken the place of others, and reports whether it has.

@@ -79,9 +79,9 @@ type SaveOptions struct {
 	Continues func(logged string) string
 	// Confirm, if set, is called with a member before its snapshot. After an error, the next member is used.
 	Confirm func(context.Context, Client) error
-	// ClearText, if set, is called before a save without encryption to a repository whose newest backup is encrypted. An
-	// error ends the save.
-	ClearText func() error
+	// LastSave, if set, makes a save to a repository return ErrClearText instead of beginning clear text there. It returns how
+	// this machine has last stored a cluster in the repository, and is called if that cannot be listed.
+	LastSave func(cluster string) repository.Encryption
 	// Base and Required are set by an archiver, as in repository.Writer.
 	Base     changelog.Role
 	Required bool
@@ -95,6 +95,9 @@ type SaveOptions struct {
 	Now               func() time.Time
 	Progress          progress.Func
 }
+
+// GuardsClearText reports whether a backup would be clear text that nobody has asked for.
+func (o SaveOptions) GuardsClearText() bool { return o.LastSave != nil && len(o.Recipients) == 0 }
 
 // plan sets the defaults of options and checks them.
 func (o SaveOptions) plan() (SaveOptions, error) {
@@ -155,6 +158,9 @@ type Saved struct {
 	encryption []*kube.EncryptionConfig // among the stored files
 }
 
+// IsCompared reports whether the repository has earlier backups that this run could read.
+func (s *Saved) IsCompared() bool { return s.before != nil && !s.NewRepository }
+
 // Save saves a snapshot in a repository: first the data, then the manifest, then the locks.
 // Before that, it removes leftovers of dead runs.
 func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (*Saved, error) {
@@ -176,10 +182,6 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	if err := k.clean(ctx); err != nil {
 		k.run.End()
 		return nil, fmt.Errorf("save snapshot: %w", err)
-	}
-	if err := k.confirmClearText(); err != nil {
-		k.run.End()
-		return nil, err
 	}
 	if k.listing != nil {
 		k.logs, k.clusters = k.listing.Logs, k.listing.Clusters()

@@ -55,6 +55,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 			changes, err := f.Storable(a, unset)
 			if err == nil && len(args) == 2 {
 				changes.URL, err = sources.StorableURL(a, args[1])
+				err = cmp.Or(err, f.RefuseLocalTarget(args[1]))
 			}
 			if err != nil {
 				return cli.Usage(err)

@@ -65,7 +65,7 @@ func TestHealthNoticesAClusterThatHasStartedEmpty(t *testing.T) {
 
 	m.startEmpty()
 	steps := m.stepsForLostData()
-	m.want(0, "snapshot save @main") // the job does not wait for the operator
+	m.want(3, "snapshot save @main", "was saved") // the job does not wait for the operator
 	m.want(0, quickHealth, "DEGRADED", "may have lost data")
 
 	m.takeStep(steps, "node restore")
@@ -120,7 +120,7 @@ func TestARestoredClusterStartsEmptyWithItsFirstID(t *testing.T) {
 	m.want(0, "snapshot save @main")
 	m.write(m.settings(), firstSettings)
 	m.startEmpty()
-	m.want(0, "snapshot save @main")
+	m.want(3, "snapshot save @main", "was saved")
 
 	m.takeStep(m.stepsForLostData(), "node restore")
 	m.want(0, "get state", "second")

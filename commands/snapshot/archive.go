@@ -45,7 +45,7 @@ func newSnapshotArchiveCmd(a *app.App) *cobra.Command {
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository).PrintsNoResult().
 			CommonFlags("once interval base-every encrypt-to metrics-file").
 			FlagGroup("What to store, and when", "cluster once interval max-size base-every compress node-files include").
-			FlagGroup("Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until").
+			FlagGroup("Encryption, signatures and locks", "encrypt-to allow-clear-text sign-with sign-password-file trust lock-until").
 			FlagGroup("If the repository fails", "spool spool-size"),
 		Use:   "archive [REPO]",
 		Short: "Store every change of the cluster, until stopped",
@@ -58,10 +58,15 @@ one is active and the others are on standby.
 "etcdkit snapshot list REPO" shows what can be restored. The archive grows until
 you delete its old parts: add --keep-log 7d to the rules of "snapshot prune".
 
+Without a recipient, it refuses to follow an encrypted backup of the cluster,
+and to store Kubernetes Secrets in a bucket that has no unencrypted backup.
+--allow-clear-text overrides both.
+
 ` + sources.DefaultRepositoryHelp + `
 
 Exit codes: 0 stopped, or with --once done; 1 failed; 2 wrong usage or
-configuration; 5 with --once, another run archives the cluster.`,
+configuration; 5 clear text would begin, a configured directory has lost its
+backups, or with --once, another run archives the cluster.`,
 		Example: "  etcdkit snapshot archive s3://backups/prod/ --spool /var/lib/etcdkit/spool\n" +
 			"  etcdkit snapshot archive /backup/ --once",
 		Args: cobra.MaximumNArgs(1),
@@ -73,6 +78,7 @@ configuration; 5 with --once, another run archives the cluster.`,
 	f.BindEncryption()
 	f.BindInclude()
 	fs := cmd.Flags()
+	bindAllowClearText(fs, &f.allowClearText)
 	fs.BoolVar(&f.cluster, "cluster", false, "use all members of the cluster, not only --endpoints")
 	fs.StringSliceVar(&f.saveFlags.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	settings.Env(fs, "metrics-urls")
@@ -106,6 +112,9 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if target.Kind != sources.Repository {
 		return cli.Usagef("%q is not a repository: want a directory ending in /, s3://BUCKET/PREFIX/ or @NAME", text)
 	}
+	if err := f.RefuseLocalTarget(text); err != nil {
+		return err
+	}
 	f.Target = text
 	target.Path, err = f.Locate(a, text)
 	if err != nil {
@@ -122,14 +131,10 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err := f.checkTarget(target, opts.Save); err != nil {
 		return cli.Usage(err)
 	}
-	opts.Repository, err = f.OpenTarget(ctx, a, target.Path)
+	opts.Repository, err = f.openDestination(ctx, a, target.Path, &opts.Save)
 	if err != nil {
 		return err
 	}
-	if err := f.guardClearText(ctx, a, &opts); err != nil {
-		return err
-	}
-	f.destination = newDestination(opts.Repository, f.Target)
 	f.destination.archive = true
 	conn, err := a.Connection()
 	if err != nil {
@@ -164,24 +169,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err == nil && f.Once {
 		return f.omitted
 	}
-	return explainArchive(err, f.Target)
-}
-
-// guardClearText keeps an archive without encryption from following encrypted backups unnoticed. A person is asked at
-// the start, because a later question would stop the archive.
-func (f *archiveFlags) guardClearText(ctx context.Context, a *app.App, opts *archiver.Options) error {
-	confirm := func() error { return confirmClearText(a, f.Target) }
-	if !a.InTTY || !a.Live {
-		opts.Save.ClearText = confirm
-		return nil
-	}
-	if len(opts.Save.Recipients) > 0 {
-		return nil
-	}
-	if l, err := repository.ReadListing(ctx, opts.Repository, ""); err == nil && l.NewestIsEncrypted() { // the archiver reports an error
-		return confirm()
-	}
-	return nil
+	return explainClearText(a, explainArchive(err, f.Target), f.Target)
 }
 
 // explainArchive adds the exit code and the next step to the error of a run.

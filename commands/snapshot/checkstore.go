@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ or feature is missing; 4 REPO is unreachable.`,
 			if err != nil {
 				return err
 			}
-			if err := sources.Refuse(a, location, sources.Targets); err != nil {
+			if err := cmp.Or(f.RefuseLocalTarget(location), sources.Refuse(a, location, sources.Targets)); err != nil {
 				return err
 			}
 			location, err = f.Locate(a, location)

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
@@ -22,6 +23,7 @@ import (
 func newSnapshotCopyCmd(a *app.App) *cobra.Command {
 	var from, to sources.RepoFlags
 	var opts snapshot.CopyOptions
+	var allowClearText bool
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository, app.ArgRepository, app.ArgBackup, app.ArgMore).
 			CommonFlags("cluster-id to-s3-endpoint to-s3-profile"),
@@ -44,8 +46,13 @@ configured, or as --encrypt-to says.
 If TO is a new local file NAME.db, one backup is written to it as a plain
 snapshot, which etcdutl accepts. The file is not encrypted.
 
+In a repository, unencrypted data must not follow an encrypted backup of its
+cluster, and Kubernetes Secrets must not be the first unencrypted data in a
+bucket. --allow-clear-text overrides both.
+
 Exit codes: 0 copied, or already in TO; 1 failed; 2 wrong usage or
-configuration.`,
+configuration; 5 clear text would begin in TO, so only encrypted backups of that
+cluster were copied, and no log.`,
 		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy @main/latest etcd.db\n  etcdkit snapshot copy /var/backups/etcd/ s3://offsite/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
 		Args:    app.Named(cobra.MinimumNArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
@@ -60,6 +67,13 @@ configuration.`,
 			if target.Kind == sources.File {
 				return runExport(ctx, a, &from, src, target, args[2:], opts.Cluster)
 			}
+			if err := to.RefuseLocalTarget(target.Text); err != nil {
+				return err
+			}
+			if err := from.RefuseLocalTarget(target.Text); err != nil && !store.IsRemote(src.Path) { // the endpoint fits neither
+				return err
+			}
+			opts.RefuseClearText = !allowClearText
 			target.Path, err = to.Locate(a, target.Text)
 			if err != nil {
 				return err
@@ -69,7 +83,7 @@ configuration.`,
 			}
 			to.WarnIfTargetIsAWS(a, src, target)
 			if src.Kind.Has(sources.Files) {
-				return runImport(ctx, a, &from, &to, src, args, opts.Cluster)
+				return explainClearText(a, runImport(ctx, a, &from, &to, src, args, opts), target.Text)
 			}
 			if from.FlagSet.Changed("encrypt-to") || from.FlagSet.Changed("identity") {
 				return cli.Usagef("--encrypt-to and --identity require a file as FROM or TO: backups are copied as they are stored")
@@ -90,6 +104,7 @@ configuration.`,
 	from.BindIdentity()
 	from.BindEncryption()
 	to.BindS3(cmd, "to-")
+	bindAllowClearText(cmd.Flags(), &allowClearText)
 	bindCluster(cmd.Flags(), &opts.Cluster, "copy only backups of this cluster; for a file, the cluster that it belongs to")
 	return cmd
 }
@@ -99,6 +114,9 @@ func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts
 	if several, ok := errors.AsType[*repository.AmbiguousError](err); ok && several.Succession.Current() != "" {
 		opts.Cluster = several.Succession.Current()
 		copied, err = snapshot.CopyBackups(ctx, from, to, opts)
+	}
+	if errors.Is(err, snapshot.ErrClearText) {
+		err = cli.Guard(hint.With(err, "backups are copied as they are stored; to get encrypted ones, save to the target with --encrypt-to, or name only encrypted backups\n%s", allowClearTextAdvice))
 	}
 	if err != nil && len(copied) == 0 {
 		return err
@@ -110,7 +128,7 @@ func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts
 	var logs []*changelog.CopiedLog
 	var logErr error
 	switch {
-	case ctx.Err() != nil || errors.Is(err, store.ErrUnreachable):
+	case ctx.Err() != nil || errors.Is(err, store.ErrUnreachable) || errors.Is(err, snapshot.ErrClearText):
 	case len(opts.Names) == 0:
 		logs, logErr = snapshot.CopyLogs(ctx, from, to, opts.Cluster, a.Now())
 	default:

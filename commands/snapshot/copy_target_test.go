@@ -39,9 +39,9 @@ func TestACopySaysThatItsTargetIsAWS(t *testing.T) {
 		warns bool
 	}{
 		{"BUCKET/snap.zip BUCKET/a/ --s3-endpoint URL SEALED empty", 2, true},
-		{"BUCKET/snap.zip BUCKET/a/ --s3-endpoint URL --to-s3-endpoint URL", 0, false},
+		{"BUCKET/snap.zip BUCKET/a/ --s3-endpoint URL --to-s3-endpoint URL --allow-clear-text", 0, false},
 		{"BUCKET/a/ BUCKET/b/ --s3-endpoint URL SEALED empty", 2, true},
-		{"BUCKET/a/ BUCKET/b/ --s3-endpoint URL --to-s3-endpoint URL", 0, false},
+		{"BUCKET/a/ BUCKET/b/ --s3-endpoint URL --to-s3-endpoint URL --allow-clear-text", 0, false},
 		{"BUCKET/a/ BUCKET/b/ --s3-endpoint URL SEALED local", 2, false},
 		{"BUCKET/a/ DIR/ --s3-endpoint URL", 0, false},
 		{"DIR/ BUCKET/b/ SEALED empty", 2, false},

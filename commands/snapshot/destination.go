@@ -6,29 +6,19 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
+	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
-	"github.com/etcdkit/etcdkit/internal/files/wholefile"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// checkNewRepository refuses a location that is a file, and with --no-create one without backups.
-func (f *saveFlags) checkNewRepository(ctx context.Context, repo store.Store, location string) error {
-	if info, err := os.Stat(filepath.Clean(location)); err == nil && !info.IsDir() && !store.IsRemote(location) {
-		return hint.With(fmt.Errorf("%s is a file, not a repository", filepath.Clean(location)), "rename the file, or choose another directory")
-	}
-	if f.noCreate {
-		return requireBackups(ctx, repo, location)
-	}
-	return nil
-}
-
-// destination warns if a backup may have gone to the wrong repository. It never asks or refuses: a scheduled job
-// with a terminal would hang at a question, and a backup in the wrong place is better than no backup.
+// destination notices if a backup goes to the wrong repository. It refuses only where the right one is known: otherwise,
+// a backup in the wrong place is better than no backup. It never asks, because a scheduled job with a terminal would hang.
 type destination struct {
 	typed, place string // as the user has named it, and as repository.PlaceOf names it
 	server       string // of a bucket
@@ -37,25 +27,73 @@ type destination struct {
 	expectsNew   bool   // the user is setting the repository up
 }
 
-// newDestination must be called before the first write.
-func newDestination(repo store.Store, typed string) destination {
-	d := destination{typed: typed, place: repository.PlaceOf(repo), server: store.Server(repo)}
+// openDestination opens and checks a repository before the first write. It also completes opts for it.
+func (f *saveFlags) openDestination(ctx context.Context, a *app.App, location string, opts *snapshot.SaveOptions) (store.Store, error) {
+	repo, err := f.OpenTarget(ctx, a, location)
+	if err != nil {
+		return nil, err
+	}
+	d := destination{typed: f.Target, place: repository.PlaceOf(repo), server: store.Server(repo)}
+	d.expectsNew = f.FlagSet.Changed("no-create") && !f.noCreate
 	if l, _ := store.Parse(d.place); store.IsRemote(d.place) {
 		d.prepared = l.Prefix == ""
-	} else if _, err := os.Stat(d.place); !errors.Is(err, os.ErrNotExist) {
-		d.prepared = true
+	} else if info, err := os.Stat(filepath.Clean(location)); err == nil && !info.IsDir() {
+		return nil, hint.With(fmt.Errorf("%s is a file, not a repository", filepath.Clean(location)), "rename the file, or choose another directory")
+	} else {
+		d.prepared = !errors.Is(err, os.ErrNotExist)
 	}
-	return d
+	f.destination = d
+	if !f.allowClearText {
+		opts.LastSave = func(cluster string) repository.Encryption { return d.lastSave(a, cluster) }
+	}
+	return repo, f.checkCreation(ctx, a, repo)
+}
+
+// checkCreation returns an error for a repository without backups that must have some. Credentials that only permit writing
+// cannot show that, and must not prevent the backup.
+func (f *saveFlags) checkCreation(ctx context.Context, a *app.App, repo store.Store) error {
+	d := f.destination
+	hadBackups := !d.expectsNew && d.isKnownDirectory(a)
+	if !hadBackups && !f.noCreate {
+		return nil
+	}
+	switch exists, err := repository.HasClusters(ctx, repo); {
+	case exists, errors.Is(err, store.ErrDenied):
+		return nil
+	case err != nil:
+		return err
+	case !hadBackups:
+		return hint.With(fmt.Errorf("no repository at %s", repo.URL()), "check the path, and that its disk is mounted; for the first backup, omit --no-create")
+	}
+	again := hint.Command("etcdkit", "snapshot", "save", d.typed, "--no-create=false")
+	if d.typed == mainRepository && job.TestedAt(a, d.place) == repository.Encrypted {
+		again = hint.Command("etcdkit", "snapshot", "init")
+	}
+	err := hint.With(fmt.Errorf("no repository at %s, although this machine has stored backups there", repo.URL()),
+		"check that its disk is mounted; until then, save to another directory\nif the backups cannot be recovered, create the repository again:%s", again)
+	if f.noCreate {
+		return err
+	}
+	return cli.Guard(err)
+}
+
+// isKnownDirectory reports whether the repository is a configured directory, and this machine knows that it had backups.
+func (d destination) isKnownDirectory(a *app.App) bool {
+	if store.IsRemote(d.place) {
+		return false
+	}
+	isConfigured := strings.HasPrefix(d.typed, "@")
+	if file := a.Global.File; file != nil {
+		for _, r := range file.Repositories {
+			isConfigured = isConfigured || r.IsAt(d.place)
+		}
+	}
+	return job.TestedAt(a, d.place) != repository.NoneKnown || (isConfigured && d.wasUsed(a))
 }
 
 // check warns about the first backup of a cluster in a repository. It returns what is unusual about the repository, or "".
 func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
-	previous := d.swapPrevious(a, saved.Manifest.ClusterID)
-	if mark := destinationFile(a, saved.Manifest.ClusterID) + encryptedSuffix; len(saved.Manifest.Recipients) > 0 {
-		_ = wholefile.Write(mark, nil, 0o600) // like the record itself, it only improves a question
-	} else if !d.archive {
-		_ = os.Remove(mark)
-	}
+	previous := d.record(a, saved.Manifest)
 	switch moved := previous != "" && previous != d.place; {
 	case saved.ForeignRepository && moved:
 		a.Warn("the previous backup of this cluster went to %s", previous)
@@ -79,57 +117,15 @@ func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
 	return "a NEW REPOSITORY"
 }
 
-func destinationFile(a *app.App, cluster string) string {
-	return filepath.Join(a.StateDir(), "destinations", cluster)
-}
-
-// encryptedSuffix ends the name of an empty file beside the destinationFile, if the last backup was encrypted.
-const encryptedSuffix = ".encrypted"
-
 // OtherDestination returns where this user has saved a cluster last, unless that is this folder. It is "" if that is
 // unknown, or if that backup was encrypted: a place for encrypted backups must not be offered for one in clear text.
 func OtherDestination(a *app.App, cluster, folder string) string {
-	if _, err := os.Stat(destinationFile(a, cluster) + encryptedSuffix); err == nil {
+	file := destinationFile(a.StateDir(), cluster)
+	if _, err := os.Stat(file + encryptedSuffix); err == nil {
 		return ""
 	}
-	previous, _ := regular.ReadFile(destinationFile(a, cluster), 4096)
-	if string(previous) == repository.PlaceOf(store.NewFolder(folder)) {
-		return ""
+	if previous := readRecord(file); previous != repository.PlaceOf(store.NewFolder(folder)) {
+		return previous
 	}
-	return string(previous)
-}
-
-// swapPrevious records where this user saves or archives a cluster, and returns the previous place, or "".
-// It ignores errors, because the record only improves a warning.
-func (d destination) swapPrevious(a *app.App, cluster string) string {
-	file := destinationFile(a, cluster)
-	if d.archive {
-		file += ".archive"
-	}
-	place, server := swapContent(file, d.place), swapContent(file+".server", d.server)
-	if place == d.place && server != "" && server != d.server {
-		return place + " at " + server
-	}
-	return place
-}
-
-// swapContent replaces the content of a small file, and returns the previous one.
-func swapContent(file, content string) string {
-	previous, _ := regular.ReadFile(file, 4096)
-	if string(previous) != content && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
-		_ = wholefile.Write(file, []byte(content), 0o600)
-	}
-	return string(previous)
-}
-
-// requireBackups returns an error for a location that is missing or has no backups. Credentials that only permit writing cannot
-// show that, and must not prevent the backup.
-func requireBackups(ctx context.Context, repo store.Store, location string) error {
-	switch exists, err := repository.HasClusters(ctx, repo); {
-	case exists, errors.Is(err, store.ErrDenied):
-		return nil
-	case err != nil:
-		return err
-	}
-	return hint.With(fmt.Errorf("no repository at %s", location), "check the path, and that its disk is mounted; for the first backup, omit --no-create")
+	return ""
 }

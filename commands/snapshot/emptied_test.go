@@ -31,6 +31,15 @@ func (g *generation) fill() {
 	}
 }
 
+// saveAfterLoss is save for a cluster that has lost data.
+func (g *generation) saveAfterLoss(mark string, flags ...string) (_ repository.Manifest, errs string) {
+	g.t.Helper()
+	g.run(0, "put", "mark", mark)
+	_, errs = g.run(3, append([]string{"snapshot", "save", g.repo}, flags...)...)
+	all, _ := listedNames(g.t, g.repo+output.ID(g.id)+"/")
+	return all[len(all)-1], errs
+}
+
 // reinstall starts the cluster without its data, at the same address and with a new ID.
 func (g *generation) reinstall() *generation {
 	g.t.Helper()
@@ -103,10 +112,10 @@ func TestTheAlertOutlastsARestoreOfTheEmptiedCluster(t *testing.T) {
 	old.fill()
 	full, _ := old.save("full")
 	old.run(0, "del", "", "--from-key", "--yes", "--force")
-	empty, _ := old.save("empty")
+	empty, _ := old.saveAfterLoss("empty")
 
 	wrong := old.restore(empty, false)
-	if _, errs := wrong.save("still empty"); !strings.Contains(errs, "instead of 12") {
+	if _, errs := wrong.saveAfterLoss("still empty"); !strings.Contains(errs, "instead of 12") {
 		t.Errorf("the first save does not warn: %s", errs)
 	}
 	wrong.wantAlert()
@@ -129,10 +138,10 @@ func TestTheAlertOutlastsARestoreUnderTheSameID(t *testing.T) {
 	g.fill()
 	full, _ := g.save("full")
 	g.run(0, "del", "", "--from-key", "--yes", "--force")
-	empty, _ := g.save("empty")
+	empty, _ := g.saveAfterLoss("empty")
 
 	g.restoreInPlace(empty)
-	restored, _ := g.save("still empty", "--supersede", empty.Lineage)
+	restored, _ := g.saveAfterLoss("still empty", "--supersede", empty.Lineage)
 	if !slices.Contains(restored.Apart, empty.Lineage) {
 		t.Fatalf("the restore has begun no other history of the cluster: %+v", restored)
 	}
@@ -152,9 +161,9 @@ func TestAClusterThatComesBackEmptyRaisesTheAlert(t *testing.T) {
 	full, _ := old.save("full")
 
 	empty := old.reinstall()
-	empty.save("empty")
+	empty.saveAfterLoss("empty")
 	empty.wantAlert()
-	empty.save("empty", "--continues", full.ClusterID)
+	empty.saveAfterLoss("empty", "--continues", full.ClusterID)
 	if !empty.pruneAfterTheHold(full) {
 		t.Fatal("the last backup with the keys was pruned")
 	}
@@ -173,7 +182,7 @@ func TestASmallClusterAtAnotherAddressRaisesNoAlertUntilItContinuesTheLargeOne(t
 	small.save("small")
 	small.wantNoAlert()
 
-	small.save("small", "--continues", full.ClusterID)
+	small.saveAfterLoss("small", "--continues", full.ClusterID)
 	small.wantAlert()
 
 	large.save("it still runs")
@@ -198,7 +207,7 @@ func TestKeysThatWereDeletedBeforeAreNotTheOldest(t *testing.T) {
 		}
 		expectRun(t, 0, "snapshot", "save", repo, "--endpoints", s.Endpoint)
 		must(s.Client.Delete(t.Context(), deleted, clientv3.WithPrefix()))(t)
-		expectRun(t, 0, "snapshot", "save", repo, "--endpoints", s.Endpoint)
+		expectRun(t, code, "snapshot", "save", repo, "--endpoints", s.Endpoint)
 		expectRun(t, code, "snapshot", "age", repo)
 	}
 }

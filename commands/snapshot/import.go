@@ -19,7 +19,7 @@ import (
 )
 
 // runImport is snapshot copy for a single file.
-func runImport(ctx context.Context, a *app.App, from, to *sources.RepoFlags, file *sources.Source, args []string, cluster string) (err error) {
+func runImport(ctx context.Context, a *app.App, from, to *sources.RepoFlags, file *sources.Source, args []string, copying snapshot.CopyOptions) (err error) {
 	if len(args) > 2 {
 		return cli.Usagef("%s is a file, so no NAME can follow", args[0])
 	}
@@ -32,12 +32,12 @@ func runImport(ctx context.Context, a *app.App, from, to *sources.RepoFlags, fil
 		return err
 	}
 	defer func() { err = errors.Join(err, src.Close()) }()
-	if src.Encrypted && len(codec.Recipients) == 0 {
-		return cli.Usage(hint.With(fmt.Errorf("%s is encrypted, but its copy would not be", args[0]), "add --encrypt-to"))
+	if src.Encrypted && len(codec.Recipients) == 0 && copying.RefuseClearText {
+		return cli.Usage(hint.With(fmt.Errorf("%s is encrypted, but its copy would not be", args[0]), "add --encrypt-to, or --allow-clear-text"))
 	}
-	opts := snapshot.ImportOptions{Codec: codec, Cluster: cluster, Modified: file.Single.Modified, ToolVersion: version.String()}
+	opts := snapshot.ImportOptions{Codec: codec, Cluster: copying.Cluster, Modified: file.Single.Modified, ToolVersion: version.String(), RefuseClearText: copying.RefuseClearText}
 	opts.Host, _ = os.Hostname() // optional
-	if m := src.Manifest; m != nil && cluster == "" {
+	if m := src.Manifest; m != nil && opts.Cluster == "" {
 		opts.Cluster, opts.Modified = m.ClusterID, m.CreatedAt
 	}
 	imported, err := snapshot.Import(ctx, src, repo, opts)

@@ -71,7 +71,7 @@ func (s *setup) save(ctx context.Context) (*repository.Manifest, error) {
 		job = a
 		return newSnapshotSaveCmd(a, flags)
 	}
-	args := []string{mainRepository, "--cluster", "--require-quorum", scheduler.NoPrune}
+	args := []string{mainRepository, "--cluster", "--require-quorum", "--no-create=false", scheduler.NoPrune}
 	if hasSaved := newestOfThisHost(ctx, s.listing.Of(s.clusterID)) != nil; hasSaved || (s.wasSetUp && s.cannotRead) {
 		args = append(args, scheduler.TestBackup)
 	}

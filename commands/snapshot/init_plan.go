@@ -140,6 +140,11 @@ func (s *setup) isInPlayground() bool { return settings.IsOfPlayground(s.file.Pa
 
 // planRepository joins the stored settings and the given ones.
 func (s *setup) planRepository(args []string) error {
+	if len(args) > 0 {
+		if err := s.flags.RefuseLocalTarget(args[0]); err != nil {
+			return err
+		}
+	}
 	for _, name := range settings.RepositorySettings() {
 		if s.a.Global.Variable(name) != "" { // the job does not have the variables of this shell
 			s.flags.FlagSet.Lookup(name).Changed = true

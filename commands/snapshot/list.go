@@ -263,8 +263,9 @@ func countEncrypted(all []*repository.Backup) (n int) {
 	return n
 }
 
+// isEncryptedBackup uses the name that a repository has given to the data only if the manifest cannot be read.
 func isEncryptedBackup(m *repository.Manifest) bool {
-	return strings.HasSuffix(m.Data, codec.AgeSuffix) || len(m.Recipients) > 0
+	return m.Encrypted() || (m.Schema == 0 && strings.HasSuffix(m.Data, codec.AgeSuffix))
 }
 
 func listTable(found *repository.Contents, now time.Time) ([]string, [][]string) {
@@ -333,6 +334,8 @@ func backupState(b *repository.Backup) string {
 		return "archived"
 	case b.Problem != "":
 		return b.Problem
+	case b.Corrupt:
+		return "from a corrupt member"
 	case !b.Quorum:
 		return "without quorum"
 	case !b.Good():

@@ -35,6 +35,7 @@ type outcome struct {
 	pruned      *retention.Pruned
 	target      sources.Target
 	unusual     string // see destination.check
+	counts      bool   // the run has done all its work, even if it fails for lost data
 }
 
 // report writes the metrics file and calls the ping URL. Both report success only if the result, and so the exit code,
@@ -70,11 +71,11 @@ func backupMetrics(o outcome, start, end time.Time, ok bool) []metricsfile.Gauge
 		quorum = 1
 	}
 	gauges = append(gauges, metricsfile.One("etcdkit_backup_quorum", "1 if the last backup was taken from a member with quorum, else 0.", quorum))
-	if !ok {
+	if !o.counts {
 		return gauges
 	}
 	return append(gauges,
-		metricsfile.One("etcdkit_backup_last_success_timestamp_seconds", "Time at which the last successful run ended.", float64(end.Unix())),
+		metricsfile.One("etcdkit_backup_last_success_timestamp_seconds", "Time at which the last run ended that succeeded, or only reported lost data.", float64(end.Unix())),
 		metricsfile.One("etcdkit_backup_size_bytes", "Size of the last backup before compression.", float64(m.SnapshotBytes)),
 		metricsfile.One("etcdkit_backup_stored_bytes", "Size of the last backup in storage.", float64(m.StoredBytes)),
 		metricsfile.One("etcdkit_backup_revision", "Lowest revision that the last backup can have.", float64(max(m.Revision, m.RevisionBefore))))

@@ -61,6 +61,7 @@ func exampleRepository(t *testing.T) *repositorytest.Memory {
 		time.Sleep(time.Until(time.Date(2026, 3, 6+i, 2, 0, 0, 0, time.UTC)))
 		repo.Add(t, 0, func(m *repository.Manifest) {
 			m.Name = repository.BaseName(m.CreatedAt, 1, fmt.Sprintf("%.4x", sha256.Sum256([]byte(m.Name))))
+			m.Recipients = []string{"age1"}
 			m.Data, m.Revision, m.SnapshotBytes, m.StoredBytes = m.Name+".db.zst.age", int64(4200+731*i), 6<<20, 1<<20
 			m.Writer, m.Files = repository.Writer{Host: host, Context: "prod"}, &repository.Files{StoredBytes: 1}
 			repo.Objects[m.FilesKey()] = []byte{0}

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,24 +50,28 @@ type saveFlags struct {
 	queue     bool
 	continues []string
 
-	destination destination     // set if the target is a repository
+	allowClearText bool
+
+	repo        store.Store     // set if the target is a repository
+	destination destination     // the same
 	ownFlags    func() []string // the typed ones, for a hint
 
-	isFirst bool // snapshot init saves: a new repository is expected
+	isFirst bool // snapshot init saves: a loss is only a warning
 	saved   *snapshot.Saved
 }
 
 const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a directory ending in /,
 s3://BUCKET/PREFIX/, azblob://CONTAINER/PREFIX/, @NAME of a configured
-repository, or - for standard output. Without it, the default repository.
-It prefers a healthy follower. The SHA-256 that etcd appends is checked before
-an upload completes. A file is replaced only by a newer snapshot of its cluster.
-The ping and the metrics file report success exactly if the exit code is 0.
+repository, or - for standard output. Without it, the default repository. It
+prefers a healthy follower, checks etcd's SHA-256, and replaces a file only by a
+newer snapshot of its cluster. The ping reports success only for exit code 0.
 
 Exit codes: 0 saved; 1 not saved, or saved but a file could not be read, or
-pruning or locking failed; 2 wrong usage or configuration; 4 saved, but without
-quorum (--require-quorum); 5 TARGET is a file that must not be replaced, or
-pruning or a backup without encryption was refused.`
+pruning or locking failed; 2 wrong usage or configuration; 3 saved, but the
+repository shows that the cluster has lost data; 4 saved, but without quorum or
+from a corrupt member (--require-quorum); 5 refused: TARGET is a file that must
+not be replaced, a configured directory has lost its backups, pruning would be
+unsafe, or clear text would begin (--allow-clear-text).`
 
 func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 	cmd := &cobra.Command{
@@ -74,14 +79,14 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 			CommonFlags("compress encrypt-to node-files keep-last keep-daily require-quorum keep-hourly metrics-file").
 			FlagGroup("What to save", "cluster node-files include require-quorum no-create skip-unchanged compress label overwrite continues").
 			FlagGroup("Which backups to keep", "keep no-prune queue "+sources.KeepFlagNames).
-			FlagGroup("Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until legal-hold").
+			FlagGroup("Encryption, signatures and locks", "encrypt-to allow-clear-text sign-with sign-password-file trust lock-until legal-hold").
 			FlagGroup("Monitoring", "metrics-file ping-url").
 			FlagGroup("Speed and time limits", "stage limit-upload hold-stream parallel part-size max-duration stall-timeout"),
 		Use:   "save [TARGET]",
 		Short: "Save a snapshot to a file, a directory, S3, Azure or a pipe",
 		Long:  saveHelp,
 		Example: "  etcdkit snapshot save backup.db\n" +
-			"  etcdkit snapshot save s3://backups/prod/ --compress zstd \\\n      --encrypt-to age1... --keep-hourly 48 --keep-daily 14\n" +
+			"  etcdkit snapshot save s3://backups/prod/ --encrypt-to age1... --keep-daily 14\n" +
 			"  etcdkit snapshot save - | ssh HOST 'cat > etcd.db'",
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotSave(ctx, a, f, args) }),
@@ -96,9 +101,10 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 	f.monitoring.bind(cmd.Flags())
 	a.OnBadSettings(cmd, func(err error) error { return f.report(cmd.Context(), a, outcome{}, a.Now(), err) })
 	fs := cmd.Flags()
+	bindAllowClearText(fs, &f.allowClearText)
 	fs.BoolVar(&f.cluster, "cluster", false, "consider all members of the cluster, not only --endpoints")
-	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum, but save anyway; implied by --ping-url and --metrics-file")
-	fs.BoolVar(&f.noCreate, "no-create", false, "fail if the repository has no backups yet, as with a mistyped path or an unmounted disk")
+	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no intact member has quorum, but save anyway; implied by --ping-url and --metrics-file")
+	fs.BoolVar(&f.noCreate, "no-create", false, "fail if the repository has no backups yet, as with a mistyped path or an unmounted disk; =false creates it even if it had backups")
 	fs.BoolVar(&f.noPrune, "no-prune", false, "ignore the --keep-* rules, also those of the repository, and delete no backup")
 	fs.StringSliceVar(&f.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	settings.Env(fs, "metrics-urls")
@@ -147,7 +153,9 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err != nil {
 		return err
 	}
-	opts.ClearText = func() error { return confirmClearText(a, f.Target) }
+	if err := f.checkAgeName(a, opts); err != nil {
+		return err
+	}
 	src, err := f.source(ctx, a)
 	if err != nil {
 		return err
@@ -163,13 +171,12 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 		return cli.Guard(err)
 	}
 	if err != nil {
-		return sources.StoreKind(err)
+		return explainClearText(a, sources.StoreKind(err), f.Target)
 	}
 	done.target, done.lockedUntil, f.saved = target, opts.Lock.Until, done.saved
 	if isFileInBucket(f.Target) && done.saved.NewRepository {
 		f.adviseOneRepository(a, target.Path)
 	} else if target.Kind == sources.Repository {
-		f.destination.expectsNew = f.isFirst
 		done.unusual = f.destination.check(a, done.saved)
 	}
 	if err := f.judge(done.saved); err != nil { // such a backup must not replace better ones
@@ -192,13 +199,19 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 			err = fmt.Errorf("backup %s was saved, but pruning failed: %w", done.saved.Manifest.Name, err)
 		}
 	}
-	return errors.Join(err, f.printSaved(a, done))
+	err = errors.Join(err, f.printSaved(a, done))
+	done.counts = err == nil
+	return errors.Join(err, f.checkLoss(ctx, a, done.saved))
 }
 
 // judge returns an error if a stored backup is not what the flags ask for.
 func (f *saveFlags) judge(saved *snapshot.Saved) error {
 	if (f.quorum || f.isMonitored()) && !saved.Manifest.Quorum { // snapshot age does not count this backup either
-		return cli.CannotTell(hint.With(errors.New("the backup was saved, but it may lack recent writes, because its member has no quorum"), "find out why:\n  etcdkit health"))
+		flaw := "it may lack recent writes, because its member has no quorum"
+		if saved.Manifest.Corrupt {
+			flaw = "it may have wrong data, because its member has the alarm CORRUPT"
+		}
+		return cli.CannotTell(hint.With(errors.New("the backup was saved, but "+flaw), "find out why:\n  etcdkit health"))
 	}
 	return omittedError(saved)
 }
@@ -217,13 +230,24 @@ func omittedError(saved *snapshot.Saved) error {
 		"make the files readable, or correct --include and --node-files; until then, saves do not prune")
 }
 
-// confirmClearText is called before a backup without encryption follows an encrypted one. It asks a person, and warns a job.
-func confirmClearText(a *app.App, target string) error {
-	a.Warn("this backup is not encrypted, although the newest backup in %s is; to encrypt it, add --encrypt-to RECIPIENT", target)
-	if !a.InTTY || !a.Live {
+// checkLoss returns a verdict for as long as snapshot age fails for lost data. The backup is stored, so any other error is a warning.
+func (f *saveFlags) checkLoss(ctx context.Context, a *app.App, saved *snapshot.Saved) error {
+	if !saved.IsCompared() || ctx.Err() != nil {
 		return nil
 	}
-	return a.Confirm("store all data of the cluster in clear text?")
+	err := repository.CheckLoss(ctx, f.repo, saved.Manifest.ClusterID, a.Now())
+	if !errors.Is(err, repository.ErrLoss) {
+		if err != nil && !errors.Is(err, store.ErrDenied) { // the credentials may only permit writing
+			a.Warn("cannot check whether the cluster has lost data: %v", err)
+		}
+		return nil
+	}
+	err = judgeLoss(fmt.Errorf("the backup was saved, but %w", err), f.Target)
+	if f.isFirst {
+		a.Warn("%v\n%s", err, hint.Of(err))
+		return nil
+	}
+	return err
 }
 
 // target returns where to save. A configured repository is resolved.
@@ -243,7 +267,7 @@ func (f *saveFlags) target(a *app.App, args []string) (target sources.Target, er
 		}
 		a.Remind("%s", advice)
 	}
-	if err := sources.Refuse(a, target.Text, sources.Targets); err != nil {
+	if err := cmp.Or(f.RefuseLocalTarget(target.Text), sources.Refuse(a, target.Text, sources.Targets)); err != nil {
 		return target, err
 	}
 	if target.Kind != sources.Repository {
@@ -399,17 +423,14 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 	case target.Kind == sources.Pipe:
 		return snapshot.SaveTo(ctx, src, a.Out, opts)
 	case target.Kind == sources.Repository:
-		repo, err := f.OpenTarget(ctx, a, target.Path)
+		repo, err := f.openDestination(ctx, a, target.Path, &opts)
 		if err != nil {
-			return nil, err
-		}
-		if err := f.checkNewRepository(ctx, repo, target.Path); err != nil {
 			return nil, err
 		}
 		if err := f.claim(ctx, a, repo); err != nil {
 			return nil, err
 		}
-		f.destination = newDestination(repo, f.Target)
+		f.repo = repo
 		saved, err := snapshot.Save(ctx, src, repo, opts)
 		if err == nil {
 			repository.RefreshIndex(ctx, repo, saved.Manifest.ClusterID)

@@ -107,7 +107,7 @@ func savedDetails(target sources.Target, saved *snapshot.Saved) string {
 	if saved.Included > 0 {
 		line += ", with " + output.Count(saved.Included, "file")
 	}
-	if isEncryptedBackup(m) {
+	if m.Encrypted() {
 		return line + ", encrypted"
 	}
 	return line + ", not encrypted"

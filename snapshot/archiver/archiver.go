@@ -209,7 +209,7 @@ func Run(ctx context.Context, o Options) (err error) {
 			a.updateIndex(ctx)
 		}
 		a.begun = a.begun || errors.Is(err, ErrLost) // the cluster has granted the lock, so the settings are right
-		if early := !a.begun && time.Since(started) < steady; ctx.Err() != nil || a.Once || (err != nil && early) || errors.Is(err, snapshot.ErrNotLocked) {
+		if early := !a.begun && time.Since(started) < steady; ctx.Err() != nil || a.Once || (err != nil && early) || isFinal(err) {
 			return err
 		}
 		if err != nil {
@@ -217,6 +217,11 @@ func Run(ctx context.Context, o Options) (err error) {
 		}
 		retry.wait(ctx)
 	}
+}
+
+// isFinal reports whether an error ends a run, because another attempt would not help.
+func isFinal(err error) bool {
+	return errors.Is(err, snapshot.ErrNotLocked) || errors.Is(err, snapshot.ErrClearText)
 }
 
 // archiveWithLock archives the cluster while this run holds the lock.
@@ -242,7 +247,7 @@ func (a *archiver) archiveWithLock(ctx context.Context) error {
 	err = a.archive(active)
 	ended()
 	a.observe(plan.LockEnded{})
-	if cause := context.Cause(active); errors.Is(cause, ErrLost) {
+	if cause := context.Cause(active); errors.Is(cause, ErrLost) || isFinal(cause) {
 		err = errors.Join(err, cause)
 	}
 	if ctx.Err() != nil && a.state().Need.Has(plan.Gap) {

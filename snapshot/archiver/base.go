@@ -321,6 +321,10 @@ func (a *archiver) keepBases(ctx context.Context) {
 			continue
 		}
 		_, err := a.saveIfDue(ctx)
+		if errors.Is(err, snapshot.ErrClearText) { // another writer has begun to encrypt
+			a.surveyor.endAttempt(err)
+			return
+		}
 		if err := cmp.Or(err, a.lockBases(ctx)); err != nil && ctx.Err() == nil {
 			a.warn("%v", err)
 			failed, wait = time.Now(), min(max(2*wait, time.Second), retryBase)

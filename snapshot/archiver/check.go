@@ -94,24 +94,23 @@ func (a *archiver) checkSignature(ctx context.Context, base *repository.Backup) 
 	return true
 }
 
-// checkRecipients makes a new base due if a recipient of this run could not restore the end of the log. base and newest can be nil.
-func (a *archiver) checkRecipients(base *repository.Manifest, newest *changelog.Manifest) {
+// checkRecipients makes a new base due if a recipient of this run could not restore the end of the log. It refuses to
+// continue an encrypted end in clear text. base and newest can be nil.
+func (a *archiver) checkRecipients(base *repository.Manifest, newest *changelog.Manifest) error {
 	var used [][]string
 	if base != nil {
 		used = append(used, base.Recipients)
 	}
-	if newest != nil {
+	if newest != nil && (base == nil || (newest.Lineage == base.Lineage && newest.Last > base.EarliestRevision())) { // else a restore needs only the base
 		used = append(used, newest.Recipients)
 	}
-	if len(a.Save.RecipientNames()) == 0 && len(slices.Concat(used...)) > 0 {
-		a.warn("new changes are NOT ENCRYPTED, but the earlier ones in the archive are; to encrypt them, restart with --encrypt-to")
-	}
-	if base != nil && newest != nil && (newest.Lineage != base.Lineage || newest.Last <= base.EarliestRevision()) { // a restore needs only the base
-		used = used[:1]
+	if a.Save.GuardsClearText() && len(slices.Concat(used...)) > 0 {
+		return fmt.Errorf("%w: the newest backup or change of this cluster in %s is encrypted", snapshot.ErrClearText, a.Repository.URL())
 	}
 	for _, recipients := range used {
 		a.requireRecipients(recipients)
 	}
+	return nil
 }
 
 // requireRecipients makes a new base due unless the recipients of a base or a segment include those of this run.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
@@ -69,7 +68,7 @@ func (a *archiver) archive(ctx context.Context) error {
 		if !a.endLogAt(err) {
 			endpoints := len(a.endpoints.list())
 			failures++
-			if ((a.Once || !a.begun) && failures > endpoints) || errors.Is(err, snapshot.ErrNotLocked) {
+			if ((a.Once || !a.begun) && failures > endpoints) || isFinal(err) {
 				return err
 			}
 			next := "retrying"

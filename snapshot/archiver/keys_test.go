@@ -1,7 +1,9 @@
 package archiver_test
 
 import (
+	"context"
 	"crypto/rand"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -11,9 +13,11 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
@@ -121,10 +125,41 @@ func TestAnEncryptedBaseWithoutALogIsNotContinuedSilently(t *testing.T) {
 	t.Parallel()
 	r := newEncryptedRig(t)
 	r.once()
+	r.loseKey()
+	r.wantRefusal()
+}
+
+// loseKey removes the recipients, although nobody has asked for clear text.
+func (r *rig) loseKey() {
 	r.Save.Recipients = nil
-	r.once()
-	if !r.reported("new changes are NOT ENCRYPTED") {
-		t.Errorf("no warning: %q", r.events)
+	r.Save.LastSave = func(string) repository.Encryption { return repository.NoneKnown }
+}
+
+func (r *rig) wantRefusal() {
+	r.t.Helper()
+	opts := r.Options
+	opts.Once = true
+	if err := archiver.Run(r.t.Context(), opts); !errors.Is(err, snapshot.ErrClearText) {
+		r.t.Errorf("got %v, want a refusal of clear text", err)
+	}
+}
+
+func TestARunInClearTextEndsAtItsNextBaseAfterAnEncryptedBackup(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	encrypted := r.Save
+	r.loseKey()
+	r.BaseEvery = time.Second
+	ended := make(chan error, 1)
+	go func() { ended <- archiver.Run(t.Context(), r.Options) }()
+	r.awaitLog()
+	etcdtest.Until(t, "the end of the run", func(ctx context.Context) bool {
+		_, _ = snapshot.Save(ctx, r.Source, r.Repository, encrypted) // a base that has begun before it can end after it
+		r.write(1)
+		return len(ended) > 0
+	})
+	if err := <-ended; !errors.Is(err, snapshot.ErrClearText) {
+		t.Errorf("got %v, want a refusal of clear text", err)
 	}
 }
 

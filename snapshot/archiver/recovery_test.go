@@ -347,8 +347,7 @@ func TestAnEncryptedLogContinuesWithoutATemporaryCopy(t *testing.T) {
 	}
 }
 
-// The first unencrypted backup after an encrypted one warns. It is not refused, because the backup matters more.
-func TestTheEndOfEncryptionIsReported(t *testing.T) {
+func TestClearTextBeginsOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	id, err := age.GenerateX25519Identity()
@@ -358,21 +357,17 @@ func TestTheEndOfEncryptionIsReported(t *testing.T) {
 		r.once()
 		r.write(2)
 	}
-	if r.reported("NOT ENCRYPTED") {
-		t.Errorf("an encrypted log got a warning: %q", r.events)
+	r.loseKey()
+	if _, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save); !errors.Is(err, snapshot.ErrClearText) {
+		t.Errorf("got %v, want a refusal of clear text", err)
 	}
-	r.Save.Recipients = nil
-	for _, want := range []bool{true, false} {
-		saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
-		fail(t, err)
-		if strings.Contains(strings.Join(saved.Warnings, " "), "NOT ENCRYPTED") != want {
-			t.Errorf("a backup has the warnings %q; want one about encryption: %t", saved.Warnings, want)
-		}
-	}
+	r.wantRefusal()
+
+	r.Save.LastSave = nil
+	r.saveBackup()
+	r.loseKey()
+	r.saveBackup()
 	r.once()
-	if !r.reported("NOT ENCRYPTED") {
-		t.Errorf("the log continues without a warning: %q", r.events)
-	}
 }
 
 // list and verify --chain show the gap after a run that was killed before its first segment, so the next run must report it, too.

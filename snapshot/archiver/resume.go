@@ -46,7 +46,9 @@ func (a *archiver) resume(ctx context.Context) error {
 	if err := a.checkProtection(ctx, stored.latest, stored.segment); err != nil {
 		return err
 	}
-	a.checkRecipients(stored.latest, stored.segment)
+	if err := a.checkRecipients(stored.latest, stored.segment); err != nil {
+		return err
+	}
 	a.writer = changelog.Writer{Host: a.Save.Host, Epoch: 1}
 	if stored.segment != nil {
 		a.writer.Epoch += stored.segment.Writer.Epoch

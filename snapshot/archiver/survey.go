@@ -135,6 +135,13 @@ func (s *surveyor) setRestart(restart func(error)) {
 	s.restart = restart
 }
 
+// endAttempt ends the present attempt with a cause.
+func (s *surveyor) endAttempt(cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.restart(cause)
+}
+
 // connectLock returns a client for the lock. Each survey updates its endpoints.
 func (a *archiver) connectLock(ctx context.Context) (client *clientv3.Client, err error) {
 	a.survey(ctx)

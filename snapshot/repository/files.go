@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,18 +98,4 @@ func (b *Backup) filesKeys() []string {
 		return nil
 	}
 	return []string{b.Key(b.Name + FilesSuffix)}
-}
-
-// NewestIsEncrypted reports whether the names show that the newest backup of any cluster is encrypted.
-func (l *Listing) NewestIsEncrypted() bool {
-	if len(l.Manifests) == 0 {
-		return false
-	}
-	newest := l.Manifests[0]
-	for _, o := range l.Manifests {
-		if cmp.Or(o.At.Compare(newest.At), o.Arrived.Compare(newest.Arrived)) > 0 { // names have a precision of one second
-			newest = o
-		}
-	}
-	return filepath.Ext(l.Assume(newest, "").Data) == codec.AgeSuffix
 }

@@ -56,6 +56,8 @@ type Manifest struct {
 	Quorum         bool   `json:"quorum"`
 	EtcdVersion    string `json:"etcdVersion"`
 	StorageVersion string `json:"storageVersion,omitempty"`
+	// Corrupt means that the member had the alarm CORRUPT. Quorum is then false, so that the backup does not count as good.
+	Corrupt bool `json:"corrupt,omitempty"`
 
 	// Examined is true if every page and revision was checked when the backup was taken.
 	// Manifests of earlier versions do not have it.

@@ -20,7 +20,7 @@ type runnable struct {
 const (
 	dryRun = "--dry-run"
 	// unencrypted ends the question before a backup without a configured repository.
-	unencrypted = " It contains all data of the cluster. Unless ETCDKIT_ENCRYPT_TO is set, it is NOT ENCRYPTED, even if earlier backups are."
+	unencrypted = " It contains all data of the cluster. Unless ETCDKIT_ENCRYPT_TO is set, it is NOT ENCRYPTED."
 )
 
 // runnableOf returns a command as the view runs it. ok is false for one that needs a shell, another host or a value of

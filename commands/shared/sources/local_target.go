@@ -1,0 +1,34 @@
+package sources
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+)
+
+// RefuseLocalTarget returns a usage error for a target that is meant as a bucket, but would be in the working directory.
+func (f *RepoFlags) RefuseLocalTarget(text string) error {
+	if text == "-" || strings.HasPrefix(text, "@") || filepath.IsAbs(text) || fromRestic(text) != "" || store.IsRemote(text) || store.CheckPath(text) != nil {
+		return nil
+	}
+	remote := regexp.MustCompile(`^[A-Za-z][\w.@-]+:`).FindString(text) // as for rclone or scp
+	path := strings.TrimPrefix(filepath.ToSlash(text[len(remote):]), "./")
+	for _, kind := range []struct{ flag, scheme string }{{"s3-endpoint", "s3://"}, {"azure-endpoint", "azblob://"}} {
+		if f.FlagSet.Changed(f.prefix + kind.flag) {
+			return cli.Usage(hint.With(fmt.Errorf("--%s%s requires a bucket, but %s is a path in the working directory", f.prefix, kind.flag, text),
+				"for the bucket, write %s%s; for the path, omit the flag", kind.scheme, path))
+		}
+	}
+	isRemoteFolder := remote != "" && regexp.MustCompile(`^[A-Za-z].*/$`).MatchString(path) // a time of day has a colon, too
+	if _, err := os.Stat(text); err != nil && isRemoteFolder {
+		return cli.Usage(hint.With(fmt.Errorf("%s would be a new directory in the working directory", text),
+			"for a bucket, write s3://%s, and add --%ss3-endpoint; for a directory with this name, write ./%s", path, f.prefix, text))
+	}
+	return nil
+}
