@@ -47,7 +47,7 @@ type applyOptions struct {
 func (o *applyOptions) bind(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what differs, but change and test nothing")
 	cmd.Flags().BoolVar(&o.retest, "test", false, "make a test run even if nothing differs")
-	cmd.Flags().BoolVar(&o.allowsClearText, clearTextFlag, false, "let a backup job that has encrypted so far store clear text")
+	cmd.Flags().BoolVar(&o.allowsClearText, clearTextFlag, false, "let a backup job begin to store clear text: after encrypted backups, or with Secrets in a bucket")
 }
 
 func newApplyCmd(a *app.App) *cobra.Command {

@@ -267,6 +267,9 @@ func (in *Installation) writeDraft(kind scheduler.Kind) error {
 	if in.creates {
 		values["no-create"] = []string{"false"}
 	}
+	if in.allowsClearText && kind == scheduler.Backup { // later runs find the unencrypted backup of this one
+		values[clearTextFlag] = []string{"true"}
+	}
 	own, _ := file.Settings(in.name, nil, nil) // resolve has checked them
 	maps.Copy(values, own)
 	draft, err := jobfile.Parse(in.d.path(draftFile), nil)
