@@ -24,7 +24,8 @@ can set the key with ETCDKIT_WATCH_KEY and ETCDKIT_WATCH_RANGE_END (or
 ETCDCTL_...).
 
 If its member restarts or has no leader, the watch resumes at the next revision.
-It fails if no leader returns within a minute.
+It follows the progress of the cluster, so it can also resume if its keys have
+not changed since a compaction. It fails if no leader returns within a minute.
 
 Kubernetes objects are binary, so a terminal gets only their size.
 "etcdkit kube get --watch" decodes them.
@@ -88,8 +89,8 @@ func runWatch(ctx context.Context, t *tree, args []string, opts watchOptions) er
 		return coded(exitBadArgs, err)
 	}
 	t.Endless()
-	view := &watchView{t: t, exec: target.exec}
-	if err := view.show(ctx, t.watch(ctx, client, key, opts.rev, watchOpts)); err != nil {
+	view := t.watch(ctx, client, key, opts, watchOpts, target.exec)
+	if err := view.show(ctx); err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
@@ -101,12 +102,16 @@ func runWatch(ctx context.Context, t *tree, args []string, opts watchOptions) er
 	return codedf(exitInterrupted, "watch is canceled by the server")
 }
 
-// watch starts a watch. Natively, it outlasts the restart of a member, and ends with the client.
-func (t *tree) watch(ctx context.Context, client *clientv3.Client, key string, from int64, opts []clientv3.OpOption) clientv3.WatchChan {
+// watch starts a watch, and returns its view. Natively, it outlasts the restart of a member, and ends with the client.
+func (t *tree) watch(ctx context.Context, client *clientv3.Client, key string, o watchOptions, opts []clientv3.OpOption, exec []string) *watchView {
+	v := &watchView{t: t, exec: exec, showsProgress: o.progress}
 	if t.upstream() {
-		return client.Watch(clientv3.WithRequireLeader(ctx), key, opts...)
+		v.responses = client.Watch(clientv3.WithRequireLeader(ctx), key, opts...)
+		return v
 	}
-	return etcd.Watch(client.Ctx(), client, key, from, opts...)
+	v.watcher = etcd.NewProgressWatcher(client)
+	v.responses = etcd.Watch(client.Ctx(), v.watcher, key, o.rev, opts...)
+	return v
 }
 
 // variable returns a setting that has no flag. Natively, ETCDKIT_NAME overrides
@@ -125,7 +130,7 @@ type session struct {
 	t                *tree
 	client           *clientv3.Client
 	envKey, envRange string
-	watches          int
+	watches          []*watchView
 	failed           chan error // the first failed watch ends all watches
 	typed            bool       // a person types the lines, and can correct a mistake
 }
@@ -201,7 +206,7 @@ func readLines(ctx context.Context, r io.Reader, to chan<- input) {
 // handle runs the command on a line. It returns true at the end of the input.
 func (s *session) handle(ctx context.Context, in input) (done bool, err error) {
 	if in.err != nil {
-		if errors.Is(in.err, io.EOF) && !s.t.upstream() && s.watches > 0 {
+		if errors.Is(in.err, io.EOF) && !s.t.upstream() && len(s.watches) > 0 {
 			return true, nil
 		}
 		return true, codedf(exitInvalidInput, "error reading watch request line: %w", in.err)
@@ -215,7 +220,7 @@ func (s *session) handle(ctx context.Context, in input) (done bool, err error) {
 	case len(words) == 0:
 		fmt.Fprintf(s.t.Err, "Invalid command: %s (watch and progress supported)\n", line)
 	case words[0] == "progress":
-		return false, s.client.RequestProgress(clientv3.WithRequireLeader(ctx))
+		return false, s.requestProgress(clientv3.WithRequireLeader(ctx))
 	case words[0] != "watch" && !s.t.upstream():
 		fmt.Fprintf(s.t.Err, "unknown command %q; type watch KEY, or progress\n", words[0])
 	case words[0] != "watch":
@@ -230,6 +235,18 @@ func (s *session) handle(ctx context.Context, in input) (done bool, err error) {
 	return false, nil
 }
 
+// requestProgress makes each watch print its progress once.
+func (s *session) requestProgress(ctx context.Context) error {
+	if s.t.upstream() {
+		return s.client.RequestProgress(ctx)
+	}
+	for _, v := range s.watches {
+		v.owesProgress.Store(true)
+		_ = v.watcher.RequestProgress(ctx) // a watch that has failed reports that itself
+	}
+	return nil
+}
+
 func (s *session) watch(ctx context.Context, line string, words []string) error {
 	target, opts, err := parseWatchLine(words, s.envKey, s.envRange, s.t.upstream())
 	if err != nil {
@@ -240,11 +257,10 @@ func (s *session) watch(ctx context.Context, line string, words []string) error 
 		fmt.Fprintf(s.t.Err, "Invalid command %s (%v)\n", line, s.t.inDialect(err))
 		return nil
 	}
-	s.watches++
-	events := s.t.watch(ctx, s.client, key, opts.rev, watchOpts)
-	view := &watchView{t: s.t, exec: target.exec}
+	view := s.t.watch(ctx, s.client, key, opts, watchOpts, target.exec)
+	s.watches = append(s.watches, view)
 	go func() {
-		err := view.show(ctx, events)
+		err := view.show(ctx)
 		if err == nil && !s.t.upstream() && ctx.Err() == nil {
 			err = view.cancelled
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -18,13 +19,21 @@ type watchView struct {
 	t         *tree
 	exec      []string
 	cancelled error // why the server ended the watch
+
+	responses     clientv3.WatchChan
+	watcher       clientv3.Watcher // natively, each watch has its own
+	showsProgress bool             // print every progress notification
+	owesProgress  atomic.Bool      // print the next one
 }
 
 // printing serializes the output of parallel watches.
 type printing struct{ sync.Mutex }
 
-func (v *watchView) show(ctx context.Context, events clientv3.WatchChan) error {
-	for resp := range events {
+func (v *watchView) show(ctx context.Context) error {
+	if v.watcher != nil {
+		defer v.watcher.Close()
+	}
+	for resp := range v.responses {
 		if err := v.print(resp); err != nil {
 			return err
 		}
@@ -61,6 +70,9 @@ func (v *watchView) print(resp clientv3.WatchResponse) error {
 // printNative prints one line per response in json, and one document in yaml. In simple,
 // progress notifications go to standard error.
 func (v *watchView) printNative(resp clientv3.WatchResponse) error {
+	if resp.IsProgressNotify() && !v.showsProgress && !v.owesProgress.Swap(false) {
+		return nil
+	}
 	r := v.t.watchResult(resp)
 	switch v.t.Format {
 	case output.JSON:

@@ -22,11 +22,11 @@ const (
 
 // Watch watches a key from a revision on, or from now on if that is 0. etcd ends a watch on a member without a leader, such as one
 // that has just restarted. Watch then resumes at the next revision, unless no leader returns within leaderWait. A watch that has
-// never started fails at once.
+// never started fails at once. The responses always include the progress, for which a [NewProgressWatcher] also asks.
 func Watch(ctx context.Context, watcher clientv3.Watcher, key string, from int64, opts ...clientv3.OpOption) clientv3.WatchChan {
 	w := &resumingWatch{next: from, out: make(chan clientv3.WatchResponse)}
 	open := func() clientv3.WatchChan {
-		return watcher.Watch(clientv3.WithRequireLeader(ctx), key, append(slices.Clip(opts), clientv3.WithRev(w.next), clientv3.WithCreatedNotify())...)
+		return watcher.Watch(clientv3.WithRequireLeader(ctx), key, append(slices.Clip(opts), clientv3.WithRev(w.next), clientv3.WithCreatedNotify(), clientv3.WithProgressNotify())...)
 	}
 	first := open() // the caller may rely on the watch as soon as Watch returns
 	go func() {
