@@ -28,6 +28,9 @@ shows the number of keys and asks for confirmation. Without a terminal, it
 requires --yes. Deleted keys cannot be restored without a snapshot, so take one
 first.
 
+Two keys are the ends of a range, not a list. On a terminal, the command asks
+before it deletes that range, unless you add --range.
+
   etcdkit del color
   etcdkit del --prefix /app/ --dry-run
   etcdkit del --prefix /app/ --prev-kv
@@ -62,7 +65,7 @@ func (o *delOptions) bind(fs *pflag.FlagSet) {
 	fs.BoolVar(&o.prefix, "prefix", false, "delete all keys that begin with <key>")
 	fs.BoolVar(&o.prevKV, "prev-kv", false, "also print the deleted keys and values")
 	fs.BoolVar(&o.fromKey, "from-key", false, "delete all keys from <key> on, in byte order")
-	fs.BoolVar(&o.isRange, "range", false, "skip etcdctl's pause before it deletes a range; etcdkit never pauses")
+	fs.BoolVar(&o.isRange, "range", false, "confirm that two keys are a range, which skips etcdctl's pause and etcdkit's question")
 }
 
 func runDel(ctx context.Context, t *tree, args []string, opts delOptions) error {
@@ -70,14 +73,43 @@ func runDel(ctx context.Context, t *tree, args []string, opts delOptions) error 
 	if err != nil {
 		return err
 	}
+	mayMeanList := len(args) == 2 && !opts.isRange && t.InTTY
 	if opts.dryRun {
-		return t.previewDel(ctx, op, opts.prevKV)
+		return t.previewDel(ctx, op, opts.prevKV, mayMeanList)
 	}
-	resp, err := t.write(ctx, op, false)
+	resp, err := t.write(ctx, op, func(client *clientv3.Client) error {
+		question, err := t.delQuestion(ctx, client, op, mayMeanList)
+		if question == "" {
+			return err
+		}
+		return t.confirmChange(question)
+	})
 	if err != nil {
 		return err
 	}
 	return t.print(t.delResult((*pb.DeleteRangeResponse)(resp.Del())))
+}
+
+// delQuestion returns the question to ask before a deletion, or "". mayMeanList is true if the user may have taken the ends
+// of the range for a list of two keys.
+func (t *tree) delQuestion(ctx context.Context, client *clientv3.Client, op clientv3.Op, mayMeanList bool) (string, error) {
+	if t.Global.Yes {
+		return "", nil
+	}
+	if question, err := t.touches(ctx, client, op); question != "" || err != nil || !mayMeanList {
+		return question, err
+	}
+	ctx, cancel := t.Timeout(ctx)
+	defer cancel()
+	count, _, err := countKeys(ctx, client, op)
+	if err != nil {
+		return "", err
+	}
+	keys := "an unknown number of keys"
+	if count >= 0 {
+		keys = output.Count(int(count), "key")
+	}
+	return fmt.Sprintf("delete %s: the whole range from %q up to, but not including, %q?", keys, op.KeyBytes(), op.RangeBytes()), nil
 }
 
 // op returns the request. Upstream waits for two seconds first if the end of the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -16,7 +17,7 @@ import (
 const previewedKeys = 10
 
 // previewDel shows what a deletion would remove. withValues reads all keys and their values, as --prev-kv does.
-func (t *tree) previewDel(ctx context.Context, del clientv3.Op, withValues bool) error {
+func (t *tree) previewDel(ctx context.Context, del clientv3.Op, withValues, mayMeanList bool) error {
 	opts := []clientv3.OpOption{clientv3.WithRange(string(del.RangeBytes()))}
 	if !withValues {
 		opts = append(opts, clientv3.WithKeysOnly(), clientv3.WithLimit(previewedKeys))
@@ -26,12 +27,20 @@ func (t *tree) previewDel(ctx context.Context, del clientv3.Op, withValues bool)
 		if err != nil {
 			return err
 		}
-		return t.print(t.delPreview(found, withValues))
+		question, err := t.delQuestion(ctx, client, del, mayMeanList)
+		if err != nil {
+			return err
+		}
+		question = strings.TrimSuffix(question, "?")
+		if question != "" {
+			defer t.Note("without --dry-run, this requires a confirmation or --yes: %s", question)
+		}
+		return t.print(t.delPreview(found, withValues, question))
 	})
 }
 
 // delPreview has the fields of a real deletion, but its text cannot be mistaken for one.
-func (t *tree) delPreview(found *clientv3.GetResponse, withValues bool) result {
+func (t *tree) delPreview(found *clientv3.GetResponse, withValues bool, question string) result {
 	resp := &pb.DeleteRangeResponse{Header: found.Header, Deleted: found.Count}
 	if withValues {
 		resp.PrevKvs = found.Kvs
@@ -40,9 +49,10 @@ func (t *tree) delPreview(found *clientv3.GetResponse, withValues bool) result {
 	r.routine = false
 	r.json = struct {
 		*pb.DeleteRangeResponse
-		Deleted int64 `json:"deleted"` // also if it is 0
-		DryRun  bool  `json:"dryRun"`
-	}{resp, found.Count, true}
+		Deleted      int64  `json:"deleted"` // also if it is 0
+		DryRun       bool   `json:"dryRun"`
+		Confirmation string `json:"confirmation,omitempty"` // what a real run asks
+	}{resp, found.Count, true, question}
 	r.simple = func(w io.Writer) {
 		for _, kv := range found.Kvs {
 			if withValues {

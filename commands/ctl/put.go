@@ -67,7 +67,8 @@ func runPut(ctx context.Context, t *tree, args []string, opts putOptions) error 
 	if err != nil {
 		return err
 	}
-	resp, err := t.write(ctx, op, len(args) == 1 && !opts.ignoreValue)
+	stdinIsData := len(args) == 1 && !opts.ignoreValue
+	resp, err := t.write(ctx, op, func(client *clientv3.Client) error { return t.guard(ctx, client, stdinIsData, op) })
 	if err != nil {
 		return err
 	}

@@ -20,9 +20,9 @@ func (t *tree) request(ctx context.Context, do func(context.Context, *clientv3.C
 	return do(bounded, client)
 }
 
-// write makes one request that changes keys. Natively, dangerous requests must be
-// confirmed first. stdinIsData is true if data was read from standard input.
-func (t *tree) write(ctx context.Context, op clientv3.Op, stdinIsData bool) (resp clientv3.OpResponse, err error) {
+// write makes one request that changes keys. Natively, guard runs first, to have
+// a dangerous request confirmed.
+func (t *tree) write(ctx context.Context, op clientv3.Op, guard func(*clientv3.Client) error) (resp clientv3.OpResponse, err error) {
 	reqCtx, cancel := t.Timeout(ctx)
 	defer cancel()
 	client, err := t.client(ctx)
@@ -31,7 +31,7 @@ func (t *tree) write(ctx context.Context, op clientv3.Op, stdinIsData bool) (res
 	}
 	defer client.Close()
 	if !t.upstream() {
-		if err := t.guard(ctx, client, stdinIsData, op); err != nil {
+		if err := guard(client); err != nil {
 			return resp, err
 		}
 		reqCtx, cancel = t.Timeout(ctx) // the confirmation may have taken a while

@@ -38,9 +38,17 @@ func (t *tree) guard(ctx context.Context, client *clientv3.Client, stdinIsData b
 		if stdinIsData {
 			return app.Unconfirmed(touch)
 		}
-		if err := t.Confirm(touch); err != nil {
-			return hint.With(err, "save a snapshot first, then add --yes to the command:\n  etcdkit snapshot save before.db")
+		if err := t.confirmChange(touch); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// confirmChange asks before a change that only a snapshot can undo.
+func (t *tree) confirmChange(question string) error {
+	if err := t.Confirm(question); err != nil {
+		return hint.With(err, "save a snapshot first, then add --yes to the command:\n  etcdkit snapshot save before.db")
 	}
 	return nil
 }
@@ -149,17 +157,36 @@ func countKeys(ctx context.Context, client *clientv3.Client, op clientv3.Op) (co
 	return resp.Count, resp.Header.ClusterId, nil
 }
 
-// coversAllKeys reports whether op's range, which has count keys, holds all keys. A user
+// ownPrefix is where etcdkit keeps its locks and notes.
+const ownPrefix = "etcdkit/"
+
+// coversAllKeys reports whether op's range, which has count keys, holds all keys except etcdkit's own. A user
 // who may not count all keys may not delete them either.
 func coversAllKeys(ctx context.Context, client *clientv3.Client, op clientv3.Op, count int64) (bool, error) {
 	if wholeKeyspace(op) || len(op.RangeBytes()) == 0 || count <= 0 {
 		return wholeKeyspace(op), nil
 	}
-	resp, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly())
+	all, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly())
 	if err != nil {
 		return false, unlessDenied(err)
 	}
-	return resp.Count == count, nil
+	// All counts are from one revision, because a single write in between would hide the danger.
+	atRevision, from, end := clientv3.WithRev(all.Header.GetRevision()), op.KeyBytes(), op.RangeBytes()
+	inRange, err := client.Get(ctx, string(from), clientv3.WithRange(string(end)), clientv3.WithCountOnly(), atRevision)
+	if err != nil {
+		return false, err
+	}
+	own, err := client.Get(ctx, ownPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(), atRevision)
+	if err != nil {
+		return false, err
+	}
+	spared := all.Count - inRange.Count
+	for _, kv := range own.Kvs {
+		if bytes.Compare(kv.Key, from) < 0 || (!bytes.Equal(end, []byte{0}) && bytes.Compare(kv.Key, end) >= 0) {
+			spared--
+		}
+	}
+	return spared == 0 && all.Count > own.Count, nil
 }
 
 // wholeKeyspace reports whether op's range has no limits.
