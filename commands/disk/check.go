@@ -72,8 +72,9 @@ is borderline if any other round misses a limit; the exit code stays 0.
 
 Exit codes: 0 fast enough; 1 failed; 2 wrong usage; 3 below etcd's minimum (p99
 below 10 ms, 50 IOPS, 10 MB/s) or below a --require limit; 4 DIR cannot be
-measured, or a limit needs full speed or other flags; 5 a running etcd uses the
-disk, or may use it and --pattern or --jobs does not allow a reduced load.`,
+measured, its disk is not mounted, or a limit needs full speed or other flags; 5
+a running etcd uses the disk, or may use it and --pattern or --jobs does not
+allow a reduced load.`,
 		Example: "  etcdkit disk check /var/lib/etcd\n" +
 			"  etcdkit disk check /mnt/new --require p99=10ms,iops=500 -o json",
 		Args: app.Named(cobra.MaximumNArgs(1)),
@@ -115,7 +116,9 @@ func runDiskCheck(ctx context.Context, a *app.App, f diskFlags, args []string) e
 	report.Host, _ = os.Hostname()
 	report.Tool = toolversion.String()
 	readNeighbours(ctx, a, report)
-	warnOfMissingDisk(a, opts.Dir, report)
+	if missing := checkMounted(a, opts.Dir, report); missing != nil && (err == nil || errors.Is(err, disk.ErrTooSlow)) {
+		err = missing
+	}
 	if old != nil {
 		report.CompareWith(old)
 	}
@@ -127,12 +130,16 @@ func runDiskCheck(ctx context.Context, a *app.App, f diskFlags, args []string) e
 	return errors.Join(a.Print(diskResult(report, errors.Join(err, pageErr))), pageErr, a.Shown(err))
 }
 
-// warnOfMissingDisk adds a warning if the disk that is meant for a directory is not the one that was measured.
-func warnOfMissingDisk(a *app.App, dir string, r *disk.Report) {
+// checkMounted adds a warning and returns an error if the disk that is meant for a directory is not the one that was measured.
+func checkMounted(a *app.App, dir string, r *disk.Report) error {
 	dir, _ = filepath.Abs(dir) // without a working directory, no disk is found
-	if missing := distro.UnmountedAt(a.Machine, dir); missing.Point != "" {
-		r.Warnings = append(r.Warnings, disk.Warning{Name: "unmounted", Text: missing.String() + ", so this result is that of another disk"})
+	missing := distro.UnmountedAt(a.Machine, dir)
+	if missing.Point == "" {
+		return nil
 	}
+	text := missing.String() + ", so this result is that of another disk"
+	r.Warnings = append(r.Warnings, disk.Warning{Name: "unmounted", Text: text})
+	return cli.CannotTell(hint.With(errors.New(text), "stop any etcd that uses the directory, mount the disk, and check again:\n%s%s", hint.Indent, missing.Mount))
 }
 
 // measureDisk measures the disk and shows the progress.

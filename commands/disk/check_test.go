@@ -42,7 +42,7 @@ func TestDiskCheckFindsTheDataDirectoryDespiteEndpoints(t *testing.T) {
 	}
 }
 
-func TestDiskCheckWarnsOfADiskThatIsNotMounted(t *testing.T) {
+func TestDiskCheckCannotJudgeADiskThatIsNotMounted(t *testing.T) {
 	need.FirstTier(t)
 	var out, errs strings.Builder
 	env := clitest.NewEnv(t, nil, &out, &errs)
@@ -55,8 +55,8 @@ func TestDiskCheckWarnsOfADiskThatIsNotMounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	args := strings.Fields("etcdkit disk check --size 276000 --rounds 1 --duration 10m --skip-bandwidth --force --require p99=1h -o json")
-	if code := commands.Main(t.Context(), append(args, env.Machine.Path(dir)), env); code != 0 || !strings.Contains(out.String(), "but it is not mounted") {
-		t.Errorf("exit code %d, want 0 and a warning:\n%s%s", code, &out, &errs)
+	if code := commands.Main(t.Context(), append(args, env.Machine.Path(dir)), env); code != 4 || !strings.Contains(out.String(), "but it is not mounted") || !strings.Contains(errs.String(), "mount "+dir) {
+		t.Errorf("exit code %d, want 4 and how to mount the disk:\n%s%s", code, &out, &errs)
 	}
 }
 
