@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -11,7 +12,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -34,15 +37,19 @@ Exit codes: 0 listed, even if no alarm is active; 1 failed; 2 wrong usage.`),
 		}),
 	}
 	disarm := &cobra.Command{
-		Annotations: app.Changes(0, app.Unguarded),
+		Annotations: app.Changes(0, app.Guarded),
 		Use:         "disarm", Short: "Disarm all alarms",
 		Long: t.details(`Disarms all alarms and prints those that were active. It does not remove their
 cause. After NOSPACE, free space first: "etcdkit alarm recover" does both. After
 CORRUPT, replace the corrupt member first: "etcdkit check consistency" finds it.
 
+While CORRUPT is active, the command makes that check itself. It refuses if the
+data of the members differs, or if it cannot compare all of them.
+
   etcdkit alarm disarm
 
-Exit codes: 0 disarmed, even if no alarm was active; 1 failed; 2 wrong usage.`),
+Exit codes: 0 disarmed, even if no alarm was active; 1 failed; 2 wrong usage;
+5 refused (--force overrides).`),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runAlarmDisarm(ctx, t, args) }),
 	}
 	group := t.group("alarm <subcommand>", "List and resolve alarms, such as NOSPACE", groupMaintenance,
@@ -65,6 +72,11 @@ func runAlarm(ctx context.Context, t *tree, name string, args []string, ask func
 
 // runAlarmDisarm explains its result on standard error, because scripts parse the list on standard output.
 func runAlarmDisarm(ctx context.Context, t *tree, args []string) error {
+	if !t.upstream() && !t.Global.Force && len(args) == 0 {
+		if err := t.guardDisarm(ctx); err != nil {
+			return err
+		}
+	}
 	var disarmed []*pb.AlarmMember
 	err := runAlarm(ctx, t, "disarm", args, func(ctx context.Context, c *clientv3.Client) (*clientv3.AlarmResponse, error) {
 		resp, err := c.AlarmDisarm(ctx, &clientv3.AlarmMember{})
@@ -75,16 +87,42 @@ func runAlarmDisarm(ctx context.Context, t *tree, args []string) error {
 		}
 		return resp, err
 	})
-	was := func(kind pb.AlarmType) bool {
-		return slices.ContainsFunc(disarmed, func(a *pb.AlarmMember) bool { return a.GetAlarm() == kind })
-	}
-	if was(pb.AlarmType_CORRUPT) {
+	if hasAlarm(disarmed, pb.AlarmType_CORRUPT) && t.Global.Force {
 		t.Note("disarming CORRUPT repairs no data; check that all members have the same data:%s", hint.Command("etcdkit", "check", "consistency"))
 	}
-	if was(pb.AlarmType_NOSPACE) {
+	if hasAlarm(disarmed, pb.AlarmType_NOSPACE) {
 		t.warnOfFullDatabase(ctx)
 	}
 	return err
+}
+
+func hasAlarm(alarms []*pb.AlarmMember, kind pb.AlarmType) bool {
+	return slices.ContainsFunc(alarms, func(a *pb.AlarmMember) bool { return a.GetAlarm() == kind })
+}
+
+// guardDisarm refuses while alarm CORRUPT is active, unless all members have the same data.
+func (t *tree) guardDisarm(ctx context.Context) error {
+	var active *clientv3.AlarmResponse
+	err := t.request(ctx, func(ctx context.Context, client *clientv3.Client) (err error) {
+		active, err = client.AlarmList(ctx)
+		return err
+	})
+	if err != nil || !hasAlarm(active.Alarms, pb.AlarmType_CORRUPT) {
+		return err
+	}
+	doors, endpoints, err := t.Doors(ctx, nil)
+	if err != nil {
+		return err
+	}
+	_, err = content.Compare(ctx, doors, endpoints, health.Options{Timeout: t.Global.CommandTimeout})
+	next := hint.Of(err)
+	switch {
+	case errors.Is(err, content.ErrDiffers):
+		next = "find the member that differs, and replace it first:" + hint.Command("etcdkit", "check", "consistency")
+	case !errors.Is(err, content.ErrNotCompared):
+		return app.Judged(err)
+	}
+	return cli.Guard(hint.Replace(fmt.Errorf("refusing to disarm CORRUPT: %w", err), "%s\n--force disarms it anyway, and the cluster then accepts writes", next))
 }
 
 // warnOfFullDatabase names the fullest database, if NOSPACE will return.

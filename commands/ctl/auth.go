@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -13,8 +11,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -25,40 +25,63 @@ func newAuthCmd(t *tree) *cobra.Command {
 
 func newAuthEnableCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
-		Annotations: app.Changes(0, app.Unguarded),
+		Annotations: app.Changes(0, app.Guarded),
 		Use:         "enable", Short: "Enable authentication",
 		Long: t.details(`Turns authentication on. From then on, every request needs a user. The user root
 must exist ("user add root"). If it lacks the role root, the role is created and
-granted. On a control-plane node, the command warns if etcd now refuses the API
-server, which needs a user with the common name of its certificate.
+granted.
+
+On a control-plane node, the command refuses if etcd would lock the API server
+out. The API server needs a user with the common name of its certificate.
 
   etcdkit auth enable
 
-Exit codes: 0 enabled, 1 failed, 2 wrong usage.`),
-		RunE: t.run(func(ctx context.Context, args []string) error {
-			if err := t.switchAuth(ctx, args, "enable", "Authentication Enabled", enableAuth); err != nil {
-				return err
-			}
-			t.warnOfLockout(ctx)
-			return nil
-		}),
+Exit codes: 0 enabled; 1 failed; 2 wrong usage; 3 enabled, but etcd refuses the
+API server for a cause that the command could not see before; 5 refused (--force
+overrides).`),
+		RunE: t.run(func(ctx context.Context, args []string) error { return runAuthEnable(ctx, t, args) }),
 	})
 }
 
-// warnOfLockout warns if the command has gone to the etcd of this node, and that refuses the node's API server.
-func (t *tree) warnOfLockout(ctx context.Context) {
-	if t.upstream() {
-		return
+func runAuthEnable(ctx context.Context, t *tree, args []string) error {
+	var node distro.Node
+	apiEndpoint := "" // if the API server of this node uses the cluster
+	err := t.switchAuth(ctx, args, "enable", "Authentication Enabled", func(ctx context.Context, client *clientv3.Client) error {
+		if !t.upstream() {
+			node = t.Node()
+			apiEndpoint = diagnosis.APIEndpointIn(ctx, client, node)
+		}
+		if apiEndpoint != "" && !t.Global.Force {
+			if err := t.guardAPIServer(ctx, client, node, apiEndpoint); err != nil {
+				return err
+			}
+		}
+		return enableAuth(ctx, client)
+	})
+	if err != nil || apiEndpoint == "" {
+		return err
 	}
-	c, _ := t.connection() // the command has used it
-	node := t.Global.Node()
-	own := slices.Concat(node.Endpoints, strings.Split(node.EtcdFlags["advertise-client-urls"], ","), strings.Split(node.APIFlags["etcd-servers"], ","))
-	if !health.SharesURL(c.Endpoints, own) {
-		return
-	}
-	if lockout := diagnosis.FindLockout(ctx, t.Machine, node); lockout != nil {
+	switch lockout := diagnosis.FindLockout(ctx, t.Machine, node); {
+	case lockout == nil:
+	case t.Global.Force:
 		t.Warn("%s\n%s", lockout.Evidence, lockout.Next)
+	default:
+		return cli.Verdict(hint.With(errors.New(lockout.Evidence), "%s", lockout.Next))
 	}
+	return nil
+}
+
+// guardAPIServer refuses to enable authentication if etcd would then refuse the API server of the node.
+func (t *tree) guardAPIServer(ctx context.Context, client *clientv3.Client, node distro.Node, endpoint string) error {
+	if status, err := client.AuthStatus(ctx); err == nil && status.Enabled { // etcd 3.4 has no such request
+		return nil
+	}
+	lockout, err := diagnosis.PredictLockout(ctx, client, t.Machine, node, endpoint)
+	if lockout == nil {
+		return err
+	}
+	return cli.Guard(hint.With(fmt.Errorf("refusing to enable authentication, which would lock the API server out: %s", lockout.Evidence),
+		"%s\n--force enables it anyway", lockout.Next))
 }
 
 func newAuthDisableCmd(t *tree) *cobra.Command {

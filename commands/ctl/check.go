@@ -30,11 +30,10 @@ type checkOptions struct {
 	duration                time.Duration // of check perf, natively
 }
 
-func (o *checkOptions) bind(t *tree, cmd *cobra.Command, prefix string) {
-	full := t.Dialect.CleansUp()
+func (o *checkOptions) bind(cmd *cobra.Command, prefix string) {
 	cmd.Flags().StringVar(&o.prefix, "prefix", prefix, "prefix of the keys that the check writes")
-	cmd.Flags().BoolVar(&o.autoCompact, "auto-compact", full, "compact the history at the end")
-	cmd.Flags().BoolVar(&o.autoDefrag, "auto-defrag", full, "defragment the members at the end")
+	cmd.Flags().BoolVar(&o.autoCompact, "auto-compact", false, "compact the history at the end")
+	cmd.Flags().BoolVar(&o.autoDefrag, "auto-defrag", false, "defragment the members at the end")
 }
 
 // workload returns the load's name in its short form.
@@ -86,6 +85,27 @@ func (o *checkOptions) begin(ctx context.Context, t *tree, args []string, sizes 
 		return nil, err
 	}
 	return &checking{conn: c, clients: clients, close: closeAll, amount: amount, sizeBytes: t.dbSize(ctx, clients[0])}, nil
+}
+
+// guard refuses a check before its first write: one whose writes, each of this size, do not fit into the quota, and one
+// that would end with a refused defragmentation.
+func (o *checkOptions) guard(ctx context.Context, t *tree, writes float64, size int) error {
+	if t.upstream() || t.Global.Force {
+		return nil
+	}
+	facts, err := t.facts(ctx)
+	if err != nil {
+		return err
+	}
+	// Pages are not filled completely, and the deletion at the end stores each key again.
+	const overhead = 2
+	if err := maintain.GuardLoad(facts, int64(writes*overhead*float64(len(o.prefix)+size))); err != nil {
+		return app.Judged(hint.With(err, "choose a smaller load, or run the check on another cluster; --force runs it anyway"))
+	}
+	if o.autoDefrag {
+		return t.guardDefrag(ctx, true)
+	}
+	return nil
 }
 
 // dialMany opens clients that each have a connection of their own.
@@ -155,11 +175,13 @@ func (t *tree) dbSize(ctx context.Context, client *clientv3.Client) int64 {
 // cleanUp deletes the keys that a check wrote. Depending on the flags, it also
 // compacts and defragments. It is for the native dialect.
 func (t *tree) cleanUp(ctx context.Context, client *clientv3.Client, o checkOptions) error {
-	if !o.autoCompact {
-		_, err := load.Remove(ctx, client, o.prefix)
-		return err
+	var err error
+	if o.autoCompact {
+		err = load.Purge(ctx, client, o.prefix)
+	} else {
+		_, err = load.Remove(ctx, client, o.prefix)
 	}
-	if err := load.Purge(ctx, client, o.prefix); err != nil || !o.autoDefrag {
+	if err != nil || !o.autoDefrag {
 		return err
 	}
 	ctx = context.WithoutCancel(ctx)

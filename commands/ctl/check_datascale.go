@@ -33,23 +33,27 @@ const checkDatascaleHelp = `Writes keys of 1 KiB each, and shows how much memory
 endpoint needs for them, according to its metrics. Workloads: s(mall) writes
 10,000 keys, m(edium) 100,000, l(arge) 1,000,000, xl 3,000,000.
 
-At the end, also after a signal, it deletes the keys, compacts, and defragments
-the members, followers first. The database is then as large as before.
+At the end, also after a signal, it deletes the keys. Their history stays in the
+database until the next compaction. --auto-compact deletes the old revisions of
+ALL keys, and --auto-defrag defragments the members, followers first.
+
+The command refuses a load that would fill more than 90% of a member's quota.
 
   etcdkit check datascale --load s
 
-Exit codes: 0 measured, 1 failed to run or to clean up, 2 wrong usage.`
+Exit codes: 0 measured, 1 failed to run or to clean up, 2 wrong usage,
+5 refused (--force overrides).`
 
 func newCheckDatascaleCmd(t *tree) *cobra.Command {
 	var opts checkOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0, app.Unguarded),
+		Annotations: app.Changes(0, app.Guarded),
 		Use:         "datascale [options]", Short: "Measure how much memory a server needs for a number of keys",
 		Long: t.details(checkDatascaleHelp),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runCheckDatascale(ctx, t, args, opts) }),
 	}
 	cmd.Flags().StringVar(&opts.load, "load", "s", "number of keys and clients: s, m, l or xl")
-	opts.bind(t, cmd, "/etcdctl-check-datascale/")
+	opts.bind(cmd, "/etcdctl-check-datascale/")
 	return t.offer(cmd)
 }
 
@@ -80,6 +84,9 @@ func runCheckDatascale(ctx context.Context, t *tree, args []string, opts checkOp
 		return err
 	}
 	defer check.close()
+	if err := opts.guard(ctx, t, float64(check.amount), scaleKeySize+scaleValueSize); err != nil {
+		return err
+	}
 	client := check.clients[0]
 	before, err := t.residentMemory(ctx, check.conn, "before")
 	if err != nil {

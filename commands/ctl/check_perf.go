@@ -43,23 +43,26 @@ slowest write takes at most 0.5 s, and the root mean square of all write times
 is at most 0.1 s. This check puts load on the cluster. To measure only a disk,
 use "etcdkit disk check".
 
-At the end, also after a signal, it deletes the keys, compacts, and defragments
-the members, followers first. The database is then as large as before.
-Leadership moves to another member for a moment, and then moves back.
+At the end, also after a signal, it deletes the keys. Their history stays in the
+database until the next compaction. --auto-compact deletes the old revisions of
+ALL keys, and --auto-defrag defragments the members, followers first.
+
+The command refuses a load that would fill more than 90% of a member's quota.
 
   etcdkit check perf --load m
 
-Exit codes: 0 passed, 1 failed to run or to clean up, 2 wrong usage, 3 too slow.`
+Exit codes: 0 passed, 1 failed to run or to clean up, 2 wrong usage, 3 too slow,
+5 refused (--force overrides).`
 
 func newCheckPerfCmd(t *tree) *cobra.Command {
 	var opts checkOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0, app.Unguarded),
+		Annotations: app.Changes(0, app.Guarded),
 		Use:         "perf [options]", Short: "Test how fast the cluster writes", Long: t.details(checkPerfHelp),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runCheckPerf(ctx, t, args, opts) }),
 	}
 	cmd.Flags().StringVar(&opts.load, "load", "s", "number of keys and clients: s, m, l or xl")
-	opts.bind(t, cmd, "/etcdctl-check-perf/")
+	opts.bind(cmd, "/etcdctl-check-perf/")
 	if !t.upstream() {
 		cmd.Flags().DurationVar(&opts.duration, "duration", perfDuration, "how long to write to the cluster")
 	} else {
@@ -88,6 +91,9 @@ func runCheckPerf(ctx context.Context, t *tree, args []string, opts checkOptions
 		return err
 	}
 	defer check.close()
+	if err := opts.guard(ctx, t, float64(check.amount)*opts.duration.Seconds(), perfKeySize+perfValueSize); err != nil {
+		return err
+	}
 	if t.upstream() { // which cleans up only after this signal
 		var stop context.CancelFunc
 		ctx, stop = t.Heed(ctx, os.Interrupt)

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -56,14 +57,18 @@ It continues if a learner refuses the request. After a signal, it finishes the
 current member and stops. "etcdkit defrag-all" also checks the cluster's health
 between members, and defragments the leader last.
 
+On a node, the command refuses if a mount hides the database that etcd has open,
+because etcd would overwrite the other database in its data directory.
+
   etcdkit defrag --endpoints https://10.0.0.1:2379
 
-Exit codes: 0 all members defragmented, 1 a member failed, 2 wrong usage.`
+Exit codes: 0 all members defragmented, 1 a member failed, 2 wrong usage,
+5 refused (--force overrides).`
 
 func newDefragCmd(t *tree) *cobra.Command {
 	var opts defragOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0, app.Unguarded),
+		Annotations: app.Changes(0, app.Guarded),
 		Use:         "defrag", Short: "Defragment the members at the given endpoints",
 		Long: t.details(defragHelp), GroupID: groupMaintenance,
 		RunE: t.run(func(ctx context.Context, args []string) error { return runDefrag(ctx, t, args, opts) }),
@@ -81,6 +86,9 @@ func runDefrag(ctx context.Context, t *tree, args []string, opts defragOptions) 
 		return err
 	}
 	if err := t.OneCluster(ctx, c); err != nil {
+		return err
+	}
+	if err := t.guardDefrag(ctx, opts.cluster); err != nil {
 		return err
 	}
 	if opts.cluster && len(targets) > 1 && !t.upstream() {
@@ -112,6 +120,28 @@ func runDefrag(ctx context.Context, t *tree, args []string, opts defragOptions) 
 		return err
 	}
 	return t.defragFailed(targets, len(all), errs)
+}
+
+// guardDefrag refuses if one of the given members, or with all any member, must not be defragmented.
+func (t *tree) guardDefrag(ctx context.Context, all bool) error {
+	if t.upstream() {
+		return nil
+	}
+	guard := t.DefragGuard()
+	if guard == nil {
+		return nil
+	}
+	facts, err := t.facts(ctx)
+	if err != nil {
+		return err
+	}
+	mayReachAny := all || slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Balancer })
+	for _, m := range facts.Members {
+		if err := guard(m); err != nil && (mayReachAny || !m.FromList) {
+			return app.Judged(err)
+		}
+	}
+	return nil
 }
 
 // longestDefrag limits one member's defragmentation, even if the member shows signs

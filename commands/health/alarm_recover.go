@@ -32,8 +32,8 @@ It never disarms a CORRUPT alarm, but refuses to run and names the member.
 Exit codes: 0 recovered, or nothing to do; 1 failed, or live data alone
 fills the quota; 2 wrong usage; 3 the cluster is not healthy enough to continue;
 4 no endpoint answered, or required evidence is missing; 5 refused: CORRUPT, no
-quorum, a disk is too small, or another maintenance command is running; 129,
-130, 131, 143 ended by a signal.`
+quorum, a disk is too small, a mount hides the database of this node, or another
+maintenance command is running; 129, 130, 131, 143 ended by a signal.`
 
 // NewAlarmRecoverCmd returns the command "alarm recover".
 func NewAlarmRecoverCmd(a *app.App) *cobra.Command {

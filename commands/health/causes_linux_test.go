@@ -74,7 +74,10 @@ func TestAnAPIServerThatCannotUseEtcd(t *testing.T) {
 		n.await(0, lenient+" --strict")
 
 		n.want(0, "user add root:pw")
-		n.want(0, "auth enable", "warning: etcd refuses the API server", "etcdkit user add api.crt --no-password")
+		n.want(5, "auth enable", "would lock the API server out", "etcdkit user add api.crt --no-password", "--force")
+		n.want(5, "auth enable --endpoints https://localhost:2379 --cacert "+pki+"/etcd/ca.crt --cert "+pki+"/api.crt --key "+pki+"/api.key")
+		n.want(0, "auth status", "false")
+		n.want(0, "auth enable --force", "warning: etcd refuses the API server", "etcdkit user add api.crt --no-password")
 		n.await(3, lenient, "UNHEALTHY", "the user api.crt of its certificate", "etcdkit user grant-role api.crt root")
 		n.want(1, "snapshot save /s.db", "no user has the common name")
 		for _, command := range []string{"user list", "auth disable", "user get root", "user add alice:pw", "get key"} {
@@ -89,6 +92,21 @@ func TestAnAPIServerThatCannotUseEtcd(t *testing.T) {
 		n.await(0, lenient+asRoot, "!refuses")
 		n.want(0, "auth disable"+asRoot)
 		n.want(0, "auth enable", "!refuses")
+
+		n.want(0, "auth disable"+asRoot)
+		n.want(0, "user revoke-role api.crt root")
+		n.want(0, "role add api")
+		n.want(0, "user grant-role api.crt api")
+		n.want(0, "role grant-permission api read /registry/ --prefix")
+		n.want(5, "auth enable", "may not read and write", "etcdkit user grant-role api.crt root", "!user add")
+		n.want(0, "role grant-permission api readwrite /registry/ --prefix")
+		n.want(0, "auth enable", "!refuses")
+
+		n.want(0, "auth disable"+asRoot)
+		n.write(manifest, pod("kube-apiserver", "--etcd-servers=https://127.0.0.1:2379"))
+		n.want(5, "auth enable", "no user name")
+		n.write(manifest, pod("kube-apiserver", "--etcd-servers=https://127.0.0.1:4002")) // another etcd
+		n.want(0, "auth enable")
 	})
 }
 

@@ -43,6 +43,10 @@ estimate), and whether the copy fits on its disk. Followers come first; then
 leadership moves to another voter, and the old leader is defragmented last.
 Learners are skipped.
 
+etcd updates its size in use only with a write. If that size decides the plan,
+the command first grants and revokes leases. A dry run writes nothing, and says
+if the size may be outdated.
+
 Before each member, it waits until the cluster is healthy and all members have
 caught up. It stops at the first failure and lists the remaining members. If a
 signal arrives, it finishes the current member and stops. A lock in etcd (key
@@ -50,8 +54,9 @@ signal arrives, it finishes the current member and stops. A lock in etcd (key
 
 Exit codes: 0 done, or nothing to do; 1 failed; 2 wrong usage; 3 the cluster is
 not healthy enough to continue; 4 no endpoint answered, or quorum is lost and
-there is nothing to do; 5 refused: quorum would be lost, a disk is too small, or
-another maintenance command is running; 129, 130, 131, 143 ended by a signal.`,
+there is nothing to do; 5 refused: quorum would be lost, a disk is too small, a
+mount hides the database of this node, or another maintenance command is
+running; 129, 130, 131, 143 ended by a signal.`,
 		Example: "  etcdkit defrag-all --dry-run\n  etcdkit defrag-all --compact --pause 30s\n  etcdkit defrag-all --members m1,m2 --all",
 		Args:    cobra.NoArgs,
 		RunE:    a.Run(func(ctx context.Context, _ []string) error { return runDefragAll(ctx, a, opts) }),

@@ -33,7 +33,7 @@ it.
 If OLD is not alive, or if the new member takes over its peer URL, OLD is
 removed first. Otherwise OLD stays until the new member has a vote. If OLD
 is a living voter and must be removed first, the command asks for confirmation.
-It does not ask with --yes, or if standard input is not a terminal.
+Without a terminal, it then requires --yes.
 
 If the member keeps its machine, and etcd is a static pod or a systemd service,
 run "etcdkit node rejoin" there instead. On a node of a distribution that adds
@@ -129,13 +129,11 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		}
 		fmt.Fprintf(a.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n\n", etcd.AddTLS(opts.PeerURLs), command)
 	}
-	if a.InTTY { // a job cannot answer
-		opts.ConfirmRemoval = func(old health.Member) error {
-			if len(report.heldPlan) > 0 && !a.Global.Yes { // the answer depends on it
-				report.print(func(w io.Writer) { writePlan(w, "plan:", report.heldPlan) })
-			}
-			return a.Confirm(fmt.Sprintf("%s is alive and has a vote. Remove it, and replace it with a new, empty member?", old.Named()))
+	opts.ConfirmRemoval = func(old health.Member) error {
+		if len(report.heldPlan) > 0 && !a.Global.Yes { // the answer depends on it
+			report.print(func(w io.Writer) { writePlan(w, "plan:", report.heldPlan) })
 		}
+		return a.Confirm(fmt.Sprintf("%s is alive and has a vote. Remove it, and replace it with a new, empty member?", old.Named()))
 	}
 	opts.Progress = app.TellPromotion(report.progress)
 	out, err := maintain.Replace(ctx, tools, endpoints, opts)

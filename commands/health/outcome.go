@@ -114,7 +114,7 @@ func (r *outcomeReport) result(o *maintain.Outcome, err error) output.Result {
 	return output.Result{
 		JSON: o,
 		Routine: err == nil && len(o.Problems) == 0 && (len(o.Steps) > 0 ||
-			!slices.ContainsFunc(o.Plan, func(action maintain.Action) bool { return action.Action != "skip" })),
+			!slices.ContainsFunc(o.Plan, func(action maintain.Action) bool { return action.Action != "skip" || action.MayBeOutdated })),
 		Simple: func(w io.Writer) {
 			if r.plans == 0 && (len(o.Plan) > 0 || err == nil) {
 				writePlan(w, "plan:", o.Plan)
@@ -206,6 +206,8 @@ func dryRunConclusion(plan []maintain.Action) string {
 		}
 	}
 	switch {
+	case steps == 0 && slices.ContainsFunc(plan, func(action maintain.Action) bool { return action.MayBeOutdated }):
+		return "dry run: cannot tell how much space is unused; omit --dry-run to update the sizes and decide by them"
 	case steps == 0:
 		return "dry run: nothing to do"
 	case freed > 0:

@@ -211,6 +211,13 @@ func TestADatabaseThatEtcdDoesNotHaveOpenIsNotHealthy(t *testing.T) {
 	must(t, os.Rename(m.root+ownData, m.root+ownData+"-below")) // to etcd, a mount looks the same
 	must(t, os.Rename(m.root+ownData+"-disk", m.root+ownData))
 	m.want(3, lenientHealth, hidden, "do not defragment")
+	for _, line := range []string{
+		"defrag", "defrag --cluster", "defrag-all --all", "defrag-all --all --dry-run", "defrag-all --compact", "check perf --duration 1s --auto-defrag",
+	} {
+		m.want(5, line, hidden, "etcdkit snapshot save before-restart.db", "--force")
+	}
+	m.want(0, "defrag-all") // which has nothing to do
+	m.want(0, "defrag-all --all --dry-run --force")
 	m.want(0, stop)
 	m.want(0, start)
 	m.await(lenientHealth, "!"+hidden)

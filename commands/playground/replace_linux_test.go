@@ -64,14 +64,14 @@ func TestLongAPlaygroundLeadsARemovedMemberBack(t *testing.T) {
 	declined.Type("n\n")
 	declined.Wait("nothing was changed")
 
-	// With --yes, and in a script without a terminal, the command does not ask.
+	// With --yes, the command does not ask.
 	replace := onTerminal(byName + " --yes")
 	replace.Wait("start the new member")
 	answers("start m2", "m2 was removed .* wipe m2")
 	answers("status", `m2 .* removed`)
 	playground.Type("wipe m2\n")
 	finish(replace)
-	out, _ := clitest.Program(t, "etcdkit", endpoints, byName+" --deadline 1ms").CombinedOutput()
+	out, _ := clitest.Program(t, "etcdkit", endpoints, byName+" --deadline 1ms --yes").CombinedOutput()
 	abort := regexp.MustCompile(`member replace --abort \w+`).Find(out)
 	if abort == nil || !strings.Contains(string(out), "ok     remove m2") {
 		t.Fatalf("without a terminal:\n%s", out)

@@ -1,10 +1,8 @@
 package diagnosis
 
 import (
-	"cmp"
 	"context"
 	"io/fs"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -44,8 +42,7 @@ func FindLockout(ctx context.Context, root fs.FS, n distro.Node, opts ...clientv
 		return nil
 	}
 	defer client.Close()
-	key := path.Join("/", cmp.Or(api["etcd-prefix"], "registry"), "health") // the API server's own check reads it
-	_, err = client.Get(ctx, key, append(opts, clientv3.WithCountOnly())...)
+	_, err = client.Get(ctx, apiKey(n), append(opts, clientv3.WithCountOnly())...)
 	if err == nil {
 		return nil
 	}

@@ -79,8 +79,8 @@ type Facts struct {
 	handshakes       failedHandshakes
 	disks            []disk
 	oldData          oldData
-	isDatabaseHidden bool     // etcd has another one open than that of its data directory
-	denied           []string // files that etcd's user cannot open
+	hidden           *health.Problem // etcd has another database open than that of its data directory
+	denied           []string        // files that etcd's user cannot open
 
 	certificates []certificateFile
 	apiFault     string // why etcd cannot accept the certificate of the API server
@@ -117,7 +117,7 @@ func Gather(ctx context.Context, root machine.Root, known Known) Facts {
 	f.denied = deniedFiles(n)
 	f.oldData = spareOldData(n)
 	if known.State == Answers {
-		f.isDatabaseHidden = hasOtherDatabaseOpen(root, n)
+		f.hidden = FindHiddenDatabase(root, n, known.Now)
 		mayWork := func(url string) bool { return !isLoopback(url) || !refuses(ctx, etcd.HostPort(url)) }
 		f.isAPIAstray = !slices.ContainsFunc(apiEndpoints(n), mayWork) && !refuses(ctx, etcd.HostPort(n.LocalURL))
 		f.lockout = FindLockout(ctx, root, n, clientv3.WithSerializable()) // it needs no quorum

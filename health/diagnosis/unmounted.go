@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/problem"
@@ -81,21 +83,29 @@ func hasOtherDatabaseOpen(root machine.Root, n distro.Node) (isOther bool) {
 	return isOther
 }
 
-// hiddenDatabase is critical without peers, because nothing else has the writes that a restart leaves behind.
-func (f Facts) hiddenDatabase() []health.Problem {
-	if !f.isDatabaseHidden || f.Drift.unappliedFlags != nil { // a new --data-dir is reported as such
+// FindHiddenDatabase returns the problem of an etcd that runs with another database than that of its data directory, or nil.
+func FindHiddenDatabase(root machine.Root, n distro.Node, now time.Time) *health.Problem {
+	if !hasOtherDatabaseOpen(root, n) || slices.Contains(n.UnappliedFlags(root, now), "--data-dir") { // a new one is reported as such
 		return nil
-	}
-	severity := health.Warning
-	if !f.HasPeers {
-		severity = health.Critical
 	}
 	steps := hint.Steps{
 		{Why: "do not defragment, which can overwrite that database; save what etcd serves now", Command: "etcdkit snapshot save before-restart.db"},
-		{Where: hint.On(hint.ThisNode), Why: "stop etcd", Command: f.Node.Advice.Stop},
-		{Why: "start etcd; it then has the data of the directory, without those writes", Command: f.Node.Advice.Start},
+		{Where: hint.On(hint.ThisNode), Why: "stop etcd", Command: n.Advice.Stop},
+		{Why: "start etcd; it then has the data of the directory, without those writes", Command: n.Advice.Start},
 	}
-	return advise(severity, problem.DatabaseHidden, steps, "etcd runs with another database than the one that is now in %s, as after a mount without a stop", f.Node.DataDir)
+	return &advise(health.Warning, problem.DatabaseHidden, steps, "etcd runs with another database than the one that is now in %s, as after a mount without a stop", n.DataDir)[0]
+}
+
+// hiddenDatabase is critical without peers, because nothing else has the writes that a restart leaves behind.
+func (f Facts) hiddenDatabase() []health.Problem {
+	if f.hidden == nil {
+		return nil
+	}
+	p := *f.hidden
+	if !f.HasPeers {
+		p.Severity = health.Critical
+	}
+	return []health.Problem{p}
 }
 
 func (k Known) toMount() hint.Ways {

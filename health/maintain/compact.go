@@ -3,7 +3,6 @@ package maintain
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -11,7 +10,6 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 func planCompaction(facts health.Facts, keep int64) Action {
@@ -33,13 +31,6 @@ func newestRevision(facts health.Facts) (rev int64) {
 	return rev
 }
 
-// settleTime is the time after which the status of a server includes the pages that a compaction
-// freed. The server counts them when it commits its next write.
-const settleTime = time.Second
-
-// settleKey is written and deleted to cause this write.
-const settleKey = "etcdkit/compacted"
-
 // compactFirst compacts, then makes the final plan: the compaction changes which members are
 // worth a defragmentation.
 func (r *maintenance) compactFirst(ctx context.Context, facts health.Facts) (health.Facts, error) {
@@ -49,7 +40,7 @@ func (r *maintenance) compactFirst(ctx context.Context, facts health.Facts) (hea
 	if err := r.runStep(actionCompact, "", func() (string, error) { return r.compact(ctx, facts) }); err != nil {
 		return facts, err
 	}
-	if err := r.waitForFreedSpace(ctx, facts); err != nil {
+	if err := r.refreshSizes(ctx, facts); err != nil {
 		return facts, err
 	}
 	compacted := r.out.Plan[:1:1]
@@ -63,19 +54,6 @@ func (r *maintenance) compactFirst(ctx context.Context, facts health.Facts) (hea
 		return facts, err
 	}
 	return facts, r.ensureIdle(ctx, r.out.Plan)
-}
-
-// waitForFreedSpace waits until the status of the servers includes the space that a compaction freed. If its
-// write fails, the plan uses the old figures, which is harmless.
-func (r *maintenance) waitForFreedSpace(ctx context.Context, facts health.Facts) error {
-	_ = r.through(ctx, facts, func(ctx context.Context, client Operator) error {
-		if _, err := client.Put(ctx, settleKey, ""); err != nil {
-			return err
-		}
-		_, err := client.Delete(ctx, settleKey)
-		return err
-	})
-	return sleep.For(ctx, settleTime)
 }
 
 // compact drops old revisions on all members, and waits until their pages are free.

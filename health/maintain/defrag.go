@@ -1,6 +1,7 @@
 package maintain
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,8 @@ type Tools struct {
 	// LocalLockFree returns ErrLocked if LocalLock would return it. It does not acquire the
 	// lock.
 	LocalLockFree func() error
+	// GuardDefrag, if set, returns ErrRefused for a member that must not be defragmented.
+	GuardDefrag func(health.Member) error
 	// Planned, if set, receives the plan before the first change, and the plan for the
 	// rest after a compaction that comes before a defragmentation.
 	Planned func(plan []Action)
@@ -182,6 +185,13 @@ func (r *maintenance) plan(ctx context.Context) (health.Facts, error) {
 	opts := r.opts
 	opts.Compact = opts.Compact && newestRevision(facts) > opts.Keep
 	plan, err := planDefrag(facts, opts)
+	if r.needsRefresh(facts, plan) {
+		if err := r.refreshSizes(ctx, facts); err != nil {
+			return facts, err
+		}
+		return r.plan(ctx)
+	}
+	err = cmp.Or(err, r.markOutdated(plan))
 	if r.opts.Compact {
 		plan = slices.Insert(plan, 0, planCompaction(facts, r.opts.Keep))
 	}
@@ -300,6 +310,9 @@ func (r *maintenance) defragmentMember(ctx context.Context, facts health.Facts, 
 // server does not stop either. It returns the change of the file size.
 func (r *maintenance) defragment(ctx context.Context, facts health.Facts, a Action) (string, error) {
 	member := facts.Members[slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == a.id })]
+	if err := r.opts.checkGuard(member); err != nil {
+		return "", err
+	}
 	client, err := operate(ctx, r.tools, member, facts.Cluster.ID)
 	if err != nil {
 		return "", err

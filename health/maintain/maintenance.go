@@ -17,10 +17,14 @@ type maintenance struct {
 	lock      Lock
 	dry       bool              // check and refuse like a real run, without changes and without waiting
 	ids       map[string]string // IDs of the members, by label
+
+	hasRefreshed bool  // refreshSizes has run
+	staleCause   error // why that may have had no effect
 }
 
 func newMaintenance(tools Tools, endpoints []string, opts DefragOptions) *maintenance {
 	out := &Outcome{Plan: []Action{}, Steps: []Step{}, Leftover: []string{}, Lock: "none"}
+	opts.guard = tools.GuardDefrag
 	return &maintenance{tools: tools, endpoints: endpoints, opts: opts, out: out, ids: map[string]string{}}
 }
 

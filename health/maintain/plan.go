@@ -40,7 +40,16 @@ type DefragOptions struct {
 	Compact         bool // compact first, at the newest revision minus Keep
 	Keep            int64
 
-	recovers bool // the defragmentation is a step of Recover
+	recovers bool                      // the defragmentation is a step of Recover
+	guard    func(health.Member) error // Tools.GuardDefrag
+}
+
+// checkGuard returns the refusal of Tools.GuardDefrag, if there is one.
+func (o DefragOptions) checkGuard(m health.Member) error {
+	if o.guard == nil {
+		return nil
+	}
+	return o.guard(m)
 }
 
 // needsAll reports whether a voter is missing, and the quorum needs all the others.
@@ -88,8 +97,12 @@ type Action struct {
 	LittleUnused bool    `json:"-"`              // the member is skipped only because it has too little unused space
 	StopsCluster bool    `json:"-"`              // a recovery blocks a member that the quorum needs
 
-	id       uint64
-	endpoint string
+	// MayBeOutdated means that the action depends on a size in use that etcd may not have updated since a compaction.
+	MayBeOutdated bool `json:"mayBeOutdated,omitempty"`
+
+	dependsOnUse bool // a smaller size in use would change the action
+	id           uint64
+	endpoint     string
 }
 
 // Step is one action that ran, with its result.
@@ -119,6 +132,9 @@ func planDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
 		if !wanted {
 			skipped = append(skipped, a)
 			continue
+		}
+		if err := opts.checkGuard(m); err != nil {
+			refusals = append(refusals, err)
 		}
 		if a.Disk == diskTooLittle {
 			refusals = append(refusals, hint.With(fmt.Errorf("%w: the defragmented copy of %s needs %s, but its disk has only %s free",
@@ -252,7 +268,11 @@ func judgeWorth(m health.Member, leads bool, opts DefragOptions, choice chosen) 
 			a.LittleUnused = true
 			if opts.Compact {
 				a.Detail += "; checked again after the compaction"
+				return a, false
 			}
+			emptied := *m.Status
+			emptied.InUseBytes = 0
+			_, a.dependsOnUse = worthDefragmenting(emptied, opts)
 			return a, false
 		}
 		a.Action = actionDefrag
@@ -260,6 +280,7 @@ func judgeWorth(m health.Member, leads bool, opts DefragOptions, choice chosen) 
 		a.PauseSeconds = forecast(m.Status.InUseBytes).Seconds()
 		a.NeedBytes = m.Status.InUseBytes
 		a.Disk = choice.diskRoom(m, a.NeedBytes)
+		a.dependsOnUse = a.Disk == diskTooLittle
 		return a, true
 	}
 	return a, false

@@ -12,11 +12,11 @@ import (
 
 // etcd-io/etcd#9326: each run of upstream's check makes the database of a
 // live cluster larger, for good.
-func TestCheckLeavesNothingBehind(t *testing.T) {
+func TestCheckLeavesNothingBehindOnRequest(t *testing.T) {
 	t.Parallel()
 	c := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}) // embedded servers would show each other's defragmentations
 	endpoints := "--endpoints=" + strings.Join(c.Endpoints(), ",")
-	_, stdout, stderr := clitest.Run(t, "etcdkit", "check", "perf", "--duration=2s", "-w", "json", endpoints)
+	_, stdout, stderr := clitest.Run(t, "etcdkit", "check", "perf", "--duration=2s", "--auto-compact", "--auto-defrag", "-w", "json", endpoints)
 	var result struct {
 		WritesPerSecond float64 `json:"writesPerSecond"`
 		Cleanup         struct {
@@ -34,6 +34,26 @@ func TestCheckLeavesNothingBehind(t *testing.T) {
 	if _, left, _ := clitest.Run(t, "etcdkit", "get", "", "--prefix", "--keys-only", endpoints); left != "" {
 		t.Errorf("keys are left: %q", left)
 	}
+}
+
+func TestChecksKeepTheHistoryAndStayWithinTheQuota(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=16777216"}}).Endpoints()[0]
+	s := &clitest.Session{T: t, Endpoint: endpoint, Client: etcdtest.Client(t, endpoint)}
+	s.Put("key", "old")
+	s.Put("key", "new")
+	for _, line := range []string{"check datascale", "check perf --duration 1h"} {
+		if got := s.Run(strings.Fields(line)...); got.Code != 5 || !strings.Contains(got.Err, "quota") {
+			t.Fatalf("%s: %+v", line, got)
+		}
+	}
+	if now, err := s.Client.Get(t.Context(), "key"); err != nil || now.Header.Revision != 3 {
+		t.Fatalf("a refused check has written: %v, %v", now, err)
+	}
+	if got := s.Run("check", "perf", "--duration", "1s"); (got.Code != 0 && got.Code != 3) || strings.Contains(got.Err, "defragmenting") {
+		t.Errorf("%+v", got)
+	}
+	s.Want(0, "key\nold\n", "get", "key", "--rev", "2")
 }
 
 // A member that was not compared is no agreement, though the others agree.

@@ -118,7 +118,7 @@ func TestTheRestoreOfTheTutorialsOnASingleNode(t *testing.T) {
 		t.Errorf("the API server still serves what the restore has removed:\n%s", out)
 	}
 
-	m.run("etcdkit user add root:lost; etcdkit auth enable --yes")
+	m.run("etcdkit user add root:lost; etcdkit auth enable --force")
 	out := m.awaitProblem("locked-out")
 	o.run(m, advised(t, out, "(umask 077"))
 	o.run(m, "echo found | "+advised(t, out, "etcdkit --endpoints")+" --interactive=false")

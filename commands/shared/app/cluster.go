@@ -178,6 +178,12 @@ func (a *App) Tools(ctx context.Context, metricsURLs []string) (maintain.Tools, 
 			}
 			return clientLock{lock, client}, nil
 		},
+		GuardDefrag: func(m health.Member) error { // it looks again each time
+			if guard := a.DefragGuard(); guard != nil {
+				return guard(m)
+			}
+			return nil
+		},
 		LocalLock: a.localLock, LocalLockFree: a.localLockFree,
 		Starting: func(action, member string) { a.Note("%s", Running(action, member)) },
 	}, endpoints, nil

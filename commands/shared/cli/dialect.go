@@ -34,10 +34,6 @@ func (d Dialect) AddsLearners() bool { return d == Native }
 // FitsTables reports whether tables are fitted to the width of the terminal.
 func (d Dialect) FitsTables() bool { return d == Native }
 
-// CleansUp reports whether a check removes everything that it wrote, including history
-// and file space. Upstream does that only on request.
-func (d Dialect) CleansUp() bool { return d == Native }
-
 // GuardsTerminals reports whether text from outside is made printable. Upstream prints
 // it unchanged.
 func (d Dialect) GuardsTerminals() bool { return d == Native }

@@ -109,7 +109,6 @@ func TestWhereTheDialectsDiffer(t *testing.T) {
 		"a failed connection is explained":     cli.Dialect.DiagnosesConnections,
 		"a new member is a learner":            cli.Dialect.AddsLearners,
 		"tables fit the terminal":              cli.Dialect.FitsTables,
-		"a check cleans up":                    cli.Dialect.CleansUp,
 		"text from outside is made printable":  cli.Dialect.GuardsTerminals,
 		"surplus arguments are refused":        func(d cli.Dialect) bool { return !d.IgnoresExtraArguments() },
 		"del does not pause before it deletes": func(d cli.Dialect) bool { return !d.PausesBeforeRangeDelete() },
