@@ -42,6 +42,7 @@ func newDelCmd(t *tree) *cobra.Command {
 	cmd, opts := delCmd(t)
 	if !t.upstream() { // not in delCmd, because a request in a transaction has no dry run
 		cmd.Flags().BoolVar(&opts.dryRun, "dry-run", false, "show how many keys would be deleted and the first of them, but delete nothing")
+		cmd.Flags().Lookup("range").Usage = "delete the range between two keys without the question on a terminal"
 	}
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error { return runDel(ctx, t, args, *opts) })
 	return t.offer(cmd, output.Fields, output.Protobuf)
@@ -65,7 +66,7 @@ func (o *delOptions) bind(fs *pflag.FlagSet) {
 	fs.BoolVar(&o.prefix, "prefix", false, "delete all keys that begin with <key>")
 	fs.BoolVar(&o.prevKV, "prev-kv", false, "also print the deleted keys and values")
 	fs.BoolVar(&o.fromKey, "from-key", false, "delete all keys from <key> on, in byte order")
-	fs.BoolVar(&o.isRange, "range", false, "confirm that two keys are a range, which skips etcdctl's pause and etcdkit's question")
+	fs.BoolVar(&o.isRange, "range", false, "skip etcdctl's pause before it deletes a range; etcdkit never pauses")
 }
 
 func runDel(ctx context.Context, t *tree, args []string, opts delOptions) error {

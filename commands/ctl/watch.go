@@ -54,6 +54,9 @@ func newWatchCmd(t *tree) *cobra.Command {
 		RunE:        t.run(func(ctx context.Context, args []string) error { return runWatch(ctx, t, args, opts) }),
 	}
 	opts.bind(cmd.Flags())
+	if !t.upstream() {
+		cmd.Flags().Lookup("progress-notify").Usage = "print regular progress notifications"
+	}
 	return t.offer(cmd, output.Fields, output.Protobuf)
 }
 

@@ -28,7 +28,7 @@ func (o *watchOptions) bind(fs *pflag.FlagSet) {
 	fs.BoolVar(&o.prefix, "prefix", false, "watch all keys that begin with <key>")
 	fs.Int64Var(&o.rev, "rev", 0, "first revision whose changes are printed (default the next one)")
 	fs.BoolVar(&o.prevKV, "prev-kv", false, "also print the previous key and value of each change")
-	fs.BoolVar(&o.progress, "progress-notify", false, "print regular progress notifications")
+	fs.BoolVar(&o.progress, "progress-notify", false, "ask the server for regular progress notifications")
 }
 
 // watchTarget is what to watch, and what to run for each event.

@@ -207,7 +207,7 @@ func dryRunConclusion(plan []maintain.Action) string {
 	}
 	switch {
 	case steps == 0 && slices.ContainsFunc(plan, func(action maintain.Action) bool { return action.MayBeOutdated }):
-		return "dry run: cannot tell how much space is unused; omit --dry-run to update the sizes and decide by them"
+		return "dry run: the unused space is unknown; omit --dry-run to update the sizes and decide by them"
 	case steps == 0:
 		return "dry run: nothing to do"
 	case freed > 0:

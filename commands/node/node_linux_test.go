@@ -161,7 +161,7 @@ func TestADamagedFirstNodeRejoins(t *testing.T) {
 	must(t, os.RemoveAll(cp1.root+"/var/lib/etcd"))
 	cp1.refuses(start, "new, empty cluster")
 	cp2.await("user add root:secret")
-	cp2.want(0, "auth enable --yes")
+	cp2.want(0, "auth enable --force")
 	cp1.refuses(rejoin, "may not change members")
 	cp1.want(0, rejoin+" --user root:secret", "not compared")
 	cp1.want(0, "get state --user root:secret", "first")

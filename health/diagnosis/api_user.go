@@ -84,13 +84,11 @@ func PredictLockout(ctx context.Context, client clientv3.Auth, root fs.FS, n dis
 		return nil, nil
 	}
 	name := certificates[0].Subject.CommonName
-	grant := hint.Command("etcdkit", "user", "grant-role", shown(name), rootName)
+	grant := hint.Step{Why: "grant that user the role root", Command: hint.ShellLine("etcdkit", "user", "grant-role", shown(name), rootName)}
 	user, err := client.UserGet(ctx, name)
 	if etcd.Is(err, rpctypes.ErrUserNotFound) {
-		return &Lockout{
-			"the user " + shown(name) + " of its certificate does not exist",
-			"first add the user, and grant it the role root:" + hint.Command("etcdkit", "user", "add", shown(name), "--no-password") + grant,
-		}, nil
+		add := hint.Step{Why: "first add the user", Command: hint.ShellLine("etcdkit", "user", "add", shown(name), "--no-password")}
+		return &Lockout{"the user " + shown(name) + " of its certificate does not exist", hint.Steps{add, grant}.String()}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("look up the user of the API server: %w", err)
@@ -98,7 +96,7 @@ func PredictLockout(ctx context.Context, client clientv3.Auth, root fs.FS, n dis
 	if isAllowed, err := mayReadAndWrite(ctx, client, user.Roles, []byte(apiKey(n))); isAllowed || err != nil {
 		return nil, err
 	}
-	return &Lockout{"the user " + shown(name) + " of its certificate may not read and write its keys", "first grant it the role root:" + grant}, nil
+	return &Lockout{"the user " + shown(name) + " of its certificate may not read and write its keys", hint.Steps{grant}.String()}, nil
 }
 
 // mayReadAndWrite reports whether some roles together permit both for a key.

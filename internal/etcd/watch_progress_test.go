@@ -99,7 +99,8 @@ func (s *eagerServer) Watch(stream pb.Watch_WatchServer) error {
 			continue
 		}
 		_ = stream.Send(&pb.WatchResponse{Header: header, WatchId: watches, Created: true})
-		if watches++; watches == 2 {
+		watches++
+		if watches == 2 {
 			_ = stream.Send(&pb.WatchResponse{Header: header, Events: []*mvccpb.Event{{Kv: &mvccpb.KeyValue{ModRevision: 5}}}})
 		}
 	}
