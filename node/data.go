@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/recovery"
@@ -23,7 +22,7 @@ import (
 )
 
 // asideInfix is in the name of old data, as after "snapshot restore --move-aside".
-const asideInfix = ".old-"
+const asideInfix = datadir.AsideInfix
 
 func (m *Machine) data() datadir.Dir { return datadir.At(m.DataDir) }
 
@@ -36,34 +35,7 @@ func (m *Machine) dataFolders() []string {
 }
 
 // generations returns the data of the member and all that was set aside, the newest first.
-func (m *Machine) generations() (all []datadir.Dir) {
-	if exists(m.data().Member) {
-		all = append(all, m.data())
-	}
-	entries, _ := os.ReadDir(m.DataDir) // a new disk has none
-	for _, entry := range slices.Backward(entries) {
-		if path := filepath.Join(m.DataDir, entry.Name()); strings.HasPrefix(path, m.data().Member+asideInfix) {
-			all = append(all, datadir.Dir{Member: path})
-		}
-	}
-	return all
-}
-
-// readDatabase calls read with a database that may be damaged or in use, if anything of it can be read.
-func readDatabase(dir datadir.Dir, read func(*mvccdb.Wreck)) {
-	f, err := regular.Open(dir.Database())
-	if err != nil {
-		return
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return
-	}
-	if wreck, err := mvccdb.OpenWreck(f, info.Size()); err == nil {
-		read(wreck)
-	}
-}
+func (m *Machine) generations() []datadir.Dir { return datadir.Generations(m.DataDir) }
 
 // readNewest calls read with the states of the newest database, until it returns true.
 func (m *Machine) readNewest(ctx context.Context, read func(*mvccdb.DB) bool) {
@@ -71,7 +43,7 @@ func (m *Machine) readNewest(ctx context.Context, read func(*mvccdb.DB) bool) {
 	if len(all) == 0 {
 		return
 	}
-	readDatabase(all[0], func(wreck *mvccdb.Wreck) {
+	all[0].ReadDatabase(func(wreck *mvccdb.Wreck) {
 		if !slices.ContainsFunc(wreck.Trees, read) {
 			found, _ := wreck.FindTrees(ctx) // the callers say what they could not read
 			_ = slices.ContainsFunc(found, read)
@@ -133,15 +105,7 @@ func (m *Machine) oldestKeys(ctx context.Context) (oldest []mvccdb.Origin) {
 // HighestRevision returns the highest revision in any data of this node.
 func (m *Machine) HighestRevision(ctx context.Context) (highest int64) {
 	for _, dir := range m.generations() {
-		readDatabase(dir, func(wreck *mvccdb.Wreck) {
-			for _, db := range wreck.Trees {
-				if at, hasRecords, err := positionOf(ctx, db); err == nil && hasRecords {
-					highest = max(highest, at.Revision)
-					return
-				}
-			}
-			_ = wreck.EachRecord(ctx, func(r *mvccdb.Record, _ mvccdb.Ending) { highest = max(highest, r.ModRevision) }) // what is readable counts
-		})
+		dir.ReadDatabase(func(wreck *mvccdb.Wreck) { highest = max(highest, wreck.HighestRevision(ctx)) })
 	}
 	return highest
 }
@@ -153,9 +117,9 @@ func (m *Machine) StoredPosition(ctx context.Context) (diagnosis.Position, error
 
 func (m *Machine) positionIn(ctx context.Context, cluster uint64) (at diagnosis.Position, err error) {
 	err = errors.New("the data directory of this node cannot be read")
-	readDatabase(m.data(), func(wreck *mvccdb.Wreck) {
+	m.data().ReadDatabase(func(wreck *mvccdb.Wreck) {
 		if cluster != 0 && len(wreck.Trees) > 0 {
-			at, _, err = positionOf(ctx, wreck.Trees[0])
+			at, err = positionOf(ctx, wreck.Trees[0])
 			at.ClusterID = cluster
 		}
 	})
@@ -163,17 +127,13 @@ func (m *Machine) positionIn(ctx context.Context, cluster uint64) (at diagnosis.
 }
 
 // positionOf returns a position without the ID of the cluster, which only the WAL has.
-func positionOf(ctx context.Context, db *mvccdb.DB) (at diagnosis.Position, hasRecords bool, err error) {
-	state, stateErr := db.State(ctx)
-	last, lastErr := db.LastRecord(ctx)
-	if stateErr != nil || lastErr != nil {
-		return at, false, cmp.Or(stateErr, lastErr)
+func positionOf(ctx context.Context, db *mvccdb.DB) (at diagnosis.Position, err error) {
+	state, err := db.State(ctx)
+	if err != nil {
+		return at, err
 	}
-	at = diagnosis.Position{Revision: max(1, state.CompactRevision()), RaftIndex: state.ConsistentIndex}
-	if last != nil {
-		at.Revision = max(at.Revision, last.Rev.Main)
-	}
-	return at, last != nil, nil
+	revision, _, err := db.Revision(ctx)
+	return diagnosis.Position{Revision: revision, RaftIndex: state.ConsistentIndex}, err
 }
 
 // identity returns who the member is, according to its WAL. The IDs are 0 if that cannot be read.

@@ -68,6 +68,8 @@ type Job struct {
 	Continues []string `json:"continues,omitempty"`
 	// Bump is the least amount by which the operator wants the revision bumped.
 	Bump int64 `json:"bump,omitempty"`
+	// NoBump means that the operator has turned the bump off.
+	NoBump bool `json:"noBump,omitempty"`
 	// Host is this machine according to the first run of a rebuild.
 	Host kubeadm.Host `json:"host,omitzero"`
 

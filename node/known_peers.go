@@ -67,7 +67,7 @@ func (m *Machine) sortPeers(current, members []Peer, clusterIDs []uint64) recove
 
 // membersIn returns the members that a database lists. It does not search a damaged file, which would slow down health.
 func membersIn(ctx context.Context, dir datadir.Dir) (members []Peer) {
-	readDatabase(dir, func(wreck *mvccdb.Wreck) {
+	dir.ReadDatabase(func(wreck *mvccdb.Wreck) {
 		for _, db := range wreck.Trees {
 			if state, err := db.State(ctx); err == nil && len(state.Members) > 0 {
 				members = peersOf(state.Members)

@@ -18,7 +18,7 @@ import (
 // the ID, and uses the same revisions for other writes.
 func (m *Machine) missingWrite(ctx context.Context, client *clientv3.Client) (revision int64) {
 	var last *mvccdb.Record
-	readDatabase(m.data(), func(wreck *mvccdb.Wreck) {
+	m.data().ReadDatabase(func(wreck *mvccdb.Wreck) {
 		if len(wreck.Trees) > 0 {
 			last, _ = wreck.Trees[0].LastRecord(ctx) // damaged data tells nothing
 		}

@@ -34,7 +34,6 @@ type Target struct {
 	PeerURLs              []string
 	InitialCluster, Token string
 	Owner                 *owner.IDs
-	HasAPIServer          bool
 
 	// These describe the data that the node has now. They are 0 if it has none.
 	HighestRevision int64
@@ -119,7 +118,7 @@ func (m *Machine) restoreData(ctx context.Context, job *Job, source Source) erro
 	}
 	target := Target{
 		DataDir: job.staged(m.data().Member), Name: m.MemberName, PeerURLs: m.PeerURLs, Owner: m.dataOwner(),
-		InitialCluster: m.initialCluster(nil), Token: "node-" + rand.Text(), HasAPIServer: m.APIServer.Manager != distro.Unmanaged,
+		InitialCluster: m.initialCluster(nil), Token: "node-" + rand.Text(),
 		HighestRevision: m.HighestRevision(ctx), OldClusterID: m.identity(ctx).Cluster, OldDatabase: m.data().Database(),
 	}
 	if m.WALDir != "" {

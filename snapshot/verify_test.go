@@ -61,7 +61,7 @@ func TestVerifyReachesTheRequestedLevel(t *testing.T) {
 		"compressed":                       {codec.Codec{Compression: "zstd"}, verify.Options{}, repository.LevelDecoded, repository.ResultOK},
 		"a drill":                          {codec.Codec{Compression: "zstd"}, verify.Options{Level: repository.LevelRestored}, repository.LevelRestored, repository.ResultOK},
 		"encrypted, with identity":         {encrypted, verify.Options{Identities: ids}, repository.LevelDecoded, repository.ResultOK},
-		"encrypted, without identity":      {encrypted, verify.Options{}, repository.LevelStored, repository.ResultOK},
+		"encrypted, without identity":      {encrypted, verify.Options{}, repository.LevelStored, repository.ResultUnknown},
 		"encrypted, with a wrong identity": {encrypted, verify.Options{Identities: []age.Identity{other}}, repository.LevelStored, repository.ResultUnknown},
 		"encrypted, decoded requested":     {encrypted, verify.Options{Level: repository.LevelDecoded}, repository.LevelStored, repository.ResultUnknown},
 	} {

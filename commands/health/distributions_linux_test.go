@@ -340,7 +340,7 @@ func TestLongV2KeysAreNamed(t *testing.T) {
 		n.v2("DELETE", "/service/n0")
 		n.want(3, lenient+" --upgrade-to 3.6", "NOT READY", "keys of the v2 API")
 		n.kill(server)
-		n.want(0, "snapshot restore /tmp/d --data-dir /tmp/new", "11 keys of the v2 API", "--bump-revision")
+		n.want(0, "snapshot restore /tmp/d --data-dir /tmp/new", "11 keys of the v2 API", "bumped by")
 		n.etcd("--data-dir=/tmp/d")
 		n.await(0, lenient+" --upgrade-to 3.6", "v2 API were not checked")
 	})

@@ -21,9 +21,9 @@ func TestARestoreWithoutKubernetes(t *testing.T) {
 	m.await("put state first")
 	m.leaveLock(time.Hour)
 	m.want(0, save)
-	m.want(0, restore+" --dry-run", "!lease", "!quota", "!goes back", "!bumped")
+	m.want(0, restore+" --dry-run", "!lease", "!quota", "!goes back", "is bumped to 10000000")
 	m.want(0, "put state second")
-	m.await(restore+" --dry-run", "goes back from") // etcd commits a moment after the write
+	m.await(restore+" --dry-run --bump-revision none", "goes back from") // etcd commits a moment after the write
 	m.want(0, "node restore /var/lib/etcd --dry-run", "!API server")
 
 	lease := strings.Fields(m.want(0, "lease grant 3600"))[1]
@@ -39,11 +39,11 @@ func TestARestoreWithoutKubernetes(t *testing.T) {
 	m.write(variables, settings)
 
 	m.want(2, restore+" --bump-revision=-1", "--bump-revision")
-	m.interrupt(restore+" --bump-revision 5000", 2)
+	m.interrupt(restore+" --bump-revision 5000000000", 2)
 	m.interrupt(restore, 3)
-	m.refuses(restore+" --bump-revision 6000", "--abandon")
-	if got := m.result(restore).Revision; got/1000 != 5 {
-		t.Errorf("revision %d, want a bump of 5000", got)
+	m.refuses(restore+" --bump-revision 6000000000", "--abandon")
+	if got := m.result(restore).Revision; got/1e9 != 5 {
+		t.Errorf("revision %d, want a bump of 5000000000", got)
 	}
 	m.want(1, "get state --rev 3", "compacted")
 }

@@ -33,7 +33,8 @@ succeeds only when the API server reads one, and encrypts a new one.
 It refuses while an etcd or an API server answers on an old node, or an API
 server at the endpoint. A node that does not answer at all must be named with
 --lost. Without --force, it also refuses if the manifests need a file or a KMS
-socket that is missing.
+socket that is missing. If latest is from after a loss of data, or a change log
+continues it, the command refuses, and prints a command for each choice.
 
 It asks whether the new cluster continues the backups of the old one. With --yes,
 it does so only with --continues.`

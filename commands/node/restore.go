@@ -35,6 +35,9 @@ members. The command refuses while an etcd or an API server answers on another
 node: run "node stop" there. A node that does not answer at all must be named
 with --lost.
 
+If latest is from after a loss of data, or a change log continues it, the command
+refuses before it stops anything, and prints a command for each choice.
+
 It also refuses if etcd could not start with the source, or the API server could
 not read its Secrets. A source that shares no member name, peer URL or history
 with the data of this node needs --continues or --force. A data directory whose
@@ -43,8 +46,8 @@ expired or lack this node's address must be reissued. The command restarts the
 controller manager and the scheduler, and waits until the API server is ready.
 
 The cluster gets a new ID, and continues the backups of the one that it replaces.
-For Kubernetes, the revision is bumped above all that the old data and the
-repository show. Other data is bumped only with --bump-revision.`
+The revision is bumped above all that the old data and the repository show, so
+that no client misses a write.`
 
 // maxBump leaves room for the revision of any source, so that no bump fails after etcd has been stopped.
 const maxBump int64 = 1e18
@@ -56,7 +59,7 @@ type restoreOptions struct {
 	lost, continues   []string
 	apiServersStopped bool
 	bumpText          string
-	bumpBy            int64 // 0 for auto
+	bumpBy            int64 // 0 for auto and none
 
 	access []string // the given flags that open the source
 
@@ -94,7 +97,7 @@ func newRestoreCmd(a *app.App) *cobra.Command {
 	})
 	o.bind(cmd)
 	cmd.Flags().BoolVar(&o.apiServersStopped, "api-servers-stopped", false, "confirm that all API servers are stopped, where etcd has a machine of its own")
-	cmd.Flags().StringVar(&o.bumpText, "bump-revision", "auto", "bump the revision by at least this number, and mark older ones as compacted")
+	cmd.Flags().StringVar(&o.bumpText, "bump-revision", "auto", "least number by which to bump the revision, or none to let the revision go back")
 	return cmd
 }
 
@@ -106,12 +109,12 @@ func (o *restoreOptions) bind(cmd *cobra.Command) {
 }
 
 func (o *restoreOptions) parseBump() (err error) {
-	if o.bumpText == "auto" {
+	if o.bumpText == "auto" || o.bumpText == "none" {
 		return nil
 	}
 	o.bumpBy, err = strconv.ParseInt(o.bumpText, 10, 64)
 	if err != nil || o.bumpBy < 0 || o.bumpBy > maxBump {
-		return cli.Usagef("invalid --bump-revision %q: want auto, or a number from 0 to %d", o.bumpText, maxBump)
+		return cli.Usagef("invalid --bump-revision %q: want auto, none, or a number from 0 to %d", o.bumpText, maxBump)
 	}
 	return nil
 }
@@ -126,6 +129,7 @@ func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machin
 		return cli.Guard(hint.With(err, "omit the flag to finish that restore, or give it up first:\n%s", hint.Indent+node.AbandonCommand))
 	}
 	job.Bump = max(job.Bump, o.bumpBy)
+	job.NoBump = job.Bump == 0 && (job.NoBump || o.bumpText == "none")
 	isOwn := o.isDataOf(m)
 	if isOwn && o.from.SourceWALDir == "" {
 		o.from.SourceWALDir = m.WALDir
@@ -283,15 +287,15 @@ func (o *restoreOptions) write(ctx context.Context, a *app.App, job *node.Job, t
 	return node.Written{ClusterID: r.ClusterID, Revision: r.Revision}, continuation.Record(ctx, claim)
 }
 
-// bump passes every revision that a client of Kubernetes may have seen. The usual bump on top covers the writes that only other members had.
-// The operator can only raise it.
+// bump passes every revision that a client may have seen. The usual bump on top covers the writes that only other members had.
+// The operator can raise it, or turn it off.
 func (o *restoreOptions) bump(job *node.Job, to node.Target) restore.Bump {
-	by := uint64(job.Bump)
-	if o.checked.Kubernetes != "" || to.HasAPIServer {
-		own := o.checked.SourceRevision
-		by = max(by, uint64(max(own, to.HighestRevision, o.pinned.Highest)-own)+restore.KubernetesBump)
+	if job.NoBump {
+		return restore.Bump{}
 	}
-	return restore.Bump{By: by, Compacted: by > 0}
+	own := o.checked.SourceRevision
+	passing := uint64(max(own, to.HighestRevision, o.pinned.Highest)-own) + restore.UsualBump
+	return restore.Bump{By: max(uint64(job.Bump), passing), Compacted: true}
 }
 
 // revisionChange says for the plan what happens to the revision. It returns "" if it stays, or if the source has not been read.
@@ -299,11 +303,11 @@ func (o *restoreOptions) revisionChange(ctx context.Context, m *node.Machine, jo
 	if o.checked == nil {
 		return ""
 	}
-	to := node.Target{HighestRevision: m.HighestRevision(ctx), HasAPIServer: m.APIServer.Manager != distro.Unmanaged}
+	to := node.Target{HighestRevision: m.HighestRevision(ctx)}
 	reached := max(to.HighestRevision, o.pinned.Highest)
 	switch revision := o.checked.SourceRevision + int64(o.bump(job, to).By); {
 	case revision < reached:
-		return fmt.Sprintf("goes back from %d to %d, so clients that watch need a restart; --bump-revision prevents that", reached, revision)
+		return fmt.Sprintf("goes back from %d to %d, so clients that watch need a restart; to prevent that, omit --bump-revision none", reached, revision)
 	case revision > o.checked.SourceRevision:
 		return fmt.Sprintf("is bumped to %d or more; older ones count as compacted", revision)
 	}

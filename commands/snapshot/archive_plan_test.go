@@ -65,7 +65,7 @@ func TestAPlanNeedsNoIdentity(t *testing.T) {
 	moment := time.Now().UTC().Format(time.RFC3339Nano)
 	archive()
 
-	if out := do(0, "snapshot restore DIR/repo/@end --dry-run", "add --identity FILE.*auto.*--to-revision 9.*cannot check"); strings.Contains(out, "-token") {
+	if out := do(0, "snapshot restore DIR/repo/@end --dry-run", "add --identity FILE.*--bump-revision 1000000000.*--to-revision 9.*cannot check"); strings.Contains(out, "-token") {
 		t.Errorf("the plan cannot know the token:\n%s", out)
 	}
 	do(0, "snapshot restore DIR/repo/ --dry-run --to-time "+moment, "--to-revision 7.*may find a later revision")
@@ -228,7 +228,8 @@ func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 	const bump = " --data-dir DIR/new --move-aside --mark-compacted --bump-revision "
 	do(1, "snapshot restore DIR/repo/@5"+bump+"4", "know revision 9.*5 or more")
 	do(1, "snapshot restore DIR/repo/@5 --dry-run"+bump+"4", "know revision 9")
-	do(0, "snapshot restore DIR/repo/ --dry-run"+bump+"4", "know revision 9")
+	base := strings.TrimSpace(do(0, "snapshot list DIR/repo/ -o name", ""))
+	do(0, "snapshot restore DIR/repo/"+base+" --dry-run"+bump+"4", "know revision 9")
 	plan := do(0, "snapshot restore DIR/repo/@5 --dry-run -w json"+bump+"5", "")
 	archive()
 	do(0, restoresIn(t, plan)[0], "know revision 12")

@@ -104,7 +104,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 			t.Errorf("change %d is %+v, want one at %s", i, e, written)
 		}
 	}
-	if _, errs := do(0, "snapshot", "restore", repo, "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "/@end") {
+	if _, errs := do(5, "snapshot", "restore", repo, "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "/@end") {
 		t.Errorf("a restore of the latest backup does not mention the newer changes in the log: %s", errs)
 	}
 	if _, errs := do(0, "snapshot", "restore", repo, "--to-revision", "end", "--data-dir", filepath.Join(t.TempDir(), "x")); strings.Contains(errs, "/@end") {

@@ -122,9 +122,9 @@ func startNewerEtcd(t *testing.T) string {
 func TestANewerEtcdDoesNotStopTheBackups(t *testing.T) {
 	t.Parallel()
 	run := cronNode(t)
-	const tooOld = "warning: etcdkit is too old to start etcd from this backup"
-	run(0, "etcdkit snapshot init repo --schedule hourly --endpoints "+startNewerEtcd(t), tooOld, "drill PARTLY VERIFIED (level: decoded)", "a test run has succeeded")
-	run(0, "etcdkit snapshot verify @main --drill", tooOld, "ok restore", "skipped boot")
+	const tooOld = "etcdkit is too old to start etcd from this backup"
+	run(0, "etcdkit snapshot init repo --schedule hourly --endpoints "+startNewerEtcd(t), "warning: "+tooOld, "drill PARTLY VERIFIED (level: decoded)", "a test run has succeeded")
+	run(4, "etcdkit snapshot verify @main --drill", tooOld, "ok restore", "skipped boot")
 	run(0, "etcdkit snapshot age @main --verified-max 8d")
 	run(0, "etcdkit snapshot init -o jsonpath='drilled: {.drilled}'", "drilled: false")
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
-// startKubernetes starts a cluster whose restores get the automatic bump.
+// startKubernetes starts a cluster with some objects of Kubernetes.
 func startKubernetes(t *testing.T, repo string) *generation {
 	t.Helper()
 	g := startGeneration(t, repo)
@@ -104,7 +104,7 @@ func TestASecondRestorePassesAFirstOneWithoutABump(t *testing.T) {
 	t.Parallel()
 	original := startGeneration(t, t.TempDir()+"/")
 	source, _ := original.save("source")
-	firstTry := original.restore(source, false)
+	firstTry := original.restore(source, false, "--bump-revision", "none")
 	firstTry.save("first try")
 	if revision, _, errs := restoreOffline(t, original.repo+source.Name); revision <= firstTry.revision() || strings.Contains(errs, "warning") {
 		t.Errorf("revision %d after %d:\n%s", revision, firstTry.revision(), errs)
@@ -121,8 +121,8 @@ func TestARestoredClusterWithoutAClaimIsNoticedAndCanBeDeleted(t *testing.T) {
 	awaitNextSecond(t)
 	rehearsal.run(0, "snapshot", "save", repo, "--skip-unchanged")
 	rehearsal.logAfter(base)
-	if revision, _, errs := restoreOffline(t, repo+source.Name); revision != source.Revision+1e9 || !strings.Contains(errs, "of cluster "+base.ClusterID) {
-		t.Errorf("revision %d, want the usual bump and a warning:\n%s", revision, errs)
+	if revision, _, errs := restoreOffline(t, repo+source.Name); revision <= rehearsal.revision() || !strings.Contains(errs, "cluster "+base.ClusterID) {
+		t.Errorf("revision %d, want one above that cluster, and a note:\n%s", revision, errs)
 	}
 
 	_, errs := expectRun(t, 4, "snapshot", "age", repo)

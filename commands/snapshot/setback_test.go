@@ -33,7 +33,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	advice := "earlier history reached revision 14.*restore \\S+/r/" + earlier + " --dry-run --to-revision 14"
 	do(0, "snapshot list DIR/r/", "warning: .*"+advice)
 	for _, source := range []string{"DIR/r/", "DIR/r/latest", "DIR/r/@end"} {
-		do(5, "snapshot restore --data-dir DIR/refused "+source, "is empty.*"+advice)
+		do(5, "snapshot restore --data-dir DIR/refused "+source, "earlier history reached revision 14.*"+earlier[len(earlier)-8:]+" [^\n]*--to-revision.14")
 		do(4, "db get "+source+" late", "is empty.*"+advice)
 	}
 	checks := []string{"snapshot age DIR/r/ --quiet", "snapshot verify DIR/r/ --quiet", "snapshot verify DIR/r/ --all --quiet"}
@@ -54,7 +54,8 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 		do(0, "put a 1", "")
 	}
 	do(0, "snapshot save DIR/r/", "")
-	do(0, "snapshot restore DIR/r/latest --quiet --data-dir DIR/new", "warning: .*ends at revision 11.*"+advice)
+	do(5, "snapshot restore DIR/r/latest --quiet --data-dir DIR/new", "ends at revision 11.*--to-revision=14")
+	do(0, "db get DIR/r/latest a --quiet", "warning: .*ends at revision 11.*"+advice)
 	do(3, "snapshot age DIR/r/ -w json", `"ok": ?false`)
 	do(0, "snapshot copy DIR/r/ DIR/twice/", "")
 

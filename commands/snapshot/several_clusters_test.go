@@ -46,7 +46,7 @@ func TestLongEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 	}
 	archive(first)
 	second := etcdtest.NewServers(t, etcdtest.ServerOptions{})
-	out, _ := do("snapshot restore " + repo + "latest --name " + second.Members[0].Name + " --initial-cluster " + second.InitialCluster() + " --data-dir " + second.Members[0].DataDir)
+	out, _ := do("snapshot restore " + repo + "@end --name " + second.Members[0].Name + " --initial-cluster " + second.InitialCluster() + " --data-dir " + second.Members[0].DataDir)
 	next := regexp.MustCompile(`(?m)^ +etcdkit (snapshot age (.+/([0-9a-f]{16})/))$`).FindStringSubmatch(out)
 	if next == nil || !strings.HasPrefix(next[2], repo) {
 		t.Fatalf("the restore does not say what its backups are called:\n%s", out)
@@ -75,7 +75,11 @@ func TestLongEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 		line = strings.NewReplacer("REPO/", repo, "REPO", repo, "DIR/", dir).Replace(line)
 		code, out, errs := clitest.Kit(t, strings.Fields(line)...)
 		if pasted := command.FindStringSubmatch(errs); code != 0 && pasted != nil {
-			do(pasted[1])
+			if code, _, errs := clitest.Kit(t, strings.Fields(pasted[1])...); code == 5 { // a restore of latest leaves the choice of the change log
+				do(command.FindStringSubmatch(errs)[1])
+			} else if code != 0 {
+				t.Errorf("%s: exit code %d\n%s", pasted[1], code, errs)
+			}
 			continue
 		}
 		found := replace.FindStringSubmatch(errs)

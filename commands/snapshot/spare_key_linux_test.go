@@ -18,7 +18,7 @@ func TestTheKeyBesideTheConfigurationDecrypts(t *testing.T) {
 
 	for _, useless := range []string{"cp other.key", "echo garbled >", "mkfifo", "mkdir"} {
 		run(0, useless+" "+key+"; "+save)
-		run(0, "etcdkit snapshot verify @main/latest", "NOT verified")
+		run(4, "etcdkit snapshot verify @main/latest", "--level stored")
 		run(0, "etcdkit snapshot restore @main/latest --dry-run")
 		run(4, drill)
 		run(0, "rm -r "+key)

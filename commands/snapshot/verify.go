@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,8 +32,12 @@ type verifyFlags struct {
 	chain            bool
 	cluster          string
 	encryptionConfig string
-	listing          *repository.Listing        // from which the backups were chosen
-	results          []*repository.Verification // of those backups
+	// judgesUse is false for the test of snapshot init, which must set up the backups of a cluster in trouble, too.
+	judgesUse bool
+
+	read    []*repository.Backup       // to choose the backups
+	listing *repository.Listing        // from which the backups were chosen
+	results []*repository.Verification // of those backups
 }
 
 const verifyHelp = `Verifies backups of REPO (the latest, NAME, or all with --all) or a FILE, up to
@@ -49,22 +54,23 @@ one of these levels:
 --chain verifies the change log instead: it replays the change log from each backup
 to the next one, and compares all keys. A gap in the change log counts as damage.
 
-The result is recorded beside the backup, for list, show and age. Without an
-identity, an encrypted backup is verified only to level stored, with a warning.
-With --level decoded or --drill, a missing identity is an error. For a backup of
-an etcd that is newer than etcdkit, a drill ends at level decoded, with a warning.
+The result is recorded beside the backup, for list, show and age. An encrypted
+backup requires its secret key in --identity, except with --level stored.
 
 Files that were saved with the backup are verified, too. If Kubernetes has
-encrypted Secrets, a note says whether the stored encryption configuration, or
---encryption-config, decrypts them; without either, it names the keys they need.
+encrypted Secrets, the stored encryption configuration, or --encryption-config,
+must decrypt them. Without either, or with a KMS, a note names the keys they need.
 
 ` + sources.DefaultRepositoryHelp + `
 
-Exit codes: 0 verified; 2 wrong usage; 3 damaged, or the cluster has lost data
-since an earlier backup; 4 unknown: the backup could not be read, has neither a
-SHA-256 nor a manifest, or requires another identity.`
+Exit codes: 0 verified; 2 wrong usage; 3 damaged, its Secrets cannot be
+decrypted, or it is from after a loss of data that snapshot age reports;
+4 unknown: the backup could not be read, has neither a SHA-256 nor a manifest,
+requires another identity, or is from an etcd that is too new for a drill.`
 
-func newSnapshotVerifyCmd(a *app.App) *cobra.Command { return newVerifyCmdWith(a, &verifyFlags{}) }
+func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
+	return newVerifyCmdWith(a, &verifyFlags{judgesUse: true})
+}
 
 func newVerifyCmdWith(a *app.App, f *verifyFlags) *cobra.Command {
 	cmd := &cobra.Command{
@@ -89,7 +95,7 @@ func newVerifyCmdWith(a *app.App, f *verifyFlags) *cobra.Command {
 	f.BindIdentity()
 	f.BindSigning()
 	fs := cmd.Flags()
-	fs.StringVar(&f.level, "level", "", "level to verify: stored, decoded or restored (default decoded, or stored without a matching identity)")
+	fs.StringVar(&f.level, "level", "", "level to verify: stored, decoded or restored (default decoded)")
 	fs.BoolVar(&f.drill, "drill", false, "test the restore; same as --level restored")
 	fs.BoolVar(&f.latest, "latest", false, "verify the latest backup (the default)")
 	fs.BoolVar(&f.all, "all", false, "verify all backups")
@@ -131,6 +137,9 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 		if errors.Is(err, cli.ErrVerdict) {
 			err = hint.With(err, "use another copy or an older backup; if the cluster is running, save a new backup now")
 		}
+		if err == nil {
+			err = f.judgeUse(a, results)
+		}
 		return reportVerified(a, results, err)
 	}
 	repo, name := source.Store, source.Backup
@@ -155,10 +164,18 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 	if errors.Is(verdict, cli.ErrVerdict) && !f.all && !verify.OnlyFilesDamaged(results[0]) {
 		verdict = f.adviseFallback(ctx, source, chosen[0], len(names) == 0, verdict)
 	}
-	if err == nil && verdict == nil && (len(names) == 0 || names[0] == sources.Latest) {
-		verdict = f.checkLatest(ctx, a, source, chosen)
+	if err == nil && !errors.Is(verdict, cli.ErrVerdict) { // a loss shows without the secret key, too
+		verdict = worstOf(verdict, f.checkLoss(ctx, a, source, chosen, len(names) > 0 && names[0] != sources.Latest), f.judgeUse(a, results))
 	}
 	return reportVerified(a, results, errors.Join(err, verdict))
+}
+
+// worstOf returns the first verdict among some errors, or else the first error.
+func worstOf(errs ...error) error {
+	if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, cli.ErrVerdict) }); i >= 0 {
+		return errs[i]
+	}
+	return cmp.Or(errs...)
 }
 
 // verifySingle verifies a file or an object. Only a file can have a manifest beside it.
@@ -169,14 +186,48 @@ func verifySingle(ctx context.Context, file *sources.Source, opts verify.Options
 	return verify.File(ctx, file.Path, opts)
 }
 
-// checkLatest returns a verdict if the latest backup lacks the data of an earlier history, and warns if it lacks files. It skips
-// backups of several clusters, because a restore leaves the emptied cluster behind under its old ID.
-func (f *verifyFlags) checkLatest(ctx context.Context, a *app.App, source *sources.Source, chosen []*repository.Backup) error {
-	if latest, _ := repository.NewestGood(chosen, false); latest != nil {
-		for _, warning := range f.listing.View(latest.ClusterID, chosen).FilesWarnings(ctx) {
-			a.Warn("%s", warning)
+// checkLoss returns a verdict if the named or the latest backup is from after a loss, and warns if the latest one lacks files.
+func (f *verifyFlags) checkLoss(ctx context.Context, a *app.App, source *sources.Source, chosen []*repository.Backup, isNamed bool) error {
+	if !f.judgesUse {
+		return nil
+	}
+	if isNamed {
+		return judgeLoss(f.listing.CheckNamed(ctx, chosen[0], a.Now()), source.Location)
+	}
+	cluster := chosen[0].ClusterID
+	if len(repository.Clusters(chosen)) > 1 { // a restore leaves the emptied cluster behind under its old ID
+		succession, err := f.listing.Succession(ctx)
+		cluster = succession.Current()
+		if err != nil || cluster == "" {
+			return err
 		}
-		return judgeLoss(f.listing.CheckSetback(ctx, latest), source.Location)
+	}
+	v := f.listing.View(cluster, f.read)
+	latest := v.Backup(v.Timeline.Latest(false))
+	if latest == nil {
+		return nil
+	}
+	for _, warning := range f.listing.View(cluster, f.read).FilesWarnings(ctx) {
+		a.Warn("%s", warning)
+	}
+	return judgeLoss(v.CheckLatest(ctx, latest), source.Location)
+}
+
+// judgeUse returns an error if intact backups would not bring back their Secrets, or if a drill could not start etcd.
+func (f *verifyFlags) judgeUse(a *app.App, results []*repository.Verification) error {
+	err := cmp.Or(judgeSecrets(results), judgeBoots(results))
+	if err != nil && !f.judgesUse {
+		a.Warn("%v; %s", err, hint.Of(err))
+		return nil
+	}
+	return err
+}
+
+func judgeBoots(results []*repository.Verification) error {
+	for _, v := range results {
+		if reason := whyNotBooted(v); reason != "" {
+			return cli.CannotTell(hint.With(errors.New(reason), "upgrade etcdkit to complete the drill, or verify with --level decoded"))
+		}
 	}
 	return nil
 }
@@ -311,6 +362,7 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 		if len(all) == 0 {
 			return nil, fmt.Errorf("verify: %w in %s", repository.ErrNoBackup, repo.URL())
 		}
+		f.read = all
 		return all, nil
 	}
 	name := sources.Latest
@@ -321,6 +373,7 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 	if err != nil {
 		return nil, err
 	}
+	f.read = all
 	if len(names) == 0 {
 		for _, skipped := range repository.SkippedNotes(all, b) {
 			a.Warn("%s", skipped)
@@ -336,9 +389,6 @@ func reportVerified(a *app.App, results []*repository.Verification, verdict erro
 		if v.WithoutQuorum {
 			a.Warn("%s was taken from a member without quorum; even if it is intact, its data may be outdated", v.Name)
 		}
-		if reason := whyNotBooted(v); reason != "" {
-			a.Warn("%s; upgrade etcdkit to complete the drill", reason)
-		}
 		for _, l := range v.LeftAlone {
 			a.Warn("%s", l)
 		}
@@ -347,10 +397,6 @@ func reportVerified(a *app.App, results []*repository.Verification, verdict erro
 	noteSecrets(a, results)
 	if needsIdentity(results) && a.Global.Typed("key") {
 		a.Warn("--key was not used to decrypt: it is the key of a TLS client certificate")
-	}
-	if needsIdentity(results) && judgeVerified(results) == nil {
-		a.Warn("the stored bytes are intact, but the encrypted content was NOT verified: add --identity FILE. " +
-			"Without a key, --level decoded fails, and --level stored hides this warning")
 	}
 	return errors.Join(err, verdict)
 }
@@ -379,7 +425,7 @@ func judgeVerified(results []*repository.Verification) error {
 			cause = errors.New("the backup could not be verified")
 		}
 		if needsIdentity(results) {
-			cause = hint.With(cause, "pass the secret key of the backup with --identity FILE")
+			cause = hint.With(cause, "pass the secret key of the backup with --identity FILE; to check only the stored bytes, add --level stored")
 		}
 		return cli.CannotTell(cause)
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -31,6 +33,21 @@ func noteSecrets(a *app.App, results []*repository.Verification) {
 			a.Note("%s", text)
 		}
 	}
+}
+
+// judgeSecrets returns a verdict if an encryption configuration has failed to open some Secrets. noteSecrets names their keys.
+func judgeSecrets(results []*repository.Verification) error {
+	for _, v := range slices.Backward(results) {
+		if v.Secrets == nil {
+			continue
+		}
+		if _, wrong := describeSecrets(v.Secrets); wrong {
+			err := fmt.Errorf("%s is intact, but the API server could not read all of its Secrets after a restore", repository.Label(v.Name))
+			return cli.Verdict(hint.With(err, "find the encryption configuration that has the missing keys, and test it with --encryption-config FILE; "+
+				"make sure that the node has it, and save a new backup"))
+		}
+	}
+	return nil
 }
 
 // describeSecrets returns the note about encrypted Secrets, and whether a configuration has failed to open some.

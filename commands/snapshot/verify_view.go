@@ -13,8 +13,7 @@ import (
 
 // verdictOf returns the verdict on one backup.
 func verdictOf(v *repository.Verification) (string, output.Tone) {
-	isPartial := v.NeedsIdentity || whyNotBooted(v) != ""
-	if v.OK && isPartial {
+	if v.OK && whyNotBooted(v) != "" {
 		return "PARTLY VERIFIED", output.Warning
 	}
 	if v.OK && hasWarnings(v) {

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -26,7 +28,21 @@ func (k Known) restoreFrom(source ...string) hint.Steps {
 		return hint.Steps{{If: distro.AllDataIsLost, Why: why + "; see", Command: "etcdkit help recovery"}}
 	}
 	steps := hint.Steps{{If: distro.AllDataIsLost, Why: why + "; list the backups", Command: hint.ShellLine("etcdkit", "snapshot", "list", k.Backups.Repository)}}
-	return slices.Concat(steps, k.fetchKey(), k.Node.ToRestore(source...))
+	restore := k.Node.ToRestore(source...)
+	for i, step := range restore {
+		if strings.Contains(step.Command, source[0]) {
+			restore[i].Why += refusalOf(source[0])
+		}
+	}
+	return slices.Concat(steps, k.fetchKey(), restore)
+}
+
+// refusalOf returns the end of a step that restores a source, or "" if that source leaves nothing to choose.
+func refusalOf(source string) string {
+	if path.Base(source) != "latest" {
+		return ""
+	}
+	return "; if latest lacks data of an earlier backup or of the change log, this refuses, and prints a command for each choice"
 }
 
 // fetchKey returns the step before the restore of a backup, if this node lacks the secret key.

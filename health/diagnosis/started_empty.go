@@ -17,7 +17,9 @@ import (
 
 // Backup is the latest backup of the cluster.
 type Backup struct {
-	Source   string   // names exactly this backup, because a job may save the empty cluster at any time
+	// Source names exactly this backup, because a job may save the empty cluster at any time. It is latest if the operator must
+	// choose between this backup and other data in the repository.
+	Source   string
 	Clusters []string // the IDs that a restored cluster continues
 	Revision int64
 	Time     time.Time
@@ -68,7 +70,7 @@ func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 
 // AsSource returns a backup with what its restore needs on this node.
 func (k Known) AsSource(b Backup) *recovery.Backup {
-	return &recovery.Backup{Time: b.Time, Arguments: b.restoreArguments(), Preparation: k.fetchKey()}
+	return &recovery.Backup{Time: b.Time, Arguments: b.restoreArguments(), Preparation: k.fetchKey(), Refusal: refusalOf(b.Source)}
 }
 
 // backupIsAhead is only a warning, because a cluster that was reinstalled on purpose looks the same.

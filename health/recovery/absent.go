@@ -133,7 +133,7 @@ func (f fault) restore() hint.Steps {
 		isTarget = func(m member) bool { return m.isOwn }
 		source, before = b.Arguments, b.Preparation
 		restore.Where = hint.On(hint.ThisNode)
-		restore.Why = "restore the backup of " + output.Time(b.Time) + ", which is NEWER than the members that answer; the writes since then are lost"
+		restore.Why = "restore the backup of " + output.Time(b.Time) + ", which is NEWER than the members that answer; the writes since then are lost" + b.Refusal
 	}
 	command := slices.Concat([]string{"etcdkit", "node", "restore"}, source)
 	if lost := f.toConfirmAsLost(); lost != nil {

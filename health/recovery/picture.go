@@ -69,6 +69,7 @@ type Backup struct {
 	Time        time.Time
 	Arguments   []string   // of "node restore"
 	Preparation hint.Steps // such as to fetch its key
+	Refusal     string     // says when the restore refuses; it continues a sentence, or is ""
 }
 
 // A member is an entry of the member list.

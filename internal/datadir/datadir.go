@@ -1,4 +1,4 @@
-// Package datadir finds the parts of an etcd data directory. It looks only at names, and opens no file.
+// Package datadir finds the parts of an etcd data directory. It changes nothing.
 package datadir
 
 import (
@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -71,6 +73,40 @@ func (d Dir) Received() ([]string, error) { return regular.WithEnding(d.Snap(), 
 
 // RaftSnapshots returns the files TERM-INDEX.snap, the oldest first.
 func (d Dir) RaftSnapshots() ([]string, error) { return regular.WithEnding(d.Snap(), ".snap") }
+
+// AsideInfix follows the name of a folder that a restore or a rejoin has set aside, and precedes the time.
+const AsideInfix = ".old-"
+
+// Generations returns the member at a --data-dir and all that were set aside there, the newest first.
+func Generations(path string) (all []Dir) {
+	own := At(path)
+	if _, err := os.Lstat(own.Member); err == nil {
+		all = append(all, own)
+	}
+	entries, _ := os.ReadDir(path) // a new disk has none
+	for _, entry := range slices.Backward(entries) {
+		if member := filepath.Join(path, entry.Name()); strings.HasPrefix(member, own.Member+AsideInfix) {
+			all = append(all, Dir{Member: member})
+		}
+	}
+	return all
+}
+
+// ReadDatabase calls read with a database that may be damaged or in use, if anything of it can be read.
+func (d Dir) ReadDatabase(read func(*mvccdb.Wreck)) {
+	f, err := regular.Open(d.Database())
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return
+	}
+	if wreck, err := mvccdb.OpenWreck(f, info.Size()); err == nil {
+		read(wreck)
+	}
+}
 
 // IsInUse reports whether a running etcd has locked a database file.
 func IsInUse(database string) bool {

@@ -21,6 +21,20 @@ func (e emptiedError) Error() string {
 
 func (emptiedError) Unwrap() error { return ErrLoss }
 
+func (e emptiedError) Before() *State {
+	if e.Last == nil {
+		return nil
+	}
+	return &State{Cluster: e.Last.Cluster, Name: e.Last.Name, Created: e.Last.Created}
+}
+
+func (e emptiedError) affects(_ *View, b *Backup) bool {
+	if e.Last == nil {
+		return b.Name > e.After
+	}
+	return b.Order().After(e.Last.Order)
+}
+
 // NameBeforeEmptying names the backup after which the keys have vanished, for people.
 func NameBeforeEmptying(e *timeline.Emptying) string {
 	if e.IsInherited() {

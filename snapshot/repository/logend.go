@@ -28,11 +28,19 @@ type Omitted struct {
 
 // Omitted returns what the log has after the latest backup. It returns nil if there is nothing, or if the source selects another state.
 func (o *Opened) Omitted(ctx context.Context) *Omitted {
-	if !o.latest || len(o.view.listing.Logs) == 0 {
+	if !o.latest {
 		return nil
 	}
-	v, own := o.view, o.backup.LatestRevision()
-	end, w, _ := v.readEnd(ctx, o.backup) // if the log cannot be read, its names still show that it goes further
+	return o.view.Omitted(ctx, o.backup)
+}
+
+// Omitted returns what the log has after the latest backup of the view, or nil.
+func (v *View) Omitted(ctx context.Context, latest *Backup) *Omitted {
+	if len(v.listing.Logs) == 0 {
+		return nil
+	}
+	own := latest.LatestRevision()
+	end, w, _ := v.readEnd(ctx, latest) // if the log cannot be read, its names still show that it goes further
 	if end == nil {
 		return nil
 	}

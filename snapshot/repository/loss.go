@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -19,6 +20,17 @@ type Loss interface {
 	error
 	// Advice says how to get the data back, and how to accept its loss. location ends with a slash.
 	Advice(location string) string
+	// Before returns the last state with the data, or nil if the repository no longer has one.
+	Before() *State
+	// affects reports whether a backup of the view is from after the loss.
+	affects(*View, *Backup) bool
+}
+
+// State names a state of a cluster that can be restored.
+type State struct {
+	Cluster, Name string // of a backup
+	Created       time.Time
+	Revision      int64 // up to which the change log continues the backup, or 0
 }
 
 // CheckLoss returns a Loss if Age fails for lost data, and another error if it could not look. If the repository has backups of
@@ -51,10 +63,47 @@ func (l *Listing) viewOfNewest(ctx context.Context, batch int, now time.Time) (*
 	return v, v.Backup(v.Timeline.Current().Latest(false)), nil
 }
 
-// checkLoss returns the Loss in the history of a backup of the view, if there is one.
+// checkLoss returns the Loss in the history of a backup of the view, if there is one. If a second cluster with the same ID can
+// explain it, the error also has a *RivalsError.
 func (v *View) checkLoss(ctx context.Context, b *Backup) error {
-	if err := v.checkSetback(ctx, b); err != nil {
+	lost := v.checkSetback(ctx, b)
+	if lost == nil {
+		lost = v.checkEmptied(ctx, b)
+	}
+	if !errors.Is(lost, ErrLoss) {
+		return lost
+	}
+	if rivals, _ := v.findRivals(ctx); rivals != nil { // in doubt, the loss stands alone
+		return rivals.advise(fmt.Errorf("%w; %w", lost, rivals))
+	}
+	return lost
+}
+
+// CheckLatest returns a Loss if the latest backup of the view is from after one, and a *RivalsError if latest is ambiguous.
+func (v *View) CheckLatest(ctx context.Context, latest *Backup) error {
+	err := v.checkLoss(ctx, latest)
+	if e, found := errors.AsType[emptiedError](err); found && e.ClusterNow != latest.ClusterID && !e.affects(v, latest) {
+		err = nil // only its successor was emptied
+	}
+	if err != nil {
 		return err
 	}
-	return v.checkEmptied(ctx, b)
+	return v.checkRivals(ctx)
+}
+
+// CheckNamed returns the Loss that Age reports for the cluster of a backup, if this backup is from after it.
+func (l *Listing) CheckNamed(ctx context.Context, b *Backup, now time.Time) error {
+	v, newest, err := l.Of(b.ClusterID).viewOfNewest(ctx, 1, now)
+	if err != nil || newest == nil {
+		return err
+	}
+	err = v.checkLoss(ctx, newest)
+	loss, found := errors.AsType[Loss](err)
+	switch {
+	case !found:
+		return err
+	case errors.Is(err, ErrAmbiguous) || !loss.affects(v, b): // the name has selected one of two clusters
+		return nil
+	}
+	return loss
 }

@@ -30,6 +30,7 @@ type Opened struct {
 	Manifest *Manifest
 	Notes    []string // for the user
 	Warning  string   // set if an earlier history is ahead of this newest state, or if its oldest keys have vanished
+	Loss     Loss     // see OpenOptions.JudgeLoss
 
 	// Revision is the one that OpenOptions.Moment selects, 0 if that is the newest one.
 	Revision int64
@@ -99,6 +100,8 @@ type OpenOptions struct {
 	AnyQuorum  bool     // latest may select a backup that was taken without quorum
 	OlderOK    bool     // latest may select a backup that is older than an unusable one
 	Damaged    []string // names of backups that latest must not select, see Choice
+	// JudgeLoss sets Opened.Loss, in place of a warning or ErrEmptied, if the source is the latest backup and is from after a loss.
+	JudgeLoss bool
 	// ElseAnyQuorum turns AnyQuorum on if no backup with quorum fits.
 	ElseAnyQuorum bool
 	// Moment selects a state in the past. If the repository has a log of changes, the newest backup
@@ -137,14 +140,34 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 			o, err = other, otherErr
 		}
 	}
-	if isPast := opts.IsSet() && opts.Revision != changelog.End; err != nil || !isLatest(name) || isPast {
+	if err != nil || !isLatest(name) {
 		return o, err
 	}
-	if err := o.checkSetback(ctx, opts); err != nil {
+	if err := o.judgeLatest(ctx, opts); err != nil {
 		return nil, errors.Join(err, o.Close())
 	}
-	o.warnOfVanishedKeys(ctx, opts.typedLocation(repo))
 	return o, nil
+}
+
+// judgeLatest compares a state that was selected without the name of a backup with the rest of the repository.
+func (o *Opened) judgeLatest(ctx context.Context, opts OpenOptions) (err error) {
+	switch {
+	case opts.IsSet() && opts.Revision != changelog.End:
+		return o.view.checkRivals(ctx)
+	case opts.JudgeLoss && !opts.IsSet():
+		err = o.view.CheckLatest(ctx, o.backup)
+		if loss, found := errors.AsType[Loss](err); found && !errors.Is(err, ErrAmbiguous) {
+			o.Loss = loss
+			return nil
+		}
+	default:
+		err = o.checkSetback(ctx, opts)
+		err = cmp.Or(o.view.checkRivals(ctx), err)
+	}
+	if err == nil {
+		o.warnOfVanishedKeys(ctx, opts.typedLocation(o.view.listing.Repo))
+	}
+	return err
 }
 
 // lacksBackup reports whether one more backup could avoid an error. It does not replace a damaged end of the log.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -31,13 +32,22 @@ func (s *SetbackError) Error() string {
 
 func (*SetbackError) Unwrap() error { return ErrLoss }
 
-// CheckSetback returns a *SetbackError if an earlier history is ahead of the latest backup. Unless it finds one, it reads
-// few backups.
-func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
-	return l.View(latest.ClusterID, []*Backup{latest}).checkSetback(ctx, latest)
+// Before returns the end of the earlier history.
+func (s *SetbackError) Before() *State {
+	before := &State{Cluster: s.earlier.ClusterID, Name: s.earlier.Name, Created: s.earlier.CreatedAt}
+	if s.restorable > s.earlier.LatestRevision() {
+		before.Revision = s.restorable
+	}
+	return before
 }
 
-// checkSetback is CheckSetback for the history of a backup of the view.
+// affects looks b up by its name. A setback is only reported after all backups were read.
+func (s *SetbackError) affects(v *View, b *Backup) bool {
+	return slices.ContainsFunc(v.historyOf(s.latest).Backups, func(own *timeline.Backup) bool { return own.Name == b.Name })
+}
+
+// checkSetback returns a *SetbackError if an earlier history is ahead of that of a backup of the view. Unless it finds one, it
+// reads few backups.
 func (v *View) checkSetback(ctx context.Context, b *Backup) error {
 	if err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForSetback(!b.Quorum) }); err != nil {
 		return err
@@ -79,8 +89,8 @@ func (s *SetbackError) Advice(location string) string {
 
 func (s *SetbackError) restoreAdvice(location string) string {
 	args := []string{"etcdkit", "snapshot", "restore", location + s.earlier.Name, "--dry-run"}
-	if s.restorable > s.earlier.LatestRevision() {
-		args = append(args, "--to-revision", fmt.Sprint(s.restorable))
+	if revision := s.Before().Revision; revision > 0 {
+		args = append(args, "--to-revision", fmt.Sprint(revision))
 	}
 	return "if the members have lost their data, restore the earlier history:" + hint.Command(args...)
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
-// An automatic bump is the same number for every member, and only for Kubernetes, whose
-// clients cache by revision.
+// An automatic bump is the same number for every member, and for all data.
 func TestWhereARestorePutsTheRevision(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -28,7 +27,7 @@ func TestWhereARestorePutsTheRevision(t *testing.T) {
 		"as it was":                      {"/registry", Bump{}, 10, false, false},
 		"by a number":                    {"", Bump{By: 5}, 15, false, false},
 		"by a number, compacted":         {"", Bump{By: 5, Compacted: true}, 15, true, false},
-		"automatic, without Kubernetes":  {"", Bump{Auto: true, By: 5, Compacted: true}, 10, false, false},
+		"automatic, without Kubernetes":  {"", Bump{Auto: true, By: 5, Compacted: true}, 1_000_000_010, true, false},
 		"automatic, with Kubernetes":     {"/registry", Bump{Auto: true, By: 5}, 1_000_000_010, true, false},
 		"to the largest revision":        {"", Bump{By: math.MaxInt64 - 10}, math.MaxInt64, false, false},
 		"past the largest revision":      {"", Bump{By: math.MaxInt64 - 9}, 0, false, true},
@@ -274,11 +273,12 @@ func TestWhenAPlanCopiesItsSource(t *testing.T) {
 		want bool
 	}{
 		"only the token is needed": {},
-		"an automatic bump":        {opts: Options{Bump: Bump{Auto: true}}, want: true},
+		"an automatic bump":        {opts: Options{Bump: Bump{Auto: true}}},
+		"old data to pass":         {opts: Options{Served: 5}, want: true},
 		"an earlier revision":      {opts: Options{ToRevision: 5}, want: true},
 		"a file":                   {src: Source{At: strings.NewReader("")}, opts: Options{ToRevision: 5}},
 	} {
-		kept := Facts{Bump: tc.opts.Bump}.newPlanCopy(tc.src, tc.opts)
+		kept := newPlanCopy(tc.src, tc.opts)
 		if (kept.File != nil) != tc.want {
 			t.Errorf("%s: got %v, want a copy: %t", name, kept.File, tc.want)
 		}

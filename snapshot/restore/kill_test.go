@@ -51,6 +51,7 @@ func TestVictim(t *testing.T) {
 		return nil
 	})
 	opts := snapshottest.Single(os.Getenv(envTarget))
+	opts.Bump.Auto = true
 	opts.WALDir, opts.Log = os.Getenv(envWAL), zap.Must(zap.NewDevelopment(die))
 	_, err = restore.Run(t.Context(), restore.Source{Name: "backup.db", Reader: bytes.NewReader(snapshottest.Kubernetes())}, opts)
 	t.Fatal("still alive:", err)
@@ -124,7 +125,7 @@ func TestAMemberInPlaceIsCompleteAfterAKill(t *testing.T) {
 	killedRestore(t, "1 moved into place", opts)
 	servers.Start()
 	resp, err := etcdtest.Client(t, servers.Endpoints()...).Get(t.Context(), "/registry/", clientv3.WithPrefix(), clientv3.WithCountOnly())
-	if err != nil || resp.Count == 0 || resp.Header.Revision <= restore.KubernetesBump {
+	if err != nil || resp.Count == 0 || resp.Header.Revision <= restore.UsualBump {
 		t.Errorf("%v, %v; want the keys, at a bumped revision", resp, err)
 	}
 }

@@ -1,7 +1,9 @@
 package restore
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -51,13 +53,10 @@ func Members(opts Options) []Member {
 
 // Facts are the values that must be the same in the restore of every member.
 type Facts struct {
-	Token string // "" if every member must derive it
-	// Bump still has Auto set if there was no space to keep a copy of a stream, if a
-	// write-ahead log must be applied, or if an earlier revision is restored. Every
-	// member then chooses the same bump.
-	Bump        Bump
-	UnknownTTLs       // zero if a write-ahead log must be applied
-	OldUsers    int64 // that of Rewound, or 0 if a write-ahead log must be applied
+	Token       string // "" if every member must derive it
+	Bump        Bump   // without Auto
+	UnknownTTLs        // zero if a write-ahead log must be applied
+	OldUsers    int64  // that of Rewound, or 0 if a write-ahead log must be applied
 	// State is nil without Options.PlanState, or if it could not be read.
 	State *mvccdb.State
 	// Leased describes the keys with a lease in the snapshot, without later changes. It is set with State.
@@ -67,8 +66,8 @@ type Facts struct {
 // Plan reads a source to its end and returns the values that a restore of it
 // would choose.
 func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
-	f := Facts{Token: opts.Token, Bump: opts.Bump}
-	kept := f.newPlanCopy(src, opts)
+	var f Facts
+	kept := newPlanCopy(src, opts)
 	defer func() { kept.remove() }()
 	c, err := readForPlan(ctx, src, &kept)
 	if err != nil {
@@ -99,31 +98,45 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 	if opts.PlanState && src.At != nil {
 		f.State, f.Leased = planState(ctx, src, c.FileSize)
 	}
-	err = f.setBumpAndToken(ctx, src, c, opts)
+	revision, err := revisionOf(ctx, src, c.FileSize)
+	if err != nil {
+		return f, err
+	}
+	f.Bump, err = planBump(opts, revision)
+	if err != nil {
+		return f, err
+	}
+	f.Token, err = c.selectToken(opts, f.Bump.By)
 	return f, err
 }
 
-// setBumpAndToken sets both values as far as they are known without a restore.
-func (f *Facts) setBumpAndToken(ctx context.Context, src Source, c *Copied, opts Options) (err error) {
-	onlyRestoreKnows := opts.ToRevision > 0 || src.At == nil || (c.Replayed != nil && c.Replayed.Entries > 0)
-	var automatic Bump
+// planBump returns the bump for all members. It raises an automatic one that stays below opts.Served, unless a token has fixed it.
+// revision is that of the source, or 0 if it is unknown.
+func planBump(opts Options, revision int64) (Bump, error) {
+	behind := opts.Bump.behind(cmp.Or(opts.ToRevision, revision), opts.Served)
 	switch {
-	case !f.Bump.Auto && f.Bump.By != 0 && f.Bump.By != KubernetesBump: // cannot be the automatic bump
-	case onlyRestoreKnows && f.Bump.Auto:
-		automatic = f.Bump
-	case onlyRestoreKnows:
-		return c.checkTokenSource(opts)
-	default:
-		automatic, err = planBump(ctx, src, c.FileSize)
-		if err != nil {
-			return err
-		}
+	case behind == nil || cmp.Or(opts.ToRevision, revision) == 0:
+		return opts.Bump.fixed(), nil
+	case opts.Bump.Auto && !IsToken(opts.Token):
+		return Bump{By: behind.Enough, Compacted: true}, nil
 	}
-	if f.Bump.Auto {
-		f.Bump = automatic
+	return Bump{}, behind
+}
+
+// revisionOf returns the revision of a source without its write-ahead log, or 0 if the source can be read only once.
+func revisionOf(ctx context.Context, src Source, size int64) (int64, error) {
+	if src.At == nil {
+		return src.Revision, nil
 	}
-	f.Token, err = c.selectToken(opts, f.Bump.By, automatic.By)
-	return err
+	db, err := mvccdb.Open(src.At, size)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", src.Name, err)
+	}
+	revision, _, err := db.Revision(ctx)
+	if errors.Is(err, mvccdb.ErrDamaged) { // the restore reports it
+		return 0, nil
+	}
+	return revision, err
 }
 
 // Outline is what a manifest says about a snapshot. Unknown values are 0.
@@ -132,10 +145,13 @@ type Outline struct {
 	mvccdb.Auth
 }
 
-// PlanUnread is Plan for a source that cannot be decrypted. It leaves the default token and the
-// automatic bump to the members, which all derive the same ones.
+// PlanUnread is Plan for a source that cannot be decrypted. It leaves the default token to the members, which all derive the same one.
 func PlanUnread(src Source, known Outline, opts Options) (Facts, error) {
-	f := Facts{Token: opts.Token, Bump: opts.Bump}
+	bump, err := planBump(opts, known.Revision)
+	f := Facts{Token: opts.Token, Bump: bump}
+	if err != nil {
+		return f, err
+	}
 	if opts.ToRevision == 0 || known.Revision == 0 {
 		return f, nil
 	}
@@ -177,8 +193,8 @@ type planCopy struct{ *scratch.File }
 
 // newPlanCopy creates a copy if the plan must read the database, and src is a
 // stream.
-func (f Facts) newPlanCopy(src Source, opts Options) planCopy {
-	if (!f.Bump.Auto && opts.ToRevision == 0 && !opts.PlanState) || src.At != nil {
+func newPlanCopy(src Source, opts Options) planCopy {
+	if (opts.Served == 0 && opts.ToRevision == 0 && !opts.PlanState) || src.At != nil {
 		return planCopy{}
 	}
 	if _, lacks := freespace.Lacks(os.TempDir(), uint64(max(src.Size, 0))); lacks {
@@ -202,24 +218,6 @@ func (p planCopy) remove() {
 	if p.File != nil {
 		_ = p.Close()
 	}
-}
-
-// planBump returns the bump that a restore with Bump.Auto would choose.
-func planBump(ctx context.Context, src Source, size int64) (Bump, error) {
-	db, err := mvccdb.Open(src.At, size)
-	if err != nil {
-		return Bump{}, fmt.Errorf("%s: %w", src.Name, err)
-	}
-	keys := newKeyWatch()
-	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: keys.watch})
-	if err != nil {
-		return Bump{}, err
-	}
-	r := Restored{Copied: Copied{Report: report}, Kubernetes: keys.prefix()}
-	if err := r.setRevision(Bump{Auto: true}); err != nil {
-		return Bump{}, err
-	}
-	return Bump{By: r.BumpedBy, Compacted: r.Compacted}, nil
 }
 
 // planState returns the state of a source, or nil, and its keys with a lease. A plan also works without them.

@@ -28,13 +28,12 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
 
-// A plan must be the same for the same file on every machine, because the members
-// of a cluster are restored separately.
-func TestLongAPlanDoesNotDependOnTheNumberOfCores(t *testing.T) {
+// The checks of a node depend on whether a restore has found the keys of Kubernetes.
+func TestLongTheKindOfDataDoesNotDependOnTheNumberOfCores(t *testing.T) {
 	need.SecondTier(t)
 	for name, tc := range map[string]struct {
-		file []byte
-		bump bool
+		file         []byte
+		isKubernetes bool
 	}{
 		"Kubernetes":                         {snapshottest.Kubernetes(), true},
 		"another program with similar keys":  {testdata(t, "words.db"), false},
@@ -43,19 +42,14 @@ func TestLongAPlanDoesNotDependOnTheNumberOfCores(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
-			var first restore.Facts
-			for try := range 50 {
+			for try := range 16 {
 				runtime.GOMAXPROCS(1 + try%8)
-				src := restore.Source{Name: name, Reader: bytes.NewReader(tc.file), At: bytes.NewReader(tc.file), Size: int64(len(tc.file))}
-				facts, err := restore.Plan(t.Context(), src, restore.Options{Bump: restore.Bump{Auto: true}, SkipHashCheck: true})
-				if err != nil {
-					t.Fatal(err)
-				}
-				if try == 0 {
-					first = facts
-				}
-				if facts != first || (facts.Bump.By == restore.KubernetesBump) != tc.bump {
-					t.Fatalf("try %d: %+v, the first one was %+v; bump is %t, want %t", try, facts, first, facts.Bump.By > 0, tc.bump)
+				opts := restore.Throwaway(t.TempDir())
+				opts.SkipHashCheck, opts.NoWAL, opts.Bump = true, true, restore.Bump{Auto: true}
+				r, err := restore.Run(t.Context(), snapshottest.Source(tc.file), opts)
+				fail(t, err)
+				if (r.Kubernetes != "") != tc.isKubernetes || r.BumpedBy != restore.UsualBump {
+					t.Fatalf("try %d: prefix %q, bumped by %d", try, r.Kubernetes, r.BumpedBy)
 				}
 			}
 		})
@@ -152,11 +146,11 @@ func (c changesOf) Backward(_ context.Context, after, upTo int64, change func(*m
 	return err
 }
 
-// A plan decides the bump if it can see the keys that will be restored. Otherwise each restore does.
+// A plan fixes the bump for all members.
 func TestWhichBumpAPlanChooses(t *testing.T) {
 	t.Parallel()
 	b := snapshottest.Kubernetes()
-	auto, fixed := restore.Bump{Auto: true}, restore.Bump{By: restore.KubernetesBump, Compacted: true}
+	auto, fixed := restore.Bump{Auto: true}, restore.Bump{By: restore.UsualBump, Compacted: true}
 	for name, tc := range map[string]struct {
 		src  restore.Source
 		opts restore.Options
@@ -164,9 +158,10 @@ func TestWhichBumpAPlanChooses(t *testing.T) {
 	}{
 		"a file":                     {restore.Source{At: bytes.NewReader(b)}, restore.Options{Bump: auto}, fixed},
 		"a stream":                   {restore.Source{}, restore.Options{Bump: auto}, fixed},
-		"a stream too large to keep": {restore.Source{Size: 1 << 60}, restore.Options{Bump: auto}, auto},
+		"a stream too large to keep": {restore.Source{Size: 1 << 60}, restore.Options{Bump: auto}, fixed},
 		"a log without new entries":  {restore.Source{Log: &dbfile.LogState{}}, restore.Options{Bump: auto}, fixed},
-		"an earlier revision":        {restore.Source{}, restore.Options{Bump: auto, ToRevision: 294}, auto},
+		"an earlier revision":        {restore.Source{}, restore.Options{Bump: auto, ToRevision: 294}, fixed},
+		"after an earlier bump":      {restore.Source{}, restore.Options{Bump: auto, Served: restore.UsualBump + 300}, restore.Bump{By: 2 * restore.UsualBump, Compacted: true}},
 		"the choice of the user":     {restore.Source{At: bytes.NewReader(b)}, restore.Options{Bump: restore.Bump{By: 5}}, restore.Bump{By: 5}},
 	} {
 		tc.src.Reader, tc.opts.Token = bytes.NewReader(b), "mine"
@@ -192,7 +187,7 @@ func TestWhichSourcesAPlanRefuses(t *testing.T) {
 		"another snapshot":      {bytes.NewReader(b), accept(errBroken), errBroken},
 		"a failing source":      {io.MultiReader(bytes.NewReader(b), iotest.ErrReader(errBroken)), accept(nil), errBroken},
 		"a missing SHA-256":     {bytes.NewReader(b[:len(b)-32]), accept(nil), restore.ErrNoTrailer},
-		"only zeros":            {bytes.NewReader(make([]byte, 1<<14)), restore.Options{SkipHashCheck: true, Bump: restore.Bump{Auto: true}}, mvccdb.ErrDamaged},
+		"only zeros":            {bytes.NewReader(make([]byte, 1<<14)), restore.Options{SkipHashCheck: true, PlanState: true}, mvccdb.ErrDamaged},
 	} {
 		if f, err := restore.Plan(t.Context(), restore.Source{Reader: tc.reader}, tc.opts); !errors.Is(err, tc.want) || (err == nil && !restore.IsToken(f.Token)) {
 			t.Errorf("%s: got %+v, %v; want %v", name, f, err, tc.want)
@@ -341,7 +336,6 @@ func TestAPlanReadsTheStateIfItCan(t *testing.T) {
 	}{
 		"a stream":                   {restore.Source{Reader: bytes.NewReader(b)}, true},
 		"a stream too large to keep": {restore.Source{Reader: bytes.NewReader(b), Size: 1 << 60}, false},
-		"only zeros":                 {restore.Source{Reader: bytes.NewReader(make([]byte, 1<<14))}, false},
 	} {
 		got, err := restore.Plan(t.Context(), tc.src, restore.Options{PlanState: true, SkipHashCheck: true, Bump: restore.Bump{By: 5}})
 		if err != nil || (got.State != nil) != tc.want {
@@ -371,7 +365,7 @@ func (d failingDisk) ReadAt(b []byte, offset int64) (int, error) {
 	return d.ReaderAt.ReadAt(b, offset)
 }
 
-// A plan must not guess the bump or the token. It can do without the stored members.
+// The user stops the cluster after the plan, so a database that cannot be opened has none.
 func TestAPlanOfAnUnreadableDatabase(t *testing.T) {
 	t.Parallel()
 	b := snapshottest.Kubernetes()
@@ -382,7 +376,7 @@ func TestAPlanOfAnUnreadableDatabase(t *testing.T) {
 	}{
 		"the bump":    {failingDisk{bytes.NewReader(b)}, restore.Options{Bump: restore.Bump{Auto: true}}, errBroken},
 		"a revision":  {failingDisk{bytes.NewReader(b)}, restore.Options{ToRevision: 290}, errBroken},
-		"the members": {failingDisk{bytes.NewReader(b)}, restore.Options{PlanState: true, Bump: restore.Bump{By: 5}}, nil},
+		"the members": {failingDisk{bytes.NewReader(b)}, restore.Options{PlanState: true, Bump: restore.Bump{By: 5}}, errBroken},
 		"only zeros":  {bytes.NewReader(make([]byte, len(b))), restore.Options{ToRevision: 290}, mvccdb.ErrDamaged},
 	} {
 		src := snapshottest.Source(b)

@@ -17,12 +17,6 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
-// KubernetesBump is the size of the revision bump when a restore finds the keys of
-// Kubernetes. It is a constant, because each member is restored separately, and
-// all must get the same revision. If it depended on the clock, members could
-// differ without an error.
-const KubernetesBump = 1_000_000_000
-
 // Errors of a restore.
 var (
 	ErrNotEmpty  = errors.New("the target is not empty")
@@ -37,17 +31,6 @@ type ChecksumError struct{ Want, Got []byte }
 
 func (e *ChecksumError) Error() string {
 	return fmt.Sprintf("the snapshot's SHA-256 is %x, but the one stored at its end is %x: it was changed or damaged", e.Got, e.Want)
-}
-
-// Bump selects whether a restore bumps the revision. After a bump, clients cannot
-// mistake restored data for data that they have already seen.
-type Bump struct {
-	// Auto bumps the revision by KubernetesBump, and marks older revisions as
-	// compacted, if the keys are those of Kubernetes, whose clients cache by
-	// revision. By and Compacted are then ignored.
-	Auto      bool
-	By        uint64
-	Compacted bool // mark all revisions up to the new one as compacted
 }
 
 // Options describes the member that a restore creates.
@@ -85,6 +68,9 @@ type Options struct {
 	Compact bool
 	// DisableAuth turns authentication off. Users and roles stay.
 	DisableAuth bool
+
+	// Served, if set, is a revision that clients have seen, see ServedRevision. A bump that stays below it is a *BehindError.
+	Served int64
 
 	Bump      Bump
 	MoveAside bool // rename an existing member directory instead of refusing it
@@ -198,7 +184,10 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 	if err := r.setRevision(opts.Bump); err != nil {
 		return nil, err
 	}
-	r.Token, err = copied.selectToken(opts, r.BumpedBy, automaticBump(r.Kubernetes).By)
+	if behind := opts.Bump.behind(r.SourceRevision, opts.Served); behind != nil {
+		return nil, behind
+	}
+	r.Token, err = copied.selectToken(opts, r.BumpedBy)
 	if err != nil {
 		return nil, err
 	}
@@ -237,21 +226,11 @@ func restoreNewest(ctx context.Context, src Source, t *stagedDir, opts Options) 
 	return c, opts.Accept(*c)
 }
 
-// automaticBump returns the bump that Bump.Auto selects. kubernetes is the prefix of the keys of Kubernetes, or "".
-func automaticBump(kubernetes string) Bump {
-	if kubernetes == "" {
-		return Bump{}
-	}
-	return Bump{By: KubernetesBump, Compacted: true}
-}
-
 // setRevision sets the new revision. It returns an error if the bump exceeds the
 // largest revision.
 func (r *Restored) setRevision(b Bump) error {
 	r.SourceRevision = r.Report.Revision
-	if b.Auto {
-		b = automaticBump(r.Kubernetes)
-	}
+	b = b.fixed()
 	const maxRevision = 1<<63 - 1
 	if b.By > maxRevision-uint64(r.SourceRevision) {
 		return fmt.Errorf("bump the revision: %d + %d exceeds the largest revision", r.SourceRevision, b.By)
@@ -267,7 +246,8 @@ func (c *Copied) checkTrailer(src Source, skipHash bool) error {
 	switch {
 	case c.Trailer == nil && !skipHash && !src.Database:
 		return hint.With(fmt.Errorf("%s: %w", src.Name, ErrNoTrailer),
-			"the file is incomplete, or was copied from a data directory; if it was copied, add --skip-hash-check to restore it without this check")
+			"the file is incomplete, or was copied from a data directory. Restore that whole directory, because its WAL has the last writes; "+
+				"if only this file is left, add --skip-hash-check")
 	case c.Trailer != nil && !skipHash && string(c.Trailer) != string(c.DatabaseSHA256[:]):
 		return hint.With(fmt.Errorf("%s: %w", src.Name, &ChecksumError{Want: c.Trailer, Got: c.DatabaseSHA256[:]}),
 			"use another backup; --skip-hash-check skips only this check, so it helps only if the pages of the database are undamaged")

@@ -77,8 +77,10 @@ func TestLeasesSurviveARestore(t *testing.T) {
 func TestRevisionsOfKubernetesAreBumpedAndOldWatchesRefused(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.NewServers(t, etcdtest.ServerOptions{})
-	r := snapshottest.Restore(t, snapshottest.Kubernetes(), snapshottest.MemberOf(servers, 0))
-	if r.Kubernetes != "/registry" || r.BumpedBy != restore.KubernetesBump || r.Revision != 294+restore.KubernetesBump {
+	opts := snapshottest.MemberOf(servers, 0)
+	opts.Bump.Auto = true
+	r := snapshottest.Restore(t, snapshottest.Kubernetes(), opts)
+	if r.Kubernetes != "/registry" || r.BumpedBy != restore.UsualBump || r.Revision != 294+restore.UsualBump {
 		t.Errorf("restored at revision %d of %q, bumped by %d", r.Revision, r.Kubernetes, r.BumpedBy)
 	}
 	servers.Start()
@@ -93,12 +95,14 @@ func TestRevisionsOfKubernetesAreBumpedAndOldWatchesRefused(t *testing.T) {
 	}
 }
 
-func TestAnotherKeyspaceKeepsItsRevision(t *testing.T) {
+func TestAnotherKeyspaceGetsTheBumpToo(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.Start(t, embedded.Options{})
 	c := etcdtest.Client(t, cluster.Endpoints()...)
 	etcdtest.Fill(t, c, "k/", 10, 10)
-	if r := snapshottest.Restore(t, snapshottest.Take(t, c), snapshottest.Single(filepath.Join(t.TempDir(), "d"))); r.BumpedBy != 0 || r.Compacted || r.Revision != r.SourceRevision {
+	opts := snapshottest.Single(filepath.Join(t.TempDir(), "d"))
+	opts.Bump.Auto = true
+	if r := snapshottest.Restore(t, snapshottest.Take(t, c), opts); !r.Compacted || r.Revision != r.SourceRevision+restore.UsualBump {
 		t.Errorf("restored at %d from %d, bumped by %d", r.Revision, r.SourceRevision, r.BumpedBy)
 	}
 }

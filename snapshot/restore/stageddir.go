@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/files/scratch"
@@ -20,7 +21,7 @@ import (
 
 // Names inside a target directory.
 const (
-	asideInfix   = ".old-"
+	asideInfix   = datadir.AsideInfix
 	asideTime    = "20060102T150405Z" // format of the time after the infix
 	stagePrefix  = ".etcdkit-restore-"
 	stagedLog    = "wal" // name of a write-ahead log that is built beside the member directory

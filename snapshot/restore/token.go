@@ -50,9 +50,9 @@ func IsToken(token string) bool {
 
 // selectToken returns the token of a restore with a bump. If members with different bumps got one token, they would form
 // a cluster that looks healthy, although a transaction that compares revisions succeeds only on some of them.
-func (c *Copied) selectToken(opts Options, bump, automatic uint64) (string, error) {
+func (c *Copied) selectToken(opts Options, bump uint64) (string, error) {
 	own := c.Token()
-	if bump != automatic {
+	if bump != UsualBump {
 		own += tokenBump + strconv.FormatUint(bump, 10)
 	}
 	if err := c.checkTokenSource(opts); err != nil {

@@ -22,7 +22,7 @@ func TestWhichTokensARestoreAccepts(t *testing.T) {
 		bump                 uint64
 		unchecked            bool
 	}{
-		"the automatic bump":      {bump: restore.KubernetesBump, want: own},
+		"the automatic bump":      {bump: restore.UsualBump, want: own},
 		"no bump":                 {want: own + "-bump-0"},
 		"the token of this bump":  {bump: 7, given: own + "-bump-7", want: own + "-bump-7"},
 		"the user's own token":    {given: "mine", want: "mine"},

@@ -29,7 +29,7 @@ import (
 
 // Options says how thoroughly to verify a backup.
 type Options struct {
-	Level      repository.Level // "" means decoded, or stored if the identities are missing
+	Level      repository.Level // "" means decoded
 	Identities []age.Identity
 	Scratch    string // folder for a decoded copy; "" means the default folder for temporary files
 	// NoRecord means that no verification record is written to the repository.
@@ -378,18 +378,14 @@ func (v verifier) checkStored(m *repository.Manifest, stored *storedData, took t
 	}
 }
 
-// withoutIdentity ends a verification that cannot decrypt the data. The check is unknown
-// if a level was requested or a named identity does not match, else skipped.
+// withoutIdentity ends a verification that cannot decrypt the data.
 func (v verifier) withoutIdentity(opts Options, cause error) {
-	result, detail := repository.ResultSkipped, "the backup is encrypted, and no identity was given"
+	detail := "the backup is encrypted, and no identity was given"
 	if len(opts.Identities) > 0 {
 		detail = cause.Error()
 	}
-	if codec.HasNamed(opts.Identities) || opts.Level != "" || v.Level == "" {
-		result = repository.ResultUnknown
-	}
 	v.NeedsIdentity = true
-	v.add("decoded", result, detail, 0)
+	v.add("decoded", repository.ResultUnknown, detail, 0)
 }
 
 // checkSnapshot checks the end of the decoded snapshot, and reports whether the database

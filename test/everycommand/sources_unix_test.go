@@ -102,6 +102,8 @@ func checkSources(t *testing.T, all []sourceCommand) {
 			switch {
 			case kind == sources.Pipe && c.accepts.Has(kind):
 				continue // it needs a writer, and has tests of its own
+			case strings.HasPrefix(c.line, "snapshot restore") && (kind == sources.Repository || strings.HasSuffix(text, "latest")):
+				want, succeeds = "this backup ends at revision 3, but the change log continues up to revision 4", false
 			case c.accepts.Has(kind), c.accepts.Has(sources.Repository) && strings.HasSuffix(text, "/latest"):
 			case kind.Has(sources.DataDir|sources.Object) && c.accepts.Has(sources.Repository) && !c.accepts.Has(sources.File):
 				continue // any folder and any prefix is a repository without backups

@@ -80,16 +80,25 @@ func latestBackup(ctx context.Context, repo store.Store, location, cluster strin
 	if len(listing.Manifests) == 0 {
 		return diagnosis.Backup{}, nil
 	}
-	latest, _, err := listing.Choose(ctx, repository.Choice{Name: "latest", OlderOK: true})
+	latest, read, err := listing.Choose(ctx, repository.Choice{Name: sources.Latest, OlderOK: true})
 	if err != nil {
 		return diagnosis.Backup{}, err
 	}
-	err = listing.CheckSetback(ctx, latest)
+	view := listing.View(lastID, read)
+	err = view.CheckLatest(ctx, latest)
 	if setback, ok := errors.AsType[*repository.SetbackError](err); ok {
 		return diagnosis.Backup{Setback: setback.Error(), SetbackNext: setback.Advice(location)}, nil
 	}
-	return diagnosis.Backup{
+	isEmptied := errors.Is(err, repository.ErrLoss)
+	if err != nil && !isEmptied {
+		return diagnosis.Backup{}, err
+	}
+	b := diagnosis.Backup{
 		Source: location + repository.ShortID(latest.Name), Revision: latest.EarliestRevision(),
 		Time: latest.CreatedAt, Clusters: slices.Compact([]string{cluster, lastID}),
-	}, err
+	}
+	if isEmptied || view.Omitted(ctx, latest) != nil { // an ID would make the choice for the operator
+		b.Source = location + lastID + "/" + sources.Latest
+	}
+	return b, nil
 }

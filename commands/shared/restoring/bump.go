@@ -36,18 +36,6 @@ func (o *restoreOptions) parseBump() (restore.Bump, error) {
 	return restore.Bump{By: by, Compacted: true}, nil
 }
 
-// bumpPast returns the bump that takes a revision safely past one that clients have seen.
-//
-// The members are restored one by one, while the repository may still grow, and all must get the same revision. So the bump is
-// a multiple of the usual one. The distance is rounded to the nearest multiple, because it is nearly always close to
-// one: to 0 at a first restore, and to the earlier bump at a second one. The usual bump on top covers the writes that
-// no backup shows.
-func bumpPast(revision, seen int64) uint64 {
-	const step = restore.KubernetesBump
-	distance := uint64(max(seen-revision, 0))
-	return (distance+step/2)/step*step + step
-}
-
 // bumpFlags are the flags that end old watches.
 func bumpFlags(by uint64) string {
 	return "--bump-revision " + strconv.FormatUint(by, 10) + " --mark-compacted"
@@ -69,12 +57,15 @@ func (s *source) settleBump(ctx context.Context, a *app.App, o restoreOptions, o
 		return nil
 	}
 	seen := s.reached.related()
-	by := bumpPast(s.restoredRevision(*opts), seen.revision)
-	sharesToken := opts.Token != "" && len(restore.Members(*opts)) > 1
-	if by == restore.KubernetesBump && (sharesToken || !s.fallsBehindEarlierRestore(*opts)) { // see warnSmallBump
+	mustRefuse := opts.Token != "" && len(restore.Members(*opts)) > 1 && !o.plan
+	if !mustRefuse { // a cluster that may be an earlier restore is worth a larger bump, but no refusal
+		seen = higher(seen, s.reached.unclaimed)
+	}
+	by := restore.BumpPast(s.restoredRevision(*opts), seen.revision)
+	if by == restore.UsualBump {
 		return nil
 	}
-	if sharesToken && !o.plan {
+	if mustRefuse {
 		return cli.Guard(hint.With(fmt.Errorf("the usual bump is too small: %s", seen),
 			"restore every member with %s; if the other members are already restored and running, use their --bump-revision instead", bumpFlags(by)))
 	}
@@ -83,11 +74,26 @@ func (s *source) settleBump(ctx context.Context, a *app.App, o restoreOptions, o
 	return nil
 }
 
-// fallsBehindEarlierRestore reports whether the data gets no automatic bump, although an earlier restore has reached its revision.
-func (s *source) fallsBehindEarlierRestore(opts restore.Options) bool {
-	fingerprint := s.opened.Manifest.Fingerprint
-	isKubernetes := fingerprint != nil && fingerprint.Kubernetes
-	return !isKubernetes && s.reached.successors.revision > s.restoredRevision(opts)
+// servedRevision returns the highest revision in the data that the restore, or the commands of a plan, would replace on this machine.
+func (o *restoreOptions) servedRevision(ctx context.Context, opts restore.Options) int64 {
+	served := restore.ServedRevision(ctx, opts.DataDir)
+	for _, m := range restore.Members(opts) {
+		if dir := dirOf(opts.DataDir, opts, m); o.plan && dir != opts.DataDir {
+			served = max(served, restore.ServedRevision(ctx, dir))
+		}
+	}
+	return served
+}
+
+// adviseBump turns a bump that stays behind the old data into a refusal. It returns other errors as they are.
+// A member cannot raise its bump by itself, because the others may lack that data.
+func (o *restoreOptions) adviseBump(err error, src *source) error {
+	behind, found := errors.AsType[*restore.BehindError](err)
+	if !found {
+		return err
+	}
+	return cli.Guard(hint.With(err, "the old data in %s has that revision; restore every member with %s, also those that are already restored:%s",
+		o.dataDir, bumpFlags(behind.Enough), o.from.command(src.from.Text, fmt.Sprint("--bump-revision=", behind.Enough), "--mark-compacted")))
 }
 
 // restoredRevision returns the revision of a backup or a moment, before the bump.
@@ -121,5 +127,5 @@ func (s *source) warnSmallBump(a *app.App, revision int64, by uint64) {
 		return
 	}
 	a.Warn("bumping revision %d by %d is not enough: clients may already know revision %d of cluster %s; restart all of its clients, or restore all members with %s",
-		revision, by, seen.revision, seen.cluster, bumpFlags(bumpPast(revision, seen.revision)))
+		revision, by, seen.revision, seen.cluster, bumpFlags(restore.BumpPast(revision, seen.revision)))
 }

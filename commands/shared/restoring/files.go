@@ -121,17 +121,17 @@ func (s *source) addSnapshot(ctx context.Context, a *app.App, o restoreOptions, 
 
 // restoreOnlyFiles writes the files of the source, and perhaps a plain snapshot.
 func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, opts restore.Options, src *source) error {
-	src.printNotes(ctx, a)
 	withSnapshot, r := o.wantsSnapshot(a, src), &restore.Restored{}
+	if err := o.from.refuseToChoose(src); err != nil && withSnapshot {
+		return err
+	}
+	src.printNotes(ctx, a)
 	files, err := src.extractFiles(ctx, a, o)
 	if err == nil && withSnapshot {
 		r, err = src.addSnapshot(ctx, a, o, opts, files)
 	}
 	if err := finishFiles(files, err); err != nil {
 		return err
-	}
-	if withSnapshot && src.later != nil {
-		a.Warn("%s", src.later.summary)
 	}
 	if src.hasOnlySnapshot() && src.from.Kind != sources.DataDir {
 		a.Warn("%v, so the directory has only the snapshot; take the certificates, keys and tokens from elsewhere", repository.ErrNoFiles)

@@ -40,8 +40,6 @@ func checkPlainSnapshots(t *testing.T, server reference.Program) {
 		}
 		return strings.TrimSpace(out)
 	}
-	do("put", "/registry/namespaces/a", `{"apiVersion":"v1","kind":"Namespace"}`, "--yes")
-	do("put", "/registry/configmaps/a/b", `{"apiVersion":"v1","kind":"ConfigMap"}`, "--yes")
 	for _, value := range []string{"saved", "logged"} {
 		do("put", "key", value)
 		do("snapshot", "archive", repo, "--once")
@@ -49,7 +47,7 @@ func checkPlainSnapshots(t *testing.T, server reference.Program) {
 	do("put", "key", "newest")
 	old.Members[0].Kill()
 	member := snapshottest.MemberOf(old, 0)
-	for want, source := range map[string][]string{"saved": {repo + "latest"}, "logged": {repo + "@end"}, "newest": {member.DataDir, "--compact"}} {
+	for want, source := range map[string][]string{"saved": {repo + do("snapshot", "list", repo, "-o", "name")}, "logged": {repo + "@end"}, "newest": {member.DataDir, "--compact"}} {
 		folder := t.TempDir()
 		file := do(append([]string{"snapshot", "restore", "--files-to", folder, "-o", "jsonpath={.files.snapshot}"}, source...)...)
 		if got := clitest.Entries(t, folder); len(got) != 1 {
@@ -68,7 +66,7 @@ func checkPlainSnapshots(t *testing.T, server reference.Program) {
 		restored.Start()
 		client := etcdtest.Client(t, restored.Endpoints()...)
 		got, err := client.Get(t.Context(), "key")
-		if err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != want || got.Header.Revision <= restore.KubernetesBump {
+		if err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != want || got.Header.Revision <= restore.UsualBump {
 			t.Fatalf("%s: got %v, %v; want %s after a bump", source, got, err, want)
 		}
 		if _, err := client.Get(t.Context(), "key", clientv3.WithRev(got.Header.Revision-1)); !errors.Is(err, rpctypes.ErrCompacted) {

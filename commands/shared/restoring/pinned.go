@@ -42,16 +42,21 @@ func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, er
 	if err != nil {
 		return nil, err
 	}
+	if f.cmd.Flags().Changed(toRevisionFlag) && (f.toRevision < 1 || from.Kind != sources.Backup) {
+		return nil, cli.Usagef("--%s requires a revision of at least 1, and a backup of a repository as SOURCE", toRevisionFlag)
+	}
 	if from.Kind == sources.DataDir {
 		return &Pinned{Source: repository.Absolute(from.Path), DataDir: true}, nil
 	}
-	src, err := f.open(ctx, a, from, repository.OpenOptions{})
+	src, err := f.open(ctx, a, from, repository.OpenOptions{Moment: repository.Moment{Revision: f.toRevision}})
 	if err != nil {
 		return nil, repository.AdviseCluster(err, from.Text)
 	}
 	defer func() { err = errors.Join(err, src.close()) }()
+	if err := f.refuseToChoose(src); err != nil {
+		return nil, err
+	}
 	src.printNotes(ctx, a)
-	src.later.warnBefore(a)
 	p = &Pinned{Source: src.pinned.Text, Revision: src.opened.Revision, Taken: from.Taken(src.opened)}
 	if from.Location == from.Path && !store.IsRemote(from.Path) { // @NAME stays, because it has the settings
 		p.Source = repository.Absolute(p.Source)

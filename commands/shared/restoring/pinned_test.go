@@ -42,10 +42,11 @@ func TestAPinnedSourceKeepsItsData(t *testing.T) {
 		return p
 	}
 	store("first")
+	latest := pin("/repo/latest")
 	store("second")
-	latest, end, file := pin("/repo/latest"), pin("/repo/@end"), pin("/file.db")
-	if latest.Highest != end.Revision {
-		t.Errorf("the highest revision is %d, but the change log ends at %d", latest.Highest, end.Revision)
+	base, end, file := pin("/repo/"+latest.Backup), pin("/repo/@end"), pin("/file.db")
+	if base.Highest != end.Revision {
+		t.Errorf("the highest revision is %d, but the change log ends at %d", base.Highest, end.Revision)
 	}
 	store("third")
 	s.Run("snapshot", "save", dir+"/repo/")

@@ -56,11 +56,10 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 		a.Warn("%s", warning)
 	}
 	if src.inRepository() {
-		by := facts.Bump.By
-		if facts.Bump.Auto { // the members will decide; it is at most the usual bump
-			by = restore.KubernetesBump
-		}
-		src.warnSmallBump(a, src.restoredRevision(opts), by)
+		src.warnSmallBump(a, src.restoredRevision(opts), facts.Bump.By)
+	}
+	if opts.Bump.Auto && facts.Bump.By > restore.UsualBump {
+		a.Note("the old data has reached revision %d, so this plan uses %s", opts.Served, bumpFlags(facts.Bump.By))
 	}
 	opts.InitialCluster = plannedCluster(a, o, facts.State, unread)
 	plan := planSteps(o, opts, facts, source, access)
@@ -69,7 +68,7 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 	if unread {
 		fields["unknownLeases"], fields["unknownLeaseKeys"] = nil, nil
 		a.Warn("without --identity, the plan cannot check the encrypted data or count keys with an unknown time to live")
-		a.Note("each member derives the default token and the automatic bump itself; all members get the same values")
+		a.Note("each member derives the default token itself; all members get the same one")
 	}
 	return a.Print(output.Result{
 		JSON: fields,
@@ -97,8 +96,8 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 					script.WriteString("# on a node without this backup job, omit --config\n")
 				}
 			}
-			if !facts.Bump.Auto && facts.Bump.By == 0 {
-				fmt.Fprintf(&script, "# without a revision bump, %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags(restore.KubernetesBump))
+			if facts.Bump.By == 0 {
+				fmt.Fprintf(&script, "# without a revision bump, %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags(restore.UsualBump))
 			}
 			printPlan(&script, a, plan, files, opts.DataDir, output.IsScreen(w))
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
@@ -245,12 +244,9 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 	if f.Token != "" {
 		lines = append(lines, hint.ShellLine("--initial-cluster-token", f.Token))
 	}
-	switch {
-	case f.Bump.Auto:
-		args = append(args, "--bump-revision", "auto")
-	case f.Bump.By > 0:
+	if f.Bump.By > 0 {
 		args = append(args, "--bump-revision", strconv.FormatUint(f.Bump.By, 10), "--mark-compacted")
-	default:
+	} else {
 		args = append(args, "--bump-revision", "none")
 	}
 	lines = append(lines, hint.ShellLine(args...))

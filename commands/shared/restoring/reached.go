@@ -45,7 +45,7 @@ func (s *source) readReached(ctx context.Context, a *app.App) *reached {
 	m := s.opened.Manifest
 	r := &reached{own: peak{m.ClusterID, max(s.opened.Reached, s.opened.Revision, m.LatestRevision())}}
 	if s.later != nil {
-		r.own.revision = max(r.own.revision, s.later.last)
+		r.own.revision = max(r.own.revision, s.later.Archived)
 	}
 	r.all = r.own
 	found, err := repository.ReadPeaks(ctx, s.from.Store)

@@ -31,10 +31,13 @@ one member of a new cluster. A failed restore leaves nothing behind. Without a
 repository, latest, an ID and @MOMENT refer to the default repository.
 
 Restore all members from the same snapshot and with the same --initial-cluster;
---dry-run prints their commands. For Kubernetes, the revision is bumped, which
-makes clients discard their caches. The bump also passes the revisions that the
-repository shows of earlier restores. The default token is derived from the
-snapshot and the bump, so members with different data cannot join.
+--dry-run prints their commands. The revision is bumped, which makes clients
+discard their caches. The bump also passes the revisions that the repository
+shows of earlier restores. The default token is derived from the snapshot and
+the bump, so members with different data cannot join.
+
+If latest is from after a loss of data, or a change log continues it, the command
+refuses, and prints a command for each choice.
 
 --to-revision, --to-time and REPO/@MOMENT restore an earlier state: any in a
 change log (see snapshot list), or one since the last compaction of a snapshot
@@ -46,9 +49,9 @@ The directory then also gets a plain snapshot with the bump: for a distribution 
 restores itself, such as k3s, a source without files, a point in time, or --compact.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: a target directory
-is not empty or in use, the member belongs on another node, skipping the change
-log was not confirmed, a token of your own requires a --bump-revision, or the
-keys of a data directory contradict its WAL (--force overrides that).`
+is not empty or in use, the member belongs on another node, you must choose a
+source in place of latest, a larger --bump-revision is required, or the keys of
+a data directory contradict its WAL (--force overrides that).`
 
 const (
 	defaultName    = "default"
@@ -132,7 +135,7 @@ func (o *restoreOptions) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&o.token, "initial-cluster-token", "", "token of the new cluster (default derived from the snapshot)")
 	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster, of this node, or of the only old member)")
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
-		"how much to bump the revision: a number, none, or auto (one billion with --mark-compacted for Kubernetes, else none; more after an earlier bump)")
+		"how much to bump the revision: a number, none, or auto (one billion with --mark-compacted; more after an earlier bump)")
 	fs.StringVar(&o.filesTo, "files-to", "", "new or empty directory for the files that were saved with the backup")
 	fs.StringVar(&o.owner, "owner", "", "owner of the restored files, as USER or USER:GROUP")
 	fs.BoolVar(&o.moveAside, "move-aside", false, "rename an existing member directory to member.old-TIME")
@@ -173,8 +176,8 @@ func runRestore(ctx context.Context, a *app.App, o restoreOptions, text string) 
 		notes = append(notes, src.opened.Notes...)
 		if o.onlyFiles {
 			err = errors.Join(restoreOnlyFiles(ctx, a, o, opts, src), src.close())
-		} else if err = restoreFrom(ctx, a, o, opts, src); err == nil {
-			src.later.warn(a, o)
+		} else {
+			err = o.adviseBump(restoreFrom(ctx, a, o, opts, src), src)
 		}
 		if err == nil {
 			return nil
@@ -188,6 +191,9 @@ func runRestore(ctx context.Context, a *app.App, o restoreOptions, text string) 
 
 // restoreFrom restores an opened source, or prints the plan for it, and closes it.
 func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore.Options, src *source) error {
+	if err := o.from.refuseToChoose(src); err != nil {
+		return errors.Join(err, src.close())
+	}
 	relative := o.point.selected().RequiresLog()
 	if err := o.point.resolve(&opts, src); err != nil {
 		return errors.Join(err, src.close())
@@ -195,9 +201,7 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	if err := src.settleBump(ctx, a, o, &opts); err != nil {
 		return errors.Join(err, src.close())
 	}
-	if err := src.later.confirm(a, o); err != nil {
-		return errors.Join(err, src.close())
-	}
+	opts.Served = o.servedRevision(ctx, opts)
 	defer func() { warnAll(a, src.warnings) }()
 	src.printNotes(ctx, a)
 	if !o.plan || a.Format != output.Simple { // the text of a plan has these steps

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -29,6 +31,8 @@ type Flags struct {
 	SourceWALDir  string
 	SkipHashCheck bool
 
+	cmd                *cobra.Command
+	toRevision         int64 // for Pin
 	anyQuorum, olderOK bool
 	warned             bool // about the flaws of a pinned source, which is read several times
 	accepted           acceptedDirectory
@@ -38,11 +42,13 @@ type Flags struct {
 func (f *Flags) Bind(cmd *cobra.Command) {
 	f.bind(cmd)
 	f.BindScratch(cmd)
+	cmd.Flags().Int64Var(&f.toRevision, toRevisionFlag, 0, "restore the state at this revision, from the backup in SOURCE and its change log")
 }
 
 func (f *Flags) bind(cmd *cobra.Command) {
+	f.cmd = cmd
 	fs := cmd.Flags()
-	fs.BoolVar(&f.SkipHashCheck, "skip-hash-check", false, "do not check the SHA-256; required for a database file copied from a data directory")
+	fs.BoolVar(&f.SkipHashCheck, "skip-hash-check", false, "do not check the SHA-256; required for a database file without its data directory")
 	fs.StringVar(&f.SourceWALDir, "source-wal-dir", "", "WAL directory of SOURCE, if SOURCE is a data directory (default inside SOURCE)")
 	app.Must(cmd.MarkFlagDirname("source-wal-dir"))
 	f.BindTimeout(cmd)
@@ -62,9 +68,25 @@ func (f *Flags) resolve(ctx context.Context, a *app.App, text string, accepted s
 	return from, err
 }
 
-// explain adds the way to a rescue to an error that damage of a local source has caused.
+// explain adds the next step to an error that a local source has caused: its data directory, or the way to a rescue.
 func (f *Flags) explain(ctx context.Context, a *app.App, err error, from *sources.Source) error {
+	if dir := dataDirOf(from.Path); dir != "" && errors.Is(err, restore.ErrNoTrailer) {
+		return hint.Replace(err, "this is the database of a data directory, and the WAL beside it may have later writes; restore the directory:%s", f.command(dir))
+	}
 	return damage.Explain(ctx, a, err, rescue.Source{Path: from.Path, WALDir: f.SourceWALDir})
+}
+
+// dataDirOf returns the data directory of a database file, or "" unless the file is in one that has its WAL.
+func dataDirOf(file string) string {
+	path := repository.Absolute(file)
+	dir := datadir.Dir{Member: filepath.Dir(filepath.Dir(path))}
+	if _, err := os.Stat(dir.WAL("")); err != nil || dir.Database() != path {
+		return ""
+	}
+	if parent := filepath.Dir(dir.Member); datadir.At(parent) == dir {
+		return parent
+	}
+	return dir.Member
 }
 
 // source is an opened SOURCE of a restore.
@@ -72,12 +94,12 @@ type source struct {
 	restore.Source
 	close    func() error
 	from     *sources.Source
-	pinned   *sources.Source    // still means the same snapshot later and on other machines
-	opened   *repository.Opened // has only notes and a manifest if the source is read in place
-	signing  repository.Signing // of a plain file
-	warnings []string           // found while the source was read
-	later    *laterChanges      // nil if nothing is left out
-	reached  *reached           // nil outside a repository, and before settleBump
+	pinned   *sources.Source     // still means the same snapshot later and on other machines
+	opened   *repository.Opened  // has only notes and a manifest if the source is read in place
+	signing  repository.Signing  // of a plain file
+	warnings []string            // found while the source was read
+	later    *repository.Omitted // what a change log has after the latest backup; nil for another source
+	reached  *reached            // nil outside a repository, and before settleBump
 
 	directory directoryState     // zero unless the source is a data directory
 	accepted  *acceptedDirectory // shared by all readings of a command
@@ -99,13 +121,14 @@ func (f *Flags) open(ctx context.Context, a *app.App, from *sources.Source, opts
 		return s, s.openFile(ctx, f.Wait)
 	}
 	opts.AnyTrailer, opts.AnyQuorum, opts.OlderOK = f.SkipHashCheck, f.anyQuorum, f.olderOK
+	opts.JudgeLoss = true
 	s.opened, err = f.RepoFlags.Open(ctx, a, from, opts)
 	if err != nil {
-		return nil, err
+		return nil, f.adviseRivals(err, from)
 	}
 	s.Source, s.close = s.opened.Source(), s.opened.Close
 	if s.inRepository() {
-		s.pinned, s.later = from.SelectBackup(s.opened.Manifest), findLaterChanges(ctx, s.opened, from)
+		s.pinned, s.later = from.SelectBackup(s.opened.Manifest), s.opened.Omitted(ctx)
 	}
 	return s, nil
 }

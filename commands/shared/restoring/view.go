@@ -129,7 +129,7 @@ func (v restoredView) facts(w io.Writer) {
 		row("revision", "%d, bumped by %s from %d and compacted", v.Revision, humanize.Comma(int64(v.BumpedBy)), v.SourceRevision)
 	} else {
 		row("revision", "%d", v.Revision)
-		row("caution", "without a revision bump, %s %s", missedWrites, bumpFlags(restore.KubernetesBump))
+		row("caution", "without a revision bump, %s %s", missedWrites, bumpFlags(restore.UsualBump))
 	}
 	if v.NewestRevision > v.SourceRevision {
 		row("left out", "all changes after revision %d; the newest revision of the source is %d", v.SourceRevision, v.NewestRevision)

@@ -61,20 +61,20 @@ func Source(b []byte) restore.Source {
 	return restore.Source{Name: "backup.db", Reader: bytes.NewReader(b), Size: int64(len(b))}
 }
 
-// Single returns the options for a cluster of one member.
+// Single returns the options for a cluster of one member. The revision is not bumped, so the result can be compared with its source.
 func Single(dir string) restore.Options {
 	return restore.Options{
 		DataDir: dir, Name: "m1", PeerURLs: []string{"http://127.0.0.1:2380"}, InitialCluster: "m1=http://127.0.0.1:2380",
-		Bump: restore.Bump{Auto: true}, Now: time.Now,
+		Now: time.Now,
 	}
 }
 
-// MemberOf returns the options for a member of a cluster that is to be started.
+// MemberOf is Single for a member of a cluster that is to be started.
 func MemberOf(s *etcdtest.Servers, i int) restore.Options {
 	m := s.Members[i]
 	return restore.Options{
 		DataDir: m.DataDir, Name: m.Name, PeerURLs: []string{m.PeerURL}, InitialCluster: s.InitialCluster(),
-		Bump: restore.Bump{Auto: true}, Now: time.Now,
+		Now: time.Now,
 	}
 }
 
