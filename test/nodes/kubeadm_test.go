@@ -41,9 +41,6 @@ func TestRestoreOfThreeNodes(t *testing.T) {
 	step := func(text string) string { return block(t, restoreGuide, text) }
 	mark, containers := s.mark(), s.containers(replicas)
 	s.cp1.job("backup")
-	s.cp1.run(`sed '/^ExecStart/s/$/ --interval 2s/' /usr/local/lib/systemd/system/etcdkit-archive.service >/run/systemd/system/etcdkit-archive.service
-		systemctl daemon-reload; systemctl start etcdkit-archive`)
-	s.awaitArchive()
 	s.mark()
 	s.cp1.startPod("mistake")
 	seen := s.cp1.revision()
@@ -66,8 +63,6 @@ func TestRestoreOfThreeNodes(t *testing.T) {
 	s.wantOneCluster(mark)
 	r.finish(s.cp2)
 
-	s.awaitArchive()
-	s.cp1.run("systemctl stop etcdkit-archive")
 	s.wantJobsToGoOn(s.cp1)
 	s.wantContainers(containers)
 	s.cp1.startPod("mistake")
@@ -75,6 +70,51 @@ func TestRestoreOfThreeNodes(t *testing.T) {
 	for _, n := range s.nodes {
 		n.run("etcdkit kube get deployment mistake -n shop --from $(ls -d /var/lib/etcd/member.old-* | tail -1)")
 	}
+}
+
+// The archiver runs all the time, so it must also follow the restored cluster.
+func TestRestoreAfterAllObjectsWereDeleted(t *testing.T) {
+	s := useSite(t)
+	step := func(text string) string { return block(t, restoreGuide, text) }
+	mark := s.mark()
+	s.cp1.job("backup")
+	s.cp1.run(`sed '/^ExecStart/s/$/ --interval 2s/' /usr/local/lib/systemd/system/etcdkit-archive.service >/run/systemd/system/etcdkit-archive.service
+		systemctl daemon-reload; systemctl start etcdkit-archive`)
+	s.awaitArchive()
+	s.cp1.run("scp -p vault:/etc/etcdkit/backup.key /etc/etcdkit/")
+	s.cp1.wantExit(refused, step("--dry-run"), "the change log continues", "/@end")
+
+	const newest = "etcdkit snapshot list @main -o name 2>/dev/null | tail -1"
+	before := s.cp1.run(newest)
+	s.cp1.run("etcdkit del --prefix /registry/ --yes --force")
+	s.cp1.wantExit(1, "systemctl start etcdkit-backup")
+	s.cp1.run("systemctl reset-failed etcdkit-backup")
+	if s.cp1.run(newest) == before {
+		t.Fatal("the job has failed without storing a backup")
+	}
+
+	const members = "for n in cp1 cp2 cp3; do ssh $n pidof etcd; done"
+	running := s.vault.run(members)
+	r := beginRecovery(t)
+	r.wantExit(badVerdict, s.cp1, step("snapshot verify"), "emptied")
+	r.wantExit(refused, s.cp1, step("--dry-run"), "emptied")
+	refusal := r.wantExit(refused, s.cp1, step("restore @main/latest\n"), "emptied", "before the loss")
+	if now := s.vault.run(members); now != running {
+		t.Fatalf("the refusal has changed the processes of etcd from %q to %q", running, now)
+	}
+	r.run(s.cp2, step("node stop"))
+	r.run(s.cp3, step("node stop"))
+	r.run(s.cp1, advised(t, refusal, "etcdkit node restore"))
+	r.run(s.cp2, step("node rejoin"))
+	r.run(s.cp3, step("node rejoin"))
+	s.wantOneCluster(mark)
+	r.finish(s.cp1)
+
+	s.awaitArchive()
+	s.cp1.run("systemctl stop etcdkit-archive")
+	s.wantJobsToGoOn(s.cp1)
+	s.cp1.run(s.cp1.kubectl("delete pods --all --wait=false")) // the kubelets have seen these pods deleted
+	s.containers(replicas)
 }
 
 // finish follows the section "After the restore".
