@@ -28,16 +28,15 @@ import (
 
 const restoreHelp = `Restores a snapshot file, a backup, or a data directory with its whole WAL, for
 one member of a new cluster. A failed restore leaves nothing behind. Without a
-repository, latest, an ID and @MOMENT refer to the default repository.
+repository, latest, an ID and @MOMENT refer to the default repository. If latest
+is from after a loss of data, or a change log continues it, the command refuses,
+and prints a command for each choice.
 
 Restore all members from the same snapshot and with the same --initial-cluster;
 --dry-run prints their commands. The revision is bumped, which makes clients
 discard their caches. The bump also passes the revisions that the repository
 shows of earlier restores. The default token is derived from the snapshot and
 the bump, so members with different data cannot join.
-
-If latest is from after a loss of data, or a change log continues it, the command
-refuses, and prints a command for each choice.
 
 --to-revision, --to-time and REPO/@MOMENT restore an earlier state: any in a
 change log (see snapshot list), or one since the last compaction of a snapshot
