@@ -28,7 +28,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 		servers.Start()
 	}
 	loseData()
-	empty := regexp.MustCompile(`ID (\w{8})`).FindStringSubmatch(do(0, "snapshot save DIR/r/", "lost their data"))[1]
+	empty := regexp.MustCompile(`ID (\w{8})`).FindStringSubmatch(do(3, "snapshot save DIR/r/", "lost their data"))[1]
 
 	advice := "earlier history reached revision 14.*restore \\S+/r/" + earlier + " --dry-run --to-revision 14"
 	do(0, "snapshot list DIR/r/", "warning: .*"+advice)
@@ -53,7 +53,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	for range 8 {
 		do(0, "put a 1", "")
 	}
-	do(0, "snapshot save DIR/r/", "")
+	do(3, "snapshot save DIR/r/", "")
 	do(5, "snapshot restore DIR/r/latest --quiet --data-dir DIR/new", "ends at revision 11.*--to-revision=14")
 	do(0, "db get DIR/r/latest a --quiet", "warning: .*ends at revision 11.*"+advice)
 	do(3, "snapshot age DIR/r/ -w json", `"ok": ?false`)
@@ -62,7 +62,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	// One save accepts the new start for all later backups. A copy leaves the repository as it is.
 	do(0, "snapshot copy DIR/r/ DIR/accepted/", "")
 	lineage := regexp.MustCompile(`"lineage": ?"(\w+)"`).FindStringSubmatch(do(0, "snapshot show DIR/r/"+earlier+" -w json", ""))[1]
-	do(0, "snapshot save DIR/accepted/ --supersede 0123", "--supersede 0123 has no effect")
+	do(3, "snapshot save DIR/accepted/ --supersede 0123", "--supersede 0123 has no effect")
 	do(3, "snapshot age DIR/accepted/", "--supersede "+lineage)
 	do(0, "snapshot save DIR/accepted/ --skip-unchanged --supersede "+lineage, "^Saved")
 	do(0, "snapshot save DIR/accepted/", "")
@@ -80,11 +80,11 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	// An accepted loss does not hide the next one.
 	do(0, "snapshot save DIR/accepted/", "")
 	loseData()
-	do(0, "snapshot save DIR/accepted/ --supersede "+lineage, "ANOTHER HISTORY")
+	do(3, "snapshot save DIR/accepted/ --supersede "+lineage, "ANOTHER HISTORY")
 	do(3, "snapshot age DIR/accepted/", "may have lost data")
 
 	// After two losses, the advice skips the short history between them.
-	do(0, "snapshot save DIR/twice/", "ANOTHER HISTORY")
+	do(3, "snapshot save DIR/twice/", "ANOTHER HISTORY")
 	do(3, "snapshot age DIR/twice/", strings.Replace(advice, "/r/", "/twice/", 1))
 }
 
