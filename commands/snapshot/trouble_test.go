@@ -56,4 +56,10 @@ func TestABackupOfACorruptMemberDisplacesNoGoodOne(t *testing.T) {
 	do(4, "snapshot save DIR/ --keep-last 1 --require-quorum", "^Saved .*its member has the alarm CORRUPT")
 	do(0, "snapshot list DIR/", "good.*corrupt member")
 	do(0, "db get DIR/latest k", "right")
+
+	// Such a backup is not merely old, so no message blames the quorum.
+	do(0, "snapshot age DIR/", "taken from a corrupt member")
+	do(0, "snapshot verify DIR/", "taken from a corrupt member")
+	do(0, "snapshot verify DIR/ --all", "corrupt member and may have wrong data")
+	do(0, "snapshot restore DIR/latest --any-quorum --dry-run", "corrupt member and may have wrong data")
 }

@@ -12,7 +12,7 @@ import (
 func TestAVerdictIsNoBetterThanItsFindings(t *testing.T) {
 	t.Parallel()
 	intact := func(withoutQuorum bool) []*repository.Verification {
-		return []*repository.Verification{{OK: true, Result: repository.ResultOK, WithoutQuorum: withoutQuorum}}
+		return []*repository.Verification{{OK: true, Result: repository.ResultOK, Doubt: (&repository.Manifest{Quorum: !withoutQuorum}).Doubt()}}
 	}
 	for name, result := range map[string]output.Result{
 		"a backup without quorum":            verifyResult(intact(true), true),

@@ -386,8 +386,8 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 // reportVerified prints the results with their warnings, and returns the verdict on the whole run.
 func reportVerified(a *app.App, results []*repository.Verification, verdict error) error {
 	for _, v := range results {
-		if v.WithoutQuorum {
-			a.Warn("%s was taken from a member without quorum; even if it is intact, its data may be outdated", v.Name)
+		if v.Doubt != "" {
+			a.Warn("%s %s, even if it is intact", v.Name, v.Doubt)
 		}
 		for _, l := range v.LeftAlone {
 			a.Warn("%s", l)

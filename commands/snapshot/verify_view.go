@@ -28,10 +28,10 @@ const intactWithWarnings = "INTACT WITH WARNINGS"
 // hasWarnings reports whether a backup may be outdated, or has Secrets that its configuration cannot decrypt.
 func hasWarnings(v *repository.Verification) bool {
 	if v.Secrets == nil {
-		return v.WithoutQuorum
+		return v.Doubt != ""
 	}
 	_, lacksKeys := describeSecrets(v.Secrets)
-	return v.WithoutQuorum || lacksKeys
+	return v.Doubt != "" || lacksKeys
 }
 
 // whyNotBooted returns why a drill has skipped the start of etcd, or "".

@@ -201,7 +201,7 @@ func (f *Freshness) noteUnusable(newer []*Backup) {
 // noteLostQuorum adds a note if the last backup was taken without quorum, long before the good ones are too old.
 func (f *Freshness) noteLostQuorum(all []*Backup) {
 	if n := len(all) - 1; n >= 0 && all[n].Problem == "" && !all[n].Quorum {
-		f.Notes = append(f.Notes, fmt.Sprintf("the last backup, %s, was taken without quorum and does not count", ShortID(all[n].Name)))
+		f.Notes = append(f.Notes, fmt.Sprintf("the last backup, %s, was %s and does not count", ShortID(all[n].Name), all[n].Flaw()))
 	}
 }
 

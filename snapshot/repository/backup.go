@@ -192,8 +192,8 @@ func NewestGood(all []*Backup, anyQuorum bool) (*Backup, error) {
 	if n := len(unreadableBackups(all)); n > 0 {
 		err = fmt.Errorf("find the latest backup: %d of %s cannot be read, and no other backup is good", n, output.Count(len(all), "backup"))
 	}
-	if v.Timeline.Latest(true) != nil {
-		return nil, hint.With(err, "to restore a backup that was taken without quorum and may be old, use --any-quorum")
+	if b := v.Backup(v.Timeline.Latest(true)); b != nil {
+		return nil, hint.With(err, "to restore a backup that %s, use --any-quorum", b.Doubt())
 	}
 	return nil, err
 }
@@ -289,7 +289,7 @@ func nameWithoutQuorum(all []*Backup, err error) error {
 	if old == nil {
 		return err
 	}
-	return hint.With(fmt.Errorf("%w; %s was taken from a member without quorum and may be old", err, old.Name), "to use it, add --any-quorum")
+	return hint.With(fmt.Errorf("%w; %s %s", err, old.Name, old.Doubt()), "to use it, add --any-quorum")
 }
 
 // Find returns the backup called name, with or without its extension, the one with that short ID, or the latest.

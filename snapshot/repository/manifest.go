@@ -261,3 +261,22 @@ func (m *Manifest) ForeignMember(state *mvccdb.State) string {
 	}
 	return fmt.Sprintf("the manifest names member %s, which is not in the snapshot (%s)", m.MemberID, output.Count(len(state.Members), "member"))
 }
+
+// Flaw says how a backup without Quorum was taken.
+func (m *Manifest) Flaw() string {
+	if m.Corrupt {
+		return "taken from a corrupt member"
+	}
+	return "taken without quorum"
+}
+
+// Doubt continues a sentence about a backup with what it may lack. It is "" for one with Quorum, and if m is nil.
+func (m *Manifest) Doubt() string {
+	switch {
+	case m == nil || m.Quorum:
+		return ""
+	case m.Corrupt:
+		return "was taken from a corrupt member and may have wrong data"
+	}
+	return "was taken from a member without quorum and may be old"
+}

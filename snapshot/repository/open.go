@@ -241,7 +241,7 @@ func (b *Backup) Open(ctx context.Context, repo store.Store, opts OpenOptions) (
 
 func (o *Opened) withQuorumNote() *Opened {
 	if !o.Manifest.Quorum {
-		o.Notes = append(o.Notes, "this backup was taken from a member without quorum and may be old")
+		o.Notes = append(o.Notes, "this backup "+o.Manifest.Doubt())
 	}
 	return o
 }
@@ -251,7 +251,7 @@ func SkippedNotes(all []*Backup, latest *Backup) (notes []string) {
 	for _, b := range all {
 		why := b.Problem
 		if why == "" && !b.Quorum {
-			why = "taken without quorum"
+			why = b.Flaw()
 		}
 		if v := b.Verified; why == "" && v != nil && !v.OK {
 			why = "a verification found it damaged"

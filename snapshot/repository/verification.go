@@ -56,8 +56,8 @@ type Verification struct {
 
 	// NeedsIdentity means that the content was not checked, because it could not be decrypted.
 	NeedsIdentity bool `json:"-"`
-	// WithoutQuorum means that the backup was taken from a member without quorum.
-	WithoutQuorum bool `json:"-"`
+	// Doubt is that of the manifest.
+	Doubt string `json:"-"`
 	// LeftAlone are folders that look like those of killed drills, but were not removed
 	// because they may be something else.
 	LeftAlone []scratch.Left `json:"-"`

@@ -248,7 +248,7 @@ func defectOf(b *repository.Backup) string {
 	case b.Problem != "":
 		return "UNUSABLE (" + b.Problem + ")"
 	}
-	return "taken without quorum"
+	return b.Flaw()
 }
 
 // protect keeps the newest backup for which is returns true, whatever the rules say.

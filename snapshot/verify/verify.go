@@ -208,7 +208,7 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 // verifyOnce reads the data once. With asStream, it makes no copy, and may return errNeedsCopy.
 func verifyOnce(ctx context.Context, s subject, opts Options, asStream bool) (_ *repository.Verification, err error) {
 	v := newVerifier(s.name, opts)
-	v.WithoutQuorum = s.manifest != nil && !s.manifest.Quorum
+	v.Doubt = s.manifest.Doubt()
 	from := &stream.Copy{Dir: opts.Scratch, Flag: "--scratch"}
 	defer from.Remove()
 	var exam *examination

@@ -150,8 +150,8 @@ func (s *source) openFile(ctx context.Context, wait time.Duration) error {
 		return errors.Join(err, f.Close())
 	}
 	s.Source, s.close = restore.Source{Name: s.from.Path, Reader: f, At: f, Local: f, Size: info.Size()}, f.Close
-	if m := s.opened.Manifest; m != nil && !m.Quorum {
-		s.opened.Notes = []string{"this backup was taken from a member without quorum and may be old"}
+	if doubt := s.opened.Manifest.Doubt(); doubt != "" {
+		s.opened.Notes = []string{"this backup " + doubt}
 	}
 	return nil
 }
