@@ -74,6 +74,9 @@ func (k *keeper) checkClearText(ctx context.Context, c *candidate) error {
 			}
 		}
 	}
+	if p.newest == repository.NoneKnown && k.followsEncrypted(ctx, c) {
+		p.newest = repository.Encrypted
+	}
 	return p.check(k.repo, func() (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, k.opts.StallTimeout)
 		defer cancel()
@@ -83,6 +86,21 @@ func (k *keeper) checkClearText(ctx context.Context, c *candidate) error {
 		}
 		return found, err
 	})
+}
+
+// followsEncrypted reports whether a cluster without backups has taken the place of one whose last backup is encrypted. A
+// restore by hand leaves no claim, so only the address or the context shows that.
+func (k *keeper) followsEncrypted(ctx context.Context, c *candidate) bool {
+	if k.listing == nil {
+		return false
+	}
+	own := &repository.Manifest{Endpoint: c.endpoint, Writer: repository.Writer{Host: k.opts.Host, Context: k.opts.Context}}
+	for _, old := range slices.Backward(k.listing.LastOfEach(ctx)) {
+		if own.MaySucceed(&old.Manifest, k.endpoints) {
+			return old.Encrypted()
+		}
+	}
+	return false
 }
 
 // backupHasSecrets reports whether a backup without encryption has a Kubernetes Secret.

@@ -67,6 +67,34 @@ func TestARestoreOfLatestLeavesTheChoiceAfterADeletion(t *testing.T) {
 	wantChoices(t, g.repo, "full", "archived", "empty")
 }
 
+// The backup from before a deletion lacks the writes that the archiver has stored until then.
+func TestTheAdviceAfterADeletionLeadsToTheLastArchivedWrite(t *testing.T) {
+	t.Parallel()
+	g := startGeneration(t, t.TempDir()+"/")
+	archive := func() { g.run(0, "snapshot", "archive", g.repo, "--once") }
+	follow := func(code int, args ...string) {
+		t.Helper()
+		_, errs := expectRun(t, code, args...)
+		search := regexp.MustCompile(`(?m)^\s+etcdkit (db history .*)$`).FindStringSubmatch(errs)
+		if search == nil {
+			t.Fatalf("%q does not lead to the change log:\n%s", args, errs)
+		}
+		_, errs = expectRun(t, 0, clitest.ShellWords(search[1])...)
+		wantMarkIn(t, printedRestores(errs)[0][2], "archived")
+	}
+	restoreLatest := []string{"snapshot", "restore", g.repo + "latest", "--dry-run"}
+	g.fill()
+	archive()
+	g.run(0, "put", "mark", "archived")
+	g.run(0, "del", "", "--from-key", "--yes", "--force")
+	archive()
+	follow(5, restoreLatest...) // no backup shows the loss yet
+
+	g.saveInTrouble("empty")
+	follow(5, restoreLatest...)
+	follow(3, "snapshot", "age", g.repo)
+}
+
 func TestARestoreOfLatestLeavesTheChoiceAboutTheChangeLog(t *testing.T) {
 	t.Parallel()
 	g := startGeneration(t, t.TempDir()+"/")

@@ -52,7 +52,8 @@ bucket. --allow-clear-text overrides both.
 
 Exit codes: 0 copied, or already in TO; 1 failed; 2 wrong usage or
 configuration; 5 clear text would begin in TO, so only encrypted backups of that
-cluster were copied, and no log.`,
+cluster were copied, and no log; or TO is a configured directory that has lost
+its backups (--force overrides that).`,
 		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy @main/latest etcd.db\n  etcdkit snapshot copy /var/backups/etcd/ s3://offsite/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
 		Args:    app.Named(cobra.MinimumNArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
@@ -82,6 +83,14 @@ cluster were copied, and no log.`,
 				return err
 			}
 			to.WarnIfTargetIsAWS(a, src, target)
+			if !store.IsRemote(target.Path) {
+				folder := store.NewFolder(target.Path)
+				d := destination{typed: target.Text, place: repository.PlaceOf(folder)}
+				if err := d.checkCopy(ctx, a, folder); err != nil {
+					return err
+				}
+				defer d.recordCopy(ctx, a, folder)
+			}
 			if src.Kind.Has(sources.Files) {
 				return explainClearText(a, runImport(ctx, a, &from, &to, src, args, opts), target.Text)
 			}

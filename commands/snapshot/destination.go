@@ -69,12 +69,27 @@ func (f *saveFlags) checkCreation(ctx context.Context, a *app.App, repo store.St
 	if d.typed == mainRepository && job.TestedAt(a, d.place) == repository.Encrypted {
 		again = hint.Command("etcdkit", "snapshot", "init")
 	}
-	err := hint.With(fmt.Errorf("no repository at %s, although this machine has stored backups there", repo.URL()),
+	err := hint.With(lostRepository(repo),
 		"check that its disk is mounted; until then, save to another directory\nif the backups cannot be recovered, create the repository again:%s", again)
 	if f.noCreate {
 		return err
 	}
 	return cli.Guard(err)
+}
+
+func lostRepository(repo store.Store) error {
+	return fmt.Errorf("no repository at %s, although this machine has stored backups there", repo.URL())
+}
+
+// checkCopy is checkCreation for the directory that a copy writes to.
+func (d destination) checkCopy(ctx context.Context, a *app.App, folder store.Store) error {
+	if a.Global.Force || !d.isKnownDirectory(a) {
+		return nil
+	}
+	if exists, err := repository.HasClusters(ctx, folder); exists || err != nil { // the copy reports that error
+		return nil
+	}
+	return cli.Guard(hint.With(lostRepository(folder), "check that its disk is mounted; to create the repository again, add --force"))
 }
 
 // isKnownDirectory reports whether the repository is a configured directory, and this machine knows that it had backups.

@@ -1,12 +1,14 @@
 package snapshot
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
@@ -51,6 +53,13 @@ func (d destination) record(a *app.App, m *repository.Manifest) (previous string
 		return place + " at " + server
 	}
 	return place
+}
+
+// recordCopy notes that a directory has backups after a copy.
+func (d destination) recordCopy(ctx context.Context, a *app.App, folder store.Store) {
+	if exists, _ := repository.HasClusters(ctx, folder); exists {
+		_ = os.MkdirAll(d.recordDir(a.StateDir()), 0o700)
+	}
 }
 
 // lastSave returns how this machine has stored a cluster in the repository, for credentials that cannot list it.

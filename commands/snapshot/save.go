@@ -86,7 +86,7 @@ func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 		Short: "Save a snapshot to a file, a directory, S3, Azure or a pipe",
 		Long:  saveHelp,
 		Example: "  etcdkit snapshot save backup.db\n" +
-			"  etcdkit snapshot save s3://backups/prod/ --encrypt-to age1... --keep-daily 14\n" +
+			"  etcdkit snapshot save s3://backups/prod/ --encrypt-to age1... --keep-last 48\n" +
 			"  etcdkit snapshot save - | ssh HOST 'cat > etcd.db'",
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotSave(ctx, a, f, args) }),

@@ -63,3 +63,18 @@ func TestABackupOfACorruptMemberDisplacesNoGoodOne(t *testing.T) {
 	do(0, "snapshot verify DIR/ --all", "corrupt member and may have wrong data")
 	do(0, "snapshot restore DIR/latest --any-quorum --dry-run", "corrupt member and may have wrong data")
 }
+
+// A restore by hand gives the cluster a new ID, and leaves no claim in it.
+func TestClearTextDoesNotBeginWithTheNewIDOfACluster(t *testing.T) {
+	t.Parallel()
+	servers, dir := etcdtest.StartServers(t, etcdtest.ServerOptions{}), t.TempDir()
+	m := servers.Members[0]
+	do := lineChecker(t, dir, m.Endpoint)
+	key := regexp.MustCompile(`age1\w+`).FindString(do(0, "snapshot keygen DIR/key", ""))
+	do(0, "snapshot save DIR/r/ --encrypt-to "+key, "")
+	m.Kill()
+	do(0, "snapshot restore DIR/r/latest --identity DIR/key --move-aside --data-dir "+m.DataDir+" --name m1 --initial-cluster m1="+m.PeerURL, "")
+	servers.Start()
+	do(5, "snapshot save DIR/r/", "refusing to store clear text")
+	do(0, "snapshot save DIR/r/ --encrypt-to "+key, "new cluster ID")
+}

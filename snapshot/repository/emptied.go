@@ -12,7 +12,19 @@ import (
 )
 
 // emptiedError is the Loss of most keys of a cluster.
-type emptiedError struct{ *timeline.Emptying }
+type emptiedError struct {
+	*timeline.Emptying
+	hasLog      bool // the cluster of the last backup with the keys has a change log
+	isEncrypted bool // the newest backup is
+}
+
+func (v *View) describeEmptying(found *timeline.Emptying) emptiedError {
+	return emptiedError{
+		Emptying:    found,
+		hasLog:      found.Last != nil && len(v.listing.Logs[found.Last.Cluster]) > 0,
+		isEncrypted: len(v.all) > 0 && v.all[len(v.all)-1].Encrypted(),
+	}
+}
 
 func (e emptiedError) Error() string {
 	return fmt.Sprintf("the cluster was emptied: most of the oldest keys have vanished after backup %s, and it has %s instead of %d",
@@ -25,7 +37,7 @@ func (e emptiedError) Before() *State {
 	if e.Last == nil {
 		return nil
 	}
-	return &State{Cluster: e.Last.Cluster, Name: e.Last.Name, Created: e.Last.Created}
+	return &State{Cluster: e.Last.Cluster, Name: e.Last.Name, Created: e.Last.Created, MayBeContinued: e.hasLog}
 }
 
 func (e emptiedError) affects(_ *View, b *Backup) bool {
@@ -54,16 +66,28 @@ func (e emptiedError) Advice(location string) string {
 		target = strings.TrimSuffix(repo, "/")
 	}
 	accept := "if you deleted the keys on purpose, run this on a machine that saves the cluster:" +
-		hint.Command("etcdkit", "snapshot", "save", target, "--supersede", ShortID(e.After)) +
-		"\nif the cluster is only a queue, save it once with --queue to disable this alert"
+		hint.Command("etcdkit", "snapshot", "save", target, "--supersede", ShortID(e.After))
+	if e.isEncrypted && !strings.HasPrefix(repo, "@") { // that command would lack the key
+		accept = "if you deleted the keys on purpose, add this flag to one snapshot save:\n" + hint.Indent + "--supersede " + ShortID(e.After)
+	}
+	accept += "\nif the cluster is only a queue, save it once with --queue to disable this alert"
 	if e.Last == nil {
 		return "the repository has no good backup that is known to have these keys; look for another copy\n" + accept
 	}
 	if repo != location || e.IsInherited() {
 		repo += e.Last.Cluster + "/"
 	}
+	if e.hasLog {
+		accept = AdviseBeforeDeletion(repo) + "\n" + accept
+	}
 	return fmt.Sprintf("backup %s (%s) stays until the keys are back; if that was a mistake, restore it:%s\n%s", ShortID(e.Last.Name), output.Time(e.Last.Created),
 		hint.Command("etcdkit", "snapshot", "restore", repo+ShortID(e.Last.Name), "--dry-run"), accept)
+}
+
+// AdviseBeforeDeletion says how to restore the state just before a deletion from the change log at a location.
+func AdviseBeforeDeletion(location string) string {
+	return "to keep the archived writes up to a deletion, find it in the change log; this prints the command that restores the state before it:" +
+		hint.Command("etcdkit", "db", "history", location, "", "--prefix", "--deleted")
 }
 
 // NeedsSuccession reports whether LoadSuccession can change the answer to whether a cluster that is in use was emptied.
@@ -88,7 +112,7 @@ func (v *View) checkEmptied(ctx context.Context, b *Backup) error {
 		return err
 	}
 	if found := v.historyOf(b).Emptying(); found != nil {
-		return emptiedError{found}
+		return v.describeEmptying(found)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 func (c *Contents) VanishedWarnings(location string, now time.Time) (warnings []string) {
 	for _, cluster := range Clusters(c.Backups) {
 		if h := c.Timeline(cluster).Current(); !h.IsReplaced() {
-			warnings = append(warnings, describeVanishings(h, store.WithSlash(location), now)...)
+			warnings = append(warnings, c.view(cluster).describeVanishings(h, store.WithSlash(location), now)...)
 		}
 	}
 	return warnings
@@ -31,23 +31,23 @@ func (o *Opened) warnOfVanishedKeys(ctx context.Context, location string) {
 	v, now := o.view, time.Now()
 	_ = v.Load(ctx, func() timeline.Need { return v.historyOf(o.backup).NeedForVanishings(now) })
 	_ = v.LoadEmptying(ctx, o.backup)
-	warnings := append([]string{o.Warning}, describeVanishings(v.historyOf(o.backup), location, now)...)
+	warnings := append([]string{o.Warning}, v.describeVanishings(v.historyOf(o.backup), location, now)...)
 	o.Warning = strings.TrimSpace(strings.Join(warnings, "\n"))
 }
 
-func describeVanishings(h *timeline.History, location string, now time.Time) (warnings []string) {
+func (v *View) describeVanishings(h *timeline.History, location string, now time.Time) (warnings []string) {
 	emptying := h.Emptying()
 	if emptying != nil {
-		e := emptiedError{emptying}
+		e := v.describeEmptying(emptying)
 		warnings = append(warnings, e.Error()+"; "+e.Advice(location))
 	}
-	for _, v := range h.Vanishings(now) {
-		if emptying.Needs(v.Last) {
+	for _, vanished := range h.Vanishings(now) {
+		if emptying.Needs(vanished.Last) {
 			continue
 		}
-		id := ShortID(v.Last.Name)
+		id := ShortID(vanished.Last.Name)
 		warnings = append(warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s (%s), which stays until %s; if that was a mistake, restore it:%s",
-			id, output.Time(v.Last.Created), v.Until.UTC().Format(time.DateOnly), hint.Command("etcdkit", "snapshot", "restore", location+id, "--dry-run")))
+			id, output.Time(vanished.Last.Created), vanished.Until.UTC().Format(time.DateOnly), hint.Command("etcdkit", "snapshot", "restore", location+id, "--dry-run")))
 	}
 	return warnings
 }

@@ -31,6 +31,8 @@ type State struct {
 	Cluster, Name string // of a backup
 	Created       time.Time
 	Revision      int64 // up to which the change log continues the backup, or 0
+	// MayBeContinued means that a change log may have further writes from before the loss, up to an unknown revision.
+	MayBeContinued bool
 }
 
 // CheckLoss returns a Loss if Age fails for lost data, and another error if it could not look. If the repository has backups of

@@ -24,12 +24,17 @@ func (f *Flags) refuseToChoose(s *source) error {
 	}
 	m := s.opened.Manifest
 	var reasons, choices []string
+	hasLog := later != nil && later.Revision > m.LatestRevision()
 	if loss != nil {
 		reasons = append(reasons, loss.Error())
 		if before := loss.Before(); before != nil {
 			choices = append(choices, fmt.Sprintf("for the data from before the loss (backup of %s):%s", output.Time(before.Created),
 				f.commandUpTo(backupIn(s.from, before.Cluster, before.Name), before.Revision)))
+			hasLog = before.MayBeContinued
 		}
+	}
+	if hasLog { // the end of the log may be from after a deletion, too
+		choices = append(choices, repository.AdviseBeforeDeletion(s.from.In(m.ClusterID).Whole().String()))
 	}
 	if later != nil {
 		reasons = append(reasons, describeLater(m.LatestRevision(), later))
