@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -95,6 +96,9 @@ func (m *newMember) writeLog(t *stagedDir, cl *membership.RaftCluster, r *Restor
 	if err != nil {
 		return fmt.Errorf("write the write-ahead log: %w", err)
 	}
+	// A child that is forked now would share the lock of the WAL until its exec, and keep a drill from starting.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	w, err := wal.Create(m.log, t.stagedWAL(), metadata)
 	if err != nil {
 		return fmt.Errorf("create the write-ahead log: %w", err)
