@@ -81,6 +81,7 @@ func TestRestoreAfterAllObjectsWereDeleted(t *testing.T) {
 	s.cp1.run(`sed '/^ExecStart/s/$/ --interval 2s/' /usr/local/lib/systemd/system/etcdkit-archive.service >/run/systemd/system/etcdkit-archive.service
 		systemctl daemon-reload; systemctl start etcdkit-archive`)
 	s.awaitArchive()
+	s.awaitArchive() // the first write may be in the base, but this one is only in the change log
 	s.cp1.run("scp -p vault:/etc/etcdkit/backup.key /etc/etcdkit/")
 	s.cp1.wantExit(refused, step("--dry-run"), "the change log continues", "/@end")
 
