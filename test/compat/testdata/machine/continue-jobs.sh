@@ -14,7 +14,7 @@ if [ -e /var/lib/jobs-applied.json ]; then
 fi
 
 # The recorded backups are as old as their release. After such a gap, a job doubts the clock and does not prune.
-etcdkit snapshot save /var/backups/etcd/ --config none
+etcdkit snapshot save /var/backups/etcd/ --config none --encrypt-to "$(grep -om1 'age1[a-z0-9]*' /etc/etcdkit/backup.key)"
 
 # saves checks that a job stores an encrypted backup of the present state.
 saves() {
