@@ -58,6 +58,7 @@ func TestLongEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 	}
 
 	command := regexp.MustCompile(`(?m)^  etcdkit (.*` + next[3] + `/.*)$`)
+	restoreCommand := regexp.MustCompile(`(?m)^  etcdkit (snapshot restore .*` + next[3] + `/.*)$`)
 	replace := regexp.MustCompile(`replace (\S+) by one of these(?s:.*?)\n  (\S+` + next[3] + `\S*)`)
 	for _, line := range []string{
 		"snapshot age REPO", "snapshot age REPO --max 1h", "snapshot verify REPO", "snapshot verify REPO --latest", "snapshot verify REPO/latest", "snapshot show REPO", "snapshot show REPO/latest",
@@ -76,7 +77,7 @@ func TestLongEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 		code, out, errs := clitest.Kit(t, strings.Fields(line)...)
 		if pasted := command.FindStringSubmatch(errs); code != 0 && pasted != nil {
 			if code, _, errs := clitest.Kit(t, strings.Fields(pasted[1])...); code == 5 { // a restore of latest leaves the choice of the change log
-				do(command.FindStringSubmatch(errs)[1])
+				do(restoreCommand.FindStringSubmatch(errs)[1])
 			} else if code != 0 {
 				t.Errorf("%s: exit code %d\n%s", pasted[1], code, errs)
 			}

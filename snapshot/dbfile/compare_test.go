@@ -1,6 +1,7 @@
 package dbfile_test
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -112,11 +113,14 @@ func TestTheDatabaseOfADirectoryLacksWhatOnlyItsLogHolds(t *testing.T) {
 	if n, err := missing(); err != nil || n == 0 {
 		t.Errorf("after a kill the database lacks %d entries, %v; want some", n, err)
 	}
-	m.Start()
-	m.Stop()
-	if n, err := missing(); err != nil || n != 0 {
-		t.Errorf("after a clean stop the database lacks %d entries, %v", n, err)
-	}
+	// etcd answers clients shortly before it handles signals. A stop in between is a kill, so the test repeats it.
+	etcdtest.Until(t, "a database that lacks nothing after a clean stop", func(context.Context) bool {
+		m.Start()
+		m.Stop()
+		n, err := missing()
+		fail(t, err)
+		return n == 0
+	})
 	fail(t, os.Rename(filepath.Join(m.DataDir, "member", "wal"), filepath.Join(t.TempDir(), "wal")))
 	if _, err := missing(); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without the log: %v", err)
