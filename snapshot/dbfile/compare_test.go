@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
@@ -100,8 +101,13 @@ func TestDirectoriesThatCannotBeComparedAreNotSelected(t *testing.T) {
 // What only the log holds is missing from what is shown of a database.
 func TestTheDatabaseOfADirectoryLacksWhatOnlyItsLogHolds(t *testing.T) {
 	t.Parallel()
-	s := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: snapshottest.LazyBackend()})
+	s := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: append(snapshottest.LazyBackend(), "--log-level=info")})
 	m := s.Members[0]
+	// etcd answers clients shortly before it handles signals. A stop in between would be a kill.
+	awaitStart := func(n int) {
+		etcdtest.Until(t, "the signal handler of etcd", func(context.Context) bool { return strings.Count(m.Log(), "notifying init daemon") >= n })
+	}
+	awaitStart(1)
 	etcdtest.Fill(t, etcdtest.Client(t, s.Endpoints()...), "k/", 10, 10)
 	m.Kill()
 	missing := func() (uint64, error) {
@@ -113,14 +119,12 @@ func TestTheDatabaseOfADirectoryLacksWhatOnlyItsLogHolds(t *testing.T) {
 	if n, err := missing(); err != nil || n == 0 {
 		t.Errorf("after a kill the database lacks %d entries, %v; want some", n, err)
 	}
-	// etcd answers clients shortly before it handles signals. A stop in between is a kill, so the test repeats it.
-	etcdtest.Until(t, "a database that lacks nothing after a clean stop", func(context.Context) bool {
-		m.Start()
-		m.Stop()
-		n, err := missing()
-		fail(t, err)
-		return n == 0
-	})
+	m.Start()
+	awaitStart(2)
+	m.Stop()
+	if n, err := missing(); err != nil || n != 0 {
+		t.Errorf("after a clean stop the database lacks %d entries, %v", n, err)
+	}
 	fail(t, os.Rename(filepath.Join(m.DataDir, "member", "wal"), filepath.Join(t.TempDir(), "wal")))
 	if _, err := missing(); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without the log: %v", err)
