@@ -21,9 +21,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// asideInfix is in the name of old data, as after "snapshot restore --move-aside".
-const asideInfix = datadir.AsideInfix
-
 func (m *Machine) data() datadir.Dir { return datadir.At(m.DataDir) }
 
 // dataFolders returns the member folder, and the WAL if it is elsewhere.

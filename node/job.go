@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
@@ -155,7 +156,7 @@ func (j *Job) IsDone(a distro.Action) bool { return slices.Contains(j.Done, a) }
 func (j *Job) folder() string { return filepath.Join(j.root.Path(stateDir), j.Stamp) }
 
 // aside and staged return where the old and the new content of a folder of etcd are.
-func (j *Job) aside(folder string) string  { return folder + asideInfix + j.Stamp }
+func (j *Job) aside(folder string) string  { return folder + datadir.AsideInfix + j.Stamp }
 func (j *Job) staged(folder string) string { return folder + ".new-" + j.Stamp }
 
 func (j *Job) save() error {
