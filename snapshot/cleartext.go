@@ -19,7 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// ErrClearText means that nothing was stored, because clear text would begin in a repository although nobody has asked for it.
+// ErrClearText means that nothing was stored, because clear text would begin in a repository without permission.
 var ErrClearText = errors.New("refusing to store clear text")
 
 // ErrSecretsInBucket is the ErrClearText for a repository that may have no key yet.

@@ -96,7 +96,7 @@ type SaveOptions struct {
 	Progress          progress.Func
 }
 
-// GuardsClearText reports whether a backup would be clear text that nobody has asked for.
+// GuardsClearText reports whether a backup would be clear text without permission.
 func (o SaveOptions) GuardsClearText() bool { return o.LastSave != nil && len(o.Recipients) == 0 }
 
 // plan sets the defaults of options and checks them.

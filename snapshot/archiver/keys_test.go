@@ -129,7 +129,7 @@ func TestAnEncryptedBaseWithoutALogIsNotContinuedSilently(t *testing.T) {
 	r.wantRefusal()
 }
 
-// loseKey removes the recipients, although nobody has asked for clear text.
+// loseKey removes the recipients without allowing clear text.
 func (r *rig) loseKey() {
 	r.Save.Recipients = nil
 	r.Save.LastSave = func(string) repository.Encryption { return repository.NoneKnown }

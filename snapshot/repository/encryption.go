@@ -14,7 +14,7 @@ type Encryption string
 
 // The values of Encryption.
 const (
-	NoneKnown Encryption = "" // there is no backup, or none is known
+	NoneKnown Encryption = "" // no backup is known
 	Encrypted Encryption = "encrypted"
 	ClearText Encryption = "clear text"
 )

@@ -16,7 +16,7 @@ import (
 )
 
 // refuseToChoose returns an error with a command for each choice if the source is the latest backup, and the repository has data
-// that this backup lacks. Only the operator knows which writes may be lost, so --yes is no answer.
+// that this backup lacks. Only the operator knows which writes may be lost, so --yes does not choose.
 func (f *Flags) refuseToChoose(s *source) error {
 	loss, later := s.opened.Loss, s.later
 	if loss == nil && later == nil {
