@@ -189,7 +189,7 @@ func TestTheManifestHasVersionClusterMemberAndRevision(t *testing.T) {
 		t.Fatalf("list: %d backups, %v", len(all), err)
 	}
 	m := all[0].Manifest
-	if m.EtcdVersion != "3.7.3" || m.StorageVersion != "3.7.0" || m.MemberID != fmt.Sprintf("%016x", c.Members[0].ID()) || m.MemberName != "m1" ||
+	if m.EtcdVersion != "3.7.5" || m.StorageVersion != "3.7.0" || m.MemberID != fmt.Sprintf("%016x", c.Members[0].ID()) || m.MemberName != "m1" ||
 		m.RevisionBefore != 6 || m.RevisionAfter != 6 || !m.Quorum || m.Lineage == "" || m.Writer.Host != "node-1" || m.ClusterID != saved.Manifest.ClusterID {
 		t.Errorf("manifest: %+v", m)
 	}
@@ -218,7 +218,7 @@ func TestTheObjectHasMetadataAboutItsOrigin(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
-		"etcd-version": "3.7.3", "etcd-cluster-id": m.ClusterID, "etcd-member-id": m.MemberID, "etcd-revision-before": "6", "etcdkit-name": m.Name,
+		"etcd-version": "3.7.5", "etcd-cluster-id": m.ClusterID, "etcd-member-id": m.MemberID, "etcd-revision-before": "6", "etcdkit-name": m.Name,
 	} {
 		if got := info.Metadata.Get("X-Amz-Meta-" + name); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)

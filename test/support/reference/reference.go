@@ -39,9 +39,9 @@ type Program string
 const (
 	Etcd35    Program = "etcd-3.5.35"
 	Etcd36    Program = "etcd-3.6.16"
-	Etcd37    Program = "etcd-3.7.3"
-	Etcdctl   Program = "etcdctl-3.7.3"
-	Etcdutl   Program = "etcdutl-3.7.3"
+	Etcd37    Program = "etcd-3.7.5"
+	Etcdctl   Program = "etcdctl-3.7.5"
+	Etcdutl   Program = "etcdutl-3.7.5"
 	Versitygw Program = "versitygw-1.8.0"
 
 	// Etcdctl35 still has the commands for files. Its module file pins the same
@@ -93,7 +93,7 @@ func (p Program) Name() string {
 	return string(p[:strings.LastIndexByte(string(p), '-')]) + exe()
 }
 
-// Version returns the program's version, such as "3.7.3".
+// Version returns the program's version, such as "3.7.5".
 func (p Program) Version() string {
 	return string(p[strings.LastIndexByte(string(p), '-')+1:])
 }
