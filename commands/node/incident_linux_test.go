@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -47,7 +48,8 @@ func TestLongEachAccident(t *testing.T) {
 			a.happen(in, in.all[len(in.all)/2])
 			in.look()
 			in.awaitLostLeaders()
-			in.wantReports(a.name)
+			in.wantReports(filepath.Join("testdata", "accidents", a.name+".txt"), "", in.nodes()...)
+			in.wantReportOnWorkstation(a.name)
 			in.follow()
 		})
 	}
@@ -141,6 +143,7 @@ func parseSeeds(t *testing.T, list string) (all []int) {
 type incident struct {
 	*operator
 	repository, snapshot         string
+	workstation                  *machine                       // it has a client certificate, and no etcd
 	files                        map[*machine]map[string]string // what a reset deletes
 	isReset, isGone              map[*machine]bool
 	hasLostData                  map[*machine]bool // through an accident
@@ -176,7 +179,10 @@ func newIncident(t *testing.T, seed uint64, machines int) *incident {
 	o.all = newCluster(t, machines, false, "election-timeout=500", "enable-grpc-gateway=false")
 	o.trace.add("%d machines", len(o.all))
 	must(t, exec.Command("ip", "route", "add", "unreachable", "10.0.0.0/24").Run()) // as a network answers for a machine that is off
-	first, outside := o.all[0], &machine{t: t, root: t.TempDir()}
+	first := o.all[0]
+	in.workstation = &machine{t: t, name: "a workstation", root: t.TempDir()}
+	must(t, os.CopyFS(in.workstation.root+clientPKI, os.DirFS(first.root+pki)))
+	outside := &machine{t: t, root: t.TempDir()}
 	must(t, os.CopyFS(outside.root+pki, os.DirFS(first.root+pki))) // a reset must not take the oracle's certificate
 	o.oracle = newOracle(t, []*machine{outside})
 	o.oracle.all = o.all

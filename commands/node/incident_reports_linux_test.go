@@ -11,30 +11,42 @@ import (
 	"time"
 )
 
-var rewrite = flag.Bool("rewrite", false, "replace the reports in testdata/accidents with those that health prints")
+var rewrite = flag.Bool("rewrite", false, "replace the reports in testdata with those that health prints")
 
 // exampleMark is in the comment of an accident whose state depends on a race between the members.
 const exampleMark = "The reports are one possible outcome."
 
-// wantReports compares what health prints on each node with the file of an accident. That file is the specification: a
-// comment says what has happened, and the complete reports follow.
-func (in *incident) wantReports(accident string) {
-	file := filepath.Join("testdata", "accidents", accident+".txt")
+// clientPKI is where the workstation has its certificates.
+const clientPKI = "/etc/client/"
+
+// wantReportOnWorkstation is wantReports for a host without the node commands, if the accident has a file for it.
+func (in *incident) wantReportOnWorkstation(accident string) {
+	file := filepath.Join("testdata", "workstation", accident+".txt")
+	if _, err := os.Stat(file); err != nil {
+		return
+	}
+	flags := fmt.Sprintf(" --endpoints https://%s:2379 --cacert %[2]sca.crt --cert %[2]sserver.crt --key %[2]sserver.key", in.all[0].address, clientPKI)
+	in.wantReports(file, flags, in.workstation)
+}
+
+// wantReports compares what health prints on some machines with a file. That file is the specification: a comment says
+// what has happened, and the complete reports follow.
+func (in *incident) wantReports(file, flags string, machines ...*machine) {
 	raw, err := os.ReadFile(file)
 	must(in.t, err)
 	text, _, _ := strings.Cut(string(raw), "\n---- ")
 	isExample := strings.Contains(text, exampleMark)
-	for _, m := range in.nodes() {
+	for _, m := range machines {
 		var previous string
-		report := m.awaitReport(func(report string) bool {
+		report := m.awaitReport(flags, func(report string) bool {
 			isSettled := report == previous
 			previous = report
 			if *rewrite {
-				return isSettled && fitsOneScreen(report)
+				return isSettled && (fitsOneScreen(report) || flags != "")
 			}
-			return fitsOneScreen(report) && (isExample || strings.Contains(string(raw), heading(m)+report))
+			return (fitsOneScreen(report) || flags != "") && (isExample || strings.Contains(string(raw), heading(m)+report))
 		})
-		if !fitsOneScreen(report) {
+		if !fitsOneScreen(report) && flags == "" {
 			in.t.Errorf("on %s, one fault must have one list of steps, and fit 24 lines:\n%s", m.name, report)
 		}
 		text += heading(m) + report
@@ -54,9 +66,9 @@ func fitsOneScreen(report string) bool {
 
 // awaitReport repeats health until it prints a report, and returns the last one. A member in a crash loop and an election
 // each change a report for a moment. The metrics stay out, because they also show how busy the machine of the test is.
-func (m *machine) awaitReport(isWanted func(string) bool) string {
+func (m *machine) awaitReport(flags string, isWanted func(string) bool) string {
 	for deadline := time.Now().Add(patience); ; {
-		_, stdout, _ := m.run("health --sample 0 --max-latency 1m --command-timeout 5s")
+		_, stdout, _ := m.run("health --sample 0 --max-latency 1m --command-timeout 5s" + flags)
 		if report := withoutChance(stdout); isWanted(report) || time.Now().After(deadline) {
 			return report
 		}
@@ -72,6 +84,7 @@ var byChance = []struct {
 	{regexp.MustCompile(`(?m)^not checked:.*\n(.+\n)*\n`), ""},
 	{regexp.MustCompile(`\b[0-9a-f]{12,16}\b`), "ID"},
 	{regexp.MustCompile(`(?m)etcd ended at .* UTC with: .*$`), "etcd ended at TIME with: MESSAGE"},
+	{regexp.MustCompile(`--(cacert|cert|key)=\S+( --(cacert|cert|key)=\S+)*`), "CERTIFICATES"},
 	{regexp.MustCompile(`(revision|revision is|node's is) \d+`), "$1 N"},
 }
 
