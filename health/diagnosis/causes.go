@@ -62,15 +62,16 @@ func Causes() []Cause {
 		},
 		{
 			[]string{"unmarshal should never fail"},
-			"etcd cannot decode a WAL entry, for example when 3.7 reads an entry that 3.5 wrote",
-			"if you have just upgraded to 3.7, run 3.6 with --snapshot-count=1 until health --upgrade-to 3.7 passes; if you have not upgraded, " + replace, Facts.thenStart,
+			"etcd cannot decode a WAL entry, for example when 3.7.0 to 3.7.3 read an entry that 3.5 wrote",
+			"if you have just upgraded to 3.7, install 3.7.4 or newer; for an older 3.7, first run 3.6 with --snapshot-count=1 until it has made a raft snapshot; " +
+				"if you have not upgraded, " + replace, Facts.thenStart,
 		},
 		{
-			[]string{"disallowed custom content", "disallowed v2 WAL"},
+			[]string{"disallowed custom content", "disallowed v2 WAL", "unexpected non-metadata legacy v2 request"},
 			"the member has keys of the v2 API", "run etcd 3.5 with --enable-v2 and --snapshot-count=1, delete those keys, and upgrade again", Facts.thenStart,
 		},
 		{
-			[]string{"too many learner members"},
+			[]string{"membership: too many learner members"},
 			"the data lists more learners than this etcd allows", "raise --max-learners, and promote or remove the learners when the member runs", Facts.thenStart,
 		},
 		{

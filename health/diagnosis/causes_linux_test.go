@@ -33,7 +33,7 @@ fail() { $as "$SERVER" "$@" >&3 2>&3 || :; }
 const (
 	tooManyLearners = "the data lists more learners than this etcd allows"
 	hasV2Keys       = "the member has keys of the v2 API"
-	hasOldRequests  = "etcd cannot decode a WAL entry, for example when 3.7 reads an entry that 3.5 wrote"
+	hasOldRequests  = "etcd cannot decode a WAL entry, for example when 3.7.0 to 3.7.3 read an entry that 3.5 wrote"
 )
 
 // canHappen reports whether the accidents of a cause can begin with a server.
@@ -43,7 +43,7 @@ func canHappen(what string, server reference.Program) bool {
 		return server != reference.Etcd37
 	case tooManyLearners:
 		return server != reference.Etcd35
-	case hasV2Keys, hasOldRequests:
+	case hasV2Keys:
 		return server == reference.Etcd35
 	}
 	return true
@@ -80,8 +80,10 @@ var accidents = map[string][]string{
 	tooManyLearners: {`up $A --max-learners 2; for p in 1 2; do ctl member add l$p --learner --peer-urls http://127.0.0.1:$p; done; down; fail $A`},
 	hasV2Keys: {`up $A --enable-v2 --snapshot-count 1; ctl put k v
 		exec 4<>/dev/tcp/127.0.0.1/2379; printf 'PUT /v2/keys/old?value=v HTTP/1.0\r\n\r\n' >&4; cat <&4
-		for i in 1 2 3 4; do ctl put k v; done; down; SERVER=$MIDDLE fail $A`},
-	hasOldRequests:   {`one; down; SERVER=$MIDDLE one; until ctl endpoint status -w json | grep 'storageVersion":"3.6'; do sleep .2; done; down; SERVER=$NEWEST fail $A`},
+		for i in 1 2 3 4; do ctl put k v; done; down; SERVER=$MIDDLE fail $A`, `up $A --enable-v2; ctl put k v
+		exec 4<>/dev/tcp/127.0.0.1/2379; printf 'PUT /v2/keys/old?value=v HTTP/1.0\r\n\r\n' >&4; cat <&4; down; SERVER=$NEWEST fail $A`},
+	// No reference server crashes like this, so the script prints the line of pbutil.MustUnmarshalMessage in 3.7.3.
+	hasOldRequests:   {`echo 'panic: unmarshal should never fail (proto: cannot parse invalid wire-format data)' >&3`},
 	newerData().What: {`SERVER=$NEWEST one; until ctl endpoint status -w json | grep 'storageVersion":"3.7'; do sleep .2; done; down; fail $A`},
 }
 

@@ -27,6 +27,10 @@ func kindOf(message string) (Cause, bool) {
 			[]string{"status=9/KILL"},
 			"etcd was killed from outside", "unless a person has killed it, look for the OOM killer in the kernel's messages", Facts.thenStart,
 		},
+		{
+			[]string{"etcdserver: too many learner members"}, // k3s and RKE2 end with the answer of the cluster
+			"another server is still joining the cluster", "wait until that server has joined, and start this one again; if it never does, remove its member", Facts.thenStart,
+		},
 		{[]string{"file already locked"}, "another process has locked the data directory", stopOtherEtcd, Facts.thenStart},
 		{
 			[]string{"input/output error", "structure needs cleaning"},
@@ -54,7 +58,7 @@ func isUnreadable(message string) bool {
 		`(^|[ (])(wal|walpb|snap): `,                            // the errors of these packages
 		`(to|cannot) (open|read|repair) (WAL|database)\b.*[:(]`, // the reason decides, so it must be there
 		`(open|read) wal error|WAL error \(|backend from snapshot|database file \(.*(is missing|does not match)`,
-		`unmarshal (mvccpb|event)`,
+		`unmarshal (mvccpb|event|raft entry)`,
 		`cannot use\snone as id|state\.commit \d+ is out of range`,                                  // raft finds the WAL empty or too short
 		`Page expected to be|invalid (freelist page|page type)|already freed|above high water mark`, // bbolt, if the stack is cut off
 	}, "|")).MatchString(message)

@@ -29,7 +29,7 @@ func (e *evidence) readForUpgrade(ctx context.Context) {
 			}
 			why = err.Error()
 		}
-		e.gap(m.Label(), upgrade.Kind, "the WAL was not checked for requests of etcd 3.5, on which 3.7 crashes: "+why)
+		e.gap(m.Label(), upgrade.Kind, "the WAL was not checked for requests of etcd 3.5, on which 3.7.0 to 3.7.3 crash: "+why)
 	}
 }
 

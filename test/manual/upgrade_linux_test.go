@@ -14,7 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
-// The cluster is quiet, so its WAL keeps the requests of 3.5 on which 3.7 crashes.
+// The cluster is quiet, so its WAL keeps the requests of 3.5 on which 3.7.0 to 3.7.3 crash.
 func TestLongTheUpgradeGuideLeadsUpAndBack(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
@@ -31,15 +31,7 @@ func TestLongTheUpgradeGuideLeadsUpAndBack(t *testing.T) {
 	if out := u.checkReady("3.7"); !strings.Contains(out, "the WAL was not checked") { // it runs on no node
 		t.Errorf("the check does not say what it has left out:\n%s", out)
 	}
-	first.Stop()
-	first.Use(reference.Etcd37)
-	first.Launch()
-	etcdtest.Until(t, "the crash that the page warns of", func(context.Context) bool {
-		return strings.Contains(first.Log(), "unmarshal should never fail")
-	})
-	for _, member := range u.cluster.Members {
-		u.makeRaftSnapshot(member)
-	}
+	u.makeRaftSnapshot(first) // the steps for an older 3.7; the other members go without them
 	u.replaceMembers(reference.Etcd37, "3.7")
 	u.run("etcdkit put shop/pears green")
 

@@ -23,6 +23,16 @@ type Request struct {
 // V2Request is a request of etcd's v2 API. Members up to etcd 3.5 use it to publish themselves and the cluster version.
 type V2Request struct{ Method, Path, Value string }
 
+// IsMetadata reports whether the request publishes a member or the cluster version. etcd 3.7.4 and newer skip such a
+// request, and panic on any other one with a path. Source: server/internal/legacyv2 in etcd.
+func (r V2Request) IsMetadata() bool {
+	ending := "/version"
+	if strings.Contains(r.Path, "/members/") {
+		ending = "/attributes"
+	}
+	return r.Method == "PUT" && strings.HasSuffix(r.Path, ending)
+}
+
 // Decode returns the content of an entry.
 func Decode(e *raftpb.Entry) (r Request, err error) {
 	switch e.GetType() {
