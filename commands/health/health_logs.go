@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/examine"
+	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -45,10 +46,11 @@ func runHealthOfLogs(ctx context.Context, a *app.App, paths []string) error {
 		return err
 	}
 	report := examine.LogReport{Problems: []diagnosis.LogProblem{}}
+	analysis := slowlog.NewAnalysis()
 	var unread []string
 	var unknownLines int64
 	for _, log := range logs {
-		reader := etcdlog.Reader{Visit: func(etcdlog.Event) {}}
+		reader := etcdlog.Reader{Visit: analysis.Member(log.Label)}
 		problems, err := log.Read(ctx, a, &reader)
 		if err != nil {
 			return err
@@ -66,6 +68,8 @@ func runHealthOfLogs(ctx context.Context, a *app.App, paths []string) error {
 	for _, label := range unread {
 		a.Warn("%s has no message of etcd", label)
 	}
+	speed, _ := analysis.Report() // without events, it has no periods
+	report.Problems = diagnosis.JoinLogs(report.Problems, speed)
 	verdict := report.Conclude()
 	return errors.Join(a.Print(logsView(report)), app.Judged(verdict))
 }

@@ -129,7 +129,9 @@ func TestALogIsReadByItsKindOfEnding(t *testing.T) {
 		expired   = warned(1, "rejected connection on client endpoint", `,"error":"x509: certificate has expired or is not yet valid"`)
 		alarm     = warned(1, "alarm raised", `,"alarm":"NOSPACE"`)
 		locked    = logged(10, "info", "db file is flocked by another process, or taking too long", "")
-		odd       = strings.Repeat(warned(1, "something is odd", `,"error":"at 10.0.0.1","request":"hunter2"`), 3)
+		once      = warned(1, "something is odd", `,"error":"at 10.0.0.1","request":"hunter2"`)
+		odd       = strings.Repeat(once, 3)
+		syncs     = warned(10, "slow fdatasync", `,"took":"6s"`) + warned(20, "slow fdatasync", `,"took":"6s"`)
 	)
 	for name, tc := range map[string]struct {
 		log   string
@@ -194,6 +196,16 @@ func TestALogIsReadByItsKindOfEnding(t *testing.T) {
 		"a locked database":        {start + locked, 3, []string{"has locked"}},
 		"a database that is large": {start + locked + logged(20, "info", "opened backend db", ""), 4, []string{quiet, "!locked"}},
 		"a warning to the end":     {ready + odd, 4, []string{"warned 3 times: something is odd: at 10.0.0.1", "!hunter2", "!" + quiet}},
+		"a single warning":         {ready + once, 4, []string{"something is odd: at 10.0.0.1", "!hunter2", "!" + quiet}},
+		"the commonest warning":    {ready + warned(1, "rare", "") + once + once, 4, []string{"something is odd", "!rare"}},
+		"one failed probe":         {warned(1, "prober detected unhealthy status", `,"remote-peer-id":"b","error":"i/o timeout"`), 4, []string{"i/o timeout"}},
+		"a warning beside a cause": {ready + once + syncs, 3, []string{"likely cause: disk", "!odd"}},
+		"a slow disk":              {ready + syncs, 3, []string{"DEGRADED", "likely cause: disk", "2 slow syncs", "etcdkit disk check", "!harmless"}},
+		"one slow sync":            {ready + warned(1, "slow fdatasync", `,"took":"1.1s"`), 4, []string{"likely cause: disk"}},
+		"a disk that was slow":     {ready + syncs + later, 4, []string{quiet}},
+		"a join of k3s": {
+			k3s("fatal", "ETCD join failed: etcdserver: too many learner members in cluster"), 3, []string{"wait until that server has joined", "!--max-learners"},
+		},
 		"a warning that has ended": {ready + odd + later, 4, []string{quiet, "!odd"}},
 		"a warning of the start":   {start + odd + ready, 4, []string{quiet, "!odd"}},
 	} {

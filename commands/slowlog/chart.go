@@ -58,7 +58,7 @@ func chartOf(f findings) (c chart) {
 	const letterWidth = 8
 	free := 0.0
 	for _, p := range f.Periods {
-		name := causeName(p.Cause)
+		name := p.Cause.Name()
 		length := float64(letterWidth * (len(name) + 1))
 		if x := min(xOf(p.From), chartWidth-length); x >= free {
 			c.Labels = append(c.Labels, tick{X: x, Label: name})

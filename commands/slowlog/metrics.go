@@ -38,7 +38,7 @@ func histogramLines(all []slowlog.Histogram) (lines []string) {
 	for _, h := range all {
 		line := fmt.Sprintf("%d of %d %s took more than %s", h.Slow, h.Count, h.Name, output.Seconds(h.LimitSeconds))
 		if h.Supports != "" {
-			line += ", which points to the " + causeName(h.Supports)
+			line += ", which points to the " + h.Supports.Name()
 		}
 		lines = append(lines, line)
 	}

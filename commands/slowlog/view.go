@@ -103,7 +103,7 @@ func summary(f findings) string {
 	text := summarizePeriods(f)
 	if p := f.Scattered; p != nil {
 		requests := output.Count(int(p.SlowRequests), "isolated slow request")
-		text += " Likely cause of " + requests + ": " + causeName(p.Cause) + alternativeOf(*p) + "."
+		text += " Likely cause of " + requests + ": " + p.Likely() + "."
 	}
 	return text
 }
@@ -118,7 +118,7 @@ func summarizePeriods(f findings) string {
 	for _, p := range worstFirst(f.Periods) {
 		if !slices.Contains(named, p.Cause) {
 			named = append(named, p.Cause)
-			causes = append(causes, causeName(p.Cause)+alternativeOf(p))
+			causes = append(causes, p.Likely())
 		}
 	}
 	periods := output.Count(len(f.Periods), "slow period")
@@ -129,20 +129,6 @@ func summarizePeriods(f findings) string {
 		return periods + ". The messages do not show the cause."
 	}
 	return periods + ". Likely cause: " + causes[0] + "."
-}
-
-func causeName(c slowlog.Cause) string {
-	if c == slowlog.CauseProcessor {
-		return "CPU"
-	}
-	return strings.ReplaceAll(string(c), "-", " ")
-}
-
-func alternativeOf(p slowlog.Period) string {
-	if p.Alternative == "" {
-		return ""
-	}
-	return " (or " + causeName(p.Alternative) + ")"
 }
 
 func coverage(f findings) string {
@@ -236,14 +222,14 @@ func writePeriods(w io.Writer, f findings) {
 
 // culprit returns the cause, with the range and the client if they are known.
 func culprit(p slowlog.Period) string {
-	text := causeName(p.Cause)
+	text := p.Cause.Name()
 	if p.Range != "" {
 		text += " of " + p.Range
 	}
 	if p.Client != "" {
 		text += " by " + p.Client
 	}
-	text += alternativeOf(p)
+	text += p.OrAlternative()
 	if p.IsScattered {
 		text += ", now and then"
 	}

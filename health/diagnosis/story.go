@@ -31,6 +31,7 @@ type Story struct {
 
 	troubles [troubleKinds]episode
 	warnings map[string]*episode // of the present run, by their text without numbers
+	slowness episode             // the warnings about speed
 
 	hasHadLeader   bool
 	leaderless     episode
@@ -106,10 +107,9 @@ func (s *Story) Add(l *etcdlog.Line) {
 		s.addAttempt(l, fewestElections)
 	case "request cluster ID mismatch", "request sent was ignored due to cluster ID mismatch", "request sent was ignored by remote peer due to cluster ID mismatch":
 		s.extend(&s.otherCluster, l, l.Field("remote-peer-cluster-id"))
-	case "prober detected unhealthy status", "failed to reach the peer URL":
-		s.addPeerError(l, cmp.Or(l.Field("remote-peer-id"), l.Field("remote-member-id")))
-	case "peer became inactive (message send to peer failed)":
-		s.addPeerError(l, l.Field("peer-id"))
+	case "prober detected unhealthy status", "failed to reach the peer URL", "peer became inactive (message send to peer failed)":
+		s.addPeerError(l, cmp.Or(l.Field("remote-peer-id"), l.Field("remote-member-id"), l.Field("peer-id")))
+		s.addWarning(l)
 	case "peer became active", "removed remote peer":
 		delete(s.peers, cmp.Or(l.Field("peer-id"), l.Field("removed-remote-peer-id")))
 		s.warnings = nil

@@ -17,6 +17,8 @@ type LogProblem struct {
 	health.Problem
 	Quote
 	Lasts bool `json:"lasts"` // the log ends in this state
+
+	isWeak bool // it is worth showing only if the logs show nothing else
 }
 
 // Problems returns what the log has shown. member is the name of the member, or "" if it is unknown.
@@ -35,7 +37,7 @@ func (s *Story) Problems(member, label string) (all []LogProblem) {
 		}
 		found := health.NewProblem(severity, code, fmt.Sprintf("%s (%s); %s", what, e.Quote, state), "").WithSteps(steps...)
 		found.Member = label
-		all = append(all, LogProblem{found, e.Quote, !e.isOver})
+		all = append(all, LogProblem{Problem: found, Quote: e.Quote, Lasts: !e.isOver})
 	}
 	commands := hint.Step{Where: there, Why: "print the commands for that node", Command: "etcdkit health"}
 
@@ -73,9 +75,18 @@ func (s *Story) Problems(member, label string) (all []LogProblem) {
 			report(t.severity, t.code, e, t.what+": "+shown(e.text), hint.Step{Why: t.next}, commands)
 		}
 	}
+	warned := func(e episode) string {
+		return fmt.Sprintf("etcd has warned %s: %s", output.Times(e.count), shown(e.text))
+	}
 	if e := s.lastingWarning(); e.count > 0 && !slices.ContainsFunc(all, func(p LogProblem) bool { return p.Lasts }) {
+		const repeated = 3
 		what, next := explainWarning(e.text)
-		report(health.Info, problem.LogWarning, e, fmt.Sprintf("%setcd has warned %s: %s", what, output.Count(e.count, "time"), shown(e.text)), append(next, commands)...)
+		report(health.Info, problem.LogWarning, e, what+warned(e), append(next, commands)...)
+		all[len(all)-1].isWeak = e.count < repeated
+	}
+	if e := s.untilEnd(s.slowness); e.count > 0 && !e.isOver {
+		report(health.Info, problem.LogSlow, e, "etcd is slow: "+warned(e),
+			hint.Step{Why: "find out why, from a log in JSON or the console format", Command: "etcdkit slowlog FILE"}, commands)
 	}
 	if s.pastLeaderless.count > 0 {
 		what := "the member found no leader for a while"

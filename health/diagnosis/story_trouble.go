@@ -113,10 +113,13 @@ func (s *Story) addWarning(l *etcdlog.Line) {
 	if strings.HasPrefix(l.Text, "rejected connection") && containsAny(text, []string{": EOF", "connection reset"}) { // a probe of the port
 		return
 	}
-	key := text
 	if isAboutSpeed(text) {
-		key = "slow"
-	} else if strings.ContainsAny(text, "0123456789") {
+		s.slowness = s.untilEnd(s.slowness)
+		s.extend(&s.slowness, l, text)
+		return
+	}
+	key := text
+	if strings.ContainsAny(text, "0123456789") {
 		key = strings.Join(strings.FieldsFunc(text, func(c rune) bool { return '0' <= c && c <= '9' }), "")
 	}
 	e := s.warnings[key]
@@ -131,10 +134,9 @@ func (s *Story) addWarning(l *etcdlog.Line) {
 	s.extend(e, l, text)
 }
 
-// lastingWarning returns the most frequent of the warnings that repeat to the end. Its count is 0 if there is none.
+// lastingWarning returns the most frequent of the warnings that last to the end. Its count is 0 if there is none.
 func (s *Story) lastingWarning() episode {
-	const fewest = 3
-	lasting := slices.DeleteFunc(slices.Collect(maps.Values(s.warnings)), func(e *episode) bool { return e.count < fewest || s.untilEnd(*e).isOver })
+	lasting := slices.DeleteFunc(slices.Collect(maps.Values(s.warnings)), func(e *episode) bool { return s.untilEnd(*e).isOver })
 	if len(lasting) == 0 {
 		return episode{}
 	}
@@ -145,15 +147,13 @@ func isAboutSpeed(text string) bool {
 	return containsAny(text, []string{"took too long", "request stats", "slow fdatasync", "sync duration of", "heartbeat on time", "likely overloaded"})
 }
 
-// explainWarning returns what a repeated warning means, with a colon, and the steps for it. Both are empty for most warnings.
+// explainWarning returns what a warning means, with a colon, and the steps for it. Both are empty for most warnings.
 func explainWarning(text string) (what string, next []hint.Step) {
 	switch {
 	case strings.Contains(text, "does not look like a TLS handshake"):
 		return "a client or a peer uses http on a port with TLS: ", []hint.Step{{Why: "give it a URL with https"}}
 	case containsAny(text, []string{"x509: ", "tls: "}):
 		return "TLS connections fail: ", []hint.Step{{Why: "check that the certificates of both sides are valid, and come from the CA that the other side trusts"}}
-	case isAboutSpeed(text):
-		return "etcd is slow: ", []hint.Step{{Why: "find out why, from a log in JSON or the console format", Command: "etcdkit slowlog FILE"}}
 	}
 	return "", nil
 }

@@ -148,6 +148,7 @@ const (
 	LogAlarm           Code = "log-alarm"
 	LogLocked          Code = "log-locked"
 	LogNotAMember      Code = "log-not-a-member"
+	LogSlow            Code = "log-slow"
 	LogWarning         Code = "log-warning"
 	LogStopped         Code = "log-stopped"
 )

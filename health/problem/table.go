@@ -149,7 +149,7 @@ func Table() []Row {
 		{UpgradeV2Keys, "upgrade", "the cluster has keys of the v2 API"},
 		{UpgradeBackup, "upgrade", "there is no recent good backup"},
 		{UpgradeFlag, "upgrade", "the new version does not know a setting"},
-		{UpgradeOldRequests, "upgrade", "the WAL has requests on which the new version crashes"},
+		{UpgradeOldRequests, "upgrade", "the WAL has requests on which the new version, or an early release of it, crashes"},
 
 		{LogFailure, "log", "the log shows the error with which etcd has ended"},
 		{LogNoQuorum, "log", "the log shows a member that finds no leader"},
@@ -159,7 +159,8 @@ func Table() []Row {
 		{LogAlarm, "log", "the log shows the alarm NOSPACE or CORRUPT"},
 		{LogLocked, "log", "the log shows that etcd waits for the lock of its database"},
 		{LogNotAMember, "log", "the log shows that k3s or RKE2 does not find its server in the member list"},
-		{LogWarning, "log", "a warning repeats to the end of the log"},
+		{LogSlow, "log", "the log ends while etcd is slow"},
+		{LogWarning, "log", "the log ends with a warning"},
 		{LogStopped, "log", "the log ends with a signal that has stopped etcd"},
 	}
 }

@@ -1,6 +1,9 @@
 package slowlog
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Cause is the likely reason for a slow period.
 type Cause string
@@ -18,6 +21,25 @@ const (
 	CauseNetwork    Cause = "network"
 	CauseUnknown    Cause = "unknown"
 )
+
+// Name returns the cause for a sentence.
+func (c Cause) Name() string {
+	if c == CauseProcessor {
+		return "CPU"
+	}
+	return strings.ReplaceAll(string(c), "-", " ")
+}
+
+// Likely names the cause of a period, and its alternative.
+func (p Period) Likely() string { return p.Cause.Name() + p.OrAlternative() }
+
+// OrAlternative returns the words that add the alternative to the name of the cause, or "".
+func (p Period) OrAlternative() string {
+	if p.Alternative == "" {
+		return ""
+	}
+	return " (or " + p.Alternative.Name() + ")"
+}
 
 // noticeable is the sum of the delays from which ten seconds are slow.
 const noticeable = time.Second
