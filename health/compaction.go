@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -61,7 +62,7 @@ func (j *judge) compaction() {
 		return
 	}
 	if p, ok := j.facts.uncompacted(); ok {
-		p.Next = j.facts.BeforeRestart(j.facts.local.Node.ToCompact())
+		p.Advice = hint.Text(j.facts.BeforeRestart(j.facts.local.Node.ToCompact()))
 		j.problems = append(j.problems, p)
 	}
 }

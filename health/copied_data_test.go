@@ -20,7 +20,7 @@ func TestANameThatACopyHasOverwrittenLeadsToTheNodeOfTheCopy(t *testing.T) {
 	owner.Name, owner.ClientURLs = copied.Name, copied.ClientURLs
 	problems := Judge(facts, Options{}).Problems
 	at := slices.IndexFunc(problems, func(p Problem) bool { return p.Code == problem.CopiedData })
-	if at < 0 || !strings.HasPrefix(problems[at].Next, "on b, check whose data it has") || !strings.Contains(problems[at].Evidence, "the member at c") {
+	if at < 0 || !strings.HasPrefix(problems[at].Advice.String(), "on b, check whose data it has") || !strings.Contains(problems[at].Evidence, "the member at c") {
 		t.Errorf("the problems are %+v", problems)
 	}
 }

@@ -112,7 +112,7 @@ func TestWhatAProblemSays(t *testing.T) {
 			tc.change(&facts)
 			problems := Judge(facts, Options{}).Problems
 			for _, p := range problems {
-				if p.Member == tc.member && strings.Contains(p.Evidence, tc.evidence) && strings.Contains(p.Next, tc.next) {
+				if p.Member == tc.member && strings.Contains(p.Evidence, tc.evidence) && strings.Contains(p.Advice.String(), tc.next) {
 					return
 				}
 			}

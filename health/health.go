@@ -92,9 +92,11 @@ type Problem struct {
 	// Code says which problem it is. Unlike the evidence, it stays the same in later releases.
 	Code     problem.Code `json:"code"`
 	Evidence string       `json:"evidence"`
-	Next     string       `json:"next"` // a command or an instruction
+	// Advice is what to do. Next and Steps are empty until Rendered derives them from it.
+	Advice hint.Ways `json:"-"`
+	Next   string    `json:"next"` // a command or an instruction
 	// Steps are the next step as values. Only the problems of common incidents have them.
-	Steps hint.Packed `json:"steps,omitzero"`
+	Steps hint.Steps `json:"steps,omitempty"`
 	// ExpiresIn is the remaining life of a certificate that expires soon.
 	ExpiresIn time.Duration `json:"-"`
 	// Ended means that a monitor still lists the problem, although it no longer counts.
@@ -103,21 +105,22 @@ type Problem struct {
 
 // NewProblem returns a problem of the cluster, with the check that belongs to its code.
 func NewProblem(s Severity, code problem.Code, evidence, next string) Problem {
-	return Problem{Severity: s, Check: Kind(code.Check()), Code: code, Evidence: evidence, Next: next}
+	return Problem{Severity: s, Check: Kind(code.Check()), Code: code, Evidence: evidence, Advice: hint.Text(next), Next: next}
 }
 
-// WithSteps returns the problem with these steps, and with their text as Next.
-func (p Problem) WithSteps(steps ...hint.Step) Problem {
-	p.Next, p.Steps = hint.Steps(steps).String(), hint.Steps(steps).Pack()
+// WithSteps returns the problem with these steps as its advice.
+func (p Problem) WithSteps(steps ...hint.Step) Problem { return p.WithAdvice(hint.Only(steps...)) }
+
+// WithAdvice returns the problem with other advice.
+func (p Problem) WithAdvice(advice hint.Ways) Problem {
+	p.Advice = advice
 	return p
 }
 
-// Advice returns the steps of the problem. If it has none, Next is the only step.
-func (p Problem) Advice() hint.Steps {
-	if steps := p.Steps.Unpack(); steps != nil {
-		return steps
-	}
-	return hint.Prose(p.Next)
+// Rendered returns the problem with Next and Steps, which are the forms in which its advice is printed.
+func (p Problem) Rendered() Problem {
+	p.Next, p.Steps = p.Advice.String(), p.Advice.Flat()
+	return p
 }
 
 // Gap is missing evidence.
@@ -380,6 +383,9 @@ func Check(ctx context.Context, doors Doors, endpoints []string, opts Options) (
 		return Report{Verdict: Unknown, Problems: []Problem{}, Facts: facts}, err
 	}
 	report := Judge(facts, opts)
+	for i, p := range report.Problems {
+		report.Problems[i] = p.Rendered()
+	}
 	return report, report.Err(opts.Strict)
 }
 

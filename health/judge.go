@@ -85,8 +85,8 @@ func (j *judge) advise(s Severity, member string, code problem.Code, steps hint.
 
 // offer is find for a critical problem with ways.
 func (j *judge) offer(member string, code problem.Code, ways hint.Ways, evidence string, args ...any) {
-	j.find(Critical, member, code, ways.String(), evidence, args...)
-	j.problems[len(j.problems)-1].Steps = ways.Flat().Pack()
+	j.find(Critical, member, code, "", evidence, args...)
+	j.problems[len(j.problems)-1].Advice = ways
 }
 
 func (j *judge) gap(member string, c Kind, reason string) {

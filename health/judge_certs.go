@@ -65,7 +65,7 @@ func (j *judge) blameCertificates() {
 		next := j.facts.handshakeNext(m)
 		for i, p := range j.problems {
 			if next != "" && p.Check == KindReach && p.Severity == Warning && p.Member == m.Label() {
-				j.problems[i] = p.WithSteps(hint.Prose(next)...)
+				j.problems[i].Advice = hint.Text(next)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ func TestAnExpiredAutomaticPeerCertificateIsOnlyANote(t *testing.T) {
 		facts := sound()
 		facts.Members[1].Certs = []Certificate{{Use: certPeer, Subject: "O=etcd", Issuer: "O=etcd", NotAfter: noon, authority: authority}}
 		got := Judge(facts, Options{})
-		if got.Verdict != want || strings.Contains(got.Problems[0].Next, "fixtures/peer") != (want == Healthy) {
+		if got.Verdict != want || strings.Contains(got.Problems[0].Advice.String(), "fixtures/peer") != (want == Healthy) {
 			t.Errorf("signed by %q: %s, want %s: %+v", authority, got.Verdict, want, got.Problems)
 		}
 	}
@@ -30,8 +30,8 @@ func TestATLSErrorLeadsToNoRestoreAndNoReplacement(t *testing.T) {
 		}
 		for _, p := range Judge(facts, Options{}).Problems {
 			for _, wrong := range []string{"Quorum is lost", "restore", "db rank", "replace", "member remove"} {
-				if strings.Contains(p.Next, wrong) {
-					t.Errorf("%s: %s", p.Evidence, p.Next)
+				if strings.Contains(p.Advice.String(), wrong) {
+					t.Errorf("%s: %s", p.Evidence, p.Advice.String())
 				}
 			}
 		}

@@ -51,7 +51,7 @@ func checkVerdicts(t *testing.T, cases map[string]verdictCase) {
 			var checks []Kind
 			for _, p := range got.Problems {
 				checks = append(checks, p.Check)
-				if p.Evidence == "" || p.Next == "" {
+				if p.Evidence == "" || p.Advice.String() == "" {
 					t.Errorf("problem without evidence or next step: %+v", p)
 				}
 			}

@@ -24,7 +24,7 @@ const (
 // waiting reports a member that serves its peers, but no clients. It blames the peers only if one of them is silent.
 func (j *judge) waiting(m Member) {
 	if peer, hasMoved := m.movedPeer(); hasMoved {
-		j.find(Warning, m.Label(), problem.ServesNoClients, j.peerURLNext(m, peer), "%s: %s", servesNoClients, peer.failure())
+		j.advise(Warning, m.Label(), problem.ServesNoClients, j.toRepairPeerURL(m, peer), "%s: %s", servesNoClients, peer.failure())
 		return
 	}
 	a := m.awaited

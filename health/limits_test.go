@@ -143,7 +143,7 @@ func TestAnEnabledDowngradeIsShown(t *testing.T) {
 	members := sound().Members
 	members[1].Status.DowngradeTarget = "3.6.0"
 	for _, p := range Judge(Facts{Members: members}, Options{}).Problems {
-		if p.Check == KindVersion && p.Severity == Info && strings.Contains(p.Evidence, "downgrade to 3.6.0") && strings.Contains(p.Next, "downgrade cancel") {
+		if p.Check == KindVersion && p.Severity == Info && strings.Contains(p.Evidence, "downgrade to 3.6.0") && strings.Contains(p.Advice.String(), "downgrade cancel") {
 			return
 		}
 	}

@@ -46,7 +46,7 @@ func TestAClusterOfItsOwn(t *testing.T) {
 		case tc.want == "" && len(got) == 0:
 		case tc.want == "", len(got) != 1:
 			t.Errorf("%s: got %+v", name, got)
-		case !strings.Contains(got[0].Evidence, "a cluster of its own"), !strings.Contains(got[0].Next, tc.want):
+		case !strings.Contains(got[0].Evidence, "a cluster of its own"), !strings.Contains(got[0].Advice.String(), tc.want):
 			t.Errorf("%s: got %+v, want %q", name, got, tc.want)
 		}
 	}

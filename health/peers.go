@@ -177,7 +177,7 @@ func (j *judge) peerURLs(m Member) {
 	}
 	peer, isLocal := m.Peers[0], j.facts.local.serves(m)
 	evidence := peer.failure()
-	next := j.peerURLNext(m, peer)
+	next := j.toRepairPeerURL(m, peer)
 	hasNewAddress := peer.MovedTo != "" && peer.MovedTo != recovery.WithOtherScheme(peer.URL)
 	oldHost := oneLine(etcd.HostOf(peer.URL))
 	// Through a tunnel or from outside a container, the peer URL means something else.
@@ -191,13 +191,13 @@ func (j *judge) peerURLs(m Member) {
 		// A machine still answers at the old address, so this node cannot tell a move from a copy.
 		stop := hint.Steps{{If: distro.StillHasEtcd(oldHost), Why: "this node runs a copy of its data, so stop it here", Command: j.facts.local.Node.Advice.Stop}}
 		visit := hint.Step{Where: hint.OnNodes(oldHost), Why: "find out how to start the original", Command: "etcdkit health"}
-		j.advise(Warning, m.Label(), problem.DeadPeerURL, append(stop, visit).Or(hint.Prose(next)...), "%s", evidence)
+		j.advise(Warning, m.Label(), problem.DeadPeerURL, append(stop, visit).Or(next...), "%s", evidence)
 	case j.isCutOff(m):
-		j.find(Warning, m.Label(), problem.DeadPeerURL, next, "%s; the other members cannot connect to it", evidence)
+		j.advise(Warning, m.Label(), problem.DeadPeerURL, next, "%s; the other members cannot connect to it", evidence)
 	case isDead && !m.Life().Alive, isLocal && hasNewAddress:
-		j.find(Warning, m.Label(), problem.DeadPeerURL, next, "%s", evidence)
+		j.advise(Warning, m.Label(), problem.DeadPeerURL, next, "%s", evidence)
 	case isDead && len(j.facts.Listed()) == 1:
-		j.find(Info, m.Label(), problem.DeadPeerURL, next, "%s; no other member could join", evidence)
+		j.advise(Info, m.Label(), problem.DeadPeerURL, next, "%s; no other member could join", evidence)
 	}
 }
 
@@ -210,16 +210,17 @@ func (p Peer) failure() string {
 	return text
 }
 
-// peerURLNext returns the next step for a member that does not answer at a peer URL.
-func (j *judge) peerURLNext(m Member, peer Peer) string {
+// toRepairPeerURL returns the steps for a member that does not answer at a peer URL.
+func (j *judge) toRepairPeerURL(m Member, peer Peer) hint.Steps {
 	const firewall = "check its --listen-peer-urls and the firewall between the members"
 	switch {
 	case !j.mayLackQuorum():
-		return "if its address has changed, update it in the cluster:" + updateCommand(m, cmp.Or(peer.MovedTo, "URL")) + "\notherwise, " + firewall
+		update := hint.ShellLine("etcdkit", "member", "update", m.IDHex, "--peer-urls", cmp.Or(peer.MovedTo, "URL"))
+		return hint.Steps{{If: "its address has changed", Why: "update it in the cluster", Command: update}}.Or(hint.Step{Why: firewall})
 	case peer.MovedTo != "":
-		return listedURLsNext
+		return hint.Prose(listedURLsNext)
 	}
-	return firewall + "; if its address has changed, move it back to the old address, because etcd changes a peer URL only with quorum"
+	return hint.Prose(firewall + "; if its address has changed, move it back to the old address, because etcd changes a peer URL only with quorum")
 }
 
 // listedURLsNext is the next step without quorum, if members serve their peers at other URLs than the listed ones.

@@ -52,12 +52,12 @@ func TestWithoutQuorumTheListedPeerURLsComeBack(t *testing.T) {
 		f.Members[0].Reads = &Reads{Error: "deadline exceeded"}
 		gatherPeers(t, &f, served...)
 		problems := Judge(f, Options{}).Problems
-		if len(problems) != 4 || !strings.HasPrefix(problems[0].Next, "etcd runs on b and c") {
+		if len(problems) != 4 || !strings.HasPrefix(problems[0].Advice.String(), "etcd runs on b and c") {
 			t.Errorf("%s: want the quorum and a problem of each member, got %+v", name, problems)
 		}
 		for _, p := range problems {
-			if !strings.Contains(p.Next, "--listen-peer-urls the scheme and the address that the member list has") {
-				t.Errorf("%s: %s: the next step is %q", name, p.Evidence, p.Next)
+			if !strings.Contains(p.Advice.String(), "--listen-peer-urls the scheme and the address that the member list has") {
+				t.Errorf("%s: %s: the next step is %q", name, p.Evidence, p.Advice.String())
 			}
 		}
 	}

@@ -56,7 +56,7 @@ func TestAMemberThatWaitsForQuorumIsNotRestarted(t *testing.T) {
 		{Listed: true, ID: 1, Name: "m1", ClientURLs: []string{"http://m1"}, Error: "refused", cause: causeRefused},
 		{Listed: true, ID: 2, Name: "m2", ClientURLs: []string{"http://m2"}, Error: "silent", hint: etcd.HungNext, cause: causeHung},
 	}}, Options{})
-	if !slices.ContainsFunc(report.Problems, func(p Problem) bool { return p.Member == "m2" && p.Next == startingNext }) {
+	if !slices.ContainsFunc(report.Problems, func(p Problem) bool { return p.Member == "m2" && p.Advice.String() == startingNext }) {
 		t.Errorf("%+v", report.Problems)
 	}
 }

@@ -87,7 +87,7 @@ func (j *judge) join(kept recovery.Side, nodes recovery.Survey) hint.Steps {
 		return node.Advice.Replace
 	}
 	if i := slices.IndexFunc(j.facts.Listed(), func(m Member) bool { return m.second != nil }); i >= 0 && kept.HasThisNode() {
-		return hint.Prose(j.takeBackNext(j.facts.Listed()[i]))
+		return hint.Text(j.takeBackNext(j.facts.Listed()[i])).Usual.Steps
 	}
 	return hint.Steps{{Why: "add " + nodes.Place().String() + " to " + kept.String() + " with empty data directories; see", Command: recoveryHelp}}
 }

@@ -54,9 +54,9 @@ func TestTheFirstAdviceForAMemberThatIsAlone(t *testing.T) {
 		}
 		j.formerPeers()
 		got := j.problems[0]
-		steps := got.Advice()
-		if (steps[0].If == distro.RestoreWasMeant) != tc.isSure || !strings.Contains(steps[0].Why, "will be lost") || strings.Contains(got.Next, "\nor, if ") == tc.isSure {
-			t.Errorf("%s: the advice is %q", name, got.Next)
+		steps := got.Advice.Flat()
+		if (steps[0].If == distro.RestoreWasMeant) != tc.isSure || !strings.Contains(steps[0].Why, "will be lost") || strings.Contains(got.Advice.String(), "\nor, if ") == tc.isSure {
+			t.Errorf("%s: the advice is %q", name, got.Advice.String())
 		}
 		if tc.saves != 0 {
 			if !strings.HasSuffix(steps[0].Command, "snapshot save split-"+output.ID(tc.saves)+".db") {

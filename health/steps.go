@@ -21,10 +21,10 @@ func (f Facts) BeforeRestart(next string) string {
 	return "a restart would lose the quorum now, so " + AliveFirst(f) + "\nonly then, " + next
 }
 
-// DeferRestart applies BeforeRestart to the next step of a problem. Steps that have to wait remain only as text.
+// DeferRestart is BeforeRestart for the advice of a problem. A program must not follow steps that have to wait.
 func (f Facts) DeferRestart(p Problem) Problem {
 	if f.needsAll() {
-		p.Next, p.Steps = f.BeforeRestart(p.Next), hint.Packed{}
+		p.Advice = hint.Text(f.BeforeRestart(p.Advice.String()))
 	}
 	return p
 }

@@ -28,7 +28,7 @@ func (m *Machine) Findings(ctx context.Context, known diagnosis.Known) []health.
 	job, _, err := m.openJob(ctx)
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrPermission):
-		return warning(problem.UnfinishedJob, "the job of a node command is unreadable: "+err.Error(), hint.Prose(hint.Of(err)))
+		return []health.Problem{health.NewProblem(health.Warning, problem.UnfinishedJob, "the job of a node command is unreadable: "+err.Error(), hint.Of(err))}
 	case job != nil:
 		evidence := fmt.Sprintf("the %s is unfinished", job)
 		if apiServerIsHeld {

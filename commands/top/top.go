@@ -170,11 +170,10 @@ func (o Options) monitor(ctx context.Context, a *app.App) (*live.Monitor, error)
 
 // adviseTick is App.AdviseNext, and also names the default endpoint if nothing answers there.
 func adviseTick(a *app.App, t *live.Tick, endpoints []string) (nextStep func(string) string) {
-	nextStep = a.AdviseNext(&t.Report, endpoints)
 	if tried := a.DefaultEndpoint(); tried != "" && !t.Answered() && len(t.Problems) > 0 {
-		t.Problems[0].Next = "no endpoint given; tried " + tried + "\n" + t.Problems[0].Next
+		t.Problems[0].Advice = t.Problems[0].Advice.After(hint.Step{Why: "no endpoint given; tried " + tried})
 	}
-	return nextStep
+	return a.AdviseNext(&t.Report, endpoints)
 }
 
 // printTop prints one line of JSON for each measurement.

@@ -140,7 +140,7 @@ func (f Facts) unappliedManifest() []health.Problem {
 	}
 	steps := hint.Steps{{Why: "make the kubelet load the manifest again", Command: restartKubelet}}
 	if causes := f.driftOfEtcd(); len(causes) > 0 {
-		steps = causes[0].Advice()
+		steps = causes[0].Advice.Usual.Steps
 	}
 	return advise(health.Warning, problem.ManifestNotApplied, steps, "etcd does not run as %s says; these flags differ: %s",
 		f.Node.Etcd.Manifest(), shown(strings.Join(flags, ", ")))

@@ -87,7 +87,7 @@ func TestAPodThatIsStoppedAfterEachStart(t *testing.T) {
 		}
 		known := Known{State: Silent, Now: now}
 		got := Judge(Facts{Known: known, isStopped: true, manifest: tc.manifest, ending: endingOf(readRuns(t.Context(), machinetest.New(t, root), known), podRestarts(root, known))})
-		namesLoop := strings.Contains(got.Why, "(signal: terminated); it was restarted 41 times") && strings.Contains(got.Next.String(), "cgroup driver")
+		namesLoop := strings.Contains(got.Why, "(signal: terminated); it was restarted 41 times") && strings.Contains(got.Advice.String(), "cgroup driver")
 		if namesLoop != tc.isLoop || (!tc.isLoop && got.Why != "etcd is stopped") {
 			t.Errorf("%s: got %v", name, got)
 		}

@@ -68,17 +68,17 @@ func JudgeUpgrade(n distro.Node, to string) (all []health.Problem) {
 			continue
 		}
 		spelled := n.EtcdFlags.Spelling(name, name)
-		found := health.NewProblem(health.Warning, problem.UpgradeFlag, "etcd "+to+" ignores "+spelled, old.advice(name, n.EtcdFlags)+inSettings(n))
+		severity, evidence, next := health.Warning, "etcd "+to+" ignores "+spelled, old.advice(name, n.EtcdFlags)+inSettings(n)
 		if n.EtcdFlags.IsFlag(name) {
-			found.Severity, found.Evidence = health.Critical, "etcd "+to+" does not start with "+spelled
+			severity, evidence = health.Critical, "etcd "+to+" does not start with "+spelled
 		}
 		switch {
 		case n.Advice.OwnsMembers:
-			found.Severity, found.Next = health.Info, n.Name+" updates its own settings; if you have added this one, "+found.Next
+			severity, next = health.Info, n.Name+" updates its own settings; if you have added this one, "+next
 		case n.Name == distro.Kubeadm:
-			found.Next += ", and in the ConfigMap kubeadm-config if it is there"
+			next += ", and in the ConfigMap kubeadm-config if it is there"
 		}
-		all = append(all, found)
+		all = append(all, health.NewProblem(severity, problem.UpgradeFlag, evidence, next))
 	}
 	return all
 }

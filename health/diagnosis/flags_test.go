@@ -60,7 +60,7 @@ func TestUpgradeNamesEachFormOfASetting(t *testing.T) {
 		},
 	} {
 		node, err := distro.Discover(fstest.MapFS{tc.file: {Data: []byte(tc.text)}}, "")
-		if got := JudgeUpgrade(node, "3.7"); len(got) != 1 || got[0].Severity != tc.severity || !strings.Contains(got[0].Next, tc.next) {
+		if got := JudgeUpgrade(node, "3.7"); len(got) != 1 || got[0].Severity != tc.severity || !strings.Contains(got[0].Advice.String(), tc.next) {
 			t.Errorf("%s: %v, %v", tc.file, got, err)
 		}
 	}

@@ -22,13 +22,21 @@ const KindNode health.Kind = "node"
 
 // Result is the judgement of a node.
 type Result struct {
-	// Why says why the member does not answer, and Next what to do about it. Each can be empty.
-	Why  string
-	Next hint.Steps
+	Silence
 	// Findings are the other problems. The caller sets their Member.
 	Findings []health.Problem
 	// RenewCA is the next step for every certificate, if a CA has expired.
 	RenewCA hint.Steps
+}
+
+// Silence is why the member of the node does not answer. In the zero value, the files of the node do not explain it.
+type Silence struct {
+	Why    string
+	Advice hint.Ways
+	// NeedsData means that no repair on this node lets the member serve with the data that it has. BeforeJoin comes before
+	// it gives that data up.
+	NeedsData  bool
+	BeforeJoin hint.Steps
 }
 
 // Judge returns what the facts mean.
@@ -42,12 +50,15 @@ func Judge(f Facts) (r Result) {
 	}
 	switch {
 	case f.isDown():
-		r.Why, r.Next = f.explain(obstacles)
+		r.Silence = f.explain(obstacles)
 		obstacles = obstacles[min(1, len(obstacles)):]
 	case f.State == Silent && !f.Holding.IsOwn(): // it waits for peers that will not come
-		r.Why, r.Next = f.Holding.Evidence, f.toJoin()
+		r.Silence = Silence{Why: f.Holding.Evidence, Advice: hint.Only(f.toJoin()...), NeedsData: true}
 	case f.hasStartedMeanwhile():
-		r.Why, r.Next = "etcd has started during this check", hint.Steps{checkAgain()}
+		r.Silence = Silence{Why: "etcd has started during this check", Advice: hint.Only(checkAgain())}
+	}
+	if f.lacksDisk() {
+		r.Silence = Silence{Why: r.Why, Advice: f.toMount()}
 	}
 	r.Findings, r.RenewCA = f.expiry()
 	r.Findings = slices.Concat(f.missingDisk(), f.hiddenDatabase(), f.copiedData(), r.Findings, f.oldCA(), f.unusablePeerCertificate(), f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.apiCrashes(), f.littleSpace(), f.restart())
@@ -66,45 +77,48 @@ func (f Facts) hasStartedMeanwhile() bool {
 	return f.State == Silent && f.failure.isPast && strings.Contains(f.Member.Error, etcd.ErrConnectionRefused.Error())
 }
 
-// explain prefers the files to the last message, whose cause may have been repaired since.
-func (f Facts) explain(obstacles []health.Problem) (why string, next hint.Steps) {
+// explain returns why etcd has ended.
+func (f Facts) explain(obstacles []health.Problem) Silence {
+	s := f.findCause(obstacles)
+	if f.hasFailed() {
+		s.Why = strings.TrimPrefix(s.Why+"; "+f.failure.String(), "; ")
+	} else if f.lacksRoot {
+		s.Advice = s.Advice.After(hint.Step{Why: "only root can read the messages and the data of etcd: run the command with sudo"})
+	}
+	if ending := f.describeEnding(); ending != "" {
+		s.Why += "; " + ending
+	}
+	return s
+}
+
+// findCause prefers the files to the last message, whose cause may have been repaired since.
+func (f Facts) findCause(obstacles []health.Problem) Silence {
+	const stopped = "etcd is stopped"
 	cause, isKnown := causeOf(f.failure.text)
 	isExplainedRemoval := f.hasFailed() && strings.Contains(f.failure.text, etcdlog.MemberRemoved) && f.Holding.IsOnlyRemoved()
 	switch {
 	case f.lacksDisk(): // what the files and the last message show follows from that
-		why, next = "etcd is stopped", f.toMount().Flat()
+		return Silence{Why: stopped}
 	case len(obstacles) > 0:
-		why, next = obstacles[0].Evidence, obstacles[0].Advice()
+		return Silence{Why: obstacles[0].Evidence, Advice: obstacles[0].Advice}
 	case f.wasEmptiedSince, f.Data.IsEmpty && !f.hasFailed():
-		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
-		next = f.withoutData()
+		return Silence{Why: stopped + ", and has stored nothing in " + f.Node.DataDir, Advice: hint.Only(f.withoutData()...), NeedsData: true}
 	case !f.Holding.IsOwn() && !isExplainedRemoval:
-		why, next = "etcd is stopped; "+f.Holding.Evidence, f.toJoin()
+		return Silence{Why: stopped + "; " + f.Holding.Evidence, Advice: hint.Only(f.toJoin()...), NeedsData: true}
 	case f.hasFailed() && containsAny(f.failure.text, fullDisk().Messages) && len(f.disks) > 0: // without room, there would be an obstacle
-		why = "the disk was full, and now has " + output.Bytes(f.fullest().free) + " free"
-		next = append(f.start(""), hint.Step{
-			If: "it ends again", Why: "free more space, and check the disk's quota and inodes", Command: hint.ShellLine("df", "-i", f.fullest().path),
-		})
+		again := hint.Step{If: "it ends again", Why: "free more space, and check the disk's quota and inodes", Command: hint.ShellLine("df", "-i", f.fullest().path)}
+		return Silence{Why: "the disk was full, and now has " + output.Bytes(f.fullest().free) + " free", Advice: hint.Only(again).After(f.start("")...)}
 	case f.hasFailed() && isKnown:
-		why, next = cause.What, cause.nextOn(f)
+		s := Silence{Why: cause.What, Advice: hint.Only(cause.nextOn(f)...)}
+		s.NeedsData, s.BeforeJoin = f.needsDataAfter(cause)
+		return s
 	case f.hasFailed():
-		next = append(hint.Steps{readMessages(f.Node)}, f.start("when the cause is repaired, ")...)
-	default:
-		why = "etcd is stopped"
-		next = f.start("on this node, ")
-		if repair := f.adviseOnEnding(); repair != nil {
-			next = append(repair, f.start("then ")...)
-		}
+		return Silence{Advice: hint.Only(f.start("when the cause is repaired, ")...).After(readMessages(f.Node))}
 	}
-	if f.hasFailed() {
-		why = strings.TrimPrefix(why+"; "+f.failure.String(), "; ")
-	} else if f.lacksRoot {
-		next = append(hint.Prose("only root can read the messages and the data of etcd: run the command with sudo"), next...)
+	if repair := f.adviseOnEnding(); repair != nil {
+		return Silence{Why: stopped, Advice: hint.Only(f.start("then ")...).After(repair...)}
 	}
-	if ending := f.describeEnding(); ending != "" {
-		why += "; " + ending
-	}
-	return why, next
+	return Silence{Why: stopped, Advice: hint.Only(f.start("on this node, ")...)}
 }
 
 func (f failure) String() string {

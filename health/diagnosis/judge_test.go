@@ -66,7 +66,8 @@ func TestJudge(t *testing.T) {
 		"old and damaged":  {Facts{Known: Known{Data: Data{Damage: "x"}}, disks: []disk{{}}, oldData: old}, "free space on that disk, but delete nothing in"},
 		"full WAL disk":    {Facts{disks: []disk{{free: 1 << 40}, {"/wal", segmentBytes - 1}}}, "critical  node disk-full the disk of /wal is full"},
 	} {
-		if got := fmt.Sprint(Judge(tc.facts)); !strings.Contains(got, tc.want) {
+		r := Judge(tc.facts)
+		if got := fmt.Sprintf("{%s %s %v %s}", r.Why, r.Advice, r.Findings, r.RenewCA); !strings.Contains(got, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}

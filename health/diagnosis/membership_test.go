@@ -17,7 +17,7 @@ func TestTheMemberListIsUpdatedOnlyWithQuorum(t *testing.T) {
 			HasPeers: true, HasQuorum: hasQuorum,
 		}}
 		got := f.membership()
-		if len(got) != 1 || !strings.Contains(got[0].Next, want) {
+		if len(got) != 1 || !strings.Contains(got[0].Advice.String(), want) {
 			t.Errorf("got %+v, want %q", got, want)
 		}
 	}

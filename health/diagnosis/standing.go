@@ -1,10 +1,8 @@
 package diagnosis
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -21,23 +19,11 @@ func (f Facts) ForPicture(own recovery.ThisNode, r Result) recovery.ThisNode {
 		own.Preparation = f.toMount()
 		return own
 	}
-	rejoin := slices.IndexFunc(r.Next, func(s hint.Step) bool { return s.Command == distro.RejoinCommand })
-	own.NeedsData = rejoin >= 0
-	switch {
-	case !isOnePlainWay(r.Next):
-	case own.NeedsData:
-		own.BeforeJoin = slices.DeleteFunc(slices.Clone(r.Next[:rejoin]), func(s hint.Step) bool { return s.Command == "" })
-	case f.isStopped && f.Holding.IsOwn():
-		own.Restart = r.Next
+	own.NeedsData, own.BeforeJoin = r.NeedsData, r.BeforeJoin
+	if !r.NeedsData && f.isStopped && f.Holding.IsOwn() && r.Advice.IsPlain() {
+		own.Restart = r.Advice.Usual.Steps
 	}
 	return own
-}
-
-// isOnePlainWay reports whether steps have no choice, and no step for another node.
-func isOnePlainWay(steps hint.Steps) bool {
-	return !slices.ContainsFunc(steps, func(s hint.Step) bool {
-		return s.Or || s.If != "" || s.Where.Scope == hint.NamedNodes || strings.Contains(s.Why, "\n")
-	})
 }
 
 // toJoin returns the steps for a member that gives up its data.
@@ -92,13 +78,13 @@ func (f Facts) preparation() (repairs hint.Steps) {
 		return nil
 	}
 	if forced := f.forcedCluster(); forced != nil {
-		repairs = hint.Steps{{Why: "first remove force-new-cluster" + inSettings(f.Node), Command: forced[0].Advice()[0].Command}}
+		repairs = hint.Steps{{Why: "first remove force-new-cluster" + inSettings(f.Node), Command: forced[0].Advice.Usual.Steps[0].Command}}
 	}
 	if copies := f.Drift.copies; len(copies) > 0 {
 		repairs = append(repairs, distro.MoveCopies(copies))
 	}
 	if fault := f.kubeletFault(); fault != nil {
-		repairs = append(repairs, fault[0].Advice()[0])
+		repairs = append(repairs, fault[0].Advice.Usual.Steps[0])
 	}
 	if f.isKubeletStopped || f.Drift.kubelet.isInactive {
 		if isHeld := f.isStopped && f.IsHeld; f.mustNotStart() && !isHeld {
@@ -114,3 +100,19 @@ func (f Facts) preparation() (repairs hint.Steps) {
 
 // mustNotStart reports whether a start of etcd would fail, or make a second cluster.
 func (f Facts) mustNotStart() bool { return f.Data.IsEmpty || !f.Holding.IsOwn() }
+
+// needsDataAfter reports whether a cause leaves the member without data that its cluster accepts.
+func (f Facts) needsDataAfter(c Cause) (needsData bool, beforeJoin hint.Steps) {
+	if c.Messages == nil {
+		return false, nil
+	}
+	switch c.Messages[0] {
+	case etcdlog.MemberRemoved, "has already been bootstrapped", "Was the raft log corrupted, truncated, or lost?":
+		return true, nil
+	case "error validating peerURLs", "cannot fetch cluster info from peer urls":
+		return f.Node.Operable(), nil
+	case "found data inconsistency with peers":
+		return true, c.nextOn(f)[:1]
+	}
+	return false, nil
+}

@@ -56,7 +56,7 @@ func MayHaveStartedEmpty(n distro.Node, now time.Time) bool {
 // CompareWith returns a problem if the revision of the cluster is below that of its backup.
 func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 	if b.Setback != "" {
-		return k.backupIsAhead(hint.Prose(b.SetbackNext), b.Setback)
+		return k.backupIsAhead(hint.Text(b.SetbackNext), b.Setback)
 	}
 	if revision >= b.Revision {
 		return nil
@@ -65,7 +65,7 @@ func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
 		If: "you have reinstalled the cluster on purpose", Why: "take a backup, which prints how to accept the new data",
 		Command: hint.ShellLine("etcdkit", "snapshot", "save", k.Backups.Repository),
 	})
-	return k.backupIsAhead(steps, fmt.Sprintf("DATA WAS LOST: the cluster is at revision %d, but its backup of %s has revision %d", revision, output.Time(b.Time), b.Revision))
+	return k.backupIsAhead(hint.Only(steps...), fmt.Sprintf("DATA WAS LOST: the cluster is at revision %d, but its backup of %s has revision %d", revision, output.Time(b.Time), b.Revision))
 }
 
 // AsSource returns a backup with what its restore needs on this node.
@@ -74,11 +74,11 @@ func (k Known) AsSource(b Backup) *recovery.Backup {
 }
 
 // backupIsAhead is only a warning, because a cluster that was reinstalled on purpose looks the same.
-func (k Known) backupIsAhead(lastResort hint.Steps, evidence string) []health.Problem {
-	found := health.NewProblem(health.Warning, problem.DataLost, evidence, "").WithSteps(distro.AfterDataLoss(lastResort...)...)
-	found.Check = KindNode
+func (k Known) backupIsAhead(lastResort hint.Ways, evidence string) []health.Problem {
+	found := health.NewProblem(health.Warning, problem.DataLost, evidence, "").WithSteps(distro.AfterDataLoss(lastResort.Usual.Steps...)...)
+	found.Check, found.Advice.IsText = KindNode, lastResort.IsText
 	if k.lacksDisk() {
-		found = withWays(found, k.toMount())
+		found.Advice = k.toMount()
 	}
 	return []health.Problem{found}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/slowlog"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -59,7 +58,7 @@ func (p LogProblem) explainedBy(period slowlog.Period) LogProblem {
 	}
 	evidence := fmt.Sprintf("etcd is slow; likely cause: %s: %s (%s); the log ends in this state", period.Likely(), output.Printable(period.Evidence), p.Quote)
 	member := p.Member
-	p.Problem = health.NewProblem(severity, problem.LogSlow, evidence, "").WithSteps(hint.Prose(period.Next)...)
+	p.Problem = health.NewProblem(severity, problem.LogSlow, evidence, period.Next).Rendered()
 	p.Member = member
 	return p
 }

@@ -54,7 +54,7 @@ func (f Facts) missingDisk() []health.Problem {
 	if f.lacksDisk() && (!f.HasPeers || !f.HasQuorum) {
 		severity = health.Critical
 	}
-	return []health.Problem{withWays(health.NewProblem(severity, problem.DiskNotMounted, f.Drift.missingDisk.Evidence, ""), f.toMount())}
+	return []health.Problem{health.NewProblem(severity, problem.DiskNotMounted, f.Drift.missingDisk.Evidence, "").WithAdvice(f.toMount())}
 }
 
 // hasOtherDatabaseOpen reports whether the database of a running etcd was covered by a mount, or moved away, and another one
@@ -117,17 +117,4 @@ func (k Known) toMount() hint.Ways {
 	}
 	forget := hint.Steps{{Why: "remove its entry", Command: missing.Forget()}, checkAgain()}
 	return hint.Ways{Usual: hint.Way{If: distro.DiskExists, Steps: mount}, Other: hint.Way{If: distro.DiskIsGone, Steps: forget}}
-}
-
-func withWays(p health.Problem, ways hint.Ways) health.Problem {
-	p.Next, p.Steps = ways.String(), ways.Flat().Pack()
-	return p
-}
-
-// WithNext returns the problem of the silent member of this node, with the steps that Judge has found for it.
-func (f Facts) WithNext(silence health.Problem, r Result) health.Problem {
-	if f.lacksDisk() {
-		return withWays(silence, f.toMount())
-	}
-	return silence.WithSteps(r.Next...)
 }

@@ -45,14 +45,14 @@ only if the disk is permanently gone:
 		f.Node, f.Drift.missingDisk = n, FindMissingDisk(root, n)
 		r := Judge(f)
 		first := r.Findings[0]
-		if first.Code != problem.DiskNotMounted || first.Severity != tc.severity || first.Next != want {
+		if first.Code != problem.DiskNotMounted || first.Severity != tc.severity || first.Advice.String() != want {
 			t.Errorf("%s: got %v", name, first)
 		}
 		if !strings.Contains(first.Evidence, "a mount would hide the database that is there now (2.0 KiB") {
 			t.Errorf("%s: got %q", name, first.Evidence)
 		}
 		effects := []string{
-			f.WithNext(health.Problem{}, r).Next, f.CompareWith(1, Backup{Revision: 9})[0].Next, f.ForPicture(recovery.ThisNode{}, r).Preparation.String(),
+			r.Advice.String(), f.CompareWith(1, Backup{Revision: 9})[0].Advice.String(), f.ForPicture(recovery.ThisNode{}, r).Preparation.String(),
 		}
 		for _, next := range effects {
 			if (next == want) != tc.explainsAll {

@@ -21,7 +21,7 @@ func (e *evidence) advise(problems []health.Problem) {
 	}
 	for i, p := range problems {
 		if at := slices.IndexFunc(table, func(a recovery.Advice) bool { return e.isEndedBy(p, a) }); at >= 0 {
-			problems[i].Next, problems[i].Steps = table[at].Ways.String(), table[at].Ways.Flat().Pack()
+			problems[i].Advice = table[at].Ways
 		}
 	}
 	e.blameBrake(problems)
@@ -30,7 +30,7 @@ func (e *evidence) advise(problems []health.Problem) {
 	}
 	for i, effect := range problems {
 		if at := slices.IndexFunc(problems, func(cause health.Problem) bool { return e.explains(cause, effect) }); at >= 0 {
-			problems[i].Next, problems[i].Steps = problems[at].Next, problems[at].Steps
+			problems[i].Advice = problems[at].Advice
 		}
 	}
 }
@@ -60,7 +60,7 @@ func (e *evidence) blameBrake(problems []health.Problem) {
 		if p.Member != e.own || (!hangs && !slices.Contains(slowness, p.Code)) {
 			continue
 		}
-		problems[i].Next, problems[i].Steps = problems[at].Next, problems[at].Steps
+		problems[i].Advice = problems[at].Advice
 		if isCritical(p) {
 			problems[at].Severity = health.Critical
 		}

@@ -105,7 +105,7 @@ func memberProblems(e *evidence) []health.Problem {
 	if i < 0 {
 		i, problems = len(problems), append(problems, health.NewProblem(health.Warning, problem.NoAnswer, "", ""))
 	}
-	silence := e.node.WithNext(problems[i], e.diagnosis)
+	silence := problems[i].WithAdvice(e.diagnosis.Advice)
 	silence.Member, silence.Evidence = e.own, strings.TrimPrefix(silence.Evidence+"; "+e.diagnosis.Why, "; ")
 	problems[i] = silence
 	return problems

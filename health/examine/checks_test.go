@@ -22,7 +22,7 @@ func TestAnotherNodeThatAnswersAsThisOneIsReported(t *testing.T) {
 			Reachable: true, Endpoint: tc.answersAt, ClientURLs: []string{"https://a:2379"}, Peers: []health.Peer{{Answers: tc.servesPeers}},
 		}
 		found := answersElsewhere(e)
-		if isFound := len(found) == 1 && strings.HasPrefix(found[0].Next, "on b,"); isFound != tc.isFound {
+		if isFound := len(found) == 1 && strings.HasPrefix(found[0].Advice.String(), "on b,"); isFound != tc.isFound {
 			t.Errorf("%s: the problems are %+v", name, found)
 		}
 	}

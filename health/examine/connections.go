@@ -49,7 +49,7 @@ func (e *evidence) withLocalCause(p health.Problem) health.Problem {
 	case p.Code == problem.CertificateExpires:
 		return p.WithSteps(e.node.RenewalFor(p.Member)...)
 	case p.Check == health.KindReach && isUnreached && e.UnreachedNext != "":
-		return p.WithSteps(hint.Prose(e.UnreachedNext)...)
+		return p.WithAdvice(hint.Text(e.UnreachedNext))
 	}
 	return p
 }

@@ -176,7 +176,7 @@ func wasteFillsQuota(e *evidence) []health.Problem {
 	case at < 0:
 	case e.quota.isMostlyFree() && !isNamed(problem.FreePages):
 		evidence := fmt.Sprintf("free pages fill the quota: only %s of the file are in use", output.Bytes(status.InUseBytes))
-		return []health.Problem{health.NewProblem(health.Warning, problem.FreePages, evidence, "").WithSteps(e.members.Problems[at].Advice()...)}
+		return []health.Problem{health.NewProblem(health.Warning, problem.FreePages, evidence, "").WithAdvice(e.members.Problems[at].Advice)}
 	case !e.quota.isMostlyFree() && e.quota.isMostlyHistory() && !isNamed(problem.HistoryFills):
 		next := e.members.BeforeRestart(e.known.Node.ToCompact())
 		if e.quota.isKubernetes {

@@ -131,7 +131,7 @@ func TestAMemberThatIsSilentAtItsOwnURL(t *testing.T) {
 		w.urls["service"], w.members[2].dead = w.members[:1], true
 		facts, err := health.Gather(t.Context(), w.tools().Doors, []string{"http://service"}, health.Options{Reads: 1})
 		p := health.Judge(facts, health.Options{}).Problems[0]
-		if err != nil || p.Member != "m3" || !strings.Contains(p.Evidence, "no answer at http://m3:2379: connection refused") || strings.Contains(p.Next, "--advertise-client-urls") || p.Severity != health.Warning {
+		if err != nil || p.Member != "m3" || !strings.Contains(p.Evidence, "no answer at http://m3:2379: connection refused") || strings.Contains(p.Advice.String(), "--advertise-client-urls") || p.Severity != health.Warning {
 			t.Errorf("%v, %+v; want that m3 does not answer at its own URL", err, p)
 		}
 	})

@@ -89,7 +89,7 @@ func checkNotWorse(before, now health.Facts, opts DefragOptions) error {
 			if p.Check == health.KindAlarms {
 				kind = errArmed
 			}
-			return hint.With(fmt.Errorf("%w: %s", kind, strings.TrimPrefix(p.Member+": "+p.Evidence, ": ")), "%s", p.Next)
+			return hint.With(fmt.Errorf("%w: %s", kind, strings.TrimPrefix(p.Member+": "+p.Evidence, ": ")), "%s", p.Advice)
 		}
 	}
 	if !opts.mayBlock(now) {

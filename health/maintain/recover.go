@@ -146,7 +146,7 @@ func (r *recovery) reportUncompacted(ctx context.Context, facts health.Facts) {
 	if !r.dry { // the problem is shown after the compaction of this run
 		p.Evidence = "nothing compacts the history regularly, so it will fill the database again"
 	}
-	p.Next = facts.BeforeRestart(health.LocalOf(facts).Node.ToCompact())
+	p.Advice = hint.Text(facts.BeforeRestart(health.LocalOf(facts).Node.ToCompact()))
 	r.out.Problems = append(r.out.Problems, p)
 }
 

@@ -252,7 +252,7 @@ func TestRecoverFreesANearlyFullQuota(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(full.Problems) != 1 || !strings.Contains(full.Problems[0].Next, "etcdkit alarm recover --keep 0") {
+	if len(full.Problems) != 1 || !strings.Contains(full.Problems[0].Advice.String(), "etcdkit alarm recover --keep 0") {
 		t.Fatalf("problems %+v; want one with the command that frees space", full.Problems)
 	}
 	again, err := maintain.Recover(t.Context(), recoverTools(t, cluster), cluster.Endpoints(), maintain.RecoverOptions{})

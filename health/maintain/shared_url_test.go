@@ -47,7 +47,7 @@ func TestMembersThatAdvertiseOneURL(t *testing.T) {
 		t.Errorf("without metrics: %s, %d alive; want no member alive without evidence", got.Verdict, got.Cluster.Alive)
 	}
 	for _, p := range got.Problems {
-		if strings.Contains(p.Next, "snapshot restore") {
+		if strings.Contains(p.Advice.String(), "snapshot restore") {
 			t.Errorf("the next step is a restore although reads succeed: %+v", p)
 		}
 	}

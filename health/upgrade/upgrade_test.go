@@ -51,7 +51,7 @@ func (tc upgradeCase) check(t *testing.T) {
 		t.Errorf("the first problem does not block the upgrade: %+v", report.Problems)
 	}
 	for _, p := range report.Problems {
-		if p.Next == "" {
+		if p.Advice.String() == "" {
 			t.Errorf("no next step for %q", p.Evidence)
 		}
 		found = found || (p.Severity == health.Critical && strings.Contains(p.Evidence, tc.want))

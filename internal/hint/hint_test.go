@@ -3,6 +3,7 @@ package hint_test
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -51,7 +52,7 @@ func TestStepsStayWhileTheirTextDoes(t *testing.T) {
 		"text stays text": {hint.Append(hint.With(errors.New("cause"), "look"), "then check"), nil},
 	} {
 		got := hint.StepsOf(tc.err)
-		if got.Pack() != tc.want.Pack() {
+		if !reflect.DeepEqual(got, tc.want) {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)
 		}
 		if got != nil && got.String() != hint.Of(tc.err) {

@@ -1,8 +1,6 @@
 package hint
 
 import (
-	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
 )
@@ -86,7 +84,7 @@ func (s Step) Text() string {
 // Steps are instructions in the order in which to follow them.
 type Steps []Step
 
-// Prose returns a next step that exists only as text, so that it can be combined with steps.
+// Prose returns a text as one step, so that it can be combined with others.
 func Prose(text string) Steps {
 	if text == "" {
 		return nil
@@ -118,7 +116,7 @@ func (s Steps) String() string {
 	for i, step := range s {
 		lines[i] = step.Text()
 		if step.Command != "" {
-			lines[i] += ":\n" + Indent + step.Command
+			lines[i] = strings.TrimPrefix(lines[i]+":\n", ":\n") + Indent + step.Command
 		}
 	}
 	return strings.Join(lines, "\n")
@@ -131,36 +129,4 @@ func (s Steps) Script() string {
 		parts[i] = strings.TrimSpace("# " + step.Text() + "\n" + step.Command)
 	}
 	return strings.Join(parts, "\n\n")
-}
-
-// Packed holds steps in a form that == can compare, for structs that must stay comparable. Its JSON is that of Steps.
-type Packed struct{ encoded string }
-
-// Pack returns the steps as a comparable value.
-func (s Steps) Pack() Packed {
-	if len(s) == 0 {
-		return Packed{}
-	}
-	var encoded strings.Builder
-	encoder := json.NewEncoder(&encoded)
-	encoder.SetEscapeHTML(false) // commands contain && and >
-	_ = encoder.Encode(s)        // strings and booleans cannot fail
-	return Packed{encoded.String()}
-}
-
-// Unpack returns a copy of the steps.
-func (p Packed) Unpack() (steps Steps) {
-	_ = json.Unmarshal([]byte(p.encoded), &steps) // only the zero value fails, and it has no steps
-	return steps
-}
-
-// MarshalJSON returns the list of the steps.
-func (p Packed) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(p.encoded, "[]")), nil }
-
-// UnmarshalJSON reads a list of steps.
-func (p *Packed) UnmarshalJSON(data []byte) error {
-	var steps Steps
-	err := json.Unmarshal(data, &steps)
-	*p = steps.Pack()
-	return err
 }

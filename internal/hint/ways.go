@@ -1,6 +1,9 @@
 package hint
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // A Way is a list of steps with the condition under which to take them. Its steps have no conditions of their own.
 type Way struct {
@@ -15,13 +18,61 @@ type Ways struct {
 	Usual, Other Way
 	// IsChoice means that neither way is safe without its condition, as when each gives up data. The text then has both.
 	IsChoice bool
+	// IsText means that conditions and alternatives are only in the wording of the steps, so a program cannot follow them.
+	IsText bool
 }
 
 // Only returns advice that leaves no choice.
 func Only(steps ...Step) Ways { return Ways{Usual: Way{Steps: steps}} }
 
-// Flat returns the ways as one list, which is their form in JSON.
+// Text returns the advice of a next step that is written like the hint of an error.
+func Text(next string) Ways {
+	var steps Steps
+	for line := range strings.Lines(next) {
+		line = strings.TrimSuffix(line, "\n")
+		last := len(steps) - 1
+		switch command, isCommand := strings.CutPrefix(line, Indent); {
+		case !isCommand:
+			steps = append(steps, Step{Why: line})
+		case last >= 0 && steps[last].Command == "" && strings.HasSuffix(steps[last].Why, ":"):
+			steps[last] = Step{Why: strings.TrimSuffix(steps[last].Why, ":"), Command: command}
+		default:
+			steps = append(steps, Step{Command: command})
+		}
+	}
+	return Ways{Usual: Way{Steps: steps}, IsText: true}
+}
+
+// After returns the ways with some steps before the usual one.
+func (w Ways) After(steps ...Step) Ways {
+	w.Usual.Steps = slices.Concat(steps, w.Usual.Steps)
+	return w
+}
+
+// IsPlain reports whether the advice is one list of steps without conditions, so that it can be a way of other advice.
+func (w Ways) IsPlain() bool {
+	hasCondition := func(s Step) bool { return s.Or || s.If != "" }
+	return w.Other.Steps == nil && !slices.ContainsFunc(w.Usual.Steps, hasCondition) && (!w.IsText || len(w.Usual.Steps) == 1)
+}
+
+// WithCommands returns the ways with the command that complete returns for each step that has one.
+func (w Ways) WithCommands(complete func(Step) string) Ways {
+	for _, way := range []*Way{&w.Usual, &w.Other} {
+		way.Steps = slices.Clone(way.Steps)
+		for i, step := range way.Steps {
+			if step.Command != "" {
+				way.Steps[i].Command = complete(step)
+			}
+		}
+	}
+	return w
+}
+
+// Flat returns the ways as one list, which is their form in JSON. It is nil for text.
 func (w Ways) Flat() Steps {
+	if w.IsText {
+		return nil
+	}
 	return w.Usual.Steps.If(w.Usual.If).Or(w.Other.Steps.If(w.Other.If)...)
 }
 

@@ -35,6 +35,6 @@ func (a *App) DefragGuard() func(health.Member) error {
 			return nil
 		}
 		err := fmt.Errorf("%w: a defragmentation of %s can overwrite data: %s", maintain.ErrRefused, m.Label(), hidden.Evidence)
-		return hint.With(err, "%s\n--force defragments anyway", hidden.Next)
+		return hint.With(err, "%s\n--force defragments anyway", hidden.Advice)
 	}
 }

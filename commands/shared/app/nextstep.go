@@ -16,7 +16,7 @@ import (
 // this function.
 func (a *App) NextStep(text string) string { return a.nextStepVia(text, nil) }
 
-// AdviseNext applies NextStep to the problems of a report. If the member at the given
+// AdviseNext applies Advise to the problems of a report. If the member at the given
 // endpoints has stopped, is cut off or was removed, the commands name the members that still serve. The function that it returns does the same for other texts.
 func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(string) string) {
 	var serving, answering []string
@@ -41,25 +41,19 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(st
 	return func(text string) string { return a.nextStepVia(text, serving) }
 }
 
-// nextSteps is NextStep for steps.
-func (a *App) nextSteps(steps hint.Steps) hint.Steps { return a.stepsVia(steps, nil) }
-
-// Advise applies NextStep to a problem.
+// Advise renders the advice of a problem with the flags of NextStep.
 func (a *App) Advise(p health.Problem) health.Problem { return a.problemVia(p, nil) }
 
 func (a *App) problemVia(p health.Problem, endpoints []string) health.Problem {
-	if steps := p.Steps.Unpack(); steps != nil {
-		p.Steps = a.stepsVia(steps, endpoints).Pack()
-	}
-	p.Next = a.nextStepVia(p.Next, endpoints)
-	return p
+	p.Advice = p.Advice.WithCommands(func(s hint.Step) string { return a.commandVia(s.Command, endpoints) })
+	return p.Rendered()
 }
 
-func (a *App) stepsVia(steps hint.Steps, endpoints []string) hint.Steps {
+// nextSteps is NextStep for the steps of an error.
+func (a *App) nextSteps(steps hint.Steps) hint.Steps {
 	steps = slices.Clone(steps)
 	for i, step := range steps {
-		steps[i].Why = a.nextStepVia(step.Why, endpoints) // prose can contain commands
-		steps[i].Command = strings.TrimPrefix(a.nextStepVia(hint.Indent+step.Command, endpoints), hint.Indent)
+		steps[i].Why, steps[i].Command = a.NextStep(step.Why), a.commandVia(step.Command, nil) // prose can contain commands
 	}
 	return steps
 }
@@ -68,22 +62,25 @@ func (a *App) nextStepVia(text string, endpoints []string) string {
 	if !hasOwnCommand(text) {
 		return text
 	}
-	flags := nextstep.Flags{Connection: a.connectionVia(endpoints), Store: a.Global.BucketArgs(), Tree: a.Tree}
-	forHealth := flags
-	if len(endpoints) > 0 && a.usesEtcdOfNode() { // then health finds the other members by itself, and examines the node on which it runs
-		forHealth.Connection = a.connectionVia(nil)
-	}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
-		switch {
-		case !hint.IsCommand(line):
-		case strings.HasPrefix(strings.TrimSpace(line), "etcdkit health"):
-			lines[i] = forHealth.Complete(line)
-		default:
-			lines[i] = flags.Complete(line)
+		if hint.IsCommand(line) {
+			lines[i] = a.commandVia(line, endpoints)
 		}
 	}
 	return strings.Join(lines, "\n")
+}
+
+// commandVia adds the flags of this run to one suggested command. If there are endpoints, they replace those of the user.
+func (a *App) commandVia(command string, endpoints []string) string {
+	call := strings.TrimSpace(command)
+	if !strings.Contains(call, "etcdkit ") {
+		return command
+	}
+	if len(endpoints) > 0 && strings.HasPrefix(call, "etcdkit health") && a.usesEtcdOfNode() { // it finds the other members by itself, and examines the node on which it runs
+		endpoints = nil
+	}
+	return nextstep.Flags{Connection: a.connectionVia(endpoints), Store: a.Global.BucketArgs(), Tree: a.Tree}.Complete(command)
 }
 
 // usesEtcdOfNode reports whether discovery has selected the endpoint.

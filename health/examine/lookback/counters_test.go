@@ -17,7 +17,7 @@ func wantProblems(t *testing.T, problems []health.Problem, want string) {
 	var lines []string
 	for _, p := range problems {
 		lines = append(lines, fmt.Sprintf("%s %s: %s", p.Severity, p.Member, p.Evidence))
-		if p.Next == "" {
+		if p.Advice.String() == "" {
 			t.Errorf("no next step for %q", p.Evidence)
 		}
 	}

@@ -157,7 +157,7 @@ func TestTheRaftLogIsBlamedOnlyIfItIsLarge(t *testing.T) {
 		"bounded in 3.5": {"3.5.21", distro.Settings{"snapshot-count": "100", "experimental-snapshot-catchup-entries": "100"}, "watchers"},
 	} {
 		log := RaftLogOf(health.Member{Status: &health.Status{Version: tc.version}, Metrics: &health.Metrics{Last: page}}, tc.flags)
-		if next := MemoryLimit("m1", Process{memory: 95 << 20, memoryLimit: 100 << 20}, log)[0].Next; !strings.Contains(next, tc.want) {
+		if next := MemoryLimit("m1", Process{memory: 95 << 20, memoryLimit: 100 << 20}, log)[0].Advice.String(); !strings.Contains(next, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, next, tc.want)
 		}
 	}

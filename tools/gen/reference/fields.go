@@ -145,9 +145,6 @@ func (x index) fieldsOfMap(value ast.Expr) (all []field) {
 
 // elementOf returns the type inside pointers, lists and maps, and the path that leads to it.
 func elementOf(t types.Type) (element types.Type, path string) {
-	if named, ok := t.(*types.Named); ok && strings.HasSuffix(t.String(), "/hint.Packed") {
-		t = named.Obj().Pkg().Scope().Lookup("Steps").Type() // which it encodes
-	}
 	for {
 		switch u := t.Underlying().(type) {
 		case *types.Pointer:
