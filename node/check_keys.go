@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/node/internal/apiserver"
 )
@@ -43,6 +44,13 @@ func (m *Machine) encryption() encryption {
 		}
 	}
 	return e
+}
+
+// EncryptionOf returns the configuration with which the API server of a node will start, or nil if it has none.
+// isKnown is false on a machine without an API server, and if the configuration cannot be read.
+func EncryptionOf(root machine.Root, n distro.Node) (config *kube.EncryptionConfig, isKnown bool) {
+	e := (&Machine{Root: root, Node: n}).encryption()
+	return e.config, e.unknown == nil
 }
 
 // canReadSource checks that the API server will be able to read the Secrets of a source. It never gets ready otherwise.

@@ -1,6 +1,8 @@
 package snapshot
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +11,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/node"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // noteSecrets says whether the Secrets that Kubernetes has encrypted can be opened after a restore. It says the same only once.
@@ -20,6 +24,9 @@ func noteSecrets(a *app.App, results []*repository.Verification) {
 			continue
 		}
 		text, wrong := describeSecrets(v.Secrets)
+		if !wrong && v.Secrets.Config != "" {
+			text = cmp.Or(describeKeysOfNode(a, v), text)
+		}
 		if slices.Contains(said, text) {
 			continue
 		}
@@ -33,6 +40,31 @@ func noteSecrets(a *app.App, results []*repository.Verification) {
 			a.Note("%s", text)
 		}
 	}
+}
+
+// describeKeysOfNode returns the note for a node whose API server lacks keys that the tried configuration has, or "".
+func describeKeysOfNode(a *app.App, v *repository.Verification) string {
+	config, isKnown := node.EncryptionOf(a.Machine, a.Node())
+	var missing []string
+	for _, key := range verify.KeysMissingIn(context.Background(), config, v) { // it asks no KMS, so it does not wait
+		missing = append(missing, describeKey(key))
+	}
+	if !isKnown || missing == nil {
+		return ""
+	}
+	return "the API server of this node could NOT read the Secrets after a restore, because it lacks these keys: " + strings.Join(missing, ", ") +
+		". Before you restore here, add them from " + nameOfConfig(v.Secrets)
+}
+
+func describeKey(key repository.SecretKey) string {
+	return fmt.Sprintf("%s (%s)", output.Printable(strings.TrimSpace(key.Provider+" "+key.Name)), output.Count(key.Secrets, "Secret"))
+}
+
+func nameOfConfig(s *repository.Secrets) string {
+	if s.Config == repository.ConfigStored {
+		return "the encryption configuration in the backup"
+	}
+	return "--encryption-config"
 }
 
 // judgeSecrets returns a verdict if an encryption configuration has failed to open some Secrets. noteSecrets names their keys.
@@ -54,7 +86,7 @@ func judgeSecrets(results []*repository.Verification) error {
 func describeSecrets(s *repository.Secrets) (text string, wrong bool) {
 	var closed, external []string
 	for _, key := range s.Keys {
-		name := fmt.Sprintf("%s (%s)", output.Printable(strings.TrimSpace(key.Provider+" "+key.Name)), output.Count(key.Secrets, "Secret"))
+		name := describeKey(key)
 		switch {
 		case key.KMS && s.Config != "":
 			external = append(external, name)
@@ -62,10 +94,7 @@ func describeSecrets(s *repository.Secrets) (text string, wrong bool) {
 			closed = append(closed, name)
 		}
 	}
-	config := "--encryption-config"
-	if s.Config == repository.ConfigStored {
-		config = "the encryption configuration in the backup"
-	}
+	config := nameOfConfig(s)
 	switch {
 	case s.Config == "":
 		return "Kubernetes has encrypted Secrets, and etcdkit has not stored an encryption configuration with the backup. A restore will need these keys: " + strings.Join(closed, ", ") +

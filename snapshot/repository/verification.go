@@ -53,6 +53,8 @@ type Verification struct {
 
 	// Secrets is set if the backup has Secrets that Kubernetes has encrypted. It is not part of the record in the repository.
 	Secrets *Secrets `json:"encryptedSecrets,omitempty"`
+	// SecretSamples has one Secret for each of Secrets.Keys, on which to try another configuration.
+	SecretSamples []SecretSample `json:"-"`
 
 	// NeedsIdentity means that the content was not checked, because it could not be decrypted.
 	NeedsIdentity bool `json:"-"`
@@ -86,6 +88,9 @@ type SecretKey struct {
 	Opens    bool   `json:"opens"`
 	KMS      bool   `json:"kms"` // only a key management service has the key, so it was not tried
 }
+
+// SecretSample is a Secret as etcd stores it, so it is encrypted.
+type SecretSample struct{ Key, Value []byte }
 
 // Check is one step of a verification.
 type Check struct {

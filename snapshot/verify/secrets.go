@@ -72,11 +72,11 @@ func (s *sealedSecrets) set(key string, secret sealedSecret) {
 	}
 }
 
-// judge returns the keys that the Secrets need, or nil if none is encrypted. It tries one Secret of each key with the
+// judge adds to a result the keys that the Secrets need, if any is encrypted. It tries one Secret of each key with the
 // configuration of the options, or else with those among the included files.
-func (s *sealedSecrets) judge(ctx context.Context, db recordReader, files []bundle.File, opts Options) (*repository.Secrets, error) {
+func (s *sealedSecrets) judge(ctx context.Context, db recordReader, files []bundle.File, opts Options, v *repository.Verification) error {
 	if len(s.byKey) == 0 {
-		return nil, nil
+		return nil
 	}
 	found, configs := &repository.Secrets{}, kube.EncryptionConfigsIn(files)
 	switch {
@@ -85,27 +85,44 @@ func (s *sealedSecrets) judge(ctx context.Context, db recordReader, files []bund
 	case len(configs) > 0:
 		found.Config = repository.ConfigStored
 	}
-	counts, samples := map[kube.Storage]int{}, map[kube.Storage]string{}
+	var samples []repository.SecretSample
+	counts, lastKeys := map[kube.Storage]int{}, map[kube.Storage]string{}
 	for key, secret := range s.byKey {
 		counts[secret.storage]++
-		samples[secret.storage] = max(samples[secret.storage], key)
+		lastKeys[secret.storage] = max(lastKeys[secret.storage], key)
 	}
 	byName := func(a, b kube.Storage) int {
 		return cmp.Or(cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Key, b.Key))
 	}
 	for _, storage := range slices.SortedFunc(maps.Keys(counts), byName) {
-		sample := s.byKey[samples[storage]]
+		sample := s.byKey[lastKeys[storage]]
 		record, err := db.RecordAt(sample.offset, sample.revision)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		opens := slices.ContainsFunc(configs, func(c *kube.EncryptionConfig) bool {
-			_, err := kube.NewOpener(c, nil).Open(ctx, kube.Key{Resource: "secrets"}, record.Key, record.Value)
-			return err == nil
-		})
+		secret := repository.SecretSample{Key: bytes.Clone(record.Key), Value: bytes.Clone(record.Value)}
+		isOpen := slices.ContainsFunc(configs, func(c *kube.EncryptionConfig) bool { return opens(ctx, c, secret) })
+		samples = append(samples, secret)
 		found.Keys = append(found.Keys, repository.SecretKey{
-			Provider: storage.Provider, Name: storage.Key, Secrets: counts[storage], Opens: opens, KMS: strings.HasPrefix(storage.Provider, kube.KMS),
+			Provider: storage.Provider, Name: storage.Key, Secrets: counts[storage], Opens: isOpen, KMS: strings.HasPrefix(storage.Provider, kube.KMS),
 		})
 	}
-	return found, nil
+	v.Secrets, v.SecretSamples = found, samples
+	return nil
+}
+
+func opens(ctx context.Context, config *kube.EncryptionConfig, secret repository.SecretSample) bool {
+	_, err := kube.NewOpener(config, nil).Open(ctx, kube.Key{Resource: "secrets"}, secret.Key, secret.Value)
+	return err == nil
+}
+
+// KeysMissingIn returns the keys of a verified backup that a configuration lacks, except those of a KMS. A nil
+// configuration lacks all.
+func KeysMissingIn(ctx context.Context, config *kube.EncryptionConfig, v *repository.Verification) (missing []repository.SecretKey) {
+	for i, secret := range v.SecretSamples {
+		if key := v.Secrets.Keys[i]; !key.KMS && (config == nil || !opens(ctx, config, secret)) {
+			missing = append(missing, key)
+		}
+	}
+	return missing
 }

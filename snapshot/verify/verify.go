@@ -430,8 +430,7 @@ func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opt
 		v.add("decoded", repository.ResultBad, wrong, took)
 		return nil
 	}
-	v.Secrets, err = found.sealed.judge(ctx, found.db, files, opts)
-	if err != nil {
+	if err := found.sealed.judge(ctx, found.db, files, opts, v.Verification); err != nil {
 		return fmt.Errorf("read %s: %w", v.Name, err)
 	}
 	v.Level = repository.LevelDecoded
