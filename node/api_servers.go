@@ -80,7 +80,9 @@ func (m *Machine) refuseAPIServers(ctx context.Context, p *Plan, hosts []string)
 		case listening:
 			running = append(running, host)
 		case silent:
-			p.warn("no answer from %s, where an API server of this cluster may still run", host)
+			if !m.isFormerPeer(ctx, host) {
+				p.warn("no answer from %s, where an API server of this cluster may still run", host)
+			}
 		case closed:
 		}
 	}
@@ -96,8 +98,15 @@ func (m *Machine) refuseAPIServers(ctx context.Context, p *Plan, hosts []string)
 		"on %s, stop it:%s\nif that address now belongs to another cluster, add --force", names, hint.Command("etcdkit", "node", "stop"))
 }
 
-// startAPIServers returns the step that follows a restore on the hosts, if there are any.
-func startAPIServers(hosts []string) hint.Steps {
+// isFormerPeer reports whether a host without a member has had one. Its API server has lost its etcd with the removal,
+// and so could not delete its key.
+func (m *Machine) isFormerPeer(ctx context.Context, host string) bool {
+	return slices.ContainsFunc(m.knownPeers(ctx, nil).Past.Peers, func(peer Peer) bool { return peer.Host() == host })
+}
+
+// startAPIServers returns the step that follows a restore on the machines with only an API server, if there are any.
+func (m *Machine) startAPIServers(ctx context.Context, p *Plan) hint.Steps {
+	hosts := slices.DeleteFunc(slices.Clone(p.apiServers), func(host string) bool { return m.isFormerPeer(ctx, host) })
 	if len(hosts) == 0 {
 		return nil
 	}

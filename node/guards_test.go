@@ -72,7 +72,7 @@ func dataOf(cluster, member uint64) recovery.Data {
 }
 
 // A verdict is the text that a guard must give. An empty field means that there is none.
-type verdict struct{ refusal, warning string }
+type verdict struct{ refusal, warning, note string }
 
 func (want verdict) check(t *testing.T, p *Plan, err error) {
 	t.Helper()
@@ -83,7 +83,7 @@ func (want verdict) check(t *testing.T, p *Plan, err error) {
 			t.Errorf("want a refusal with a next step, got %q", refusal)
 		}
 	}
-	for _, text := range []struct{ got, want string }{{refusal, want.refusal}, {strings.Join(p.Warnings, "\n"), want.warning}} {
+	for _, text := range []struct{ got, want string }{{refusal, want.refusal}, {strings.Join(p.Warnings, "\n"), want.warning}, {strings.Join(p.Notes, "\n"), want.note}} {
 		if !strings.Contains(text.got, text.want) || (text.want == "" && text.got != "") {
 			t.Errorf("got %q, want %q", text.got, text.want)
 		}
@@ -113,7 +113,7 @@ func TestTheGuardOfAStart(t *testing.T) {
 		"a former peer, forced":            {force: true, answer: says(2, anyCluster, cp(2)), want: verdict{warning: "there will be two clusters"}},
 		"a reused address of a former one": {answer: says(2, anyCluster, renamed(2)), want: verdict{warning: "may have been reused"}},
 		"a reused address of a member":     {current: both, answer: says(2, anyCluster, renamed(2)), want: verdict{warning: "may have been reused"}},
-		"a silent former peer":             {answer: answer{Peer: cp(2), Err: syscall.ECONNREFUSED}, want: verdict{warning: "does not prove a stop"}},
+		"a silent former peer":             {answer: answer{Peer: cp(2), Err: syscall.ECONNREFUSED}, want: verdict{note: "must stay stopped on cp2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -137,7 +137,7 @@ func TestTheGuardOfANewCluster(t *testing.T) {
 		seen    look
 		want    verdict
 	}{
-		"a stopped member":           {current: member, seen: without(closed), want: verdict{warning: "cp2, which does not prove a stop"}},
+		"a stopped member":           {current: member, seen: without(closed), want: verdict{note: "must stay stopped on cp2"}},
 		"a silent member":            {current: member, seen: without(silent), want: verdict{refusal: "--lost cp2"}},
 		"a lost member":              {current: member, lost: []string{"cp2"}, seen: without(silent)},
 		"an API server":              {current: member, seen: without(listening), want: verdict{refusal: "an API server answers on cp2"}},
@@ -172,7 +172,7 @@ func TestTheOldAddressOfAMovedPeerIsNoDeadEnd(t *testing.T) {
 		state portState
 		want  verdict
 	}{
-		{nil, closed, verdict{refusal: "if it has left " + old.Host(), warning: "does not prove a stop"}},
+		{nil, closed, verdict{refusal: "if it has left " + old.Host(), note: "must stay stopped on cp2"}},
 		{[]string{old.Name}, closed, verdict{}},
 		{[]string{old.Name}, listening, verdict{refusal: "etcd answers on cp2"}},
 	} {

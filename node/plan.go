@@ -21,8 +21,11 @@ type Step struct {
 type Plan struct {
 	Job      *Job
 	Steps    []Step
-	Warnings []string   // what to know before the first step
+	Warnings []string   // what is unusual, or could not be checked
+	Notes    []string   // what to know before the first step, also if all is as it should be
 	Next     hint.Steps // what to do after the last one
+	// Undo is the command that takes back a stop, if Next has a step that goes on from it.
+	Undo string
 
 	// apiServers are the hosts that have an API server of the cluster to restore, but no member.
 	apiServers []string
@@ -46,6 +49,27 @@ func (p *Plan) warn(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Warnings, text) {
 		p.Warnings = append(p.Warnings, text)
 	}
+}
+
+// note adds a note, once.
+func (p *Plan) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Notes, text) {
+		p.Notes = append(p.Notes, text)
+	}
+}
+
+// NextStep returns the step of Next with which the procedure goes on, and the other steps that no later command prints.
+// If Next has alternatives, it returns all of them as next.
+func (p *Plan) NextStep() (next, besides hint.Steps) {
+	i := slices.IndexFunc(p.Next, func(s hint.Step) bool { return s.Where.Scope != "" })
+	if i < 0 || slices.ContainsFunc(p.Next, func(s hint.Step) bool { return s.Or }) {
+		return p.Next, nil
+	}
+	isPrintedLater := func(s hint.Step) bool {
+		isLast := s.Command == checkHealth().Command && s.Where.Scope == hint.AnyNode
+		return isLast || s.If == distro.NodeStartedEmpty || s.If == distro.NodeWasReset // a rejoin refuses such a node, with the way
+	}
+	return p.Next[i : i+1], slices.DeleteFunc(slices.Concat(p.Next[:i], p.Next[i+1:]), isPrintedLater)
 }
 
 // A precondition looks at the machine or the source before the first step, also in a dry run. It changes

@@ -24,7 +24,7 @@ import (
 // check finds the cluster to join, and applies all guards of a rejoin.
 func (j *joining) check(ctx context.Context, p *Plan) error {
 	answered, err := j.findCluster(ctx)
-	if err != nil {
+	if err = cmp.Or(j.refuseOnRestoredNode(ctx, answered), err); err != nil {
 		return err
 	}
 	if first := answered[0]; j.job.IsDone(distro.SetAside) && isVoter(j.own(first.Members)) { // the quorum may need this node
@@ -67,6 +67,29 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 	}
 	return hint.With(fmt.Errorf("check cluster %s before joining it: %w", output.ID(cluster.Cluster), err),
 		"nothing was changed; a member may have stopped just now, so check the cluster:%s", hint.Command("etcdkit", "health"))
+}
+
+// refuseOnRestoredNode refuses a rejoin that was meant for the other nodes of a restore. If another cluster answers, the
+// other guards decide.
+func (j *joining) refuseOnRestoredNode(ctx context.Context, answered recovery.Survey) error {
+	namesOtherHost := slices.ContainsFunc(j.Client.Endpoints, func(url string) bool { return etcd.HostOf(url) != etcd.HostOf(j.PeerURLs[0]) })
+	if j.Force || j.job.hasChanged() || (len(answered) == 0 && namesOtherHost) || j.restoreOfData(ctx) == nil {
+		return nil
+	}
+	own := j.ask(ctx, Peer{PeerURLs: j.PeerURLs})
+	if own.Err != nil || len(answered.Of(own.Cluster)) < len(answered) {
+		return nil
+	}
+	const isDone = "this node is done: it runs the restored cluster"
+	switch missing := YetToJoin(ctx, j.Root, j.Node, own.Roster, j.Now()); {
+	case len(missing) > 0:
+		return hint.WithSteps(refuse("%s; yet to join: %s", isDone, namesOf(missing)),
+			hint.Step{Where: placeOf(missing), Why: "join this cluster", Command: j.rejoinThroughThisNode()})
+	case j.isAlone(own.Members):
+		return hint.WithSteps(refuse("%s, as its only member", isDone),
+			hint.Step{If: "another node is to join", Why: "run this there", Command: j.rejoinThroughThisNode()})
+	}
+	return nil
 }
 
 // refuseUnreachableList refuses a cluster that lists a member at an address of loopback, as after a restore without flags. A

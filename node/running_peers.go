@@ -75,7 +75,7 @@ func (m *Machine) guardNewCluster(p *Plan, past distro.Past, looks []look) error
 		}
 	}
 	running, unreachable, quiet := against.AgainstNewCluster(job.Lost)
-	m.warnOfSilence(p, quiet.Peers())
+	m.noteSilence(p, quiet.Peers())
 	var next []string
 	if len(running) > 0 {
 		next = append(next, adviseOnRunning(job, running.Peers(), unknown))

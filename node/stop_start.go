@@ -25,10 +25,13 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 		return nil, err
 	}
 	p.Next = hint.Steps{{Why: "on this node, to start it again", Command: startCommand}}
+	var onward hint.Steps
 	if m.Operable() {
-		m.warnOfLostQuorum(ctx, p)
+		onward = m.lookBeforeStop(ctx, p)
 	}
 	switch {
+	case job == nil && onward != nil:
+		p.Next, p.Undo = onward, startCommand
 	case job == nil:
 	case abandon:
 		giveUp := func(context.Context) error { return m.close(job) }
@@ -47,15 +50,30 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 	return p, nil
 }
 
-func (m *Machine) warnOfLostQuorum(ctx context.Context, p *Plan) {
+// lookBeforeStop notes if the stop ends the quorum. It returns how a restore goes on from here, or nil for a single node.
+func (m *Machine) lookBeforeStop(ctx context.Context, p *Plan) hint.Steps {
 	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs})
+	cluster, peers := own.Cluster, m.others(own.Members)
 	if own.Err != nil {
-		return
+		cluster, peers = m.identity(ctx).Cluster, m.peers(ctx)
 	}
-	answered := m.ports().Ask(ctx, m.others(own.Members)...).Of(own.Cluster)
-	if v := votingAtPeerPorts(own.Members, answered); !v.Serves() {
-		p.warn("without this node, the cluster has no quorum and serves no requests: %d of %s would run", v.Alive, output.Count(v.Voters, "voter"))
+	answered := m.ports().Ask(ctx, peers...).Answered()
+	running := answered.Of(cluster)
+	if v := votingAtPeerPorts(own.Members, running); own.Err == nil && !v.Serves() {
+		p.note("without this node, the cluster has no quorum and serves no requests: %d of %s would run", v.Alive, output.Count(v.Voters, "voter"))
 	}
+	restore := hint.Step{If: distro.IsRestoring, Where: hint.On(hint.AnyNode), Why: "restore it", Command: "etcdkit node restore SOURCE"}
+	switch {
+	case len(peers) == 0:
+		return nil
+	case len(running) == 0 && len(answered) > 0:
+		return hint.Steps{joinInstead(answered)}
+	case len(answered) > 1:
+		return hint.Steps{{If: distro.IsRestoring, Why: "stop all but one of " + namesOf(answered.Peers()), Command: stopCommand}}
+	case len(answered) == 1:
+		restore.Where = answered.Place()
+	}
+	return hint.Steps{restore}
 }
 
 // PlanStart plans to start the node with the data that it has.

@@ -31,10 +31,10 @@ func (m *Machine) otherClusters(p *Plan, answered recovery.Survey, own uint64) (
 	return others
 }
 
-// warnOfSilence says what a peer without an answer does not prove.
-func (m *Machine) warnOfSilence(p *Plan, silent []Peer) {
+// noteSilence says what the plan relies on. From here, an etcd that has crashed and will start again looks like a stopped one.
+func (m *Machine) noteSilence(p *Plan, silent []Peer) {
 	if len(silent) > 0 {
-		p.warn("no etcd answers on %s, which does not prove a stop: one that has crashed may start again, unless %q has stopped it", namesOf(silent), m.Advice.Stop)
+		p.note("etcd must stay stopped on %s, as after %q", namesOf(silent), m.Advice.Stop)
 	}
 }
 
@@ -60,7 +60,7 @@ func (m *Machine) guardStart(p *Plan, own recovery.Data, survey recovery.Survey)
 			p.warn("the cluster of %s was not checked: %v", a.Name, a.Err)
 		}
 	}
-	m.warnOfSilence(p, silent)
+	m.noteSilence(p, silent)
 	if own.Cluster == 0 {
 		p.warn("the cluster of this node was not checked, because its WAL cannot be read")
 		return nil

@@ -2,8 +2,6 @@ package node_test
 
 import (
 	"context"
-	"encoding/base64"
-	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -45,7 +43,7 @@ func TestARestoreOnANodeThatWasInstalledAnew(t *testing.T) {
 	m.want(0, restore+" --dry-run", "!--continues", "!foreign", "!version")
 	m.reinstall()
 	m.want(0, restore+" --dry-run", "after a new installation", "--continues "+old, "!foreign")
-	printed := regexp.MustCompile(`rm -r .*`).FindString(m.want(0, restore+" --continues "+old, "you may delete the old data"))
+	printed := regexp.MustCompile(`rm -r .*`).FindString(m.want(0, restore+" --continues "+old, "Later, if nothing is missing"))
 	must(t, m.command("sh", "-ec", printed).Run())
 	m.want(0, save)
 	m.want(0, "snapshot age /var/lib/backups/ --max 1h")
@@ -265,8 +263,7 @@ func TestDoneAfterARestoreMeansThatKubernetesWorks(t *testing.T) {
 	m.want(0, save)
 	m.want(0, start, "not checked whether the API server reads Secrets", "has no /etc/kubernetes/admin.conf")
 
-	encoded := func(file string) string { return base64.StdEncoding.EncodeToString([]byte(m.read(pki + file))) }
-	m.write("/etc/kubernetes/admin.conf", fmt.Sprintf("users: [{user: {client-certificate-data: %s, client-key-data: %s}}]", encoded("server.crt"), encoded("server.key")))
+	m.completeKubeadm()
 	own := m.superviseController("kube-controller-manager", "/etc/own.conf")
 	other := m.superviseController("kube-controller-manager", "/etc/other.conf")
 	m.write(manifests+"kube-controller-manager.yaml", pod("kube-controller-manager", "kubeconfig=/etc/own.conf"))

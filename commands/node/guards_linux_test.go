@@ -133,7 +133,7 @@ func TestLongANodeRemembersItsFormerPeers(t *testing.T) {
 	cp1.want(0, save)
 	cp2.want(0, stop)
 	cp3.want(0, stop)
-	cp1.want(0, restore, "cp2, cp3, which does not prove a stop")
+	cp1.want(0, restore, "must stay stopped on cp2, cp3")
 	cp1.want(0, stop)
 	cp2.want(0, start)
 	cp3.want(0, start)

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/node"
 )
 
@@ -150,22 +151,49 @@ func (o *options) run(ctx context.Context, a *app.App, m *node.Machine, p *node.
 	if o.dryRun {
 		return a.Print(viewOf(m, p, source, true).result())
 	}
-	if !a.Global.Yes {
+	if a.Global.Yes {
+		for _, note := range p.Notes {
+			a.Note("%s", note)
+		}
+	} else {
 		planned := viewOf(m, p, source, true)
 		planned.plan(screenOfErrors(a))
 		if err := a.Confirm(fmt.Sprintf("%s %s with these steps?", p.Job.Procedure, planned.subject())); err != nil {
 			return err
 		}
 	}
-	m.Starting = func(i int, step node.Step) { a.Note("[%d/%d] %s", i+1, len(p.Steps), step.Why) }
-	m.Waiting = func(reason error) {
-		a.Note("still waiting: %s", strings.TrimSpace(reason.Error()+"\n"+hint.Of(reason)))
-	}
 	began := a.Now()
-	if err := m.Run(ctx, p); err != nil {
+	if err := runSteps(ctx, a, m, p); err != nil {
 		return err
 	}
 	v := viewOf(m, p, source, false)
+	v.followsPlan = !a.Global.Yes
 	v.Seconds = a.Now().Sub(began).Seconds()
 	return a.Print(v.result())
+}
+
+// runSteps lists the steps as they begin. If the plan has listed them, it only shows the current one on a terminal.
+func runSteps(ctx context.Context, a *app.App, m *node.Machine, p *node.Plan) error {
+	line := progress.To(a.Err, a.Redraws() && !a.Global.Quiet, a.Now, a.Name)
+	defer line.Done()
+	m.Starting = func(i int, step node.Step) {
+		current := fmt.Sprintf("[%d/%d] %s", i+1, len(p.Steps), step.Why)
+		switch {
+		case a.Global.Yes:
+			a.Note("%s", current)
+		case step.Action == distro.RestoreData: // it has progress and messages of its own
+			line.Done()
+		default:
+			line.Show(current)
+		}
+	}
+	m.Waiting = func(reason error) {
+		line.Done()
+		a.Note("still waiting: %s", strings.TrimSpace(reason.Error()+"\n"+hint.Of(reason)))
+	}
+	m.Warn = func(text string) {
+		line.Done()
+		a.Warn("%s", text)
+	}
+	return m.Run(ctx, p)
 }

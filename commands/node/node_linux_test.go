@@ -85,6 +85,7 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 
 	done := cp1.want(0, restore, "on cp2, cp3, join this cluster: etcdkit node rejoin", "member.old-")
 	guide.Read(t, docs+"restore.md").Shows("Done: restore", done)
+	cp1.refuses(rejoin, "this node is done", "yet to join: cp2, cp3", "!node restore")
 	cp1.want(0, "get --prefix etcdkit/continues/", "clusterID")
 	cp2.refuses(start+" --force", "cp1 answers for cluster", "etcdkit node rejoin")
 	cp2.refuses(rejoin+" --expect-cluster-id 0000000000000001", "the peers answer for cluster")

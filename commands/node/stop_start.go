@@ -12,8 +12,8 @@ import (
 )
 
 const stopHelp = `Stops the API server and then etcd on this machine, and waits until both have
-ended. It warns if the cluster loses its quorum. It restarts the kubelet, which
-could otherwise ignore the stop. Other pods keep running.
+ended. Its plan says if the cluster loses its quorum. It restarts the kubelet,
+which could otherwise ignore the stop. Other pods keep running.
 
 The stop holds across a reboot, until "node start": manifests move to
 ` + distro.StoppedManifests + `, and a systemd service gets a drop-in.`

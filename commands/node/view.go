@@ -27,13 +27,16 @@ type nodeView struct {
 	Source     *sourceView    `json:"source"`    // nil if the command restores nothing
 	Steps      []stepView     `json:"steps"`
 	Warnings   []string       `json:"warnings"`
+	Notes      []string       `json:"notes"`      // what the plan relies on or causes, also if all is as it should be
 	Kept       []node.Kept    `json:"kept"`       // where the old data and the old settings are
 	WayBack    []string       `json:"wayBack"`    // commands that put them back, between node stop and node start; only if no client has used the new data
 	RestoreOld string         `json:"restoreOld"` // command that makes a new cluster from the old data, else ""
 	Next       []nextView     `json:"next"`
 	Seconds    float64        `json:"seconds"` // that the steps of this run took
 
-	next            hint.Steps
+	next, besides   hint.Steps
+	undo            string
+	followsPlan     bool // the operator has just read the facts
 	oldData         []node.Kept
 	kubernetesWorks bool
 }
@@ -68,7 +71,7 @@ func viewOf(m *node.Machine, p *node.Plan, source *sourceView, dryRun bool) node
 	job := p.Job
 	v := nodeView{
 		Command: job.Procedure, DryRun: dryRun, Name: m.MemberName, PeerURLs: append([]string{}, m.PeerURLs...), DataDir: m.DataDir,
-		Revision: job.Revision, Source: source, Warnings: append([]string{}, p.Warnings...), next: p.Next,
+		Revision: job.Revision, Source: source, Warnings: append([]string{}, p.Warnings...), Notes: append([]string{}, p.Notes...), undo: p.Undo,
 		Kept: append(append([]node.Kept{}, job.OldData...), job.OldSettings...), WayBack: append([]string{}, job.WayBack()...),
 		RestoreOld: m.RestoreOld(job), oldData: job.OldData, kubernetesWorks: p.KubernetesWorks,
 	}
@@ -78,7 +81,12 @@ func viewOf(m *node.Machine, p *node.Plan, source *sourceView, dryRun bool) node
 	for _, step := range p.Steps {
 		v.Steps = append(v.Steps, stepView{step.Action, step.Why, job.IsDone(step.Action)})
 	}
-	for _, step := range p.Next {
+	v.next, v.besides = p.NextStep()
+	all := p.Next
+	if p.Undo != "" {
+		all = all.Or(hint.Step{Why: "on this node, to start it again", Command: p.Undo})
+	}
+	for _, step := range all {
 		v.Next = append(v.Next, nextView{step.Text(), step.Command, step.Or, step.If, step.Where, step.Chore})
 	}
 	return v
@@ -126,59 +134,74 @@ func (v nodeView) facts(w io.Writer) {
 
 func (v nodeView) plan(w io.Writer) {
 	output.Lead(w, 2, output.Strong, "Plan", fmt.Sprintf(": %s %s", v.Command, v.subject()))
-	v.facts(w)
+	if v.Command != node.Stop {
+		v.facts(w)
+	}
 	if v.Source != nil {
 		row(w, "revision", v.Source.revisionChange)
 	}
-	fmt.Fprintln(w)
+	for _, note := range v.Notes {
+		row(w, "note", note)
+	}
 	for i, step := range v.Steps {
 		if step.Done {
 			step.Text += " (done)"
 		}
 		output.Lead(w, 4, output.Strong, fmt.Sprintf("%2d. ", i+1), step.Text)
 	}
-	fmt.Fprintln(w)
 }
 
 func (v nodeView) outcome(w io.Writer) {
 	output.Lead(w, 2, output.Good, "Done", fmt.Sprintf(": %s of %s%s", v.Command, v.subject(), output.Took(v.Seconds)))
-	if v.ClusterID != "" {
+	switch {
+	case v.followsPlan && v.Source != nil: // the ID is new
+		row(w, "cluster", v.ClusterID)
+	case !v.followsPlan && v.ClusterID != "":
 		v.facts(w)
-	}
-	if v.Revision > 0 {
-		row(w, "revision", fmt.Sprint(v.Revision))
+		if v.Revision > 0 {
+			row(w, "revision", fmt.Sprint(v.Revision))
+		}
 	}
 	if v.kubernetesWorks {
 		row(w, "API", "the API server is ready, and reads Secrets")
 	}
-	if len(v.WayBack) > 0 {
-		fmt.Fprintln(w)
-		output.Advice(w, "", v.wayBack()+v.whenToDelete())
+	if v.Command == node.Stop && len(v.WayBack) > 0 {
+		output.Advice(w, "", v.wayBack())
+	} else {
+		v.writeUndo(w)
+	}
+	if len(v.besides) > 0 {
+		output.Advice(w, "Also: ", v.besides.String())
 	}
 	fmt.Fprintln(w)
 	output.Advice(w, "Next: ", v.next.String())
 }
 
-// whenToDelete says how long the old data is needed. After a stop that has given up a job, it may be the only data.
-func (v nodeView) whenToDelete() string {
-	if v.Command == node.Stop || len(v.oldData) == 0 {
-		return ""
+// writeUndo says how to undo the command, and what to delete later. These lines begin with words, so that they do
+// nothing if they are pasted in place of the next step.
+func (v nodeView) writeUndo(w io.Writer) {
+	switch undo := cmp.Or(v.undo, v.RestoreOld); {
+	case undo == "":
+	case v.Command == node.Rejoin:
+		fmt.Fprintln(w, "To undo, you must restore the whole cluster from the old data of this node.")
+	default:
+		fmt.Fprintln(w, "To undo:", output.Printable(undo))
 	}
-	line := []string{"rm", "-r"}
+	remove := []string{"rm", "-r"}
 	for _, kept := range v.oldData {
-		line = append(line, kept.At)
+		remove = append(remove, kept.At)
 	}
-	return "\nWhen the cluster is healthy, lacks nothing and has a new backup, you may delete the old data:" + hint.Command(line...)
+	if len(v.oldData) > 0 && v.Command != node.Stop {
+		fmt.Fprintln(w, "Later, if nothing is missing:", output.Printable(hint.ShellLine(remove...)))
+	}
 }
 
+// wayBack returns the way back from a job that a stop has given up. Its old data may be the only data.
 func (v nodeView) wayBack() string {
-	const kept, line = "What this node had before is kept. ", "\n" + hint.Indent
-	putBack := kept + "To return to it, stop all nodes, and run this before you start them:" + line + strings.Join(v.WayBack, line)
-	switch {
-	case v.RestoreOld == "":
+	const line = "\n" + hint.Indent
+	putBack := "What this node had before is kept. To return to it, stop all nodes, and run this before you start them:" + line + strings.Join(v.WayBack, line)
+	if v.RestoreOld == "" {
 		return putBack
-	case v.Command == node.Restore || v.Command == node.Rejoin:
-		return kept + "Only to return the whole cluster to that data, stop the other nodes, and run here:" + line + v.RestoreOld
 	}
 	return putBack + "\nIf clients have used the new data, they would then miss changes. In that case, run this instead:" + line + v.RestoreOld
 }

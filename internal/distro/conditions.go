@@ -28,6 +28,7 @@ const (
 	NodeStartedEmpty     hint.Condition = "a node has started empty"
 	DiskExists           hint.Condition = "the disk still exists"
 	DiskIsGone           hint.Condition = "the disk is permanently gone"
+	IsRestoring          hint.Condition = "you are restoring the cluster"
 	NoCommandRuns        hint.Condition = "the command is no longer running"
 )
 
