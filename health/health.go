@@ -105,7 +105,7 @@ type Problem struct {
 
 // NewProblem returns a problem of the cluster, with the check that belongs to its code.
 func NewProblem(s Severity, code problem.Code, evidence, next string) Problem {
-	return Problem{Severity: s, Check: Kind(code.Check()), Code: code, Evidence: evidence, Advice: hint.Text(next), Next: next}
+	return Problem{Severity: s, Check: Kind(code.Check()), Code: code, Evidence: evidence, Advice: hint.Text(next)}
 }
 
 // WithSteps returns the problem with these steps as its advice.

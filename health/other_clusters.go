@@ -147,7 +147,7 @@ func (j *judge) formerPeers() {
 		case isRival(seen, own):
 			j.offer("", problem.AnotherCluster, j.split().Ways(), "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", url, cluster)
 		case !seen.IsAmong(j.facts.past.Peers): // any host can connect to the peer port
-		case seen.State == recovery.Hangs, seen.State == recovery.Off: // a retired machine stays silent forever, so --require members does not ask for it
+		case seen.State == recovery.Hangs: // a retired machine stays off forever, so that is no gap
 			j.gap("", KindQuorum, "whether another cluster runs at "+url+": this former peer did not answer in time")
 		case seen.IsUnrelated && len(seen.Members) > 0 && seen.IsOtherCluster(own):
 			j.find(Info, "", problem.UnrelatedCluster, "nothing, if that address was given to another machine", "an unrelated cluster answers at %s, the address of a former peer: %s", url, cluster)

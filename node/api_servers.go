@@ -43,7 +43,7 @@ func apiServersIn(ctx context.Context, keys keyspace.Source, prefix string) (hos
 // apiServersWithoutEtcd returns the machines that have an API server, but no member, according to the data of this
 // node and to a source of its own cluster. kubespray and an external etcd have such machines.
 func (m *Machine) apiServersWithoutEtcd(ctx context.Context, p *Plan, source Source) (hosts []string) {
-	m.readNewest(ctx, func(db *mvccdb.DB) bool {
+	m.files().ReadNewest(ctx, func(db *mvccdb.DB) bool {
 		hosts, _ = apiServersIn(ctx, &keyspace.File{DB: db}, m.keyPrefix("")) // damaged data tells less
 		return true
 	})
@@ -101,7 +101,7 @@ func (m *Machine) refuseAPIServers(ctx context.Context, p *Plan, hosts []string)
 // isFormerPeer reports whether a host without a member has had one. Its API server has lost its etcd with the removal,
 // and so could not delete its key.
 func (m *Machine) isFormerPeer(ctx context.Context, host string) bool {
-	return slices.ContainsFunc(m.knownPeers(ctx, nil).Past.Peers, func(peer Peer) bool { return peer.Host() == host })
+	return slices.ContainsFunc(m.files().KnownPeers(ctx, nil).Past.Peers, func(peer Peer) bool { return peer.Host() == host })
 }
 
 // startAPIServers returns the step that follows a restore on the machines with only an API server, if there are any.

@@ -47,7 +47,7 @@ func (m *Machine) warnOfQuota(p *Plan, databaseBytes int64) {
 
 // StoresKubernetes reports whether the data of this node has objects of Kubernetes. isKnown is false if it cannot be read.
 func (m *Machine) StoresKubernetes(ctx context.Context) (stores, isKnown bool) {
-	m.readNewest(ctx, func(db *mvccdb.DB) bool {
+	m.files().ReadNewest(ctx, func(db *mvccdb.DB) bool {
 		prefixes, _, err := (&keyspace.File{DB: db}).Kubernetes(ctx)
 		stores, isKnown = len(prefixes) > 0, err == nil
 		return isKnown

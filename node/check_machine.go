@@ -168,7 +168,7 @@ func (m *Machine) versionsFor(ctx context.Context, subject string, bootsIn []str
 	if v.installed != "" {
 		return v
 	}
-	m.readNewest(ctx, func(db *mvccdb.DB) bool {
+	m.files().ReadNewest(ctx, func(db *mvccdb.DB) bool {
 		if state, err := db.State(ctx); err == nil {
 			v.ofOwnData = minorOf(state.ClusterVersion)
 		}

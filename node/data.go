@@ -10,16 +10,16 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/etcdkit/etcdkit/health/diagnosis"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/local"
+
 	"github.com/etcdkit/etcdkit/internal/datadir"
-	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/output"
 )
+
+func (m *Machine) files() local.Files { return local.Files{Root: m.Root, Node: m.Node} }
 
 func (m *Machine) data() datadir.Dir { return datadir.At(m.DataDir) }
 
@@ -31,67 +31,9 @@ func (m *Machine) dataFolders() []string {
 	return []string{m.data().Member, m.WALDir}
 }
 
-// generations returns the data of the member and all that was set aside, the newest first.
-func (m *Machine) generations() []datadir.Dir { return datadir.Generations(m.DataDir) }
-
-// readNewest calls read with the states of the newest database, until it returns true.
-func (m *Machine) readNewest(ctx context.Context, read func(*mvccdb.DB) bool) {
-	all := m.generations()
-	if len(all) == 0 {
-		return
-	}
-	all[0].ReadDatabase(func(wreck *mvccdb.Wreck) {
-		if !slices.ContainsFunc(wreck.Trees, read) {
-			found, _ := wreck.FindTrees(ctx) // the callers say what they could not read
-			_ = slices.ContainsFunc(found, read)
-		}
-	})
-}
-
-// storedMembers returns the members that the data of this node lists.
-func (m *Machine) storedMembers(ctx context.Context) (members []mvccdb.Member) {
-	m.readNewest(ctx, func(db *mvccdb.DB) bool {
-		if state, err := db.State(ctx); err == nil {
-			members = state.Members
-		}
-		return len(members) > 0
-	})
-	if len(members) == 0 {
-		return m.loggedMembers(ctx)
-	}
-	return m.completeMembers(members)
-}
-
-// completeMembers adds what a database lacks. etcd 3.5.1 to 3.5.19 never update a member there, so one that has joined
-// as a learner, as with kubeadm, stays a learner without a name. The raft snapshot has the right entries.
-// Source: etcd's pull request 19563.
-func (m *Machine) completeMembers(members []mvccdb.Member) []mvccdb.Member {
-	if !slices.ContainsFunc(members, func(member mvccdb.Member) bool { return member.Name == "" }) {
-		return members
-	}
-	inSnapshot := m.newestRaftSnapshot()
-	for i, member := range members {
-		if member.Name != "" {
-			continue
-		}
-		if known := inSnapshot.byID[member.ID]; known.Name != "" {
-			members[i].Name = known.Name
-			members[i].ClientURLs = known.ClientURLs
-			members[i].Learner = member.Learner && known.Learner
-			continue
-		}
-		for _, configured := range m.configuredPeers() {
-			if sharesAddress(configured.PeerURLs, member.PeerURLs) {
-				members[i].Name = configured.Name
-			}
-		}
-	}
-	return members
-}
-
 // oldestKeys returns the keys that this node's cluster has created first, except the passing ones of etcdkit.
 func (m *Machine) oldestKeys(ctx context.Context) (oldest []mvccdb.Origin) {
-	m.readNewest(ctx, func(db *mvccdb.DB) bool {
+	m.files().ReadNewest(ctx, func(db *mvccdb.DB) bool {
 		var isIntact bool
 		oldest, isIntact, _ = oldestIn(ctx, db) // what is readable counts
 		return len(oldest) > 0 || isIntact
@@ -101,61 +43,10 @@ func (m *Machine) oldestKeys(ctx context.Context) (oldest []mvccdb.Origin) {
 
 // HighestRevision returns the highest revision in any data of this node.
 func (m *Machine) HighestRevision(ctx context.Context) (highest int64) {
-	for _, dir := range m.generations() {
+	for _, dir := range m.files().Generations() {
 		dir.ReadDatabase(func(wreck *mvccdb.Wreck) { highest = max(highest, wreck.HighestRevision(ctx)) })
 	}
 	return highest
-}
-
-// StoredPosition returns how far the data of this node has followed its cluster. It needs no running etcd.
-func (m *Machine) StoredPosition(ctx context.Context) (diagnosis.Position, error) {
-	return m.positionIn(ctx, m.identity(ctx).Cluster)
-}
-
-func (m *Machine) positionIn(ctx context.Context, cluster uint64) (at diagnosis.Position, err error) {
-	err = errors.New("the data directory of this node cannot be read")
-	m.data().ReadDatabase(func(wreck *mvccdb.Wreck) {
-		if cluster != 0 && len(wreck.Trees) > 0 {
-			at, err = positionOf(ctx, wreck.Trees[0])
-			at.ClusterID = cluster
-		}
-	})
-	return at, err
-}
-
-// positionOf returns a position without the ID of the cluster, which only the WAL has.
-func positionOf(ctx context.Context, db *mvccdb.DB) (at diagnosis.Position, err error) {
-	state, err := db.State(ctx)
-	if err != nil {
-		return at, err
-	}
-	revision, _, err := db.Revision(ctx)
-	return diagnosis.Position{Revision: revision, RaftIndex: state.ConsistentIndex}, err
-}
-
-// identity returns who the member is, according to its WAL. The IDs are 0 if that cannot be read.
-func (m *Machine) identity(ctx context.Context) (d recovery.Data) {
-	wal, err := wal.Read(ctx, m.data().WAL(m.WALDir))
-	if err != nil {
-		return d
-	}
-	defer wal.Close()
-	d.Cluster, d.Member = wal.ClusterID, wal.MemberID
-	return d
-}
-
-// Stored returns what the files of this node say about its member. It needs no Lock, and changes nothing.
-func (m *Machine) Stored(ctx context.Context) recovery.ThisNode {
-	d := m.identity(ctx)
-	d.Members = peersOf(m.storedMembers(ctx))
-	d.Status = &recovery.Status{Member: d.Member}
-	if at, err := m.positionIn(ctx, d.Cluster); err == nil {
-		d.Status.Revision, d.Status.RaftIndex = at.Revision, at.RaftIndex
-	}
-	for _, id := range m.replacedClusters() {
-		d.Status.Replaces = append(d.Status.Replaces, output.ID(id))
-	}
-	return recovery.ThisNode{Data: d, IsHeld: m.isHeld(m.Etcd)}
 }
 
 // hasWAL reports whether etcd continues from its data. Otherwise it follows --initial-cluster.

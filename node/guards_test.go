@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -44,7 +45,7 @@ func firstNode(force bool) *Machine {
 
 // knowing returns the peers of a node that has been in the old cluster with cp2 and cp3.
 func knowing(m *Machine, current ...Peer) recovery.Known {
-	return m.sortPeers(current, slices.Concat(current, []Peer{cp(2), cp(3)}), []uint64{oldCluster})
+	return m.files().SortPeers(current, slices.Concat(current, []Peer{cp(2), cp(3)}), []uint64{oldCluster})
 }
 
 func says(n int, cluster uint64, members ...Peer) answer {
@@ -339,25 +340,13 @@ func TestTheVersionOfAJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job, err := parseJob("", jobFile, released)
+	job, err := parseJob("", local.JobFile, released)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !job.IsDone(distro.SetAside) || namesOf(job.ownPeers()) != "cp1, cp2" || len(job.OldData) != 1 {
+	if !job.IsDone(distro.SetAside) || namesOf(job.Peers) != "cp1, cp2" || len(job.OldData) != 1 {
 		t.Errorf("got %+v", *job)
 	}
-	_, err = parseJob("", jobFile, []byte(`{"version": 2, "done": {"stop-etcd": true}}`))
+	_, err = parseJob("", local.JobFile, []byte(`{"version": 2, "done": {"stop-etcd": true}}`))
 	verdict{refusal: "with the newer etcdkit"}.check(t, &Plan{}, err)
-}
-
-func TestTheMembersOfAForeignSourceAreNoFormerPeers(t *testing.T) {
-	t.Parallel()
-	job := Job{Peers: []Peer{cp(2), cp(8)}, SourcePeers: []Peer{cp(8)}}
-	if got := namesOf(job.ownPeers()); got != "cp2" {
-		t.Errorf("after a rehearsal: %s", got)
-	}
-	job.Continues = []string{"000000000000000c"}
-	if got := namesOf(job.ownPeers()); got != "cp2, cp8" {
-		t.Errorf("in a cluster that continues the source: %s", got)
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -33,7 +34,7 @@ func (m *Machine) Inspect(ctx context.Context, procedure Procedure) (warnings []
 // storedPeerURLs returns the peer URLs of this node according to its data, or nil. It goes by the name, because the
 // WAL with the ID may be lost. Members can share a name; then it returns nil.
 func (m *Machine) storedPeerURLs(ctx context.Context) []string {
-	named := slices.DeleteFunc(peersOf(m.storedMembers(ctx)), func(p Peer) bool { return p.Name != m.MemberName })
+	named := slices.DeleteFunc(local.PeersOf(m.files().Members(ctx)), func(p Peer) bool { return p.Name != m.MemberName })
 	if len(named) != 1 {
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -15,8 +14,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/health/recovery"
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -24,34 +23,6 @@ import (
 
 // Peer is a member, or a node that has been one.
 type Peer = recovery.Peer
-
-// Peers returns the other members of a node's cluster according to its data, or else to its settings.
-// Unknown client URLs are assumed to have the port of the node's own.
-func Peers(ctx context.Context, n distro.Node) []Peer { return (&Machine{Node: n}).peers(ctx) }
-
-func (m *Machine) peers(ctx context.Context) []Peer {
-	if stored := m.others(peersOf(m.storedMembers(ctx))); len(stored) > 0 {
-		return stored
-	}
-	return m.configuredPeers()
-}
-
-func (m *Machine) configuredPeers() []Peer {
-	var all []Peer
-	for entry := range strings.SplitSeq(m.InitialCluster, ",") {
-		if name, peerURL, ok := strings.Cut(strings.TrimSpace(entry), "="); ok {
-			all = append(all, Peer{Name: name, PeerURLs: []string{peerURL}})
-		}
-	}
-	return m.others(all)
-}
-
-func peersOf(members []mvccdb.Member) (all []Peer) {
-	for _, member := range members {
-		all = append(all, Peer(member))
-	}
-	return all
-}
 
 // others returns each member once that is not on this node, with a name and a client URL.
 func (m *Machine) others(lists ...[]Peer) []Peer { return recovery.Others(m.Node, lists...) }
@@ -162,4 +133,13 @@ func listMembers(ctx context.Context, c etcd.Config) (a answer, err error) {
 		return nil
 	})
 	return a, err
+}
+
+// addPeers records whom a restore or a rebuild must find stopped: the members of this node's cluster, and those of the source.
+func (m *Machine) addPeers(ctx context.Context, job *Job, ofSource []mvccdb.Member) {
+	own := m.others(job.Peers, m.files().Peers(ctx))
+	job.Peers = m.others(own, local.PeersOf(ofSource))
+	if m.own(local.PeersOf(ofSource)).ID == 0 {
+		job.SourcePeers = append(job.SourcePeers, job.Peers[len(own):]...)
+	}
 }

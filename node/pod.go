@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -80,7 +81,7 @@ func (m *Machine) restartKubelet(ctx context.Context) error {
 
 func (m *Machine) moveManifest(s distro.Service) error {
 	if stale := s.StoppedManifest(); m.has(stale) { // somebody has written a new manifest since the last stop
-		if err := m.moveFile(stale, stale+datadir.AsideInfix+m.Now().UTC().Format(stampLayout)); err != nil {
+		if err := m.moveFile(stale, stale+datadir.AsideInfix+m.Now().UTC().Format(local.StampLayout)); err != nil {
 			return err
 		}
 	}

@@ -146,7 +146,7 @@ func (m *Machine) startPlane(ctx context.Context, p *Plan, plane *kubeadm.Contro
 	if err := m.startEtcd(ctx, p.Job.ClusterID); err != nil {
 		return err
 	}
-	if err := m.lookAfterStart(ctx, p, m.knownPeers(ctx, p.Job.Peers), m.isAlone); err != nil {
+	if err := m.lookAfterStart(ctx, p, m.files().KnownPeers(ctx, p.Job.Peers), m.isAlone); err != nil {
 		return err
 	}
 	return m.awaitKubernetes(ctx, p)

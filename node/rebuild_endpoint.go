@@ -39,5 +39,5 @@ func (m *Machine) leaveTakenEndpoint(ctx context.Context, plane *kubeadm.Control
 
 // hasStartedPlane reports whether the kubelet may run the etcd or the API server of a rebuild.
 func (m *Machine) hasStartedPlane() bool {
-	return !m.isHeld(m.Etcd) || !m.isHeld(m.APIServer)
+	return !m.files().IsHeld(m.Etcd) || !m.files().IsHeld(m.APIServer)
 }

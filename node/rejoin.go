@@ -75,7 +75,7 @@ func (j *joining) becomeVoter(ctx context.Context) (err error) {
 	}
 	j.releaseLock(ctx)
 	never := func([]Peer) bool { return false } // the cluster counts on this member
-	return j.lookAfterStart(ctx, j.plan, j.knownPeers(ctx, j.job.Peers), never)
+	return j.lookAfterStart(ctx, j.plan, j.files().KnownPeers(ctx, j.job.Peers), never)
 }
 
 // until returns a step that calls change with the current members, under the lock, until it succeeds. etcd refuses

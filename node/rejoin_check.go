@@ -13,7 +13,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health/recovery"
-	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -42,8 +41,8 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 	if j.job.IsDone(distro.RemoveMember) {
 		return j.refuseChangedCluster(cluster.Cluster)
 	}
-	j.job.ClusterID, j.job.OldMemberID = cluster.Cluster, j.oldMember(cluster, j.identity(ctx))
-	if err := j.guardRestore(j.ask(ctx, Peer{PeerURLs: j.PeerURLs}), j.replacedClusters(), answered); err != nil {
+	j.job.ClusterID, j.job.OldMemberID = cluster.Cluster, j.oldMember(cluster, j.files().Identity(ctx))
+	if err := j.guardRestore(j.ask(ctx, Peer{PeerURLs: j.PeerURLs}), j.files().ReplacedClusters(), answered); err != nil {
 		return err
 	}
 	if _, err := j.WithFlags(j.Root, j.flagsToJoin(cluster.Members)); err != nil {
@@ -56,7 +55,7 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 		if err := j.previewGuard(ctx, cluster.Members); err != nil {
 			return err
 		}
-		if revision := j.missingWrite(ctx, client); revision != 0 {
+		if revision := j.files().MissingWrite(ctx, client, j.Timeout); revision != 0 {
 			p.warn("the cluster lacks the last write of this node, at revision %d; writes that only this node has stay only in its old data", revision)
 		}
 		return j.refuseOtherHistory(ctx, client, p)
@@ -81,7 +80,7 @@ func (j *joining) refuseOnRestoredNode(ctx context.Context, answered recovery.Su
 		return nil
 	}
 	const isDone = "this node is done: it runs the restored cluster"
-	switch missing := YetToJoin(ctx, j.Root, j.Node, own.Roster, j.Now()); {
+	switch missing := j.files().YetToJoin(ctx, own.Roster, j.Now()); {
 	case len(missing) > 0:
 		return hint.WithSteps(refuse("%s; yet to join: %s", isDone, namesOf(missing)),
 			hint.Step{Where: placeOf(missing), Why: "join this cluster", Command: j.rejoinThroughThisNode()})
@@ -142,16 +141,6 @@ func (j *joining) guardRestore(own answer, replaced []uint64, answered recovery.
 	return hint.WithSteps(refuse("%s", undoes), keepRestore.Or(hint.Step{If: distro.RestoreWasMistake, Why: "add --force, which loses the writes since then"})...)
 }
 
-// replacedClusters returns the IDs of the clusters whose data this node has set aside.
-func (m *Machine) replacedClusters() (ids []uint64) {
-	for _, dir := range m.generations() {
-		if id, err := wal.ClusterID(m.walOf(dir)); err == nil && dir != m.data() {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
 // doubtEndpoints returns the first advice if the cluster is not the expected one: a typed address is the likeliest cause.
 func (j *joining) doubtEndpoints() string {
 	if len(j.Client.Endpoints) == 0 {
@@ -197,8 +186,8 @@ func (j *joining) findCluster(ctx context.Context) (recovery.Survey, error) {
 		}
 		named = append(named, a.Members...)
 	}
-	j.job.Peers = j.others(named, j.job.Peers, j.peers(ctx))
-	survey := j.ports().AskAround(ctx, j.knownPeers(ctx, j.job.Peers))
+	j.job.Peers = j.others(named, j.job.Peers, j.files().Peers(ctx))
+	survey := j.ports().AskAround(ctx, j.files().KnownPeers(ctx, j.job.Peers))
 	answered, failed := j.thatCount(survey.Answered()), survey.Failed()
 	for _, a := range answered {
 		j.job.Peers = j.others(j.job.Peers, a.Members)
@@ -311,7 +300,7 @@ func (j *joining) refuseOtherHistory(ctx context.Context, client *clientv3.Clien
 
 // rightData returns the source that has the keys of oldestKeys.
 func (j *joining) rightData() string {
-	if all := j.generations(); len(all) > 0 && all[0] != j.data() {
+	if all := j.files().Generations(); len(all) > 0 && all[0] != j.data() {
 		return all[0].Member
 	}
 	return j.DataDir

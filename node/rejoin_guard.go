@@ -87,7 +87,7 @@ func (j *joining) checkUnderLock(ctx context.Context) error {
 	}
 	j.plan.Next = j.afterRejoin(cluster.Members)
 	if !j.job.IsDone(distro.RemoveMember) {
-		j.job.OldMemberID = j.oldMember(cluster, j.identity(ctx))
+		j.job.OldMemberID = j.oldMember(cluster, j.files().Identity(ctx))
 	}
 	return j.guard(ctx)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -40,7 +41,7 @@ func (m *Machine) notRepeated(source Source) precondition {
 
 // restoreOfData returns the restore that has made the cluster of this node, or nil.
 func (m *Machine) restoreOfData(ctx context.Context) *Job {
-	jobs, cluster := records(m.Root), m.identity(ctx).Cluster
+	jobs, cluster := records(m.Root), m.files().Identity(ctx).Cluster
 	i := slices.IndexFunc(jobs, func(j *Job) bool {
 		return j.Procedure == Restore && j.IsDone(distro.PlaceData) && j.ClusterID == cluster
 	})
@@ -73,7 +74,7 @@ func finishRestore() hint.Step {
 // has joined since, they are those that the restore could not print.
 func (m *Machine) afterStart(ctx context.Context, ended *Job, own recovery.Data) hint.Steps {
 	endsRestore := ended != nil && ended.Procedure == Restore && ended.IsDone(distro.PlaceData)
-	if endsRestore && ended.ClusterID == own.Cluster && m.isAlone(peersOf(m.storedMembers(ctx))) {
+	if endsRestore && ended.ClusterID == own.Cluster && m.isAlone(local.PeersOf(m.files().Members(ctx))) {
 		return m.afterRestore(ended, m.rejoinThroughThisNode())
 	}
 	return hint.Steps{checkHealth()}

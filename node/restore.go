@@ -80,7 +80,7 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 	}, m.controllerSteps(p), m.apiServerSteps(p))
 	p.Next = m.afterRestore(job, m.rejoinThroughThisNode())
 	p.Next = slices.Insert(p.Next, len(p.Next)-1, m.startAPIServers(ctx, p)...)
-	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.storedMembers(ctx)) == 0 {
+	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.files().Members(ctx)) == 0 {
 		p.warn("no other node was checked, because neither this node nor the source lists the members")
 	}
 	return p, m.refuseAllOthers(ctx, p)
@@ -101,7 +101,7 @@ func (m *Machine) startRestored(ctx context.Context, p *Plan) error {
 	if err := m.startEtcd(ctx, p.Job.ClusterID); err != nil {
 		return err
 	}
-	if err := m.lookAfterStart(ctx, p, m.knownPeers(ctx, p.Job.Peers), m.isAlone); err != nil {
+	if err := m.lookAfterStart(ctx, p, m.files().KnownPeers(ctx, p.Job.Peers), m.isAlone); err != nil {
 		return err
 	}
 	if err := m.awaitQuorum(ctx); err != nil {
@@ -119,7 +119,7 @@ func (m *Machine) restoreData(ctx context.Context, job *Job, source Source) erro
 	target := Target{
 		DataDir: job.staged(m.data().Member), Name: m.MemberName, PeerURLs: m.PeerURLs, Owner: m.dataOwner(),
 		InitialCluster: m.initialCluster(nil), Token: "node-" + rand.Text(),
-		HighestRevision: m.HighestRevision(ctx), OldClusterID: m.identity(ctx).Cluster, OldDatabase: m.data().Database(),
+		HighestRevision: m.HighestRevision(ctx), OldClusterID: m.files().Identity(ctx).Cluster, OldDatabase: m.data().Database(),
 	}
 	if m.WALDir != "" {
 		target.WALDir = job.staged(m.WALDir)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -28,7 +29,7 @@ func (m *Machine) Begin(ctx context.Context, procedure Procedure, source string)
 		return nil, err
 	}
 	for now := m.Now(); ; now = now.Add(time.Second) {
-		job := &Job{root: m.Root, Version: jobVersion, Procedure: procedure, Source: source, Stamp: now.UTC().Format(stampLayout), closes: outdated}
+		job := &Job{root: m.Root, Version: local.JobVersion, Procedure: procedure, Source: source, Stamp: now.UTC().Format(local.StampLayout), closes: outdated}
 		isTaken := exists(job.folder()) || exists(job.aside(m.dataFolders()[0]))
 		if !isTaken && (outdated == nil || outdated.Stamp != job.Stamp) {
 			return job, nil
@@ -66,7 +67,7 @@ func (m *Machine) close(job *Job) error {
 
 // situation is where a node is now.
 type situation struct {
-	etcdIsHeld, apiServerIsHeld bool // see isHeld
+	etcdIsHeld, apiServerIsHeld bool // see local.Files.IsHeld
 	hasWAL                      bool
 	data                        recovery.Data
 	etcdAnswers                 bool
@@ -76,12 +77,12 @@ type situation struct {
 }
 
 func (m *Machine) situation(ctx context.Context, job *Job) situation {
-	s := situation{etcdIsHeld: m.isHeld(m.Etcd), apiServerIsHeld: m.isHeld(m.APIServer)}
+	s := situation{etcdIsHeld: m.files().IsHeld(m.Etcd), apiServerIsHeld: m.files().IsHeld(m.APIServer)}
 	if !m.Operable() {
 		return s
 	}
 	s.hasWAL = m.hasWAL()
-	s.data = m.identity(ctx)
+	s.data = m.files().Identity(ctx)
 	if s.etcdIsHeld || s.apiServerIsHeld {
 		return s
 	}

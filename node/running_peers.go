@@ -26,7 +26,7 @@ type look struct {
 
 // refuseOthers returns an error unless each peer is stopped, lost, or a member of the new cluster.
 func (m *Machine) refuseOthers(ctx context.Context, p *Plan) error {
-	k := m.knownPeers(ctx, p.Job.Peers)
+	k := m.files().KnownPeers(ctx, p.Job.Peers)
 	survey := make(chan recovery.Survey, 1)
 	go func() { survey <- m.ports().AskKnown(ctx, k) }()
 	ports := atOnce(k.Peers, func(peer answer) port {

@@ -55,7 +55,7 @@ func (m *Machine) lookBeforeStop(ctx context.Context, p *Plan) hint.Steps {
 	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs})
 	cluster, peers := own.Cluster, m.others(own.Members)
 	if own.Err != nil {
-		cluster, peers = m.identity(ctx).Cluster, m.peers(ctx)
+		cluster, peers = m.files().Identity(ctx).Cluster, m.files().Peers(ctx)
 	}
 	answered := m.ports().Ask(ctx, peers...).Answered()
 	running := answered.Of(cluster)
@@ -93,7 +93,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 		p.Steps = m.apiServerSteps(p)
 		return p, nil
 	}
-	own := m.identity(ctx)
+	own := m.files().Identity(ctx)
 	p.Next = m.afterStart(ctx, cmp.Or(job, outdated), own)
 	err = p.require(ctx,
 		m.refuseForcedCluster,
@@ -104,7 +104,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	mayStop := m.mayTakeBackStart(ctx) // before the peers are asked
-	known := m.knownPeers(ctx, m.peers(ctx))
+	known := m.files().KnownPeers(ctx, m.files().Peers(ctx))
 	if err := m.refuseSecondCluster(ctx, p, known, own); err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 // other cluster. A member that has joined since does.
 func (m *Machine) mayTakeBackStart(ctx context.Context) func(members []Peer) bool {
 	wasRunning := m.ask(ctx, Peer{PeerURLs: m.PeerURLs}).Err == nil
-	before := m.peers(ctx)
+	before := m.files().Peers(ctx)
 	return func(members []Peer) bool {
 		hasGrown := slices.ContainsFunc(m.others(members), func(p Peer) bool {
 			return !slices.ContainsFunc(before, func(old Peer) bool { return old.ID == p.ID })
@@ -157,7 +157,7 @@ func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
 
 // missingForQuorum returns the members that do not run in the cluster of this node, or nil if enough others do.
 func (m *Machine) missingForQuorum(ctx context.Context) []Peer {
-	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs}) // the database may take voters for learners: see completeMembers
+	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs}) // the database may take voters for learners: see completeMembers in package local
 	if own.Err != nil {
 		return nil // the wait for its answer says why
 	}

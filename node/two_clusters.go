@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -44,7 +45,7 @@ func (m *Machine) refuseSecondCluster(ctx context.Context, p *Plan, k recovery.K
 		return hint.With(refuse("%s has no WAL, so etcd could start a new, empty cluster", m.DataDir),
 			"if the cluster runs, then %s\notherwise, restore it; --force starts etcd anyway", m.ToReplace("this node"))
 	}
-	own.Members = peersOf(m.storedMembers(ctx))
+	own.Members = local.PeersOf(m.files().Members(ctx))
 	survey := m.ports().AskKnown(ctx, k)
 	return errors.Join(context.Cause(ctx), m.guardStart(p, own, survey))
 }
@@ -154,21 +155,10 @@ func (m *Machine) isAlone(members []Peer) bool { return len(m.others(members)) =
 // stopAgain takes back a start, also across a reboot. A signal does not end it, because it would leave two clusters.
 func (m *Machine) stopAgain(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
-	if m.APIServer.Manager != distro.Unmanaged && !m.isHeld(m.APIServer) {
+	if m.APIServer.Manager != distro.Unmanaged && !m.files().IsHeld(m.APIServer) {
 		if err := m.stopAPIServer(ctx); err != nil {
 			return err
 		}
 	}
 	return m.stopEtcd(ctx)
-}
-
-// isHeld reports whether a service is kept from starting, also after a reboot.
-func (m *Machine) isHeld(s distro.Service) bool {
-	switch s.Manager {
-	case distro.Kubelet:
-		return !m.has(s.Manifest())
-	case distro.Systemd:
-		return m.has(s.StopFile())
-	}
-	return false
 }

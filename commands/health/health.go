@@ -38,7 +38,7 @@ type healthOptions struct {
 	minFree     string
 	upgrade     upgradeFlags
 
-	examiner *examine.Examiner // set when the command has connected
+	examiner *examiner.Examiner // set when the command has connected
 }
 
 // maxReads limits the load that one check puts on a cluster.

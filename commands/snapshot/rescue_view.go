@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/restoring"
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -80,9 +81,9 @@ func rescueViewOf(a *app.App, r rescue.Report, first string) rescueView {
 		Voters: []rescuedVoter{}, Losses: []rescueLoss{}, Plan: []restoring.PlanStep{},
 	}
 	if datadir.Is(first) {
-		v.preserve = damage.Preserve(a, first)
+		v.preserve = local.Preserve(first, a.Global.NodeAt(first).Advice.Stop)
 	}
-	v.replace = damage.PreferReplace(a)
+	v.replace = local.PreferReplace(a.Global.Node())
 	for _, m := range r.Members {
 		isRead := !slices.ContainsFunc(r.Unseen, func(other mvccdb.Member) bool { return other.ID == m.ID })
 		if !m.Learner {

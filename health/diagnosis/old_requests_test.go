@@ -45,7 +45,7 @@ func TestLongTheNewestReleaseSkipsTheRequestsOf35(t *testing.T) {
 	m, id := upgradedTo36(t)
 	n := distro.Node{DataDir: m.DataDir}
 	found, err := JudgeWAL(t.Context(), n, id)
-	if len(found) != 1 || found[0].Severity != health.Info || !strings.HasPrefix(found[0].Next, "upgrade to 3.7.4 or newer") {
+	if len(found) != 1 || found[0].Severity != health.Info || !strings.HasPrefix(found[0].Advice.String(), "upgrade to 3.7.4 or newer") {
 		t.Fatalf("got %v, %v", found, err)
 	}
 	if _, err := JudgeWAL(t.Context(), n, id+1); err == nil {
@@ -62,7 +62,7 @@ func TestLongARaftSnapshotHidesTheRequestsOf35(t *testing.T) {
 	need.SecondTier(t)
 	m, id := upgradedTo36(t)
 	n := distro.Node{DataDir: m.DataDir}
-	if found, err := JudgeWAL(t.Context(), n, id); len(found) != 1 || !strings.Contains(found[0].Next, "snapshot-count") {
+	if found, err := JudgeWAL(t.Context(), n, id); len(found) != 1 || !strings.Contains(found[0].Advice.String(), "snapshot-count") {
 		t.Fatalf("got %v, %v", found, err)
 	}
 	m.AddFlags("--snapshot-count=1")

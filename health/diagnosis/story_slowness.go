@@ -58,7 +58,7 @@ func (p LogProblem) explainedBy(period slowlog.Period) LogProblem {
 	}
 	evidence := fmt.Sprintf("etcd is slow; likely cause: %s: %s (%s); the log ends in this state", period.Likely(), output.Printable(period.Evidence), p.Quote)
 	member := p.Member
-	p.Problem = health.NewProblem(severity, problem.LogSlow, evidence, period.Next).Rendered()
+	p.Problem = health.NewProblem(severity, problem.LogSlow, evidence, period.Next)
 	p.Member = member
 	return p
 }

@@ -13,7 +13,7 @@ import (
 // such as a row in the table of package recovery, they all get the steps for that fault, and are shown as one.
 
 // advise sets the steps of each problem whose fault is known.
-func (e *evidence) advise(problems []health.Problem) {
+func advise(e *evidence, problems []health.Problem) []health.Problem {
 	var table []recovery.Advice
 	picture, applies := e.completePicture(problems)
 	if applies {
@@ -26,13 +26,14 @@ func (e *evidence) advise(problems []health.Problem) {
 	}
 	e.blameBrake(problems)
 	if !applies {
-		return
+		return problems
 	}
 	for i, effect := range problems {
 		if at := slices.IndexFunc(problems, func(cause health.Problem) bool { return e.explains(cause, effect) }); at >= 0 {
 			problems[i].Advice = problems[at].Advice
 		}
 	}
+	return problems
 }
 
 // explains reports whether a problem only follows from another one.

@@ -1,9 +1,11 @@
 package examine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -13,15 +15,16 @@ import (
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// LatestBackup returns the latest backup of a cluster, or the zero value if it has none.
-type LatestBackup func(ctx context.Context, clusterID string) (diagnosis.Backup, error)
+// latestBackup returns the latest backup of a cluster, or the zero value if it has none.
+type latestBackup func(ctx context.Context, clusterID string) (diagnosis.Backup, error)
 
 // A comparison shows whether all members have started empty. Such a cluster works and has its old ID, so only its
 // backups show the loss.
 type comparison struct {
-	backups  diagnosis.Backups
 	latest   diagnosis.Backup // zero if there is nothing to compare
 	revision int64            // of the cluster, or of this member if no leader has confirmed it
 	// isMemberBehind means that this member is behind the backup, and that the revision of the cluster is unknown. The other
@@ -31,7 +34,7 @@ type comparison struct {
 
 // A pendingComparison runs beside the check, because the store can be slow or down.
 type pendingComparison struct {
-	backups  diagnosis.Backups
+	latest   latestBackup
 	deadline time.Time // a check that ends earlier waits until then
 
 	done   chan struct{} // closed when the fields below are final
@@ -41,33 +44,32 @@ type pendingComparison struct {
 
 var errSlowStore = errors.New("they were not read in time")
 
+// NeedsBackups reports whether an examination would now compare the cluster with its backups.
+func (x *Examiner) NeedsBackups() bool {
+	return !x.IsDeciding && diagnosis.MayHaveStartedEmpty(x.Node, x.Now())
+}
+
 // beginComparison starts to read the default repository, until ctx ends. It returns nil if the comparison is skipped.
-func (x *Examiner) beginComparison(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *pendingComparison {
-	if !diagnosis.MayHaveStartedEmpty(x.Node, x.Now()) {
+func (e *evidence) beginComparison(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *pendingComparison {
+	if e.OpenBackups == nil {
 		return nil
 	}
-	backups := x.Sources.Backups()
-	if backups.Repository == "" {
-		return nil
-	}
-	return x.compareInBackground(backups, opts, func(latest LatestBackup) (comparison, error) {
+	return compareInBackground(e.readLatest, opts, func(latest latestBackup) (comparison, error) {
 		return compareCluster(ctx, doors, endpoint, latest)
 	})
 }
 
-func (x *Examiner) compareInBackground(backups diagnosis.Backups, opts health.Options, compare func(LatestBackup) (comparison, error)) *pendingComparison {
-	latest := x.Sources.LocateBackups(backups.Repository)
-	p := &pendingComparison{backups: backups, deadline: time.Now().Add(live.Patience(opts.Timeout)), done: make(chan struct{})}
+func compareInBackground(latest latestBackup, opts health.Options, compare func(latestBackup) (comparison, error)) *pendingComparison {
+	p := &pendingComparison{latest: latest, deadline: time.Now().Add(live.Patience(opts.Timeout)), done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		p.result, p.err = compare(latest)
-		p.result.backups = backups
 	}()
 	return p
 }
 
 // compareMember compares the position of one member with the latest backup.
-func compareMember(ctx context.Context, at diagnosis.Position, latest LatestBackup) (comparison, error) {
+func compareMember(ctx context.Context, at diagnosis.Position, latest latestBackup) (comparison, error) {
 	if at.Revision > 1 && etcd.WasRestored(at.Revision, at.RaftIndex) { // then it is behind its backups on purpose
 		return comparison{}, nil
 	}
@@ -77,7 +79,7 @@ func compareMember(ctx context.Context, at diagnosis.Position, latest LatestBack
 
 // compareCluster asks a member that seems behind for the revision of the cluster. It does so after it has found the
 // backup, because otherwise a new backup could look like a loss.
-func compareCluster(ctx context.Context, doors health.Doors, endpoint string, latest LatestBackup) (comparison, error) {
+func compareCluster(ctx context.Context, doors health.Doors, endpoint string, latest latestBackup) (comparison, error) {
 	client, err := doors.Dial(ctx, endpoint)
 	if err != nil {
 		return comparison{}, err
@@ -109,28 +111,28 @@ func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison,
 			err = fmt.Errorf("%w; a longer --sample, such as 30s, gives the store more time", err)
 		}
 	case e.known.Member.Waiting:
-		e.backup, err = e.compareFiles(ctx, p.backups, opts)
+		e.backup, err = e.compareFiles(ctx, p.latest, opts)
 	}
 	if e.backup.isMemberBehind && e.known.HasQuorum {
 		err = errors.New("the cluster had no leader at that moment; check again")
 	}
 	if err != nil {
-		e.gap(e.own, health.KindHistory, "the data was not compared with the backups in "+p.backups.Repository+": "+err.Error())
+		e.gap(e.own, health.KindHistory, "the data was not compared with the backups in "+e.Backups.Repository+": "+err.Error())
 	}
 }
 
 // compareFiles is for a member that serves no clients until it has quorum, so that only its files show its position.
-func (e *evidence) compareFiles(ctx context.Context, backups diagnosis.Backups, opts health.Options) (comparison, error) {
+func (e *evidence) compareFiles(ctx context.Context, latest latestBackup, opts health.Options) (comparison, error) {
 	mayHavePeers := !e.Node.Operable() || e.picture.Survey.Elsewhere().Answered() != nil // only an operable node asks them
 	if mayHavePeers {
 		return comparison{}, errors.New("etcd waits for a quorum, and another member may have newer data")
 	}
-	at, err := e.Sources.Position(ctx, e.Node)
+	at, err := e.files().Position(ctx)
 	if err != nil {
 		return comparison{}, err
 	}
-	compare := func(latest LatestBackup) (comparison, error) { return compareMember(ctx, at, latest) }
-	return e.compareInBackground(backups, opts, compare).await(ctx)
+	compare := func(latest latestBackup) (comparison, error) { return compareMember(ctx, at, latest) }
+	return compareInBackground(latest, opts, compare).await(ctx)
 }
 
 // await returns the comparison if it has succeeded by its deadline, or by now if that is later.
@@ -160,6 +162,50 @@ func lostData(e *evidence) []health.Problem {
 
 func (e *evidence) knownWithBackups() diagnosis.Known {
 	known := e.known
-	known.Backups, known.Drift = e.backup.backups, e.node.Drift
+	known.Backups, known.Drift = e.Backups, e.node.Drift
 	return known
+}
+
+// readLatest is the latestBackup of the default repository.
+func (g Given) readLatest(ctx context.Context, cluster string) (diagnosis.Backup, error) {
+	repo, err := g.OpenBackups(ctx)
+	if err != nil {
+		return diagnosis.Backup{}, err
+	}
+	location := store.WithSlash(g.Backups.Repository)
+	listing, err := repository.ReadListing(ctx, repo, "")
+	if err != nil {
+		return diagnosis.Backup{}, err
+	}
+	succession, err := listing.Succession(ctx)
+	if err != nil {
+		return diagnosis.Backup{}, err
+	}
+	// A restored cluster gets its first ID back if it starts empty with its first settings.
+	lastID := cmp.Or(succession.LastClaimant(cluster), cluster)
+	listing = listing.Of(lastID)
+	if len(listing.Manifests) == 0 {
+		return diagnosis.Backup{}, nil
+	}
+	latest, read, err := listing.Choose(ctx, repository.Choice{Name: "latest", OlderOK: true})
+	if err != nil {
+		return diagnosis.Backup{}, err
+	}
+	view := listing.View(lastID, read)
+	err = view.CheckLatest(ctx, latest)
+	if setback, ok := errors.AsType[*repository.SetbackError](err); ok {
+		return diagnosis.Backup{Setback: setback.Error(), SetbackNext: setback.Advice(location)}, nil
+	}
+	isEmptied := errors.Is(err, repository.ErrLoss)
+	if err != nil && !isEmptied {
+		return diagnosis.Backup{}, err
+	}
+	b := diagnosis.Backup{
+		Source: location + repository.ShortID(latest.Name), Revision: latest.EarliestRevision(),
+		Time: latest.CreatedAt, Clusters: slices.Compact([]string{cluster, lastID}),
+	}
+	if isEmptied || view.Omitted(ctx, latest) != nil { // an ID would make the choice for the operator
+		b.Source = location + lastID + "/" + "latest"
+	}
+	return b, nil
 }

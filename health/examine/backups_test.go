@@ -2,7 +2,6 @@ package examine
 
 import (
 	"context"
-	"io/fs"
 	"testing"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 func TestAComparisonDuringAnElectionIsListedAsNotChecked(t *testing.T) {
@@ -24,42 +24,33 @@ func TestAComparisonDuringAnElectionIsListedAsNotChecked(t *testing.T) {
 	}
 }
 
-// storedFiles are the sources of a node whose latest backup has revision 900.
-type storedFiles struct {
-	Sources
-	revision int64
-	err      error
-}
-
-func (s storedFiles) Position(context.Context, distro.Node) (diagnosis.Position, error) {
-	return diagnosis.Position{ClusterID: 7, Revision: s.revision, RaftIndex: 1000}, s.err
-}
-
-func (storedFiles) LocateBackups(string) LatestBackup {
-	return func(context.Context, string) (diagnosis.Backup, error) { return diagnosis.Backup{Revision: 900}, nil }
-}
-
 func TestAWaitingMemberIsComparedWithItsBackupOrListedAsNotChecked(t *testing.T) {
 	t.Parallel()
+	own := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0]
+	own.Stop() // at revision 1
 	for name, tc := range map[string]struct {
-		files        storedFiles
+		dataDir      string
+		ofBackup     int64
 		peers        recovery.Survey
 		isInoperable bool
 		isBehind     bool
 		gaps         int
 	}{
-		"older than the backup": {files: storedFiles{revision: 5}, isBehind: true},
-		"as new as the backup":  {files: storedFiles{revision: 900}},
-		"unreadable files":      {files: storedFiles{err: fs.ErrPermission}, gaps: 1},
-		"a peer that answers":   {files: storedFiles{revision: 5}, peers: recovery.Survey{{State: recovery.Runs}}, gaps: 1},
-		"no peer was asked":     {files: storedFiles{revision: 5}, isInoperable: true, gaps: 1},
+		"older than the backup": {dataDir: own.DataDir, ofBackup: 900, isBehind: true},
+		"as new as the backup":  {dataDir: own.DataDir, ofBackup: 1},
+		"unreadable files":      {dataDir: t.TempDir(), ofBackup: 900, gaps: 1},
+		"a peer that answers":   {dataDir: own.DataDir, ofBackup: 900, peers: recovery.Survey{{State: recovery.Runs}}, gaps: 1},
+		"no peer was asked":     {dataDir: own.DataDir, ofBackup: 900, isInoperable: true, gaps: 1},
 	} {
-		e := &evidence{Examiner: &Examiner{Sources: tc.files}}
+		e := &evidence{Examiner: &Examiner{}}
 		if !tc.isInoperable {
-			e.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "a", DataDir: "/var/lib/etcd", PeerURLs: []string{"http://a:2380"}}
+			e.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "a", DataDir: tc.dataDir, PeerURLs: []string{"http://a:2380"}}
 		}
 		e.known.Member.Waiting, e.picture.Survey = true, tc.peers
-		e.compareWithBackups(t.Context(), &pendingComparison{}, health.Options{Timeout: time.Hour})
+		latest := func(context.Context, string) (diagnosis.Backup, error) {
+			return diagnosis.Backup{Revision: tc.ofBackup}, nil
+		}
+		e.compareWithBackups(t.Context(), &pendingComparison{latest: latest}, health.Options{Timeout: time.Hour})
 		if e.backup.isMemberBehind != tc.isBehind || len(e.gaps) != tc.gaps || lostData(e) != nil {
 			t.Errorf("%s: behind is %v, the gaps are %v, and the problems %v", name, e.backup.isMemberBehind, e.gaps, lostData(e))
 		}

@@ -47,8 +47,19 @@ func checks() []check {
 	}
 }
 
+// find runs the checks.
+func find(e *evidence) []health.Problem {
+	problems := []health.Problem{}
+	for _, c := range checks() {
+		if c.role == blocks || !e.IsDeciding {
+			problems = append(problems, c.find(e)...)
+		}
+	}
+	return problems
+}
+
 func nodeFaults(e *evidence) []health.Problem {
-	problems := e.ofOwnMember(slices.Concat(e.diagnosis.Findings, e.unfinished))
+	problems := e.ofOwnMember(slices.Concat(e.diagnosis.Findings, leftUndone(e)))
 	for i, p := range problems {
 		if preventsRestart := p.Code == problem.WrongPeerCertificate || p.Code == problem.OldCA; preventsRestart && e.UpgradeTo != "" {
 			problems[i].Severity = health.Critical // an upgrade restarts each member

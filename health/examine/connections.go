@@ -9,23 +9,34 @@ import (
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // This file joins what the connections to the members have shown with the certificates and the settings of this node.
 
+// askOwnPeerPort adds what the member of this node tells only its peers.
+func (e *evidence) askOwnPeerPort(ctx context.Context, doors health.Doors, opts health.Options) {
+	n := e.known.Node
+	if e.known.State == diagnosis.Answers && (n.Operable() || hasPeerCA(n)) && doors.AskPeer != nil && len(n.PeerURLs) > 0 {
+		e.ownPeerPort = e.ports(doors, opts).Ask(ctx, recovery.Peer{Name: e.own, PeerURLs: n.PeerURLs})
+	}
+}
+
+// hasPeerCA reports whether the peer port can reject a certificate that the client port accepts.
+func hasPeerCA(n distro.Node) bool { return n.PeerTLS.CACert != "" && n.PeerTLS.CACert != n.TLS.CACert }
+
 // findRejections notes who rejects the certificates of this node.
-func (e *evidence) findRejections(ctx context.Context, doors health.Doors, opts health.Options) {
+func (e *evidence) findRejections() {
 	for _, m := range e.members.Members {
 		if e.ShowsNodeCertificate && strings.Contains(m.Error, etcd.ErrCertificateRejected.Error()) {
 			e.known.Rejections.AtClientPort = append(e.known.Rejections.AtClientPort, m.Label())
 		}
 	}
-	n, peers := e.known.Node, e.picture.Survey
-	hasCAOfItsOwn := n.PeerTLS.CACert != "" && n.PeerTLS.CACert != n.TLS.CACert // otherwise the client port has shown the same
-	if e.known.State == diagnosis.Answers && hasCAOfItsOwn && doors.AskPeer != nil && len(n.PeerURLs) > 0 {
-		peers = e.ports(doors, opts).Ask(ctx, recovery.Peer{Name: e.own, PeerURLs: n.PeerURLs})
+	peers := e.picture.Survey
+	if e.ownPeerPort != nil && hasPeerCA(e.known.Node) {
+		peers = e.ownPeerPort
 	}
 	e.known.Rejections.AtPeerPort = slices.ContainsFunc(peers, func(seen recovery.Sighting) bool {
 		return seen.Tie.IsKnown() && etcd.IsTLSAlert(seen.Err)

@@ -1,6 +1,9 @@
 package examine
 
 import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"cmp"
 	"context"
 	"fmt"
@@ -12,12 +15,14 @@ import (
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/examine/lookback"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/health/recovery"
 )
 
 // evidence is all that a check may read.
 type evidence struct {
 	*Examiner
+	Given
 	slowEvidence
 
 	members health.Report // what the members have answered, with the problems that health.Judge finds in it
@@ -34,16 +39,18 @@ type slowEvidence struct {
 	readAt time.Time
 	readIn situation
 
-	node       diagnosis.Facts
-	diagnosis  diagnosis.Result
-	unfinished []health.Problem
-	wal        []health.Problem // before an upgrade
-	recent     lookback.Recent
-	backup     comparison
-	picture    recovery.Picture // its survey is nil while all members serve
-	looks      failedLooks
-	quota      quotaUse
-	gaps       []health.Gap
+	node      diagnosis.Facts
+	diagnosis diagnosis.Result
+	wal       []health.Problem // before an upgrade
+	recent    lookback.Recent
+	backup    comparison
+	picture   recovery.Picture // its survey is nil while all members serve
+	looks     failedLooks
+	quota     quotaUse
+	gaps      []health.Gap
+
+	ownPeerPort     recovery.Survey // nil unless the member of this node answers
+	isAPIServerHeld bool
 }
 
 // A situation is what the slow evidence depends on. If it changes, that evidence is read again at once.
@@ -57,14 +64,14 @@ type situation struct {
 // renewal is how long a live view keeps its slow evidence.
 const renewal = 30 * time.Second
 
-func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (*evidence, error) {
-	e := &evidence{Examiner: x, before: x.process}
+func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options, given Given) (*evidence, error) {
+	e := &evidence{Examiner: x, Given: given, before: x.process}
 	if !x.IsLive || opts.Previous == nil {
 		e.before = lookback.ReadProcess(x.Root, x.Node, x.Now())
 	}
 	var early *earlyEvidence
 	if !x.IsLive || x.Now().Sub(x.slow.readAt).Abs() >= renewal {
-		early = x.beginEarly(ctx, doors, endpoints[0], opts)
+		early = e.beginEarly(ctx, doors, endpoints[0], opts)
 	}
 	var timedOut sync.Map
 	if err := e.askMembers(ctx, noteScrapeTimeouts(doors, &timedOut), endpoints, opts); err != nil {
@@ -77,7 +84,7 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 
 	now := situation{e.known.State, e.known.HasQuorum, slices.ContainsFunc(e.members.Problems, isAboutQuota), fmt.Sprint(e.silentMembers())}
 	if early == nil && now != x.slow.readIn {
-		early = x.beginEarly(ctx, doors, endpoints[0], opts)
+		early = e.beginEarly(ctx, doors, endpoints[0], opts)
 	}
 	e.slowEvidence = x.slow
 	if early != nil {
@@ -86,7 +93,8 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 			e.gap(e.own, health.KindResources, "the limits of etcd's cgroup are not visible from here: run health on the host")
 		}
 		e.takePicture(ctx, doors, opts)
-		e.findRejections(ctx, doors, opts)
+		e.askOwnPeerPort(ctx, doors, opts)
+		e.findRejections()
 		e.readNode(ctx, opts, <-early.drift)
 		e.finishEarly(ctx, early, opts)
 		if !x.IsDeciding {
@@ -101,8 +109,8 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 // askMembers checks the cluster at the endpoints. If nothing answers there, it tries the peers that the files of this node name.
 func (e *evidence) askMembers(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) error {
 	facts, err := health.Gather(ctx, doors, endpoints, opts)
-	if err == nil && !opts.Only && !HasAnswer(facts) && len(facts.Listed()) == 0 {
-		if others := e.Sources.Peers(ctx); len(others) > 0 {
+	if err == nil && !opts.Only && !HasAnswer(facts) && len(facts.Listed()) == 0 && e.UsesEtcdOfNode {
+		if others := e.servingPeers(ctx, doors, opts); len(others) > 0 {
 			e.ownOutage = ownMemberDown{endpoints[0]}
 			opts.Previous = nil
 			facts, err = health.Gather(ctx, doors, others, opts)
@@ -114,6 +122,25 @@ func (e *evidence) askMembers(ctx context.Context, doors health.Doors, endpoints
 	}
 	return err
 }
+
+func (e *evidence) servingPeers(ctx context.Context, doors health.Doors, opts health.Options) []string {
+	return e.files().ServingPeers(ctx, func(endpoint string) ([]*pb.Member, error) {
+		client, err := doors.Dial(ctx, endpoint)
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(opts.Timeout, health.DefaultTimeout))
+		defer cancel()
+		list, err := client.MemberList(ctx, clientv3.WithSerializable()) // it needs no quorum
+		if err != nil {
+			return nil, err
+		}
+		return list.Members, nil
+	})
+}
+
+func (x *Examiner) files() local.Files { return local.Files{Root: x.Root, Node: x.Node} }
 
 // HasAnswer reports whether any member has answered.
 func HasAnswer(facts health.Facts) bool {
@@ -166,12 +193,12 @@ func (e *evidence) readNode(ctx context.Context, opts health.Options, drift diag
 		known.Drift = drift
 	}
 	if known.State == diagnosis.Silent {
-		known.Data, known.Backups = e.readData(ctx, opts), e.Sources.Backups()
+		known.Data, known.Backups = e.readData(ctx, opts), e.Backups
 	}
 	known.Holding, known.IsHeld = e.picture.Own.Holding, e.picture.Own.IsHeld
 	e.node = diagnosis.Gather(ctx, e.Root, known)
 	e.diagnosis = diagnosis.Judge(e.node)
-	e.unfinished = e.Sources.Unfinished(ctx, known)
+	e.isAPIServerHeld = e.files().WasStopped(e.Node.APIServer)
 	if e.UpgradeTo != "" {
 		e.readForUpgrade(ctx)
 	}
@@ -180,11 +207,11 @@ func (e *evidence) readNode(ctx context.Context, opts health.Options, drift diag
 // readData gives up early in a live view, which a large database would otherwise freeze.
 func (e *evidence) readData(ctx context.Context, opts health.Options) diagnosis.Data {
 	if !e.IsLive {
-		return e.Sources.Data(ctx, e.Node)
+		return e.files().Inspect(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, live.Patience(opts.Timeout))
 	defer cancel()
-	data := e.Sources.Data(ctx, e.Node)
+	data := e.files().Inspect(ctx)
 	if ctx.Err() != nil {
 		e.gap(e.own, diagnosis.KindNode, "its data directory is too large for a live view: run health once")
 		return diagnosis.Data{}
@@ -199,12 +226,12 @@ type earlyEvidence struct {
 	backup *pendingComparison     // nil if the backups do not count
 }
 
-func (x *Examiner) beginEarly(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *earlyEvidence {
+func (e *evidence) beginEarly(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *earlyEvidence {
 	early := &earlyEvidence{drift: make(chan diagnosis.Drift, 1)}
-	go func() { early.drift <- diagnosis.ReadDrift(ctx, x.Root, x.Node, x.Now()) }()
-	if x.Node.LocalURL != "" && !x.IsDeciding {
-		early.recent = lookback.StartRecent(ctx, x.Root, x.Node, x.Now())
-		early.backup = x.beginComparison(ctx, doors, endpoint, opts)
+	go func() { early.drift <- diagnosis.ReadDrift(ctx, e.Root, e.Node, e.Now()) }()
+	if e.Node.LocalURL != "" && !e.IsDeciding {
+		early.recent = lookback.StartRecent(ctx, e.Root, e.Node, e.Now())
+		early.backup = e.beginComparison(ctx, doors, endpoint, opts)
 	}
 	return early
 }

@@ -2,8 +2,9 @@
 // program runs, that node's log, and the backups. The commands health and top, the health job and the report of slowlog
 // all get their verdict here.
 //
-// Examine gathers the evidence, runs the list of checks over it, and derives the verdict from their problems. A check
-// only reads the evidence. To add one, give its problem a code in package problem, and list the check in checks.go.
+// Examine has three steps. gather reads the evidence, and is the only one that reads files or sends requests. find runs
+// the checks over it. advise decides the advice of each problem. To add a check, give its problem a code in package
+// problem, and list it in checks.go.
 //
 // The guards of maintenance use health.Judge alone, so that the trouble which they repair cannot hold them up.
 package examine
@@ -11,6 +12,7 @@ package examine
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -18,9 +20,10 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/examine/lookback"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // An Examiner examines one cluster, once or repeatedly. Its examinations run one at a time.
@@ -32,8 +35,11 @@ type Examiner struct {
 	// MayBeOtherCluster means that the caller has named the endpoints. Node then counts only if its member is found there.
 	MayBeOtherCluster    bool
 	IsAnonymous          bool   // the caller shows no credentials
+	UsesEtcdOfNode       bool   // discovery has selected the endpoint, so the peers of Node may answer in its place
 	ShowsNodeCertificate bool   // the caller logs in only with the certificate of Node
 	CAFile               string // the CA that this run trusts for the certificates of the servers
+	// HTTP reaches the client ports of the members.
+	HTTP *http.Client
 	// UnreachedNext, if set, is the next step for a cluster of which no member answers.
 	UnreachedNext string
 
@@ -45,54 +51,32 @@ type Examiner struct {
 	// IsLive means that a person watches repeated examinations. They renew the slow evidence only now and then.
 	IsLive bool
 
-	Sources Sources
-
 	mu      sync.Mutex
 	slow    slowEvidence     // of the last examination that has read it
 	process lookback.Process // at the end of the last examination
 }
 
-// Sources are the parts of the evidence that other domains read.
-type Sources interface {
-	// Peers returns the endpoints of the other members of the node's cluster, as far as they answer.
-	Peers(ctx context.Context) []string
-	// Fetch reads a page at the client port of a member to its end.
-	Fetch(ctx context.Context, endpoint, path string) error
-	// Data looks into the data directory of a stopped member.
-	Data(ctx context.Context, n distro.Node) diagnosis.Data
-	// Unfinished returns what a node command has left undone.
-	Unfinished(ctx context.Context, known diagnosis.Known) []health.Problem
-	// Stored returns what the files of a node say about its member.
-	Stored(ctx context.Context, n distro.Node) recovery.ThisNode
-	// MissingWrite returns the revision of the last write in the data of a node if the cluster at an endpoint lacks it, or 0.
-	MissingWrite(ctx context.Context, n distro.Node, endpoint string) int64
-	// Position reads from the files of a member how far it has followed its cluster.
-	Position(ctx context.Context, n distro.Node) (diagnosis.Position, error)
-	// Backups returns the default repository, without opening it.
-	Backups() diagnosis.Backups
-	// LocateBackups returns a function that reads a repository, and that may run beside a check.
-	LocateBackups(repository string) LatestBackup
+// Given is the evidence of one examination that only the floors above can read.
+type Given struct {
+	Job     local.Unfinished
+	Backups diagnosis.Backups
+	// OpenBackups opens their store, which can take as long as any request to it. It is nil unless NeedsBackups.
+	OpenBackups func(context.Context) (store.Store, error)
 }
 
-// Examine is health.Check with all the evidence. The report is complete even with an error, which is the verdict, or the
-// error that has ended the gathering.
-func (x *Examiner) Examine(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (health.Report, error) {
+// Examine is health.Check with all the evidence, but leaves it to the caller to render the advice. The report is complete
+// even with an error, which is the verdict, or the error that has ended the gathering.
+func (x *Examiner) Examine(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options, given Given) (health.Report, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	e, err := x.gather(ctx, doors, endpoints, opts)
+	e, err := x.gather(ctx, doors, endpoints, opts, given)
+	report := health.Report{Verdict: health.Unknown, Problems: []health.Problem{}, Facts: e.members.Facts}
 	if err != nil {
-		return health.Report{Verdict: health.Unknown, Problems: []health.Problem{}, Facts: e.members.Facts}, err
+		return report, err
 	}
-	report := health.Report{Problems: []health.Problem{}, Facts: e.members.Facts}
-	report.Gaps = append(report.Gaps, e.gaps...)
-	for _, c := range checks() {
-		if c.role == blocks || !x.IsDeciding {
-			report.Problems = append(report.Problems, c.find(e)...)
-		}
-	}
-	e.advise(report.Problems)
+	report.Problems, report.Gaps = advise(e, find(e)), append(report.Gaps, e.gaps...)
 	report.Conclude()
 	if hasOutage(report) { // its report has to fit on a screen
 		report.Problems = slices.DeleteFunc(report.Problems, lookback.IsNote)

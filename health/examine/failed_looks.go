@@ -3,8 +3,10 @@ package examine
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/metricsfile"
 )
 
 // A look that fails is evidence, too. This file repeats the requests of a check that have timed out, to find out what
@@ -78,10 +81,19 @@ func (e *evidence) lookAgain(ctx context.Context, doors health.Doors, timedOut *
 
 // losesLargeAnswers reports whether the metrics time out on the client port, between two small requests that succeed there.
 func (e *evidence) losesLargeAnswers(ctx context.Context, endpoint string, timeout time.Duration) bool {
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "http://" + endpoint
+	}
 	fetch := func(path string) error {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		return e.Sources.Fetch(ctx, endpoint, path)
+		page, err := metricsfile.Fetch(ctx, e.HTTP, strings.TrimSuffix(endpoint, "/")+path)
+		if err != nil {
+			return err
+		}
+		defer page.Close()
+		_, err = io.Copy(io.Discard, page)
+		return err
 	}
 	return fetch("/version") == nil && errors.Is(fetch("/metrics"), context.DeadlineExceeded) && fetch("/version") == nil
 }

@@ -31,9 +31,12 @@ func (r *LogReport) Doubt() string {
 	return "no problem lasts to the end of a log"
 }
 
-// Conclude sorts the problems, and derives the verdict from those that last. It returns the verdict as an error.
+// Conclude sorts the problems, renders their advice, and derives the verdict from those that last. It returns the verdict as an error.
 func (r *LogReport) Conclude() error {
 	diagnosis.SortLogProblems(r.Problems)
+	for i, p := range r.Problems {
+		r.Problems[i].Problem = p.Rendered()
+	}
 	r.Verdict = health.Unknown
 	if len(r.Problems) == 0 || r.Problems[0].Severity == health.Info {
 		return fmt.Errorf("%w: %s, but a log cannot prove more", health.ErrUnknown, r.Doubt())

@@ -66,7 +66,7 @@ func (e *evidence) takePicture(ctx context.Context, doors health.Doors, opts hea
 	known := recovery.Known{Node: e.Node, Past: e.picture.Past}.With(recovery.Own, recovery.Peer{Name: e.Node.MemberName, PeerURLs: e.Node.PeerURLs})
 	e.picture.Survey = e.ports(doors, opts).Survey(ctx, known.With(recovery.Current, recovery.Others(e.Node, e.listed())...).WithPast())
 	if e.doubtsOwnData() {
-		e.picture.Own = e.readOwnData(ctx)
+		e.picture.Own = e.readOwnData(ctx, doors, opts)
 	}
 }
 
@@ -81,11 +81,15 @@ func (e *evidence) ports(doors health.Doors, opts health.Options) recovery.Ports
 	return ports
 }
 
-func (e *evidence) readOwnData(ctx context.Context) recovery.ThisNode {
-	own := e.Sources.Stored(ctx, e.Node)
+func (e *evidence) readOwnData(ctx context.Context, doors health.Doors, opts health.Options) recovery.ThisNode {
+	own := e.files().Stored(ctx)
 	own.Holding = e.picture.Survey.Holding(e.Node, own.Data)
-	if own.Holding.IsOnlyRemoved() {
-		own.Data.MissingWrite = e.Sources.MissingWrite(ctx, e.Node, own.Holding.Unknowing[0].Endpoint())
+	if !own.Holding.IsOnlyRemoved() || (doors.LogsIn && !own.Holding.Unknowing[0].Tie.IsKnown()) {
+		return own
+	}
+	if client, err := doors.Dial(ctx, own.Holding.Unknowing[0].Endpoint()); err == nil { // without a client, it is unknown
+		defer client.Close()
+		own.Data.MissingWrite = e.files().MissingWrite(ctx, client, cmp.Or(opts.Timeout, health.DefaultTimeout))
 		own.Holding = e.picture.Survey.Holding(e.Node, own.Data)
 	}
 	return own

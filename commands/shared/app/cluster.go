@@ -19,13 +19,13 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/content"
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/node"
 )
 
 // Doors returns functions that inspect the selected cluster, and its endpoints.
@@ -39,7 +39,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		return health.Doors{}, nil, etcd.Diagnose(ctx, conn, err)
 	}
 	found := a.Global.Found
-	past := sync.OnceValue(func() distro.Past { return node.PastOf(ctx, a.Machine, found) }) // few checks need it
+	past := sync.OnceValue(func() distro.Past { return local.Files{Root: a.Machine, Node: found}.Past(ctx) }) // few checks need it
 	return health.Doors{
 		Dial: func(ctx context.Context, endpoint string) (health.Client, error) {
 			return a.dialMember(ctx, conn, endpoint)
@@ -49,7 +49,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Explain: func(ctx context.Context, endpoint string, err error) error {
 			return etcd.Diagnose(ctx, conn.At(endpoint), err)
 		},
-		Scrape:    scraper(httpClient(conn, cfg.TLS), metricsURLs, found),
+		Scrape:    scraper(HTTPClient(conn, cfg.TLS), metricsURLs, found),
 		Handshake: health.Handshaker(cfg.TLS, conn.DialContext),
 		Knock:     health.Knocker(cfg.TLS, conn.DialContext),
 		AskPeer:   peerAsker(conn, cfg.TLS, found.PeerTLS),
@@ -70,11 +70,12 @@ func peerAsker(conn etcd.Config, asClient *tls.Config, peer etcd.TLS) func(conte
 		if cfg != nil {
 			cfg.NextProtos = nil // peers use HTTP/1
 		}
-		return etcd.AskPeer(ctx, httpClient(conn, cfg).Transport, peerURL)
+		return etcd.AskPeer(ctx, HTTPClient(conn, cfg).Transport, peerURL)
 	}
 }
 
-func httpClient(conn etcd.Config, cfg *tls.Config) *http.Client {
+// HTTPClient returns a client for the pages of the members.
+func HTTPClient(conn etcd.Config, cfg *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true, DialContext: conn.DialContext}}
 }
 
@@ -94,7 +95,7 @@ func (a *App) GetJSON(ctx context.Context, endpoint, path string, answer any) er
 	}
 	ctx, cancel := a.Timeout(ctx)
 	defer cancel()
-	body, err := metricsfile.Fetch(ctx, httpClient(conn, cfg.TLS), scheme+etcd.HostPort(endpoint)+path)
+	body, err := metricsfile.Fetch(ctx, HTTPClient(conn, cfg.TLS), scheme+etcd.HostPort(endpoint)+path)
 	if err != nil {
 		return err
 	}

@@ -77,14 +77,14 @@ func (a *App) commandVia(command string, endpoints []string) string {
 	if !strings.Contains(call, "etcdkit ") {
 		return command
 	}
-	if len(endpoints) > 0 && strings.HasPrefix(call, "etcdkit health") && a.usesEtcdOfNode() { // it finds the other members by itself, and examines the node on which it runs
+	if len(endpoints) > 0 && strings.HasPrefix(call, "etcdkit health") && a.UsesEtcdOfNode() { // it finds the other members by itself, and examines the node on which it runs
 		endpoints = nil
 	}
 	return nextstep.Flags{Connection: a.connectionVia(endpoints), Store: a.Global.BucketArgs(), Tree: a.Tree}.Complete(command)
 }
 
-// usesEtcdOfNode reports whether discovery has selected the endpoint.
-func (a *App) usesEtcdOfNode() bool {
+// UsesEtcdOfNode reports whether discovery has selected the endpoint.
+func (a *App) UsesEtcdOfNode() bool {
 	conn, err := a.Connection()
 	return err == nil && !a.Global.Typed("endpoints") && slices.Equal(conn.Endpoints, []string{a.Global.Found.LocalURL})
 }

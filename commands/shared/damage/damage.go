@@ -8,11 +8,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -22,61 +21,9 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
-// PreferReplace returns the first advice for a member of a larger cluster.
-func PreferReplace(a *app.App) string {
-	return "while the other members have quorum, replace this member instead, because a rescue makes a new cluster; " +
-		a.Global.Node().ToReplace("its node").String()
-}
-
-// Advice returns the next steps for damaged sources of one cluster.
-func Advice(ctx context.Context, a *app.App, sources ...rescue.Source) (text string) {
-	first := sources[0]
-	if !datadir.Is(first.Path) {
-		return "use another backup, or recover what is intact:" + Command(sources...)
-	}
-	voters, then := rescue.Voters(ctx, first), "otherwise, "
-	switch {
-	case voters == 1 || (len(sources) > voters/2 && len(sources) > 1):
-		then = ""
-	case voters == 0:
-		text = "the cluster may have further members; " + PreferReplace(a) + "\n"
-	default:
-		text = PreferReplace(a) + "\n"
-	}
-	text += then + Preserve(a, first.Path) + "\nthen recover its data:" + Command(sources...)
-	if mayLackOnlyRoom(ctx, first) {
-		return freeSpace + "\nif the disk was not full, or a WAL file was deleted: " + text
-	}
-	return text
-}
-
-// CopySuffix ends the name of the copy that Preserve advises.
-const CopySuffix = ".damaged"
-
-// Preserve returns the advice to stop etcd and to copy a data directory.
-func Preserve(a *app.App, dir string) string {
-	text := "stop etcd and copy the directory, because each start destroys evidence:"
-	if stop := a.Global.NodeAt(dir).Advice.Stop; stop != "" {
-		text += "\n" + hint.Indent + stop
-	}
-	if absolute, err := filepath.Abs(dir); err == nil && strings.Trim(filepath.Base(dir), ".") == "" {
-		dir = absolute // the copy must not be inside
-	}
-	return text + hint.Command("cp", "-a", dir, filepath.Clean(dir)+CopySuffix)
-}
-
-// Command returns the line of a hint that rescues sources.
-func Command(sources ...rescue.Source) string {
-	args := []string{"etcdkit", "snapshot", "rescue"}
-	for _, s := range sources {
-		args = append(args, s.Path)
-	}
-	for _, s := range sources {
-		if slices.ContainsFunc(sources, func(s rescue.Source) bool { return s.WALDir != "" }) {
-			args = append(args, "--wal-dir", s.WALDir)
-		}
-	}
-	return hint.Command(append(args, "--to", "rescued.db")...)
+// Advice returns the next steps for damaged sources of one cluster, with the commands of this node.
+func Advice(ctx context.Context, a *app.App, sources ...rescue.Source) string {
+	return local.ToRepair(ctx, a.Global.Node(), a.Global.NodeAt(sources[0].Path).Advice.Stop, sources...)
 }
 
 // Causes reports whether err means that a local source is damaged, so that a rescue may help.
@@ -113,7 +60,7 @@ func Explain(ctx context.Context, a *app.App, err error, source rescue.Source) e
 		return err
 	}
 	if !datadir.Is(source.Path) && hint.Of(err) != "" { // such as to copy the file again
-		return hint.Append(err, "if there is no other copy, recover what is intact:"+Command(source))
+		return hint.Append(err, "if there is no other copy, recover what is intact:"+local.RescueCommand(source))
 	}
 	return hint.Replace(err, "%s", Advice(ctx, a, source))
 }

@@ -3,22 +3,14 @@ package examiner
 
 import (
 	"context"
-	"io"
-	"net/http"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/commands/shared/damage"
-	"github.com/etcdkit/etcdkit/commands/shared/peers"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/examine"
-	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/node"
 )
 
@@ -28,10 +20,21 @@ const DefaultSample = time.Second
 // LongestSample is how long the default sample of a single examination can become if it has a slow sync.
 const LongestSample = 5 * time.Second
 
+// An Examiner adds to each examination the evidence that package examine cannot read.
+type Examiner struct {
+	*examine.Examiner
+	a     *app.App
+	store *sources.RepoFlags
+}
+
 // New returns an examiner of the selected cluster. store has the command's flags for the default repository. If it is
 // nil, only variables and the configuration file apply.
-func New(a *app.App, store *sources.RepoFlags) (*examine.Examiner, error) {
+func New(a *app.App, store *sources.RepoFlags) (*Examiner, error) {
 	conn, err := a.Connection()
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := conn.Client()
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +44,8 @@ func New(a *app.App, store *sources.RepoFlags) (*examine.Examiner, error) {
 		IsAnonymous:          conn.Auth == etcd.Auth{} && conn.TLS.Cert == "",
 		ShowsNodeCertificate: conn.Auth == etcd.Auth{} && conn.TLS.Cert == a.Global.Found.TLS.Cert,
 		CAFile:               conn.TLS.CACert,
-		Sources:              &evidenceSources{a, store},
+		UsesEtcdOfNode:       a.UsesEtcdOfNode(),
+		HTTP:                 app.HTTPClient(conn, cfg.TLS),
 	}
 	if a.DefaultEndpoint() != "" { // discovery may have failed
 		x.UnreachedNext = a.Global.ReachNext()
@@ -49,7 +53,23 @@ func New(a *app.App, store *sources.RepoFlags) (*examine.Examiner, error) {
 			x.UnreachedNext = "this node has a kubelet, but no etcd: run health on a control-plane node, or set --endpoints\n" + distro.IfNodeHasNothing
 		}
 	}
-	return x, nil
+	return &Examiner{x, a, store}, nil
+}
+
+// Examine returns the report and its verdict as an error. App.AdviseNext renders its advice.
+func (x *Examiner) Examine(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (health.Report, error) {
+	given := examine.Given{Job: x.machine().Unfinished(ctx), Backups: x.backups()}
+	if given.Backups.Repository != "" && x.NeedsBackups() {
+		given.OpenBackups = x.opener(given.Backups.Repository)
+	}
+	return x.Examiner.Examine(ctx, doors, endpoints, opts, given)
+}
+
+// machine returns this machine as the node commands see it.
+func (x *Examiner) machine() *node.Machine {
+	client := etcd.Config{DialTimeout: x.a.Global.Conn.DialTimeout, TLS: x.Node.TLS, Log: x.a.Logger()}
+	client.TLS.InsecureTransport = true // unless the endpoint or a certificate asks for TLS
+	return &node.Machine{Root: x.Root, Node: x.Node, Client: client, Timeout: x.a.Global.CommandTimeout}
 }
 
 // Once returns the report that the command health would print without flags, and its verdict as an error.
@@ -66,58 +86,4 @@ func Once(ctx context.Context, a *app.App) (health.Report, error) {
 	report, err := x.Examine(ctx, doors, endpoints, opts)
 	a.AdviseNext(&report, endpoints)
 	return report, err
-}
-
-// evidenceSources implements examine.Sources.
-type evidenceSources struct {
-	a     *app.App
-	store *sources.RepoFlags
-}
-
-func (s *evidenceSources) Peers(ctx context.Context) []string { return peers.Endpoints(ctx, s.a) }
-
-func (s *evidenceSources) Fetch(ctx context.Context, endpoint, path string) error {
-	conn, _ := s.a.Connection() // New has used it
-	cfg, err := conn.Client()
-	if err != nil {
-		return err
-	}
-	if !strings.Contains(endpoint, "://") {
-		endpoint = "http://" + endpoint
-	}
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true, DialContext: conn.DialContext}}
-	page, err := metricsfile.Fetch(ctx, client, strings.TrimSuffix(endpoint, "/")+path)
-	if err != nil {
-		return err
-	}
-	defer page.Close()
-	_, err = io.Copy(io.Discard, page)
-	return err
-}
-
-func (s *evidenceSources) Data(ctx context.Context, n distro.Node) diagnosis.Data {
-	return damage.Examine(ctx, s.a, n)
-}
-
-func (s *evidenceSources) Unfinished(ctx context.Context, known diagnosis.Known) []health.Problem {
-	return s.machineOf(known.Node).Findings(ctx, known)
-}
-
-func (s *evidenceSources) Stored(ctx context.Context, n distro.Node) recovery.ThisNode {
-	return s.machineOf(n).Stored(ctx)
-}
-
-func (s *evidenceSources) MissingWrite(ctx context.Context, n distro.Node, endpoint string) int64 {
-	return s.machineOf(n).MissingWriteAt(ctx, endpoint)
-}
-
-func (s *evidenceSources) Position(ctx context.Context, n distro.Node) (diagnosis.Position, error) {
-	return s.machineOf(n).StoredPosition(ctx)
-}
-
-// machineOf returns this machine as the node commands see it.
-func (s *evidenceSources) machineOf(found distro.Node) *node.Machine {
-	client := etcd.Config{DialTimeout: s.a.Global.Conn.DialTimeout, TLS: found.TLS, Log: s.a.Logger()}
-	client.TLS.InsecureTransport = true // unless the endpoint or a certificate asks for TLS
-	return &node.Machine{Root: s.a.Machine, Node: found, Client: client, Timeout: s.a.Global.CommandTimeout}
 }

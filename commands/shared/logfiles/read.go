@@ -43,11 +43,7 @@ func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]di
 	if story.IsOfSeveralMembers() {
 		return nil, cli.Usage(hint.With(fmt.Errorf("%s has %w", story.File, ErrSeveralMembers), "pass a file for each member, or a directory with them"))
 	}
-	problems := story.Problems(l.Member, l.Label)
-	for i, p := range problems {
-		problems[i].Problem = p.Rendered()
-	}
-	return problems, nil
+	return story.Problems(l.Member, l.Label), nil
 }
 
 func readFile(ctx context.Context, a *app.App, reader *etcdlog.Reader, name string) error {

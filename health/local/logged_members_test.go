@@ -1,4 +1,4 @@
-package node
+package local
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -68,11 +69,11 @@ func afterARemoval(t *testing.T, opts etcdtest.ServerOptions) (first, removed *e
 
 func wantInPast(t *testing.T, n distro.Node, removed *etcdtest.Server) {
 	t.Helper()
-	past := PastOf(t.Context(), machinetest.New(t), n)
-	if !(Peer{PeerURLs: []string{removed.PeerURL}}).IsAmong(past.Peers) || !slices.Contains(past.Names, removed.Name) {
+	past := Files{Root: machinetest.New(t), Node: n}.Past(t.Context())
+	if !(recovery.Peer{PeerURLs: []string{removed.PeerURL}}).IsAmong(past.Peers) || !slices.Contains(past.Names, removed.Name) {
 		t.Errorf("got %+v, want %s at %s", past, removed.Name, removed.PeerURL)
 	}
-	if present := (&Machine{Node: n}).loggedMembers(t.Context()); len(present) != 1 {
+	if present := (Files{Node: n}).loggedMembers(t.Context()); len(present) != 1 {
 		t.Errorf("got the present members %+v, want only the first", present)
 	}
 }

@@ -1,4 +1,4 @@
-package damage
+package local
 
 import (
 	"context"
@@ -8,13 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/datadir/wal"
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
@@ -40,14 +39,14 @@ func Mismatch(ctx context.Context, dir string, l *wal.Log, wait time.Duration) (
 	return nil
 }
 
-// Examine looks into the data directory of a node, unless its etcd runs.
-func Examine(ctx context.Context, a *app.App, node distro.Node) (data diagnosis.Data) {
-	if node.DataDir == "" || InUse(node.DataDir) {
+// Inspect looks into the data directory, unless etcd runs.
+func (f Files) Inspect(ctx context.Context) (data diagnosis.Data) {
+	if f.DataDir == "" || datadir.IsInUse(f.data().Database()) {
 		return data
 	}
-	defer a.Waiting(0, "the check of %s", node.DataDir)()
-	parts, source := datadir.At(node.DataDir), rescue.Source{Path: node.DataDir, WALDir: node.WALDir}
-	l, err := wal.Read(ctx, parts.WAL(node.WALDir))
+	defer progress.Waiting(ctx, "the check of "+f.DataDir)()
+	parts, source := f.data(), rescue.Source{Path: f.DataDir, WALDir: f.WALDir}
+	l, err := wal.Read(ctx, parts.WAL(f.WALDir))
 	if err == nil {
 		defer l.Close()
 	}
@@ -64,12 +63,12 @@ func Examine(ctx context.Context, a *app.App, node distro.Node) (data diagnosis.
 	case len(found) > 0:
 		faults = []string{found[0].Path + ": " + found[0].What}
 	case err == nil:
-		faults = Mismatch(ctx, node.DataDir, l, time.Millisecond)
-	case hasNoWAL && node.Operable(): // otherwise --wal-dir may be unknown
-		faults, source.WALDir = []string{"it has a database, but no WAL in " + parts.WAL(node.WALDir)}, ""
+		faults = Mismatch(ctx, f.DataDir, l, time.Millisecond)
+	case hasNoWAL && f.Operable(): // otherwise --wal-dir may be unknown
+		faults, source.WALDir = []string{"it has a database, but no WAL in " + parts.WAL(f.WALDir)}, ""
 	}
-	if len(faults) > 0 && !InUse(node.DataDir) {
-		data.Damage, data.Repair = faults[0], Advice(ctx, a, source)
+	if len(faults) > 0 && !datadir.IsInUse(f.data().Database()) {
+		data.Damage, data.Repair = faults[0], ToRepair(ctx, f.Node, f.Advice.Stop, source)
 	}
 	return data
 }

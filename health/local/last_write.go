@@ -1,24 +1,26 @@
-package node
+package local
 
 import (
 	"bytes"
 	"context"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/snapshot/continuation"
 )
 
-// missingWrite returns the revision of the last write in the data of this node if a cluster lacks it. It returns 0 if the
+// MissingWrite returns the revision of the last write in the data of this node if a cluster lacks it. It returns 0 if the
 // cluster has it, or if that cannot be told, as after a compaction.
 //
 // Neither the cluster ID nor the revision tells. A member that was behind, and has started with --force-new-cluster, keeps
 // the ID, and uses the same revisions for other writes.
-func (m *Machine) missingWrite(ctx context.Context, client *clientv3.Client) (revision int64) {
+func (f Files) MissingWrite(ctx context.Context, client continuation.Getter, timeout time.Duration) (revision int64) {
 	var last *mvccdb.Record
-	m.data().ReadDatabase(func(wreck *mvccdb.Wreck) {
+	f.data().ReadDatabase(func(wreck *mvccdb.Wreck) {
 		if len(wreck.Trees) > 0 {
 			last, _ = wreck.Trees[0].LastRecord(ctx) // damaged data tells nothing
 		}
@@ -26,22 +28,13 @@ func (m *Machine) missingWrite(ctx context.Context, client *clientv3.Client) (re
 	if last == nil {
 		return 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	then, err := client.Get(ctx, string(last.Key), clientv3.WithRev(last.Rev.Main))
 	if etcd.Is(err, rpctypes.ErrFutureRev) || (err == nil && !agrees(last, then)) {
 		return last.Rev.Main
 	}
 	return 0
-}
-
-// MissingWriteAt is missingWrite for the cluster at an endpoint.
-func (m *Machine) MissingWriteAt(ctx context.Context, endpoint string) (revision int64) {
-	_ = withClient(ctx, m.Client.At(endpoint), func(client *clientv3.Client) error { // without a client, it is unknown
-		revision = m.missingWrite(ctx, client)
-		return nil
-	})
-	return revision
 }
 
 // agrees reports whether a key was read as a record has left it.

@@ -1,4 +1,4 @@
-package node
+package local
 
 import (
 	"cmp"
@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/etcdkit/etcdkit/health/recovery"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -19,14 +21,14 @@ import (
 
 // memberLog is what the raft snapshots and the WAL of a member say about the members of its cluster.
 type memberLog struct {
-	byID    map[uint64]Peer // also has the members that were removed
+	byID    map[uint64]recovery.Peer // also has the members that were removed
 	removed []uint64
 }
 
-func newMemberLog() *memberLog { return &memberLog{byID: map[uint64]Peer{}} }
+func newMemberLog() *memberLog { return &memberLog{byID: map[uint64]recovery.Peer{}} }
 
 // members returns all members in the order of their IDs.
-func (l *memberLog) members() (all []Peer) {
+func (l *memberLog) members() (all []recovery.Peer) {
 	for _, id := range slices.Sorted(maps.Keys(l.byID)) {
 		member := l.byID[id]
 		member.ID = id
@@ -83,28 +85,28 @@ func (l *memberLog) addWAL(wal *wal.Log) {
 
 func (l *memberLog) addChange(change *raftpb.ConfChange) {
 	id := change.GetNodeId()
-	var changed Peer
+	var changed recovery.Peer
 	switch {
 	case change.GetType() == raftpb.ConfChangeRemoveNode:
 		l.removed = append(l.removed, id)
 	case json.Unmarshal(change.GetContext(), &changed) == nil && len(changed.PeerURLs) > 0:
-		l.byID[id] = Peer{Name: cmp.Or(changed.Name, l.byID[id].Name), PeerURLs: changed.PeerURLs}
+		l.byID[id] = recovery.Peer{Name: cmp.Or(changed.Name, l.byID[id].Name), PeerURLs: changed.PeerURLs}
 	}
 }
 
 // newestRaftSnapshot returns the members in the newest raft snapshot of this node.
-func (m *Machine) newestRaftSnapshot() *memberLog {
+func (f Files) newestRaftSnapshot() *memberLog {
 	log := newMemberLog()
-	if files, _ := m.data().RaftSnapshots(); len(files) > 0 { // they may be gone, too
+	if files, _ := f.data().RaftSnapshots(); len(files) > 0 { // they may be gone, too
 		log.addRaftSnapshot(files[len(files)-1])
 	}
 	return log
 }
 
 // loggedMembers returns the present members according to the newest raft snapshot and the WAL, for a database that is destroyed.
-func (m *Machine) loggedMembers(ctx context.Context) (members []mvccdb.Member) {
-	log := m.newestRaftSnapshot()
-	if wal, err := wal.Read(ctx, m.data().WAL(m.WALDir)); err == nil {
+func (f Files) loggedMembers(ctx context.Context) (members []mvccdb.Member) {
+	log := f.newestRaftSnapshot()
+	if wal, err := wal.Read(ctx, f.data().WAL(f.WALDir)); err == nil {
 		defer wal.Close()
 		log.addWAL(wal)
 	}
@@ -116,18 +118,18 @@ func (m *Machine) loggedMembers(ctx context.Context) (members []mvccdb.Member) {
 	return members
 }
 
-// recentMembers returns the members that one generation of the data has had lately, also those that were removed.
+// RecentMembers returns the members that one generation of the data has had lately, also those that were removed.
 //
 // The database keeps only the ID of a removed member, but the operator can restore a cluster on its machine. Its name
 // and address stay in the raft snapshots, of which etcd keeps five. A young or quiet cluster has none yet, and has
 // them in its WAL. Only the newest file of the WAL is read, because health asks for this list, too.
-func (m *Machine) recentMembers(ctx context.Context, dir datadir.Dir) []Peer {
+func (f Files) RecentMembers(ctx context.Context, dir datadir.Dir) []recovery.Peer {
 	log := newMemberLog()
 	snapshots, _ := dir.RaftSnapshots() // damaged data tells less
 	for _, path := range snapshots {
 		log.addRaftSnapshot(path)
 	}
-	if files, err := wal.Files(m.walOf(dir)); err == nil {
+	if files, err := wal.Files(f.walOf(dir)); err == nil {
 		if wal, err := wal.ReadFile(ctx, files[len(files)-1]); err == nil {
 			defer wal.Close()
 			log.addWAL(wal)
