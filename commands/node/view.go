@@ -84,7 +84,7 @@ func viewOf(m *node.Machine, p *node.Plan, source *sourceView, dryRun bool) node
 	v.next, v.besides = p.NextStep()
 	all := p.Next
 	if p.Undo != "" {
-		all = all.Or(hint.Step{Why: "on this node, to start it again", Command: p.Undo})
+		all = all.Or(hint.Step{Where: hint.On(hint.ThisNode), Why: "start it again", Command: p.Undo})
 	}
 	for _, step := range all {
 		v.Next = append(v.Next, nextView{step.Text(), step.Command, step.Or, step.If, step.Where, step.Chore})
