@@ -72,6 +72,7 @@ func TestLongACorrectRestoreOnATerminal(t *testing.T) {
 	cp3.link("del")
 	cp1.want(0, save)
 	cp1.refuses(rejoin, "!yet to join")
+	cp1.await(lenientHealth, "2 of 2 voters", "!"+cp3.address)
 	cp1.want(0, start, "!warning")
 	cp2.want(0, stop)
 	cp1.want(0, restore, "!warning", "!"+cp3.address)

@@ -46,7 +46,7 @@ func noteSecrets(a *app.App, results []*repository.Verification) {
 func describeKeysOfNode(a *app.App, v *repository.Verification) string {
 	config, isKnown := node.EncryptionOf(a.Machine, a.Node())
 	var missing []string
-	for _, key := range verify.KeysMissingIn(context.Background(), config, v) { // it asks no KMS, so it does not wait
+	for _, key := range verify.KeysMissingIn(context.Background(), config, v) { //nolint:forbidigo // it asks no KMS, so nothing waits
 		missing = append(missing, describeKey(key))
 	}
 	if !isKnown || missing == nil {
