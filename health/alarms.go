@@ -2,8 +2,8 @@ package health
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -39,16 +39,8 @@ func CorruptGone(facts Facts) []uint64 {
 	})
 }
 
-// ReplaceCommand returns the command that replaces the member with a new one on the same
-// machine, to append to an explanation. It contains the ID of the old member, because the new
-// one takes its name.
-func ReplaceCommand(m Member) string {
-	name := m.Name
-	if name == "" {
-		name = "NAME"
-	}
-	return hint.Command("etcdkit", "member", "replace", m.IDHex, "--name", name, "--peer-urls", strings.Join(m.PeerURLs, ","))
-}
+// ReplaceCommand returns the command of distro.ReplaceArgs, to append to an explanation.
+func ReplaceCommand(m Member) string { return hint.Command(distro.ReplaceArgs(m.inRoster())...) }
 
 // LocalOf returns the Doors.Local with which facts were gathered.
 func LocalOf(facts Facts) Local { return facts.local }

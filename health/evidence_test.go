@@ -47,11 +47,11 @@ func TestWhatAProblemSays(t *testing.T) {
 		}, "", "at revision 9: a 00000001 (compacted at 5), b 00000002 (compacted at 5)", "etcdkit check consistency"},
 		"a member with more data": {func(f *Facts) { f.Cluster.Hash = &Hashes{Result: HashesDiffer, Ahead: "b is at revision 10"} }, "", "differs: b is at revision 10", "etcdkit check consistency"},
 
-		"a silent member":                {silent(func(*Member) {}), "b", "no answer at http://b:2379: connection refused", "etcdkit member replace 0000000000000002 --name b"},
-		"one that this host can see":     {silent(func(m *Member) { m.FromList, m.cause = true, causeRefused }), "b", "no answer at http://b:2379: connection refused", "start etcd on the host of b\n"},
+		"a silent member":                {silent(func(*Member) {}), "b", "no answer at http://b:2379: connection refused", "check the etcd log"},
+		"one that this host can see":     {silent(func(m *Member) { m.FromList, m.cause = true, causeRefused }), "b", "no answer at http://b:2379: connection refused", "start etcd there"},
 		"one that this host may not see": {silent(func(m *Member) { m.FromList, m.Error, m.cause = true, "it does not respond", causeSilent }), "b", "http://b:2379 does not respond", "use another host or other --endpoints"},
-		"one that was never started":     {silent(func(m *Member) { m.ClientURLs, m.Error = nil, "not started" }), "b", "not started", "etcdkit member remove 0000000000000002"},
-		"a learner that is being added":  {silent(func(m *Member) { m.ClientURLs, m.PeerURLs, m.Learner = nil, []string{"http://b:2380"}, true }), "b", "is being added at http://b:2380", "etcdkit member promote 0000000000000002 --wait"},
+		"one that was never started":     {silent(func(m *Member) { m.ClientURLs, m.Error = nil, "not started" }), "b", "not started", "start etcd there"},
+		"a learner that is being added":  {silent(func(m *Member) { m.ClientURLs, m.PeerURLs, m.Learner = nil, []string{"http://b:2380"}, true }), "b", "is being added at http://b:2380", "start etcd there"},
 		"a replacement that has not started": {func(f *Facts) {
 			silent(func(m *Member) { m.ClientURLs, m.PeerURLs, m.Learner = nil, []string{"http://b:2380"}, true })(f)
 			f.Cluster.Replacing = []Replacement{{OldID: "1", OldName: "a", Name: "d", PeerURLs: []string{"http://b:2380"}}}

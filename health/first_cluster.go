@@ -191,7 +191,7 @@ func (j *judge) sameCluster() {
 func (j *judge) lostRevisions(first *firstCluster) {
 	again := hint.Steps{{If: "the data is back, or if you have restored the cluster", Why: "start this command again"}}
 	find := distro.AfterDataLoss(hint.Step{
-		If: distro.AllDataIsLost, Why: `stop the members, and restore a backup; see "Quorum is lost" in`, Command: recoveryHelp,
+		If: distro.AllDataIsLost, Why: `stop the members, and restore a backup; see "Quorum is lost" in`, Command: "etcdkit help recovery",
 	})
 	if first.latest < first.revision {
 		j.advise(Critical, "", problem.DataLost, find.Or(again...), "DATA WAS LOST: the revision went back from %d to %d", first.revision, first.fellTo)

@@ -35,6 +35,8 @@ type Doors struct {
 	Dial func(ctx context.Context, endpoint string) (Client, error)
 	// LogsIn means that Dial logs in with a password, which etcd answers only with quorum.
 	LogsIn bool
+	// IsLeaderless, if set, reports whether the member at an endpoint says without a login that it has no leader.
+	IsLeaderless func(ctx context.Context, endpoint string) bool
 	// Final, if set, reports whether an error of Dial is unrelated to the member, for
 	// example a refusal by the caller. Such an error ends the gathering.
 	Final func(err error) bool

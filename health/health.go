@@ -218,13 +218,14 @@ type Member struct {
 
 	LoginFailed   bool `json:"-"` // etcd has refused the user name or password
 	MayAwaitLogin bool `json:"-"` // it is silent, perhaps only because the login waits for quorum
+	IsLeaderless  bool `json:"-"` // it has not answered the login, and has said without one that it has no leader
 
 	label string // replaces a name that several members share
 	hint  string // next step for Error, "" if unknown
 	cause cause  // of Error
 
 	second  *recovery.Sighting // another cluster at its address, or nil
-	awaited *recovery.Wait     // nil unless it waits, and has named its peers
+	awaited *recovery.Wait     // nil unless it waits or is leaderless, and has named its peers
 
 	wasLeader   bool // it lost the leadership during the check
 	hidesCutOff bool // a member without a leader has answered through this load balancer

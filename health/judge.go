@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -83,17 +84,13 @@ func (j *judge) advise(s Severity, member string, code problem.Code, steps hint.
 	j.problems = append(j.problems, found.WithSteps(steps...))
 }
 
-// offer is find for a critical problem with ways.
-func (j *judge) offer(member string, code problem.Code, ways hint.Ways, evidence string, args ...any) {
-	j.find(Critical, member, code, "", evidence, args...)
-	j.problems[len(j.problems)-1].Advice = ways
-}
-
 func (j *judge) gap(member string, c Kind, reason string) {
 	j.facts.Gaps = append(j.facts.Gaps, Gap{Member: member, Check: c, Reason: reason})
 }
 
 // Judge returns the report on the facts. The same facts always give the same report.
+//
+// For members that are down or in another cluster, its advice only names the goal. The table of package recovery has the steps.
 func Judge(facts Facts, opts Options) Report {
 	j := &judge{facts: facts, opts: opts, limits: opts.Limits.orDefaults(), problems: []Problem{}}
 	j.facts.Gaps = slices.Clone(facts.Gaps)
@@ -159,7 +156,7 @@ func (r *Report) Conclude() {
 	lacksEvidence := slices.ContainsFunc(r.Gaps, func(g Gap) bool { return g.Required })
 	hasOnlyLearners := VotingOf(r.Members).Voters > 0 && !r.VoterAnswered() && j.askedAll() // a learner proves no quorum
 	switch {
-	case !j.answered():
+	case !j.answered() && !slices.ContainsFunc(r.Members, func(m Member) bool { return m.IsLeaderless }):
 		r.Verdict = Unknown
 	case worst == Critical:
 		r.Verdict = Unhealthy
@@ -170,6 +167,22 @@ func (r *Report) Conclude() {
 	default:
 		r.Verdict = Healthy
 	}
+}
+
+// lostQuorum reports a cluster that has no quorum.
+func (j *judge) lostQuorum() {
+	why, next := LostQuorum(j.facts)
+	if why == "" {
+		return
+	}
+	j.lost = true
+	hasReplaced := func(s recovery.Sighting) bool {
+		return s.Status != nil && slices.Contains(s.Status.Replaces, j.facts.Cluster.IDHex)
+	}
+	if slices.ContainsFunc(j.facts.rivals(), hasReplaced) { // to start the other nodes would not bring them back
+		why, next = why+"; a restore has replaced this cluster", splitNext
+	}
+	j.find(Critical, "", problem.QuorumLost, next, "%s", why)
 }
 
 func (j *judge) leader() {

@@ -6,12 +6,12 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/health/problem"
-	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // loginNext is the next step for a silent member if no login has succeeded. It may be the last member that runs.
-const loginNext = "a login needs quorum, so this member may only be waiting for the others: start those first. " +
-	"To see whether it runs, check the health without a user and a password"
+const loginNext = "a login needs quorum, so this member may only be waiting for the others: start those first"
+
+const startNext = "start etcd there"
 
 // startingNext is the next step for a silent member while others are stopped.
 const startingNext = "start the other members first: after a start, etcd answers no client until it has quorum"
@@ -56,6 +56,10 @@ func (j *judge) reach() {
 			j.secondCluster(m)
 		case m.LoopbackOnly:
 			j.loopbackOnly(m)
+		case m.IsLeaderless && j.lost:
+		case m.IsLeaderless:
+			j.find(Critical, m.Label(), problem.NoLeader, "if most members are down, start them; otherwise, "+cutOffNext,
+				"the member has no leader, so it accepts no login: quorum is lost, or it is cut off")
 		case m.Waiting:
 			j.waiting(m)
 		case m.Reachable:
@@ -74,7 +78,7 @@ func (j *judge) reach() {
 		case len(m.OtherAnswers) > 0:
 			o, next := m.OtherAnswers[0], "give the member its own client URL (--advertise-client-urls); until then, pass its address with --endpoints"
 			if o.ClusterIDHex != "" && o.ClusterIDHex != j.facts.Cluster.IDHex {
-				next = "clients of this URL use ANOTHER CLUSTER: if the member was started with an empty disk, " + j.secondClusterNext(m) + "\notherwise, " + next
+				next = "clients of this URL use ANOTHER CLUSTER: if the member was restored, or started with an empty disk, " + splitNext + "\notherwise, " + next
 			}
 			j.find(Critical, m.Label(), problem.OtherMemberAnswers, next,
 				"not seen: at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))
@@ -100,6 +104,18 @@ func (j *judge) reach() {
 	}
 }
 
+// missing reports a member of the member list that does not answer.
+func (j *judge) missing(m Member) {
+	next := m.advice()
+	switch seemsDown := m.refused() && !(j.facts.mayBeHidden(m) && MayLive(j.facts, m)); {
+	case seemsDown:
+		next = startNext
+	case j.facts.mayBeHidden(m):
+		next += "\nif only this host cannot reach the advertised URL, use another host or other --endpoints"
+	}
+	j.find(Warning, m.Label(), problem.NoAnswer, next, "%s", noAnswer(m))
+}
+
 // noAnswer says where a member does not answer, and why. It avoids reporting the missing answer twice.
 func noAnswer(m Member) string {
 	switch {
@@ -111,34 +127,6 @@ func noAnswer(m Member) string {
 		return "login refused at " + m.Endpoint + ": " + m.Error
 	}
 	return "no answer at " + m.Endpoint + ": " + m.Error
-}
-
-// startNext returns the next step for a member in the member list that does not answer.
-func (j *judge) startNext(m Member) string {
-	switch {
-	case !m.refused():
-		return m.advice()
-	case j.mayLackQuorum(): // the same for all members, so that they are one entry
-		return "start etcd there" + j.facts.local.startCommand()
-	}
-	return "start etcd on the host of " + m.Label() + j.facts.local.startCommand()
-}
-
-// startCommand ends an instruction to start etcd.
-func (l Local) startCommand() string {
-	if l.Node.Advice.Start == "" {
-		return ""
-	}
-	return ":\n" + hint.Indent + l.Node.Advice.Start
-}
-
-// unlessLost returns a next step, and its alternative that changes the members. Without quorum,
-// etcd refuses such a change.
-func (j *judge) unlessLost(next, alternative string) string {
-	if j.mayLackQuorum() {
-		return next
-	}
-	return next + alternative
 }
 
 // mayLackQuorum reports whether quorum is lost, or no voter has answered all requests.

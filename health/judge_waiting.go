@@ -78,10 +78,7 @@ func (j *judge) waitingAmongPeers(m Member) {
 
 // waitingUnasked reports a waiting member that has not told this host who its peers are.
 func (j *judge) waitingUnasked(m Member) {
-	isSilentPeer := func(other Member) bool {
-		runs := other.Life().Seen || other.Waiting
-		return other.Asked() && !runs
-	}
+	isSilentPeer := func(other Member) bool { return other.Asked() && !other.Runs() }
 	switch listed := j.facts.Listed(); {
 	case len(listed) == 0:
 		j.find(Warning, m.Label(), problem.ServesNoClients, "if a majority of the members is stopped, "+startingNext+"\nif they run, "+peersNext+"\n"+connectionsNext,
@@ -95,11 +92,8 @@ func (j *judge) waitingUnasked(m Member) {
 
 // silentPeersNext returns the next step for a waiting member, of whose peers at least one is silent.
 func (j *judge) silentPeersNext() string {
-	switch {
-	case j.facts.Cluster.Voters == 0:
-		return startingNext + "\nif they run, " + peersNext
-	case running(j.facts.Members) < j.facts.Cluster.Quorum:
-		return startingNext
+	if ReadsServed(j.facts) {
+		return peersNext + "; a restart does not help"
 	}
-	return peersNext + "; a restart does not help"
+	return startingNext + "\nif they run, " + peersNext
 }

@@ -12,11 +12,15 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // This file reports other clusters on the nodes of this one. Package recovery asks the nodes, and compares their answers.
+
+const splitNext = `see "There are two clusters" in:` + "\n" + hint.Indent + "etcdkit help recovery"
 
 // asksPeers reports whether a check uses the peer URLs.
 func (d Doors) asksPeers() bool { return d.AskPeer != nil && d.Handshake != nil && d.Knock != nil }
@@ -143,9 +147,9 @@ func (j *judge) formerPeers() {
 		case j.facts.isTwin(seen): // see ownCluster
 		case isRival(seen, own) && slices.ContainsFunc(j.facts.former[:i], isSameRival): // it has been reported
 		case isRival(seen, own) && j.facts.hasLeftBehind(seen):
-			j.offer("", problem.AnotherCluster, j.split().Ways(), "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", url, cluster)
+			j.find(Critical, "", problem.AnotherCluster, splitNext, "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", url, cluster)
 		case isRival(seen, own):
-			j.offer("", problem.AnotherCluster, j.split().Ways(), "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", url, cluster)
+			j.find(Critical, "", problem.AnotherCluster, splitNext, "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", url, cluster)
 		case !seen.IsAmong(j.facts.past.Peers): // any host can connect to the peer port
 		case seen.State == recovery.Hangs: // a retired machine stays off forever, so that is no gap
 			j.gap("", KindQuorum, "whether another cluster runs at "+url+": this former peer did not answer in time")
@@ -157,7 +161,7 @@ func (j *judge) formerPeers() {
 
 // secondCluster reports another cluster at the address of a member.
 func (j *judge) secondCluster(m Member) {
-	j.offer(m.Label(), problem.AnotherCluster, j.split().Ways(),
+	j.find(Critical, m.Label(), problem.AnotherCluster, splitNext,
 		"ANOTHER CLUSTER answers at %s, the address of this member: %s", m.second.URL, describe(*m.second, j.facts.Cluster.ID))
 }
 
@@ -177,9 +181,60 @@ func describe(seen recovery.Sighting, known uint64) string {
 
 // revisionsBeside returns the revisions of both clusters as the end of a sentence, or "" if they are unknown.
 func (j *judge) revisionsBeside(seen recovery.Sighting) string {
-	own := j.ownSide().Revision()
+	var own int64
+	for _, m := range j.facts.Listed() {
+		own = max(own, cmp.Or(m.Status, &Status{}).Revision)
+	}
 	if own == 0 || seen.Status == nil {
 		return ""
 	}
 	return fmt.Sprintf("; its revision is %d, and this node's is %d", seen.Status.Revision, own)
+}
+
+// whyAlone returns the evidence that the member of this node was configured for a cluster only after its first start, or "".
+//
+// The default ID and an --initial-cluster with further members are not enough: a cluster that has grown from such a
+// member, and was then shrunk to it on purpose, has both.
+func (f Facts) whyAlone(m Member) string {
+	isOnlyMember := m.Listed && len(f.Listed()) == 1
+	if !isOnlyMember {
+		return ""
+	}
+	var twins []string
+	for _, peer := range f.former {
+		if f.isTwin(peer) {
+			twins = append(twins, peer.URL)
+		}
+	}
+	if len(twins) > 0 {
+		return "it first started with etcd's defaults, so it ignores --initial-cluster; another etcd with the same IDs answers at " + oneLine(strings.Join(twins, ", "))
+	}
+	peers := f.local.Node.ConfiguredPeers()
+	isMeantForCluster := len(peers) > 0 && !strings.Contains(f.local.Node.InitialCluster, etcd.DefaultPeerURL)
+	if isMeantForCluster && f.local.serves(m) && m.hasDefaultPeerURL() {
+		return "it first started with the default peer URL " + etcd.DefaultPeerURL + ", so it ignores --initial-cluster, which names " +
+			oneLine(strings.Join(etcd.Shown(peers), ", "))
+	}
+	return ""
+}
+
+func (m Member) hasDefaultPeerURL() bool {
+	return slices.Equal(m.PeerURLs, []string{etcd.DefaultPeerURL})
+}
+
+// ownCluster reports a member that has begun a cluster of its own by accident.
+func (j *judge) ownCluster() {
+	rivals := j.facts.rivals()
+	if slices.ContainsFunc(rivals, func(s recovery.Sighting) bool { return !j.facts.isTwin(s) }) { // the steps that end the split include the peer URL
+		return
+	}
+	severity := Warning
+	if wasRestored := j.facts.local.Node.Etcd.Manager == distro.Kubelet; wasRestored && len(rivals) > 0 { // only a package starts etcd before it has any settings
+		severity = Critical
+	}
+	for _, m := range j.facts.Members {
+		if why := j.facts.whyAlone(m); why != "" {
+			j.find(severity, m.Label(), problem.OwnCluster, splitNext, "this etcd is a cluster of its own: %s", why)
+		}
+	}
 }

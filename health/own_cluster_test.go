@@ -18,11 +18,11 @@ func TestAClusterOfItsOwn(t *testing.T) {
 	for name, tc := range map[string]struct {
 		id             uint64
 		stored, listed string // the peer URL of that ID here, and according to the etcd at b, which is silent without one
-		want           string // in the next step of the only problem; "" for no problem
+		want           string // in the evidence of the only problem; "" for no problem
 	}{
-		"the default peer URL":             {byDefault, local, "", "only on the chosen node, correct the peer URL:\n  etcdkit member update"},
-		"updated on each node":             {byDefault, atA, atB, "choose the ONE node"},
-		"updated only here":                {byDefault, atA, local, "choose the ONE node"},
+		"the default peer URL":             {byDefault, local, "", "the default peer URL"},
+		"updated on each node":             {byDefault, atA, atB, "another etcd with the same IDs"},
+		"updated only here":                {byDefault, atA, local, "another etcd with the same IDs"},
 		"shrunk to this member":            {byDefault, atA, "", ""},
 		"restored as one member":           {5, atA, "", ""},
 		"b is another address of this one": {byDefault, atA, atA, ""},
@@ -46,7 +46,7 @@ func TestAClusterOfItsOwn(t *testing.T) {
 		case tc.want == "" && len(got) == 0:
 		case tc.want == "", len(got) != 1:
 			t.Errorf("%s: got %+v", name, got)
-		case !strings.Contains(got[0].Evidence, "a cluster of its own"), !strings.Contains(got[0].Advice.String(), tc.want):
+		case !strings.Contains(got[0].Evidence, "a cluster of its own"), !strings.Contains(got[0].Evidence, tc.want):
 			t.Errorf("%s: got %+v, want %q", name, got, tc.want)
 		}
 	}

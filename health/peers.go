@@ -141,16 +141,6 @@ func (p *probe) newPeerURL(ctx context.Context, doors Doors, old string, failure
 	return ""
 }
 
-// running counts the voters whose process is known to run.
-func running(members []Member) (n int) {
-	for _, m := range members {
-		if m.Listed && !m.Learner && (m.Life().Seen || m.Waiting) {
-			n++
-		}
-	}
-	return n
-}
-
 // isCutOff reports whether the members with metrics all lack a connection to a member. Unlike a
 // connection from this host, that does not depend on a firewall around the cluster.
 func (j *judge) isCutOff(m Member) (cutOff bool) {
@@ -226,10 +216,6 @@ func (j *judge) toRepairPeerURL(m Member, peer Peer) hint.Steps {
 // listedURLsNext is the next step without quorum, if members serve their peers at other URLs than the listed ones.
 const listedURLsNext = "on each member, give --listen-peer-urls the scheme and the address that the member list has, keep the certificates, and restart etcd\n" +
 	"when the cluster has quorum, change one member at a time: first its peer URL with \"member update\", and then its settings"
-
-func updateCommand(m Member, peerURL string) string {
-	return hint.Command("etcdkit", "member", "update", m.IDHex, "--peer-urls", peerURL)
-}
 
 // peerCerts judges whether the other members can accept the peer certificate of a member. Flags
 // that this host cannot see may excuse each fault, so they are warnings only while replication fails.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/health/recovery"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -96,8 +97,11 @@ func AliveFirst(facts Facts) string {
 // cluster has quorum, or may have it: if a read succeeded, if not all voters were asked, or if
 // no voter answered.
 func LostQuorum(facts Facts) (why, next string) {
-	var silent, waiting []string
-	action := "start"
+	if why := lostBehindLogin(facts); why != "" {
+		return why, "start the other members; a login needs quorum"
+	}
+	var silent, waiting, seen []string
+	action, mayRun := "start", 0
 	failed := false // a voter answered, but cannot serve
 	for _, m := range facts.Members {
 		switch life := m.Life(); {
@@ -105,13 +109,14 @@ func LostQuorum(facts Facts) (why, next string) {
 			return "", ""
 		case !m.Listed || m.Learner || life.Alive:
 		case life.Seen:
+			seen = append(seen, m.Label())
 			failed = failed || (m.Reads != nil && m.Reads.Error != "") || (m.Status != nil && m.Status.LeaderID == 0)
 		case m.Waiting:
 			waiting = append(waiting, m.Label())
 		default:
 			silent = append(silent, m.Label())
 			if !m.refused() { // the process may exist, but hang
-				action = "start or resume"
+				action, mayRun = "start or resume", mayRun+1
 			}
 		}
 	}
@@ -125,14 +130,18 @@ func LostQuorum(facts Facts) (why, next string) {
 	case !failed || ReadsServed(facts):
 		return "", ""
 	case answering < v.Quorum():
-		why = fmt.Sprintf("quorum is lost: %d of %d voters %s, %d are needed", answering, v.Voters, verb, v.Quorum())
+		why = "quorum is lost"
+		if mayRun >= v.Quorum() && slices.ContainsFunc(facts.Listed(), Member.hangs) {
+			why += ", or the others are cut off from " + strings.Join(seen, ", ")
+		}
+		why += fmt.Sprintf(": %d of %d voters %s, %d are needed", answering, v.Voters, verb, v.Quorum())
 		for _, m := range facts.Listed() {
 			if next := facts.handshakeNext(m); next != "" && !m.Learner {
 				return why, next
 			}
 		}
 		if missing := v.Quorum() - answering - len(waiting); missing > 0 {
-			return why, action + " etcd on " + neededVoters(silent, missing) + restoreNext(facts)
+			return why, action + " etcd on " + neededVoters(silent, missing) + "\nif that is impossible, see \"Quorum is lost\" in:" + hint.Topic("recovery")
 		}
 		return why, "etcd runs on " + neededVoters(waiting, len(waiting)) + ", but cannot join: " + joinNext(facts, peersNext)
 	case LeaderID(facts.Members) == 0:
@@ -143,6 +152,24 @@ func LostQuorum(facts Facts) (why, next string) {
 		return fmt.Sprintf("the cluster has no leader: %d of %d voters %s, but cannot elect one", answering, v.Voters, verb), next
 	}
 	return "", ""
+}
+
+// lostBehindLogin is LostQuorum for members that accept no login without a leader. Their peer ports show who runs.
+func lostBehindLogin(facts Facts) (why string) {
+	i := slices.IndexFunc(facts.Members, func(m Member) bool { return m.IsLeaderless && m.awaited != nil })
+	if i < 0 || facts.VoterAnswered() {
+		return ""
+	}
+	var v Voting // it counts each voter that may run as alive
+	for _, seen := range facts.Members[i].awaited.Survey {
+		if !seen.Learner {
+			v = v.With(seen.State != recovery.Stopped && seen.State != recovery.Off)
+		}
+	}
+	if v.Serves() {
+		return ""
+	}
+	return fmt.Sprintf("quorum is lost: no leader, and etcd runs on %d of %d voters, but %d are needed", v.Alive, v.Voters, v.Quorum())
 }
 
 // joinNext returns the next step for voters that run, but form no quorum: the repair of their peer URLs if that is
@@ -197,22 +224,4 @@ func neededVoters(silent []string, needed int) string {
 		return some + " and " + silent[last]
 	}
 	return fmt.Sprintf("%d of %s and %s", needed, some, silent[last])
-}
-
-// restoreNext returns the next step if too many voters cannot be started again.
-func restoreNext(facts Facts) string {
-	command := []string{"etcdkit", "db", "rank"}
-	for _, m := range facts.Members {
-		if m.Listed && !m.Learner {
-			command = append(command, m.Label())
-		}
-	}
-	slices.Sort(command[3:])
-	restore := ""
-	if node := facts.local.Node; node.Operable() {
-		restore = "\nthen restore on the node with the best data; " + node.ToRestore(node.DataDir).String()
-	}
-	return "\nif that is impossible, see \"Quorum is lost\" in:" + hint.Topic("recovery") +
-		"\nto find the best data directory, stop etcd everywhere, copy each directory to a directory with the name of its member, and run:" +
-		hint.Command(command...) + restore
 }

@@ -82,9 +82,8 @@ func (j *judge) neverStarted(m Member) {
 		j.find(Warning, m.Label(), problem.NeverStarted, "start etcd there; the replacement then continues. If its command was interrupted, resume it:"+r.ResumeCommand(),
 			"%s is being added at %s to replace %s, and has never started", r.Name, where, r.OldName)
 	case m.Learner:
-		j.find(Warning, m.Label(), problem.NeverStarted, j.unlessLost("start etcd there", ", and give it a vote when it has caught up:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")),
-			"this learner is being added at %s, and has never started", where)
+		j.find(Warning, m.Label(), problem.NeverStarted, startNext, "this learner is being added at %s, and has never started", where)
 	default:
-		j.find(Warning, m.Label(), problem.NeverStarted, j.unlessLost("start the member", ", or remove it:"+removeCommand(m)), "%s", m.Error)
+		j.find(Warning, m.Label(), problem.NeverStarted, startNext, "%s", m.Error)
 	}
 }

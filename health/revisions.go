@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // divergence is the evidence that members have applied the same entries with different results.
@@ -65,7 +66,7 @@ func (j *judge) revisions() {
 	for _, m := range j.facts.Listed() {
 		next := compareNext
 		if m.Learner { // it returns no hash
-			next = "do not give it a vote; remove it:" + removeCommand(m)
+			next = "do not give it a vote; remove it:" + hint.Command("etcdkit", "member", "remove", m.IDHex)
 		}
 		if revision := d.revisions[m.ID]; revision != 0 && revision != agreed {
 			j.find(Critical, m.Label(), problem.DataDiffers, next, "its data differs: it is at revision %d and the majority at %d, although they have applied the same entries", revision, agreed)

@@ -30,14 +30,14 @@ func TestTheFirstAdviceForAMemberThatIsAlone(t *testing.T) {
 		isSure bool
 		saves  uint64
 	}{
-		"the others have a leader":       {peers: "b", status: led, stops: "a", saves: own},
-		"a majority runs":                {peers: "b c", stops: "a", saves: own},
+		"the others have a leader":       {peers: "b", status: led, stops: "this node", saves: own},
+		"a majority runs":                {peers: "b c", stops: "this node", saves: own},
 		"a majority runs without leader": {peers: "b c", status: leaderless, stops: "b, c", saves: other},
 		"only one other runs":            {peers: "b", stops: "b"},
 		"restored on this node":          {peers: "b c", status: led, restoredHere: true, stops: "b, c", isSure: true, saves: other},
 		"joined a restored cluster":      {peers: "b c", status: led, ownReplaces: ids(other), stops: "b, c", isSure: true, saves: other},
-		"restored again elsewhere":       {peers: "b", status: led, restoredHere: true, otherReplaces: ids(own), stops: "a", isSure: true, saves: own},
-		"both sides were restored":       {peers: "b", status: led, restoredHere: true, otherReplaces: ids(third), stops: "a", saves: own},
+		"restored again elsewhere":       {peers: "b", status: led, restoredHere: true, otherReplaces: ids(own), stops: "this node", isSure: true, saves: own},
+		"both sides were restored":       {peers: "b", status: led, restoredHere: true, otherReplaces: ids(third), stops: "this node", saves: own},
 	} {
 		j := &judge{facts: Facts{Members: []Member{{Name: "a", Listed: true, Reachable: true, PeerURLs: []string{"https://a"}, Status: &Status{Revision: 5, LeaderID: 1}}}, replaces: tc.ownReplaces}}
 		j.facts.Cluster.ID = own
@@ -53,9 +53,10 @@ func TestTheFirstAdviceForAMemberThatIsAlone(t *testing.T) {
 			j.facts.past.Restored = own
 		}
 		j.formerPeers()
-		got := j.problems[0]
+		node := j.facts.local.Node
+		got := j.problems[0].WithAdvice(recovery.Advise(recovery.Picture{Node: node, Past: j.facts.past, Survey: j.facts.Survey([]string{"https://a"})})[0].Ways)
 		steps := got.Advice.Flat()
-		if (steps[0].If == distro.RestoreWasMeant) != tc.isSure || !strings.Contains(steps[0].Why, "will be lost") || strings.Contains(got.Advice.String(), "\nor, if ") == tc.isSure {
+		if (steps[0].If == distro.RestoreWasMeant) != tc.isSure || !strings.Contains(got.Advice.String(), "are lost") || strings.Contains(got.Advice.String(), "\nor, if ") == tc.isSure {
 			t.Errorf("%s: the advice is %q", name, got.Advice.String())
 		}
 		if tc.saves != 0 {

@@ -65,16 +65,3 @@ func (j *judge) spaceSteps(steps ...hint.Step) hint.Steps {
 	}
 	return steps
 }
-
-// replaceNext ends an instruction to replace a member.
-func (j *judge) replaceNext(m Member) string {
-	if node := j.facts.local.Node; node.ReplacesMembers() {
-		return "; " + node.ToReplace(m.Label()).String()
-	}
-	if slices.ContainsFunc(j.facts.Listed(), func(o Member) bool { return o.Learner && o.ID != m.ID }) {
-		return "; etcd accepts no second learner, so begin with its removal:" + removeCommand(m)
-	}
-	return ":" + ReplaceCommand(m)
-}
-
-func removeCommand(m Member) string { return hint.Command("etcdkit", "member", "remove", m.IDHex) }

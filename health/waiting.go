@@ -47,18 +47,19 @@ func (p *probe) isWaiting(ctx context.Context, doors Doors) bool {
 
 // addWait adds whom a silent member waits for.
 func (p *probe) addWait(ctx context.Context, doors Doors, opts Options) {
-	if !doors.asksPeers() || !p.hangs() {
+	p.IsLeaderless = p.MayAwaitLogin && !p.Waiting && doors.IsLeaderless != nil && doors.IsLeaderless(ctx, p.Endpoint)
+	if !doors.asksPeers() || (!p.hangs() && !p.IsLeaderless) {
 		return
 	}
 	ports := doors.ports(knockTimeout)
 	isUnknown := !p.Listed && (opts.Previous == nil || opts.Previous.first == nil)
-	if isUnknown && !p.servesPeers() {
+	if (isUnknown || p.IsLeaderless) && !p.servesPeers() {
 		if url, isFound := ports.PeerURLBeside(ctx, p.Endpoint); isFound {
 			p.Peers = append(p.Peers, Peer{URL: url, Answers: true})
 		}
 		p.Waiting = p.isWaiting(ctx, doors)
 	}
-	if p.Waiting && !p.hasMovedPeer() { // otherwise that is the cause
+	if (p.Waiting || p.IsLeaderless) && p.servesPeers() { // otherwise its peer URL has moved, or is unknown
 		p.awaited = ports.WaitAt(ctx, p.Peers[slices.IndexFunc(p.Peers, func(peer Peer) bool { return peer.Answers })].URL)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,12 +53,12 @@ func TestLongTheAdviceOfHealthWorksWhenItIsPrinted(t *testing.T) {
 	var text string
 	etcdtest.Until(t, "2 of 3 voters alive", func(context.Context) bool {
 		text = pty.Start(t, 80, clitest.Program(t, "etcdkit", endpoints, healthLine)).End()
-		return strings.Contains(text, "start etcd on the host of m2") && strings.Contains(text, "DEGRADED")
+		return strings.Contains(text, "on m2, start etcd") && strings.Contains(text, "DEGRADED")
 	})
 	replaced := false
 	for _, line := range commandsIn(text) {
-		if strings.Contains(line, "--watch") {
-			continue // runs until Ctrl-C
+		if line == "etcdkit health" {
+			continue // it is for the node of m2
 		}
 		replaced = replaced || strings.Contains(line, "member replace")
 		if out, err := paste(t, endpoints, t.TempDir(), line+" --dry-run"); err != nil || strings.Contains(line, "endpoints") {
@@ -73,28 +74,26 @@ func TestLongTheAdviceOfHealthWorksWhenItIsPrinted(t *testing.T) {
 		text = pty.Start(t, 80, clitest.Program(t, "etcdkit", endpoints, healthLine)).End()
 		return strings.Contains(text, "UNHEALTHY")
 	})
-	for _, want := range []string{"critical quorum is lost: 1 of 3 voters answers, 2 are needed\n", "next: start etcd on m2 or m3\n"} {
+	for _, want := range []string{"critical quorum is lost: 1 of 3 voters answers, 2 are needed\n", "next: on m2, m3, start etcd"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
 	dir := t.TempDir()
-	for _, m := range servers.Members {
-		if m.Name != "m1" { // a running etcd locks its directory
-			if err := os.CopyFS(filepath.Join(dir, m.Name), os.DirFS(m.DataDir)); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	if got := commandsIn(text); len(got) != 2 || got[0] != "etcdkit help recovery" || got[1] != "etcdkit db rank m1 m2 m3" {
-		t.Errorf("commands %q, want only those that work without quorum", got)
-	} else if out, _ := paste(t, endpoints, dir, got[1]); !strings.Contains(out, "etcdkit snapshot restore m") {
-		t.Errorf("%s:\n%s", got[1], out)
-	}
 	if out, err := paste(t, endpoints, dir, "etcdkit member remove m2 --command-timeout 10s"); err == nil || !strings.Contains(out, "quorum is lost: 1 of 3 voters answers") {
 		t.Errorf("a change without quorum: %v\n%s", err, out)
 	}
+	const plan = "etcdkit snapshot restore DATADIR --dry-run --data-dir DATADIR"
+	if got := commandsIn(text); !slices.Equal(got, []string{"etcdkit health", "etcdkit help recovery", plan}) {
+		t.Errorf("commands %q, want only those that work without quorum", got)
+	}
+	survivor := servers.Members[0]
+	survivor.Stop()
+	if out, err := paste(t, "", dir, strings.ReplaceAll(plan, "DATADIR", survivor.DataDir)); err != nil || strings.Count(out, "etcdkit snapshot restore ") < 3 {
+		t.Errorf("%s: %v\n%s", plan, err, out)
+	}
 
+	survivor.Launch()
 	servers.Members[2].Start()
 	etcdtest.Until(t, "quorum after the advice was followed", func(context.Context) bool {
 		out, err := clitest.Program(t, "etcdkit", endpoints, healthLine).Output()
@@ -141,4 +140,15 @@ func TestTheCommandsOfTopWorkWhenTheyArePasted(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "own")); err != nil {
 		t.Errorf("no backup in the repository of the context: %v", err)
 	}
+}
+
+// A member that is cut off sees the others as if they were paused.
+func TestLongMembersThatMayWorkAreNotStopped(t *testing.T) {
+	need.SecondTier(t)
+	p := newPatient(t)
+	for _, m := range p.Members[1:] {
+		m.Pause()
+		defer m.Resume()
+	}
+	p.finds("--command-timeout 2s", "quorum is lost, or the others are cut off from m1", "next: on m2, m3, find out whether etcd hangs", "!restore", "!stopped")
 }

@@ -307,7 +307,7 @@ func TestLongALoneMemberWaitsForItsPeers(t *testing.T) {
 	need.SecondTier(t)
 	onNode(t, reference.Etcd35, func(n *node) {
 		rancher("k3s", three)(n)
-		n.await(4, lenient, "waits for its peers since its start", "start the other members first", "!resume")
+		n.await(4, lenient, "waits for its peers since its start", "on n2, n3, start etcd", "systemctl start k3s", "!resume")
 	})
 }
 

@@ -251,7 +251,7 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 	if ctx.Err() != nil {
 		return report, context.Cause(ctx)
 	}
-	if err != nil && !examine.HasAnswer(report.Facts) {
+	if report.Verdict == health.Unknown && !examine.HasAnswer(report.Facts) {
 		err = explainNoAnswer(a, err)
 	}
 	if opts.upgrade.to != "" && len(report.Members) > 0 {

@@ -1,6 +1,7 @@
 package health_test
 
 import (
+	"context"
 	"io"
 	"os"
 	"path/filepath"
@@ -62,18 +63,18 @@ func TestFirstAttemptsGetOneErrorWithTheNextStep(t *testing.T) {
 	}
 }
 
-// The last member that runs cannot answer a login. It must not be restarted for that.
-func TestALoginWithoutQuorumIsExplained(t *testing.T) {
+// The last member that runs cannot answer a login, but tells without one that it has no leader.
+func TestALostQuorumIsUnhealthyBehindAPassword(t *testing.T) {
 	t.Parallel()
-	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
-	etcdtest.EnableAuth(t, etcdtest.Client(t, cluster.Endpoints()...), "pw")
-	endpoint := cluster.Endpoints()[0]
-	cluster.Members[1].Stop()
-	cluster.Members[2].Stop()
-	var out strings.Builder
-	line := []string{"etcdkit", "health", "--endpoints", endpoint, "--user", "root:pw", "--dial-timeout", "1s", "--command-timeout", "2s"}
-	commands.Main(t.Context(), line, clitest.NewEnv(t, line, &out, io.Discard))
-	if !strings.Contains(out.String(), "a login needs quorum") {
-		t.Error(out.String())
-	}
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	etcdtest.EnableAuth(t, etcdtest.Client(t, servers.Endpoints()...), "pw")
+	servers.Members[1].Stop()
+	servers.Members[2].Stop()
+	line := []string{"etcdkit", "health", "--endpoints", strings.Join(servers.Endpoints(), ","), "--user", "root:pw", "--dial-timeout", "2s", "--command-timeout", "3s"}
+	etcdtest.Until(t, "a bad verdict", func(ctx context.Context) bool {
+		var out strings.Builder
+		code := commands.Main(ctx, line, clitest.NewEnv(t, line, &out, io.Discard))
+		t.Logf("exit code %d:\n%s", code, &out)
+		return code == 3 && hasAll(out.String(), []string{"UNHEALTHY", "has no leader, so it accepts no login", "!without a user"})
+	})
 }

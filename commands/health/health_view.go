@@ -161,6 +161,8 @@ func healthSummary(r health.Report) string {
 	}
 	lost, _ := health.LostQuorum(r.Facts)
 	switch {
+	case lost != "" && !c.HasList():
+		return lost
 	case lost != "":
 		return fmt.Sprintf("cluster %s, %s", c.IDHex, lost)
 	case c.Voters > 0 && !c.HasList(), c.Voters > 0 && c.Answering == 0 && asked == len(r.Members) && !r.HasBalancer(): // nothing is known about quorum

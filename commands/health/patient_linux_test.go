@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,10 +64,11 @@ func (p *patient) finds(flags string, texts ...string) string {
 	return string(out)
 }
 
-// firstStep returns the first command of a check that has the texts, and has met no election.
+// firstStep returns the first command for this host of a check that has the texts, and has met no election.
 func (p *patient) firstStep(flags string, texts ...string) string {
 	p.t.Helper()
-	return commandsIn(p.finds(flags, append(texts, "etcdkit ", "!no leader", "!read failed")...))[0]
+	commands := commandsIn(p.finds(flags, append(texts, "etcdkit ", "!no leader", "!read failed")...))
+	return slices.DeleteFunc(commands, func(line string) bool { return line == "etcdkit health" })[0]
 }
 
 // recovers waits until the cluster is HEALTHY.

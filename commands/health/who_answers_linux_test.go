@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,5 +98,23 @@ func TestLongAStoppedPodBehindAServiceDegrades(t *testing.T) {
 		for _, more := range []string{"", " --endpoints https://10.0.0.3:2379", " --endpoints https://10.0.0.3:2379,https://localhost:9"} {
 			n.await(0, check+more, "DEGRADED", "n3: no answer at https://10.0.0.3:2379", "start etcd")
 		}
+	})
+}
+
+// At the usual ports, the peer port of the last member adds who is missing.
+func TestLongALostQuorumBehindAPasswordGetsTheUsualSteps(t *testing.T) {
+	need.SecondTier(t)
+	onNode(t, reference.Etcd37, func(n *node) {
+		var servers []*exec.Cmd
+		for i := 1; i <= 3; i++ {
+			servers = append(servers, n.etcd(fmt.Sprintf("--name=n%d --data-dir=/tmp/%[1]d --bcrypt-cost=4 --listen-client-urls=http://10.0.0.%[1]d:2379 --advertise-client-urls=http://10.0.0.%[1]d:2379"+
+				" --listen-peer-urls=http://10.0.0.%[1]d:2380 --initial-advertise-peer-urls=http://10.0.0.%[1]d:2380", i)+strings.ReplaceAll(three, "https", "http")))
+		}
+		const all = " --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"
+		n.await(0, "user add root:pw"+all)
+		n.want(0, "auth enable --yes"+all)
+		n.kill(servers[1])
+		n.kill(servers[2])
+		n.await(3, lenient+all+" --user root:pw", "UNHEALTHY: quorum is lost", "etcd runs on 1 of 3 voters", "next: on n2, n3, start etcd", "!--endpoints is correct")
 	})
 }

@@ -89,6 +89,7 @@ var namedAccidents = []struct {
 	{"manifest-copied", 3, (*incident).copyManifest},
 	{"kubelet-stopped", 3, (*incident).stopKubelet},
 	{"peer-port-closed", 3, (*incident).closePeerPort},
+	{"join-at-closed-peer-ports", 3, func(in *incident, _ *machine) { in.joinAtClosedPeerPorts(in.all[2]) }},
 }
 
 // TestLongRandomIncidents has one to three accidents, which a seed selects. The advice need not end them, but it must do no
@@ -490,9 +491,27 @@ func (in *incident) closePeerPort(m *machine) {
 	in.hasClosedPort = true
 }
 
-// dropAtPeerPort adds a firewall rule, which lets only the oracle through.
-func (m *machine) dropAtPeerPort() {
-	rules := "add table inet t; add chain inet t c { type filter hook input priority 0; }; add rule inet t c meta mark != " + strconv.Itoa(oracleMark) + " ip daddr " + m.address + " tcp dport 2380 drop"
+// joinAtClosedPeerPorts makes a machine a new member, which cannot connect to the others. They keep their own connections.
+func (in *incident) joinAtClosedPeerPorts(m *machine) {
+	in.removeMember(m)
+	in.look()
+	m.whileStopped(func() {
+		must(in.t, os.RemoveAll(m.dataDir()+"/member"))
+		must(in.t, in.changeMembers(func(ctx context.Context, client *clientv3.Client) error {
+			_, err := client.MemberAdd(ctx, []string{m.peerURL()})
+			return err
+		}))
+		for _, other := range in.all[:2] {
+			other.dropAtPeerPort("tcp flags & (syn | ack) == syn")
+		}
+	})
+	in.trace.event(m, "ACCIDENT: joins, but the peer ports of the others are closed")
+	in.hasLostData[m], in.hasClosedPort = true, true
+}
+
+// dropAtPeerPort adds a firewall rule, which lets only the oracle through. matches limit it to some packets.
+func (m *machine) dropAtPeerPort(matches ...string) {
+	rules := "add table inet t; add chain inet t c { type filter hook input priority 0; }; add rule inet t c meta mark != " + strconv.Itoa(oracleMark) + " ip daddr " + m.address + " tcp dport 2380 " + strings.Join(matches, " ") + " drop"
 	must(m.t, exec.Command(need.Program(m.t, "nft"), rules).Run())
 }
 

@@ -42,11 +42,11 @@ func (in *incident) wantReports(file, flags string, machines ...*machine) {
 			isSettled := report == previous
 			previous = report
 			if *rewrite {
-				return isSettled && (fitsOneScreen(report) || flags != "")
+				return isSettled && fitsOneScreen(report)
 			}
-			return (fitsOneScreen(report) || flags != "") && (isExample || strings.Contains(string(raw), heading(m)+report))
+			return fitsOneScreen(report) && (isExample || strings.Contains(string(raw), heading(m)+report))
 		})
-		if !fitsOneScreen(report) && flags == "" {
+		if !fitsOneScreen(report) {
 			in.t.Errorf("on %s, one fault must have one list of steps, and fit 24 lines:\n%s", m.name, report)
 		}
 		text += heading(m) + report

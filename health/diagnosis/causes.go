@@ -37,10 +37,45 @@ func newerData() Cause {
 	}
 }
 
+const replaceMember = "replace the member while the others have quorum"
+
+// The causes after which a member needs the data of its cluster.
+func lostData() []Cause {
+	return []Cause{
+		{[]string{etcdlog.MemberRemoved}, "the member was removed from its cluster", "if it should be a member, add it again without its old data", Facts.replace},
+		{[]string{"has already been bootstrapped"}, "the member has lost its data", "check that its disk is mounted; otherwise, " + replaceMember, Facts.replace},
+		{[]string{"Was the raft log corrupted, truncated, or lost?"}, "the member has lost entries that it had confirmed", replaceMember, Facts.replace},
+	}
+}
+
+func divergedData() Cause {
+	return Cause{
+		[]string{"found data inconsistency with peers"},
+		"the member's data differs from that of another member",
+		"compare the other members with health --hash; only if their data matches, " + replaceMember, Facts.compareAndReplace,
+	}
+}
+
+func failedJoin() []Cause {
+	return []Cause{
+		{
+			[]string{"error validating peerURLs"},
+			"--initial-cluster differs from the members of the cluster", "add this member to the cluster, and list exactly its members", Facts.join,
+		},
+		{
+			[]string{"cannot fetch cluster info from peer urls"},
+			"the new member reaches no other member", "check that the others run; then check the firewall, the peer certificates and --initial-cluster", Facts.reachPeers,
+		},
+	}
+}
+
+func (c Cause) isAmong(others ...Cause) bool {
+	return slices.ContainsFunc(others, func(other Cause) bool { return other.What == c.What })
+}
+
 // Causes returns the known causes. The first one that matches a message applies.
 func Causes() []Cause {
-	const replace = "replace the member while the others have quorum"
-	return []Cause{
+	return slices.Concat([]Cause{
 		fullDisk(),
 		{[]string{"read-only file system"}, "the disk is read-only", "look for disk errors with dmesg, and mount the disk for writing", Facts.thenStart},
 		noAccess(),
@@ -52,19 +87,13 @@ func Causes() []Cause {
 		{[]string{etcdlog.UnknownFlag}, "this version of etcd does not know a flag", "correct or remove the flag", Facts.dropFlag},
 		{[]string{"conflicting environment variable"}, "a setting is both a flag and a variable", "remove one of the two", Facts.edit},
 		newerData(),
-		{[]string{etcdlog.MemberRemoved}, "the member was removed from its cluster", "if it should be a member, add it again without its old data", Facts.replace},
-		{[]string{"has already been bootstrapped"}, "the member has lost its data", "check that its disk is mounted; otherwise, " + replace, Facts.replace},
-		{[]string{"Was the raft log corrupted, truncated, or lost?"}, "the member has lost entries that it had confirmed", replace, Facts.replace},
-		{
-			[]string{"found data inconsistency with peers"},
-			"the member's data differs from that of another member",
-			"compare the other members with health --hash; only if their data matches, " + replace, Facts.compareAndReplace,
-		},
+	}, lostData(), []Cause{
+		divergedData(),
 		{
 			[]string{"unmarshal should never fail"},
 			"etcd cannot decode a WAL entry, for example when 3.7.0 to 3.7.3 read an entry that 3.5 wrote",
 			"if you have just upgraded to 3.7, install 3.7.4 or newer; for an older 3.7, first run 3.6 with --snapshot-count=1 until it has made a raft snapshot; " +
-				"if you have not upgraded, " + replace, Facts.thenStart,
+				"if you have not upgraded, " + replaceMember, Facts.thenStart,
 		},
 		{
 			[]string{"disallowed custom content", "disallowed v2 WAL", "unexpected non-metadata legacy v2 request"},
@@ -78,14 +107,7 @@ func Causes() []Cause {
 			[]string{"to match --initial-cluster"},
 			"etcd cannot match its peer URLs with --initial-cluster", "check that their host names resolve on this node, and list each URL once", Facts.edit,
 		},
-		{
-			[]string{"error validating peerURLs"},
-			"--initial-cluster differs from the members of the cluster", "add this member to the cluster, and list exactly its members", Facts.join,
-		},
-		{
-			[]string{"cannot fetch cluster info from peer urls"},
-			"the new member reaches no other member", "check that the others run; then check the firewall, the peer certificates and --initial-cluster", Facts.reachPeers,
-		},
+	}, failedJoin(), []Cause{
 		{
 			[]string{"couldn't find local name", "but missing from --initial-", "--initial-cluster has", "--initial-cluster must include"},
 			"--initial-cluster does not fit the name or the peer URLs of this member",
@@ -98,7 +120,7 @@ func Causes() []Cause {
 		{[]string{"tls: "}, "a certificate or its key is invalid", "put a certificate and the key that belongs to it in place", Facts.thenStart},
 		{[]string{"no such file or directory"}, "a file is missing", "put the file back, or correct its path", Facts.edit},
 		{[]string{etcdlog.InvalidFlags, "invalid value", "invalid boolean value"}, "a setting is invalid", "correct the setting", Facts.edit},
-	}
+	})
 }
 
 func causeOf(message string) (Cause, bool) {
@@ -220,14 +242,18 @@ func (f Facts) dropRemoved(name string, old removedFlag) hint.Steps {
 func (f Facts) replace(next string) hint.Steps { return append(hint.Steps{{Why: next}}, f.toJoin()...) }
 
 func (f Facts) compareAndReplace(next string) hint.Steps {
-	return append(hint.Steps{{Why: next + "; compare them on another node that runs", Command: "etcdkit check consistency"}}, f.toJoin()...)
+	return append(hint.Steps{toCompare(next)}, f.toJoin()...)
+}
+
+func toCompare(why string) hint.Step {
+	return hint.Step{Why: why + "; compare them on another node that runs", Command: "etcdkit check consistency"}
 }
 
 func (f Facts) join(next string) hint.Steps {
 	if f.Node.ReplacesMembers() {
-		return f.orRestore(f.toJoin())
+		return f.toJoin()
 	}
-	return f.orRestore(f.edit(next))
+	return f.edit(next)
 }
 
 // reachPeers also offers a rejoin, which corrects --initial-cluster.
@@ -235,9 +261,9 @@ func (f Facts) join(next string) hint.Steps {
 // kubeadm lists only the members that existed when this node joined. All of these can be down while the cluster runs.
 func (f Facts) reachPeers(next string) hint.Steps {
 	if !f.Node.Operable() {
-		return f.orRestore(f.edit(next))
+		return f.edit(next)
 	}
-	return f.orRestore(f.edit(next).If(distro.InitialPeerRuns).Or(f.toJoin().If(distro.ClusterRunsElsewhere)...))
+	return f.edit(next).If(distro.InitialPeerRuns).Or(f.toJoin().If(distro.ClusterRunsElsewhere)...)
 }
 
 func (f Facts) inspect(next string) hint.Steps {

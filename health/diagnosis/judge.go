@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -102,16 +103,14 @@ func (f Facts) findCause(obstacles []health.Problem) Silence {
 	case len(obstacles) > 0:
 		return Silence{Why: obstacles[0].Evidence, Advice: obstacles[0].Advice}
 	case f.wasEmptiedSince, f.Data.IsEmpty && !f.hasFailed():
-		return Silence{Why: stopped + ", and has stored nothing in " + f.Node.DataDir, Advice: hint.Only(f.withoutData()...), NeedsData: true}
+		return Silence{Why: stopped + ", and has stored nothing in " + f.Node.DataDir, Advice: hint.Only(f.toJoin().If(distro.OthersHaveData)...), NeedsData: true}
 	case !f.Holding.IsOwn() && !isExplainedRemoval:
 		return Silence{Why: stopped + "; " + f.Holding.Evidence, Advice: hint.Only(f.toJoin()...), NeedsData: true}
 	case f.hasFailed() && containsAny(f.failure.text, fullDisk().Messages) && len(f.disks) > 0: // without room, there would be an obstacle
 		again := hint.Step{If: "it ends again", Why: "free more space, and check the disk's quota and inodes", Command: hint.ShellLine("df", "-i", f.fullest().path)}
 		return Silence{Why: "the disk was full, and now has " + output.Bytes(f.fullest().free) + " free", Advice: hint.Only(again).After(f.start("")...)}
 	case f.hasFailed() && isKnown:
-		s := Silence{Why: cause.What, Advice: hint.Only(cause.nextOn(f)...)}
-		s.NeedsData, s.BeforeJoin = f.needsDataAfter(cause)
-		return s
+		return f.endedBy(cause)
 	case f.hasFailed():
 		return Silence{Advice: hint.Only(f.start("when the cause is repaired, ")...).After(readMessages(f.Node))}
 	}
@@ -119,6 +118,20 @@ func (f Facts) findCause(obstacles []health.Problem) Silence {
 		return Silence{Why: stopped, Advice: hint.Only(f.start("then ")...).After(repair...)}
 	}
 	return Silence{Why: stopped, Advice: hint.Only(f.start("on this node, ")...)}
+}
+
+// endedBy returns what follows from the cause of etcd's last message.
+func (f Facts) endedBy(cause Cause) Silence {
+	s := Silence{Why: cause.What, Advice: hint.Only(cause.nextOn(f)...)}
+	switch {
+	case cause.isAmong(divergedData()):
+		s.NeedsData, s.BeforeJoin = true, hint.Steps{toCompare(cause.Next)}
+	case cause.isAmong(lostData()...):
+		s.NeedsData = true
+	case cause.isAmong(failedJoin()...): // a rejoin corrects the settings, too
+		s.NeedsData = f.Node.Operable()
+	}
+	return s
 }
 
 func (f failure) String() string {
@@ -216,4 +229,20 @@ func (f Facts) apiServer() (all []health.Problem) {
 		all = append(all, advise(health.Critical, problem.WrongClientCertificate, f.replaceAPICertificate(), "the API server cannot log in to etcd: %s", f.apiFault)...)
 	}
 	return all
+}
+
+// toJoin returns the steps for a member that gives up its data.
+func (f Facts) toJoin() hint.Steps { return f.Node.ToReplace("this node") }
+
+// copiedData is critical, because it explains whatever else is wrong with the members.
+func (f Facts) copiedData() []health.Problem {
+	if f.Holding.Owner == nil {
+		return nil
+	}
+	stop := hint.Step{Where: hint.On(hint.ThisNode), Why: "stop etcd, which runs as that member", Command: f.Node.Advice.Stop}
+	return advise(health.Critical, problem.CopiedData, hint.Steps{stop, checkAgain()}, "%s", f.Holding.Evidence)
+}
+
+func checkAgain() hint.Step {
+	return hint.Step{Where: hint.On(hint.ThisNode), Why: "check again", Command: "etcdkit health"}
 }

@@ -65,3 +65,12 @@ func (k Known) wasEmptiedAfter(t time.Time) bool {
 	}
 	return err == nil && dir.ModTime().Sub(t) > time.Second // some messages have no fraction of a second
 }
+
+// lastResort returns the steps for a cluster of which no member has data. Without backups, it may be a new one.
+func (f Facts) lastResort() hint.Steps {
+	steps := f.restoreFrom(f.Backups.Latest).If("")
+	if f.Backups.Repository == "" {
+		steps = append(steps, f.startWithoutData()...)
+	}
+	return steps
+}

@@ -6,66 +6,68 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// This file gives each fault one list of steps. A check knows only its own problem. If several problems have one fault,
-// such as a row in the table of package recovery, they all get the steps for that fault, and are shown as one.
+// This file decides the advice of each problem. A check knows only its own problem, and proposes what ends that. If several
+// problems have one fault, such as a row in the table of package recovery, they all get the advice for that fault, and are
+// shown as one.
 
-// advise sets the steps of each problem whose fault is known.
+// advise returns the problems with their final advice.
 func advise(e *evidence, problems []health.Problem) []health.Problem {
-	var table []recovery.Advice
-	picture, applies := e.completePicture(problems)
-	if applies {
-		table = recovery.Advise(picture)
-	}
+	picture := e.completePicture(problems)
+	a := adviser{e, problems, picture.Listed, recovery.Advise(picture)}
+	advised := slices.Clone(problems)
 	for i, p := range problems {
-		if at := slices.IndexFunc(table, func(a recovery.Advice) bool { return e.isEndedBy(p, a) }); at >= 0 {
-			problems[i].Advice = table[at].Ways
-		}
+		advised[i].Advice = a.adviceFor(p)
 	}
-	e.blameBrake(problems)
-	if !applies {
-		return problems
+	return advised
+}
+
+type adviser struct {
+	*evidence
+	problems []health.Problem // as the checks have found them
+	listed   []recovery.Peer
+	table    []recovery.Advice
+}
+
+// adviceFor returns the advice of whoever knows most about a problem.
+func (a adviser) adviceFor(p health.Problem) hint.Ways {
+	if i := slices.IndexFunc(a.problems, func(cause health.Problem) bool { return a.explains(cause, p) }); i >= 0 {
+		return a.adviceFor(a.problems[i])
 	}
-	for i, effect := range problems {
-		if at := slices.IndexFunc(problems, func(cause health.Problem) bool { return e.explains(cause, effect) }); at >= 0 {
-			problems[i].Advice = problems[at].Advice
-		}
+	if i := slices.IndexFunc(a.table, func(row recovery.Advice) bool { return a.isEndedBy(p, row) }); i >= 0 {
+		return a.table[i].Ways
 	}
-	return problems
+	if a.isOwnSilence(p) {
+		return a.diagnosis.Advice
+	}
+	isOfMembers := func(found health.Problem) bool {
+		return found.Code == p.Code && found.Member == p.Member && found.Evidence == p.Evidence
+	}
+	if slices.ContainsFunc(a.members.Problems, isOfMembers) {
+		return a.withLocalCause(p).Advice
+	}
+	return p.Advice
 }
 
 // explains reports whether a problem only follows from another one.
 func (e *evidence) explains(cause, effect health.Problem) bool {
-	if effect.Code == problem.QuorumNeedsAll {
+	switch {
+	case effect.Code == problem.QuorumNeedsAll:
 		down := slices.DeleteFunc(e.members.Listed(), func(m health.Member) bool { return m.Learner || m.Life().Alive })
 		isWhyItIsDown := isAbsence(cause) || cause.Code == problem.PeerPortClosed || cause.Code == problem.ServesNoClients
 		return len(down) == 1 && cause.Member == down[0].Label() && isWhyItIsDown
+	case cause.Code == problem.PeerPortClosed:
+		isCutOff := effect.Member == cause.Member && (effect.Check == health.KindReads || effect.Code == problem.NoLeader)
+		return isCutOff || effect.Code == problem.NeverStarted // a new member begins with a request to the peer ports
+	case cause.Code == problem.MemoryHigh, cause.Code == problem.CPULimit, cause.Code == problem.IOLimit:
+		slowness := []problem.Code{problem.SlowSyncs, problem.SlowCommits, problem.SlowApplies, problem.SlowReads, problem.RecentStalls, problem.CountedTrouble}
+		hangs := effect.Code == problem.NoAnswer && e.diagnosis.Why == "" // its process runs, and its files show no fault
+		return effect.Member == e.own && (hangs || slices.Contains(slowness, effect.Code))
 	}
-	isCutOff := effect.Check == health.KindReads || effect.Code == problem.NoLeader
-	return cause.Code == problem.PeerPortClosed && effect.Member == cause.Member && isCutOff
-}
-
-// blameBrake gives the steps of a limit to the problems that follow from it, and puts it before them.
-func (e *evidence) blameBrake(problems []health.Problem) {
-	at := slices.IndexFunc(problems, func(p health.Problem) bool {
-		return p.Code == problem.MemoryHigh || p.Code == problem.CPULimit || p.Code == problem.IOLimit
-	})
-	if at < 0 {
-		return
-	}
-	slowness := []problem.Code{problem.SlowSyncs, problem.SlowCommits, problem.SlowApplies, problem.SlowReads, problem.RecentStalls, problem.CountedTrouble}
-	for i, p := range problems {
-		hangs := p.Code == problem.NoAnswer && e.diagnosis.Why == "" // its process runs, and its files show no fault
-		if p.Member != e.own || (!hangs && !slices.Contains(slowness, p.Code)) {
-			continue
-		}
-		problems[i].Advice = problems[at].Advice
-		if isCritical(p) {
-			problems[at].Severity = health.Critical
-		}
-	}
+	return false
 }
 
 // isOwnSilence reports whether a problem is the one that the diagnosis of this node explains.
@@ -74,25 +76,33 @@ func (e *evidence) isOwnSilence(p health.Problem) bool {
 }
 
 // isEndedBy reports whether a problem belongs to the fault that an advice is for.
-func (e *evidence) isEndedBy(p health.Problem, advice recovery.Advice) bool {
+func (a adviser) isEndedBy(p health.Problem, advice recovery.Advice) bool {
 	isBetweenMembers := slices.Contains([]health.Kind{health.KindReach, health.KindQuorum, health.KindMembers, health.KindLeader, health.KindReads}, p.Check)
 	switch {
 	case p.Code == problem.PeerPortClosed: // no repair of a member works without the port
 		return false
 	case p.Code == problem.CopiedData:
 		return advice.CoversAll
-	case e.isOwnSilence(p):
+	case a.isOwnSilence(p):
 		return advice.CoversThisNode
 	case advice.CoversAll:
 		return isBetweenMembers && p.Severity != health.Info
 	case p.Code == problem.QuorumLost, p.Code == problem.ServesNoClients:
-		return !e.known.HasQuorum
+		return !a.known.HasQuorum
 	case p.Code == problem.TwoVoters, p.Code == problem.EvenVoters:
-		return e.known.HasQuorum && advice.Members == nil && !advice.CoversThisNode
+		return a.known.HasQuorum && advice.Members == nil && !advice.CoversThisNode
 	}
-	return isAbsence(p) && slices.ContainsFunc(e.members.Members, func(m health.Member) bool {
-		return m.Label() == p.Member && slices.Contains(advice.Members, output.ID(m.ID))
+	return isAbsence(p) && slices.ContainsFunc(a.members.Members, func(m health.Member) bool {
+		return m.Label() == p.Member && slices.Contains(advice.Members, output.ID(a.idOf(m)))
 	})
+}
+
+// idOf also finds the ID of an endpoint if only a peer port has returned the member list.
+func (a adviser) idOf(m health.Member) uint64 {
+	if i := slices.IndexFunc(a.listed, func(p recovery.Peer) bool { return health.HasURL(p.ClientURLs, m.Endpoint) }); i >= 0 && !m.Listed {
+		return a.listed[i].ID
+	}
+	return m.ID
 }
 
 func isAbsence(p health.Problem) bool {

@@ -106,9 +106,6 @@ func (e *evidence) ofOwnMember(problems []health.Problem) []health.Problem {
 // memberProblems returns what the answers of the members show, and what the files of this node say about the silence of its member.
 func memberProblems(e *evidence) []health.Problem {
 	problems := slices.Clone(e.members.Problems)
-	for i, p := range problems {
-		problems[i] = e.withLocalCause(p)
-	}
 	if e.diagnosis.Why == "" {
 		return problems
 	}
@@ -116,9 +113,7 @@ func memberProblems(e *evidence) []health.Problem {
 	if i < 0 {
 		i, problems = len(problems), append(problems, health.NewProblem(health.Warning, problem.NoAnswer, "", ""))
 	}
-	silence := problems[i].WithAdvice(e.diagnosis.Advice)
-	silence.Member, silence.Evidence = e.own, strings.TrimPrefix(silence.Evidence+"; "+e.diagnosis.Why, "; ")
-	problems[i] = silence
+	problems[i].Member, problems[i].Evidence = e.own, strings.TrimPrefix(problems[i].Evidence+"; "+e.diagnosis.Why, "; ")
 	return problems
 }
 

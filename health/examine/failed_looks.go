@@ -133,12 +133,7 @@ func lostPackets(e *evidence) (all []health.Problem) {
 
 func closedPeerPorts(e *evidence) (all []health.Problem) {
 	for _, closed := range e.looks.peerPorts {
-		_, port, _ := net.SplitHostPort(etcd.HostPort(closed.peerURL)) // a connection was tried
-		steps := hint.Steps{{
-			Why:   "allow TCP port " + port + " between all members, in the firewalls of both nodes and of the network; open connections may work until they break",
-			Chore: distro.OpenPort,
-		}}
-		found := ofMember(closed.member, problem.PeerPortClosed, steps,
+		found := ofMember(closed.member, problem.PeerPortClosed, hint.Steps{distro.ToOpenPeerPort(closed.peerURL)},
 			"a firewall seems to block its peer URL "+closed.peerURL+": this node can connect to its client port, but not there")
 		// It may be the cause of what is critical, and no repair of a member works without the port.
 		if e.members.Verdict == health.Unhealthy || slices.ContainsFunc(e.diagnosis.Findings, isCritical) {

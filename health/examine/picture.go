@@ -28,12 +28,10 @@ func (e *evidence) hasProblem(codes ...problem.Code) bool {
 	return slices.ContainsFunc(e.members.Problems, func(p health.Problem) bool { return slices.Contains(codes, p.Code) })
 }
 
-func isRunning(m health.Member) bool { return m.Reachable || m.Waiting || m.Life().Seen }
-
 // silentMembers returns the IDs of the listed members of which the check has found no sign of life.
 func (e *evidence) silentMembers() (ids []uint64) {
 	for _, m := range e.members.Listed() {
-		if !isRunning(m) {
+		if !m.Runs() {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -54,7 +52,7 @@ func (e *evidence) seesAllMembers() bool {
 
 // takePicture surveys the nodes if something is wrong with them. A cluster whose members all serve gets no request.
 func (e *evidence) takePicture(ctx context.Context, doors health.Doors, opts health.Options) {
-	e.picture = recovery.Picture{Node: e.Node}
+	e.picture = recovery.Picture{}
 	isInTrouble := e.silentMembers() != nil || e.hasProblem(append(splitCodes(), problem.QuorumLost, problem.CopiedData)...)
 	needsSurvey := e.doubtsOwnData() || (isInTrouble && !e.IsDeciding && e.seesAllMembers())
 	if !needsSurvey || !e.known.Node.Operable() || doors.Knock == nil || doors.AskPeer == nil {
@@ -102,34 +100,46 @@ func (e *evidence) listed() (listed []recovery.Peer) {
 	return listed
 }
 
-// completePicture adds what the checks have found. It reports false if the table of package recovery does not apply.
-func (e *evidence) completePicture(problems []health.Problem) (recovery.Picture, bool) {
+// completePicture adds what the checks have found. A host that has taken no survey uses what the check has seen.
+func (e *evidence) completePicture(problems []health.Problem) recovery.Picture {
 	p := e.picture
-	p.Own, p.HasQuorum, p.NewerBackup = e.node.ForPicture(p.Own, e.diagnosis), e.known.HasQuorum, e.newerBackup()
-	p.Applied = map[uint64]uint64{}
+	p.Node, p.Own, p.HasQuorum, p.NewerBackup = e.known.Node, e.node.ForPicture(p.Own, e.diagnosis), e.known.HasQuorum, e.newerBackup()
+	if own := e.known.Member; own.Listed && len(p.Node.PeerURLs) == 0 {
+		p.Node.PeerURLs = own.PeerURLs
+	}
+	missesCluster := e.hasProblem(problem.AnotherCluster, problem.WaitsBesideOtherCluster) && !p.IsSplit() // as when its peer port is closed
+	if p.Survey == nil || missesCluster {
+		p.Survey, p.Past = e.members.Survey(p.Node.PeerURLs), e.members.Past()
+	}
+	p.Listed, p.Applied = e.membersToRepair(p), map[uint64]uint64{}
 	for _, m := range e.members.Listed() {
-		if isRunning(m) {
+		if m.Runs() {
 			p.Applied[m.ID] = cmp.Or(m.Status, &health.Status{}).Applied
 		}
-	}
-	switch {
-	case e.known.Member.Waiting && len(p.Applied) == 0 && len(p.Survey) > 0: // only its peer port has the member list
-		p.Listed = p.Survey[0].Members
-	case p.HasQuorum, e.hasProblem(problem.QuorumLost):
-		p.Listed = e.listed()
-	}
-	if isListed := (recovery.Peer{PeerURLs: e.Node.PeerURLs}).IsAmong(p.Listed); !isListed { // it has moved, or was removed
-		p.Listed = nil
 	}
 	if i := slices.IndexFunc(problems, func(p health.Problem) bool { return p.Code == problem.CopiedData && p.Member != e.own }); i >= 0 {
 		p.CopyOn = problems[i].Member
 	}
-	// A packaged etcd also starts with etcd's defaults before it has any settings, so they do not show a restore.
-	hasStartedUnconfigured := e.hasProblem(problem.OwnCluster) && e.Node.Etcd.Manager != distro.Kubelet
-	missesCluster := e.hasProblem(problem.AnotherCluster, problem.WaitsBesideOtherCluster) && !p.IsSplit() // as when its peer port is closed
-	lacksSurvey := p.Survey == nil && (e.silentMembers() != nil || !p.HasQuorum || p.CopyOn != "")
-	return p, e.known.Node.Operable() && e.seesAllMembers() && !lacksSurvey && !hasStartedUnconfigured && !missesCluster
+	p.HasDefaults = e.hasProblem(problem.OwnCluster) && p.Node.Etcd.Manager != distro.Kubelet // a static pod gets them only from a restore
+	return p
 }
+
+// membersToRepair returns the member list if the check knows which of its members run, and whether they have quorum.
+func (e *evidence) membersToRepair(p recovery.Picture) (listed []recovery.Peer) {
+	switch answered := p.Survey.Answered(); {
+	case !e.seesAllMembers():
+	case e.listed() == nil && slices.ContainsFunc(e.members.Members, lacksQuorum) && answered != nil: // only a peer port has the list
+		listed = answered[0].Members
+	case p.HasQuorum, e.hasProblem(problem.QuorumLost):
+		listed = e.listed()
+	}
+	if p.Node.Operable() && !(recovery.Peer{PeerURLs: p.Node.PeerURLs}).IsAmong(listed) { // it has moved, or was removed
+		return nil
+	}
+	return listed
+}
+
+func lacksQuorum(m health.Member) bool { return m.Waiting || m.IsLeaderless }
 
 // newerBackup returns the latest backup if it is ahead of every member that answers, and otherwise nil.
 func (e *evidence) newerBackup() *recovery.Backup {

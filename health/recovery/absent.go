@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -31,9 +30,21 @@ func (f fault) isTooFew() bool {
 	return !f.HasQuorum && f.neededForQuorum() > 0 && len(voters.in(Runs)) > 0 && len(voters.in(Unclear)) == 0
 }
 
+// mayBeCutOff reports whether enough other voters for a quorum may work, of which some accept a connection and stay
+// silent. That is how they look to a node that is cut off from them, as when large packets are lost.
+func (f fault) mayBeCutOff() bool {
+	silent := f.absent.voters().elsewhere().in(Hangs, Off)
+	return len(silent.in(Hangs)) > 0 && isMajority(len(silent), len(f.members().voters()))
+}
+
+func (f fault) visitHanging() hint.Ways {
+	why := "find out whether etcd hangs, or works and is only cut off from " + f.members().in(Runs).place().String()
+	return hint.Only(hint.Step{Where: f.absent.elsewhere().in(Hangs).place(), Why: why, Command: healthCommand})
+}
+
 func (f fault) addVoter() hint.Ways {
 	add := f.Node.ToAddMachine()
-	if f.Node.Advice.Join == nil { // then a rejoin adds a new node, too
+	if !f.Node.Operable() || f.Node.Advice.Join == nil { // then a former member joins like a new node
 		return hint.Only(add...)
 	}
 	rejoin := hint.Step{Why: "add a voter; on a node that was a member before, run", Command: distro.RejoinCommand}
@@ -45,7 +56,7 @@ func (f fault) addVoter() hint.Ways {
 
 func (f fault) startOrRemove() hint.Ways {
 	m := f.absent[0]
-	visit := hint.Step{Where: f.absent.place(), Why: "find out why it does not start", Command: healthCommand}
+	visit := f.toStart(f.absent.place(), "find out why it does not start")
 	remove := hint.Step{Why: "remove it", Command: hint.ShellLine("etcdkit", "member", "remove", m.id)}
 	usual := hint.Steps{visit}
 	if m.isLearner {
@@ -60,7 +71,13 @@ func (f fault) startOrRemove() hint.Ways {
 // visitOrForget has a condition because a node that was reset cannot find that out: it no longer knows its cluster.
 func (f fault) visitOrForget() hint.Ways {
 	node := f.absent[0].node
-	visit := hint.Step{Where: f.absent.place(), Why: "find out why etcd has stopped", Command: healthCommand}
+	visit := f.toStart(f.absent.place(), "find out why etcd has stopped")
+	if !f.Node.Operable() {
+		return hint.Ways{
+			Usual: hint.Way{If: distro.MemberCanStart, Steps: hint.Steps{visit}},
+			Other: hint.Way{If: distro.MemberIsLost, Steps: f.forget()},
+		}
+	}
 	return hint.Ways{
 		Usual: hint.Way{If: distro.WasNotReset(node), Steps: hint.Steps{visit}},
 		Other: hint.Way{If: distro.WasReset(node), Steps: f.forget()},
@@ -79,6 +96,9 @@ func (f fault) turnOnOrForget() hint.Ways {
 // forget comes before a node is added, because "kubeadm join" waits until every member answers.
 func (f fault) forget() hint.Steps {
 	m := f.absent[0]
+	if !f.Node.Operable() {
+		return f.toReplace(*m.listed, f.Listed)
+	}
 	step := f.Node.ToForget(m.id, m.node)
 	if remaining := len(f.members().voters()) - len(f.absent.voters()); remaining%2 == 0 { // see lacksAVoter
 		step.Why += "; health then says how to add a node"
@@ -96,7 +116,7 @@ func (f fault) startOthersOrRestore() hint.Ways {
 		steps = hint.Steps{{Why: "start or reconnect " + off.place().String(), Chore: distro.StartMachines}}
 	}
 	if len(up) > 0 {
-		steps = append(steps, hint.Step{Where: up.place(), Why: "find out why etcd is down", Command: healthCommand})
+		steps = append(steps, f.toStart(up.place(), "find out why etcd is down"))
 	}
 	if steps == nil && f.needsData() {
 		steps = hint.Steps{{Why: "bring the data of this node back, as by mounting its disk"}}
@@ -108,8 +128,11 @@ func (f fault) startOthersOrRestore() hint.Ways {
 	return f.orRestore(steps)
 }
 
-// orRestore adds the way for a quorum that does not return.
+// orRestore adds the way for a quorum that does not return, unless it would stop a member that may work.
 func (f fault) orRestore(start hint.Steps) hint.Ways {
+	if f.mayBeCutOff() {
+		return hint.Only(start...)
+	}
 	ways := hint.Ways{
 		Usual: hint.Way{If: distro.EnoughCanStart, Steps: start},
 		Other: hint.Way{If: distro.TooFewCanStart, Steps: f.restore()},
@@ -127,7 +150,7 @@ func (f fault) orRestore(start hint.Steps) hint.Ways {
 func (f fault) restore() hint.Steps {
 	newest := slices.MaxFunc(f.members().voters().in(Runs), func(a, b member) int { return cmp.Compare(a.applied, b.applied) })
 	isTarget := func(m member) bool { return m == newest }
-	source, before := []string{f.Node.DataDir}, hint.Steps(nil)
+	source, before := []string{f.dataDir()}, hint.Steps(nil)
 	restore := hint.Step{Where: hint.OnNodes(newest.node), Why: "make a new cluster from its data; writes that had not reached it are lost"}
 	if b := f.NewerBackup; b != nil {
 		isTarget = func(m member) bool { return m.isOwn }
@@ -135,15 +158,16 @@ func (f fault) restore() hint.Steps {
 		restore.Where = hint.On(hint.ThisNode)
 		restore.Why = "restore the backup of " + output.Time(b.Time) + ", which is NEWER than the members that answer; the writes since then are lost" + b.Refusal
 	}
-	command := slices.Concat([]string{"etcdkit", "node", "restore"}, source)
-	if lost := f.toConfirmAsLost(); lost != nil {
-		command = append(command, "--lost", strings.Join(lost.Place().Nodes, ","))
+	restore.Command = f.restoreCommand(source, f.toConfirmAsLost())
+	stop := "keep etcd stopped"
+	if !f.Node.Operable() { // only "node restore" stops the etcd of its node
+		isTarget = func(member) bool { return false }
+		stop, restore.Why = "stop etcd, and keep it stopped", "print the steps that "+restore.Why
 	}
-	restore.Command = hint.ShellLine(command...)
 
 	steps := hint.Steps{{Why: `the other disks may have newer writes; to use those, see "Quorum is lost" in`, Command: guideCommand}}
 	if others := f.members().where(func(m member) bool { return !isTarget(m) && m.mayRunEtcd() }); len(others) > 0 {
-		steps = append(steps, hint.Step{Where: others.place(), Why: "keep etcd stopped", Command: f.Node.Advice.Stop})
+		steps = append(steps, hint.Step{Where: others.place(), Why: stop, Command: f.Node.Advice.Stop})
 	}
 	return slices.Concat(steps, f.keepFormerStopped(f.Listed), before, hint.Steps{restore})
 }

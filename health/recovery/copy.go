@@ -71,7 +71,7 @@ func (f fault) canVisitCopy() bool {
 
 func (f fault) visitCopy() hint.Ways {
 	ways := hint.Only(distro.CheckWhoseData(f.CopyOn))
-	if owners := f.members().in(Runs).where(func(m member) bool { return m.hasNameOfCopy }); len(owners) > 0 && f.HasQuorum {
+	if owners := f.members().in(Runs).where(func(m member) bool { return m.hasNameOfCopy }); len(owners) > 0 && f.HasQuorum && f.Node.Operable() {
 		ways.Usual.If = distro.WasNotReset(f.CopyOn)
 		ways.Other = hint.Way{If: distro.WasReset(f.CopyOn), Steps: distro.PublishAgain(owners[0].node)}
 	}

@@ -30,13 +30,25 @@ func (f fault) cannotJoinYet() bool { return f.needsData() && len(f.running()) =
 
 // seesNoCluster reports whether no peer runs, as opposed to one that cannot be asked.
 func (f fault) seesNoCluster() bool {
-	return f.needsData() && len(f.Survey.Elsewhere().in(Runs, Unclear)) == 0
+	return f.needsData() && !f.HasQuorum && len(f.Survey.Elsewhere().in(Runs, Unclear)) == 0
+}
+
+// isShutOut reports whether the cluster serves its clients, and no connection gets through to its peer ports.
+func (f fault) isShutOut() bool {
+	return f.needsData() && f.HasQuorum && len(f.running()) == 0 && f.Survey.Elsewhere().in(Off) != nil
+}
+
+func (f fault) openPeerPort() hint.Ways {
+	return hint.Only(distro.ToOpenPeerPort(f.Survey.Elsewhere().in(Off)[0].URL))
 }
 
 func (f fault) joinOnly() hint.Ways {
 	steps := f.join(f.running()[0], Side{Survey{f.here()}})
-	if f.Own.IsEmpty {
-		steps[len(steps)-1].Why = "check that the disk of " + f.Node.DataDir + " is mounted, because it has no data; then join the cluster again"
+	switch mounted := "check that the disk of " + f.Node.DataDir + " is mounted, because it has no data"; {
+	case f.Own.IsEmpty && f.Node.Operable():
+		steps[len(steps)-1].Why = mounted + "; then join the cluster again"
+	case f.Own.IsEmpty:
+		steps = append(hint.Prose(mounted), steps...)
 	}
 	return hint.Only(slices.Concat(f.Own.BeforeJoin, steps)...)
 }
@@ -69,8 +81,11 @@ func (f fault) findDataOrRestore() hint.Ways {
 		ways.Other = hint.Way{If: distro.OnlyThisNodeHasData, Steps: hint.Steps{{Why: `keep it, and see "Quorum is lost" in`, Command: guideCommand}}}
 	}
 	if ways.Usual.Steps == nil { // the settings of a first node name only itself
-		join := hint.Step{Where: hint.On(hint.ThisNode), Why: "join it through the client URL of a member", Command: distro.RejoinCommand + " --endpoints URL"}
-		ways.Usual, ways.IsChoice = hint.Way{If: distro.ClusterRunsElsewhere, Steps: append(slices.Clone(f.Own.BeforeJoin), join)}, true
+		join := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "join it through the client URL of a member", Command: distro.RejoinCommand + " --endpoints URL"}}
+		if !f.Node.Operable() {
+			join = f.Node.ToReplace("this node")
+		}
+		ways.Usual, ways.IsChoice = hint.Way{If: distro.ClusterRunsElsewhere, Steps: slices.Concat(f.Own.BeforeJoin, join)}, true
 	}
 	return ways
 }
@@ -79,7 +94,7 @@ func (f fault) findDataOrRestore() hint.Ways {
 func (p Picture) visitOthers() (steps hint.Steps) {
 	others := p.Survey.Elsewhere().where(func(seen Sighting) bool { return seen.Tie != Caller })
 	if up := others.in(Stopped, Hangs); up != nil {
-		steps = hint.Steps{{Where: up.Place(), Why: "find out why etcd is down", Command: healthCommand}}
+		steps = hint.Steps{p.toStart(up.Place(), "find out why etcd is down")}
 	}
 	if off := others.in(Off); off != nil {
 		steps = slices.Insert(steps, 0, hint.Step{Why: "start or reconnect " + off.Place().String(), Chore: distro.StartMachines})
@@ -89,6 +104,9 @@ func (p Picture) visitOthers() (steps hint.Steps) {
 
 // join returns the steps that take the nodes of some sides into the one that is kept. Their etcd must not answer any more.
 func (p Picture) join(kept Side, joining ...Side) (steps hint.Steps) {
+	if !p.Node.Operable() {
+		return p.toJoinByHand(kept, nodesOf(joining))
+	}
 	// A former member that is down matters only after --force-new-cluster, or while a cluster that ran is given up.
 	wasForced := len(kept.members()) == 1 && kept.Cluster() == p.Own.Data.Cluster
 	if wasForced || slices.ContainsFunc(joining, func(s Side) bool { return !s.HasThisNode() || !p.Own.NeedsData }) {

@@ -1,4 +1,4 @@
-// Package recovery finds out which clusters run on the nodes that this one knows, and decides how they become one that
+// Package recovery finds out which clusters run on the nodes that this host knows, and decides how they become one that
 // works.
 //
 // It has the only code that asks peer ports who runs there. The result is a Survey, which is a plain value. The guards in
@@ -26,19 +26,21 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// A Picture is what a node knows on which the node commands work.
+// A Picture is what a host knows of the nodes.
 type Picture struct {
-	Node   distro.Node
+	Node   distro.Node // the zero value on a host that is not one of them
 	Past   distro.Past
 	Survey Survey // of all known nodes, and of this one
 
-	// Listed are the members of this node's cluster. It is nil unless the check knows whether they have quorum.
+	// Listed are the members of the cluster that was checked. It is nil unless the check knows whether they have quorum.
 	Listed    []Peer
 	HasQuorum bool
 	// Applied has the last applied entry of each member that the check has found running, by its ID; 0 if that is unknown.
 	Applied map[uint64]uint64
 	// CopyOn is another node that seems to have run with a copy of a member's data, or "".
 	CopyOn string
+	// HasDefaults means that the member of this node has begun a cluster of its own, before it had any settings.
+	HasDefaults bool
 
 	Own ThisNode
 	// NewerBackup is nil unless the latest backup has writes that all members lack that answer.
@@ -74,6 +76,7 @@ type Backup struct {
 
 // A member is an entry of the member list.
 type member struct {
+	listed  *Peer
 	id      string // as the commands take it
 	node    string // the name by which advice and --lost know its node
 	state   State
@@ -87,10 +90,10 @@ type member struct {
 type members []member
 
 func (p Picture) members() (all members) {
-	for _, m := range p.Listed {
+	for i, m := range p.Listed {
 		applied, runs := p.Applied[m.ID]
 		one := member{
-			id: output.ID(m.ID), node: oneLine(m.Node(p.Listed)), state: p.Survey.at(m).State, applied: applied,
+			listed: &p.Listed[i], id: output.ID(m.ID), node: oneLine(m.Node(p.Listed)), state: p.Survey.at(m).State, applied: applied,
 			isOwn: m.IsAt(p.Node.PeerURLs), isLearner: m.Learner, hasNeverStarted: m.Name == "", hasNameOfCopy: m.HasNameOfCopy(p.Listed),
 		}
 		switch {

@@ -23,6 +23,8 @@ type Sighting struct {
 	etcd.Roster
 	// IsUnrelated means that the cluster has nothing in common with this node, as when an address is reused.
 	IsUnrelated bool
+	// IsChecked means that the node answers for the cluster to which the endpoints of a check lead.
+	IsChecked bool
 
 	// Status comes from the client port, and is nil if that has not answered.
 	Status *Status

@@ -7,56 +7,49 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // This file has the rows for several clusters. Their data cannot be merged, so one is kept, and the others join it.
 
-// A Split is several clusters on the nodes of one.
-type Split struct {
-	Sides []Side
-	// RestoredHere is the ID of the cluster that this node has made with its last restore, or 0.
-	RestoredHere uint64
-	// Keep returns the steps that keep one side, and give up the others.
-	Keep func(kept Side, givenUp []Side) hint.Steps
-}
-
-// restored returns the index of the side that runs, and that a restore has put in the place of all others, or -1.
-func (s Split) restored() int {
-	return slices.IndexFunc(s.Sides, func(side Side) bool {
-		wasMadeHere := side.HasThisNode() && side.Cluster() == s.RestoredHere
+// restoredSide returns the index of the side that runs, and that a restore has put in the place of all others, or -1.
+func (p Picture) restoredSide() int {
+	sides := p.sides()
+	return slices.IndexFunc(sides, func(side Side) bool {
+		wasMadeHere := side.HasThisNode() && side.Cluster() == p.Past.Restored
 		replaced := 0
-		for _, other := range s.Sides {
+		for _, other := range sides {
 			if side.HasReplaced(other) || (wasMadeHere && other.Cluster() != side.Cluster() && other.status().Replaces == nil) {
 				replaced++
 			}
 		}
-		return replaced == len(s.Sides)-1 && side.Nodes[0].State == Runs
+		return replaced == len(sides)-1 && side.Nodes[0].State == Runs
 	})
 }
 
-// IsAfterRestore reports whether a restore has replaced all sides but one.
-func (s Split) IsAfterRestore() bool { return s.restored() >= 0 }
-
-// Ways returns the advice. A restore was meant to replace the other clusters. Without one, only the operator can choose.
-func (s Split) Ways() hint.Ways {
-	keep := func(i int) hint.Steps { return s.Keep(s.Sides[i], slices.Delete(slices.Clone(s.Sides), i, i+1)) }
-	if i := s.restored(); i >= 0 {
-		return hint.Ways{
-			Usual: hint.Way{If: distro.RestoreWasMeant, Steps: keep(i)},
-			Other: hint.Way{If: distro.RestoreWasMistake, Steps: hint.Steps{{Why: `see "There are two clusters" in`, Command: guideCommand}}},
-		}
+// keepRestored offers no choice, because a restore was meant to replace the other clusters.
+func (f fault) keepRestored() hint.Ways {
+	return hint.Ways{
+		Usual: hint.Way{If: distro.RestoreWasMeant, Steps: f.keep(f.sides(), f.restoredSide())},
+		Other: hint.Way{If: distro.RestoreWasMistake, Steps: hint.Steps{{Why: `see "There are two clusters" in`, Command: guideCommand}}},
 	}
-	s.Sides = slices.SortedStableFunc(slices.Values(s.Sides), func(a, b Side) int { return slices.Compare(s.merits(b), s.merits(a)) })
+}
+
+func (f fault) chooseSide() hint.Ways {
+	found := f.sides()
+	sides := slices.SortedStableFunc(slices.Values(found), func(a, b Side) int { return slices.Compare(merits(b, found), merits(a, found)) })
 	// Of three clusters, two come from the same snapshot.
-	second := max(1, slices.IndexFunc(s.Sides, func(side Side) bool { return side.wasRestored() != s.Sides[0].wasRestored() }))
-	way := func(i int) hint.Way { return hint.Way{If: distro.HasRightData(s.Sides[i].String()), Steps: keep(i)} }
+	second := max(1, slices.IndexFunc(sides, func(side Side) bool { return side.wasRestored() != sides[0].wasRestored() }))
+	way := func(i int) hint.Way {
+		return hint.Way{If: distro.HasRightData(sides[i].String()), Steps: f.keep(sides, i)}
+	}
 	return hint.Ways{Usual: way(0), Other: way(second), IsChoice: true}
 }
 
-// merits returns what makes a side the likelier one to keep, beginning with what counts most.
-func (s Split) merits(side Side) []int {
+// merits returns what makes one of some sides the likelier one to keep, beginning with what counts most.
+func merits(side Side, all []Side) []int {
 	count := func(holds bool) int {
 		if holds {
 			return 1
@@ -64,11 +57,7 @@ func (s Split) merits(side Side) []int {
 		return 0
 	}
 	hasKeys := side.Revision() != 1
-	return []int{count(hasKeys), count(slices.ContainsFunc(s.Sides, side.HasReplaced)), count(side.HasQuorum()), len(side.members()), count(side.HasThisNode())}
-}
-
-func (p Picture) split() Split {
-	return Split{Sides: p.sides(), RestoredHere: p.Past.Restored, Keep: p.keep}
+	return []int{count(hasKeys), count(slices.ContainsFunc(all, side.HasReplaced)), count(side.HasQuorum()), len(side.members()), count(side.HasThisNode())}
 }
 
 // isPlainSplit reports whether there are several clusters, and each node is the member that its own cluster takes it for.
@@ -76,7 +65,7 @@ func (f fault) isPlainSplit() bool {
 	return f.IsSplit() && f.Own.Holding.Owner == nil && !f.Survey.mayHaveCopy()
 }
 
-func (f fault) hasRestoredSide() bool { return f.isPlainSplit() && f.split().IsAfterRestore() }
+func (f fault) hasRestoredSide() bool { return f.isPlainSplit() && f.restoredSide() >= 0 }
 
 // hasTwoHistories reports two clusters, or three after a restore on two nodes.
 func (f fault) hasTwoHistories() bool {
@@ -85,16 +74,21 @@ func (f fault) hasTwoHistories() bool {
 	return f.isPlainSplit() && !wasRemoved && (len(f.sides()) == 2 || (len(f.sides()) == 3 && len(restored) == 2))
 }
 
-func (f fault) endSplit() hint.Ways { return f.split().Ways() }
-
 // keep stops all other sides before the first node joins, because a rejoin refuses while it sees two clusters.
-func (p Picture) keep(kept Side, givenUp []Side) (steps hint.Steps) {
-	var nodes Survey
+func (p Picture) keep(sides []Side, index int) (steps hint.Steps) {
+	kept, givenUp := sides[index], slices.Delete(slices.Clone(sides), index, index+1)
+	nodes, stop := nodesOf(givenUp), "stop etcd; "
 	for _, side := range givenUp {
-		nodes = append(nodes, side.Nodes...)
+		switch {
+		case p.Node.Operable():
+		case side.Serving() != nil || side.HasQuorum():
+			steps = append(steps, p.toSave(side))
+		default: // it cannot send a snapshot
+			stop = "stop etcd, and keep a copy of its data directory; "
+		}
 	}
 	if running := nodes.in(Runs); running != nil {
-		steps = hint.Steps{{Where: p.placeOf(running), Why: "stop etcd; " + lossOf(nodes), Command: p.Node.Advice.Stop}}
+		steps = append(steps, hint.Step{Where: p.placeOf(running), Why: stop + lossOf(nodes), Command: p.Node.Advice.Stop})
 	}
 	switch {
 	case kept.Nodes[0].State != Runs:
@@ -107,6 +101,13 @@ func (p Picture) keep(kept Side, givenUp []Side) (steps hint.Steps) {
 		join[len(join)-1].Why += "; " + lossOf(nodes)
 	}
 	return append(steps, join...)
+}
+
+func nodesOf(sides []Side) (nodes Survey) {
+	for _, side := range sides {
+		nodes = append(nodes, side.Nodes...)
+	}
+	return nodes
 }
 
 func lossOf(nodes Survey) string {
@@ -125,6 +126,21 @@ func (f fault) visitOrKeepRestore() hint.Ways {
 	return hint.Ways{
 		Usual: hint.Way{If: distro.OthersHaveNewerData, Steps: f.visitOthers()},
 		Other: hint.Way{If: distro.RestoredHere, Steps: hint.Steps{keep}},
+	}
+}
+
+// keepOneOfDefaults is for a package that has started etcd on each node before it had any settings. Those clusters have the
+// same IDs, so the survey cannot tell them apart.
+func (f fault) keepOneOfDefaults() hint.Ways {
+	keep := hint.Steps{{Where: hint.On(hint.OtherNodes), Why: "save a snapshot, and stop etcd; the writes that are only there are lost", Command: f.Node.Advice.Stop}}
+	if here := f.here(); here.ListsDefaultURL() && here.URL != etcd.DefaultPeerURL {
+		keep = append(keep, toListURL(here))
+	}
+	add := hint.Step{Why: "add the other nodes to this one with empty data directories; see", Command: "etcdkit help troubleshooting"}
+	return hint.Ways{
+		Usual:    hint.Way{If: distro.HasRightData("this node"), Steps: append(keep, add)},
+		Other:    hint.Way{If: distro.HasRightData("another node"), Steps: hint.Steps{{Why: "follow the advice there", Command: healthCommand}}},
+		IsChoice: true,
 	}
 }
 

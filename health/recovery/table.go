@@ -37,20 +37,23 @@ func table() []row {
 		{"this node is not prepared", fault.isUnprepared, fault.prepare},
 
 		// The nodes do not agree on who they are. See copy.go and split.go.
+		{"etcd has started with its defaults", func(f fault) bool { return f.HasDefaults }, fault.keepOneOfDefaults},
 		{"this node has a copy", fault.canEndCopy, fault.endCopy},
 		{"another node has run a copy", fault.canVisitCopy, fault.visitCopy},
-		{"a restore has replaced a cluster", fault.hasRestoredSide, fault.endSplit},
-		{"there are two clusters", fault.hasTwoHistories, fault.endSplit},
+		{"a restore has replaced a cluster", fault.hasRestoredSide, fault.keepRestored},
+		{"there are two clusters", fault.hasTwoHistories, fault.chooseSide},
 		{"this node was restored alone", fault.isRestoredAlone, fault.visitOrKeepRestore},
 		{"a rare state", fault.isConfused, fault.describe},
 
 		// This node needs the data of its cluster. See join.go.
 		{"this node can join a single member", fault.canJoinDoubtfulMember, fault.joinOrRestore},
 		{"this node can join", fault.canJoin, fault.joinOnly},
+		{"the peer ports are closed to this node", fault.isShutOut, fault.openPeerPort},
 		{"no cluster runs", fault.seesNoCluster, fault.findDataOrRestore},
 
 		// Members are absent. See absent.go.
 		{"no quorum, and this node has stopped", func(f fault) bool { return f.isTooFew() && f.Own.Restart != nil }, fault.startHereOrRestore},
+		{"no quorum here, and other members hang", func(f fault) bool { return f.isTooFew() && f.mayBeCutOff() }, fault.visitHanging},
 		{"no quorum", fault.isTooFew, fault.startOthersOrRestore},
 		{"the cluster has no room for this node", fault.cannotJoinYet, fault.repairClusterFirst},
 		{"a member has never started", func(f fault) bool { return f.isOther(Stopped, Off) && f.absent[0].hasNeverStarted }, fault.startOrRemove},
@@ -92,7 +95,7 @@ func faultsIn(p Picture) (all []fault) {
 // isConfused reports whether there are several clusters, or a copy of a member's data. The member list of one cluster is
 // no guide then.
 func (p Picture) isConfused() bool {
-	return p.IsSplit() || p.Own.Holding.Owner != nil || p.CopyOn != ""
+	return p.IsSplit() || p.Own.Holding.Owner != nil || p.CopyOn != "" || p.HasDefaults
 }
 
 // isUnprepared reports whether the advice would have a node command, which would refuse here.

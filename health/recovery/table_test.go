@@ -68,6 +68,10 @@ func parseWorld(t *testing.T, text string) (w world) {
 		case line == "", line[0] == '#':
 		case line == string(addedLearner), line == string(addedVoter):
 			w.extra = extraMember(line)
+		case slices.Contains([]host{distribution, unmanaged, packaged}, host(line)):
+			w.host = host(line)
+		case line == "the peer ports are closed":
+			w.hasClosedPorts = true
 		case line == "a backup is newer":
 			w.hasNewerBackup = true
 		case isNode:
@@ -107,6 +111,7 @@ func eachWorld(check func(world)) {
 		}
 	}
 	nodes = append(nodes, node{state: Off, data: oldData}, node{state: Hangs, data: oldData}, node{state: Stopped, data: oldData, isUnprepared: true})
+	check(world{nodes: slices.Repeat([]node{{state: Runs, data: defaultRestore}}, 3), host: packaged})
 	for _, first := range nodes {
 		for _, second := range nodes {
 			for _, third := range nodes {
@@ -117,6 +122,11 @@ func eachWorld(check func(world)) {
 				check(world{nodes: all})
 				check(world{nodes: all, extra: addedLearner, hasNewerBackup: true})
 				check(world{nodes: all, extra: addedVoter})
+				if first.state == Runs && second.state == Runs {
+					check(world{nodes: all, hasClosedPorts: true})
+				}
+				check(world{nodes: all, host: distribution})
+				check(world{nodes: all, host: unmanaged})
 			}
 		}
 	}
@@ -155,6 +165,10 @@ func brokenRule(w world, here int, ways hint.Ways) string {
 		return "there is no step"
 	case strings.Contains(ways.Usual.Steps.String(), "member remove"):
 		return "the first way gives up a member"
+	case (w.host == distribution || w.host == unmanaged) && regexp.MustCompile(`etcdkit node (stop|rejoin|restore)`).MatchString(ways.String()):
+		return "a node command is printed where it does not work"
+	case w.host == distribution && regexp.MustCompile(`member (add|replace)`).MatchString(ways.String()):
+		return "it adds a member that the distribution cannot start"
 	case slices.ContainsFunc(slices.Concat(ways.Usual.Steps, ways.Other.Steps), hasOwnCondition):
 		return "a step has a condition of its own"
 	case len(ways.Other.Steps) > 0 && (ways.Other.If == "" || ways.Usual.If == ""):
@@ -173,6 +187,7 @@ func brokenRule(w world, here int, ways hint.Ways) string {
 func follow(w world, here int, way hint.Way) string {
 	w.nodes = slices.Clone(w.nodes)
 	isAnnounced := regexp.MustCompile(`writes .* are lost`).MatchString(way.Steps.String())
+	mayHaveQuorum := isMajority(len(w.surveyFrom(here).in(Hangs, Off)), len(slices.DeleteFunc(w.oldMembers(), func(m Peer) bool { return m.Learner })))
 	for _, step := range way.Steps {
 		for i := range w.nodes {
 			isThere := slices.Contains(step.Where.Nodes, peerOf(i).Name) || slices.Contains(step.Where.Nodes, peerOf(i).Host())
@@ -180,6 +195,8 @@ func follow(w world, here int, way hint.Way) string {
 				continue
 			}
 			switch command := step.Command; {
+			case command == "etcdkit node stop" && w.nodes[i].state == Hangs && mayHaveQuorum:
+				return "it stops a member that may work, and only be cut off from this node"
 			case command == "etcdkit node stop":
 				w.nodes[i].state = Stopped
 			case command == "etcdkit node start", command == distro.RestartCommand:

@@ -15,6 +15,7 @@ import (
 // A Wait is what this host finds at the peer URLs that a waiting member lists.
 type Wait struct {
 	Own         Sighting // the answer of the member itself
+	Survey      Survey   // of its members
 	Silent      []string // the URLs that do not answer
 	OtherScheme []string // the URLs that answer only with https instead of http, or the reverse; they are not silent
 	Foreign     Survey   // the answers with another cluster ID
@@ -46,6 +47,12 @@ func (p Ports) WaitAt(ctx context.Context, peerURL string) *Wait {
 		case seen.Err == nil && seen.Cluster != w.Own.Cluster:
 			w.Foreign = append(w.Foreign, seen)
 		}
+	}
+	for _, m := range w.Own.Members {
+		seen := answers.at(m)
+		seen.Peer, seen.IsWaiting = m, true // no member is known to serve
+		seen.Name = m.Node(w.Own.Members)
+		w.Survey = append(w.Survey, seen)
 	}
 	return w
 }

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +20,19 @@ type world struct {
 	// extra is what has become of a further node that was added: "", or a member that has never started.
 	extra          extraMember
 	hasNewerBackup bool
+	host           host
+	// hasClosedPorts means that the members keep their connections, but a node that is down cannot open one.
+	hasClosedPorts bool
 }
+
+// A host is what operates the etcd of the nodes. "" is kubeadm.
+type host string
+
+const (
+	distribution host = "a distribution owns the members"
+	unmanaged    host = "nothing manages etcd"
+	packaged     host = "a package has started etcd with its defaults"
+)
 
 type extraMember string
 
@@ -155,8 +168,8 @@ func (w world) surveyFrom(here int) (s Survey) {
 }
 
 func kubeadmNode(self Peer) distro.Node {
-	return distro.Node{MemberName: self.Name, PeerURLs: self.PeerURLs, DataDir: "/var/lib/etcd", Advice: distro.Advice{
-		Stop: "etcdkit node stop",
+	return distro.Node{Etcd: distro.Service{Manager: distro.Kubelet}, MemberName: self.Name, PeerURLs: self.PeerURLs, DataDir: "/var/lib/etcd", Advice: distro.Advice{
+		Stop: "etcdkit node stop", Start: "etcdkit node start",
 		Join: hint.Steps{
 			{Why: "print the command that joins a control-plane node", Command: "kubeadm token create --print-join-command"},
 			{Where: hint.On(hint.NewNode), Why: "run that command", Chore: distro.PasteCommand},
@@ -164,10 +177,27 @@ func kubeadmNode(self Peer) distro.Node {
 	}}
 }
 
+func (w world) node(self Peer) distro.Node {
+	n := kubeadmNode(self)
+	switch w.host {
+	case distribution:
+		n.Name, n.Etcd, n.LocalURL = "k3s", distro.Service{}, self.ClientURLs[0]
+		n.Advice = distro.Advice{
+			Stop: "systemctl stop k3s", Start: "systemctl start k3s", OwnsMembers: true,
+			Replace: hint.Steps{{Why: "on another server, delete its node", Command: "kubectl delete node NODE"}, {Why: "install the server again"}},
+		}
+	case unmanaged:
+		n.Etcd, n.Advice, n.LocalURL = distro.Service{}, distro.Advice{}, self.ClientURLs[0]
+	case packaged:
+		n.Etcd.Manager, n.Advice.Join = distro.Systemd, nil
+	}
+	return n
+}
+
 // pictureOn returns what health would find on a node.
 func (w world) pictureOn(here int) Picture {
 	own, data := w.nodes[here], w.dataOf(here)
-	p := Picture{Node: kubeadmNode(peerOf(here)), Survey: w.surveyFrom(here), Applied: map[uint64]uint64{}}
+	p := Picture{Node: w.node(peerOf(here)), Survey: w.surveyFrom(here), Applied: map[uint64]uint64{}, HasDefaults: w.host == packaged}
 	if own.data != startedEmpty {
 		p.Past.Peers = Others(p.Node, w.all())
 	}
@@ -191,13 +221,19 @@ func (w world) pictureOn(here int) Picture {
 	if copies := w.with(copyOfFirstNode); copies != nil && asked[0].HasMember(1) && len(p.Listed) > 1 && own.data != copyOfFirstNode {
 		p.CopyOn = copies[0].Name
 	}
+	for i, seen := range p.Survey {
+		p.Survey[i].IsChecked = seen.Err == nil && !seen.IsOtherCluster(asked[0])
+		if w.hasClosedPorts && seen.Tie != Own && own.state != Runs {
+			p.Survey[i] = Sighting{Peer: seen.Peer, URL: seen.URL, State: Off, Err: context.DeadlineExceeded}
+		}
+	}
 	return p
 }
 
 // diagnose stands for package diagnosis.
 func (w world) diagnose(p Picture, here int) (own ThisNode) {
 	n := w.nodes[here]
-	own.Start = hint.Steps{{Where: hint.On(hint.ThisNode), Why: "start etcd", Command: "etcdkit node start"}}
+	own.Start = hint.Steps{{Where: hint.On(hint.ThisNode), Why: "start etcd", Command: p.Node.Advice.Start}}
 	own.LastResort = hint.Steps{{Why: "restore a backup; the writes since that backup are lost", Command: "etcdkit snapshot list @main"}}
 	if n.isUnprepared {
 		own.Preparation = hint.Only(hint.Step{Why: "start the kubelet, which does not run", Command: "systemctl start kubelet"}, checkAgain())
@@ -206,7 +242,9 @@ func (w world) diagnose(p Picture, here int) (own ThisNode) {
 		return own
 	}
 	own.Data, own.IsEmpty, own.IsHeld = w.dataOf(here), n.data == noData, n.state != Runs
-	own.Holding = p.Survey.Holding(p.Node, own.Data)
+	if p.Node.Operable() { // only then does health read whose data it is
+		own.Holding = p.Survey.Holding(p.Node, own.Data)
+	}
 	own.NeedsData = n.state != Runs && (own.IsEmpty || !own.Holding.IsOwn() || n.data == removedData)
 	if n.state != Runs && !own.NeedsData {
 		own.Restart = own.Start
@@ -219,5 +257,5 @@ func (w world) String() string {
 	for i, n := range w.nodes {
 		lines = append(lines, fmt.Sprintf("%s: %+v", peerOf(i).Name, n))
 	}
-	return strings.Join(append(lines, string(w.extra)), "\n")
+	return strings.Join(append(lines, string(w.extra), string(w.host)), "\n")
 }

@@ -17,6 +17,8 @@ const (
 	TooFewCanStart       hint.Condition = "the quorum cannot return that way"
 	MemberIsComing       hint.Condition = "the member is meant to start"
 	MemberIsNotComing    hint.Condition = "the member is not going to start"
+	MemberCanStart       hint.Condition = "the member can start with its data"
+	MemberIsLost         hint.Condition = "the member cannot be recovered"
 	RestoredHere         hint.Condition = "this node has the right data, as after a restore"
 	ClusterRunsElsewhere hint.Condition = "the cluster runs on other nodes"
 	InitialPeerRuns      hint.Condition = "etcd runs on another node of --initial-cluster"

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/output"
+
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -47,6 +50,20 @@ func (n Node) ToReplace(where string) hint.Steps {
 	return hint.Steps{{Why: "read the plan of the replacement", Command: "etcdkit member replace OLD --name NEW --peer-urls URL --dry-run"}}
 }
 
+// ReplaceArgs returns the command that replaces a member with a new one on the same machine. It contains the ID of the
+// old member, because the new one takes its name.
+func ReplaceArgs(m etcd.RosterMember) []string {
+	return []string{"etcdkit", "member", "replace", output.ID(m.ID), "--name", cmp.Or(m.Name, "NAME"), "--peer-urls", strings.Join(m.PeerURLs, ",")}
+}
+
+// ToOpenPeerPort returns the step for a peer URL to which no connection gets through, although its machine is up.
+func ToOpenPeerPort(peerURL string) hint.Step {
+	return hint.Step{
+		Why:   "allow TCP port " + portOf(peerURL) + " between all members, in the firewalls of both nodes and of the network; open connections may work until they break",
+		Chore: OpenPort,
+	}
+}
+
 const rejoinWhy = "set the data aside and join the cluster again"
 
 // Rejoin returns the step that replaces the member of an Operable node.
@@ -82,8 +99,14 @@ func (n Node) ToForget(memberID, name string) hint.Step {
 	return step
 }
 
-// ToAddMachine returns how to add a new machine to an Operable node's cluster.
+// ToAddMachine returns how to add a new machine to this node's cluster.
 func (n Node) ToAddMachine() hint.Steps {
+	switch {
+	case n.Advice.OwnsMembers:
+		return hint.Prose("add a node, as the manual of " + n.Name + " says")
+	case !n.Operable():
+		return hint.Steps{{Why: "add a member", Command: "etcdkit member add NAME --peer-urls URL"}}
+	}
 	steps := hint.Steps{{Why: "set up a machine with the same software", Chore: ProvideMachine}}
 	if n.Advice.Join == nil {
 		return append(steps, hint.Step{

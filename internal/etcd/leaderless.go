@@ -17,7 +17,7 @@ import (
 // ExplainLostQuorum names the cause of a timeout that [Diagnose] has returned, if all members that
 // answer lack a leader. serializable is whether the command has the flag --consistency.
 func ExplainLostQuorum(ctx context.Context, c Config, err error, serializable bool) error {
-	if !IsSilent(err) || !c.isLeaderless(ctx) {
+	if !IsSilent(err) || !c.IsLeaderless(ctx) {
 		return err
 	}
 	next := "most members are down, or this member is cut off from them; find out which:\n  etcdkit health"
@@ -27,8 +27,8 @@ func ExplainLostQuorum(ctx context.Context, c Config, err error, serializable bo
 	return hint.Replace(fmt.Errorf("no quorum: the member responds but has no leader: %w", err), "%s", next)
 }
 
-// isLeaderless reports whether at least one endpoint answers, and all that answer lack a leader.
-func (c Config) isLeaderless(ctx context.Context) bool {
+// IsLeaderless reports whether at least one endpoint answers, and all that answer lack a leader. It needs no login.
+func (c Config) IsLeaderless(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
 	defer cancel()
 	var lacksLeader, hasLeader atomic.Bool

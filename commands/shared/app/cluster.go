@@ -44,8 +44,9 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Dial: func(ctx context.Context, endpoint string) (health.Client, error) {
 			return a.dialMember(ctx, conn, endpoint)
 		},
-		LogsIn: conn.Auth.User != "",
-		Final:  func(err error) bool { return errors.Is(err, cli.ErrGuard) || errors.Is(err, cli.ErrUsage) },
+		LogsIn:       conn.Auth.User != "",
+		IsLeaderless: func(ctx context.Context, endpoint string) bool { return conn.At(endpoint).IsLeaderless(ctx) },
+		Final:        func(err error) bool { return errors.Is(err, cli.ErrGuard) || errors.Is(err, cli.ErrUsage) },
 		Explain: func(ctx context.Context, endpoint string, err error) error {
 			return etcd.Diagnose(ctx, conn.At(endpoint), err)
 		},

@@ -45,7 +45,12 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(st
 func (a *App) Advise(p health.Problem) health.Problem { return a.problemVia(p, nil) }
 
 func (a *App) problemVia(p health.Problem, endpoints []string) health.Problem {
-	p.Advice = p.Advice.WithCommands(func(s hint.Step) string { return a.commandVia(s.Command, endpoints) })
+	p.Advice = p.Advice.WithCommands(func(s hint.Step) string {
+		if s.Where.Scope == hint.NamedNodes && a.Global.Found.LocalURL == "" { // the files of this host are not there, and a node finds its own
+			return s.Command
+		}
+		return a.commandVia(s.Command, endpoints)
+	})
 	return p.Rendered()
 }
 
