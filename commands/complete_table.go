@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/disk"
@@ -210,7 +210,7 @@ func offerConditions(ctx context.Context, p *prompt) []string {
 
 // offerJobs offers the jobs in jobs.yaml. job set also gets the kinds, which are the usual names of new jobs.
 func offerJobs(_ context.Context, p *prompt) (names []string) {
-	if directory, err := job.DirectoryOf(p.App); err == nil {
+	if directory, err := jobdir.Selected(p.App); err == nil {
 		names = directory.Names()
 	}
 	if p.cmd.Name() == "set" {

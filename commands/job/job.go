@@ -2,9 +2,13 @@
 package job
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
+	"github.com/etcdkit/etcdkit/jobs"
 )
 
 // NewCmd returns the group of commands for jobs.
@@ -18,4 +22,15 @@ file. A systemd timer starts each job, or cron on a machine without systemd.`
   etcdkit job set defrag --schedule 'sun 04:30'
   etcdkit job run backup`
 	return cmd
+}
+
+// inDirectory adapts a command that works on the selected directory to App.Run.
+func inDirectory(a *app.App, command func(ctx context.Context, d jobs.Directory, args []string) error) func(context.Context, []string) error {
+	return func(ctx context.Context, args []string) error {
+		d, err := jobdir.Selected(a)
+		if err != nil {
+			return err
+		}
+		return jobdir.WithExitCode(command(ctx, d, args))
+	}
 }

@@ -5,22 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"os"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/machine"
-	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/jobs/jobfile"
-	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/jobs"
 )
 
 func newListCmd(a *app.App) *cobra.Command {
@@ -43,23 +35,23 @@ jobs.yaml cannot be used; 3 --strict has found a job that does not work, or no
 job at all.`,
 		Example: "  etcdkit job list\n  etcdkit job list backup -o json",
 		Args:    app.Named(cobra.MaximumNArgs(1)),
-		RunE: a.Run(inDirectory(a, func(ctx context.Context, d Directory, args []string) error {
-			jobs, err := d.list(ctx, args)
-			if err != nil && len(jobs) == 0 {
+		RunE: a.Run(inDirectory(a, func(ctx context.Context, d jobs.Directory, args []string) error {
+			reports, err := d.List(ctx, args)
+			if err != nil && len(reports) == 0 {
 				return err
 			}
 			var v verdict
 			if isStrict {
-				err = cmp.Or(err, judge(jobs))
+				err = cmp.Or(err, judge(reports))
 				v.OK = new(err == nil)
 			}
-			result := d.listResult(jobs, v)
+			result := listResult(d, reports, v)
 			if len(args) > 0 {
-				result = jobResult(jobs[0], v)
+				result = jobResult(reports[0], v)
 			}
 			result.Routine = isStrict && err == nil
 			err = errors.Join(a.Print(result), err)
-			if leak := d.checkVariables(ctx); leak != nil {
+			if leak := d.CheckVariables(ctx); leak != nil {
 				a.Warn("%v; %s", leak, hint.Of(leak))
 			}
 			return err
@@ -70,13 +62,13 @@ job at all.`,
 }
 
 // judge returns the verdict of --strict.
-func judge(jobs []report) error {
-	if len(jobs) == 0 {
+func judge(reports []jobs.Report) error {
+	if len(reports) == 0 {
 		return cli.Verdict(errors.New("no job is installed"))
 	}
 	var bad []string
-	for _, r := range jobs {
-		if !r.works() {
+	for _, r := range reports {
+		if !r.Works() {
 			bad = append(bad, r.Name)
 		}
 	}
@@ -84,243 +76,4 @@ func judge(jobs []report) error {
 		return nil
 	}
 	return cli.Verdict(fmt.Errorf("not all jobs work: %s", strings.Join(bad, ", ")))
-}
-
-func (r report) works() bool {
-	switch run := r.LastRun; {
-	case r.FailedApply != nil:
-		return false
-	case r.Status == statusOff:
-		return true
-	case r.Status != statusActive || r.SkipsPruning:
-		return false
-	case run != nil:
-		return run.Result != unknown && cmp.Or(run.Error, run.PingError, run.ChatError) == ""
-	}
-	return true
-}
-
-// jobStatus says in a word whether a job will run.
-type jobStatus string
-
-const (
-	statusActive       jobStatus = "active"
-	statusOff          jobStatus = "off"
-	statusNotInstalled jobStatus = "not installed"
-	statusStopped      jobStatus = "stopped"
-	statusBroken       jobStatus = "broken"
-	statusOverdue      jobStatus = "overdue"
-	statusInvalid      jobStatus = "invalid"
-	statusUnknown      jobStatus = "unknown"
-)
-
-// report is one job.
-type report struct {
-	Name        string            `json:"name"`
-	Kind        scheduler.Kind    `json:"kind,omitempty"`
-	Status      jobStatus         `json:"status"`              // active, off, not installed, stopped (its scheduler), broken (its binary or its repository is gone), overdue, invalid (its settings) or unknown
-	Schedule    string            `json:"schedule,omitempty"`  // that of the scheduler if the job is installed, else that of the file
-	Scheduler   string            `json:"scheduler,omitempty"` // the timer, or the place with the cron line; missing unless the job is installed
-	Managed     bool              `json:"managed"`             // false for a job that does not use jobs.yaml, such as one of an earlier release
-	LastRun     *Run              `json:"lastRun,omitempty"`
-	NextRun     time.Time         `json:"nextRun,omitzero"`
-	Cluster     string            `json:"cluster,omitempty"`   // what selects it, in words
-	Settings    map[string]string `json:"settings,omitempty"`  // by flag, with the defaults; secrets are hidden
-	Sources     map[string]string `json:"sources,omitempty"`   // where each of the settings stands, in words
-	ClearText   bool              `json:"clearText,omitempty"` // its backups are not encrypted
-	Output      string            `json:"output,omitempty"`    // how to read what its runs have printed, in words
-	MetricsFile string            `json:"metricsFile,omitempty"`
-	Notes       []note            `json:"notes,omitempty"`
-
-	FailedApply  *failedApply `json:"failedApply,omitempty"`  // missing once an apply or a run of the job has succeeded
-	SkipsPruning bool         `json:"skipsPruning,omitempty"` // another job has other retention rules for its repository
-}
-
-// note is something about a job that needs attention.
-type note struct {
-	Text string `json:"text"`
-	Next string `json:"next,omitempty"` // what to do
-}
-
-func (r *report) note(text, next string) { r.Notes = append(r.Notes, note{Text: text, Next: next}) }
-
-// list describes the named job, or all. It can return jobs together with the error of a file that cannot be used.
-func (d Directory) list(ctx context.Context, only []string) ([]report, error) {
-	file, fileErr := d.readJobs()
-	names := only
-	if len(only) == 0 {
-		names = slices.Concat(d.Machine.PossibleNames(ctx), d.Names())
-		slices.Sort(names)
-	}
-	jobs := []report{}
-	for _, name := range slices.Compact(names) {
-		if r, exists := d.describe(ctx, file, name); exists {
-			jobs = append(jobs, r)
-		}
-	}
-	if len(only) > 0 && len(jobs) == 0 {
-		return nil, cmp.Or(fileErr, d.unknownJob(only[0]))
-	}
-	return jobs, fileErr
-}
-
-// showSet prints a job after job set. After a dry run, it is still the old one, if there is any.
-func (d Directory) showSet(ctx context.Context, in *Installation) error {
-	file, fileErr := d.readJobs()
-	r, _ := d.describe(ctx, file, in.name)
-	return errors.Join(d.a.Print(setResult(r, in.change(in.name), in.dryRun)), fileErr)
-}
-
-// describe joins what the file and the scheduler say about a job. file is nil if it cannot be used.
-func (d Directory) describe(ctx context.Context, file *jobfile.File, name string) (r report, exists bool) {
-	isInFile := file != nil && file.Has(name)
-	r = report{Name: name, Status: statusInvalid, Managed: true}
-	if err := jobfile.CheckName(name); err != nil {
-		r.note(err.Error(), "rename it in "+d.path(scheduler.JobsFile))
-		return r, isInFile
-	}
-	runner, status, err := d.locate(ctx, d.job(name))
-	isInstalled := status.Schedule != scheduler.Off
-	r.Kind, _ = kindOf(name, nil)
-	r.LastRun = d.LastRun(name, status)
-	if f := d.stateOf(name).readFailedApply(); f.Error != "" {
-		r.FailedApply = &f
-		next := "an installed job reads the files at each run, so correct them or undo your edit, and run:" + d.command("apply")
-		r.note("job apply FAILED at "+output.Time(f.Time)+": "+f.Error, strings.TrimSpace(f.Next+"\n"+next))
-	}
-	switch {
-	case err != nil && !errors.Is(err, scheduler.ErrNoScheduler):
-		r.Status = statusUnknown
-		r.note("cannot ask the scheduler: "+err.Error(), hint.Of(err))
-	case isInstalled:
-		r.addScheduler(runner.Name(), status)
-	default:
-		r.Status = statusNotInstalled
-	}
-	exists = isInFile || isInstalled || (r.Status == statusUnknown && name == scheduler.Main)
-	switch {
-	case !r.Managed:
-		r.note("it does not use "+scheduler.JobsFile+"; its settings are in "+strings.Replace(r.Scheduler, ".timer", ".service", 1),
-			"it goes on as it is. To take it over:"+d.command("set", name))
-	case isInFile:
-		d.addSettings(&r, file, status)
-	case isInstalled && file == nil:
-		r.Status = statusInvalid
-	case isInstalled:
-		r.Status = statusInvalid
-		r.note("each run fails, because the job is not in "+file.Path, "add it there again, or remove it:"+d.command("remove", name))
-	}
-	if _, err := os.Stat(status.Program); isInstalled && status.Program != "" && errors.Is(err, os.ErrNotExist) {
-		r.Status = statusBroken
-		r.note("the job cannot start, because "+status.Program+" is gone", "install it with the present binary:"+d.command("set", name))
-	}
-	return r, exists
-}
-
-// addOverdue looks for a run that should have ended by now. The scheduler starts one in each interval, as long as the machine
-// is on and the job installed.
-func (d Directory) addOverdue(r *report, s jobSettings, status scheduler.Status) {
-	const (
-		timerDelay = 11 * time.Minute // the longest random delay, and the accuracy
-		summerTime = time.Hour
-	)
-	interval := status.Schedule.Interval()
-	installed, err := os.Stat(d.stateOf(r.Name).basisFile())
-	if err != nil { // an earlier release has installed it
-		installed, err = os.Stat(d.path(scheduler.JobsFile))
-	}
-	if interval == 0 || err != nil { // the operator's own times can have any gaps
-		return
-	}
-	times := []time.Time{installed.ModTime()}
-	if boot, isKnown := machine.ProcessOf(d.Machine.Root, 1).Start(); isKnown {
-		times = append(times, boot)
-	}
-	if r.LastRun != nil {
-		times = append(times, r.LastRun.Start)
-	}
-	since := slices.MaxFunc(times, time.Time.Compare)
-	allowed := interval + timerDelay + s.timeLimit + cleanupTime
-	if interval > time.Hour {
-		allowed += summerTime
-	}
-	if age := d.a.Now().Sub(since); age > allowed {
-		r.Status = statusOverdue
-		r.note(fmt.Sprintf("no run has ended for %s, although its schedule is %s", output.Age(age), r.Schedule), "check its output ("+r.Output+"), or run it by hand:"+d.command("run", r.Name))
-	}
-}
-
-func (r *report) addScheduler(name string, status scheduler.Status) {
-	r.Status = statusActive
-	r.Scheduler = name
-	r.Schedule = cmp.Or(status.Schedule.String(), status.Times)
-	r.Managed = status.Form == scheduler.Managed
-	r.NextRun = status.Next.UTC()
-	r.Output = status.Output
-	if status.Problem != "" {
-		r.Status = statusStopped
-		next := "start the cron service of this machine"
-		if status.RecordsRuns {
-			next = "start the timer with systemctl, or run job set"
-		}
-		r.note("the job will not run, because "+status.Problem, next)
-	}
-	if status.Twice != "" {
-		r.note("both "+name+" and "+status.Twice+" run the job", "delete the cron line, or disable the timer")
-	}
-}
-
-func (d Directory) addSettings(r *report, file *jobfile.File, status scheduler.Status) {
-	s, err := d.resolve(file, r.Name, nil)
-	r.Kind = s.kind
-	if r.Scheduler == "" || status.Has(s.schedule) {
-		r.Schedule = s.schedule.String()
-	}
-	install := "install what the file says:" + d.command("apply")
-	switch {
-	case err != nil: // no setting is shown, because one with a mistyped name may be a secret
-		r.Status = statusInvalid
-		r.note(err.Error(), hint.Of(err))
-		return
-	case r.Status == statusNotInstalled && s.schedule == scheduler.Off:
-		r.Status = statusOff
-	case r.Status == statusNotInstalled:
-		r.note("no scheduler of this machine runs the job", install)
-	case r.Scheduler != "" && !status.Has(s.schedule):
-		if status.RecordsRuns {
-			install = "a drop-in of your own for the timer wins. If you have none, " + install
-		}
-		r.note(fmt.Sprintf("%s says %q, but %s says %q", scheduler.JobsFile, s.schedule, r.Scheduler, r.Schedule), install)
-	}
-	switch missing := d.checkRepositoryName(s); {
-	case r.Scheduler == "":
-	case missing != nil:
-		r.Status = statusBroken
-		r.note("each run fails, because "+missing.Error(), hint.Of(missing))
-	case d.stateOf(r.Name).hasLostKey(s):
-		r.Status = statusInvalid
-		r.note(d.lostKey(s).Error(), hint.Of(d.lostKey(s)))
-	case r.Status == statusActive:
-		d.addOverdue(r, s, status)
-	}
-	if conflict := d.checkRetention(file, s); conflict != nil && r.Scheduler != "" {
-		r.SkipsPruning = true
-		r.note("it does not prune, because "+conflict.Error(), hint.Of(conflict))
-	}
-	r.ClearText = s.storesClearText()
-	if s.kind.Traits().UsesCluster {
-		r.Cluster = cmp.Or(s.cluster(), "the etcd of this machine")
-	}
-	r.MetricsFile = d.Machine.MetricsFile(d.job(r.Name))
-	r.Settings = map[string]string{}
-	for name, values := range s.values {
-		switch {
-		case settings.Secret(name):
-			r.Settings[name] = "(hidden)"
-		case name != jobfile.KeyKind && name != jobfile.KeySchedule:
-			r.Settings[name] = strings.Join(values, ",")
-		}
-	}
-	r.Sources = maps.Clone(s.sources)
-	maps.DeleteFunc(r.Sources, func(name, _ string) bool { return r.Settings[name] == "" })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
@@ -21,47 +22,47 @@ type verdict struct {
 // judgedReport is the result of job list NAME.
 type judgedReport struct {
 	verdict
-	report
+	jobs.Report
 }
 
 // listing is the result of job list.
 type listing struct {
 	verdict
-	File string   `json:"file"` // the path of jobs.yaml, which may be missing
-	Jobs []report `json:"jobs"`
+	File string        `json:"file"` // the path of jobs.yaml, which may be missing
+	Jobs []jobs.Report `json:"jobs"`
 }
 
-func (d Directory) listResult(jobs []report, v verdict) output.Result {
+func listResult(d jobs.Directory, reports []jobs.Report, v verdict) output.Result {
 	result := output.Result{
-		JSON:     listing{verdict: v, File: d.path(scheduler.JobsFile), Jobs: jobs},
+		JSON:     listing{verdict: v, File: d.Path(scheduler.JobsFile), Jobs: reports},
 		WideOnly: []string{"scheduler"}, Widens: true, Optional: []string{"kind"},
 		Table: func() (header []string, rows [][]string) {
-			for _, r := range jobs {
-				last, next := r.withoutRun(), "-"
+			for _, r := range reports {
+				last, next := withoutRun(r), "-"
 				if r.LastRun != nil {
-					last = r.LastRun.verdict() + " " + output.Age(max(0, d.a.Now().Sub(r.LastRun.Start))) + " ago"
+					last = shownResult(r.LastRun) + " " + output.Age(max(0, d.Now().Sub(r.LastRun.Start))) + " ago"
 				}
 				if !r.NextRun.IsZero() {
-					next = "in " + output.Age(max(0, r.NextRun.Sub(d.a.Now())))
+					next = "in " + output.Age(max(0, r.NextRun.Sub(d.Now())))
 				}
 				rows = append(rows, []string{r.Name, cmp.Or(string(r.Kind), "-"), cmp.Or(r.Schedule, "-"), string(r.Status), last, next, cmp.Or(r.Scheduler, "-")})
 			}
 			return []string{"name", "kind", "schedule", "status", "last run", "next run", "scheduler"}, rows
 		},
 		After: func(w io.Writer) {
-			for _, r := range jobs {
-				r.writeNotes(w)
+			for _, r := range reports {
+				writeNotes(w, r)
 			}
 		},
 	}
-	if len(jobs) == 0 {
-		result.Simple = d.writeNoJobs
+	if len(reports) == 0 {
+		result.Simple = func(w io.Writer) { writeNoJobs(w, d) }
 	}
 	return result
 }
 
-func (d Directory) writeNoJobs(w io.Writer) {
-	output.Text(w, 2, "No job is installed for "+d.path(""))
+func writeNoJobs(w io.Writer, d jobs.Directory) {
+	output.Text(w, 2, "No job is installed for "+d.Path(""))
 	next := "to set up backups:" + hint.Command("etcdkit", "snapshot", "init", "/var/backups/etcd/", "--schedule", "hourly")
 	if !d.Machine.IsRoot {
 		next = "to see the jobs of root, use sudo; " + next
@@ -69,48 +70,37 @@ func (d Directory) writeNoJobs(w io.Writer) {
 	output.Advice(w, "next: ", next)
 }
 
-// verdict returns the result in a word, in capitals if it is bad.
-func (r *Run) verdict() string {
-	if r.Result == failed || r.Result == killed {
+// shownResult returns the result of a run in a word, in capitals if it is bad.
+func shownResult(r *jobs.Run) string {
+	if r.Result == jobs.Failed || r.Result == jobs.Killed {
 		return strings.ToUpper(string(r.Result))
 	}
 	return cmp.Or(string(r.Result), "started")
 }
 
-// Sentence returns the result with its cause, in the words that snapshot init has for a timer. It is "" if it is unknown.
-func (r *Run) Sentence() string {
-	switch r.Result {
-	case running:
-		return scheduler.StillRunning
-	case failed, killed:
-		return scheduler.FailedPrefix + r.Error
-	}
-	return string(r.Result)
-}
-
-func (r report) withoutRun() string {
+func withoutRun(r jobs.Report) string {
 	if r.Managed {
 		return "none yet"
 	}
 	return "unknown"
 }
 
-func (r report) writeNotes(w io.Writer) {
+func writeNotes(w io.Writer, r jobs.Report) {
 	notes := r.Notes
-	if run := r.LastRun; run != nil && run.Error != "" && !slices.ContainsFunc(notes, func(n note) bool { return n.Text == run.Error }) {
-		notes = append([]note{{Text: "the last run failed: " + run.explain(run.Error)}}, notes...)
+	if run := r.LastRun; run != nil && run.Error != "" && !slices.ContainsFunc(notes, func(n jobs.Note) bool { return n.Text == run.Error }) {
+		notes = append([]jobs.Note{{Text: "the last run failed: " + run.Explain(run.Error)}}, notes...)
 	}
-	if run := r.LastRun; run != nil && run.Result == unknown {
-		notes = append(notes, note{Text: "the result of the last run is unknown, because its record is empty or damaged", Next: "check whether the disk is full, and read the output of the job"})
+	if run := r.LastRun; run != nil && run.Result == jobs.Unknown {
+		notes = append(notes, jobs.Note{Text: "the result of the last run is unknown, because its record is empty or damaged", Next: "check whether the disk is full, and read the output of the job"})
 	}
 	if run := r.LastRun; run != nil && run.ChatError != "" {
-		notes = append(notes, note{Text: "the message of the last run did not reach the chat: " + run.ChatError})
+		notes = append(notes, jobs.Note{Text: "the message of the last run did not reach the chat: " + run.ChatError})
 	}
 	if run := r.LastRun; run != nil && run.PingError != "" {
-		notes = append(notes, note{Text: "the ping of the last run was not delivered, so the alert may not work: " + run.PingError})
+		notes = append(notes, jobs.Note{Text: "the ping of the last run was not delivered, so the alert may not work: " + run.PingError})
 	}
-	if r.ClearText && r.Status != statusOff && r.Status != statusInvalid {
-		notes = append(notes, note{Text: "its backups are not encrypted"})
+	if r.ClearText && r.Status != jobs.StatusOff && r.Status != jobs.StatusInvalid {
+		notes = append(notes, jobs.Note{Text: "its backups are not encrypted"})
 	}
 	for _, n := range notes {
 		fmt.Fprintln(w)
@@ -121,7 +111,7 @@ func (r report) writeNotes(w io.Writer) {
 	}
 }
 
-func (r report) rows() [][]string {
+func jobRows(r jobs.Report) [][]string {
 	bySource := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(r.Settings)) {
 		bySource[r.Sources[name]] = append(bySource[r.Sources[name]], name+"="+r.Settings[name])
@@ -130,9 +120,9 @@ func (r report) rows() [][]string {
 	for _, source := range slices.Backward(slices.Sorted(maps.Keys(bySource))) { // jobs.yaml comes first
 		settings = append(settings, strings.Join(bySource[source], " ")+" ("+source+")")
 	}
-	last, tries, next := r.withoutRun(), "", ""
+	last, tries, next := withoutRun(r), "", ""
 	if r.LastRun != nil {
-		last = output.Time(r.LastRun.Start) + ", " + r.LastRun.verdict()
+		last = output.Time(r.LastRun.Start) + ", " + shownResult(r.LastRun)
 	}
 	if r.LastRun != nil && r.LastRun.Tries > 0 {
 		tries = fmt.Sprintf("%d; the last reason to try again: %s", r.LastRun.Tries, r.LastRun.RetryCause)
@@ -155,46 +145,48 @@ func (r report) rows() [][]string {
 	}, func(row []string) bool { return row[1] == "" })
 }
 
-func jobResult(r report, v verdict) output.Result {
-	return output.Result{JSON: judgedReport{v, r}, Table: r.table, Simple: r.write}
+func jobResult(r jobs.Report, v verdict) output.Result {
+	return output.Result{JSON: judgedReport{v, r}, Table: jobTable(r), Simple: func(w io.Writer) { writeJob(w, r) }}
 }
 
-func (r report) table() ([]string, [][]string) { return []string{"name", "value"}, r.rows() }
+func jobTable(r jobs.Report) func() ([]string, [][]string) {
+	return func() ([]string, [][]string) { return []string{"name", "value"}, jobRows(r) }
+}
 
-func (r report) write(w io.Writer) {
+func writeJob(w io.Writer, r jobs.Report) {
 	const width = len("scheduler: ")
-	for _, row := range r.rows() {
+	for _, row := range jobRows(r) {
 		output.Lead(w, width, output.Neutral, fmt.Sprintf("%-*s", width, row[0]+":"), row[1])
 	}
-	r.writeNotes(w)
+	writeNotes(w, r)
 }
 
 // setReport is the result of job set.
 type setReport struct {
-	report
+	jobs.Report
 	DryRun      bool     `json:"dryRun"`
 	Changed     bool     `json:"changed"`               // the job has changed, or would change without --dry-run
 	Tested      bool     `json:"tested"`                // a test run has succeeded
 	Differences []string `json:"differences,omitempty"` // in words, without the value of a secret
 }
 
-func setResult(r report, c change, isDryRun bool) output.Result {
+func setResult(r jobs.Report, c jobs.Change, isDryRun bool) output.Result {
 	return output.Result{
-		JSON:    setReport{report: r, DryRun: isDryRun, Changed: c.Changed, Tested: c.Tested, Differences: c.Differences},
-		Routine: !isDryRun && r.Status == statusActive && len(r.Notes) == 0,
-		Table:   r.table,
+		JSON:    setReport{Report: r, DryRun: isDryRun, Changed: c.Changed, Tested: c.Tested, Differences: c.Differences},
+		Routine: !isDryRun && r.Status == jobs.StatusActive && len(r.Notes) == 0,
+		Table:   jobTable(r),
 		Simple: func(w io.Writer) {
 			switch {
 			case isDryRun && c.Changed:
-				output.Text(w, 2, "Job "+c.Name+" "+c.words(isDryRun))
+				output.Text(w, 2, "Job "+c.Name+" "+describeChange(c, isDryRun))
 				writeDifferences(w, c.Differences)
 				return
 			case c.Changed && c.Tested:
 				output.Lead(w, 2, output.Good, "Installed ", "job "+c.Name+"; a test run has succeeded")
 			case !c.Changed:
-				output.Text(w, 2, "Job "+c.Name+" is "+c.words(isDryRun))
+				output.Text(w, 2, "Job "+c.Name+" is "+describeChange(c, isDryRun))
 			}
-			r.write(w)
+			writeJob(w, r)
 		},
 	}
 }

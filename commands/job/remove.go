@@ -1,18 +1,14 @@
 package job
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/jobs/jobfile"
-	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/jobs"
 )
 
 func newRemoveCmd(a *app.App) *cobra.Command {
@@ -27,8 +23,8 @@ use job set NAME --schedule off instead.
 Exit codes: 0 removed; 1 failed; 2 wrong usage, or no such job.`,
 		Example: "  etcdkit job remove defrag",
 		Args:    app.Named(cobra.ExactArgs(1)),
-		RunE: a.Run(inDirectory(a, func(ctx context.Context, d Directory, args []string) error {
-			if err := d.remove(ctx, args[0]); err != nil {
+		RunE: a.Run(inDirectory(a, func(ctx context.Context, d jobs.Directory, args []string) error {
+			if err := d.Remove(ctx, args[0]); err != nil {
 				return err
 			}
 			return a.Print(output.Result{
@@ -44,43 +40,4 @@ Exit codes: 0 removed; 1 failed; 2 wrong usage, or no such job.`,
 type removal struct {
 	Removed string `json:"removed"` // the name of the job
 	Changed bool   `json:"changed"` // always true, because a job that does not exist is an error
-}
-
-// remove changes the scheduler first, so that it never starts a job without settings.
-func (d Directory) remove(ctx context.Context, name string) error {
-	if err := jobfile.CheckName(name); err != nil {
-		return cli.Usage(err)
-	}
-	unlock, err := d.a.LockConfig(ctx)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	in, err := d.installationOf(ctx, d.job(name))
-	if err != nil && !errors.Is(err, scheduler.ErrNoScheduler) {
-		return err
-	}
-	in.Form = scheduler.Managed
-	file, err := d.readJobs()
-	if err != nil {
-		return err
-	}
-	if !in.Existed() && !file.Has(name) && !d.stateOf(name).hasRecord() {
-		return d.unknownJob(name)
-	}
-	rest, err := file.Without(name)
-	if err != nil {
-		return err
-	}
-	state := d.stateOf(name) // before the units are gone, after which it is named
-	if err := in.disable(ctx); err != nil {
-		return err
-	}
-	if s, _ := d.resolve(file, name, nil); s.kind == scheduler.Backup {
-		_ = cmp.Or(state.makeDirectory(), replaceWithEmpty(state.removalMark())) // without it, snapshot init creates the repository
-	}
-	if err := removeFiles(state.basisFile(), state.keyMark(), state.failedApplyFile()); err != nil || rest.Equal(file) {
-		return err
-	}
-	return rest.Write()
 }

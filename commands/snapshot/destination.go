@@ -8,10 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -66,7 +67,7 @@ func (f *saveFlags) checkCreation(ctx context.Context, a *app.App, repo store.St
 		return hint.With(fmt.Errorf("no repository at %s", repo.URL()), "check the path, and that its disk is mounted; for the first backup, omit --no-create")
 	}
 	again := hint.Command("etcdkit", "snapshot", "save", d.typed, "--no-create=false")
-	if d.typed == mainRepository && job.TestedAt(a, d.place) == repository.Encrypted {
+	if d.typed == mainRepository && jobs.TestedAt(jobdir.Machine(a), d.place) == repository.Encrypted {
 		again = hint.Command("etcdkit", "snapshot", "init")
 	}
 	err := hint.With(lostRepository(repo),
@@ -103,7 +104,7 @@ func (d destination) isKnownDirectory(a *app.App) bool {
 			isConfigured = isConfigured || r.IsAt(d.place)
 		}
 	}
-	return job.TestedAt(a, d.place) != repository.NoneKnown || (isConfigured && d.wasUsed(a))
+	return jobs.TestedAt(jobdir.Machine(a), d.place) != repository.NoneKnown || (isConfigured && d.wasUsed(a))
 }
 
 // check warns about the first backup of a cluster in a repository. It returns what is unusual about the repository, or "".

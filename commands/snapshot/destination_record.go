@@ -8,10 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
+	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -64,13 +65,13 @@ func (d destination) recordCopy(ctx context.Context, a *app.App, folder store.St
 
 // lastSave returns how this machine has stored a cluster in the repository, for credentials that cannot list it.
 func (d destination) lastSave(a *app.App, cluster string) repository.Encryption {
-	directories := job.StateDirectories(a)
+	directories := jobdir.StateDirectories(a)
 	for _, dir := range directories {
 		if own := readRecord(filepath.Join(d.recordDir(dir), cluster)); own != "" {
 			return repository.Encryption(own)
 		}
 	}
-	if tested := job.TestedAt(a, d.place); tested != repository.NoneKnown {
+	if tested := jobs.TestedAt(jobdir.Machine(a), d.place); tested != repository.NoneKnown {
 		return tested
 	}
 	for _, dir := range directories {
@@ -85,7 +86,7 @@ func (d destination) lastSave(a *app.App, cluster string) repository.Encryption 
 
 // wasUsed reports whether this user has stored a backup in the repository.
 func (d destination) wasUsed(a *app.App) bool {
-	return slices.ContainsFunc(job.StateDirectories(a), func(dir string) bool {
+	return slices.ContainsFunc(jobdir.StateDirectories(a), func(dir string) bool {
 		_, err := os.Stat(d.recordDir(dir))
 		files, _ := os.ReadDir(filepath.Join(dir, destinationsDir))
 		return err == nil || slices.ContainsFunc(files, func(file os.DirEntry) bool { return readRecord(destinationFile(dir, file.Name())) == d.place })

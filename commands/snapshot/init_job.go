@@ -8,9 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -19,10 +20,10 @@ import (
 
 // setupJob is the part of snapshot init that concerns the scheduler.
 type setupJob struct {
-	*job.Installation
+	*jobs.Installation
 	files []string // that the job gets
 
-	lastRun    *job.Run  // nil if none is recorded
+	lastRun    *jobs.Run // nil if none is recorded
 	lastBackup time.Time // from this machine, before this run; it stands for an unrecorded run of cron
 }
 
@@ -57,7 +58,7 @@ func (s *setup) planJob(ctx context.Context, schedule scheduler.Schedule) (err e
 	if err == nil && s.flags.dryRun && s.wasSetUp {
 		_ = j.Compare(ctx) // only for the field changed; the real run reports what is wrong with the job
 	}
-	return err
+	return jobdir.WithExitCode(err)
 }
 
 // planJobSettings decides the changes of jobs.yaml. The other settings of the job are the operator's.
@@ -107,7 +108,7 @@ func (s *setup) applyJob(ctx context.Context) (err error) {
 		j.Confirm = func(ctx context.Context) error { return s.requireNewObject(ctx, before) }
 	}
 	if err := j.Apply(ctx); err != nil {
-		return hint.Append(err, s.adviseAfterJobFailure())
+		return hint.Append(jobdir.WithExitCode(err), s.adviseAfterJobFailure())
 	}
 	if j.IsTested && s.cannotRead {
 		s.addUnproven("that the test run of the job has stored a backup, because these credentials cannot read; it has ended without an error")

@@ -16,9 +16,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
@@ -26,6 +26,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -35,7 +36,7 @@ import (
 type setup struct {
 	a         *app.App
 	flags     *initFlags
-	directory job.Directory
+	directory jobs.Directory
 
 	folder         string
 	file           *settings.File // as it was before
@@ -71,7 +72,7 @@ type setup struct {
 
 // planSetup decides all settings, and changes nothing. So a mistyped one is not stored.
 func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*setup, error) {
-	directory, err := job.DirectoryOf(a)
+	directory, err := jobdir.Selected(a)
 	if err != nil {
 		return nil, err
 	}

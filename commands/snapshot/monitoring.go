@@ -7,10 +7,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
+	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
@@ -43,10 +44,11 @@ type outcome struct {
 func (t *monitoring) report(ctx context.Context, a *app.App, o outcome, start time.Time, err error) error {
 	if t.metricsFile != "" {
 		gauges := backupMetrics(o, start, a.Now(), err == nil)
-		err = errors.Join(err, metricsfile.Write(t.metricsFile, gauges, job.BackupMetricsToKeep()...))
+		err = errors.Join(err, metricsfile.Write(t.metricsFile, gauges, jobs.BackupMetricsToKeep()...))
 	}
 	if t.pingURL != "" {
-		if pingErr := job.Ping(ctx, a.Env, t.pingURL, err == nil); pingErr != nil {
+		read := func(reference string) (string, error) { return settings.Reference(reference, a.Env) }
+		if pingErr := jobs.Ping(ctx, read, t.pingURL, err == nil); pingErr != nil {
 			a.Warn("ping failed: %v", pingErr)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // KeepFlagNames lists the flags of KeepFlags for help pages, the most important one first.
-const KeepFlagNames = "keep-last keep-hourly keep-daily keep-weekly keep-monthly keep-yearly keep-within max-size keep-log keep-by-member"
+const KeepFlagNames = retention.RuleNames
 
 // KeepFlags are the flags of a retention policy.
 type KeepFlags struct {

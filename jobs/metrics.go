@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"errors"
@@ -71,7 +71,7 @@ func (in *Installation) announce() error {
 	if err != nil {
 		return err
 	}
-	installed := metricsfile.One(metricInstalled, "Time at which a job that has not run yet was installed.", float64(in.d.a.Now().Unix()))
+	installed := metricsfile.One(metricInstalled, "Time at which a job that has not run yet was installed.", float64(in.d.Now().Unix()))
 	gauges := in.d.jobMetrics(s.name, s.kind, s.schedule, installed)
 	for _, path := range in.d.metricsFiles(s) {
 		_, missing := os.Lstat(path)

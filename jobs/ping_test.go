@@ -1,17 +1,18 @@
-package job_test
+package jobs_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/commands/job"
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/jobs"
 )
 
 func TestAPingURLAfterAPrefixIsNotShown(t *testing.T) {
 	t.Parallel()
+	read := func(reference string) (string, error) { return "", errors.New("cannot read " + reference) }
 	for _, prefix := range []string{"file:", "env:"} {
-		err := job.Ping(t.Context(), &cli.Env{}, prefix+"http://127.0.0.1:1/token", true)
+		err := jobs.Ping(t.Context(), read, prefix+"http://127.0.0.1:1/token", true)
 		if err == nil || strings.Contains(err.Error(), "token") {
 			t.Errorf("%s: want an error without the URL", prefix)
 		}

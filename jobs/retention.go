@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"cmp"
@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 // checkRetention returns an error if another job uses the same repository with other retention rules.
@@ -25,7 +25,7 @@ func (d Directory) checkRetention(file *jobfile.File, s jobSettings) error {
 			continue
 		}
 		differs := func(flag string) bool { return s.effective(flag) != other.effective(flag) }
-		if slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), differs) {
+		if slices.ContainsFunc(strings.Fields(retention.RuleNames), differs) {
 			return hint.With(fmt.Errorf("the jobs %s and %s use the same repository with different retention rules, "+
 				"so one would delete backups that the other keeps", s.name, name),
 				"give each job its own --repository, or give both the same rules in %s", file.Path)
@@ -42,7 +42,7 @@ func (s jobSettings) competesWith(other jobSettings) bool {
 
 // prunes reports whether the job deletes backups.
 func (s jobSettings) prunes() bool {
-	hasRule := slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), func(flag string) bool { return s.effective(flag) != "" })
+	hasRule := slices.ContainsFunc(strings.Fields(retention.RuleNames), func(flag string) bool { return s.effective(flag) != "" })
 	return (s.kind == scheduler.Backup || s.kind == scheduler.Prune) && hasRule && s.effective("no-prune") != "true"
 }
 
@@ -67,5 +67,5 @@ func (s jobSettings) place() string {
 
 // effective returns the job's own value of a flag, else that of its repository.
 func (s jobSettings) effective(flag string) string {
-	return cmp.Or(s.values.First(flag), strings.Join(s.configured().Settings[flag].Values, ","))
+	return cmp.Or(s.values.First(flag), strings.Join(s.configured().Settings[flag], ","))
 }

@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"errors"
@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -40,7 +38,7 @@ func describeTroubles(troubles []health.Problem) string {
 // It replaces the troubles of the run before with those of this one.
 func (d Directory) concludeHealth(s jobSettings, t attempt, run *record) error {
 	earlier := run.Troubles
-	if hasVerdict := t.code == app.ExitOK || t.code == app.ExitVerdict; hasVerdict { // else the earlier troubles may still be there
+	if hasVerdict := t.Code == exitOK || t.Code == exitVerdict; hasVerdict { // else the earlier troubles may still be there
 		run.Troubles = nil
 	}
 	var reasons []health.Problem
@@ -57,13 +55,13 @@ func (d Directory) concludeHealth(s jobSettings, t attempt, run *record) error {
 	if reasons == nil || t.isOverdue {
 		return d.conclude(s, t)
 	}
-	if t.code == app.ExitOK {
+	if t.Code == exitOK {
 		run.cause = causes
-		d.showHeldBack(s, t, true)
-		return cli.Verdict(hint.With(fmt.Errorf("found in two runs in a row: %s", describeTroubles(reasons)),
-			"follow the next steps of the report; to check again, run:%s", d.command("run", s.name)))
+		t.release(true)
+		return kindError{hint.With(fmt.Errorf("found in two runs in a row: %s", describeTroubles(reasons)),
+			"follow the next steps of the report; to check again, run:%s", d.Command("run", s.name)), ErrUnhealthy}
 	}
-	run.cause = append(causes, fmt.Sprint(t.code))
+	run.cause = append(causes, fmt.Sprint(t.Code))
 	err := d.conclude(s, t)
 	// The error of health names only the first problem.
 	if others := slices.DeleteFunc(reasons, func(p health.Problem) bool { return strings.Contains(t.Message, p.Evidence) }); len(others) > 0 {

@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"cmp"
@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
@@ -62,7 +61,7 @@ func (d Directory) basisOf(s jobSettings, program, salt string) basis {
 	b := basis{Salt: salt, Facts: map[string]string{"binary": program}}
 	for name, values := range s.values {
 		if name != jobfile.KeySchedule { // the scheduler itself shows that
-			b.addSetting(name, name, values)
+			d.addSetting(b, name, name, values)
 		}
 	}
 	for name, value := range s.variables {
@@ -72,16 +71,16 @@ func (d Directory) basisOf(s jobSettings, program, salt string) basis {
 		}
 	}
 	if name := cmp.Or(s.values.First("context"), s.variables[scheduler.ContextVariable]); name != "" && s.config != nil {
-		for flag, setting := range s.config.Contexts[name] {
-			b.addSetting(flag+" of the context", flag, setting.Values)
+		for flag, values := range s.config.Contexts[name] {
+			d.addSetting(b, flag+" of the context", flag, values)
 		}
 	}
 	if !s.kind.Traits().UsesRepository {
 		return b
 	}
 	b.Facts[factPlace] = s.place()
-	for flag, setting := range s.configured().Settings {
-		b.addSetting(flag+" of the repository", flag, setting.Values)
+	for flag, values := range s.configured().Settings {
+		d.addSetting(b, flag+" of the repository", flag, values)
 	}
 	if store.IsRemote(s.configured().URL) {
 		for _, file := range []string{"credentials", "config"} {
@@ -94,9 +93,9 @@ func (d Directory) basisOf(s jobSettings, program, salt string) basis {
 }
 
 // addSetting also adds the content of the files that the setting names for reading.
-func (b basis) addSetting(fact, flag string, values []string) {
+func (d Directory) addSetting(b basis, fact, flag string, values []string) {
 	b.Facts[fact] = strings.Join(values, ",")
-	if settings.Secret(flag) {
+	if d.Parser.IsSecret(flag) {
 		b.addSecret(fact, b.Facts[fact])
 	}
 	if flag == jobfile.KeyMetricsFile || flag == "include" {

@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"cmp"
@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
@@ -31,7 +31,7 @@ type jobSettings struct {
 	sources   map[string]string // where each value stands
 	variables map[string]string
 	arguments []string // of the kind's command, with its name
-	config    *settings.File
+	config    *Config
 }
 
 func (s jobSettings) repository() string { return s.values.First(jobfile.KeyRepository) }
@@ -77,7 +77,7 @@ func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values
 		return s, cmp.Or(mistake, file.Fault(name, err))
 	}
 	var configErr error
-	s.config, configErr = d.readConfig()
+	s.config, configErr = d.Parser.ReadConfig(d.Config)
 	s.sources = map[string]string{}
 	defaults, defaultsErr := d.defaultsFor(s)
 	for name := range own {
@@ -86,7 +86,7 @@ func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values
 	s.values, _ = file.Settings(name, defaults, typed)
 	err = cmp.Or(s.parseKeys(), refuseFlags(own))
 	if err == nil {
-		s.arguments, err = argumentsOf(d.a, s)
+		s.arguments, err = d.argumentsOf(s)
 	}
 	return s, cmp.Or(mistake, file.Fault(name, err), variablesErr, configErr, defaultsErr)
 }
@@ -118,10 +118,10 @@ func (d Directory) defaultsFor(s jobSettings) (defaults jobfile.Values, err erro
 		}
 	case s.name == scheduler.Main:
 		add(sourceDefault, jobfile.Values{jobfile.KeyRepository: {mainRepository}})
-		flags, err := parseFlags(d.a, s.kind, splitWords(s.variables[scheduler.FlagsVariable]))
+		flags, err := d.Parser.ParseFlags(s.kind, splitWords(s.variables[scheduler.FlagsVariable]))
 		add(scheduler.FlagsVariable+" in "+scheduler.VariablesFile, flags)
 		if err != nil {
-			return defaults, fmt.Errorf("%s: %s: %w", d.path(scheduler.VariablesFile), scheduler.FlagsVariable, err)
+			return defaults, fmt.Errorf("%s: %s: %w", d.Path(scheduler.VariablesFile), scheduler.FlagsVariable, err)
 		}
 	}
 	return defaults, nil
@@ -131,12 +131,12 @@ func (d Directory) defaultsFor(s jobSettings) (defaults jobfile.Values, err erro
 // It never returns retention rules.
 func inheritedFromMain(s jobSettings) jobfile.Values {
 	own := s.configured().Settings
-	if s.config == nil || s.repository() == "" || own["encrypt-to"].Values != nil {
+	if s.config == nil || s.repository() == "" || own["encrypt-to"] != nil {
 		return nil
 	}
 	inherited := jobfile.Values{}
 	for _, flag := range s.kind.Traits().Inherits {
-		if values := s.config.Repositories[scheduler.Repository].Settings[flag].Values; values != nil && own[flag].Values == nil {
+		if values := s.config.Repositories[scheduler.Repository].Settings[flag]; values != nil && own[flag] == nil {
 			inherited[flag] = values
 		}
 	}
@@ -144,10 +144,10 @@ func inheritedFromMain(s jobSettings) jobfile.Values {
 }
 
 // configured returns the repository of the job. Only one that is named with @ has settings.
-func (s jobSettings) configured() settings.Repository {
+func (s jobSettings) configured() Repository {
 	rest, isNamed := strings.CutPrefix(s.repository(), "@")
 	if !isNamed || s.config == nil {
-		return settings.Repository{URL: s.repository()}
+		return Repository{URL: s.repository()}
 	}
 	name, _, _ := strings.Cut(rest, "/")
 	return s.config.Repositories[s.config.RepositoryName(name)]
@@ -159,7 +159,7 @@ func (s jobSettings) encrypts() bool {
 	hasKey := s.effective(flag) != "" || s.variables["ETCDKIT_ENCRYPT_TO"] != ""
 	if s.config != nil && !strings.HasPrefix(s.repository(), "@") {
 		for _, r := range s.config.Repositories {
-			hasKey = hasKey || (r.Settings[flag].Values != nil && r.IsAt(store.WithSlash(s.repository())))
+			hasKey = hasKey || (r.Settings[flag] != nil && r.IsAt(store.WithSlash(s.repository())))
 		}
 	}
 	return s.kind == scheduler.Backup && hasKey
@@ -259,4 +259,43 @@ func (s jobSettings) cluster() string {
 		}
 	}
 	return ""
+}
+
+// splitWords splits the value of a variable into arguments as systemd does: at spaces outside quotes.
+func splitWords(line string) (words []string) {
+	const quoted = `'([^']*)'|"([^"]*)"|\\(.)`
+	for _, word := range regexp.MustCompile(`(?:`+quoted+`|\S)+`).FindAllString(line, -1) {
+		words = append(words, regexp.MustCompile(quoted).ReplaceAllString(word, "$1$2$3"))
+	}
+	return words
+}
+
+// refuseFlags refuses the flags that do not belong in jobs.yaml.
+func refuseFlags(values jobfile.Values) error {
+	for _, name := range values.Flags() {
+		switch {
+		case slices.Contains([]string{"config", "all-contexts", "dry-run", "watch", "help", "output", "write-out"}, name):
+			return fmt.Errorf("a job cannot have the flag %s", name)
+		case name == "context" && strings.Contains(values.First(name), ","):
+			return errors.New("context: want one name; add a job for each cluster")
+		case name == "password", name == "auth-jwt-token", name == "user" && strings.Contains(values.First(name), ":"):
+			return hint.With(fmt.Errorf("%s: refusing to keep a secret among the flags", name), "use password-file, or a variable in %s", scheduler.VariablesFile)
+		}
+	}
+	return nil
+}
+
+// argumentsOf returns the command line of a job.
+func (d Directory) argumentsOf(s jobSettings) ([]string, error) {
+	line := strings.Fields(s.kind.Traits().Command)
+	if repository := s.repository(); strings.HasPrefix(repository, "@") {
+		line = append(line, repository)
+	} else if repository != "" {
+		line = append(line, store.WithSlash(repository)) // without the slash, it would be a single file
+	}
+	flags, err := d.Parser.FormatFlags(s.kind, s.values)
+	if err != nil {
+		return nil, err
+	}
+	return append(line, flags...), nil
 }

@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
@@ -73,11 +72,11 @@ func (in *Installation) compareBasis(ctx context.Context) error {
 		return nil
 	}
 	if err != nil {
-		return cli.Usage(err)
+		return invalid(err)
 	}
 	state := in.d.stateOf(in.name)
-	if state.hasLostKey(s) && !in.allowsClearText {
-		return cli.Guard(in.d.lostKey(s))
+	if state.hasLostKey(s) && !in.options.AllowsClearText {
+		return refused(in.d.lostKey(s))
 	}
 	if !in.Existed() {
 		return nil
@@ -96,7 +95,7 @@ func (in *Installation) compareBasis(ctx context.Context) error {
 
 // wantedSettings returns the settings that the job will have.
 func (in *Installation) wantedSettings() (jobSettings, error) {
-	file, err := jobfile.Parse(in.d.path(scheduler.JobsFile), nil)
+	file, err := jobfile.Parse(in.d.Path(scheduler.JobsFile), nil)
 	if in.Form == scheduler.Managed {
 		_, file, err = in.edit()
 	}
@@ -113,5 +112,5 @@ func (in *Installation) wantedSettings() (jobSettings, error) {
 func (d Directory) lostKey(s jobSettings) error {
 	return hint.With(errors.New("job "+s.name+" was installed as encrypted, but has no recipient any more, so it would store clear text"),
 		"give it --encrypt-to, or restore encryptTo of its repository or of %s in %s; if you want clear text, run:%s",
-		mainRepository, d.Config, d.command("set", s.name, "--"+clearTextFlag))
+		mainRepository, d.Config, d.Command("set", s.name, "--"+ClearTextFlag))
 }

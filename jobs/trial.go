@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"cmp"
@@ -6,13 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/scratch"
@@ -31,10 +28,10 @@ type trialReport struct {
 
 // isClusterInTrouble reports whether the exit code of a save means that the backup is stored, but that the cluster has lost
 // its data or its quorum, or has a corrupt member. The job works, and such a cluster needs it most.
-func isClusterInTrouble(code int) bool { return code == app.ExitVerdict || code == app.ExitCannotTell }
+func isClusterInTrouble(code int) bool { return code == exitVerdict || code == exitCannotTell }
 
 func (d Directory) warnOfTrouble(name, trouble string) {
-	d.a.Warn("job %s has stored its backup, but its runs will fail while the cluster is in trouble: %s", name, trouble)
+	d.Log.Warn("job %s has stored its backup, but its runs will fail while the cluster is in trouble: %s", name, trouble)
 }
 
 func (s state) trialFile() string { return string(s) + ".trial" }
@@ -46,37 +43,49 @@ func (s state) takeTrial() (r trialReport) {
 	return r
 }
 
+// warningRecorder is a Log that also keeps its warnings.
+type warningRecorder struct {
+	Log
+	warnings []string
+}
+
+func (l *warningRecorder) Warn(format string, args ...any) {
+	l.warnings = append(l.warnings, fmt.Sprintf(format, args...))
+	l.Log.Warn(format, args...)
+}
+
 // testRun runs a job without its lasting effects. A backup is stored, but no retention rule counts it.
-func (d Directory) testRun(ctx context.Context, s jobSettings, isDraft bool) error {
-	if err := d.checkMonitoring(s); err != nil {
-		return cli.Usage(err)
+func (r runner) testRun(ctx context.Context, s jobSettings, isDraft bool) error {
+	if err := r.checkMonitoring(s); err != nil {
+		return invalid(err)
 	}
-	if err := d.exportVariables(s); err != nil {
+	if err := r.exportVariables(s); err != nil {
 		return err
 	}
-	d.a.Witness = &cli.Witness{}
-	try := d.try(ctx, s, time.Now().Add(s.timeLimit), s.kind.Traits().TestFlags...)
-	err := d.conclude(s, try)
+	log := &warningRecorder{Log: r.Log}
+	r.Log = log
+	try := r.try(ctx, r.commandLine(s, s.kind.Traits().TestFlags...), time.Now().Add(s.timeLimit))
+	err := r.conclude(s, try)
 	var report trialReport
-	switch failed, hasFailed := errors.AsType[*commandError](err); {
+	switch failed, hasFailed := errors.AsType[*CommandError](err); {
 	case hasFailed && s.kind == scheduler.Backup:
-		if try.Result != nil && isClusterInTrouble(try.code) {
+		if try.Result != nil && isClusterInTrouble(try.Code) {
 			report.Trouble, err = strings.TrimSpace(failed.Error()+"\n"+hint.Of(try.Err)), nil
 		}
-	case hasFailed && try.code == app.ExitVerdict:
-		d.a.Warn("the job works, and has found a problem: %v", failed)
+	case hasFailed && try.Code == exitVerdict:
+		r.Log.Warn("the job works, and has found a problem: %v", failed)
 		err = nil
 	case err == nil && len(try.troubles()) > 0:
-		d.a.Warn("the job works, and has found a problem that will fail it if it lasts: %s", describeTroubles(try.troubles()))
+		r.Log.Warn("the job works, and has found a problem that will fail it if it lasts: %s", describeTroubles(try.troubles()))
 	}
 	if report.Trouble != "" && !isDraft {
-		d.warnOfTrouble(s.name, try.Message)
+		r.warnOfTrouble(s.name, try.Message)
 	}
 	if err == nil && s.kind == scheduler.Defrag {
-		d.warnOfDefragRisks(ctx, s)
+		r.warnOfDefragRisks(ctx, s)
 	}
-	if state := d.stateOf(s.name); err == nil && isDraft {
-		report.Warnings = append(try.Warnings, d.a.Witness.Outcome().Warnings...)
+	if state := r.stateOf(s.name); err == nil && isDraft {
+		report.Warnings = append(try.Warnings, log.warnings...)
 		raw, _ := json.Marshal(report)
 		_ = cmp.Or(state.makeDirectory(), wholefile.Write(state.trialFile(), raw, 0o600)) // the test has passed all the same
 	}
@@ -87,7 +96,7 @@ func (d Directory) testRun(ctx context.Context, s jobSettings, isDraft bool) err
 func (d Directory) checkMonitoring(s jobSettings) error {
 	for _, key := range urlKeys() {
 		if url := s.values.First(key); url != "" {
-			if _, err := secretURL(d.environmentOf(s), url); err != nil {
+			if _, err := secretURL(d.secretsOf(s), url); err != nil {
 				return fmt.Errorf("%s: %w", key, err)
 			}
 		}
@@ -104,11 +113,13 @@ func (d Directory) checkMonitoring(s jobSettings) error {
 }
 
 // warnOfDefragRisks looks at a plan for all members, because each of them will need a defragmentation some day.
-func (d Directory) warnOfDefragRisks(ctx context.Context, s jobSettings) {
-	try := d.call(ctx, s, time.Now().Add(s.timeLimit), io.Discard, io.Discard, "--dry-run", "--all") // a refused plan is complete, too
+func (r runner) warnOfDefragRisks(ctx context.Context, s jobSettings) {
+	plan := r.commandLine(s, "--dry-run", "--all")
+	plan.IsSilent = true
+	try := r.try(ctx, plan, time.Now().Add(s.timeLimit)) // a refused plan is complete, too
 	outcome, hasPlan := try.Result.(*maintain.Outcome)
 	if !hasPlan {
-		d.a.Warn("cannot find out which disks the job can check: %s", try.Message)
+		r.Log.Warn("cannot find out which disks the job can check: %s", try.Message)
 		return
 	}
 	members := map[string]bool{}
@@ -122,9 +133,9 @@ func (d Directory) warnOfDefragRisks(ctx context.Context, s jobSettings) {
 		}
 	}
 	if len(members) == 1 {
-		d.a.Warn("the cluster has a single member, and serves no requests while the job defragments it")
+		r.Log.Warn("the cluster has a single member, and serves no requests while the job defragments it")
 	}
 	if len(unchecked) > 0 {
-		d.a.Warn("the job cannot check the free disk space of %s; a member needs room for a copy of its data", strings.Join(unchecked, ", "))
+		r.Log.Warn("the job cannot check the free disk space of %s; a member needs room for a copy of its data", strings.Join(unchecked, ", "))
 	}
 }

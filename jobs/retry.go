@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"context"
@@ -28,8 +28,8 @@ type Retries struct {
 	RetryCause string `json:"retryCause,omitempty"` // the last failure that was a reason to try again
 }
 
-// explain adds the tries to the error of a run, if it has one.
-func (r Retries) explain(failure string) string {
+// Explain adds the tries to the error of a run, if it has one.
+func (r Retries) Explain(failure string) string {
 	switch {
 	case failure == "" || r.Tries == 0:
 		return failure
@@ -41,22 +41,22 @@ func (r Retries) explain(failure string) string {
 
 // executeWithRetries runs the command of a scheduled job, and repeats it while etcd or the store is away. All tries share the
 // time limit. A person at a terminal sees the first failure, and decides.
-func (d Directory) executeWithRetries(ctx context.Context, s jobSettings, run *record) error {
-	state := d.stateOf(s.name)
+func (r runner) executeWithRetries(ctx context.Context, s jobSettings, run *record) error {
+	state := r.stateOf(s.name)
 	limit := time.Now().Add(s.timeLimit)
 	lastTry := time.Now().Add(s.retryWindow())
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		try := d.try(ctx, s, limit, state.metricsFlag(s.kind)...)
+		try := r.try(ctx, r.commandLine(s, state.metricsFlag(s.kind)...), limit)
 		isFinal := ctx.Err() != nil || !try.foundAway() || time.Now().Add(pause).After(lastTry)
-		if d.a.InTTY || d.a.OutTTY || isFinal {
+		if r.IsOnTerminal || isFinal {
 			if s.kind == scheduler.Health {
-				return d.concludeHealth(s, try, run)
+				return r.concludeHealth(s, try, run)
 			}
-			return d.conclude(s, try)
+			return r.conclude(s, try)
 		}
 		run.Retries = Retries{Tries: max(run.Tries, 1), RetryCause: try.Message}
 		_ = state.write(*run) // for job list, also after a kill; the end of the run reports a record that cannot be written
-		d.a.Note("trying again in %s: %s", output.Duration(pause), try.Message)
+		r.Log.Note("trying again in %s: %s", output.Duration(pause), try.Message)
 		if err := sleep.For(ctx, pause); err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"context"
@@ -7,21 +7,30 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/notify"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // urlKeys returns the settings of a job that are secret URLs.
 func urlKeys() []string { return []string{jobfile.KeyPingURL, jobfile.KeyFailURL, jobfile.KeyChatURL} }
 
+// SecretReader returns the secret for env:NAME or file:PATH, and any other value as it is.
+type SecretReader func(reference string) (string, error)
+
+// secretsOf reads secrets with the variables of a job.
+func (d Directory) secretsOf(s jobSettings) SecretReader {
+	return func(reference string) (string, error) {
+		return d.Parser.ReadSecret(reference, scheduler.Environ(d.variablesOf(s)))
+	}
+}
+
 // secretURL resolves a ping URL or a chat URL, which must not appear in errors.
-func secretURL(env *cli.Env, reference string) (*url.URL, error) {
+func secretURL(read SecretReader, reference string) (*url.URL, error) {
 	if kind, rest, _ := strings.Cut(reference, ":"); (kind == "file" || kind == "env") && strings.Contains(rest, "://") {
 		return nil, fmt.Errorf("a URL cannot follow %q: omit that prefix", kind+":")
 	}
-	target, err := settings.Reference(reference, env)
+	target, err := read(reference)
 	if err != nil {
 		return nil, err
 	}
@@ -33,8 +42,8 @@ func secretURL(env *cli.Env, reference string) (*url.URL, error) {
 }
 
 // Ping reports the outcome of a run to a ping URL. It works even after ctx is done.
-func Ping(ctx context.Context, env *cli.Env, reference string, ok bool) error {
-	u, err := secretURL(env, reference)
+func Ping(ctx context.Context, read SecretReader, reference string, ok bool) error {
+	u, err := secretURL(read, reference)
 	if err != nil {
 		return err
 	}
@@ -47,7 +56,7 @@ func Ping(ctx context.Context, env *cli.Env, reference string, ok bool) error {
 // ping reports the outcome of a job's run, if the job has a URL for it.
 func (d Directory) ping(ctx context.Context, s jobSettings, ok bool) (hasURL bool, err error) {
 	if reference := s.values.First(jobfile.KeyFailURL); reference != "" && !ok {
-		u, err := secretURL(d.environmentOf(s), reference)
+		u, err := secretURL(d.secretsOf(s), reference)
 		if err != nil {
 			return true, err
 		}
@@ -57,5 +66,5 @@ func (d Directory) ping(ctx context.Context, s jobSettings, ok bool) (hasURL boo
 	if reference == "" {
 		return false, nil
 	}
-	return true, Ping(ctx, d.environmentOf(s), reference, ok)
+	return true, Ping(ctx, d.secretsOf(s), reference, ok)
 }

@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"cmp"
@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
@@ -39,7 +38,7 @@ type Installation struct {
 	d       Directory
 	name    string
 	program string
-	applyOptions
+	options Options
 	creates bool   // the test run may create the repository
 	tested  *basis // of the test run that has passed
 }
@@ -78,7 +77,7 @@ func (in *Installation) IsChanged() bool { return len(in.Differences) > 0 }
 func (in *Installation) schedulerFiles(ctx context.Context) ([]string, error) {
 	files, err := in.Scheduler.Plan(ctx, in.Schedule, in.Form)
 	if errors.Is(err, scheduler.ErrOtherJob) {
-		return nil, cli.Guard(err)
+		return nil, refused(err)
 	}
 	return files, err
 }
@@ -90,7 +89,7 @@ func (in *Installation) Plan(ctx context.Context) ([]string, error) {
 		return files, err
 	}
 	_, _, err = in.edit()
-	return append(files, in.d.path(scheduler.JobsFile)), err
+	return append(files, in.d.Path(scheduler.JobsFile)), err
 }
 
 // edit returns the file as it is now, and with the changes.
@@ -120,23 +119,23 @@ func (in *Installation) store() error {
 
 // Apply gives the job its settings and its schedule, unless it has them.
 func (in *Installation) Apply(ctx context.Context) error {
-	if err := in.Compare(ctx); err != nil || in.dryRun {
+	if err := in.Compare(ctx); err != nil || in.options.DryRun {
 		return err
 	}
-	if in.IsChanged() || in.retest {
+	if in.IsChanged() || in.options.Retest {
 		if err := in.install(ctx); err != nil {
 			return err
 		}
 	}
 	in.d.forgetFailedApply(in.name)
 	if err := in.announce(); err != nil {
-		in.d.a.Warn("job %s has no metrics until its first run: %v", in.name, err)
+		in.d.Log.Warn("job %s has no metrics until its first run: %v", in.name, err)
 	}
 	return nil
 }
 
 func (in *Installation) install(ctx context.Context) error {
-	unlock, err := in.d.a.LockConfig(ctx)
+	unlock, err := in.d.Lock(ctx)
 	if err != nil {
 		return err
 	}
@@ -152,12 +151,12 @@ func (in *Installation) install(ctx context.Context) error {
 	if err != nil || in.Scheduler == nil {
 		return err
 	}
-	in.After, err = in.Scheduler.Status(ctx, in.d.a.Now())
+	in.After, err = in.Scheduler.Status(ctx, in.d.Now())
 	if err != nil {
 		return err
 	}
 	if err := in.recordTest(ctx); err != nil {
-		in.d.a.Warn("cannot record the test run of job %s, so the next one will be repeated: %v", in.name, err)
+		in.d.Log.Warn("cannot record the test run of job %s, so the next one will be repeated: %v", in.name, err)
 	}
 	return in.writeLimit()
 }
@@ -202,12 +201,12 @@ func (in *Installation) testAndStore(ctx context.Context) error {
 		if err := in.prepareTest(); err != nil {
 			return err
 		}
-		defer os.Remove(in.d.path(draftFile))
+		defer os.Remove(in.d.Path(draftFile))
 	}
 	state := in.d.stateOf(in.name)
 	s, settingsErr := in.wantedSettings() // before the test, so that an edit during it does not count as tested
 	relied := in.d.basisOf(s, in.program, state.readBasis().Salt)
-	done := in.d.a.Waiting(2*time.Second, "a test run of the job")
+	done := in.d.Log.Waiting(2*time.Second, "a test run of the job")
 	printed, err := in.Scheduler.Try(ctx, in.Form)
 	done()
 	report := state.takeTrial()
@@ -243,7 +242,7 @@ func (in *Installation) testAndStore(ctx context.Context) error {
 func (in *Installation) prepareTest() error {
 	s, err := in.wantedSettings()
 	if err != nil {
-		return cli.Usage(err)
+		return invalid(err)
 	}
 	switch {
 	case in.creates && s.localRepository() != "":
@@ -267,12 +266,12 @@ func (in *Installation) writeDraft(kind scheduler.Kind) error {
 	if in.creates {
 		values["no-create"] = []string{"false"}
 	}
-	if in.allowsClearText && kind == scheduler.Backup { // later runs find the unencrypted backup of this one
-		values[clearTextFlag] = []string{"true"}
+	if in.options.AllowsClearText && kind == scheduler.Backup { // later runs find the unencrypted backup of this one
+		values[ClearTextFlag] = []string{"true"}
 	}
 	own, _ := file.Settings(in.name, nil, nil) // resolve has checked them
 	maps.Copy(values, own)
-	draft, err := jobfile.Parse(in.d.path(draftFile), nil)
+	draft, err := jobfile.Parse(in.d.Path(draftFile), nil)
 	if err == nil {
 		draft, err = draft.With(in.name, values)
 	}
@@ -287,7 +286,7 @@ func (in *Installation) writeLimit() error {
 	if in.name != scheduler.Main || !in.Installs() || !in.After.Has(in.Schedule) {
 		return nil
 	}
-	variables, err := scheduler.ReadVariables(in.d.path(scheduler.VariablesFile))
+	variables, err := scheduler.ReadVariables(in.d.Path(scheduler.VariablesFile))
 	if err != nil {
 		return err
 	}

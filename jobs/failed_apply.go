@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
@@ -14,8 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 )
 
-// failedApply is a failure of job apply, after which no apply or run of the job has succeeded.
-type failedApply struct {
+// FailedApply is a failure of job apply, after which no apply or run of the job has succeeded.
+type FailedApply struct {
 	Time  time.Time `json:"time"`
 	Error string    `json:"error"`
 	Next  string    `json:"next,omitempty"` // what the test run has printed, or what to do about the error
@@ -24,23 +23,23 @@ type failedApply struct {
 func (s state) failedApplyFile() string { return string(s) + ".failed" }
 
 // readFailedApply returns the zero value if there is no readable record.
-func (s state) readFailedApply() (f failedApply) {
+func (s state) readFailedApply() (f FailedApply) {
 	raw, err := regular.ReadFile(s.failedApplyFile(), text.MaxFileSize)
 	if err != nil || json.Unmarshal(raw, &f) != nil {
-		return failedApply{}
+		return FailedApply{}
 	}
 	return f
 }
 
 // recordFailedApply keeps a failure for job list, because the installed job reads the refused settings all the same.
 func (d Directory) recordFailedApply(name string, failure error) {
-	if jobfile.CheckName(name) != nil || settings.IsOfPlayground(d.Config) { // such a job is never installed
+	if jobfile.CheckName(name) != nil || d.IsOfPlayground { // such a job is never installed
 		return
 	}
 	state := d.stateOf(name)
-	raw, err := json.Marshal(failedApply{Time: d.a.Now().UTC(), Error: failure.Error(), Next: hint.Of(failure)})
+	raw, err := json.Marshal(FailedApply{Time: d.Now().UTC(), Error: failure.Error(), Next: hint.Of(failure)})
 	if err := cmp.Or(err, state.makeDirectory(), wholefile.Write(state.failedApplyFile(), raw, 0o600)); err != nil {
-		d.a.Warn("cannot record the failure of job %s, so job list will not show it: %v", name, err)
+		d.Log.Warn("cannot record the failure of job %s, so job list will not show it: %v", name, err)
 	}
 }
 
@@ -51,6 +50,6 @@ func (d Directory) forgetFailedApply(name string) {
 		return
 	}
 	if err := removeFiles(path); err != nil {
-		d.a.Warn("job list will still show the last failure of job apply: %v", err)
+		d.Log.Warn("job list will still show the last failure of job apply: %v", err)
 	}
 }

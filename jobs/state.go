@@ -1,4 +1,4 @@
-package job
+package jobs
 
 import (
 	"cmp"
@@ -171,12 +171,13 @@ func (s state) tryLock() (unlock func(), err error) {
 // Result is how a run has ended.
 type Result string
 
+// The results of a run.
 const (
-	succeeded Result = "succeeded"
-	failed    Result = "failed"
-	running   Result = "running"
-	killed    Result = "killed"
-	unknown   Result = "unknown"
+	Succeeded Result = "succeeded"
+	Failed    Result = "failed"
+	Running   Result = "running"
+	Killed    Result = "killed"
+	Unknown   Result = "unknown"
 )
 
 // Run is the last run of a job.
@@ -196,7 +197,7 @@ func (s state) recorded() *Run {
 		unlock, err := s.tryLock()
 		defer unlock()
 		if errors.Is(err, scratch.ErrLocked) {
-			return &Run{Start: r.Start, Result: running, Retries: r.Retries}
+			return &Run{Start: r.Start, Result: Running, Retries: r.Retries}
 		}
 		r = s.read() // it may just have ended
 	}
@@ -204,13 +205,13 @@ func (s state) recorded() *Run {
 	case err != nil:
 		return nil
 	case !r.exists():
-		return &Run{Start: file.ModTime().UTC(), Result: unknown}
+		return &Run{Start: file.ModTime().UTC(), Result: Unknown}
 	case r.End.IsZero():
-		return &Run{Start: r.Start, Result: killed, Retries: r.Retries, Error: "the run did not finish: it was killed, or the machine has stopped"}
+		return &Run{Start: r.Start, Result: Killed, Retries: r.Retries, Error: "the run did not finish: it was killed, or the machine has stopped"}
 	}
-	run := &Run{Start: r.Start, Result: succeeded, Error: r.Error, ChatError: r.ChatError, Retries: r.Retries}
+	run := &Run{Start: r.Start, Result: Succeeded, Error: r.Error, ChatError: r.ChatError, Retries: r.Retries}
 	if r.Error != "" {
-		run.Result = failed
+		run.Result = Failed
 	}
 	if r.Ping != nil {
 		run.PingError = r.Ping.Error
@@ -221,7 +222,7 @@ func (s state) recorded() *Run {
 // LastRun returns the last run of a job, or nil. Only systemd knows of a direct job, or of a service that could not start.
 func (d Directory) LastRun(name string, status scheduler.Status) *Run {
 	own := d.stateOf(name).recorded()
-	isOwnNewer := own != nil && (own.Result == running || !status.Last.After(own.Start))
+	isOwnNewer := own != nil && (own.Result == Running || !status.Last.After(own.Start))
 	switch {
 	case isOwnNewer || status.Last.IsZero():
 		return own
@@ -230,11 +231,11 @@ func (d Directory) LastRun(name string, status scheduler.Status) *Run {
 	case status.LastResult == "":
 		return &Run{Start: status.Last}
 	case status.LastResult == scheduler.Succeeded:
-		return &Run{Start: status.Last, Result: succeeded}
+		return &Run{Start: status.Last, Result: Succeeded}
 	case status.LastResult == scheduler.StillRunning:
-		return &Run{Start: status.Last, Result: running}
+		return &Run{Start: status.Last, Result: Running}
 	}
-	return &Run{Start: status.Last, Result: failed, Error: strings.TrimPrefix(status.LastResult, scheduler.FailedPrefix)}
+	return &Run{Start: status.Last, Result: Failed, Error: strings.TrimPrefix(status.LastResult, scheduler.FailedPrefix)}
 }
 
 // replaceWithEmpty leaves a new, empty file. That needs no block, so it works on a full disk.
@@ -256,4 +257,15 @@ func removeFiles(paths ...string) error {
 		}
 	}
 	return nil
+}
+
+// Sentence returns the result with its cause, in the words that snapshot init has for a timer. It is "" if it is unknown.
+func (r *Run) Sentence() string {
+	switch r.Result {
+	case Running:
+		return scheduler.StillRunning
+	case Failed, Killed:
+		return scheduler.FailedPrefix + r.Error
+	}
+	return string(r.Result)
 }
