@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
@@ -266,13 +265,7 @@ func (p *prompt) listing(ctx context.Context, location string) *repository.Listi
 
 // readingFlags returns the flags of the command line that are needed to list a source.
 func (p *prompt) readingFlags() *sources.KubeFlags {
-	f, holder := &sources.KubeFlags{}, &cobra.Command{}
-	f.Bind(holder, false)
+	f := sources.KubeFlagsOf(p.cmd)
 	f.IgnoreLog = true // rebuilding a state is too slow for a prompt
-	holder.Flags().VisitAll(func(flag *pflag.Flag) {
-		if value := p.flag(flag.Name); value != "" && value != flag.DefValue && flag.Name != "encryption-config" { // names are not encrypted
-			_ = holder.Flags().Set(flag.Name, value) // the command's own flag has accepted the value
-		}
-	})
 	return f
 }

@@ -95,12 +95,8 @@ func (k *keeper) followsEncrypted(ctx context.Context, c *candidate) bool {
 		return false
 	}
 	own := &repository.Manifest{Endpoint: c.endpoint, Writer: repository.Writer{Host: k.opts.Host, Context: k.opts.Context}}
-	for _, old := range slices.Backward(k.listing.LastOfEach(ctx)) {
-		if own.MaySucceed(&old.Manifest, k.endpoints) {
-			return old.Encrypted()
-		}
-	}
-	return false
+	old := predecessor(own, k.listing.LastOfEach(ctx), k.endpoints)
+	return old != nil && old.Encrypted()
 }
 
 // backupHasSecrets reports whether a backup without encryption has a Kubernetes Secret.

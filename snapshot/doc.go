@@ -4,6 +4,8 @@
 //
 // # From the cluster into the repository
 //
+// [Backup] saves, judges the new backup, and prunes.
+//
 // [Save] first removes what killed runs left, so an unreachable store fails before etcd opens a snapshot. It then
 // takes the snapshot from the best member, and tries the next one after a failure. The bytes pass through a chain
 // of readers: the download, which notices a stall; the check of the SHA-256, the pages and the revisions;

@@ -50,6 +50,16 @@ func (k *keeper) noteContinued(ctx context.Context, m *repository.Manifest) bool
 	return len(continued) > 0
 }
 
+// predecessor returns the newest of the last backups of other clusters whose place that of m may have taken, or nil.
+func predecessor(m *repository.Manifest, last []*repository.Backup, endpoints []string) *repository.Backup {
+	for _, old := range slices.Backward(last) {
+		if m.MaySucceed(&old.Manifest, endpoints) {
+			return old
+		}
+	}
+	return nil
+}
+
 // warnNewCluster warns at the first backup of a cluster that continues none of the repository, because scheduled checks fail from then on.
 func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []string) {
 	m := saved.Manifest
@@ -58,13 +68,11 @@ func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []s
 	}
 	var others []string
 	last := slices.DeleteFunc(k.listing.LastOfEach(ctx), func(b *repository.Backup) bool { return b.ClusterID == m.ClusterID })
-	for _, old := range slices.Backward(last) {
-		if m.MaySucceed(&old.Manifest, endpoints) {
-			k.warnings = append(k.warnings, fmt.Sprintf("%s has the new cluster ID %s, so the cluster was restored or rebuilt. Earlier backups stay in %s.\n"+
-				"The repository now has several clusters. Unless this is a rehearsal, let all jobs follow the new one: run snapshot save once with this flag:\n  --continues %s",
-				m.Origin(), m.ClusterID, repository.InCluster(k.opts.Target, old.ClusterID), old.ClusterID))
-			return
-		}
+	if old := predecessor(m, last, endpoints); old != nil {
+		k.warnings = append(k.warnings, fmt.Sprintf("%s has the new cluster ID %s, so the cluster was restored or rebuilt. Earlier backups stay in %s.\n"+
+			"The repository now has several clusters. Unless this is a rehearsal, let all jobs follow the new one: run snapshot save once with this flag:\n  --continues %s",
+			m.Origin(), m.ClusterID, repository.InCluster(k.opts.Target, old.ClusterID), old.ClusterID))
+		return
 	}
 	newest := k.clusters[0]
 	for _, old := range last {

@@ -158,9 +158,6 @@ type Saved struct {
 	encryption []*kube.EncryptionConfig // among the stored files
 }
 
-// IsCompared reports whether the repository has earlier backups that this run could read.
-func (s *Saved) IsCompared() bool { return s.before != nil && !s.NewRepository }
-
 // Save saves a snapshot in a repository: first the data, then the manifest, then the locks.
 // Before that, it removes leftovers of dead runs.
 func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (*Saved, error) {

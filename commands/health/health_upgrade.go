@@ -26,7 +26,7 @@ import (
 // for an upgrade.
 type upgradeFlags struct {
 	to, snapshot, repository string
-	repo                     *sources.RepoFlags // shared by all copies, because @NAME sets its fields through the flags
+	repo                     *sources.RepoFlags
 }
 
 func (u *upgradeFlags) bind(cmd *cobra.Command) {

@@ -72,6 +72,11 @@ backups, or with --once, another run archives the cluster.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotArchive(ctx, a, f, args) }),
 	}
+	f.bind(cmd)
+	return cmd
+}
+
+func (f *archiveFlags) bind(cmd *cobra.Command) {
 	f.BindS3(cmd, "")
 	f.BindTrust()
 	f.BindSigning()
@@ -82,7 +87,7 @@ backups, or with --once, another run archives the cluster.`,
 	fs.BoolVar(&f.cluster, "cluster", false, "use all members of the cluster, not only --endpoints")
 	fs.StringSliceVar(&f.saveFlags.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	settings.Env(fs, "metrics-urls")
-	fs.StringVar(&f.Compression, "compress", "zstd", "compression: none, zstd, or zstd:1 to zstd:22")
+	f.BindCompression("zstd", "")
 	fs.DurationVar(&f.Interval, "interval", watch.DefaultInterval, "how often new changes are stored")
 	fs.Var(&f.maxSize, "max-size", "size at which changes are stored before --interval has passed (default 16 MiB)")
 	fs.Var(&f.baseEvery, "base-every", "time between two bases; a large change log or changed users cause an earlier one (default 24h)")
@@ -92,7 +97,6 @@ backups, or with --once, another run archives the cluster.`,
 	fs.StringVar(&f.lockUntil, "lock-until", "", "protect new objects from deletion for a duration such as 30d; with --once also until a date or time")
 	settings.Filled(fs, "lock-until")
 	fs.StringVar(&f.metricsFile, "metrics-file", "", "write the state to this file every --interval, for the Prometheus textfile collector")
-	return cmd
 }
 
 func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args []string) error {
@@ -116,26 +120,28 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return err
 	}
 	f.Target = text
-	target.Path, err = f.Locate(a, text)
+	located, err := f.Locate(a, text)
 	if err != nil {
 		return err
 	}
+	target.Path = located.Path
 	opts := f.Options
-	opts.Save, err = f.saveFlags.options(a)
+	opts.Save, err = f.saveFlags.options(a, located)
 	if err != nil {
 		return err
 	}
 	if f.lockUntil != "" && !f.Once && f.lockFor == 0 {
 		return cli.Usage(hint.With(fmt.Errorf("--lock-until %s is a date: after it, the store would refuse every segment", f.lockUntil), "use a duration, such as --lock-until 30d"))
 	}
-	if err := f.checkTarget(target, opts.Save); err != nil {
+	if err := f.checkTarget(target, located.Keep, opts.Save); err != nil {
 		return cli.Usage(err)
 	}
-	opts.Repository, err = f.openDestination(ctx, a, target.Path, &opts.Save)
+	var d destination
+	opts.Repository, d, err = f.openDestination(ctx, a, located, &opts.Save)
 	if err != nil {
 		return err
 	}
-	f.destination.archive = true
+	d.archive = true
 	conn, err := a.Connection()
 	if err != nil {
 		return err
@@ -154,7 +160,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		}
 		return lock
 	}
-	done := f.report(a, &opts)
+	done := f.report(a, d, &opts)
 	opts.Source, err = f.source(ctx, a)
 	if err == nil {
 		opts.FollowMembers = f.cluster && !f.Once
@@ -185,7 +191,7 @@ func explainArchive(err error, location string) error {
 }
 
 // report sets the functions that tell the user and the monitoring what happens. Call done at the end.
-func (f *archiveFlags) report(a *app.App, opts *archiver.Options) (done func()) {
+func (f *archiveFlags) report(a *app.App, d destination, opts *archiver.Options) (done func()) {
 	if !f.Once {
 		a.TimeMessages()
 	}
@@ -199,8 +205,8 @@ func (f *archiveFlags) report(a *app.App, opts *archiver.Options) (done func()) 
 	var last atomic.Pointer[archiver.Status]
 	opts.Saved = func(saved *snapshot.Saved) {
 		reportProblems(a, saved)
-		f.destination.check(a, saved)
-		if err := omittedError(saved); err != nil && f.Once {
+		d.check(a, saved)
+		if err := saved.Judge(false); err != nil && f.Once {
 			f.omitted = err
 		} else if err != nil {
 			a.Warn("%v", err)

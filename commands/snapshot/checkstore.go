@@ -49,11 +49,11 @@ or feature is missing; 4 REPO is unreachable.`,
 			if err := cmp.Or(f.RefuseLocalTarget(location), sources.Refuse(a, location, sources.Targets)); err != nil {
 				return err
 			}
-			location, err = f.Locate(a, location)
+			located, err := f.Locate(a, location)
 			if err != nil {
 				return err
 			}
-			repo, err := f.OpenStore(ctx, a, location)
+			repo, err := located.Open(ctx, a)
 			if err != nil {
 				return sources.Unreachable(err)
 			}

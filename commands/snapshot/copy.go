@@ -75,29 +75,30 @@ its backups (--force overrides that).`,
 				return err
 			}
 			opts.RefuseClearText = !allowClearText
-			target.Path, err = to.Locate(a, target.Text)
+			located, err := to.Locate(a, target.Text)
 			if err != nil {
 				return err
 			}
+			target.Path = located.Path
 			if err := to.RefuseMisplacedEndpoint(a.Env, src.Path, target.Path); err != nil {
 				return err
 			}
-			to.WarnIfTargetIsAWS(a, src, target)
+			located.WarnIfTargetIsAWS(a, src, target)
 			if !store.IsRemote(target.Path) {
 				folder := store.NewFolder(target.Path)
 				d := destination{typed: target.Text, place: repository.PlaceOf(folder)}
-				if err := d.checkCopy(ctx, a, folder); err != nil {
-					return err
+				if err := d.checkCreation(ctx, a, folder, false); errors.Is(err, cli.ErrGuard) && !a.Global.Force { // the copy reports other errors
+					return hint.Replace(err, "check that its disk is mounted; to create the repository again, add --force")
 				}
 				defer d.recordCopy(ctx, a, folder)
 			}
 			if src.Kind.Has(sources.Files) {
-				return explainClearText(a, runImport(ctx, a, &from, &to, src, args, opts), target.Text)
+				return explainClearText(a, runImport(ctx, a, &from, src, located, args, opts), target.Text)
 			}
 			if from.FlagSet.Changed("encrypt-to") || from.FlagSet.Changed("identity") {
 				return cli.Usagef("--encrypt-to and --identity require a file as FROM or TO: backups are copied as they are stored")
 			}
-			dst, err := to.OpenTarget(ctx, a, target.Path)
+			dst, err := located.OpenTarget(ctx, a)
 			if err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -27,10 +28,10 @@ func isFileInBucket(target string) bool {
 }
 
 // adviseOneRepository names the command that would also prune. With rules, it warns a quiet job, too: they never apply.
-func (f *saveFlags) adviseOneRepository(a *app.App, target string) {
-	prefix, name := path.Split(target)
-	args, tell := append([]string{"etcdkit", "snapshot", "save", prefix}, f.ownFlags()...), a.Warn
-	if f.Retention.Rules().IsZero() {
+func (f *saveFlags) adviseOneRepository(a *app.App, repo *sources.Repo) {
+	prefix, name := path.Split(repo.Path)
+	args, tell := append([]string{"etcdkit", "snapshot", "save", prefix}, sources.OwnFlags(f.cmd)...), a.Warn
+	if repo.Keep.IsZero() {
 		args, tell = append(args, "--keep-within", "14d"), a.Note
 	}
 	tell("%s is a repository of its own, so no save to another name prunes it; to also prune, omit the name:%s", name, hint.Command(args...))

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
+	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -29,33 +30,31 @@ type destination struct {
 }
 
 // openDestination opens and checks a repository before the first write. It also completes opts for it.
-func (f *saveFlags) openDestination(ctx context.Context, a *app.App, location string, opts *snapshot.SaveOptions) (store.Store, error) {
-	repo, err := f.OpenTarget(ctx, a, location)
+func (f *saveFlags) openDestination(ctx context.Context, a *app.App, located *sources.Repo, opts *snapshot.SaveOptions) (repo store.Store, d destination, err error) {
+	repo, err = located.OpenTarget(ctx, a)
 	if err != nil {
-		return nil, err
+		return nil, d, err
 	}
-	d := destination{typed: f.Target, place: repository.PlaceOf(repo), server: store.Server(repo)}
+	d = destination{typed: f.Target, place: repository.PlaceOf(repo), server: store.Server(repo)}
 	d.expectsNew = f.FlagSet.Changed("no-create") && !f.noCreate
 	if l, _ := store.Parse(d.place); store.IsRemote(d.place) {
 		d.prepared = l.Prefix == ""
-	} else if info, err := os.Stat(filepath.Clean(location)); err == nil && !info.IsDir() {
-		return nil, hint.With(fmt.Errorf("%s is a file, not a repository", filepath.Clean(location)), "rename the file, or choose another directory")
+	} else if info, err := os.Stat(filepath.Clean(located.Path)); err == nil && !info.IsDir() {
+		return nil, d, hint.With(fmt.Errorf("%s is a file, not a repository", filepath.Clean(located.Path)), "rename the file, or choose another directory")
 	} else {
 		d.prepared = !errors.Is(err, os.ErrNotExist)
 	}
-	f.destination = d
 	if !f.allowClearText {
 		opts.LastSave = func(cluster string) repository.Encryption { return d.lastSave(a, cluster) }
 	}
-	return repo, f.checkCreation(ctx, a, repo)
+	return repo, d, d.checkCreation(ctx, a, repo, f.noCreate)
 }
 
 // checkCreation returns an error for a repository without backups that must have some. Credentials that only permit writing
 // cannot show that, and must not prevent the backup.
-func (f *saveFlags) checkCreation(ctx context.Context, a *app.App, repo store.Store) error {
-	d := f.destination
+func (d destination) checkCreation(ctx context.Context, a *app.App, repo store.Store, noCreate bool) error {
 	hadBackups := !d.expectsNew && d.isKnownDirectory(a)
-	if !hadBackups && !f.noCreate {
+	if !hadBackups && !noCreate {
 		return nil
 	}
 	switch exists, err := repository.HasClusters(ctx, repo); {
@@ -70,27 +69,12 @@ func (f *saveFlags) checkCreation(ctx context.Context, a *app.App, repo store.St
 	if d.typed == mainRepository && jobs.TestedAt(jobdir.Machine(a), d.place) == repository.Encrypted {
 		again = hint.Command("etcdkit", "snapshot", "init")
 	}
-	err := hint.With(lostRepository(repo),
+	err := hint.With(fmt.Errorf("no repository at %s, although this machine has stored backups there", repo.URL()),
 		"check that its disk is mounted; until then, save to another directory\nif the backups cannot be recovered, create the repository again:%s", again)
-	if f.noCreate {
+	if noCreate {
 		return err
 	}
 	return cli.Guard(err)
-}
-
-func lostRepository(repo store.Store) error {
-	return fmt.Errorf("no repository at %s, although this machine has stored backups there", repo.URL())
-}
-
-// checkCopy is checkCreation for the directory that a copy writes to.
-func (d destination) checkCopy(ctx context.Context, a *app.App, folder store.Store) error {
-	if a.Global.Force || !d.isKnownDirectory(a) {
-		return nil
-	}
-	if exists, err := repository.HasClusters(ctx, folder); exists || err != nil { // the copy reports that error
-		return nil
-	}
-	return cli.Guard(hint.With(lostRepository(folder), "check that its disk is mounted; to create the repository again, add --force"))
 }
 
 // isKnownDirectory reports whether the repository is a configured directory, and this machine knows that it had backups.

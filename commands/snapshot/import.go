@@ -19,11 +19,11 @@ import (
 )
 
 // runImport is snapshot copy for a single file.
-func runImport(ctx context.Context, a *app.App, from, to *sources.RepoFlags, file *sources.Source, args []string, copying snapshot.CopyOptions) (err error) {
+func runImport(ctx context.Context, a *app.App, from *sources.RepoFlags, file *sources.Source, to *sources.Repo, args []string, copying snapshot.CopyOptions) (err error) {
 	if len(args) > 2 {
 		return cli.Usagef("%s is a file, so no NAME can follow", args[0])
 	}
-	repo, codec, err := to.OpenForImport(ctx, a, args[1], from)
+	repo, codec, err := from.OpenForImport(ctx, a, args[1], to, file.Repo)
 	if err != nil {
 		return err
 	}

@@ -39,7 +39,8 @@ Each directory has a job of its own, so a second cluster needs a second director
 
 The defaults are --compress zstd, --node-files on a node, and for a repository
 without backups --keep-within 24h --keep-hourly 48 --keep-daily 14
---keep-weekly 8 --keep-log 7d. If there is a recipient, no key is created, and
+--keep-weekly 8 --keep-log 7d. A --keep-* rule adds to them, unless --max-size
+is set; 0 removes one. If there is a recipient, no key is created, and
 the drill runs only with its identity. If memory or disk space is short, the
 backup is verified without a drill.
 
@@ -55,7 +56,6 @@ type initFlags struct {
 	schedule string
 	dryRun   bool
 	noPrune  bool
-	all      *cobra.Command // has the global flags, too
 }
 
 func newSnapshotInitCmd(a *app.App) *cobra.Command {
@@ -85,12 +85,8 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 			return a.Print(s.result())
 		}),
 	}
-	f.all = cmd
-	f.BindSettings(&cobra.Command{})
+	f.BindSettings(cmd)
 	fs := cmd.Flags()
-	for _, name := range settings.RepositorySettings() {
-		fs.AddFlag(f.FlagSet.Lookup(name))
-	}
 	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', or off")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
 	fs.BoolVar(&f.noPrune, "no-prune", false, "set no retention rules, and accept credentials that cannot delete or can only write")
@@ -164,7 +160,7 @@ func (s *setup) asJob(ctx context.Context, file string, command func(*app.App) *
 	cmd := command(a)
 	a.Global.Bind(cmd.Flags(), a.Dialect)
 	cmd.SetContext(ctx)
-	args = append(args, sources.GivenFlags(s.flags.all.Flags(), func(flag string) bool {
+	args = append(args, sources.GivenFlags(s.flags.FlagSet, func(flag string) bool {
 		return slices.Contains([]string{"quiet", "debug", "expect-cluster-id", "dial-timeout", "command-timeout"}, flag) || (flag == "discover" && s.context == "")
 	})...)
 	if s.context != "" {

@@ -43,6 +43,7 @@ type setup struct {
 	content        []byte         // of file
 	variables      *scheduler.Variables
 	hasNewSettings bool // this run has changed these files
+	hadRules       bool // the repository had stored retention rules
 	wasSetUp       bool // an earlier run has written these files
 
 	repository settings.Repository
@@ -146,12 +147,7 @@ func (s *setup) planRepository(args []string) error {
 			return err
 		}
 	}
-	for _, name := range settings.RepositorySettings() {
-		if s.a.Global.Variable(name) != "" { // the job does not have the variables of this shell
-			s.flags.FlagSet.Lookup(name).Changed = true
-		}
-	}
-	given, err := s.flags.Storable(s.a, nil)
+	given, err := s.flags.Storable(s.a, sources.FromVariable, nil) // the job does not have the variables of this shell
 	if err == nil && len(args) > 0 && args[0] != mainRepository {
 		given.URL, err = sources.StorableURL(s.a, args[0])
 	}
@@ -179,7 +175,9 @@ func (s *setup) planRepository(args []string) error {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite settings of %s in %s: %s", mainRepository, from.Path, strings.Join(other, ", ")),
 			"omit them; for a second cluster, name a file in another directory with --config; or change them first:%s", hint.Command(change...)))
 	}
+	maps.DeleteFunc(s.repository.Settings, func(_ string, value settings.FileSetting) bool { return value.Values == nil }) // a rule of 0
 	maps.Copy(s.repository.Settings, stored.Settings)
+	s.hadRules = slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), func(flag string) bool { return stored.Settings[flag].Values != nil })
 	return s.checkNoPrune(from.Path)
 }
 
@@ -285,11 +283,11 @@ func (s *setup) newReachCmd(a *app.App) *cobra.Command {
 			}
 			s.clusterID = output.ID(id)
 		}
-		location, err := f.Locate(a, mainRepository)
+		located, err := f.Locate(a, mainRepository)
 		if err != nil {
 			return err
 		}
-		s.store, err = f.OpenTarget(ctx, a, location)
+		s.store, err = located.OpenTarget(ctx, a)
 		if err != nil {
 			return err
 		}

@@ -48,21 +48,24 @@ func (s *setup) checkNoPrune(file string) error {
 		hint.Command("etcdkit", "config", "set-repository", strings.TrimPrefix(mainRepository, "@"), "--config", file, "--unset", strings.Join(rules, ","))))
 }
 
-// planRetention gives a new repository the default rules, or warns if typed ones are weaker.
+// planRetention adds the default rules to typed ones that select backups, or gives them to a new repository without rules.
 func (s *setup) planRetention() {
-	if !s.hasRules() && !s.neverPrunes() && len(s.listing.Clusters()) == 0 {
-		for _, rule := range defaultRules() {
+	isNew := len(s.listing.Clusters()) == 0
+	selects := slices.ContainsFunc(s.rules(), func(flag string) bool { return flag != "max-size" && flag != "keep-log" && flag != "keep-by-member" })
+	switch {
+	case s.hadRules || s.neverPrunes(), !selects && (s.hasRules() || !isNew):
+		return
+	case s.has("max-size"): // more new backups would push the older ones of the typed rules over the limit
+		if !s.has("keep-within") {
+			s.a.Warn("with --max-size, your rules replace the default ones. So a save after a mistake can delete the backup from just before it; to prevent that, repeat this command with --keep-within 24h")
+		}
+		return
+	}
+	for _, rule := range defaultRules() {
+		if !s.flags.FlagSet.Changed(rule.flag) && (isNew || rule.flag != "keep-log") { // that rule would cut an existing change log
 			s.setDefault(rule.flag, rule.value)
 		}
 	}
-	if s.has("keep-within") || !slices.ContainsFunc(s.rules(), s.flags.FlagSet.Changed) {
-		return
-	}
-	warning := "your retention rules replace all default rules, including --keep-within 24h"
-	if p := s.flags.Retention.Rules(); max(p.Last, p.Hourly, p.Daily, p.Weekly, p.Monthly, p.Yearly) > 0 {
-		warning += ". So a save after a mistake can delete the backup from just before it; to prevent that, repeat this command with --keep-within 24h"
-	}
-	s.a.Warn("%s", warning)
 }
 
 // advisePruning says who must prune if the job does not.

@@ -54,7 +54,7 @@ func TestInitAcceptsCredentialsThatMayNotAbort(t *testing.T) {
 	run, s3 := cronNode(t), s3test.Start(t, s3test.Options{})
 	proxy := faultproxy.NewHTTP(t, s3.URL)
 	proxy.Add(faultproxy.Rule{Method: "DELETE", Path: "uploadId=", Status: http.StatusForbidden, Code: "AccessDenied"})
-	run(0, "env "+hint.ShellLine(s3.Environ()...)+" etcdkit snapshot init s3://"+s3.Bucket(t)+"/etcd/ --keep-last 1 --s3-endpoint "+proxy.URL+
+	run(0, "env "+hint.ShellLine(s3.Environ()...)+" etcdkit snapshot init s3://"+s3.Bucket(t)+"/etcd/ --keep-last 1 --keep-within 0 --keep-hourly 0 --keep-daily 0 --keep-weekly 0 --s3-endpoint "+proxy.URL+
 		" --endpoints "+etcdtest.Start(t, embedded.Options{}).Endpoints()[0], "warning: these credentials may not abort", "keep-last=1")
 	run(0, "etcdkit snapshot save @main; etcdkit snapshot save @main", "Pruned 1 of 3 backups")
 }

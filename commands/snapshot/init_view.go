@@ -235,7 +235,7 @@ func (s *setup) nextStep(r setupReport) string {
 		return s.moveKey()
 	case r.Job == nil:
 		again := []string{"etcdkit", "snapshot", "init", "--schedule", "hourly"}
-		if s.flags.all.Flags().Changed("config") {
+		if s.flags.FlagSet.Changed("config") {
 			again = append(again, "--config", s.file.Path)
 		}
 		return "no job on this machine takes these backups. To schedule one:" + hint.Command(again...)

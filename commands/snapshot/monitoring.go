@@ -13,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 // monitoring reports the outcome of a run to a monitoring system.
@@ -31,9 +30,9 @@ func (t *monitoring) isMonitored() bool { return t.metricsFile != "" || t.pingUR
 
 // outcome is the result of a save.
 type outcome struct {
+	snapshot.Outcome
 	lockedUntil time.Time // zero without a lock
-	saved       *snapshot.Saved
-	pruned      *retention.Pruned
+	compression string
 	target      sources.Target
 	unusual     string // see destination.check
 	counts      bool   // the run has done all its work, even if it fails for lost data
@@ -65,10 +64,10 @@ func backupMetrics(o outcome, start, end time.Time, ok bool) []metricsfile.Gauge
 		metricsfile.One("etcdkit_backup_last_run_timestamp_seconds", "Time at which the last run ended.", float64(end.Unix())),
 		metricsfile.One("etcdkit_backup_duration_seconds", "Duration of the last run.", end.Sub(start).Seconds()),
 	}
-	if o.saved == nil || o.saved.Manifest == nil {
+	if o.Saved == nil || o.Manifest == nil {
 		return gauges
 	}
-	m, quorum := o.saved.Manifest, 0.0
+	m, quorum := o.Manifest, 0.0
 	if m.Quorum {
 		quorum = 1
 	}

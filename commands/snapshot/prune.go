@@ -50,6 +50,9 @@ Ages are measured by the clock of the directory's file system or of the bucket. 
 that clock differs from the local clock by more than 5 minutes, or if the newest
 backup is much older than the usual interval, prune deletes only with --force.
 
+Rules on the command line add to the stored ones, also if REPO is a path or a
+URL. They replace the same rule, and 0 removes it.
+
 ` + sources.DefaultRepositoryHelp + ` Rules on the command line
 delete from the default repository only after confirmation, or with --yes.
 
@@ -66,10 +69,10 @@ another cluster, a whole change log would be deleted, or not confirmed.`,
 	f.BindS3(cmd, "")
 	f.BindTrust()
 	f.BindSigning()
-	f.Retention.Bind(cmd.Flags())
+	f.BindKeep()
 	fs := cmd.Flags()
 	fs.BoolVar(&opts.Force, "force", false, "delete even if a clock may be wrong; with --lineage, also delete a log that has no backup")
-	fs.BoolVar(&ignoresStored, "ignore-stored-rules", false, "apply only the rules on the command line, and not those that are stored with @NAME")
+	fs.BoolVar(&ignoresStored, "ignore-stored-rules", false, "apply only the rules on the command line, and not those that are stored with the repository")
 	fs.BoolVar(&opts.DryRun, "dry-run", false, "show what would be deleted, and why, without deleting it")
 	bindCluster(fs, &opts.Cluster, "prune only backups of this cluster")
 	fs.StringVar(&opts.Lineage, "lineage", "", "ID of an earlier history to prune instead of the current one, as a dry run prints it")
@@ -81,7 +84,11 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 	if err := a.RefuseExpectedCluster(); err != nil {
 		return err
 	}
-	opts.Policy = f.Retention.Rules() // before the repository adds its own
+	if ignoresStored {
+		f.Rules = sources.RulesNever
+	} else if opts.Lineage != "" {
+		f.Rules = sources.RulesByName
+	}
 	target, err := f.OrDefault(a, args)
 	if err != nil {
 		return err
@@ -90,9 +97,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 	if err != nil {
 		return err
 	}
-	if !ignoresStored {
-		opts.Policy = f.Retention.Rules()
-	}
+	opts.Policy, opts.IsConfigured = source.Repo.Keep, source.Repo.Name != ""
 	if err := opts.Validate(); err != nil {
 		return cli.Usage(hint.With(err, "add rules, for example --keep-hourly 48 --keep-daily 14; to delete one backup, use snapshot delete"))
 	}
@@ -112,11 +117,8 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 	opts.Runs = repository.Runs{Dir: sources.RunsDir(a)}
 	pruned, err := retention.Prune(ctx, repo, opts)
 	if pruned != nil {
-		for _, note := range pruned.Notes {
-			a.Warn("%s", note)
-		}
+		reportPruning(ctx, a, repo, pruned)
 		err = errors.Join(a.Print(prunedResult(pruned)), err)
-		noteVersions(ctx, a, repo, pruned)
 	}
 	if err == nil {
 		err = unreadBackups(pruned.Backups())
@@ -230,9 +232,15 @@ func countDecisions(p *retention.Pruned, matches func(*retention.Decision) bool)
 	return n
 }
 
-// noteVersions says if deleting frees no space.
-func noteVersions(ctx context.Context, a *app.App, repo store.Store, p *retention.Pruned) {
-	if p == nil || (len(p.Logs) == 0 && !slices.ContainsFunc(p.Decisions, func(d *retention.Decision) bool { return !d.Keep })) {
+// reportPruning prints the warnings of a prune, and says if deleting frees no space. p may be nil.
+func reportPruning(ctx context.Context, a *app.App, repo store.Store, p *retention.Pruned) {
+	if p == nil {
+		return
+	}
+	for _, note := range p.Notes {
+		a.Warn("%s", note)
+	}
+	if len(p.Logs) == 0 && !slices.ContainsFunc(p.Decisions, func(d *retention.Decision) bool { return !d.Keep }) {
 		return
 	}
 	if advice := store.VersionAdvice(ctx, repo); advice != "" {

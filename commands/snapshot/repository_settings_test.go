@@ -3,9 +3,11 @@ package snapshot
 import (
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
-	"github.com/etcdkit/etcdkit/commands/shared/sources"
 )
 
 func TestTheSizeLimitOfARepositoryIsNotTheSizeOfASegment(t *testing.T) {
@@ -14,10 +16,12 @@ func TestTheSizeLimitOfARepositoryIsNotTheSizeOfASegment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &app.App{Global: settings.Flags{File: file}}
-	f := sources.RepoFlags{FlagSet: newSnapshotArchiveCmd(a).Flags()}
-	_, err = f.Locate(a, "@main")
-	if flag := f.FlagSet.Lookup("max-size"); err != nil || flag.Value.String() != flag.DefValue {
-		t.Errorf("--max-size is %s, %v; want its default", flag.Value, err)
+	a := &app.App{Env: &cli.Env{}, Global: settings.Flags{File: file}}
+	cmd := &cobra.Command{}
+	f := &archiveFlags{}
+	f.bind(cmd)
+	r, err := f.Locate(a, "@main")
+	if err != nil || f.maxSize != 0 || !r.Keep.IsZero() {
+		t.Errorf("--max-size is %d, the settings are %+v, %v; want the default, and no rule", f.maxSize, r, err)
 	}
 }

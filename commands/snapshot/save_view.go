@@ -3,16 +3,32 @@ package snapshot
 import (
 	"fmt"
 	"io"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
+
+// showProgress makes a save show its progress. The function that it returns ends that, and reports the problems of the save.
+func showProgress(a *app.App, opts *snapshot.SaveOptions) (end func(*snapshot.Saved)) {
+	meter := progress.To(a.Err, a.Live, a.Now, "saving")
+	if !a.Global.Quiet {
+		opts.Progress = meter.Update
+	}
+	return func(saved *snapshot.Saved) {
+		meter.Done()
+		reportProblems(a, saved)
+	}
+}
 
 // reportProblems prints the warnings and notes of a save.
 func reportProblems(a *app.App, saved *snapshot.Saved) {
@@ -39,7 +55,7 @@ func reportProblems(a *app.App, saved *snapshot.Saved) {
 }
 
 func savedResult(o outcome) output.Result {
-	m := o.saved.Manifest
+	m := o.Manifest
 	return output.Result{
 		JSON: struct {
 			*repository.Manifest
@@ -49,13 +65,13 @@ func savedResult(o outcome) output.Result {
 			Foreign     bool              `json:"foreignRepository,omitempty"` // it had only backups of other clusters
 			Pruned      *retention.Pruned `json:"pruned,omitempty"`
 			LockedUntil time.Time         `json:"lockedUntil,omitzero"` // the end of the lock of --lock-until
-		}{m, repository.ShortID(m.Name), o.saved.Unchanged, o.saved.NewRepository, o.saved.ForeignRepository, o.pruned, o.lockedUntil},
+		}{m, repository.ShortID(m.Name), o.Unchanged, o.NewRepository, o.ForeignRepository, o.Pruned, o.lockedUntil},
 		Routine: true,
 		Simple: func(w io.Writer) {
-			if o.saved.Unchanged {
+			if o.Unchanged {
 				output.Lead(w, 2, output.Good, "Unchanged ", fmt.Sprintf("since backup %s, revision %d", m.Name, m.RevisionAfter))
 				writeLock(w, o.lockedUntil)
-				writePruned(w, o.pruned)
+				writePruned(w, o.Pruned)
 				return
 			}
 			where := backupPath(o.target, m)
@@ -70,9 +86,9 @@ func savedResult(o outcome) output.Result {
 				tone, lead = output.Warning, "Saved to "+o.unusual+": "
 			}
 			output.Lead(w, 2, tone, lead, fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
-			output.Text(w, 2, savedDetails(o.target, o.saved))
+			output.Text(w, 2, savedDetails(o.target, o.Saved))
 			writeLock(w, o.lockedUntil)
-			writePruned(w, o.pruned)
+			writePruned(w, o.Pruned)
 		},
 		Table: func() ([]string, [][]string) { return manifestTable(m) },
 	}
@@ -119,4 +135,30 @@ func backupPath(target sources.Target, m *repository.Manifest) string {
 		return store.WithSlash(target.Path) + m.ClusterID + "/" + m.Data
 	}
 	return target.Path
+}
+
+// printSaved prints the result of a save, unless the snapshot itself went to standard output.
+func printSaved(a *app.App, done outcome) error {
+	if done.target.Kind == sources.Pipe {
+		return nil
+	}
+	err := a.Print(savedResult(done))
+	if done.target.Kind == sources.File && filepath.Ext(done.target.Path) == "" {
+		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, name a directory that ends with a slash", done.target.Path)
+	}
+	if done.target.Kind == sources.File && hasMisleadingName(done.target.Path, done.compression) {
+		a.Remind("%s is not in the format that its name suggests; to compress a snapshot, use --compress zstd and a name that ends in .zst", done.target.Path)
+	}
+	return err
+}
+
+// hasMisleadingName reports whether the extension of a file promises a compression that the save has not applied.
+func hasMisleadingName(path, compression string) bool {
+	switch strings.ToLower(filepath.Ext(strings.TrimSuffix(path, codec.AgeSuffix))) {
+	case ".gz", ".tgz", ".bz2", ".xz", ".lz4", ".zip":
+		return true
+	case ".zst", ".zstd":
+		return !strings.HasPrefix(compression, "zstd")
+	}
+	return false
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
-	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 func newSnapshotShowCmd(a *app.App) *cobra.Command {
@@ -61,7 +60,7 @@ func runSnapshotShow(ctx context.Context, a *app.App, f *sources.RepoFlags, clus
 			return sources.StoreKind(err)
 		}
 		noteHistories(a, all, b)
-		paths, err := includedPaths(ctx, a, f, source.Store, b)
+		paths, err := includedPaths(ctx, a, source, b)
 		if err != nil && a.Global.Typed("identity") {
 			return sources.StoreKind(err)
 		}
@@ -73,18 +72,18 @@ func runSnapshotShow(ctx context.Context, a *app.App, f *sources.RepoFlags, clus
 }
 
 // includedPaths returns the paths of the files of a backup.
-func includedPaths(ctx context.Context, a *app.App, f *sources.RepoFlags, repo store.Store, b *repository.Backup) (paths []string, _ error) {
+func includedPaths(ctx context.Context, a *app.App, source *sources.Source, b *repository.Backup) (paths []string, _ error) {
 	if b.Files == nil {
 		return nil, nil
 	}
-	identities, err := f.ReadIdentities(a)
+	identities, err := source.Repo.ReadIdentities(a)
 	if err != nil {
 		return nil, err
 	}
 	if len(identities) == 0 {
 		return nil, errors.New("their names are encrypted; add --identity FILE")
 	}
-	files, err := b.ReadFiles(ctx, repo, identities)
+	files, err := b.ReadFiles(ctx, source.Store, identities)
 	for _, file := range files {
 		if !file.Mode.IsDir() {
 			paths = append(paths, "/"+file.Name)

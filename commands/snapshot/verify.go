@@ -113,11 +113,11 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 	if len(names) == 0 && !f.chain {
 		accepted |= sources.Files
 	}
-	source, err := f.ResolveIn(ctx, a, text, accepted, &f.cluster) // first, because its settings can include the identity
+	source, err := f.ResolveIn(ctx, a, text, accepted, &f.cluster)
 	if err != nil {
 		return err
 	}
-	opts, err := f.options(a, names)
+	opts, err := f.options(a, source.Repo, names)
 	if err != nil {
 		return err
 	}
@@ -297,7 +297,7 @@ func verifyEach(ctx context.Context, repo store.Store, chosen []*repository.Back
 	return results, errors.Join(errs...)
 }
 
-func (f *verifyFlags) options(a *app.App, names []string) (verify.Options, error) {
+func (f *verifyFlags) options(a *app.App, repo *sources.Repo, names []string) (verify.Options, error) {
 	opts := f.Options
 	opts.Level = repository.Level(f.level)
 	if f.latest && f.all {
@@ -318,7 +318,7 @@ func (f *verifyFlags) options(a *app.App, names []string) (verify.Options, error
 		return opts, cli.Usagef("invalid --level %q: want stored, decoded or restored", f.level)
 	}
 	var err error
-	opts.Signing, err = f.ReadSigning(a)
+	opts.Signing, err = repo.ReadSigning(a)
 	if err != nil {
 		return opts, err
 	}
@@ -332,7 +332,7 @@ func (f *verifyFlags) options(a *app.App, names []string) (verify.Options, error
 			return opts, cli.Usage(err)
 		}
 	}
-	ids, err := f.ReadIdentities(a)
+	ids, err := repo.ReadIdentities(a)
 	opts.Identities, opts.Now, opts.ToolVersion = ids, a.Now, toolversion.String()
 	return opts, err
 }

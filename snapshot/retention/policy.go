@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,6 +22,28 @@ type Policy struct {
 	Log      time.Duration // keep the log for this long, and the backups with which it begins
 	MaxSize  int64         // maximum total size of the kept backups in bytes; the oldest are deleted first. A limit below the size of the newest good backup deletes nothing
 	ByMember bool          // apply the rules to the backups of each member separately
+
+	spare *Policy // rules whose backups get the room that MaxSize leaves; see With
+}
+
+// Selects reports whether the policy has a rule that selects backups, and not only limits.
+func (p Policy) Selects() bool {
+	return p.Within > 0 || max(p.Last, p.Hourly, p.Daily, p.Weekly, p.Monthly, p.Yearly) > 0
+}
+
+// With returns a policy that also keeps what the rules of another one select. It keeps all that p keeps: under MaxSize,
+// the added backups displace none of p. p must select backups itself.
+func (p Policy) With(other Policy) Policy {
+	if p.MaxSize > 0 {
+		spare := *cmp.Or(p.spare, &p)
+		spare.MaxSize = 0
+		p.spare = new(spare.With(other))
+		return p
+	}
+	p.Last, p.Hourly, p.Daily = max(p.Last, other.Last), max(p.Hourly, other.Hourly), max(p.Daily, other.Daily)
+	p.Weekly, p.Monthly, p.Yearly = max(p.Weekly, other.Weekly), max(p.Monthly, other.Monthly), max(p.Yearly, other.Yearly)
+	p.Within, p.ByMember = max(p.Within, other.Within), p.ByMember || other.ByMember
+	return p
 }
 
 // errPolicy means that a policy has no rule.
@@ -97,6 +120,9 @@ func (p Policy) Split(all []*repository.Backup, now time.Time) []*Decision {
 	}
 	p.protectNewest(decisions)
 	p.limitSize(decisions)
+	if p.spare != nil {
+		p.fillRoom(decisions, p.spare.Split(all, now))
+	}
 	for _, d := range decisions {
 		switch {
 		case d.Keep || len(d.Reasons) > 0:
@@ -324,6 +350,27 @@ func (p Policy) limitSize(decisions []*Decision) {
 		}
 		if d.Backup.Good() && !d.future {
 			protected = false
+		}
+	}
+}
+
+// fillRoom keeps the newest of the backups that other rules keep, as far as MaxSize has room for them.
+func (p Policy) fillRoom(decisions, others []*Decision) {
+	room := p.MaxSize
+	for _, d := range decisions {
+		if d.Keep && !d.isTest() {
+			room -= d.Backup.StoredBytes
+		}
+	}
+	isUnlimited := slices.ContainsFunc(decisions, func(d *Decision) bool { return d.tooBig })
+	for i, d := range slices.Backward(decisions) {
+		switch {
+		case d.Keep || !others[i].Keep:
+		case isUnlimited || d.Backup.StoredBytes <= room:
+			d.Keep, d.Reasons = true, others[i].Reasons
+			room -= d.Backup.StoredBytes
+		case len(d.Reasons) == 0:
+			d.drop("exceeds --max-size together with the other backups")
 		}
 	}
 }

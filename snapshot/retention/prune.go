@@ -17,16 +17,17 @@ import (
 // PruneOptions says what to prune.
 type PruneOptions struct {
 	Policy
-	Cluster    string               // "" means all clusters of the repository
-	Continued  bool                 // also prune the clusters that Cluster continues
-	Lineage    string               // "" means the current history of each cluster. A lineage of an earlier history selects all of that history
-	Saved      *repository.Manifest // if set, prune the history of this backup, which this run has just saved or found unchanged
-	Own        string               // backup made by this run, whose time does not confirm the clock
-	DryRun     bool
-	Force      bool // delete even if the time is uncertain
-	Runs       repository.Runs
-	StaleAfter time.Duration
-	Now        func() time.Time
+	Cluster      string               // "" means all clusters of the repository
+	Continued    bool                 // also prune the clusters that Cluster continues
+	Lineage      string               // "" means the current history of each cluster. A lineage of an earlier history selects all of that history
+	Saved        *repository.Manifest // if set, prune the history of this backup, which this run has just saved or found unchanged
+	Own          string               // backup made by this run, whose time does not confirm the clock
+	IsConfigured bool                 // the repository has stored rules, to which the flags of a printed command would add
+	DryRun       bool
+	Force        bool // delete even if the time is uncertain
+	Runs         repository.Runs
+	StaleAfter   time.Duration
+	Now          func() time.Time
 }
 
 // Pruned is the result of pruning, or of a dry run. Backups that did not have to be read
@@ -212,6 +213,9 @@ func (o PruneOptions) forcedCommand(repo store.Store, cluster string) string {
 // --force.
 func (o PruneOptions) arguments(cluster string) []string {
 	args := o.flags()
+	if o.IsConfigured && o.spare == nil {
+		args = append(args, "--ignore-stored-rules")
+	}
 	if cluster != "" {
 		args = append(args, "--cluster-id", cluster)
 	}

@@ -88,13 +88,13 @@ func policiesIn(text string) (all [][][2]string) {
 // keptOfADay returns how many of the last 24 hourly backups a policy keeps.
 func keptOfADay(t *testing.T, rules [][2]string) (kept int) {
 	t.Helper()
-	var keep sources.KeepFlags
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	keep.Bind(flags)
+	given := sources.Given{Settings: map[string]sources.Setting{}}
 	for _, r := range rules {
-		if err := flags.Set(r[0], r[1]); err != nil {
-			t.Errorf("%s: %v", settings.RepositoryKey(r[0]), err)
-		}
+		given.Settings[r[0]] = sources.Setting{FileSetting: settings.FileSetting{Values: []string{r[1]}}, Origin: sources.FromFlag}
+	}
+	repo, err := sources.Merge(given, sources.Configuration{}, "backups/")
+	if err != nil {
+		t.Fatal(err)
 	}
 	now := time.Date(2026, 1, 31, 10, 30, 0, 0, time.UTC)
 	var backups []*repository.Backup
@@ -103,7 +103,7 @@ func keptOfADay(t *testing.T, rules [][2]string) (kept int) {
 		m.RevisionBefore, m.RevisionAfter = int64(10_000-hours), int64(10_000-hours)
 		backups = append(backups, &repository.Backup{Manifest: m})
 	}
-	for _, d := range keep.Rules().Split(backups, now) {
+	for _, d := range repo.Keep.Split(backups, now) {
 		if d.Keep && now.Sub(d.Backup.CreatedAt) <= 24*time.Hour {
 			kept++
 		}
@@ -114,7 +114,7 @@ func keptOfADay(t *testing.T, rules [][2]string) (kept int) {
 func TestEachRuleIsASettingOfARepository(t *testing.T) {
 	t.Parallel()
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	new(sources.KeepFlags).Bind(flags)
+	(&sources.RepoFlags{FlagSet: flags}).BindKeep()
 	flags.VisitAll(func(f *pflag.Flag) {
 		if !slices.Contains(settings.RepositorySettings(), f.Name) {
 			t.Errorf("--%s has no key in the configuration file", f.Name)

@@ -41,6 +41,9 @@ type App struct {
 	Tree   func() *cobra.Command
 	fleets map[*cobra.Command]Fleet
 
+	// StoredAccess has the flags that repeat how the configuration file reaches the store of this command, for next steps.
+	StoredAccess []string
+
 	monitors map[*cobra.Command]func(error) error // see OnBadSettings
 
 	conn *etcd.Config    // the last connection settings, for explaining errors
@@ -171,7 +174,7 @@ type Guesser interface {
 	Guess() string
 }
 
-// warnOfGuesses runs after a command, because the settings of a repository set flags, too.
+// warnOfGuesses runs after a command, so that its output does not hide the warning.
 func (a *App) warnOfGuesses(fs *pflag.FlagSet) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		if g, ok := f.Value.(Guesser); ok && g.Guess() != "" {

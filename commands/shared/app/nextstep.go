@@ -68,7 +68,7 @@ func (a *App) nextStepVia(text string, endpoints []string) string {
 	if !hasOwnCommand(text) {
 		return text
 	}
-	flags := nextstep.Flags{Connection: a.connectionVia(endpoints), Store: a.Global.BucketArgs(), Tree: a.Tree}
+	flags := nextstep.Flags{Connection: a.connectionVia(endpoints), Store: append(a.Global.BucketArgs(), a.StoredAccess...), Tree: a.Tree}
 	forHealth := flags
 	if len(endpoints) > 0 && a.usesEtcdOfNode() { // then health finds the other members by itself, and examines the node on which it runs
 		forHealth.Connection = a.connectionVia(nil)

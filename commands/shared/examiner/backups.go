@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/examine"
@@ -35,33 +33,22 @@ func (s *evidenceSources) Backups() diagnosis.Backups {
 	return backups
 }
 
-// LocateBackups sets flags, so only the function that it returns may run beside a check.
+// LocateBackups can print notes, so only the function that it returns may run beside a check.
 func (s *evidenceSources) LocateBackups(name string) examine.LatestBackup {
-	location, err := s.locate(name)
-	flags := *s.store
-	flags.RetryFor = time.Nanosecond // no retries; 0 selects the default
+	located, err := cmp.Or(s.store, sources.WithoutFlags()).Locate(s.a, name)
+	if err == nil {
+		located.Access.RetryFor = time.Nanosecond // no retries; 0 selects the default
+	}
 	return func(ctx context.Context, cluster string) (diagnosis.Backup, error) {
 		if err != nil {
 			return diagnosis.Backup{}, err
 		}
-		repo, err := flags.Resolve(ctx, s.a, location, sources.Repositories)
+		repo, err := located.Resolve(ctx, s.a, name, sources.Repositories)
 		if err != nil {
 			return diagnosis.Backup{}, err
 		}
 		return latestBackup(ctx, repo.Store, store.WithSlash(name), cluster)
 	}
-}
-
-func (s *evidenceSources) locate(name string) (string, error) {
-	if s.store == nil {
-		s.store = &sources.RepoFlags{}
-		s.store.BindS3(&cobra.Command{}, "")
-		s.store.BindTrust()
-		if err := s.a.Global.FillFromVariables(s.store.FlagSet, s.a.Env); err != nil {
-			return "", err
-		}
-	}
-	return s.store.Locate(s.a, name)
 }
 
 // latestBackup reads a repository, which the user knows by the name location.

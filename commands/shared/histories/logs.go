@@ -36,7 +36,7 @@ func (r *Reader) readLogs(ctx context.Context, repo store.Store, found *reposito
 	if len(found.Windows) == 0 {
 		return nil
 	}
-	identities, err := r.ReadIdentities(r.App)
+	identities, err := r.Source.Repo.ReadIdentities(r.App)
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (r *Reader) ReadTransactions(ctx context.Context, source string, filter cha
 	if r.Source.Kind != sources.Repository {
 		return nil, 0, cli.Usagef("--prefix requires a whole repository as SOURCE, because it reads the change log")
 	}
-	identities, err := r.ReadIdentities(r.App)
+	identities, err := r.Source.Repo.ReadIdentities(r.App)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -111,7 +111,7 @@ func (r *Reader) chooseInLogs(ctx context.Context, repo store.Store, found *repo
 
 // eachLoggedValue calls fn with each value in the log of some windows. A failure does not stop it from reading the next window.
 func (r *Reader) eachLoggedValue(ctx context.Context, repo store.Store, found *repository.Contents, fn func(key, value []byte)) error {
-	identities, err := r.ReadIdentities(r.App)
+	identities, err := r.Source.Repo.ReadIdentities(r.App)
 	if err != nil {
 		return err
 	}

@@ -93,5 +93,5 @@ func (s *source) storeFlags(a *app.App, o restoreOptions) []string {
 	if s.inRepository() && s.from.Location != s.from.Path {
 		return sources.GivenFlags(o.flags, func(flag string) bool { return flag == "config" || settings.IsStoreFlag(flag) })
 	}
-	return sources.EffectiveFlags(a, o.flags, s.location(), settings.IsStoreFlag)
+	return s.from.Repo.EffectiveFlags(a, o.flags, s.location(), settings.IsStoreFlag)
 }

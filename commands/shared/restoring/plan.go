@@ -46,7 +46,7 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 	if !remote {
 		source = repository.Absolute(source)
 	}
-	access := sources.EffectiveFlags(a, o.flags, source, func(flag string) bool { return sources.IsAccess(flag) && flag != "config" })
+	access := src.from.Repo.EffectiveFlags(a, o.flags, source, func(flag string) bool { return sources.IsAccess(flag) && flag != "config" })
 	files := append(filesOnNodes(o, src), sources.FilesIn(access)...)
 	if m := src.opened.Manifest; m != nil && m.Encrypted() && !unread {
 		files = append(files, sources.UnnamedKey(a, access)...)

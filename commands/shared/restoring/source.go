@@ -114,7 +114,7 @@ func (f *Flags) open(ctx context.Context, a *app.App, from *sources.Source, opts
 	case sources.Pipe:
 		return s, s.openPipe(ctx, from.Path)
 	case sources.File:
-		s.signing, err = f.RepoFlags.ReadSigning(a)
+		s.signing, err = from.Repo.ReadSigning(a)
 		if err != nil {
 			return nil, err
 		}

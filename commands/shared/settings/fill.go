@@ -196,26 +196,6 @@ func setFromFile(flag *pflag.Flag, value FileSetting, env *cli.Env) error {
 	return setFlag(flag, FileSetting{Values: []string{secret}, Line: value.Line})
 }
 
-// FillFromVariables sets flags that the command does not offer, as if it did and the user had not typed them.
-func (f *Flags) FillFromVariables(fs *pflag.FlagSet, env *cli.Env) error {
-	scratch := Flags{sources: map[string]string{}, File: f.File}
-	return scratch.fillAll(fs, env, contextChoice{})
-}
-
-// FillFrom sets the flag called name to a setting of a repository, unless the flag
-// already has a value. It ignores a flag that fs does not have, because the command
-// does not need it.
-func FillFrom(fs *pflag.FlagSet, name string, value FileSetting) error {
-	flag := fs.Lookup(name)
-	if flag == nil || flag.Changed || flag.Value.String() != flag.DefValue {
-		return nil
-	}
-	if err := RefuseKey(strings.Join(value.Values, ",")); err != nil {
-		return err
-	}
-	return setFlag(flag, value)
-}
-
 // isReferable reports whether a setting of a context may be file:PATH or
 // env:NAME.
 func isReferable(flag string) bool { return Secret(flag) && !secretURL(flag) }
@@ -264,4 +244,10 @@ func secretURL(flag string) bool {
 // only a reference or none.
 func isReference(value string) bool {
 	return value == "none" || strings.HasPrefix(value, "env:") || strings.HasPrefix(value, "file:")
+}
+
+// VariableValue returns the value that a variable gives to a flag, or "".
+func VariableValue(flag string, env *cli.Env) string {
+	_, value := variableOf(flag, env)
+	return value
 }

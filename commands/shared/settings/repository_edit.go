@@ -17,21 +17,34 @@ import (
 // RepositorySettings returns the sorted flags that a repository can store.
 func RepositorySettings() []string { return slices.Sorted(maps.Values(repositoryFlags())) }
 
-// RepositoryChanges returns the typed flags as settings of a repository. Those in unset have no values.
-func RepositoryChanges(fs *pflag.FlagSet, unset []string) (map[string]FileSetting, error) {
+// ValueOf returns the value of a flag as a setting.
+func ValueOf(flag *pflag.Flag) FileSetting {
+	switch value := flag.Value.(type) {
+	case pflag.SliceValue:
+		return FileSetting{Values: slices.Clone(value.GetSlice()), List: true}
+	case interface{ Exact() string }: // its String is rounded
+		return FileSetting{Values: []string{value.Exact()}}
+	}
+	return FileSetting{Values: []string{flag.Value.String()}}
+}
+
+// Items returns the items of a list, which may also be written with commas.
+func (s FileSetting) Items() ([]string, error) {
+	if s.List {
+		return s.Values, nil
+	}
+	items := splitList(s.Values[0])
+	if slices.Contains(items, "") {
+		return nil, errors.New("the list contains an empty item")
+	}
+	return items, nil
+}
+
+// RepositoryChanges returns given settings in the form in which a repository stores them. Those in unset have no values.
+func RepositoryChanges(given map[string]FileSetting, unset []string) (map[string]FileSetting, error) {
 	changes, known := map[string]FileSetting{}, RepositorySettings()
-	for _, name := range known {
-		if !fs.Changed(name) {
-			continue
-		}
-		value := fs.Lookup(name).Value
-		s := FileSetting{Values: []string{value.String()}}
-		switch value := value.(type) {
-		case pflag.SliceValue:
-			s = FileSetting{Values: slices.Clone(value.GetSlice()), List: true}
-		case interface{ Exact() string }: // its String is rounded
-			s.Values[0] = value.Exact()
-		}
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		s := FileSetting{Values: slices.Clone(given[name].Values), List: given[name].List}
 		for i, text := range s.Values {
 			var err error
 			s.Values[i], err = storableInRepository(name, text)
@@ -45,7 +58,7 @@ func RepositoryChanges(fs *pflag.FlagSet, unset []string) (map[string]FileSettin
 		if !slices.Contains(known, name) {
 			return nil, hint.With(fmt.Errorf("--unset: unknown setting %q", name), "%s", Known("settings", known, name))
 		}
-		if fs.Changed(name) {
+		if _, isGiven := given[name]; isGiven {
 			return nil, fmt.Errorf("--%[1]s cannot be used with --unset %[1]s", name)
 		}
 		changes[name] = FileSetting{}
@@ -60,7 +73,7 @@ func storableInRepository(flag, text string) (string, error) {
 	info, err := os.Stat(path)
 	switch {
 	case text == "":
-		return "", hint.With(errors.New("the value is empty or zero"), "to remove the setting, use --unset %s", flag)
+		return "", hint.With(errors.New("the value is empty"), "to remove the setting, use --unset %s", flag)
 	case flag == "include":
 		return filepath.Abs(text)
 	case prefix != "" && hasPrefix, slices.Contains([]string{"s3-ca-file", "identity", "sign-with", "sign-password-file"}, flag),

@@ -4,34 +4,31 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/spf13/cobra"
-
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// OpenForImport opens the second repository of a command for new backups, after Locate. They are compressed, encrypted and signed as its
-// configuration says, except that an --encrypt-to of the command takes precedence. first has the flags without a prefix.
-func (f *RepoFlags) OpenForImport(ctx context.Context, a *app.App, typed string, first *RepoFlags) (repo store.Store, c codec.Codec, err error) {
-	var configured RepoFlags
-	configured.BindSettings(&cobra.Command{})
-	location, err := configured.Locate(a, typed)
+// OpenForImport opens the target of a copy for new backups. They are compressed, encrypted and signed as its configuration
+// says, except that an --encrypt-to of the command takes precedence. to is what Locate has returned for typed.
+func (f *RepoFlags) OpenForImport(ctx context.Context, a *app.App, typed string, to, from *Repo) (repo store.Store, c codec.Codec, err error) {
+	given := Given{Settings: map[string]Setting{"compress": {}, "encrypt-to": {}, "trust": {}, "sign-with": {}, "sign-password-file": {}}}
+	keys, err := f.locate(a, given, typed)
 	if err != nil {
 		return nil, c, err
 	}
-	if first.FlagSet.Changed("encrypt-to") || len(configured.encryptTo) == 0 {
-		configured.encryptTo = first.encryptTo
+	if from.Settings["encrypt-to"].Origin == FromFlag || len(keys.EncryptTo) == 0 {
+		keys.EncryptTo = from.EncryptTo
 	}
-	c.Recipients, err = configured.ReadRecipients(a)
+	c.Recipients, err = keys.ReadRecipients(a)
 	if err != nil {
 		return nil, c, err
 	}
-	c.Compression = cmp.Or(configured.FlagSet.Lookup("compress").Value.String(), "zstd")
+	c.Compression = cmp.Or(keys.Compress, "zstd")
 	if c.Compression == "none" {
 		c.Compression = ""
 	}
-	f.signFlags = configured.signFlags
-	repo, err = f.OpenTarget(ctx, a, location)
+	keys.Access, keys.prefix = to.Access, to.prefix
+	repo, err = keys.OpenTarget(ctx, a)
 	return repo, c, err
 }

@@ -8,35 +8,21 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/snapshot"
 )
 
-// includeFlags name the files that are stored with a backup.
-type includeFlags struct {
-	include   []string
-	nodeFiles bool
-}
-
-// BindInclude defines the flags for the files that are stored with a backup.
-func (f *RepoFlags) BindInclude() {
-	f.FlagSet.StringArrayVar(&f.include, "include", nil, "file or directory to store with the backup; requires --encrypt-to; may be repeated")
-	f.FlagSet.BoolVar(&f.nodeFiles, "node-files", false, "store the files that a restore of this control plane needs, such as its PKI; requires --encrypt-to")
-	settings.Filled(f.FlagSet, "include")
-}
-
-// Included returns the files that the flags name.
-func (f *includeFlags) Included(a *app.App) (snapshot.Include, error) {
+// Included returns the files that the settings name.
+func (r *Repo) Included(a *app.App) (snapshot.Include, error) {
 	include := snapshot.Include{Root: a.Machine}
-	for _, path := range f.include {
+	for _, path := range r.Include {
 		full, err := filepath.Abs(path)
 		if err != nil {
 			return include, fmt.Errorf("--include: %w", err)
 		}
 		include.Paths = append(include.Paths, full)
 	}
-	if f.nodeFiles {
+	if r.NodeFiles {
 		include.Node = func() (string, []string, error) { return nodeFiles(a.Machine, a.Global.Discover) }
 	}
 	return include, nil

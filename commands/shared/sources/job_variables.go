@@ -40,36 +40,35 @@ func JobLimit(a *app.App, location string) string {
 
 // jobAccess returns the variables with which the backup job reaches the store at a location. There are none unless the
 // location is the job's repository, at the job's server. A command that deletes gets them only for @NAME, see inherit.
-func (f *RepoFlags) jobAccess(a *app.App, location string) (map[string]string, error) {
-	deletes := f.Deletes || !f.Retention.Rules().IsZero()
-	if !store.IsRemote(location) || (deletes && !f.named) {
+func (r *Repo) jobAccess(a *app.App, location string) (map[string]string, error) {
+	if !store.IsRemote(location) || (r.deletes && !r.IsNamed) {
 		return nil, nil
 	}
-	r, variables, err := jobAt(a, location)
+	stored, variables, err := jobAt(a, location)
 	if variables == nil {
 		return nil, err
 	}
 	job := &cli.Env{Environ: scheduler.Environ(variables)}
-	if !f.usesServerOf(job, r, a.Env) {
+	if !r.usesServerOf(job, stored, a.Env) {
 		return nil, nil
 	}
-	access := scheduler.StoreVariables(job.Environ, r.URL)
-	if name, ok := strings.CutPrefix(f.Proxy, "env:"); ok && variables[name] != "" {
+	access := scheduler.StoreVariables(job.Environ, stored.URL)
+	if name, ok := strings.CutPrefix(r.Access.Proxy, "env:"); ok && variables[name] != "" {
 		access[name] = variables[name]
 	}
 	return access, nil
 }
 
 // usesServerOf reports whether this command would send its requests for a repository to the same server as the job.
-func (f *RepoFlags) usesServerOf(job *cli.Env, r settings.Repository, shell *cli.Env) bool {
-	flag := settings.EndpointFlag(r.URL)
-	ofFlag := f.Endpoint
+func (r *Repo) usesServerOf(job *cli.Env, stored settings.Repository, shell *cli.Env) bool {
+	flag := settings.EndpointFlag(stored.URL)
+	ofFlag := r.Access.Endpoint
 	if flag == "azure-endpoint" {
-		ofFlag = f.AzureEndpoint
+		ofFlag = r.Access.AzureEndpoint
 	}
-	byDefault := settings.StoreVariable(job, r.URL, flag)
-	ofJob := cmp.Or(job.Getenv("ETCDKIT_"+strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))), strings.Join(r.Settings[flag].Values, ""), byDefault)
-	own := cmp.Or(ofFlag, settings.StoreVariable(shell, r.URL, flag), byDefault)
+	byDefault := settings.StoreVariable(job, stored.URL, flag)
+	ofJob := cmp.Or(job.Getenv("ETCDKIT_"+strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))), strings.Join(stored.Settings[flag].Values, ""), byDefault)
+	own := cmp.Or(ofFlag, settings.StoreVariable(shell, stored.URL, flag), byDefault)
 	return store.WithSlash(own) == store.WithSlash(ofJob)
 }
 

@@ -2,77 +2,80 @@ package sources
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
-
-	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/shared/flagvalue"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
-// KeepFlagNames lists the flags of KeepFlags for help pages, the most important one first.
+// KeepFlagNames lists the flags of a retention policy for help pages, the most important one first.
 const KeepFlagNames = retention.RuleNames
 
-// KeepFlags are the flags of a retention policy.
-type KeepFlags struct {
-	retention.Policy
-	within  keepDuration
-	log     keepDuration
-	maxSize flagvalue.Bytes
-}
+func isKeepFlag(flag string) bool { return slices.Contains(strings.Fields(KeepFlagNames), flag) }
 
-// Bind defines the flags.
-func (k *KeepFlags) Bind(fs *pflag.FlagSet) {
-	fs.IntVar(&k.Last, "keep-last", 0, "keep the newest N backups")
-	fs.IntVar(&k.Hourly, "keep-hourly", 0, "keep the newest backup of each hour, for the last N hours that have one")
-	fs.IntVar(&k.Daily, "keep-daily", 0, "keep the newest backup of each day, for the last N days that have one")
-	fs.IntVar(&k.Weekly, "keep-weekly", 0, "keep the newest backup of each week, for the last N weeks that have one")
-	fs.IntVar(&k.Monthly, "keep-monthly", 0, "keep the newest backup of each month, for the last N months that have one")
-	fs.IntVar(&k.Yearly, "keep-yearly", 0, "keep the newest backup of each year, for the last N years that have one")
-	fs.Var(&k.within, "keep-within", "keep all backups younger than this, such as 36h or 14d")
-	fs.Var(&k.log, "keep-log", "keep the change log for this long, such as 7d, and the backups that it needs (default since the oldest kept backup)")
-	fs.Var(&k.maxSize, "max-size", "maximum total size of the kept backups, such as 50GiB; the oldest are deleted first")
-	fs.BoolVar(&k.ByMember, "keep-by-member", false, "apply the --keep-* rules to the backups of each member separately")
-}
-
-// Rules returns the policy that the flags describe.
-func (k *KeepFlags) Rules() retention.Policy {
-	p := k.Policy
-	p.Within, p.Log, p.MaxSize = time.Duration(k.within.Duration), time.Duration(k.log.Duration), int64(k.maxSize)
-	return p
+// BindKeep defines the flags of a retention policy.
+func (f *RepoFlags) BindKeep() {
+	fs := f.FlagSet
+	fs.Int("keep-last", 0, "keep the newest N backups")
+	fs.Int("keep-hourly", 0, "keep the newest backup of each hour, for the last N hours that have one")
+	fs.Int("keep-daily", 0, "keep the newest backup of each day, for the last N days that have one")
+	fs.Int("keep-weekly", 0, "keep the newest backup of each week, for the last N weeks that have one")
+	fs.Int("keep-monthly", 0, "keep the newest backup of each month, for the last N months that have one")
+	fs.Int("keep-yearly", 0, "keep the newest backup of each year, for the last N years that have one")
+	fs.Var(&keepFlag{}, "keep-within", "keep all backups younger than this, such as 36h or 14d")
+	fs.Var(&keepFlag{}, "keep-log", "keep the change log for this long, such as 7d, and the backups that it needs (default since the oldest kept backup)")
+	fs.Var(new(flagvalue.Bytes), "max-size", "maximum total size of the kept backups, such as 50GiB; the oldest are deleted first")
+	fs.Bool("keep-by-member", false, "apply the --keep-* rules to the backups of each member separately")
+	f.use(strings.Fields(KeepFlagNames)...)
 }
 
 // keepDuration is how long something is kept.
-type keepDuration struct {
-	flagvalue.Duration
-	guess string
-}
+type keepDuration time.Duration
 
 func (d *keepDuration) Set(s string) error {
 	kept, err := duration.ParseRetention(s)
-	if err != nil {
-		return err
-	}
-	d.Duration, d.guess = flagvalue.Duration(kept.Length), ""
-	if kept.Months > 0 {
-		d.guess = fmt.Sprintf("%s: m can mean months or minutes, and was read as months; write %dd for months, or %dmin for minutes", s, kept.Length/duration.Day, kept.Months)
-	}
-	return nil
+	*d = keepDuration(kept.Length)
+	return err
 }
 
 // String returns a text that Set reads back without a guess.
 func (d *keepDuration) String() string {
-	switch length := time.Duration(d.Duration); {
+	switch length := time.Duration(*d); {
 	case length == 0:
 		return ""
 	case length%time.Hour == 0:
 		return fmt.Sprintf("%dh", length/time.Hour)
 	case length%time.Minute == 0:
 		return fmt.Sprintf("%dmin", length/time.Minute)
+	default:
+		return length.String()
 	}
-	return d.Duration.String()
 }
 
-// Guess says how an ambiguous value was read.
-func (d *keepDuration) Guess() string { return d.guess }
+// guessOf says how an ambiguous duration is read. It returns "" for a clear one.
+func guessOf(s string) string {
+	kept, _ := duration.ParseRetention(s)
+	if kept.Months == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s: m can mean months or minutes, and was read as months; write %dd for months, or %dmin for minutes", s, kept.Length/duration.Day, kept.Months)
+}
+
+// keepFlag is a keepDuration as the value of a flag.
+type keepFlag struct {
+	keepDuration
+	typed string
+}
+
+func (k *keepFlag) Type() string { return "duration" }
+
+func (k *keepFlag) Set(s string) error {
+	k.typed = s
+	return k.keepDuration.Set(s)
+}
+
+// Guess implements [app.Guesser].
+func (k *keepFlag) Guess() string { return guessOf(k.typed) }

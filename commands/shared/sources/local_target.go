@@ -7,7 +7,9 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -31,4 +33,31 @@ func (f *RepoFlags) RefuseLocalTarget(text string) error {
 			"for a bucket, write s3://%s, and add --%ss3-endpoint; for a directory with this name, write ./%s", path, f.prefix, text))
 	}
 	return nil
+}
+
+// RefuseMisplacedEndpoint checks the flags of a second repository, at the location to. An endpoint that was typed for the first
+// one, and fits only the second, would be ignored, and the backups would go to the public cloud.
+func (f *RepoFlags) RefuseMisplacedEndpoint(env *cli.Env, from, to string) error {
+	flag := settings.EndpointFlag(to)
+	isMisplaced := flag != settings.EndpointFlag(from) && f.FlagSet.Changed(flag)
+	if !isMisplaced || f.given(env).Settings[flag].Origin != FromDefault || settings.StoreVariable(env, to, flag) != "" {
+		return nil
+	}
+	return cli.Usage(hint.With(fmt.Errorf("--%s applies to FROM, which is another kind of store", flag), "for TO, use --%s%s", f.prefix, flag))
+}
+
+// WarnIfTargetIsAWS prepares a second repository. If the source is at another S3 service, opening a target
+// without an endpoint prints a warning: the user may expect both to be at that service.
+func (r *Repo) WarnIfTargetIsAWS(a *app.App, from *Source, to Target) {
+	source := from.Store
+	if from.Single != nil {
+		source = from.Single.Store
+	}
+	endpoint := store.AccessOf(source).Endpoint
+	if endpoint == "" || strings.Contains(endpoint, "amazonaws.com") || settings.EndpointFlag(from.Path) != "s3-endpoint" {
+		return
+	}
+	r.Access.DefaultsToAWS = func() {
+		a.Remind("the target %s is at AWS, because it has no endpoint of its own; to copy within the store of the source, add --%ss3-endpoint %s", to.Text, r.prefix, endpoint)
+	}
 }

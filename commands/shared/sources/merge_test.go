@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the results into testdata/merge.txt")
@@ -90,12 +93,12 @@ func bindAs(cmd *cobra.Command, name string) *RepoFlags {
 	}
 	if name == "save" || name == "prune" {
 		f.BindSigning()
-		f.Retention.Bind(cmd.Flags())
+		f.BindKeep()
 	}
 	if name == "save" {
 		f.BindEncryption()
 		f.BindInclude()
-		cmd.Flags().String("compress", "", "")
+		f.BindCompression("", "")
 	}
 	return f
 }
@@ -114,18 +117,29 @@ func mergeRow(t *testing.T, dir string, words []string) string {
 		t.Fatal(words, err)
 	}
 	for _, text := range cmd.Flags().Args() {
-		location, err := f.Locate(a, text)
+		r, err := f.Locate(a, text)
 		if err != nil {
 			fmt.Fprintln(&out, "error:", err)
 			continue
 		}
-		used := []string{location}
+		used := []string{r.Path}
 		for _, name := range settings.RepositorySettings() {
-			if flag := f.lookup(name); flag != nil && flag.Value.String() != flag.DefValue {
-				used = append(used, name+"="+strings.Trim(flag.Value.String(), "[]"))
+			value := shownField(r.fields()[name])
+			if !slices.Contains([]string{"", "0", "false", "auto", store.DefaultRetryFor.String()}, value) {
+				used = append(used, name+"="+value)
 			}
 		}
 		fmt.Fprintln(&out, strings.Join(used, " "))
 	}
 	return out.String()
+}
+
+func shownField(field any) string {
+	switch field := field.(type) {
+	case fmt.Stringer:
+		return field.String()
+	case *[]string:
+		return strings.Join(*field, ",")
+	}
+	return fmt.Sprint(reflect.ValueOf(field).Elem())
 }

@@ -57,6 +57,18 @@ func (f *KubeFlags) Bind(cmd *cobra.Command, from bool) {
 	BindEncryptionConfig(cmd, &f.Config)
 }
 
+// KubeFlagsOf returns those flags of any command that are needed to list a source.
+func KubeFlagsOf(cmd *cobra.Command) *KubeFlags {
+	fs, f := cmd.Flags(), &KubeFlags{}
+	f.RepoFlags = RepoFlags{FlagSet: fs, cmd: cmd, used: append(accessSettings(), "trust", "identity"), onlyReads: true}
+	// A flag that the command lacks stays zero.
+	f.Revision, _ = fs.GetInt64("rev")
+	f.Prefixes, _ = fs.GetStringSlice("etcd-prefix")
+	f.Scratch, _ = fs.GetString("scratch")
+	f.Consistency, _ = fs.GetString("consistency")
+	return f
+}
+
 // BindEncryptionConfig defines the flag for the keys that decrypt objects.
 func BindEncryptionConfig(cmd *cobra.Command, config *string) {
 	cmd.Flags().StringVar(config, "encryption-config", "", "EncryptionConfiguration file of the API server, to decrypt objects; auto to find it")

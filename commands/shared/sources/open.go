@@ -18,11 +18,11 @@ import (
 
 // Open opens the snapshot of a file, an object, a backup or a moment. For a repository, that is its latest backup.
 func (f *RepoFlags) Open(ctx context.Context, a *app.App, s *Source, opts repository.OpenOptions) (o *repository.Opened, err error) {
-	opts.Identities, err = readIdentities(a, s.keys.identity)
+	opts.Identities, err = s.Repo.ReadIdentities(a)
 	if err != nil {
 		return nil, err
 	}
-	opts.Signing, err = s.keys.ReadSigning(a)
+	opts.Signing, err = s.Repo.ReadSigning(a)
 	if err != nil {
 		return nil, err
 	}

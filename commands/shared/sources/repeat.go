@@ -40,11 +40,13 @@ func GivenFlags(fs *pflag.FlagSet, wanted func(flag string) bool) (args []string
 // EffectiveFlags is GivenFlags for a command that runs in another shell or on another machine. It also has the values
 // that variables and the configuration file give for the store at a location. Credentials are never repeated, so it names
 // the configuration file of a backup job that may have them.
-func EffectiveFlags(a *app.App, fs *pflag.FlagSet, location string, wanted func(flag string) bool) (args []string) {
+func (r *Repo) EffectiveFlags(a *app.App, fs *pflag.FlagSet, location string, wanted func(flag string) bool) (args []string) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		variable := settings.StoreVariable(a.Env, location, f.Name)
 		switch {
 		case !wanted(f.Name):
+		case r.Settings[f.Name].Origin == FromFile:
+			args = append(args, r.storedArguments(f.Name)...)
 		case f.Changed || f.Value.String() != f.DefValue:
 			args = append(args, settings.ArgumentsOf(f)...)
 		case f.Name == "s3-profile" && a.Getenv("AWS_ACCESS_KEY_ID") != "": // the key takes precedence over the variable, but not over the flag

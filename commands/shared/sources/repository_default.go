@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -250,4 +252,27 @@ func UnknownRepositoryHint(a *app.App, known []string, name string) string {
 		return settings.Known("repositories", known, name)
 	}
 	return settings.Known("repositories", known, name) + "\n" + a.Global.File.Searched() + "set --config, or " + add
+}
+
+// ReadSelected reads a repository. Of several clusters, it reads only the one that the user has selected, if any.
+func (f *RepoFlags) ReadSelected(ctx context.Context, a *app.App, repo store.Store, cluster string) (*repository.Contents, error) {
+	found, err := repository.ReadContents(ctx, repo, cluster)
+	if found == nil || (!f.onlyReads && !a.Global.ClusterTyped()) {
+		return found, err
+	}
+	several, ok := errors.AsType[*repository.AmbiguousError](repository.OneCluster(found.Backups))
+	if !ok {
+		return found, err
+	}
+	if l, listErr := repository.ReadListing(ctx, repo, ""); listErr == nil {
+		several.Succession, _ = l.Succession(ctx) // without it, the user must name the cluster
+	}
+	cluster, askErr := f.selectedCluster(ctx, a, several, time.Time{})
+	if cluster == "" {
+		if !f.onlyReads {
+			a.Note("listing the backups of all clusters")
+		}
+		return found, cmp.Or(askErr, err)
+	}
+	return repository.ReadContents(ctx, repo, cluster)
 }

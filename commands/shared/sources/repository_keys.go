@@ -20,16 +20,12 @@ import (
 )
 
 // ReadIdentities reads the identity files, or else the key beside the configuration file.
-func (f *RepoFlags) ReadIdentities(a *app.App) ([]age.Identity, error) {
-	return readIdentities(a, f.identity)
-}
-
-func readIdentities(a *app.App, files []string) ([]age.Identity, error) {
-	if len(files) == 0 {
+func (r *Repo) ReadIdentities(a *app.App) ([]age.Identity, error) {
+	if len(r.Identity) == 0 {
 		return spareIdentities(a), nil
 	}
 	var all []age.Identity
-	for _, name := range files {
+	for _, name := range r.Identity {
 		raw, err := a.ReadFile(name, cli.MaxSecretFile)
 		if errors.Is(err, fs.ErrNotExist) {
 			err = hint.With(err, "copy the secret key of the backups to this machine, or name its file with --identity FILE")
@@ -84,9 +80,9 @@ func spareIdentities(a *app.App) []age.Identity {
 const createAgeKey = "to create a key and print its recipient, run:\n  etcdkit snapshot keygen backup.key"
 
 // ReadRecipients parses the values of --encrypt-to: recipients, or files with recipients.
-func (f *RepoFlags) ReadRecipients(a *app.App) ([]age.Recipient, error) {
+func (r *Repo) ReadRecipients(a *app.App) ([]age.Recipient, error) {
 	var all []age.Recipient
-	for _, value := range f.encryptTo {
+	for _, value := range r.EncryptTo {
 		raw := []byte(value)
 		if !strings.HasPrefix(strings.TrimSpace(value), "age1") {
 			var err error

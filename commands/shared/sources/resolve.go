@@ -23,16 +23,9 @@ type Source struct {
 	Text string // as it was typed, with the default repository; "" for the live cluster
 	Path string // Location, with the URL in place of @NAME
 
+	Repo   *Repo              // the settings of the source; nil for the live cluster
 	Store  store.Store        // of a repository, a backup or a moment
 	Single *repository.Single // of a file or an object
-
-	keys keyFlags // a second SOURCE of the command can have others
-}
-
-// keyFlags name the keys that open a source.
-type keyFlags struct {
-	identity []string
-	signFlags
 }
 
 // Select returns another backup or moment of the same repository.
@@ -55,7 +48,7 @@ func (s *Source) Located() Ref {
 }
 
 // IsReadInPlace reports whether the source is a database that needs neither decoding nor a check of its signature.
-func (s *Source) IsReadInPlace() bool { return s.Kind.Has(File|DataDir) && len(s.keys.trust) == 0 }
+func (s *Source) IsReadInPlace() bool { return s.Kind.Has(File|DataDir) && len(s.Repo.Trust) == 0 }
 
 // kind returns what r selects, if its location is a repository.
 func (r Ref) kind() Kind {
@@ -69,7 +62,7 @@ func (r Ref) kind() Kind {
 }
 
 // Resolve finds out what a SOURCE or a REPO is, and refuses it unless it is of an accepted kind. "" is the live cluster.
-// The flags get the settings of a configured repository. A missing folder is an error and not an empty repository:
+// A missing folder is an error and not an empty repository:
 // the path may be mistyped, or its disk not mounted.
 func (f *RepoFlags) Resolve(ctx context.Context, a *app.App, text string, accepted Kind) (s *Source, err error) {
 	if text == "" && accepted.Has(Live) {
@@ -85,24 +78,28 @@ func (f *RepoFlags) Resolve(ctx context.Context, a *app.App, text string, accept
 		a.Note("%s is a manifest; using its snapshot, %s", text, snapshot)
 		text = snapshot
 	}
-	located := text
+	locate := f.Locate
 	if kind, _ := KindAt(text); kind.Has(File|Pipe|DataDir) && accepted.Has(DataDir) {
-		f.disinherit("") // it is read without the repository that it may lie in
-	} else {
-		located, err = f.Locate(a, text)
-		if err != nil {
-			return nil, err
-		}
+		locate = f.Unconfigured // it is read without the repository that it may lie in
 	}
-	s, err = classify(a, text, located, accepted)
+	r, err := locate(a, text)
 	if err != nil {
 		return nil, err
 	}
-	if s.Kind.Has(DataDir|Pipe) && len(f.trust) > 0 {
+	return r.Resolve(ctx, a, text, accepted)
+}
+
+// Resolve is [RepoFlags.Resolve] for a text that Locate has turned into r.
+func (r *Repo) Resolve(ctx context.Context, a *app.App, text string, accepted Kind) (*Source, error) {
+	s, err := classify(a, text, r.Path, accepted)
+	if err != nil {
+		return nil, err
+	}
+	if s.Kind.Has(DataDir|Pipe) && len(r.Trust) > 0 {
 		return nil, cli.Usagef("--trust applies only to backups: %s has no manifest to verify", text)
 	}
-	s.keys = keyFlags{f.identity, f.signFlags}
-	if err := f.askStore(ctx, a, s, accepted); err != nil {
+	s.Repo = r
+	if err := r.askStore(ctx, a, s, accepted); err != nil {
 		return nil, err
 	}
 	return s, s.refuse(accepted)
@@ -189,8 +186,8 @@ func (s *Source) checkFolder(a *app.App, folder string, accepted Kind) error {
 }
 
 // askStore opens the store of a source, and decides what only its contents show.
-func (f *RepoFlags) askStore(ctx context.Context, a *app.App, s *Source, accepted Kind) (err error) {
-	open := func(ctx context.Context, location string) (store.Store, error) { return f.OpenStore(ctx, a, location) }
+func (r *Repo) askStore(ctx context.Context, a *app.App, s *Source, accepted Kind) (err error) {
+	open := func(ctx context.Context, location string) (store.Store, error) { return r.openAt(ctx, a, location) }
 	located, hasID := s.Located().String(), repository.BeginsShortID(s.Backup)
 	isRemote := store.IsRemote(located)
 	if s.Kind.Has(File|Packed) || (isRemote && accepted.Has(Object) && s.Kind != Moment) {
@@ -204,18 +201,18 @@ func (f *RepoFlags) askStore(ctx context.Context, a *app.App, s *Source, accepte
 		return nil
 	}
 	if hasID {
-		return f.findID(ctx, a, s)
+		return r.findID(ctx, a, s)
 	}
-	return f.openRepository(ctx, a, s)
+	return r.openRepository(ctx, a, s)
 }
 
 // openRepository sets s.Store. If a folder has clusters of its own, its name only looks like a cluster ID.
-func (f *RepoFlags) openRepository(ctx context.Context, a *app.App, s *Source) (err error) {
-	s.Store, err = f.OpenStore(ctx, a, s.Path)
+func (r *Repo) openRepository(ctx context.Context, a *app.App, s *Source) (err error) {
+	s.Store, err = r.openAt(ctx, a, s.Path)
 	if err != nil || s.Cluster == "" {
 		return err
 	}
-	inner, err := f.listAt(ctx, a, s.Located().Folder())
+	inner, err := r.listAt(ctx, a, s.Located().Folder())
 	if err != nil {
 		return err
 	}
@@ -231,10 +228,10 @@ func (f *RepoFlags) openRepository(ctx context.Context, a *app.App, s *Source) (
 }
 
 // findID replaces an ID by the name of its backup. A date such as 20260131 has the same form, and can name a repository.
-func (f *RepoFlags) findID(ctx context.Context, a *app.App, s *Source) error {
-	own, ownErr := f.listAt(ctx, a, s.Located().String()+"/")
+func (r *Repo) findID(ctx context.Context, a *app.App, s *Source) error {
+	own, ownErr := r.listAt(ctx, a, s.Located().String()+"/")
 	if ownErr != nil || len(own.Keys) == 0 {
-		if err := f.openRepository(ctx, a, s); err != nil {
+		if err := r.openRepository(ctx, a, s); err != nil {
 			return err
 		}
 		l, err := repository.ReadListing(ctx, s.Store, s.Cluster)
@@ -250,8 +247,8 @@ func (f *RepoFlags) findID(ctx context.Context, a *app.App, s *Source) error {
 	return nil
 }
 
-func (f *RepoFlags) listAt(ctx context.Context, a *app.App, location string) (*repository.Listing, error) {
-	repo, err := f.OpenStore(ctx, a, location)
+func (r *Repo) listAt(ctx context.Context, a *app.App, location string) (*repository.Listing, error) {
+	repo, err := r.openAt(ctx, a, location)
 	if err != nil {
 		return nil, err
 	}
@@ -287,19 +284,20 @@ func (f *RepoFlags) ResolveIn(ctx context.Context, a *app.App, text string, acce
 // Targets are the kinds of what can receive a backup. It need not exist yet, so its name can look like that of a backup.
 const Targets = Stored | Pipe
 
-// OpenTarget opens a repository that receives backups, at a location that Locate has returned. It refuses REPO/CLUSTERID/,
+// OpenTarget opens a repository that receives backups. It refuses REPO/CLUSTERID/,
 // because a repository in that folder would hide the backups of the cluster from everyone who reads this path.
-func (f *RepoFlags) OpenTarget(ctx context.Context, a *app.App, location string) (store.Store, error) {
+func (r *Repo) OpenTarget(ctx context.Context, a *app.App) (store.Store, error) {
+	location := r.Path
 	if err := Refuse(a, location, Targets); err != nil {
 		return nil, err
 	}
-	repo, err := f.OpenStore(ctx, a, location)
+	repo, err := r.openAt(ctx, a, location)
 	ref := parsePlace(location)
 	if err != nil || ref.Cluster == "" {
 		return repo, err
 	}
 	s := &Source{Ref: ref, Path: ref.Location}
-	if err := f.openRepository(ctx, a, s); err != nil || s.Cluster == "" {
+	if err := r.openRepository(ctx, a, s); err != nil || s.Cluster == "" {
 		return repo, nil //nolint:nilerr // saving needs no permission to list
 	}
 	if l, err := repository.ReadListing(ctx, s.Store, s.Cluster); err == nil && len(l.Manifests) > 0 {

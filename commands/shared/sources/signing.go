@@ -9,46 +9,19 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// signFlags name the keys that sign what is stored and that must have signed
-// what is read.
-type signFlags struct {
-	trust        []string
-	signWith     string
-	signPassword string
-
-	key *minisign.PrivateKey // of signWith, read once, because decrypting it is slow
-}
-
-// BindTrust defines the flag for the public keys that must have signed a backup.
-func (f *RepoFlags) BindTrust() {
-	f.FlagSet.StringSliceVar(&f.trust, "trust", nil, "trust only backups signed with this minisign public key, or with a key in this file; may be repeated")
-	settings.Env(f.FlagSet, "trust")
-	settings.Filled(f.FlagSet, "trust")
-}
-
-// BindSigning defines the flags for the secret key that signs new backups.
-func (f *RepoFlags) BindSigning() {
-	f.FlagSet.StringVar(&f.signWith, "sign-with", "", "file with a minisign secret key to sign stored backups and records")
-	f.FlagSet.StringVar(&f.signPassword, "sign-password-file", "", "file with the password of the --sign-with key")
-	settings.Env(f.FlagSet, "sign-with")
-	settings.Env(f.FlagSet, "sign-password-file")
-	settings.Filled(f.FlagSet, "sign-with", "sign-password-file")
-}
-
 // ReadSigning reads the keys. It refuses to sign with a key that the next command
 // would not trust.
-func (f *signFlags) ReadSigning(a *app.App) (s repository.Signing, err error) {
-	s.Trust, err = f.trusted(a)
+func (r *Repo) ReadSigning(a *app.App) (s repository.Signing, err error) {
+	s.Trust, err = r.trusted(a)
 	if err != nil {
 		return s, err
 	}
-	s.Key, err = f.signingKey(a)
+	s.Key, err = r.signingKey(a)
 	if err != nil {
 		return s, err
 	}
@@ -60,8 +33,8 @@ func (f *signFlags) ReadSigning(a *app.App) (s repository.Signing, err error) {
 }
 
 // trusted reads the public keys of --trust.
-func (f *signFlags) trusted(a *app.App) (all []minisign.PublicKey, err error) {
-	for _, value := range f.trust {
+func (r *Repo) trusted(a *app.App) (all []minisign.PublicKey, err error) {
+	for _, value := range r.Trust {
 		raw := []byte(value)
 		if !isPublicKey(strings.TrimSpace(value)) {
 			raw, err = a.ReadFile(value, cli.MaxSecretFile)
@@ -79,31 +52,31 @@ func (f *signFlags) trusted(a *app.App) (all []minisign.PublicKey, err error) {
 }
 
 // signingKey reads the secret key of --sign-with, nil if there is none.
-func (f *signFlags) signingKey(a *app.App) (*minisign.PrivateKey, error) {
+func (r *Repo) signingKey(a *app.App) (*minisign.PrivateKey, error) {
 	switch {
-	case f.key != nil:
-		return f.key, nil
-	case f.signWith == "" && f.signPassword != "":
+	case r.key != nil:
+		return r.key, nil
+	case r.SignWith == "" && r.SignPasswordFile != "":
 		return nil, cli.Usagef("--sign-password-file requires --sign-with")
-	case f.signWith == "":
+	case r.SignWith == "":
 		return nil, nil
 	}
-	raw, err := a.ReadFile(f.signWith, cli.MaxSecretFile)
+	raw, err := a.ReadFile(r.SignWith, cli.MaxSecretFile)
 	if err != nil {
 		return nil, cli.Usage(fmt.Errorf("--sign-with: %w", err))
 	}
 	password := []byte{}
-	if f.signPassword != "" {
-		password, err = a.ReadFile(f.signPassword, cli.MaxSecretFile)
+	if r.SignPasswordFile != "" {
+		password, err = a.ReadFile(r.SignPasswordFile, cli.MaxSecretFile)
 		if err != nil {
 			return nil, cli.Usage(fmt.Errorf("--sign-password-file: %w", err))
 		}
 	}
-	f.key, err = repository.ParseSigningKey(raw, text.Password(password))
+	r.key, err = repository.ParseSigningKey(raw, text.Password(password))
 	if err != nil {
-		return nil, cli.Usage(text.Fault(fmt.Errorf("--sign-with %s: %w", f.signWith, err)))
+		return nil, cli.Usage(text.Fault(fmt.Errorf("--sign-with %s: %w", r.SignWith, err)))
 	}
-	return f.key, nil
+	return r.key, nil
 }
 
 // isPublicKey reports whether a value is a public key of minisign, not the name

@@ -1,0 +1,125 @@
+package sources
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/flagvalue"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/internal/files/text"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+)
+
+// Options are the settings of a repository, except its URL.
+type Options struct {
+	Access store.Options
+	Keep   retention.Policy
+
+	EncryptTo, Identity, Trust []string
+	SignWith, SignPasswordFile string
+
+	Compress  string
+	Include   []string
+	NodeFiles bool
+}
+
+// fields returns the field of each setting, by the name of its flag.
+func (o *Options) fields() map[string]any {
+	a, k := &o.Access, &o.Keep
+	return map[string]any{
+		"s3-endpoint": &a.Endpoint, "s3-region": &a.Region, "s3-addressing": &a.Addressing, "s3-ca-file": &a.CAFile,
+		"s3-insecure-skip-verify": &a.InsecureSkipVerify, "s3-checksum": &a.Checksum, "s3-sse": &a.SSE, "s3-profile": &a.Profile,
+		"s3-proxy": &a.Proxy, "s3-retry-for": &a.RetryFor, "s3-assume-unlocked": &a.AssumeUnlocked, "azure-endpoint": &a.AzureEndpoint,
+
+		"keep-last": &k.Last, "keep-hourly": &k.Hourly, "keep-daily": &k.Daily, "keep-weekly": &k.Weekly, "keep-monthly": &k.Monthly,
+		"keep-yearly": &k.Yearly, "keep-within": (*keepDuration)(&k.Within), "keep-log": (*keepDuration)(&k.Log),
+		"max-size": (*flagvalue.Bytes)(&k.MaxSize), "keep-by-member": &k.ByMember,
+
+		"encrypt-to": &o.EncryptTo, "identity": &o.Identity, "trust": &o.Trust, "sign-with": &o.SignWith, "sign-password-file": &o.SignPasswordFile,
+		"compress": &o.Compress, "include": &o.Include, "node-files": &o.NodeFiles,
+	}
+}
+
+// set parses the value of a setting. Its error never contains a secret.
+func (o *Options) set(name string, value settings.FileSetting) error {
+	if err := settings.RefuseKey(strings.Join(value.Values, ",")); err != nil {
+		return err
+	}
+	field := o.fields()[name]
+	if list, isList := field.(*[]string); isList {
+		items, err := value.Items()
+		*list = items
+		return err
+	}
+	if value.List {
+		return errors.New("want one value, got a list")
+	}
+	if err := parse(field, value.Values[0]); err != nil {
+		return fmt.Errorf("invalid value %q: %w", value.Values[0], err)
+	}
+	return nil
+}
+
+// parse writes a value to a field of Options.
+func parse(field any, text string) (err error) {
+	var want string
+	switch field := field.(type) {
+	case *string:
+		*field = text
+	case *bool:
+		want = "true or false"
+		*field, err = strconv.ParseBool(text)
+	case *int:
+		want = "a whole number"
+		*field, err = strconv.Atoi(text)
+	case *time.Duration:
+		want = "a number with the unit ms, s, m or h, such as 30s"
+		*field, err = time.ParseDuration(text)
+	case interface{ Set(string) error }:
+		return field.Set(text)
+	default:
+		return errors.New("no repository has this setting")
+	}
+	if err != nil {
+		return errors.New("want " + want)
+	}
+	return nil
+}
+
+// CheckRepositories validates the settings of all configured repositories. Other
+// commands validate only the settings of the repository that they use.
+func CheckRepositories(file *settings.File) error {
+	for _, name := range slices.Sorted(maps.Keys(file.Repositories)) {
+		var o Options
+		stored := file.Repositories[name].Settings
+		for _, flag := range slices.Sorted(maps.Keys(stored)) {
+			if err := cmp.Or(o.set(flag, stored[flag]), o.check()); err != nil {
+				return badRepositorySetting(file, name, flag, err)
+			}
+		}
+	}
+	return nil
+}
+
+// check validates the values that need no file.
+func (o *Options) check() error {
+	_, err := codec.ParseCompression(o.Compress)
+	if err == nil && !o.Keep.IsZero() {
+		err = o.Keep.Validate()
+	}
+	return cmp.Or(err, o.Access.Check())
+}
+
+func badRepositorySetting(file *settings.File, name, flag string, err error) error {
+	return cli.Usage(text.Fault(fmt.Errorf("configuration file %s: line %d: repository %s: %s: %w",
+		file.Path, file.Repositories[name].Settings[flag].Line, name, settings.RepositoryKey(flag), err)))
+}
