@@ -113,8 +113,8 @@ func CheckRepositories(file *settings.File) error {
 // check validates the values that need no file.
 func (o *Options) check() error {
 	_, err := codec.ParseCompression(o.Compress)
-	if err == nil && !o.Keep.IsZero() {
-		err = o.Keep.Validate()
+	if !o.Keep.IsZero() && o.Keep.Validate() != nil {
+		err = errors.New("want a number that is not negative")
 	}
 	return cmp.Or(err, o.Access.Check())
 }

@@ -163,7 +163,10 @@ func (f *RepoFlags) Storable(a *app.App, from Origin, unset []string) (stored se
 	_, recipients := r.ReadRecipients(a)
 	_, identities := r.ReadIdentities(a)
 	_, trusted := r.trusted(a)
-	if err := cmp.Or(recipients, identities, trusted, r.check()); err != nil {
+	if !r.Keep.IsZero() {
+		err = r.Keep.Validate()
+	}
+	if err := cmp.Or(recipients, identities, trusted, err, r.check()); err != nil {
 		return stored, err
 	}
 	given := map[string]settings.FileSetting{}
