@@ -35,22 +35,15 @@ func (d Directory) Apply(ctx context.Context, opts Options, removes bool) (*Appl
 	}
 	result := &Application{File: file.Path, DryRun: opts.DryRun, Jobs: []Change{}}
 	var failures []error
-	add := func(c Change, err error) {
-		if err != nil {
-			c = Change{Name: c.Name, Action: ActionFailed, Error: err.Error(), Next: hint.Of(err)}
-			failures = append(failures, err)
-		}
-		result.Jobs, result.Changed = append(result.Jobs, c), result.Changed || c.Changed
-	}
 	for _, name := range inOrderOfNeed(file) {
-		in, err := d.applyJob(ctx, file, name, jobfile.Values{}, opts)
+		in, err := d.applyJob(ctx, file, name, jobfile.Values{}, nil, opts)
 		if err != nil && !opts.DryRun {
 			d.recordFailedApply(name, err)
 		}
 		if ctx.Err() != nil {
 			return result, context.Cause(ctx)
 		}
-		add(in.change(name), err)
+		failures = result.add(failures, in.change(name), err)
 	}
 	for _, name := range d.unlisted(ctx, file) {
 		c, err := Change{Name: name, Action: ActionUnlisted}, error(nil)
@@ -60,7 +53,7 @@ func (d Directory) Apply(ctx context.Context, opts Options, removes bool) (*Appl
 		if removes && !opts.DryRun {
 			err = d.Remove(ctx, name)
 		}
-		add(c, err)
+		failures = result.add(failures, c, err)
 	}
 	if len(failures) == 0 {
 		return result, nil
@@ -97,6 +90,16 @@ func (d Directory) unlisted(ctx context.Context, file *jobfile.File) []string {
 		_, status, _ := d.locate(ctx, d.job(name)) // after an error, the job counts as not installed
 		return status.Schedule == scheduler.Off || status.Form != scheduler.Managed
 	})
+}
+
+// add notes what has become of a job, and returns the failures so far.
+func (a *Application) add(failures []error, c Change, err error) []error {
+	if err != nil {
+		c = Change{Name: c.Name, Action: ActionFailed, Error: err.Error(), Next: hint.Of(err)}
+		failures = append(failures, err)
+	}
+	a.Jobs, a.Changed = append(a.Jobs, c), a.Changed || c.Changed
+	return failures
 }
 
 // summarize returns one error for the jobs that could not be applied.

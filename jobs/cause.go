@@ -36,9 +36,9 @@ func lastingWords(message string) (words []string) {
 // causeMark is beside the chatMark, and names the cause in the last message. It is empty for the same reason.
 func (s state) causeMark(id string) string { return string(s) + ".cause-" + id }
 
-// causeMarks returns the marks that exist.
-func (s state) causeMarks() (paths []string) {
-	directory, prefix := filepath.Split(s.causeMark(""))
+// existingMarks returns the marks whose paths have this beginning.
+func existingMarks(beginning string) (paths []string) {
+	directory, prefix := filepath.Split(beginning)
 	entries, _ := os.ReadDir(directory) // the run reports a state that it cannot use
 	for _, entry := range entries {
 		if strings.HasPrefix(entry.Name(), prefix) {
@@ -50,7 +50,7 @@ func (s state) causeMarks() (paths []string) {
 
 // hasToldCause reports whether the last message in the chat has the cause of a run.
 func (s state) hasToldCause(run, before record) bool {
-	if marks := s.causeMarks(); marks != nil {
+	if marks := existingMarks(s.causeMark("")); marks != nil {
 		return slices.Contains(marks, s.causeMark(run.causeID()))
 	}
 	// An earlier release has left only the chatMark, and the error of its last run.

@@ -38,6 +38,7 @@ type Installation struct {
 	d       Directory
 	name    string
 	program string
+	shared  jobfile.Values // changes of the settings of all jobs
 	options Options
 	creates bool   // the test run may create the repository
 	tested  *basis // of the test run that has passed
@@ -82,9 +83,11 @@ func (in *Installation) schedulerFiles(ctx context.Context) ([]string, error) {
 	return files, err
 }
 
-// Plan returns the files that Apply would write to install the job, or why it would refuse.
-func (in *Installation) Plan(ctx context.Context) ([]string, error) {
-	files, err := in.schedulerFiles(ctx)
+// Plan returns the files that Apply would write, or why it would refuse.
+func (in *Installation) Plan(ctx context.Context) (files []string, err error) {
+	if in.Installs() {
+		files, err = in.schedulerFiles(ctx)
+	}
 	if err != nil || in.Form == scheduler.Direct {
 		return files, err
 	}
@@ -98,10 +101,13 @@ func (in *Installation) edit() (before, after *jobfile.File, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(in.Changes) == 0 {
-		return before, before, nil
+	after = before
+	if len(in.shared) > 0 {
+		after, err = after.WithShared(in.shared)
 	}
-	after, err = before.With(in.name, in.Changes)
+	if len(in.Changes) > 0 && err == nil {
+		after, err = after.With(in.name, in.Changes)
+	}
 	return before, after, err
 }
 
@@ -147,6 +153,8 @@ func (in *Installation) install(ctx context.Context) error {
 		err = in.Scheduler.Install(ctx, in.Schedule, in.Form, in.testAndStore)
 	case in.Existed():
 		err = in.testAndStore(ctx)
+	default: // the alerts of a job that is not scheduled yet
+		err = in.store()
 	}
 	if err != nil || in.Scheduler == nil {
 		return err
@@ -177,8 +185,8 @@ func (in *Installation) recordTest(ctx context.Context) error {
 // disable ends the job. The results of a managed one are deleted, or the alerts would report that it has stopped.
 func (in *Installation) disable(ctx context.Context) error {
 	state := in.d.stateOf(in.name)
-	results := []string{in.d.Machine.MetricsFile(in.d.job(in.name)), state.commandMetrics(), state.recordFile(), state.chatMark()} // named after the units
-	results = append(results, state.causeMarks()...)
+	results := []string{in.d.Machine.MetricsFile(in.d.job(in.name)), state.commandMetrics(), state.recordFile()} // named after the units
+	results = append(results, state.chatMarks()...)
 	if in.Scheduler != nil {
 		if err := in.Scheduler.Remove(ctx); err != nil {
 			return err
@@ -262,14 +270,15 @@ func (in *Installation) writeDraft(kind scheduler.Kind) error {
 	if err != nil {
 		return err
 	}
-	values := jobfile.Values{jobfile.KeyKind: {string(kind)}}
+	values, _ := file.Shared() // resolve has checked them
+	values[jobfile.KeyKind] = []string{string(kind)}
 	if in.creates {
 		values["no-create"] = []string{"false"}
 	}
 	if in.options.AllowsClearText && kind == scheduler.Backup { // later runs find the unencrypted backup of this one
 		values[ClearTextFlag] = []string{"true"}
 	}
-	own, _ := file.Settings(in.name, nil, nil) // resolve has checked them
+	own, _ := file.Settings(in.name, nil, nil)
 	maps.Copy(values, own)
 	draft, err := jobfile.Parse(in.d.Path(draftFile), nil)
 	if err == nil {

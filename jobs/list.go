@@ -63,6 +63,7 @@ type Report struct {
 	Sources     map[string]string `json:"sources,omitempty"`   // where each of the settings stands, in words
 	ClearText   bool              `json:"clearText,omitempty"` // its backups are not encrypted
 	Output      string            `json:"output,omitempty"`    // how to read what its runs have printed, in words
+	Alerts      []string          `json:"alerts,omitzero"`     // chat and ping; empty if the job has neither, and missing unless it is in jobs.yaml
 	MetricsFile string            `json:"metricsFile,omitempty"`
 	Notes       []Note            `json:"notes,omitempty"`
 
@@ -206,7 +207,7 @@ func (r *Report) addScheduler(name string, status scheduler.Status) {
 
 func (d Directory) addSettings(r *Report, file *jobfile.File, status scheduler.Status) {
 	s, err := d.resolve(file, r.Name, nil)
-	r.Kind = s.kind
+	r.Kind, r.Alerts = s.kind, s.alerts()
 	if r.Scheduler == "" || status.Has(s.schedule) {
 		r.Schedule = s.schedule.String()
 	}
@@ -243,13 +244,13 @@ func (d Directory) addSettings(r *Report, file *jobfile.File, status scheduler.S
 	}
 	r.ClearText = s.storesClearText()
 	if s.kind.Traits().UsesCluster {
-		r.Cluster = cmp.Or(s.cluster(), "the etcd of this machine")
+		r.Cluster = cmp.Or(s.cluster(), localCluster)
 	}
 	r.MetricsFile = d.Machine.MetricsFile(d.job(r.Name))
 	r.Settings = map[string]string{}
 	for name, values := range s.values {
 		switch {
-		case d.Parser.IsSecret(name):
+		case d.Parser.IsSecret(name) && (name != jobfile.KeyChatURL || s.alertURL(name) != ""):
 			r.Settings[name] = "(hidden)"
 		case name != jobfile.KeyKind && name != jobfile.KeySchedule:
 			r.Settings[name] = strings.Join(values, ",")

@@ -38,12 +38,13 @@ func (d Directory) Set(ctx context.Context, name string, edit Edit, opts Options
 	if err != nil {
 		return Change{}, invalid(err)
 	}
-	in, err := d.applyJob(ctx, file, name, typed, opts)
+	in, err := d.applyJob(ctx, file, name, typed, nil, opts)
 	return in.change(name), err
 }
 
-// applyJob makes one job agree with the file, after the typed changes. The installation is nil if it could not be planned.
-func (d Directory) applyJob(ctx context.Context, file *jobfile.File, name string, typed jobfile.Values, opts Options) (*Installation, error) {
+// applyJob makes one job agree with the file, after the typed changes of its own and the shared settings.
+// The installation is nil if it could not be planned.
+func (d Directory) applyJob(ctx context.Context, file *jobfile.File, name string, typed, shared jobfile.Values, opts Options) (*Installation, error) {
 	if d.IsOfPlayground {
 		return nil, refused(errors.New("refusing to schedule a job for a playground: the job would stay when the playground ends"))
 	}
@@ -54,7 +55,7 @@ func (d Directory) applyJob(ctx context.Context, file *jobfile.File, name string
 	if err := cmp.Or(d.checkRepositoryName(s), d.checkRetention(file, s)); err != nil && in.Installs() {
 		return nil, invalid(err)
 	}
-	in.options = opts
+	in.options, in.shared = opts, shared
 	if err := in.Apply(ctx); err != nil {
 		return in, err
 	}
@@ -75,8 +76,13 @@ func (d Directory) checkUnset(file *jobfile.File, name string, typed jobfile.Val
 		case typed[key] != nil || after.values[key] == nil:
 		case source == sourceDefault:
 			d.Log.Note("%s has its default, %s", key, after.values.First(key))
+		case before.sources[key] == scheduler.JobsFile && source == sourceShared:
+			d.Log.Note("job %s now has the %s of all jobs", name, key)
 		case before.sources[key] == scheduler.JobsFile:
 			d.Log.Warn("%s is still set, by %s", key, source)
+		case source == sourceShared:
+			return hint.With(fmt.Errorf("%s is set for all jobs, and not for job %s", key, name),
+				"to turn it off for this job, run:%s", d.Command("set", name, "--"+key, noChat))
 		default:
 			return hint.With(fmt.Errorf("%s is not set in %s, but by %s", key, scheduler.JobsFile, source), "remove it there, in %s", filepath.Dir(d.Config))
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/duration"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
@@ -67,6 +68,10 @@ func kindOf(name string, own jobfile.Values) (scheduler.Kind, error) {
 // resolve layers and checks the settings of a job. After an error, it returns those that it could read.
 func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values) (s jobSettings, err error) {
 	own, mistake := file.Settings(name, nil, typed)
+	shared, sharedMistake := file.Shared()
+	if own[jobfile.KeyChatURL] == nil {
+		mistake = cmp.Or(mistake, sharedMistake)
+	}
 	s = jobSettings{name: name, values: own}
 	variables, variablesErr := d.readVariables()
 	if variablesErr == nil {
@@ -74,12 +79,13 @@ func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values
 	}
 	s.kind, err = kindOf(name, own)
 	if err != nil {
+		s.values, _ = file.Settings(name, shared, typed) // the chat hears of this failure, too
 		return s, cmp.Or(mistake, file.Fault(name, err))
 	}
 	var configErr error
 	s.config, configErr = d.Parser.ReadConfig(d.Config)
 	s.sources = map[string]string{}
-	defaults, defaultsErr := d.defaultsFor(s)
+	defaults, defaultsErr := d.defaultsFor(file, s)
 	for name := range own {
 		s.sources[name] = scheduler.JobsFile
 	}
@@ -91,12 +97,15 @@ func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values
 	return s, cmp.Or(mistake, file.Fault(name, err), variablesErr, configErr, defaultsErr)
 }
 
-// sourceDefault is the source of a setting that stands in no file.
-const sourceDefault = "default"
+// The sources of a setting that a job does not have itself.
+const (
+	sourceDefault = "default"
+	sourceShared  = "all jobs in " + scheduler.JobsFile
+)
 
 // defaultsFor adds what the other files of the directory say to the defaults of a kind, and notes each source in s.
 // s has only the job's own values.
-func (d Directory) defaultsFor(s jobSettings) (defaults jobfile.Values, err error) {
+func (d Directory) defaultsFor(file *jobfile.File, s jobSettings) (defaults jobfile.Values, err error) {
 	defaults = jobfile.Values{}
 	add := func(source string, values jobfile.Values) {
 		for name, value := range values {
@@ -105,9 +114,13 @@ func (d Directory) defaultsFor(s jobSettings) (defaults jobfile.Values, err erro
 	}
 	add(sourceDefault, defaultsOf(s.kind))
 	add(mainRepository+" in "+filepath.Base(d.Config), inheritedFromMain(s))
-	switch limit := s.variables[scheduler.MaxAgeVariable]; {
-	case s.kind == scheduler.Age && limit != "":
-		add(scheduler.MaxAgeVariable+" in "+scheduler.VariablesFile, jobfile.Values{"max": {limit}})
+	shared, _ := file.Shared() // resolve reports the mistake
+	add(sourceShared, shared)
+	switch {
+	case s.kind == scheduler.Age:
+		if limit, source := d.ageLimit(file, s); limit != "" {
+			add(source, jobfile.Values{"max": {limit}})
+		}
 	case s.kind == scheduler.Verify:
 		if s.values["level"] != nil || s.values["chain"] != nil {
 			delete(defaults, "drill")
@@ -125,6 +138,22 @@ func (d Directory) defaultsFor(s jobSettings) (defaults jobfile.Values, err erro
 		}
 	}
 	return defaults, nil
+}
+
+// ageLimit returns how old the backups of an age job may be, or "". The variable follows the schedule of the main job, so a
+// repository that another job fills gets its limit from that job.
+func (d Directory) ageLimit(file *jobfile.File, s jobSettings) (limit, source string) {
+	main := jobSettings{values: jobfile.Values{jobfile.KeyRepository: {mainRepository}}, config: s.config}
+	for _, name := range file.Names() {
+		own, _ := file.Settings(name, nil, nil)
+		if kind, _ := kindOf(name, own); kind != scheduler.Backup || name == scheduler.Main || s.sharesRepository(main) {
+			continue
+		}
+		if other, _ := d.resolve(file, name, nil); s.sharesRepository(other) && other.schedule.Interval() > 0 {
+			return other.schedule.MaxAge(), "schedule of job " + name
+		}
+	}
+	return s.variables[scheduler.MaxAgeVariable], scheduler.MaxAgeVariable + " in " + scheduler.VariablesFile
 }
 
 // inheritedFromMain returns the keys of @main and the content of its backups, for a repository without a key of its own.
@@ -245,17 +274,26 @@ func (s jobSettings) writes() []string {
 	return slices.DeleteFunc(directories, func(path string) bool { return !filepath.IsAbs(path) })
 }
 
+// localCluster names the cluster of a job that selects none.
+const localCluster = "the etcd of this machine"
+
 // cluster says what selects the cluster of the job. It is "" for the etcd that the job finds on this machine.
 func (s jobSettings) cluster() string {
+	shown := func(flag string, values ...string) string {
+		if flag == "endpoints" { // a mistyped one may contain a password
+			values = etcd.Shown(strings.Split(strings.Join(values, ","), ","))
+		}
+		return flag + " " + strings.Join(values, ",")
+	}
 	for _, flag := range []string{"endpoints", "discovery-srv", "context", "discover"} {
 		if s.values[flag] != nil {
-			return flag + " " + strings.Join(s.values[flag], ",")
+			return shown(flag, s.values[flag]...)
 		}
 	}
 	for _, flag := range []string{"endpoints", "discovery-srv", "context", "discover"} {
 		suffix := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 		if value := cmp.Or(s.variables["ETCDKIT_"+suffix], s.variables["ETCDCTL_"+suffix]); value != "" {
-			return flag + " " + value
+			return shown(flag, value)
 		}
 	}
 	return ""

@@ -94,12 +94,8 @@ func (r runner) testRun(ctx context.Context, s jobSettings, isDraft bool) error 
 
 // checkMonitoring checks what a test run does not use.
 func (d Directory) checkMonitoring(s jobSettings) error {
-	for _, key := range urlKeys() {
-		if url := s.values.First(key); url != "" {
-			if _, err := secretURL(d.secretsOf(s), url); err != nil {
-				return fmt.Errorf("%s: %w", key, err)
-			}
-		}
+	if err := d.checkURLs(s); err != nil {
+		return err
 	}
 	path := s.values.First(jobfile.KeyMetricsFile)
 	if path == "" {

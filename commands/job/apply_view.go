@@ -45,6 +45,25 @@ func applyResult(d jobs.Directory, r *jobs.Application) output.Result {
 	}
 }
 
+// sharedChatResult is the result of job set without a name.
+func sharedChatResult(d jobs.Directory, r *jobs.Application) output.Result {
+	result := applyResult(d, r)
+	result.Simple = func(w io.Writer) {
+		switch {
+		case !r.Changed:
+			output.Text(w, 2, "The chat of all jobs is unchanged")
+		case r.DryRun:
+			output.Text(w, 2, "Would apply the chat setting of all jobs")
+		default:
+			output.Lead(w, 2, output.Good, "Applied ", "the chat setting of all jobs")
+		}
+		for _, c := range r.Jobs {
+			writeChange(w, d, c, r.DryRun)
+		}
+	}
+	return result
+}
+
 func writeChange(w io.Writer, d jobs.Directory, c jobs.Change, isDryRun bool) {
 	tone, next := output.Neutral, c.Next
 	switch c.Action {

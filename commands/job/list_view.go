@@ -45,9 +45,9 @@ func listResult(d jobs.Directory, reports []jobs.Report, v verdict) output.Resul
 				if !r.NextRun.IsZero() {
 					next = "in " + output.Age(max(0, r.NextRun.Sub(d.Now())))
 				}
-				rows = append(rows, []string{r.Name, cmp.Or(string(r.Kind), "-"), cmp.Or(r.Schedule, "-"), string(r.Status), last, next, cmp.Or(r.Scheduler, "-")})
+				rows = append(rows, []string{r.Name, cmp.Or(string(r.Kind), "-"), cmp.Or(r.Schedule, "-"), string(r.Status), last, next, describeAlerts(r), cmp.Or(r.Scheduler, "-")})
 			}
-			return []string{"name", "kind", "schedule", "status", "last run", "next run", "scheduler"}, rows
+			return []string{"name", "kind", "schedule", "status", "last run", "next run", "alert", "scheduler"}, rows
 		},
 		After: func(w io.Writer) {
 			for _, r := range reports {
@@ -76,6 +76,14 @@ func shownResult(r *jobs.Run) string {
 		return strings.ToUpper(string(r.Result))
 	}
 	return cmp.Or(string(r.Result), "started")
+}
+
+// describeAlerts cannot tell for a job outside jobs.yaml, whose own command may call a URL.
+func describeAlerts(r jobs.Report) string {
+	if r.Alerts == nil {
+		return "unknown"
+	}
+	return cmp.Or(strings.Join(r.Alerts, ","), "none")
 }
 
 func withoutRun(r jobs.Report) string {
@@ -137,6 +145,7 @@ func jobRows(r jobs.Report) [][]string {
 		{"scheduler", r.Scheduler},
 		{"cluster", r.Cluster},
 		{"settings", strings.Join(settings, "; ")},
+		{"alert", describeAlerts(r)},
 		{"metrics", r.MetricsFile},
 		{"output", r.Output},
 		{"last run", last},

@@ -3,6 +3,7 @@ package job
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
@@ -29,6 +31,10 @@ The kinds are backup (snapshot save), verify (snapshot verify --drill), age
 (defrag-all). Flags for that command follow after --. Connection flags, such as
 --context, are stored too. Settings that you do not name stay.
 
+Without NAME, --chat-url or --unset chat-url changes the chat of all jobs. The
+installed jobs that use it are tested, and the result is that of job apply. A
+job's own --chat-url overrides that chat, and none turns it off.
+
 An installed job that is not in jobs.yaml, such as a shipped timer, is taken
 over, unless its command or its environment was edited.
 
@@ -43,18 +49,28 @@ func newSetCmd(a *app.App) *cobra.Command {
 		Short:       "Add or change a job, test it, and install it",
 		Long:        setHelp,
 		Example: "  etcdkit job set backup --ping-url file:/etc/etcdkit/ping-url\n" +
+			"  etcdkit job set --chat-url file:/etc/etcdkit/chat-url\n" +
 			"  etcdkit job set defrag --schedule 'sun 04:30' -- --compact\n" +
 			"  etcdkit job set local --kind backup --repository /var/backups/copy/ \\\n      -- --keep-last 6",
-		Args: app.Named(cobra.MinimumNArgs(1)),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed(jobfile.KeyChatURL) || slices.Contains(unsetOf(cmd.Flags()), jobfile.KeyChatURL) {
+				return nil
+			}
+			return app.Named(cobra.MinimumNArgs(1))(cmd, args)
+		},
 	}
 	fs := cmd.Flags()
 	var opts jobs.Options
 	bindOptions(cmd, &opts)
 	cmd.RunE = a.Run(inDirectory(a, func(ctx context.Context, d jobs.Directory, args []string) error {
-		edit, err := typedEdit(a, fs, args[1:])
+		edit, err := typedEdit(a, fs)
 		if err != nil {
 			return cli.Usage(err)
 		}
+		if len(args) == 0 {
+			return setChat(ctx, a, d, edit, opts)
+		}
+		edit.Flags = args[1:]
 		change, err := d.Set(ctx, args[0], edit, opts)
 		if err != nil {
 			return err
@@ -67,7 +83,7 @@ func newSetCmd(a *app.App) *cobra.Command {
 	fs.String(jobfile.KeyRepository, "", "directory, bucket or @NAME of a backup, verify, age or prune job (default @main)")
 	fs.String(jobfile.KeyPingURL, "", "URL to call after success, or with /fail appended after failure; may be env:NAME or file:PATH")
 	fs.String(jobfile.KeyFailURL, "", "URL to call after failure, in place of the ping URL with /fail; may be env:NAME or file:PATH")
-	fs.String(jobfile.KeyChatURL, "", "webhook of Slack, Mattermost or Google Chat for failures and recoveries; may be env:NAME or file:PATH")
+	fs.String(jobfile.KeyChatURL, "", "webhook of Slack, Mattermost or Google Chat for failures and recoveries, or none; may be env:NAME or file:PATH")
 	fs.String(jobfile.KeyRetryFor, "", "how long a backup, verify or scan job tries again while etcd or the store is away, or off (default 10m)")
 	fs.String(jobfile.KeyMetricsFile, "", "write the metrics of each run also to this file")
 	fs.String(jobfile.KeyTimeLimit, "", "end a run after this time, such as 30m (default depends on the kind)")
@@ -80,9 +96,28 @@ func newSetCmd(a *app.App) *cobra.Command {
 	return cmd
 }
 
+// setChat is job set without a name.
+func setChat(ctx context.Context, a *app.App, d jobs.Directory, edit jobs.Edit, opts jobs.Options) error {
+	if len(edit.Values)+len(edit.Unset) > 1 {
+		return cli.Usage(hint.With(errors.New("missing argument NAME: only the chat can be changed for all jobs"), "name the job, or omit the other settings"))
+	}
+	if len(edit.Unset) == 0 && edit.Values.First(jobfile.KeyChatURL) == "" {
+		return cli.Usagef("--chat-url is empty")
+	}
+	result, err := d.SetChat(ctx, edit.Values.First(jobfile.KeyChatURL), opts)
+	if result == nil {
+		return err
+	}
+	return errors.Join(a.Print(sharedChatResult(d, result)), err)
+}
+
+func unsetOf(fs *pflag.FlagSet) []string {
+	return fs.Lookup("unset").Value.(pflag.SliceValue).GetSlice()
+}
+
 // typedEdit returns the changes on a command line.
-func typedEdit(a *app.App, fs *pflag.FlagSet, flags []string) (edit jobs.Edit, err error) {
-	edit = jobs.Edit{Values: typedConnection(fs), Flags: flags, Unset: fs.Lookup("unset").Value.(pflag.SliceValue).GetSlice()}
+func typedEdit(a *app.App, fs *pflag.FlagSet) (edit jobs.Edit, err error) {
+	edit = jobs.Edit{Values: typedConnection(fs), Unset: unsetOf(fs)}
 	for _, key := range jobfile.Keys() {
 		if fs.Changed(key) {
 			edit.Values[key] = []string{strings.TrimSpace(fs.Lookup(key).Value.String())}

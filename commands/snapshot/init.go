@@ -31,6 +31,8 @@ the backup of a repetition or of a test run.
 
 On a machine that is set up, --schedule changes or disables the job. Its name
 is backup: job list shows it, and job set changes its other settings.
+--ping-url belongs to that job, and --chat-url to all jobs. Without a schedule,
+both are stored for later.
 
 The key, the repository @main, the connection, and the store's variables in this
 shell, such as AWS_SECRET_ACCESS_KEY, go to /etc/etcdkit. For another user than
@@ -54,6 +56,8 @@ const mainRepository = "@" + scheduler.Repository
 type initFlags struct {
 	sources.RepoFlags
 	schedule string
+	pingURL  string
+	chatURL  string
 	dryRun   bool
 	noPrune  bool
 }
@@ -63,7 +67,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.AddsContexts().Takes(app.ArgFolder).
 			CommonFlags("schedule dry-run s3-endpoint encrypt-to").
-			FlagGroup("Setting up", "schedule dry-run").
+			FlagGroup("Setting up", "schedule ping-url chat-url dry-run").
 			FlagGroup("Which backups to keep", "no-prune "+sources.KeepFlagNames).
 			FlagGroup("What to save", "node-files include compress").
 			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
@@ -88,9 +92,11 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	f.BindSettings(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', or off")
+	fs.StringVar(&f.pingURL, "ping-url", "", "URL that the job calls after success, or with /fail appended after failure; may be env:NAME or file:PATH")
+	fs.StringVar(&f.chatURL, "chat-url", "", "webhook of Slack, Mattermost or Google Chat for the failures of all jobs; may be env:NAME or file:PATH")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
 	fs.BoolVar(&f.noPrune, "no-prune", false, "set no retention rules, and accept credentials that cannot delete or can only write")
-	settings.Filled(fs, "schedule")
+	settings.Filled(fs, "schedule", "ping-url", "chat-url")
 	app.DeclareValues(cmd, "schedule", "hourly", "daily", "6h", "off")
 	return cmd
 }
@@ -98,6 +104,11 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 // apply writes the settings, proves them, and then schedules the job.
 func (s *setup) apply(ctx context.Context) error {
 	if s.keepsSettings { // a job must end even if the cluster or the store is gone
+		if s.job.wanted.HasAlerts() { // their URLs may be in new variables
+			if err := s.variables.Write(); err != nil {
+				return err
+			}
+		}
 		return s.applyJob(ctx)
 	}
 	if err := s.checkStore(ctx); err != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs"
-	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -21,7 +20,8 @@ import (
 // setupJob is the part of snapshot init that concerns the scheduler.
 type setupJob struct {
 	*jobs.Installation
-	files []string // that the job gets
+	wanted jobs.Backup
+	files  []string // that the job gets
 
 	lastRun    *jobs.Run // nil if none is recorded
 	lastBackup time.Time // from this machine, before this run; it stands for an unrecorded run of cron
@@ -36,12 +36,15 @@ func (s *setup) planJob(ctx context.Context, schedule scheduler.Schedule) (err e
 	j := &s.job
 	j.Installation, err = s.directory.Installation(ctx, scheduler.Main, writes...)
 	j.Schedule = schedule
+	j.wanted = jobs.Backup{PingURL: s.flags.pingURL, ChatURL: s.flags.chatURL, Variables: s.variables.Values}
 	switch {
 	case errors.Is(err, scheduler.ErrNoScheduler) && !j.Installs():
-		return nil
+		if !j.wanted.HasAlerts() {
+			return nil
+		}
 	case errors.Is(err, scheduler.ErrNoScheduler):
 		return hint.Append(err, "or omit --schedule")
-	case err != nil && schedule == "": // the rest works without a scheduler
+	case err != nil && schedule == "" && !j.wanted.HasAlerts(): // the rest works without a scheduler
 		s.a.Warn("cannot check whether a job is scheduled: %v", err)
 		return nil
 	case err != nil:
@@ -51,26 +54,14 @@ func (s *setup) planJob(ctx context.Context, schedule scheduler.Schedule) (err e
 		return cli.Usage(err) // a shell reads the file for this job
 	}
 	j.lastRun = s.directory.LastRun(scheduler.Main, j.Before)
-	s.planJobSettings()
-	if j.Installs() {
+	err = j.SetBackup(j.wanted)
+	if err == nil && (j.Installs() || j.wanted.HasAlerts()) {
 		j.files, err = j.Plan(ctx)
 	}
 	if err == nil && s.flags.dryRun && s.wasSetUp {
 		_ = j.Compare(ctx) // only for the field changed; the real run reports what is wrong with the job
 	}
 	return jobdir.WithExitCode(err)
-}
-
-// planJobSettings decides the changes of jobs.yaml. The other settings of the job are the operator's.
-func (s *setup) planJobSettings() {
-	j := &s.job
-	isInFile := slices.Contains(s.directory.Names(), scheduler.Main)
-	if j.Installs() && !isInFile {
-		j.Changes[jobfile.KeyKind] = []string{string(scheduler.Backup)}
-	}
-	if j.Installs() || (j.Schedule == scheduler.Off && isInFile) {
-		j.Changes[jobfile.KeySchedule] = []string{j.Schedule.String()}
-	}
 }
 
 // needsLastBackup reports whether only the repository can show when the job has run.
@@ -97,7 +88,7 @@ func newestOfThisHost(ctx context.Context, listing *repository.Listing) (own *re
 // applyJob gives the job the wanted schedule. A job that is to stay is tested, too, if something has changed.
 func (s *setup) applyJob(ctx context.Context) (err error) {
 	j := &s.job
-	if j.Scheduler == nil {
+	if j.Scheduler == nil && !j.wanted.HasAlerts() {
 		return nil
 	}
 	if j.IsToRun() && !s.cannotRead { // the exit code is not enough, because the operator's own additions can hide a failure

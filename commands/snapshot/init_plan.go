@@ -209,6 +209,11 @@ func (s *setup) planVariables() error {
 			}
 		}
 	}
+	for _, reference := range []string{s.flags.pingURL, s.flags.chatURL} {
+		if name, ok := strings.CutPrefix(reference, "env:"); ok && s.a.Getenv(name) != "" {
+			access[name] = s.a.Getenv(name)
+		}
+	}
 	if other := s.variables.Add(access); other != nil {
 		s.a.Warn("using %s of %s, and not of this shell; to change that, edit the file", strings.Join(other, ", "), s.variables.Path)
 	}

@@ -33,6 +33,7 @@ type setupReport struct {
 	Drilled    bool              `json:"drilled"`            // an etcd has started from that backup
 	Schedule   string            `json:"schedule,omitempty"` // as --schedule takes it; missing without a job, or if its times are uneven
 	Job        *jobReport        `json:"job,omitempty"`      // missing without a job
+	Alerts     []string          `json:"alerts,omitempty"`   // chat and ping, as far as the job has them, or will when it is scheduled
 	CheckLines []string          `json:"checkLines"`         // for cron on the machine that checks the backups
 
 	RestoreNeeds []string `json:"restoreNeeds,omitempty"` // in words: what a restore needs, and the directory of the settings lacks
@@ -56,7 +57,7 @@ func (s *setup) result() output.Result {
 		Files: append([]string{s.file.Path, s.variables.Path}, s.job.files...), Variables: slices.Sorted(maps.Keys(s.variables.Values)),
 		Key: s.key, NewKey: s.createsKey, Backup: s.backup, Drilled: s.drill != nil && s.drill.Level == repository.LevelRestored,
 		CheckLines:   scheduler.CheckLines(s.file.Path, s.limit()),
-		RestoreNeeds: s.restoreNeeds(), Unproven: s.unproven,
+		RestoreNeeds: s.restoreNeeds(), Unproven: s.unproven, Alerts: s.job.Alerts(),
 	}
 	if schedule := cmp.Or(s.job.Schedule, s.job.After.Schedule); schedule != scheduler.Off {
 		r.Schedule = schedule.String()
@@ -92,7 +93,9 @@ func (j *setupJob) report(isDryRun bool) *jobReport {
 }
 
 // showsOnly reports whether this run only shows a machine that is set up.
-func (s *setup) showsOnly() bool { return s.keepsSettings && s.flags.dryRun && s.job.Schedule == "" }
+func (s *setup) showsOnly() bool {
+	return s.keepsSettings && s.flags.dryRun && s.job.Schedule == "" && !s.job.wanted.HasAlerts()
+}
 
 func (s *setup) rows(r setupReport) (rows [][]string) {
 	add := func(name, value string) {
@@ -125,6 +128,7 @@ func (s *setup) rows(r setupReport) (rows [][]string) {
 	for _, claim := range r.Unproven {
 		add("unproven", claim)
 	}
+	add("alert", strings.Join(r.Alerts, ", "))
 	add("schedule", s.describeSchedule(r.Job))
 	if r.Job == nil {
 		return rows

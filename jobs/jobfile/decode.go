@@ -16,7 +16,7 @@ import (
 
 // decoder gives viper each value as it is written, so that a cluster ID such as 0012e4 does not become a number.
 type decoder struct {
-	mistakes map[string]error // by job
+	file *File // gets the mistakes and the shared settings
 }
 
 // Decoder implements viper.DecoderRegistry.
@@ -36,16 +36,24 @@ func (d decoder) Decode(raw []byte, into map[string]any) error {
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(top)) {
-		if key != keyJobs {
-			return hint.With(unknownKey(key), `all jobs belong below "jobs:", indented`)
+		switch key {
+		case keyJobs:
+		case KeyChatURL:
+			if values, err := valuesOf(key, resolved(top[key])); err == nil {
+				d.file.shared[key] = values
+			} else {
+				d.file.sharedMistake = text.Fault(fmt.Errorf("%s: line %d: %w", d.file.Path, top[key].Line, err))
+			}
+		default:
+			return hint.With(unknownKey(key), `all jobs belong below "jobs:", indented; only %s can be set for all of them`, KeyChatURL)
 		}
 	}
 	jobs, err := entriesOf(top[keyJobs], keyJobs)
 	decoded := map[string]any{}
 	for name, job := range jobs {
-		d.mistakes[name] = CheckName(name)
-		if d.mistakes[name] == nil {
-			decoded[name], d.mistakes[name] = decodeJob(job)
+		d.file.mistakes[name] = CheckName(name)
+		if d.file.mistakes[name] == nil {
+			decoded[name], d.file.mistakes[name] = decodeJob(job)
 		}
 	}
 	into[keyJobs] = decoded

@@ -25,7 +25,22 @@ func (f *File) With(name string, changes Values) (*File, error) {
 		}
 	}
 	want[name], _ = f.Settings(name, nil, changes) // the change may correct a mistake
-	return f.edited(content, want)
+	return f.edited(content, want, f.shared)
+}
+
+// WithShared returns the file with changed settings for all jobs.
+func (f *File) WithShared(changes Values) (*File, error) {
+	content, want := f.content, maps.Clone(f.shared)
+	for key, values := range changes {
+		if !slices.Equal(values, want[key]) || f.sharedMistake != nil {
+			content = withEntry(content, values, key)
+		}
+		want[key] = values
+		if values == nil {
+			delete(want, key)
+		}
+	}
+	return f.edited(content, f.stored(), want)
 }
 
 // Without returns the file without a job.
@@ -35,7 +50,7 @@ func (f *File) Without(name string) (*File, error) {
 	}
 	want := f.stored()
 	delete(want, name)
-	return f.edited(withEntry(f.content, nil, keyJobs, name), want)
+	return f.edited(withEntry(f.content, nil, keyJobs, name), want, f.shared)
 }
 
 // withEntry sets the entry at a path of a YAML text, or removes it if values is nil.
@@ -62,10 +77,10 @@ func (f *File) stored() map[string]Values {
 }
 
 // edited returns an error unless the content means exactly what is wanted: through an anchor, one line can belong to several jobs.
-func (f *File) edited(content string, want map[string]Values) (*File, error) {
+func (f *File) edited(content string, want map[string]Values, shared Values) (*File, error) {
 	edited, err := Parse(f.Path, []byte(content))
 	isSame := func(a, b Values) bool { return maps.EqualFunc(a, b, slices.Equal) }
-	if err != nil || !maps.EqualFunc(edited.stored(), want, isSame) {
+	if err != nil || !maps.EqualFunc(edited.stored(), want, isSame) || !isSame(edited.shared, shared) {
 		return nil, hint.With(fmt.Errorf("cannot edit %s without affecting other settings; the file is unchanged", f.Path),
 			"the file has YAML anchors or an unusual layout: make this change in an editor, and repeat the command without flags")
 	}

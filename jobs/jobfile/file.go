@@ -81,6 +81,9 @@ type File struct {
 	content  string
 	values   *viper.Viper
 	mistakes map[string]error // has each job; nil for one without a mistake
+
+	shared        Values
+	sharedMistake error
 }
 
 // Read reads a file that no other user can change. A missing file has no jobs.
@@ -114,8 +117,8 @@ func CheckTrusted(path string) error {
 
 // Parse decodes the content of the file at a path.
 func Parse(path string, raw []byte) (*File, error) {
-	f := &File{Path: path, content: string(text.Decode(raw)), mistakes: map[string]error{}}
-	f.values = viper.NewWithOptions(viper.WithDecoderRegistry(decoder{f.mistakes}))
+	f := &File{Path: path, content: string(text.Decode(raw)), mistakes: map[string]error{}, shared: Values{}}
+	f.values = viper.NewWithOptions(viper.WithDecoderRegistry(decoder{f}))
 	f.values.SetConfigType("yaml")
 	if err := f.values.ReadConfig(strings.NewReader(f.content)); err != nil {
 		if wrapper, ok := errors.AsType[viper.ConfigParseError](err); ok {
@@ -134,6 +137,9 @@ func (f *File) Has(name string) bool {
 	_, has := f.mistakes[name]
 	return has
 }
+
+// Shared returns the settings at the top of the file, which apply to each job that lacks its own. Only KeyChatURL can stand there.
+func (f *File) Shared() (Values, error) { return maps.Clone(f.shared), f.sharedMistake }
 
 // Fault names the file and the job in an error about a setting.
 func (f *File) Fault(name string, err error) error {

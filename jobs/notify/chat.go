@@ -15,6 +15,7 @@ import (
 // Message tells a chat about a job.
 type Message struct {
 	Host, Job string
+	Cluster   string // what selects the cluster or the repository of the job; may be empty
 	Event     string // words of the program, such as "has FAILED"; all other fields may come from outside
 	Cause     string // may be empty
 }
@@ -32,7 +33,11 @@ func Post(ctx context.Context, u *url.URL, m Message) error {
 }
 
 func (m Message) text() string {
-	text := fmt.Sprintf("etcdkit: job `%s` on `%s` %s", inert(m.Job), inert(m.Host), m.Event)
+	text := fmt.Sprintf("etcdkit: job `%s` on `%s` ", inert(m.Job), inert(m.Host))
+	if m.Cluster != "" {
+		text += "(`" + inert(m.Cluster) + "`) "
+	}
+	text += m.Event
 	if m.Cause != "" {
 		text += "\n```\n" + inert(m.Cause) + "\n```"
 	}
