@@ -125,6 +125,7 @@ func changeTheSettings(t *testing.T, n *ansibleNode) {
 	t.Cleanup(chat.Close)
 	const webhook = "/sesame?key=a&token=b%3D"
 	jobs := map[string]any{"backup": map[string]any{"schedule": "hourly", "chat-url": chat.URL + webhook}, "health": map[string]any{}, "age": nil}
+	n.vars["etcdkit_chat_url"] = chat.URL + "/sesame-for-all"
 	n.vars["etcdkit_repository"] = map[string]any{"url": "s3://" + s3.Bucket(t) + "/etcd/", "endpoint": s3.URL, "region": s3test.Region}
 	n.vars["etcdkit_store_ca_file"], n.vars["etcdkit_variables"], n.vars["etcdkit_jobs"] = ca.File, variables, jobs
 	n.play(2, "", "etcdkit_variables uses vault_secret, which is undefined")
@@ -142,6 +143,10 @@ func changeTheSettings(t *testing.T, n *ansibleNode) {
 	if posted.String() != webhook {
 		t.Error("the test message has not arrived at the chat URL")
 	}
+	n.run(0, "etcdkit job run health --test-chat")
+	if posted.String() != webhook+"/sesame-for-all" {
+		t.Error("the test message has not arrived at the chat of all jobs")
+	}
 	n.play(0, "", "changed=0")
 	n.run(0, "etcdkit job run backup; cp backup.key /etc/etcdkit/; etcdkit snapshot verify @main/latest --drill")
 
@@ -154,8 +159,8 @@ func changeTheSettings(t *testing.T, n *ansibleNode) {
 	}
 	n.run(0, "etcdkit job list --strict; etcdkit job run backup")
 
-	n.vars["vault_secret"], n.vars["etcdkit_jobs"] = s3.SecretKey, map[string]any{"backup": map[string]any{"schedule": "6h"}}
-	n.play(0, "--check", "job backup: schedule would be 6h (is hourly)", "the job health is installed", "etcdkit_remove_unlisted")
+	n.vars["vault_secret"], n.vars["etcdkit_jobs"] = s3.SecretKey, map[string]any{"backup": map[string]any{"schedule": "6h", "chat-url": "none"}}
+	n.play(0, "--check", "chat-url would be none (is (hidden))", "job backup: schedule would be 6h (is hourly)", "the job health is installed", "etcdkit_remove_unlisted")
 	if n.run(0, state) != before {
 		t.Error("check mode has changed the node")
 	}

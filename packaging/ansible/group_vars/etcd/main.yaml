@@ -11,10 +11,10 @@ etcdkit_variables:
   AWS_ACCESS_KEY_ID: "{{ vault_access_key_id }}"
   AWS_SECRET_ACCESS_KEY: "{{ vault_secret_access_key }}"
 
+# etcdkit_chat_url: "{{ vault_chat_url }}" # a webhook that gets the failures of all jobs
 etcdkit_jobs:
   backup:
     schedule: hourly
     ping-url: "{{ vault_ping_url }}" # an empty value means no ping
-    # chat-url: "{{ vault_chat_url }}" # a webhook that gets the failures of this job
   health:
     schedule: 5m

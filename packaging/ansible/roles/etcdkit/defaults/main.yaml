@@ -32,7 +32,10 @@ etcdkit_context: {}
 # The variables of backup.env, such as the credentials for the store.
 etcdkit_variables: {}
 
-# The content of jobs.yaml. A job with only default settings is written as NAME: {}; without a value, it fails the play.
+# The webhook that gets the failures of all jobs. The chat-url of a job overrides it, and none turns it off for that job.
+etcdkit_chat_url: ""
+
+# The jobs of jobs.yaml. A job with only default settings is written as NAME: {}; without a value, it fails the play.
 etcdkit_jobs:
   backup:
     schedule: hourly

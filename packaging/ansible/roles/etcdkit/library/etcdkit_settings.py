@@ -30,6 +30,13 @@ def entries(mapping):
     return [(key, mapping[key]) for key in sorted(mapping, key=str.lower) if mapping[key] not in (None, "")]
 
 
+def merged(settings, secrets):
+    """Puts the secrets back among the other settings."""
+    if not isinstance(settings, dict) or not isinstance(secrets, dict):
+        return secrets or settings
+    return {key: merged(settings.get(key), secrets.get(key)) for key in {**settings, **secrets}}
+
+
 def to_yaml(mapping, indent=""):
     text = ""
     for key, value in entries(mapping):
@@ -108,7 +115,7 @@ def with_action(result, *actions):
 
 class Node:
     def __init__(self, module):
-        self.module, self.wanted = module, module.params["settings"]
+        self.module, self.wanted = module, merged(module.params["settings"], module.params["secrets"])
         self.jobs = self.wanted["jobs"] or {}
         self.report, self.changed = [], False
 
@@ -155,14 +162,14 @@ class Node:
         return [rule for rule in defaults if rule not in present and (is_limited or rule in ("keepLog", "maxSize"))]
 
     def files(self):
-        context, variables = self.wanted["context"], dict(self.wanted["variables"] or {})
+        context, variables = self.wanted["context"], dict(self.wanted.get("variables") or {})
         if context:
             variables["ETCDKIT_CONTEXT"] = "main"
         repository = {**self.repository(rules_in(read(CONFIG))), "encryptTo": self.wanted["public_keys"]}
         files = {STORE_CA: self.wanted["store_ca"]} if self.wanted["store_ca"] else {}
         files[VARIABLES] = with_variables(read(VARIABLES) or "", variables)
         files[CONFIG] = HEADER + to_yaml({"contexts": {"main": context} if context else None, "repositories": {"main": repository}})
-        files[JOBS] = HEADER + to_yaml({"jobs": self.jobs})
+        files[JOBS] = HEADER + to_yaml({"chat-url": self.wanted.get("chat_url"), "jobs": self.jobs})
         return files
 
     def check_jobs(self):
@@ -300,7 +307,7 @@ class Node:
         for job in self.etcdkit("job", "list", folder=folder)[1].get("jobs", []):
             is_idle = job["status"] == "not installed" or (job["status"] == "off" and job["name"] not in self.jobs)
             if job["managed"] and not (installed_only and is_idle):
-                own = {key: value for key, value in job.get("settings", {}).items() if job["sources"].get(key) == JOBS}
+                own = {key: value for key, value in job.get("settings", {}).items() if job["sources"].get(key, "").endswith(JOBS)}
                 jobs[job["name"]] = {**own, "schedule": job.get("schedule")}
         return jobs
 
@@ -311,9 +318,10 @@ def main():
         "program": {"required": True},
         "program_changes": {"type": "bool", "default": False},
         "remove_unlisted": {"type": "bool", "default": False},
-        "settings": {"type": "dict", "required": True, "no_log": True},
+        "settings": {"type": "dict", "required": True},
+        "secrets": {"type": "dict", "required": True, "no_log": True},
     })
-    # Ansible would blank out each value of the settings in the result, also words like "hourly". The result has no
+    # Ansible would blank out each value of the variables in the result, also words like "true". The result has no
     # secret, as long as it does not repeat the invocation.
     module.no_log_values.clear()
     for ending in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):

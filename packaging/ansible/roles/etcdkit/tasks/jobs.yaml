@@ -5,15 +5,21 @@
     program_changes: "{{ etcdkit_copied is changed }}"
     remove_unlisted: "{{ etcdkit_remove_unlisted | bool }}"
     settings:
-      repository: "{{ etcdkit_repository }}"
+      repository: "{{ etcdkit_repository | etcdkit_without_secrets }}"
       repository_keys: "{{ etcdkit_repository | list }}"
-      repository_defaults: "{{ etcdkit_repository_defaults }}"
+      repository_defaults: "{{ etcdkit_repository_defaults | etcdkit_without_secrets }}"
       retention: "{{ etcdkit_retention }}"
       public_keys: "{{ etcdkit_public_keys }}"
       store_ca: "{{ lookup('ansible.builtin.file', etcdkit_store_ca_file, rstrip=false) if etcdkit_store_ca_file else '' }}"
-      context: "{{ etcdkit_context }}"
+      context: "{{ etcdkit_context | etcdkit_without_secrets }}"
+      jobs: "{{ etcdkit_jobs | etcdkit_without_secrets }}"
+    secrets:
+      repository: "{{ etcdkit_repository | etcdkit_secrets }}"
+      repository_defaults: "{{ etcdkit_repository_defaults | etcdkit_secrets }}"
+      context: "{{ etcdkit_context | etcdkit_secrets }}"
+      jobs: "{{ etcdkit_jobs | etcdkit_secrets }}"
       variables: "{{ etcdkit_variables }}"
-      jobs: "{{ etcdkit_jobs }}"
+      chat_url: "{{ etcdkit_chat_url }}"
   register: etcdkit_applied
 
 # Unlike a task that fails, debug prints each line on a line of its own.
