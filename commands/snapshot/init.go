@@ -31,8 +31,6 @@ the backup of a repetition or of a test run.
 
 On a machine that is set up, --schedule changes or disables the job. Its name
 is backup: job list shows it, and job set changes its other settings.
---ping-url belongs to that job, and --chat-url to all jobs. Without a schedule,
-both are stored for later.
 
 The key, the repository @main, the connection, and the store's variables in this
 shell, such as AWS_SECRET_ACCESS_KEY, go to /etc/etcdkit. For another user than
