@@ -81,7 +81,7 @@ func grids() map[string]grid {
 			variables: []string{
 				"ETCDCTL_ENDPOINTS=https://b:1", "ETCDCTL_ENDPOINTS=b:1", "ETCDCTL_ENDPOINTS=http://b:1", "ETCDCTL_ENDPOINTS=x:1 ETCDKIT_ENDPOINTS=y:1",
 				"ETCDCTL_ENDPOINTS=x:1 ETCDCTL_CACERT=/v/ca ETCDCTL_USER=ops:var-pw", "ETCDCTL_DISCOVERY_SRV=x.test", "ETCDCTL_CACERT=/v/ca",
-				"ETCDKIT_CONTEXT=c", "ETCDKIT_CONTEXT=other", "ETCDKIT_CONTEXT=c ETCDCTL_ENDPOINTS=x:1", "ETCDCTL_COMMAND_TIMEOUT=7s", "ETCDCTL_COMMAND_TIMEOUT=soon",
+				"ETCDKIT_CONTEXT=c", "ETCDKIT_CONTEXT=other", "ETCDKIT_CONTEXT=c ETCDCTL_ENDPOINTS=x:1", "ETCDCTL_COMMAND_TIMEOUT=7s", "ETCDCTL_MAX_RECV_BYTES=much",
 			},
 			flags: []string{"", "--context=c", "--endpoints=https://b:1", "--endpoints=z:1"},
 		},
@@ -145,7 +145,7 @@ func connectionOf(t *testing.T, args, environ []string) string {
 	if err := f.Fill(fs, env); err != nil {
 		return "REFUSED: " + err.Error()
 	}
-	origins, domain := originsOf(f.Settings(fs)), f.DiscoverySRV
+	origins, domain, reached := originsOf(f.Settings(fs)), f.DiscoverySRV, f.ReachedContext()
 	f.DiscoverySRV = "" // no name server is asked
 	c, err := f.Connection(env)
 	if err != nil {
@@ -156,15 +156,8 @@ func connectionOf(t *testing.T, args, environ []string) string {
 		words[0] = "SRV:" + domain
 	}
 	for _, field := range [][2]string{
-		{"ca", c.TLS.CACert},
-		{"cert", c.TLS.Cert},
-		{"key", c.TLS.Key},
-		{"user", c.Auth.User},
-		{"password", c.Auth.Password},
-		{"token", c.Auth.Token},
-		{"timeout", strings.TrimPrefix(f.CommandTimeout.String(), "5s")},
-		{"context", f.SelectedContext()},
-		{"reached", f.ReachedContext()},
+		{"ca", c.TLS.CACert}, {"cert", c.TLS.Cert}, {"key", c.TLS.Key}, {"user", c.Auth.User}, {"password", c.Auth.Password}, {"token", c.Auth.Token},
+		{"timeout", strings.TrimPrefix(f.CommandTimeout.String(), "5s")}, {"context", f.SelectedContext()}, {"reached", reached},
 	} {
 		if field[1] != "" {
 			words = append(words, field[0]+"="+field[1])
