@@ -156,7 +156,7 @@ func (p *prompt) entriesOf(ctx context.Context, l *repository.Listing) []string 
 	var entries []string
 	if len(l.Clusters()) > 1 {
 		entries = affixed("", describedClusters(ctx, l), "/")
-		if p.configured && (p.Global.ClusterTyped() || p.Global.ConnectedContext() != "") {
+		if p.configured && (p.Global.ClusterTyped() || p.Global.ContextInUse() != "") {
 			entries = append(entries, sources.Latest)
 		}
 	}

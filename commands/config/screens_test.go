@@ -15,6 +15,7 @@ import (
 func TestScreens(t *testing.T) {
 	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard})
 	a.Global.File = &settings.File{Path: "/etc/etcdkit/config.yaml", Current: "prod"}
+	a.Global.ConnectionSettings, _ = settings.MergeConnection(settings.Inputs{File: a.Global.File, IgnoreContext: true})
 	for name, r := range map[string]output.Result{
 		"config-contexts": contextsResult(&settings.File{Contexts: map[string]settings.Context{
 			"prod": {"endpoints": {Values: []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379", "https://10.0.0.3:2379"}, List: true}},

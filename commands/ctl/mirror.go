@@ -110,6 +110,9 @@ func (o *mirrorOptions) destination(t *tree, endpoint string) (etcd.Config, erro
 	if err != nil {
 		return c, cli.Usage(err)
 	}
+	if !t.upstream() && c.Auth.Password != "" {
+		c.Auth, _ = settings.SplitLogin(c.Auth)
+	}
 	c.Auth, err = settings.UpstreamAuth(c.Auth, "Destination Password: ", t.Env)
 	return c, err
 }

@@ -80,7 +80,7 @@ func clusterToDelete(ctx context.Context, a *app.App, l *repository.Listing, sou
 		return "", refuseDeletion(source, "the repository has backups of several clusters, and the ID of the selected one is unknown")
 	}
 	conn, _ := a.Connection() // the note has reported an error, and the context can still match
-	selected := repository.Manifest{Writer: repository.Writer{Context: a.Global.ConnectedContext()}}
+	selected := repository.Manifest{Writer: repository.Writer{Context: a.Global.ContextInUse()}}
 	selected.Writer.Host, _ = os.Hostname()
 	last := l.LastOfEach(ctx)
 	if len(last) == 1 && last[0].Schema != 0 && selected.MaySucceed(&last[0].Manifest, conn.Endpoints) {

@@ -86,7 +86,7 @@ func (f *saveFlags) options(a *app.App, located *sources.Repo) (snapshot.SaveOpt
 	}
 	opts.LimitUpload, opts.PartSize = int64(f.limit), int64(f.partSize)
 	opts.StaleAfter, opts.Runs = time.Duration(f.stale), repository.Runs{Dir: sources.RunsDir(a)}
-	opts.Context = a.Global.ConnectedContext()
+	opts.Context = a.Global.ContextInUse()
 	opts.Host, _ = os.Hostname()
 	opts.Now, opts.ToolVersion = a.Now, toolversion.String()
 	return opts, nil

@@ -57,6 +57,9 @@ func (a *App) Report(cmd string, err error) int {
 	case code == ExitUsage && !text.IsFault(err):
 		next = "read the help:" + hint.Command(append(strings.Fields(cmd), "--help")...)
 	}
+	if leftOut := a.Global.LeftOutHint(); a.ran && mayLackContext(code) && !strings.Contains(next, leftOut) {
+		next = strings.TrimPrefix(next+"\n"+leftOut, "\n")
+	}
 	if cli.Signal(err) == 0 {
 		a.printError(err, next, code)
 		return code
@@ -68,6 +71,12 @@ func (a *App) Report(cmd string, err error) int {
 	case <-time.After(reportTime):
 	}
 	return code
+}
+
+// mayLackContext reports whether the settings of a context could have prevented an exit code. A verdict and a
+// safety check are about a cluster that has answered.
+func mayLackContext(code int) bool {
+	return code == ExitFailed || code == ExitUsage || code == ExitCannotTell
 }
 
 // Shown marks a bad verdict with which a brief report has ended, so that [App.Report] does not repeat it

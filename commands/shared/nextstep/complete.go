@@ -54,8 +54,15 @@ func (f Flags) completeCall(written []string) []string {
 }
 
 func (f Flags) connectionFor(words []string) []string {
-	if len(words) == 0 || isFlag(words[0]) { // it names its cluster itself
+	if len(words) == 0 {
 		return nil
+	}
+	if isFlag(words[0]) { // it names its cluster itself, but may lack the credentials
+		connection := f.withContextFor(words, Cluster)
+		if !hasFlag(connection, "context") || !hasFlag(words, "endpoints") || hasFlag(words, "context", "config", "discover", "cert", "user") {
+			return nil
+		}
+		return slices.DeleteFunc(connection, func(arg string) bool { return !Context.needs(flagName(arg)) })
 	}
 	reach := Cluster
 	if f.Tree != nil {
@@ -65,11 +72,29 @@ func (f Flags) connectionFor(words []string) []string {
 		}
 		reach = ReachOf(cmd, args)
 	}
-	hasConfig := slices.ContainsFunc(words, func(word string) bool { return flagName(word) == "config" })
-	if reach == Configuration && hasConfig {
+	if reach == Configuration && hasFlag(words, "config") {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(f.Connection), func(arg string) bool { return !reach.needs(flagName(arg)) })
+	return f.withContextFor(words, reach)
+}
+
+// withContextFor returns the connection flags for a call with this reach. They name a context that was not typed only
+// if the call has endpoints, because the context is left out unless it lists them.
+func (f Flags) withContextFor(words []string, reach Reach) []string {
+	args, implied := slices.Clone(f.Connection), ""
+	if i := slices.Index(args, settings.ImpliedContext); i >= 0 {
+		implied = "--context=" + args[i+1]
+		args = slices.Delete(args, i, i+2)
+	}
+	args = slices.DeleteFunc(args, func(arg string) bool { return !reach.needs(flagName(arg)) })
+	if implied == "" || !reach.needs("endpoints") || hasFlag(words, "context") || !hasFlag(slices.Concat(args, words), "endpoints", "discovery-srv") {
+		return args
+	}
+	return slices.Insert(args, 0, implied)
+}
+
+func hasFlag(words []string, names ...string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return slices.Contains(names, flagName(word)) })
 }
 
 // storeFor returns the flags for a call that names a bucket. Without them, it would ask AWS.

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/pflag"
-
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -26,11 +24,11 @@ func ContextSettings() []string {
 // a new context gets the connection that other commands would use: that of the variables, or
 // else the etcd of this node. Call Fill first.
 func (f *Flags) Changes(isNew bool) (Context, error) {
-	typed := func(name string) bool { return f.sources[name] == sourceFlag }
+	typed := f.Typed
 	useVariables := isNew && !typed("endpoints") && !typed("discovery-srv") && !typed("discover")
 	changes := Context{}
 	for _, name := range ContextSettings() {
-		if !typed(name) && (!useVariables || f.sources[name] == "") {
+		if !typed(name) && (!useVariables || f.Origin(name).Source == FromDefault) {
 			continue
 		}
 		var err error
@@ -83,17 +81,18 @@ func (f *Flags) addDiscovered(changes Context) error {
 // storable returns the value of a flag in a form that works in every folder and contains no
 // secret.
 func (f *Flags) storable(name string) (s FileSetting, err error) {
-	value := f.filled.Lookup(name).Value
-	if list, ok := value.(pflag.SliceValue); ok {
-		return FileSetting{Values: splitList(strings.Join(list.GetSlice(), ",")), List: true}, nil
+	s = valueOf(f.filled.Lookup(name))
+	if isClusterSetting(name) && !f.Typed(name) {
+		s = f.setting(name)
 	}
-	text := value.String()
-	s.Values = []string{text}
-	variable, fromVariable := strings.CutPrefix(f.sources[name], sourcePrefix)
+	if s.List {
+		return FileSetting{Values: splitList(strings.Join(s.Values, ",")), List: true}, nil
+	}
+	text, variable := s.Values[0], f.Variable(name)
 	switch {
 	case strings.TrimSpace(text) == "":
 		err = hint.With(fmt.Errorf("--%s is empty", name), "to remove the setting, use --unset %s", name)
-	case fromVariable && Secret(name) && (name != "user" || strings.Contains(text, ":")):
+	case variable != "" && Secret(name) && (name != "user" || strings.Contains(text, ":")):
 		s.Values[0] = "env:" + variable
 	case holdsPassword(name, s):
 		err = hint.With(fmt.Errorf("--%s: refusing to store a secret in the configuration file", name),

@@ -75,7 +75,7 @@ func (tc fillCase) check(t *testing.T) {
 	want := defaults
 	tc.want(&want)
 	got, err := fill(t, tc.args, tc.environ)
-	if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(settings.Flags{}), cmpopts.IgnoreFields(settings.Flags{}, "File")); err != nil || diff != "" {
+	if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(settings.Flags{}, settings.ConnectionSettings{}), cmpopts.IgnoreFields(settings.Flags{}, "File")); err != nil || diff != "" {
 		t.Errorf("error %v, flags (-want +got):\n%s", err, diff)
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -18,9 +17,6 @@ import (
 // password from a file or a prompt. It is for the native dialect; call Fill first.
 func (f *Flags) Connection(env *cli.Env) (etcd.Config, error) {
 	c := f.Conn
-	for i, ep := range c.Endpoints {
-		c.Endpoints[i] = strings.TrimSpace(ep)
-	}
 	if err := f.discover(env, &c); err != nil {
 		return c, err
 	}
@@ -68,51 +64,16 @@ func (f *Flags) discoverSRV() ([]string, error) {
 	}
 	var eps []string
 	for _, ep := range clients.Endpoints {
-		if f.InsecureDiscovery || !strings.HasPrefix(ep, "http://") {
+		if (f.InsecureDiscovery && !f.needsTLS) || !strings.HasPrefix(ep, "http://") {
 			eps = append(eps, ep)
 		}
 	}
 	if len(eps) == 0 {
-		return nil, hint.With(fmt.Errorf("discover endpoints of %s: all endpoints are insecure (http://)", f.DiscoverySRV), "use --insecure-discovery to accept them")
+		next := "use --insecure-discovery to accept them"
+		if f.needsTLS {
+			next = "the login of context " + f.context + " is sent only with TLS: omit --context"
+		}
+		return nil, hint.With(fmt.Errorf("discover endpoints of %s: all endpoints are insecure (http://)", f.DiscoverySRV), "%s", next)
 	}
 	return eps, nil
-}
-
-// auth returns the user and the password. Other users of the machine can see a
-// password on the command line, so a file and a prompt work too.
-func (f *Flags) auth(env *cli.Env) (etcd.Auth, error) {
-	a := f.Conn.Auth
-	switch {
-	case f.outer != nil:
-		return f.login, nil
-	case a.Token != "":
-		return etcd.Auth{Token: a.Token}, nil
-	case a.User == "":
-		return etcd.Auth{}, nil
-	case f.PasswordFile == "-", f.PasswordFile == "/dev/stdin" && env.InTTY:
-		password, err := env.ReadSecretLine("Password: ")
-		if err != nil {
-			return a, cli.Usage(fmt.Errorf("--password-file: read the password from standard input: %w", err))
-		}
-		a.Password = text.Password([]byte(password))
-		return a, nil
-	case f.PasswordFile != "":
-		b, err := env.ReadFile(f.PasswordFile, cli.MaxSecretFile)
-		if err != nil {
-			return a, cli.Usage(fmt.Errorf("--password-file: %w", err))
-		}
-		a.Password = text.Password(b)
-		return a, nil
-	case a.Password != "":
-		return a, nil
-	}
-	if user, password, ok := strings.Cut(a.User, ":"); ok {
-		return etcd.Auth{User: user, Password: password}, nil
-	}
-	password, err := env.AskPassword("Password: ")
-	if err != nil {
-		return a, cli.Usage(hint.With(err, "set --password-file or the variable ETCDKIT_PASSWORD"))
-	}
-	a.Password = password
-	return a, nil
 }

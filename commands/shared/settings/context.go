@@ -6,46 +6,25 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/pflag"
-
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// contextFlags returns the flags that a context may set, with their defaults.
-func contextFlags() *pflag.FlagSet {
-	var f Flags
-	all := pflag.NewFlagSet("context", pflag.ContinueOnError)
-	f.Bind(all, cli.Native)
-	fs := pflag.NewFlagSet("context", pflag.ContinueOnError)
-	all.VisitAll(func(flag *pflag.Flag) {
-		if flag.Annotations[envMark] != nil && flag.Name != "context" && flag.Name != "config" && flag.Name != "discover" {
-			fs.AddFlag(flag)
-		}
-	})
-	fs.String(RepositorySetting, "", "")
-	fs.String(NamespaceSetting, "", "")
-	return fs
-}
-
 // checkContext returns an error for unknown settings and for values that their flag
 // would reject. Ignoring a misspelled setting could lead to another cluster.
 func (f *File) checkContext(name string, settings Context) error {
-	flags := contextFlags()
+	var scratch ConnectionSettings
+	fields := scratch.fields()
+	fields[RepositorySetting], fields[NamespaceSetting] = new(string), new(string)
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		value := settings[key]
-		flag := flags.Lookup(key)
-		if flag == nil {
-			var names []string
-			flags.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
+		if fields[key] == nil {
+			names := slices.Sorted(maps.Keys(fields))
 			return hint.With(withLine(value.Line, fmt.Errorf("context %s: unknown setting %q", name, key)), "%s", hint.Suggestion(key, names,
 				"settings have the names of the connection flags: endpoints, cacert, cert, key, user, password-file"))
 		}
-		if isReferable(key) && refersElsewhere(value) {
-			continue // read when the context is used
-		}
-		if err := setFlag(flag, value); err != nil {
+		if err := parseInto(fields[key], value); err != nil {
 			return withLine(value.Line, fmt.Errorf("context %s: %s: %w", name, key, err))
 		}
 		if holdsPassword(key, value) {
@@ -92,13 +71,23 @@ func (f *File) Validate(env *cli.Env) error {
 		if err := f.CheckRepositoryOf(f.Contexts[name]); err != nil {
 			return text.Fault(fmt.Errorf("configuration file %s: context %s: %w", f.Path, name, err))
 		}
-		flags := contextFlags()
 		for _, key := range slices.Sorted(maps.Keys(f.Contexts[name])) {
-			value := f.Contexts[name][key]
-			if err := f.setFromContext(flags.Lookup(key), name, env); err != nil {
-				return text.Fault(fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.Path, value.Line, name, key, err))
+			if !isReferable(key) {
+				continue
+			}
+			if _, err := f.readSecret(name, key, env); err != nil {
+				return err
 			}
 		}
 	}
 	return nil
+}
+
+// endpoints returns the endpoints of a context.
+func (c Context) endpoints() []string {
+	setting, ok := c["endpoints"]
+	if ok && !setting.List {
+		return splitList(setting.Values[0])
+	}
+	return setting.Values
 }

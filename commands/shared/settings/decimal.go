@@ -24,7 +24,15 @@ func isWholeNumber(v pflag.Value) bool {
 
 // inDecimal returns s without leading zeros, if it is a whole number for v.
 func inDecimal(v pflag.Value, s string) string {
-	if !isWholeNumber(v) || strings.TrimLeft(s, "0123456789") != "" {
+	if !isWholeNumber(v) {
+		return s
+	}
+	return withoutLeadingZeros(s)
+}
+
+// withoutLeadingZeros returns s as it is, unless it has only digits.
+func withoutLeadingZeros(s string) string {
+	if strings.TrimLeft(s, "0123456789") != "" {
 		return s
 	}
 	for len(s) > 1 && s[0] == '0' {

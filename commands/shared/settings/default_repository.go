@@ -35,7 +35,7 @@ type DefaultRepository struct {
 func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	own, err := f.repositoryInFile()
 	location := strings.TrimSpace(env.Getenv(repositoryVariable)) // a file with variables may have the line ends of Windows
-	typed := f.sources["context"] == sourceFlag
+	typed := f.Typed("context")
 	if location == "" || (typed && own.OfContext) { // a typed context overrides the variables for a cluster
 		return own, err
 	}
@@ -49,7 +49,7 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	case own.Location == location:
 		return own, nil
 	case typed, !own.OfContext && f.isOfAnotherContext(location):
-		return DefaultRepository{}, hint.With(fmt.Errorf("no repository given, and %s may belong to another cluster than context %s", repositoryVariable, cmp.Or(f.Context, f.File.Current)),
+		return DefaultRepository{}, hint.With(fmt.Errorf("no repository given, and %s may belong to another cluster than context %s", repositoryVariable, f.context),
 			"name the repository, or unset %s", repositoryVariable)
 	case !own.OfContext:
 		return DefaultRepository{Location: location, Reason: "from " + repositoryVariable}, nil
@@ -61,7 +61,7 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 // repositoryInFile returns the repository of the context, or the only repository of a file with at most one cluster.
 func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 	names := slices.Sorted(maps.Keys(f.File.Repositories))
-	name := cmp.Or(f.Context, f.File.Current)
+	name := cmp.Or(f.context, f.leftOut)
 	settings := f.File.Contexts[name]
 	own := settings.repository()
 	if len(names) == 0 && own == "" {
@@ -69,7 +69,7 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 	}
 	choose := "name one of: @" + strings.Join(names, ", @")
 	switch {
-	case len(f.File.Contexts) > 0 && !f.connectsTo(settings):
+	case len(f.File.Contexts) > 0 && f.ReachedContext() == "":
 		return none, hint.With(errors.New("no repository given, and the cluster is not selected by a context"), "%s", choose)
 	case own != "":
 		if err := f.File.CheckRepositoryOf(settings); err != nil {
@@ -87,38 +87,6 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 	return none, hint.With(fmt.Errorf("no repository given, and context %s does not name one", name), "%s\nor set the default of this context:%s",
 		choose, hint.Command("etcdkit", "config", "set-context", name, "--repository", "NAME"))
 }
-
-// connectsTo reports whether this run uses the cluster of a context, which flags and variables can override.
-func (f *Flags) connectsTo(settings Context) bool {
-	overridden := func(flag string) bool { return f.sources[flag] != "" && f.sources[flag] != sourceFile }
-	return settings != nil && !overridden("discovery-srv") && (!overridden("endpoints") || f.isSubset("endpoints", contextChoice{settings: settings}))
-}
-
-// ConnectedContext returns the name of the context whose cluster this run uses, or "". Call Fill first.
-func (f *Flags) ConnectedContext() string {
-	if name := f.ContextInUse(); f.connectsTo(f.File.Contexts[name]) {
-		return name
-	}
-	return ""
-}
-
-// ClusterTyped reports whether the command line selects a cluster. Call Fill first.
-func (f *Flags) ClusterTyped() bool {
-	return f.Typed("context") || f.Typed("endpoints")
-}
-
-// ClusterNamed reports whether the command line or ETCDKIT_CONTEXT selects a cluster. Call Fill first.
-func (f *Flags) ClusterNamed() bool {
-	return f.ClusterTyped() || strings.HasPrefix(f.sources["context"], sourcePrefix)
-}
-
-// ClusterSelected reports whether a flag, a variable or the configuration file selects a cluster. Call Fill first.
-func (f *Flags) ClusterSelected() bool {
-	return f.sources["endpoints"] != "" || f.sources["discovery-srv"] != "" || f.Typed("discover")
-}
-
-// Typed reports whether a flag is on the command line. Call Fill first.
-func (f *Flags) Typed(name string) bool { return f.sources[name] == sourceFlag }
 
 // isOfAnotherContext reports whether this run uses a context, and the file assigns location to another cluster.
 func (f *Flags) isOfAnotherContext(location string) bool {

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -26,17 +25,13 @@ const OutputVariable = nativePrefix + "OUTPUT"
 
 func suffix(flag string) string { return strings.ToUpper(strings.ReplaceAll(flag, "-", "_")) }
 
-// Fill sets the flags of fs that were not typed. The precedence of settings is: flag,
-// variable, selected context of the configuration file, default. A typed --context
-// overrides the variables that select a cluster. Fill is called once, before the
-// command runs.
+// Fill reads the configuration file, merges the ConnectionSettings, and sets the other flags of fs that were not
+// typed from their variables. It is called before the command runs.
 func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
-	f.sources, f.filled = map[string]string{}, fs
-	// The flags that select the file have variables, too.
-	for _, name := range []string{"config", "context"} {
-		if err := f.fillFlag(fs.Lookup(name), env, contextChoice{}); err != nil {
-			return err
-		}
+	f.flagOrigins, f.filled = map[string]Origin{}, fs
+	in, err := f.readFlags(fs, env)
+	if err != nil {
+		return err
 	}
 	file, err := f.load(env)
 	if f.CreatesFile && errors.Is(err, os.ErrNotExist) {
@@ -49,94 +44,85 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 		file.Current = ""
 	}
 	f.File, f.Context = file, file.contextName(f.Context)
-	if err := f.selectSeveral(file); err != nil || f.Several != nil {
-		return errors.Join(err, f.fillShared(fs, env))
+	if err := f.selectSeveral(file); err != nil {
+		return err
 	}
-	if f.IgnoreContext {
-		return f.fillAll(fs, env, contextChoice{})
+	in.File, in.IgnoreContext, in.SecondCluster, in.RepositoryContext = file, f.IgnoreContext, f.SecondCluster, f.contextOfJob(fs, env)
+	in.ReadSecret = func(context, setting string) (string, error) {
+		if f.outer != nil { // the login is already known
+			return "", nil
+		}
+		return file.readSecret(context, setting, env)
 	}
-	f.Context = cmp.Or(f.Context, f.contextOfJob(fs, env))
-	settings, err := file.context(f.Context)
+	if f.Several != nil { // each context gets a run of its own
+		in.IgnoreContext, in.Variables = true, in.Variables.without(clusterSettings()...)
+	}
+	merged, err := MergeConnection(in)
 	if err != nil {
 		return err
 	}
-	choice := contextChoice{
-		name: cmp.Or(f.Context, file.Current), settings: settings, typed: f.sources["context"] == sourceFlag,
-	}
-	if choice.typed {
-		choice.foreign = f.SecondCluster || choice.differsFromVariables(env)
-	} else {
-		choice.variable = strings.TrimPrefix(f.sources["context"], sourcePrefix)
-	}
-	if err := f.fillAll(fs, env, choice); err != nil {
-		return err
-	}
-	return f.refuseMixture(choice)
+	merged.Conn.FailFast = f.Conn.FailFast
+	f.ConnectionSettings = merged
+	return f.fillNamespace(fs)
 }
 
-func (f *Flags) fillAll(fs *pflag.FlagSet, env *cli.Env, choice contextChoice) (err error) {
+// readFlags returns the typed flags and the variables for the connection. It sets all other flags from their variables.
+func (f *Flags) readFlags(fs *pflag.FlagSet, env *cli.Env) (in Inputs, err error) {
+	in.Typed, in.Variables = Layer{}, Layer{}
+	merged := f.fields()
 	fs.VisitAll(func(flag *pflag.Flag) {
-		if err == nil {
-			err = f.fillFlag(flag, env, choice)
+		isMerged := merged[flag.Name] != nil
+		if value, ok := f.inherited(flag.Name); flag.Changed || ok {
+			f.flagOrigins[flag.Name] = Origin{Source: FromFlag}
+			if !flag.Changed {
+				err = cmp.Or(err, setFlag(flag, value))
+			}
+		} else if !isMerged {
+			variable, fillErr := fillFromVariable(flag, env)
+			err = cmp.Or(err, fillErr)
+			if variable != "" {
+				f.flagOrigins[flag.Name] = Origin{FromVariable, variable}
+			}
+		}
+		if flag.Annotations[envMark] == nil || (!isMerged && flag.Name != "context") {
+			return
+		}
+		if origin := f.flagOrigins[flag.Name]; origin.Source == FromFlag {
+			in.Typed[flag.Name] = Value{valueOf(flag), origin}
+		}
+		if variable, value := variableOf(flag.Name, env); variable != "" {
+			in.Variables[flag.Name] = Value{FileSetting{Values: []string{value}}, Origin{FromVariable, variable}}
 		}
 	})
-	return err
+	return in, err
 }
 
-// fillShared sets the flags that belong to no cluster, for a run that has one for each
-// context.
-func (f *Flags) fillShared(fs *pflag.FlagSet, env *cli.Env) (err error) {
-	fs.VisitAll(func(flag *pflag.Flag) {
-		if err == nil && !isClusterSetting(flag.Name) {
-			err = f.fillFlag(flag, env, contextChoice{})
-		}
-	})
-	return err
+// fillFromVariable sets a flag that has a variable, and returns the name of that variable. It uses the flag's
+// Value, not the flag set, because Changed must keep its meaning: typed by the user.
+func fillFromVariable(flag *pflag.Flag, env *cli.Env) (variable string, err error) {
+	if flag.Annotations[envMark] == nil {
+		return "", nil
+	}
+	variable, value := variableOf(flag.Name, env)
+	if variable == "" {
+		return "", nil
+	}
+	if err := setFlag(flag, FileSetting{Values: []string{value}}); err != nil {
+		return variable, errVariable(variable, flag.Name, err)
+	}
+	return variable, nil
 }
 
-// Where the value of a flag came from, see Setting.
-const (
-	sourceFlag   = "flag"
-	sourceFile   = "configuration file"
-	sourcePrefix = "variable "
-)
+func errVariable(variable, flag string, err error) error {
+	return hint.With(fmt.Errorf("variable %s: %w", variable, err), "valid values are those of --%s", flag)
+}
 
-// fillFlag sets one flag through its Value, not through the flag set, because
-// Changed must keep its meaning: typed by the user.
-func (f *Flags) fillFlag(flag *pflag.Flag, env *cli.Env, choice contextChoice) error {
-	switch {
-	case flag == nil:
-		return nil
-	case flag.Changed:
-		f.sources[flag.Name] = sourceFlag
-		return nil
+// valueOf returns the value of a flag.
+func valueOf(flag *pflag.Flag) FileSetting {
+	if list, ok := flag.Value.(pflag.SliceValue); ok {
+		return FileSetting{Values: list.GetSlice(), List: true}
 	}
-	if value, ok := f.inherited(flag.Name); ok {
-		f.sources[flag.Name] = sourceFlag
-		return setFlag(flag, value)
-	}
-	if flag.Annotations[envMark] == nil && flag.Annotations[contextMark] == nil {
-		return nil
-	}
-	if name, value := variableOf(flag.Name, env); name != "" && flag.Annotations[envMark] != nil && !choice.overrides(flag.Name) {
-		f.sources[flag.Name] = sourcePrefix + name
-		if err := setFlag(flag, FileSetting{Values: []string{value}}); err != nil {
-			return hint.With(fmt.Errorf("variable %s: %w", name, err), "valid values are those of --%s", flag.Name)
-		}
-		return nil
-	}
-	value, ok := choice.settings[flag.Name]
-	if !ok {
-		return nil
-	}
-	f.sources[flag.Name] = sourceFile
-	if f.outer != nil && isReferable(flag.Name) { // the login is already known
-		return nil
-	}
-	if err := f.File.setFromContext(flag, choice.name, env); err != nil {
-		return text.Fault(fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.File.Path, value.Line, choice.name, flag.Name, err))
-	}
-	return nil
+	return FileSetting{Values: []string{flag.Value.String()}}
 }
 
 // variableOf returns the variable that sets a flag, and its value, or "".
@@ -156,24 +142,35 @@ func variableOf(flag string, env *cli.Env) (name, value string) {
 // setFlag sets a flag to a value or to the items of a list. Its error never contains a
 // value that may be a secret.
 func setFlag(flag *pflag.Flag, value FileSetting) error {
-	list, takesList := flag.Value.(pflag.SliceValue)
-	switch {
-	case takesList && value.List:
-		return list.Replace(value.Values)
-	case takesList:
-		items := splitList(value.Values[0])
-		if slices.Contains(items, "") {
-			return errors.New("the list contains an empty item")
+	if list, ok := flag.Value.(pflag.SliceValue); ok {
+		items, err := value.items()
+		if err != nil {
+			return err
 		}
 		return list.Replace(items)
-	case value.List:
-		return errors.New("want one value, got a list")
+	}
+	if value.List {
+		return errList
 	}
 	err := flag.Value.Set(inDecimal(flag.Value, value.Values[0]))
 	if err != nil {
-		err = fmt.Errorf("invalid value %q: %w", value.Values[0], explainValue(flag, err))
+		err = fmt.Errorf("invalid value %q: %w", value.Values[0], explainValue(flag.Value.Type(), err))
 	}
 	return redact(flag, err)
+}
+
+var errList = errors.New("want one value, got a list")
+
+// items returns a copy of the items of a list, which may also be one value with commas.
+func (s FileSetting) items() ([]string, error) {
+	if s.List {
+		return slices.Clone(s.Values), nil
+	}
+	items := splitList(s.Values[0])
+	if slices.Contains(items, "") {
+		return nil, errors.New("the list contains an empty item")
+	}
+	return items, nil
 }
 
 // CheckedValue sets a flag to a value from a file, and returns that value as it is typed on a command line.
@@ -182,18 +179,6 @@ func CheckedValue(flag *pflag.Flag, value string) (string, error) {
 		return "", err
 	}
 	return inDecimal(flag.Value, value), setFlag(flag, FileSetting{Values: []string{value}})
-}
-
-// setFromFile is set for a value that may be a reference to a secret.
-func setFromFile(flag *pflag.Flag, value FileSetting, env *cli.Env) error {
-	if !isReferable(flag.Name) || value.List {
-		return setFlag(flag, value)
-	}
-	secret, err := Reference(value.Values[0], env)
-	if err != nil {
-		return err
-	}
-	return setFlag(flag, FileSetting{Values: []string{secret}, Line: value.Line})
 }
 
 // isReferable reports whether a setting of a context may be file:PATH or

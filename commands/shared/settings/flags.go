@@ -1,11 +1,9 @@
-// Package settings combines flags, environment variables and the configuration file.
-// Each setting is stored only in the variable of its flag. The package does not connect
-// to a cluster.
+// Package settings combines flags, environment variables and the configuration file. MergeConnection decides the
+// connection. The package does not connect to a cluster.
 package settings
 
 import (
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
@@ -18,28 +16,18 @@ import (
 // Flags are the global flags: etcdctl's, and in the native dialect a few more. Their
 // defaults are etcdctl's.
 type Flags struct {
-	Conn           etcd.Config
-	CommandTimeout time.Duration
-	WriteOut       string
-	Hex            bool
-	Debug          bool
-
-	DiscoverySRV      string
-	DiscoverySRVName  string
-	InsecureDiscovery bool
+	// ConnectionSettings are merged by Fill. Under the name etcdctl, they are the variables of the flags.
+	ConnectionSettings
 
 	// Native only.
 	ConfigFile      string
-	Context         string
+	Context         string // of the flag or its variable; see SelectedContext
 	AllContexts     bool
-	PasswordFile    string
 	ExpectClusterID string
 	Yes, Force      bool
 	Quiet           bool
 	NoJournal       bool
 	Discover        string
-	Resolve         []string
-	Color           string
 
 	IgnoreContext bool // Fill takes no settings from a context
 	IgnoreCurrent bool // Fill ignores the current context of the file, as a job must
@@ -56,12 +44,13 @@ type Flags struct {
 	discoveryErr     error // why the etcd of this node cannot be used
 	owesAnnouncement bool  // an etcd was found on this node, and no note has said so yet
 
-	Several []string          // the contexts, if several were selected, after Fill
-	File    *File             // the configuration file, after Fill
-	outer   *Flags            // see Inherit
-	login   etcd.Auth         // of outer
-	filled  *pflag.FlagSet    // the flags, after Fill
-	sources map[string]string // where a flag's value came from, by flag; "" is its default
+	Several []string       // the contexts, if several were selected, after Fill
+	File    *File          // the configuration file, after Fill
+	outer   *Flags         // see Inherit
+	login   etcd.Auth      // of outer
+	filled  *pflag.FlagSet // the flags, after Fill
+
+	flagOrigins map[string]Origin // of the typed flags, and of those that are not among the ConnectionSettings
 }
 
 // The values of --color besides auto.
@@ -73,36 +62,41 @@ const (
 // Bind defines the flags of the dialect on fs and marks those that variables
 // may set.
 func (f *Flags) Bind(fs *pflag.FlagSet, d cli.Dialect) {
-	f.bindUpstream(fs)
-	if d == cli.Native {
-		f.Conn.FailFast = d.DiagnosesConnections()
-		f.bindNative(fs)
+	f.ConnectionSettings = defaultSettings()
+	if d != cli.Native {
+		f.bindUpstream(fs, &f.ConnectionSettings)
+		return
 	}
+	typed := new(defaultSettings()) // only Fill may select a cluster and a login
+	f.Conn.FailFast = d.DiagnosesConnections()
+	f.bindUpstream(fs, typed)
+	f.bindNative(fs, typed)
 }
 
-func (f *Flags) bindUpstream(fs *pflag.FlagSet) {
-	c := &f.Conn
-	fs.StringSliceVar(&c.Endpoints, "endpoints", []string{"127.0.0.1:2379"}, "endpoints of the cluster")
+// bindUpstream defines the flags of etcdctl. The variables of the clusterSettings are in cluster.
+func (f *Flags) bindUpstream(fs *pflag.FlagSet, cluster *ConnectionSettings) {
+	c, tls, auth := &f.Conn, &cluster.Conn.TLS, &cluster.Conn.Auth
+	fs.StringSliceVar(&cluster.Conn.Endpoints, "endpoints", defaultSettings().Conn.Endpoints, "endpoints of the cluster")
 	fs.BoolVar(&f.Debug, "debug", false, "enable debug logging of the client")
-	fs.StringVarP(&f.WriteOut, "write-out", "w", "simple", "output format: fields, json, protobuf, simple or table")
+	fs.StringVarP(&f.WriteOut, "write-out", "w", f.WriteOut, "output format: fields, json, protobuf, simple or table")
 	fs.BoolVar(&f.Hex, "hex", false, "print keys and values in hexadecimal")
-	fs.DurationVar(&c.DialTimeout, "dial-timeout", 2*time.Second, "time limit for opening a connection")
-	fs.DurationVar(&f.CommandTimeout, "command-timeout", 5*time.Second, "time limit of a short command, without the time to connect")
-	fs.DurationVar(&c.KeepAliveTime, "keepalive-time", 2*time.Second, "interval between keepalive pings")
-	fs.DurationVar(&c.KeepAliveTimeout, "keepalive-timeout", 6*time.Second, "time to wait for the answer to a keepalive ping")
+	fs.DurationVar(&c.DialTimeout, "dial-timeout", c.DialTimeout, "time limit for opening a connection")
+	fs.DurationVar(&f.CommandTimeout, "command-timeout", f.CommandTimeout, "time limit of a short command, without the time to connect")
+	fs.DurationVar(&c.KeepAliveTime, "keepalive-time", c.KeepAliveTime, "interval between keepalive pings")
+	fs.DurationVar(&c.KeepAliveTimeout, "keepalive-timeout", c.KeepAliveTimeout, "time to wait for the answer to a keepalive ping")
 	fs.IntVar(&c.MaxRequestBytes, "max-request-bytes", 0, "maximum size of a request in bytes; 0 for 2 MiB")
 	fs.IntVar(&c.MaxRecvBytes, "max-recv-bytes", 0, "maximum size of a response in bytes; 0 for 2 GiB")
-	fs.BoolVar(&c.TLS.InsecureTransport, "insecure-transport", true, "connect without TLS, unless a certificate or an https endpoint is given")
-	fs.BoolVar(&f.InsecureDiscovery, "insecure-discovery", true, "accept endpoints without TLS from SRV records")
-	fs.BoolVar(&c.TLS.InsecureSkipVerify, "insecure-skip-tls-verify", false, "do not verify the server's certificate; for tests only")
-	fs.StringVar(&c.TLS.Cert, "cert", "", "client certificate file")
-	fs.StringVar(&c.TLS.Key, "key", "", "key file of the client certificate")
-	fs.StringVar(&c.TLS.CACert, "cacert", "", "CA certificate file to verify the server's certificate (default the CAs of the system)")
-	fs.StringVar(&c.Auth.Token, "auth-jwt-token", "", "token to authenticate with, instead of --user and --password")
-	fs.StringVar(&c.Auth.User, "user", "", "user to authenticate as, as NAME or NAME:PASSWORD; a missing password is asked for on the terminal")
-	fs.StringVar(&c.Auth.Password, "password", "", "password of --user")
-	fs.StringVarP(&f.DiscoverySRV, "discovery-srv", "d", "", "domain whose SRV records list the endpoints")
-	fs.StringVar(&f.DiscoverySRVName, "discovery-srv-name", "", "service name in the SRV records of --discovery-srv")
+	fs.BoolVar(&c.TLS.InsecureTransport, "insecure-transport", c.TLS.InsecureTransport, "connect without TLS, unless a certificate or an https endpoint is given")
+	fs.BoolVar(&f.InsecureDiscovery, "insecure-discovery", f.InsecureDiscovery, "accept endpoints without TLS from SRV records")
+	fs.BoolVar(&tls.InsecureSkipVerify, "insecure-skip-tls-verify", false, "do not verify the server's certificate; for tests only")
+	fs.StringVar(&tls.Cert, "cert", "", "client certificate file")
+	fs.StringVar(&tls.Key, "key", "", "key file of the client certificate")
+	fs.StringVar(&tls.CACert, "cacert", "", "CA certificate file to verify the server's certificate (default the CAs of the system)")
+	fs.StringVar(&auth.Token, "auth-jwt-token", "", "token to authenticate with, instead of --user and --password")
+	fs.StringVar(&auth.User, "user", "", "user to authenticate as, as NAME or NAME:PASSWORD; a missing password is asked for on the terminal")
+	fs.StringVar(&auth.Password, "password", "", "password of --user")
+	fs.StringVarP(&cluster.DiscoverySRV, "discovery-srv", "d", "", "domain whose SRV records list the endpoints")
+	fs.StringVar(&cluster.DiscoverySRVName, "discovery-srv-name", "", "service name in the SRV records of --discovery-srv")
 	Env(fs, "endpoints", "debug", "write-out", "hex", "dial-timeout", "command-timeout", "keepalive-time", "keepalive-timeout",
 		"max-request-bytes", "max-recv-bytes", "insecure-transport", "insecure-discovery", "insecure-skip-tls-verify",
 		"cert", "key", "cacert", "auth-jwt-token", "user", "password", "discovery-srv", "discovery-srv-name")
@@ -110,22 +104,22 @@ func (f *Flags) bindUpstream(fs *pflag.FlagSet) {
 
 // bindNative defines the flags that etcdkit adds. Variables can never set --yes and
 // --force, because these flags disable safety checks.
-func (f *Flags) bindNative(fs *pflag.FlagSet) {
+func (f *Flags) bindNative(fs *pflag.FlagSet, cluster *ConnectionSettings) {
 	fs.Lookup("write-out").Usage = "same as --output"
 	fs.Lookup("password").Usage += "; prefer --password-file"
 	fs.VarP(sameAs{fs.Lookup("write-out")}, "output", "o", "output format: simple, json, yaml or jsonpath=TEMPLATE; some commands also support others, such as table, wide or name")
 	fs.StringVar(&f.ConfigFile, "config", "", "configuration file; \"none\" ignores the default files (default ~/.config/etcdkit/config.yaml, then /etc/etcdkit/config.yaml)")
 	fs.Var(contextList{&f.Context}, "context", "use this context of the configuration file; health, endpoint status and snapshot age accept a list")
 	fs.BoolVar(&f.AllContexts, "all-contexts", false, "run health, endpoint status or snapshot age for every context")
-	fs.StringVar(&f.PasswordFile, "password-file", "", "read the password from this file (- reads a line from standard input); unlike --password, it is not visible in the process list")
+	fs.StringVar(&cluster.PasswordFile, "password-file", "", "read the password from this file (- reads a line from standard input); unlike --password, it is not visible in the process list")
 	fs.StringVar(&f.ExpectClusterID, "expect-cluster-id", "", "fail unless the cluster has this ID (hexadecimal)")
 	fs.BoolVarP(&f.Yes, "yes", "y", false, "answer yes to all questions")
 	fs.BoolVar(&f.Force, "force", false, "override safety checks, such as those that protect quorum")
 	fs.BoolVarP(&f.Quiet, "quiet", "q", false, "print no progress and no notes, and no confirmation of a success")
 	fs.BoolVar(&f.NoJournal, "no-journal", false, "do not record commands that change a cluster in the local journal")
 	fs.StringVar(&f.Discover, "discover", discoverAuto, "how to find the etcd of this node if no endpoints are set: auto, none, "+strings.Join(distro.Names(), ", "))
-	fs.StringSliceVar(&f.Resolve, "resolve", nil, "HOST:PORT=ADDRESS:PORT: connect to ADDRESS:PORT instead of HOST:PORT, for example through a tunnel; repeatable")
-	fs.StringVar(&f.Color, "color", "auto", "use colors: auto (on a terminal, unless NO_COLOR is set), always or never")
+	fs.StringSliceVar(&cluster.Resolve, "resolve", nil, "HOST:PORT=ADDRESS:PORT: connect to ADDRESS:PORT instead of HOST:PORT, for example through a tunnel; repeatable")
+	fs.StringVar(&f.Color, "color", f.Color, "use colors: auto (on a terminal, unless NO_COLOR is set), always or never")
 	Env(fs, "config", "context", "password-file", "discover", "resolve", "color")
 }
 

@@ -3,8 +3,6 @@ package settings
 import (
 	"slices"
 
-	"github.com/spf13/pflag"
-
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
@@ -32,9 +30,5 @@ func (f *Flags) inherited(name string) (value FileSetting, ok bool) {
 	}, name) {
 		return value, false
 	}
-	flag := f.outer.filled.Lookup(name)
-	if list, isList := flag.Value.(pflag.SliceValue); isList {
-		return FileSetting{Values: list.GetSlice(), List: true}, true
-	}
-	return FileSetting{Values: []string{flag.Value.String()}}, true
+	return valueOf(f.outer.filled.Lookup(name)), true
 }

@@ -17,17 +17,16 @@ func ExplainInvalid(err error) error {
 		return err
 	}
 	flag := invalid.GetFlag()
-	cause := explainValue(flag, invalid.Unwrap())
+	cause := explainValue(flag.Value.Type(), invalid.Unwrap())
 	if _, isList := flag.Value.(pflag.SliceValue); isList { // it may contain a key, or a URL with a password
 		return fmt.Errorf("invalid --%s: %w", flag.Name, cause)
 	}
 	return fmt.Errorf("invalid --%s %q: %w", flag.Name, invalid.GetValue(), cause)
 }
 
-// explainValue says what a flag accepts. cause is the error with which the flag refused a value: those of pflag's
+// explainValue says what a flag of this kind accepts. cause is the error with which the flag refused a value: those of pflag's
 // types name Go functions instead. The errors of etcdkit's own types are returned unchanged.
-func explainValue(flag *pflag.Flag, cause error) error {
-	kind := flag.Value.Type()
+func explainValue(kind string, cause error) error {
 	var list *csv.ParseError
 	switch {
 	case errors.As(cause, &list):

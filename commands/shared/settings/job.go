@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
@@ -55,27 +56,22 @@ func (f *Flags) OtherJobFile() string {
 	return path
 }
 
-// setFromContext sets a flag to a setting of a context. If the setting refers to a variable that is not set, and the backup
-// job uses this context, the variable comes from the job's file.
-func (f *File) setFromContext(flag *pflag.Flag, context string, env *cli.Env) error {
-	value := f.Contexts[context][flag.Name]
-	variable := f.Contexts[context].variableOf(flag.Name)
-	if variable == "" || env.Getenv(variable) != "" {
-		return setFromFile(flag, value, env)
+// readSecret returns the secret that a setting of a context contains or refers to. If it refers to a variable that is not set,
+// and the backup job uses this context, the variable comes from the job's file.
+func (f *File) readSecret(context, name string, env *cli.Env) (string, error) {
+	setting := f.Contexts[context][name]
+	secret, err := Reference(setting.Values[0], env)
+	if variable, ok := strings.CutPrefix(setting.Values[0], "env:"); ok && err != nil {
+		job, jobErr := scheduler.VariablesOf(f.Path)
+		if job[scheduler.ContextVariable] == context && job[variable] != "" {
+			return job[variable], nil
+		}
+		err = ExplainIgnoredJob(err, jobErr)
 	}
-	job, jobErr := scheduler.VariablesOf(f.Path)
-	if job[scheduler.ContextVariable] == context && job[variable] != "" {
-		return setFlag(flag, FileSetting{Values: []string{job[variable]}})
+	if err != nil {
+		return "", text.Fault(fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.Path, setting.Line, context, name, err))
 	}
-	return ExplainIgnoredJob(setFromFile(flag, value, env), jobErr)
-}
-
-// variableOf returns the variable to which a setting refers for its secret, or "".
-func (c Context) variableOf(flag string) string {
-	if variable, ok := strings.CutPrefix(c.first(flag), "env:"); ok && isReferable(flag) {
-		return variable
-	}
-	return ""
+	return secret, nil
 }
 
 // ExplainIgnoredJob adds to an error about missing credentials why those of the backup job were not read. Either error may be nil.
@@ -102,7 +98,7 @@ func SavesCluster(flag *pflag.Flag) {
 // contextOfJob returns the context of the backup job, if the command saves to the job's repository and nothing selects
 // a cluster. Otherwise it returns "". The command would else save the etcd of this node, or lack the password.
 func (f *Flags) contextOfJob(fs *pflag.FlagSet, env *cli.Env) string {
-	if f.SelectedContext() != "" || fs.Arg(0) != "@"+scheduler.Repository {
+	if f.File.Current != "" || fs.Arg(0) != "@"+scheduler.Repository {
 		return ""
 	}
 	var saves, isSelected bool

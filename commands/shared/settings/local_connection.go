@@ -30,7 +30,7 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 		return nil
 	}
 	onlyCertificates := f.wantsLocalCertificates()
-	if f.directed() && !onlyCertificates {
+	if isDirected := f.addressOrigin().Source != FromDefault || f.hasCertificates(); isDirected && !onlyCertificates {
 		return f.refuseIgnoredDiscovery()
 	}
 	found, err := distro.Find(f.Root, f.Discover)
@@ -89,8 +89,12 @@ func (f *Flags) wantsLocalCertificates() bool {
 
 // onlyEndpointsSet reports whether a flag or a variable sets the endpoints, without a context or certificates from any source.
 func (f *Flags) onlyEndpointsSet() bool {
-	certificates := cmp.Or(f.sources["cacert"], f.sources["cert"], f.sources["key"])
-	return f.sources["endpoints"] != "" && certificates == "" && f.SelectedContext() == ""
+	return f.origins["endpoints"].Source != FromDefault && !f.hasCertificates() && f.context == ""
+}
+
+// hasCertificates reports whether a flag, a variable or a context sets a file for TLS.
+func (c *ConnectionSettings) hasCertificates() bool {
+	return cmp.Or(c.origins["cacert"], c.origins["cert"], c.origins["key"]).Source != FromDefault
 }
 
 // useSudo is the next step if discovery may not read the files of the node.
@@ -125,8 +129,8 @@ func (f *Flags) ReachNext() string {
 // refuseIgnoredDiscovery returns an error if the user asks for the etcd of this node, but a setting
 // outside the command line selects the cluster.
 func (f *Flags) refuseIgnoredDiscovery() error {
-	source := cmp.Or(f.sources["endpoints"], f.sources["discovery-srv"], sourceFlag)
-	if f.sources["discover"] != sourceFlag || f.Discover == discoverAuto || source == sourceFlag {
+	source := f.addressOrigin()
+	if !f.Typed("discover") || f.Discover == discoverAuto || f.Typed("endpoints") || source.Source == FromFlag || source.Source == FromDefault {
 		return nil
 	}
 	return cli.Usage(hint.With(fmt.Errorf("--discover %s selects the etcd of this node, but the %s selects a cluster too", f.Discover, source),
@@ -136,26 +140,7 @@ func (f *Flags) refuseIgnoredDiscovery() error {
 // DefaultEndpoint reports whether neither a setting nor discovery selected an endpoint.
 // Call Connection first.
 func (f *Flags) DefaultEndpoint() bool {
-	return f.sources["endpoints"] == "" && f.DiscoverySRV == "" && f.Found.Name == ""
-}
-
-// directed reports whether a flag, a variable or a context sets the endpoints or
-// the certificates.
-func (f *Flags) directed() bool {
-	if f.Context != "" {
-		return true
-	}
-	for _, name := range []string{"endpoints", "cacert", "cert", "key", "discovery-srv"} {
-		if f.sources[name] != "" {
-			return true
-		}
-	}
-	for _, source := range f.sources {
-		if source == sourceFile { // the current context
-			return true
-		}
-	}
-	return false
+	return f.addressOrigin().Source == FromDefault && f.Found.Name == ""
 }
 
 // NodeAt returns the etcd of this node if dataDir is its data directory, and otherwise the zero Node.

@@ -21,6 +21,15 @@ func DefaultNamespace(fs *pflag.FlagSet) {
 	_ = fs.SetAnnotation(flag.Name, contextMark, []string{"true"}) // the flag exists
 }
 
+// fillNamespace gives the namespace of the context to a command that has asked for it with DefaultNamespace.
+func (f *Flags) fillNamespace(fs *pflag.FlagSet) error {
+	flag, namespace := fs.Lookup(NamespaceSetting), f.File.Contexts[f.context].Namespace()
+	if namespace == "" || flag == nil || flag.Changed || flag.Annotations[contextMark] == nil {
+		return nil
+	}
+	return flag.Value.Set(namespace)
+}
+
 // Namespace returns the default Kubernetes namespace of the context, or "".
 func (c Context) Namespace() string { return c.first(NamespaceSetting) }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -29,19 +30,31 @@ func (f *Flags) ConnectionArgs() []string {
 		return nil
 	}
 	var args []string
-	if file := f.OtherJobFile(); file != "" && f.sources["config"] != sourceFlag {
+	if file := f.OtherJobFile(); file != "" && !f.Typed("config") {
 		args = append(args, "--config="+file)
 	}
 	for _, name := range repeated() {
 		flag := f.filled.Lookup(name)
-		if flag == nil || f.sources[name] != sourceFlag {
+		if flag == nil || !f.Typed(name) {
 			continue
 		}
 		if value, ok := repeatedValue(flag); ok {
 			args = append(args, "--"+name+"="+value)
 		}
 	}
+	if !f.Typed("context") && f.hasSettingOfContext() {
+		args = append(args, ImpliedContext, f.context)
+	}
 	return args
+}
+
+// ImpliedContext is the last but one of the ConnectionArgs if the run uses a context that was not typed; its name follows.
+// Only a command with endpoints needs these two arguments, because the context may not list those endpoints.
+const ImpliedContext = "--context"
+
+// hasSettingOfContext reports whether the context gives a part of the cluster or of the login.
+func (c *ConnectionSettings) hasSettingOfContext() bool {
+	return slices.ContainsFunc(clusterSettings(), func(name string) bool { return c.origins[name].Source == FromContext })
 }
 
 // BucketArgs returns the arguments with which another command reaches the same S3 service. It returns
@@ -51,7 +64,7 @@ func (f *Flags) BucketArgs() (args []string) {
 		return nil
 	}
 	f.filled.VisitAll(func(flag *pflag.Flag) {
-		byVariable := strings.HasPrefix(f.sources[flag.Name], sourcePrefix) // it applies anyway
+		byVariable := f.Variable(flag.Name) != "" // it applies anyway
 		if IsStoreFlag(flag.Name) && !byVariable && flag.Value.String() != flag.DefValue {
 			args = append(args, ArgumentsOf(flag)...)
 		}

@@ -53,7 +53,7 @@ func TestSettingsSayWhereAValueCameFromAndHideSecrets(t *testing.T) {
 	var f settings.Flags
 	fs := pflag.NewFlagSet("test", pflag.ContinueOnError)
 	f.Bind(fs, cli.Native)
-	if err := fs.Parse([]string{"--config", path, "--endpoints=a:1", "--user=root:hunter3"}); err != nil {
+	if err := fs.Parse([]string{"--config", path, "--context=a", "--endpoints=a:1", "--user=root:hunter3", "--password=hunter4"}); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Fill(fs, &cli.Env{Environ: []string{"ETCDCTL_KEEPALIVE_TIME=7s"}}); err != nil {
@@ -71,7 +71,7 @@ func TestSettingsSayWhereAValueCameFromAndHideSecrets(t *testing.T) {
 		"keepalive-time": {Name: "keepalive-time", Value: "7s", Source: "variable ETCDCTL_KEEPALIVE_TIME"},
 		"cacert":         {Name: "cacert", Value: "/ca", Source: "configuration file"},
 		"dial-timeout":   {Name: "dial-timeout", Value: "2s", Source: "default"},
-		"password":       {Name: "password", Value: "<redacted>", Source: "configuration file"},
+		"password":       {Name: "password", Value: "<redacted>", Source: "flag"},
 		"user":           {Name: "user", Value: "root:<redacted>", Source: "flag"},
 	} {
 		if got[name] != want {

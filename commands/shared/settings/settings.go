@@ -22,15 +22,24 @@ func (f *Flags) Settings(fs *pflag.FlagSet) []Setting {
 		if flag.Annotations[envMark] == nil {
 			return
 		}
-		s := Setting{Name: flag.Name, Value: redactValue(flag.Name, flag.Value.String()), Source: f.sources[flag.Name]}
-		if s.Source == "" {
-			s.Source = "default"
+		value := flag.Value.String()
+		if isClusterSetting(flag.Name) {
+			value = f.setting(flag.Name).String()
 		}
-		all = append(all, s)
+		all = append(all, Setting{Name: flag.Name, Value: redactValue(flag.Name, value), Source: f.Origin(flag.Name).String()})
 	})
 	if namespace := f.File.Contexts[f.SelectedContext()].Namespace(); namespace != "" {
-		all = append(all, Setting{Name: NamespaceSetting, Value: namespace, Source: sourceFile})
+		all = append(all, Setting{Name: NamespaceSetting, Value: namespace, Source: Origin{Source: FromContext}.String()})
 	}
 	slices.SortStableFunc(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
 	return all
+}
+
+// String returns a setting as a flag shows it.
+func (s FileSetting) String() string {
+	text := strings.Join(s.Values, ",")
+	if s.List {
+		return "[" + text + "]"
+	}
+	return text
 }

@@ -13,7 +13,7 @@ import (
 // --context, or --all-contexts.
 func (f *Flags) selectSeveral(file *File) error {
 	if f.AllContexts {
-		if f.sources["context"] == sourceFlag {
+		if f.Typed("context") {
 			return errors.New("--context and --all-contexts cannot be used together")
 		}
 		if len(file.Contexts) == 0 {
@@ -36,14 +36,6 @@ func (f *Flags) selectSeveral(file *File) error {
 		f.Several = append(f.Several, name)
 	}
 	return nil
-}
-
-// ContextInUse returns the name of the context whose endpoints the command uses, or "".
-func (f *Flags) ContextInUse() string {
-	if f.File == nil || (f.sources["endpoints"] != sourceFile && f.sources["discovery-srv"] != sourceFile) {
-		return ""
-	}
-	return f.SelectedContext()
 }
 
 // contextList is the value of --context. A repeated flag adds to the list, because the last one alone could hide a cluster.

@@ -141,7 +141,7 @@ func (f *RepoFlags) WithOneCluster(ctx context.Context, a *app.App, source strin
 // be among the stored ones.
 func (f *RepoFlags) askUsualCluster(ctx context.Context, a *app.App, stored []string, cluster *string) error {
 	usual := "the configured endpoints"
-	if name := a.Global.ConnectedContext(); name != "" {
+	if name := a.Global.ContextInUse(); name != "" {
 		usual = "the current context " + name
 	} else if !a.Global.ClusterSelected() {
 		return nil
@@ -207,7 +207,7 @@ func (f *RepoFlags) connectedCluster(ctx context.Context, a *app.App, among *rep
 // WarnOtherContext warns if the user has selected one context, and the backup was saved through another one.
 // It does not ask etcd: a cluster that needs a restore rarely answers, or has a new ID.
 func WarnOtherContext(a *app.App, m *repository.Manifest) {
-	selected, saved := a.Global.ConnectedContext(), m.Writer.Context
+	selected, saved := a.Global.ContextInUse(), m.Writer.Context
 	if _, known := a.Global.File.Contexts[saved]; known && a.Global.ClusterTyped() && selected != "" && selected != saved {
 		a.Warn("backup %s is from context %s, but you selected context %s", repository.ShortID(m.Name), saved, selected)
 	}
