@@ -35,7 +35,8 @@ func TestASuggestedCommandGetsTheFlagsThatItNeeds(t *testing.T) {
 		"etcdkit snapshot restore @main/latest --config other",
 		"etcdkit {config} config get-contexts",
 		"etcdkit {all} db du", "etcdkit {context} db keys latest", "etcdkit db info file.db",
-		"etcdkit --endpoints=other health", "etcdkit help exit-codes", "etcdkit options", "etcdkit disk check", "chown etcdkit file",
+		"etcdkit {context} --endpoints=other health", "etcdkit --endpoints=other --cert=c user list", "etcdkit --discover=k3s --endpoints=other health",
+		"etcdkit help exit-codes", "etcdkit options", "etcdkit disk check", "chown etcdkit file",
 	} {
 		want := added.Replace(line)
 		if got := flags.Complete(regexp.MustCompile(` \{\w+\}`).ReplaceAllString(line, "")); got != want {

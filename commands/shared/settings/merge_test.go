@@ -156,8 +156,15 @@ func connectionOf(t *testing.T, args, environ []string) string {
 		words[0] = "SRV:" + domain
 	}
 	for _, field := range [][2]string{
-		{"ca", c.TLS.CACert}, {"cert", c.TLS.Cert}, {"key", c.TLS.Key}, {"user", c.Auth.User}, {"password", c.Auth.Password}, {"token", c.Auth.Token},
-		{"timeout", strings.TrimPrefix(f.CommandTimeout.String(), "5s")}, {"context", f.SelectedContext()}, {"reached", reached},
+		{"ca", c.TLS.CACert},
+		{"cert", c.TLS.Cert},
+		{"key", c.TLS.Key},
+		{"user", c.Auth.User},
+		{"password", c.Auth.Password},
+		{"token", c.Auth.Token},
+		{"timeout", strings.TrimPrefix(f.CommandTimeout.String(), "5s")},
+		{"context", f.SelectedContext()},
+		{"reached", reached},
 	} {
 		if field[1] != "" {
 			words = append(words, field[0]+"="+field[1])
