@@ -12,19 +12,48 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // NewCmd returns the group of config commands.
 func NewCmd(a *app.App, jobs JobChecks) *cobra.Command {
-	return a.Group("config", "Manage contexts and repositories, and check the configuration",
-		newConfigViewCmd(a), newConfigValidateCmd(a, jobs), newConfigExampleCmd(a),
-		newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a),
+	subs := []*cobra.Command{
+		newConfigViewCmd(a), newConfigContextsCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a),
 		newConfigRenameContextCmd(a), newConfigDeleteContextCmd(a),
-		newConfigRepositoriesCmd(a), newConfigSetRepositoryCmd(a), newConfigDeleteRepositoryCmd(a))
+		newConfigRepositoriesCmd(a), newConfigSetRepositoryCmd(a), newConfigDeleteRepositoryCmd(a),
+	}
+	for _, cmd := range subs {
+		run := cmd.RunE
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			defer noteOtherFile(a) // also after a failure, because a missing name may be in that file
+			return run(cmd, args)
+		}
+	}
+	return a.Group("config", "Manage contexts and repositories, and check the configuration",
+		append(subs, newConfigCurrentContextCmd(a), newConfigValidateCmd(a, jobs), newConfigExampleCmd(a))...)
+}
+
+// noteOtherFile names root's second configuration file if jobs depend on one of the two. A password that is changed
+// in only one of them stops the backups, or the commands that root types.
+func noteOtherFile(a *app.App) {
+	hasJobs := func(file string) bool {
+		variables, _ := scheduler.VariablesOf(file) // the job reports an error
+		return len(variables) > 0 || len(jobdir.Of(a, file).Names()) > 0
+	}
+	own, other := a.Global.File.Path, a.Global.File.OtherFileOfRoot(a.Env)
+	switch {
+	case other == "":
+	case hasJobs(other):
+		a.Note("jobs use a second configuration file; to show or change that one, add %s", hint.ShellLine("--config", other))
+	case hasJobs(own):
+		a.Note("jobs use this configuration file, but root also has %s", other)
+	}
 }
 
 func newConfigViewCmd(a *app.App) *cobra.Command {

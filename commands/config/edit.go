@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -26,7 +28,7 @@ configuration file is invalid.`
 const setContextHelp = `Stores the connection flags that you give under a name: --endpoints, --cacert,
 --cert, --key, --user, --password-file, timeouts and others. An existing context
 keeps its other settings. Paths are made absolute. The configuration file is
-created if it is missing; its comments stay.
+created if it is missing, for root in /etc/etcdkit; its comments stay.
 
 Without --endpoints, a new context gets the connection in variables such as
 ETCDCTL_ENDPOINTS, or else the etcd of this node.
@@ -246,9 +248,15 @@ func warnIfOverridden(a *app.App, name string) {
 
 // editConfig changes the configuration file, and returns its new settings.
 func editConfig(ctx context.Context, a *app.App, apply func(*settings.Edit) error) (file *settings.File, changed bool, err error) {
-	path, err := a.Global.EditPath(a.Env)
+	paths, err := a.Global.EditPaths(a.Env)
 	if err != nil {
 		return nil, false, cli.Usage(err)
 	}
-	return sources.EditConfigAt(ctx, a, path, apply)
+	for _, path := range paths {
+		file, changed, err = sources.EditConfigAt(ctx, a, path, apply)
+		if !errors.Is(err, syscall.EROFS) && !errors.Is(err, fs.ErrPermission) {
+			break
+		}
+	}
+	return file, changed, err
 }

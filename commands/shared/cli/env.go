@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 	"google.golang.org/grpc/grpclog"
 
+	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
@@ -128,6 +129,12 @@ func (e *Env) Getenv(name string) string {
 		}
 	}
 	return ""
+}
+
+// IsRoot reports whether the user administers the machine. For the machine of a test, that is the owner of its directory.
+func (e *Env) IsRoot() bool {
+	ids := owner.Of(e.Machine.Path("/"))
+	return (e.Machine == machine.Local && os.Geteuid() == 0) || (ids != nil && ids.UID == os.Geteuid())
 }
 
 // Color reports whether text on Out may be coloured (https://no-color.org).

@@ -4,7 +4,6 @@ package jobdir
 import (
 	"cmp"
 	"errors"
-	"os"
 	"os/user"
 	"path/filepath"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
-	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
@@ -51,10 +49,8 @@ func Of(a *app.App, configFile string) jobs.Directory {
 
 // Machine returns the machine and the user of a command.
 func Machine(a *app.App) scheduler.Machine {
-	m := scheduler.Machine{Root: a.Machine, ConfigHome: a.Getenv("XDG_CONFIG_HOME"), Home: a.Getenv("HOME")}
+	m := scheduler.Machine{Root: a.Machine, IsRoot: a.IsRoot(), ConfigHome: a.Getenv("XDG_CONFIG_HOME"), Home: a.Getenv("HOME")}
 	m.SkipsMetadata = strings.EqualFold(a.Getenv(scheduler.NoMetadataVariable), "true")
-	rootOwner := owner.Of(m.Root.Path("/"))
-	m.IsRoot = os.Geteuid() == 0 || (rootOwner != nil && rootOwner.UID == os.Geteuid())
 	if m.ConfigHome == "" && m.Home != "" {
 		m.ConfigHome = filepath.Join(m.Home, ".config")
 	}

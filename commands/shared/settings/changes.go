@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -153,13 +152,4 @@ func (c Context) Shown() map[string]string {
 		}
 	}
 	return shown
-}
-
-// EditPath returns the file that commands edit: the one that they read, or else the first that
-// they would read. Call Fill first.
-func (f *Flags) EditPath(env *cli.Env) (string, error) {
-	if err := f.File.CheckEnabled(); err != nil {
-		return "", err
-	}
-	return cmp.Or(f.ConfigFile, f.File.Path, defaultPaths(env)[0]), nil
 }

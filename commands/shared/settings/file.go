@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +21,7 @@ import (
 )
 
 const (
-	// systemFile is read when the user has no file of their own.
+	// systemFile is read when the user has no personal file. It is also the file of root.
 	systemFile = "/etc/etcdkit/config.yaml"
 )
 
@@ -146,6 +147,41 @@ func defaultPaths(env *cli.Env) []string {
 }
 
 func systemPath(env *cli.Env) string { return env.Machine.Path(systemFile) }
+
+// EditPaths returns the file that commands edit: the one that they read, or else a new one. Root's new file is that of the
+// system, which its jobs read. The personal file then follows, for a machine whose /etc is read-only. Call Fill first.
+func (f *Flags) EditPaths(env *cli.Env) ([]string, error) {
+	if err := f.File.CheckEnabled(); err != nil {
+		return nil, err
+	}
+	if path := cmp.Or(f.ConfigFile, f.File.Path); path != "" {
+		return []string{path}, nil
+	}
+	paths := defaultPaths(env)
+	if _, err := os.Lstat(paths[0]); err == nil || !env.IsRoot() || env.Getenv("XDG_CONFIG_HOME") != "" {
+		return paths[:1], nil
+	}
+	slices.Reverse(paths)
+	return paths, nil
+}
+
+// OtherFileOfRoot returns the other default file if root has both, and f is one of them. Otherwise it returns "".
+func (f *File) OtherFileOfRoot(env *cli.Env) string {
+	own, _ := os.Stat(f.Path) // nil equals no file
+	var isDefault bool
+	var other string
+	for _, path := range defaultPaths(env) {
+		if info, err := os.Stat(path); err == nil && os.SameFile(own, info) {
+			isDefault = true
+		} else if err == nil {
+			other = path
+		}
+	}
+	if !isDefault || !env.IsRoot() {
+		return ""
+	}
+	return other
+}
 
 // Parse decodes the content of a configuration file at path.
 func Parse(path string, content []byte) (*File, error) {
