@@ -15,12 +15,12 @@ func (s *shell) personalFile() string {
 	return filepath.Join(s.getenv("HOME"), ".config", "etcdkit", "config.yaml")
 }
 
-func (s *shell) write(path, content string, mode os.FileMode) {
+func (s *shell) write(path, content string) {
 	s.T.Helper()
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		s.T.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte(content), mode); err != nil {
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		s.T.Fatal(err)
 	}
 }
@@ -33,9 +33,9 @@ func TestWhichFileGetsANewContext(t *testing.T) {
 		mode    os.FileMode
 	}{
 		"root":                      {func(*shell) {}, (*shell).systemFile, 0o600},
-		"root with a personal file": {func(s *shell) { s.write(s.personalFile(), "", 0o600) }, (*shell).personalFile, 0o600},
+		"root with a personal file": {func(s *shell) { s.write(s.personalFile(), "") }, (*shell).personalFile, 0o600},
 		"root with a file that others read": {func(s *shell) {
-			s.write(s.systemFile(), "", 0o600)
+			s.write(s.systemFile(), "")
 			_ = os.Chmod(s.systemFile(), 0o644) // whatever the umask is
 		}, (*shell).systemFile, 0o644},
 		"root with XDG_CONFIG_HOME": {func(s *shell) {
@@ -64,7 +64,7 @@ func TestRootsSecondFileIsNamedIfAJobDependsOnOne(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	for _, file := range []string{s.systemFile(), s.personalFile()} {
-		s.write(file, "contexts: {prod: {endpoints: [a:1]}}\n", 0o600)
+		s.write(file, "contexts: {prod: {endpoints: [a:1]}}\n")
 	}
 	check := func(hasJob bool) {
 		t.Helper()
@@ -79,6 +79,6 @@ func TestRootsSecondFileIsNamedIfAJobDependsOnOne(t *testing.T) {
 		}
 	}
 	check(false)
-	s.write(filepath.Join(filepath.Dir(s.systemFile()), "backup.env"), "ETCDKIT_CONTEXT=prod\n", 0o600)
+	s.write(filepath.Join(filepath.Dir(s.systemFile()), "backup.env"), "ETCDKIT_CONTEXT=prod\n")
 	check(true)
 }

@@ -188,3 +188,20 @@ func originsOf(all []settings.Setting) (groups []string) {
 	}
 	return groups
 }
+
+func TestTheContextOfARepositoryReplacesOnlyTheCurrentOne(t *testing.T) {
+	t.Parallel()
+	file, err := settings.Parse("", []byte("context: a\ncontexts: {a: {endpoints: [a:1]}, b: {endpoints: [b:1]}, c: {endpoints: [c:1]}}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	flag := func(name, value string) settings.Layer {
+		return settings.Layer{name: {FileSetting: settings.FileSetting{Values: []string{value}}, Origin: settings.Origin{Source: settings.FromFlag}}}
+	}
+	for want, typed := range map[string]settings.Layer{"b at b:1": nil, "c at c:1": flag("context", "c"), " at x:1": flag("endpoints", "x:1")} {
+		c, err := settings.MergeConnection(settings.Inputs{Typed: typed, File: file, RepositoryContext: "b"})
+		if got := c.SelectedContext() + " at " + strings.Join(c.Conn.Endpoints, ","); err != nil || got != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+	}
+}
