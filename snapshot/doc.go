@@ -1,6 +1,6 @@
 // Package snapshot saves and copies backups of etcd. Its subpackages do the rest: repository reads
-// backups, verify checks them, retention deletes old ones, restore restores them, and dbfile reads
-// database files.
+// backups, verify checks them, retention deletes old ones, restore restores them by the rules of
+// restoreplan, and dbfile reads database files.
 //
 // # From the cluster into the repository
 //

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 )
 
 // parseBump returns how much to bump the restored revision.
@@ -41,48 +42,34 @@ func bumpFlags(by uint64) string {
 	return "--bump-revision " + strconv.FormatUint(by, 10) + " --mark-compacted"
 }
 
+// readReached reads the revisions in the repository of the source. What is unreadable must not prevent a restore.
+func (s *source) readReached(ctx context.Context, a *app.App) *restoreplan.Reached {
+	reached, err := restoreplan.ReadReached(ctx, s.from.Store, s.opened, s.later)
+	if err != nil && ctx.Err() == nil {
+		a.Warn("the repository may have higher revisions than those that could be read: %v", err)
+	}
+	return &reached
+}
+
 // settleBump raises an automatic bump if it would not pass what the repository shows, and refuses a bump that is
 // too small for a moment.
-//
-// Members with different bumps must not form a cluster. The default token prevents that, because it contains the bump. A
-// token from a plan has fixed the bump, so it stays. With any other token, only the operator can give all members the same bump.
 func (s *source) settleBump(ctx context.Context, a *app.App, o restoreOptions, opts *restore.Options) error {
 	if s.inRepository() {
 		s.reached = s.readReached(ctx, a)
 	}
-	if !opts.Bump.Auto {
-		return s.checkBump(*opts, s.isPinned() && !o.plan)
+	if err := restoreplan.CheckBump(*opts, s.opened.Reached, s.isPinned() && !o.plan); err != nil || s.reached == nil {
+		return err
 	}
-	if !s.inRepository() || restore.IsToken(opts.Token) {
-		return nil
+	raised, err := s.reached.RaiseBump(s.restoredRevision(*opts), *opts, o.plan)
+	if small, found := errors.AsType[*restoreplan.SmallBumpError](err); found {
+		return cli.Guard(hint.With(err,
+			"restore every member with %s; if the other members are already restored and running, use their --bump-revision instead", bumpFlags(small.Enough)))
 	}
-	seen := s.reached.related()
-	mustRefuse := opts.Token != "" && len(restore.Members(*opts)) > 1 && !o.plan
-	if !mustRefuse { // a cluster that may be an earlier restore is worth a larger bump, but no refusal
-		seen = higher(seen, s.reached.unclaimed)
+	if raised != nil {
+		a.Note("%s, so this restore uses %s", raised.Seen, bumpFlags(raised.Enough))
+		opts.Bump = restore.Bump{By: raised.Enough, Compacted: true}
 	}
-	by := restore.BumpPast(s.restoredRevision(*opts), seen.revision)
-	if by == restore.UsualBump {
-		return nil
-	}
-	if mustRefuse {
-		return cli.Guard(hint.With(fmt.Errorf("the usual bump is too small: %s", seen),
-			"restore every member with %s; if the other members are already restored and running, use their --bump-revision instead", bumpFlags(by)))
-	}
-	a.Note("%s, so this restore uses %s", seen, bumpFlags(by))
-	opts.Bump = restore.Bump{By: by, Compacted: true}
-	return nil
-}
-
-// servedRevision returns the highest revision in the data that the restore, or the commands of a plan, would replace on this machine.
-func (o *restoreOptions) servedRevision(ctx context.Context, opts restore.Options) int64 {
-	served := restore.ServedRevision(ctx, opts.DataDir)
-	for _, m := range restore.Members(opts) {
-		if dir := dirOf(opts.DataDir, opts, m); o.plan && dir != opts.DataDir {
-			served = max(served, restore.ServedRevision(ctx, dir))
-		}
-	}
-	return served
+	return err
 }
 
 // adviseBump turns a bump that stays behind the old data into a refusal. It returns other errors as they are.
@@ -104,28 +91,13 @@ func (s *source) restoredRevision(opts restore.Options) int64 {
 	return s.opened.Manifest.LatestRevision()
 }
 
-// checkBump returns an error if the bump of an earlier revision does not exceed the newest revision of its cluster.
-// A pinned command, as in a plan, is accepted: it must work for the last member too, even if the log has grown.
-func (s *source) checkBump(opts restore.Options, pinned bool) error {
-	if pinned || opts.ToRevision == 0 {
-		return nil
-	}
-	return opts.Bump.CheckPasses(opts.ToRevision, s.opened.Reached)
-}
-
-// warnSmallBump warns if a restored revision does not pass one that clients may have seen. Without a bump, a restore is
-// expected to go back behind its own cluster, and its result says so.
+// warnSmallBump warns if a restored revision does not pass one that clients may have seen.
 func (s *source) warnSmallBump(a *app.App, revision int64, by uint64) {
 	if s.reached == nil {
 		return
 	}
-	seen := s.reached.successors
-	if by > 0 {
-		seen = higher(s.reached.related(), s.reached.unclaimed)
+	if short := s.reached.ShortfallOf(revision, by); short != nil {
+		a.Warn("bumping revision %d by %d is not enough: clients may already know revision %d of cluster %s; restart all of its clients, or restore all members with %s",
+			revision, by, short.Seen.Revision, short.Seen.Cluster, bumpFlags(short.Enough))
 	}
-	if uint64(revision)+by > uint64(seen.revision) {
-		return
-	}
-	a.Warn("bumping revision %d by %d is not enough: clients may already know revision %d of cluster %s; restart all of its clients, or restore all members with %s",
-		revision, by, seen.revision, seen.cluster, bumpFlags(restore.BumpPast(revision, seen.revision)))
 }

@@ -13,50 +13,36 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 )
 
 // refuseToChoose returns an error with a command for each choice if the source is the latest backup, and the repository has data
 // that this backup lacks. Only the operator knows which writes may be lost, so --yes does not choose.
 func (f *Flags) refuseToChoose(s *source) error {
-	loss, later := s.opened.Loss, s.later
-	if loss == nil && later == nil {
-		return nil
-	}
 	m := s.opened.Manifest
-	var reasons, choices []string
-	hasLog := later != nil && later.Revision > m.LatestRevision()
-	if loss != nil {
-		reasons = append(reasons, loss.Error())
-		if before := loss.Before(); before != nil {
-			choices = append(choices, fmt.Sprintf("for the data from before the loss (backup of %s):%s", output.Time(before.Created),
-				f.commandUpTo(backupIn(s.from, before.Cluster, before.Name), before.Revision)))
-			hasLog = before.MayBeContinued
-		}
+	err := restoreplan.CheckLatest(m, s.opened.Loss, s.later)
+	refusal, found := errors.AsType[*restoreplan.LatestError](err)
+	if !found {
+		return err
 	}
-	if hasLog { // the end of the log may be from after a deletion, too
+	var choices []string
+	if before := refusal.BeforeLoss; before != nil {
+		choices = append(choices, fmt.Sprintf("for the data from before the loss (backup of %s):%s", output.Time(before.Created), f.commandFor(s.from, before)))
+	}
+	if refusal.SearchLog {
 		choices = append(choices, repository.AdviseBeforeDeletion(s.from.In(m.ClusterID).Whole().String()))
 	}
-	if later != nil {
-		reasons = append(reasons, describeLater(m.LatestRevision(), later))
-		switch {
-		case later.Revision == m.LatestRevision():
-			choices = append(choices, "if the repository has a copy, restore from there")
-		case later.Base != "":
-			choices = append(choices, "for the newest state that can be restored:"+f.commandUpTo(backupIn(s.from, m.ClusterID, later.Base), later.Revision))
-		default:
-			choices = append(choices, "for the newest state, with the change log:"+f.command(s.from.In(m.ClusterID).AtRevision(changelog.End).String()))
-		}
+	switch newest := refusal.Newest; {
+	case refusal.LogIsLost:
+		choices = append(choices, "if the repository has a copy, restore from there")
+	case newest == nil:
+	case newest.Name != "":
+		choices = append(choices, "for the newest state that can be restored:"+f.commandFor(s.from, newest))
+	default:
+		choices = append(choices, "for the newest state, with the change log:"+f.command(s.from.In(m.ClusterID).AtRevision(changelog.End).String()))
 	}
 	choices = append(choices, fmt.Sprintf("for only the latest backup (%s):%s", output.Time(m.CreatedAt), f.command(backupIn(s.from, m.ClusterID, m.Name))))
-	err := errors.New("refusing to restore latest: " + strings.Join(reasons, "; "))
 	return cli.Guard(hint.With(err, "%s", strings.Join(choices, "\n")))
-}
-
-func describeLater(own int64, later *repository.Omitted) string {
-	if later.Revision == own {
-		return fmt.Sprintf("this backup ends at revision %d; the change log had reached revision %d, but cannot be restored", own, later.Archived)
-	}
-	return fmt.Sprintf("this backup ends at revision %d, but the change log continues up to %s", own, changelog.Dated(later.Revision, later.Mark))
 }
 
 // adviseRivals adds a command for each of two clusters with one ID. It returns other errors as they are.
@@ -92,10 +78,11 @@ func (f *Flags) command(source string, replaced ...string) string {
 	return hint.Command(slices.Concat(strings.Fields(f.cmd.CommandPath()), []string{source}, flags, replaced)...)
 }
 
-// commandUpTo is command for a backup whose change log is replayed up to a revision, unless that is 0.
-func (f *Flags) commandUpTo(backup string, revision int64) string {
-	if revision == 0 {
+// commandFor is command for a backup, and for its change log if the state has a revision.
+func (f *Flags) commandFor(from *sources.Source, state *repository.State) string {
+	backup := backupIn(from, state.Cluster, state.Name)
+	if state.Revision == 0 {
 		return f.command(backup)
 	}
-	return f.command(backup, fmt.Sprintf("--%s=%d", toRevisionFlag, revision))
+	return f.command(backup, fmt.Sprintf("--%s=%d", toRevisionFlag, state.Revision))
 }

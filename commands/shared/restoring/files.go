@@ -1,7 +1,6 @@
 package restoring
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,24 +18,17 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 )
 
 // wantsOnlyFiles reports whether the flags name a folder for the files, but no member to restore.
 func (o *restoreOptions) wantsOnlyFiles() bool {
-	return o.filesTo != "" && o.dataDir == "" && o.noMembers && o.name == defaultName
+	return o.filesTo != "" && o.dataDir == "" && o.noMembers && o.member.Name == restoreplan.DefaultName
 }
 
 // hasOnlySnapshot reports whether no files were saved with the source.
 func (s *source) hasOnlySnapshot() bool {
 	return s.opened.Manifest == nil || s.opened.Manifest.Files == nil
-}
-
-// ownSteps returns how the distribution of the source restores a plain snapshot, or else that of this node.
-func (s *source) ownSteps(node distro.Node) hint.Steps {
-	if s.hasOnlySnapshot() || cmp.Or(s.opened.Manifest.Files.Distribution, node.Name) == node.Name {
-		return node.Advice.Restore // it has the folders of this node
-	}
-	return distro.AdviceOf(s.opened.Manifest.Files.Distribution).Restore
 }
 
 // extractFiles writes the files of the source to --files-to. It returns nil without this flag.
@@ -83,7 +75,7 @@ func finishFiles(files *snapshot.Extracted, failure error) error {
 // wantsSnapshot reports whether --files-to also writes a plain snapshot. Who only needs lost certificates gets none.
 func (o *restoreOptions) wantsSnapshot(a *app.App, src *source) bool {
 	changesData := o.point.selected().IsSet() || o.compact || o.disableAuth || o.flags.Changed("bump-revision")
-	return changesData || src.hasOnlySnapshot() || src.ownSteps(a.Global.Node()) != nil
+	return changesData || src.hasOnlySnapshot() || restoreplan.DistributionSteps(src.opened.Manifest, a.Global.Node()) != nil
 }
 
 // addSnapshot writes the data that a restore would give into the folder, as a plain snapshot.
@@ -158,7 +150,7 @@ func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, opts re
 		if !withSnapshot {
 			return
 		}
-		if steps := src.ownSteps(a.Global.Node()); steps != nil {
+		if steps := restoreplan.DistributionSteps(src.opened.Manifest, a.Global.Node()); steps != nil {
 			fmt.Fprintln(w)
 			printSteps(w, distro.WithSnapshot(steps, files.Snapshot))
 		}

@@ -29,7 +29,7 @@ func printSteps(w io.Writer, steps hint.Steps) {
 // nodeWithSteps returns this node if its own steps replace the commands of a plan, and otherwise the zero Node.
 func (o *restoreOptions) nodeWithSteps(a *app.App) distro.Node {
 	node := a.Global.Node()
-	if isDefault := o.dataDir == "" || o.dataDir == o.name+".etcd"; !isDefault {
+	if isDefault := o.dataDir == "" || o.dataDir == o.member.Name+".etcd"; !isDefault {
 		node = a.Global.NodeAt(o.dataDir)
 	}
 	notInNodeRestore := []string{

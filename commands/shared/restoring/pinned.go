@@ -70,7 +70,7 @@ func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, er
 	if src.inRepository() {
 		p.BackupTime = src.opened.Manifest.CreatedAt
 		p.Backup = src.pinned.Backup
-		p.Highest = src.readReached(ctx, a).all.revision
+		p.Highest = src.readReached(ctx, a).All.Revision
 	}
 	return p, context.Cause(ctx)
 }

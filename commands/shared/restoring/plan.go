@@ -22,6 +22,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 )
 
 // showPlan prints the commands that restore all members, with the same token and
@@ -107,8 +108,7 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 
 func planSteps(o restoreOptions, opts restore.Options, facts restore.Facts, source string, access []string) (plan []PlanStep) {
 	for _, m := range restore.Members(opts) {
-		start, line := startOf(opts, m), restoreLine(o, opts, facts, m, source, access)
-		start = withClientURLs(start, opts, facts.State)
+		start, line := restoreplan.StartOf(m, opts, facts.State), restoreLine(o, opts, facts, m, source, access)
 		plan = append(plan, PlanStep{Member: m.Name, Restore: strings.Join(line, " "), Start: start.Line(), start: start, restore: line})
 	}
 	return plan
@@ -117,7 +117,7 @@ func planSteps(o restoreOptions, opts restore.Options, facts restore.Facts, sour
 // PlanOfFile returns the plan that restores all voters of a snapshot file, and a function that prints it.
 // dataDir and walDir may be "".
 func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (plan []PlanStep, script func(io.Writer), err error) {
-	o := restoreOptions{from: &Flags{}, name: defaultName, dataDir: dataDir, walDir: walDir, bumpText: "auto", plan: true, noMembers: true}
+	o := restoreOptions{from: &Flags{}, member: restoreplan.Identity{Name: restoreplan.DefaultName}, dataDir: dataDir, walDir: walDir, bumpText: "auto", plan: true, noMembers: true}
 	o.point.bind(new(pflag.FlagSet)) // no flag selects a moment
 	opts, err := o.options(a)
 	if err != nil {
@@ -236,7 +236,7 @@ type PlanStep struct {
 func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m restore.Member, source string, access []string) []string {
 	lines := []string{
 		hint.ShellLine("etcdkit", "snapshot", "restore", source),
-		hint.ShellLine("--data-dir", dirOf(opts.DataDir, opts, m), "--name", m.Name),
+		hint.ShellLine("--data-dir", restoreplan.DirOf(opts.DataDir, opts, m), "--name", m.Name),
 		hint.ShellLine("--initial-cluster", opts.InitialCluster),
 		hint.ShellLine("--initial-advertise-peer-urls", strings.Join(m.PeerURLs, ",")),
 	}
@@ -254,7 +254,7 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 		lines = append(lines, hint.ShellLine(point...))
 	}
 	if o.walDir != "" {
-		lines = append(lines, hint.ShellLine("--wal-dir", dirOf(o.walDir, opts, m)))
+		lines = append(lines, hint.ShellLine("--wal-dir", restoreplan.DirOf(o.walDir, opts, m)))
 	}
 	if o.from.SourceWALDir != "" {
 		lines = append(lines, hint.ShellLine("--source-wal-dir", repository.Absolute(o.from.SourceWALDir)))
@@ -280,24 +280,4 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 		lines = append(lines, hint.ShellLine(flag))
 	}
 	return lines
-}
-
-// startOf describes how to start a restored member.
-func startOf(opts restore.Options, m restore.Member) etcd.Start {
-	start := etcd.Start{Name: m.Name, DataDir: dirOf(opts.DataDir, opts, m), InitialCluster: opts.InitialCluster, PeerURLs: m.PeerURLs}
-	if opts.WALDir != "" {
-		start.WALDir = dirOf(opts.WALDir, opts, m)
-	}
-	return start
-}
-
-// startHere describes how to start the member that was restored on this machine. The command also works in another
-// folder.
-func startHere(opts restore.Options) etcd.Start {
-	start := etcd.Start{Name: opts.Name, DataDir: opts.DataDir, WALDir: opts.WALDir, InitialCluster: opts.InitialCluster, PeerURLs: opts.PeerURLs}
-	start.DataDir = repository.Absolute(start.DataDir)
-	if start.WALDir != "" {
-		start.WALDir = repository.Absolute(start.WALDir)
-	}
-	return start
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 )
 
 // etcd boots without the restored log where the command that starts it does not
@@ -14,7 +15,7 @@ func TestThePlanNamesTheWALDirectory(t *testing.T) {
 	opts := restore.Options{DataDir: "m1.etcd", WALDir: "/wal/m1.etcd", Name: "m1", InitialCluster: "m1=http://a:1,m2=http://b:1"}
 	o := restoreOptions{walDir: opts.WALDir, from: &Flags{SourceWALDir: "/old/wal"}}
 	m := restore.Member{Name: "m2", PeerURLs: []string{"http://b:1"}}
-	if got := startOf(opts, m).Line(); !strings.Contains(got, " --wal-dir /wal/m2.etcd ") {
+	if got := restoreplan.StartOf(m, opts, nil).Line(); !strings.Contains(got, " --wal-dir /wal/m2.etcd ") {
 		t.Errorf("start: %s", got)
 	}
 	got := strings.Join(restoreLine(o, opts, restore.Facts{Token: "t"}, m, "/old/data", nil), " ")
@@ -22,7 +23,7 @@ func TestThePlanNamesTheWALDirectory(t *testing.T) {
 		t.Errorf("restore: %s", got)
 	}
 	opts.WALDir = ""
-	if got := startOf(opts, m).Line(); strings.Contains(got, "--wal-dir") {
+	if got := restoreplan.StartOf(m, opts, nil).Line(); strings.Contains(got, "--wal-dir") {
 		t.Errorf("start: %s", got)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 )
 
 // restorePoint contains the flags that select an earlier state of a source.
@@ -104,12 +105,11 @@ func (p *restorePoint) selected() repository.Moment {
 
 // resolve replaces a relative moment by the revision that was found in the source.
 func (p *restorePoint) resolve(opts *restore.Options, src *source) error {
-	if p.selected().RequiresLog() && src.opened.Revision == 0 {
-		return cli.Usage(hint.With(fmt.Errorf("%s: %w", src.Name, repository.ErrNoLog), "use --%s with a revision that the snapshot contains; db info prints them", toRevisionFlag))
+	revision, err := restoreplan.SelectedRevision(src.opened, p.selected())
+	if err != nil {
+		return cli.Usage(hint.With(fmt.Errorf("%s: %w", src.Name, err), "use --%s with a revision that the snapshot contains; db info prints them", toRevisionFlag))
 	}
-	if src.opened.Revision > 0 {
-		opts.ToRevision, p.revision = src.opened.Revision, revisionFlag(src.opened.Revision)
-	}
+	opts.ToRevision, p.revision = revision, revisionFlag(revision)
 	return nil
 }
 

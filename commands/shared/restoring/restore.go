@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
@@ -23,6 +21,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
@@ -52,28 +51,24 @@ is not empty or in use, the member belongs on another node, you must choose a
 source in place of latest, a larger --bump-revision is required, or the keys of
 a data directory contradict its WAL (--force overrides that).`
 
-const (
-	defaultName    = "default"
-	defaultPeerURL = "http://localhost:2380"
-)
-
 type restoreOptions struct {
-	dataDir, walDir, name, cluster, token, peers string
-	compacted                                    bool
-	mmapSize                                     uint64
-	from                                         *Flags
-	bumpText, owner                              string
-	moveAside, plan                              bool
-	compact, disableAuth                         bool
-	noMembers                                    bool // no flag gives peer URLs
-	noCluster                                    bool // --initial-cluster is not set
-	point                                        restorePoint
-	flags                                        *pflag.FlagSet
-	node                                         distro.Node // if the data directory is that of its etcd
-	filesTo                                      string
-	onlyFiles                                    bool     // see wantsOnlyFiles
-	given                                        []string // the given flags of the command that also apply to another backup
-	damaged                                      []string // backups that turned out to be damaged
+	dataDir, walDir, token string
+	member                 restoreplan.Identity
+	compacted              bool
+	mmapSize               uint64
+	from                   *Flags
+	bumpText, owner        string
+	moveAside, plan        bool
+	compact, disableAuth   bool
+	noMembers              bool // no flag gives peer URLs
+	noCluster              bool // --initial-cluster is not set
+	point                  restorePoint
+	flags                  *pflag.FlagSet
+	node                   distro.Node // if the data directory is that of its etcd
+	filesTo                string
+	onlyFiles              bool     // see wantsOnlyFiles
+	given                  []string // the given flags of the command that also apply to another backup
+	damaged                []string // backups that turned out to be damaged
 }
 
 // NewCmd returns snapshot restore.
@@ -101,8 +96,9 @@ func NewCmd(a *app.App) *cobra.Command {
 	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
 		o.flags = cmd.Flags()
 		o.given = slices.DeleteFunc(sources.OwnFlags(cmd), func(arg string) bool { return arg == "--older-ok" })
-		o.noCluster = o.cluster == ""
-		o.noMembers = o.noCluster && o.peers == ""
+		o.member.IsNamed = o.flags.Changed("name")
+		o.noCluster = o.member.Cluster == ""
+		o.noMembers = o.noCluster && o.member.PeerURLs == ""
 		o.onlyFiles = o.wantsOnlyFiles()
 		if err := refuseEmpty(cmd.Flags()); err != nil {
 			return err
@@ -127,12 +123,12 @@ func joinBackup(args []string) []string {
 func (o *restoreOptions) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&o.dataDir, "data-dir", "", "data directory to create (default NAME.etcd in the current directory)")
 	fs.StringVar(&o.walDir, "wal-dir", "", "WAL directory of the new member (default inside --data-dir)")
-	fs.StringVar(&o.name, "name", defaultName, "name of this member")
+	fs.StringVar(&o.member.Name, "name", restoreplan.DefaultName, "name of this member")
 	fs.Uint64Var(&o.mmapSize, "initial-memory-map-size", backend.InitialMmapSize, "initial size of the database's memory map in bytes; 0 for the default")
 	fs.BoolVar(&o.compacted, "mark-compacted", false, "mark older revisions as compacted; required if --bump-revision is a number")
-	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default this member; with --dry-run, the old voters)")
+	fs.StringVar(&o.member.Cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default this member; with --dry-run, the old voters)")
 	fs.StringVar(&o.token, "initial-cluster-token", "", "token of the new cluster (default derived from the snapshot)")
-	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster, of this node, or of the only old member)")
+	fs.StringVar(&o.member.PeerURLs, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster, of this node, or of the only old member)")
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
 		"how much to bump the revision: a number, none, or auto (one billion with --mark-compacted; more after an earlier bump)")
 	fs.StringVar(&o.filesTo, "files-to", "", "new or empty directory for the files that were saved with the backup")
@@ -200,7 +196,7 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	if err := src.settleBump(ctx, a, o, &opts); err != nil {
 		return errors.Join(err, src.close())
 	}
-	opts.Served = o.servedRevision(ctx, opts)
+	opts.Served = restoreplan.ServedRevision(ctx, opts, o.plan)
 	defer func() { warnAll(a, src.warnings) }()
 	src.printNotes(ctx, a)
 	if !o.plan || a.Format != output.Simple { // the text of a plan has these steps
@@ -214,14 +210,14 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 		return errors.Join(err, src.close())
 	}
 	if o.lacksPeerURL() {
-		opts.OnlyMember = o.keepIdentity
+		opts.OnlyMember = func(old []restore.Member) restore.Member { return o.host().ContinuedMember(o.member, old) }
 	}
 	r, err := src.run(ctx, a, opts, "restoring")
 	if err := finishFiles(files, errors.Join(err, src.close())); err != nil {
 		return err
 	}
 	if o.lacksPeerURL() {
-		opts.Name, opts.PeerURLs, opts.InitialCluster = r.Name, r.PeerURLs, clusterOf(r.Name, strings.Join(r.PeerURLs, ","))
+		opts.Name, opts.PeerURLs, opts.InitialCluster = r.Name, r.PeerURLs, restoreplan.ClusterOf(r.Name, strings.Join(r.PeerURLs, ","))
 	}
 	o.notePlace(a, r)
 	o.warnAfter(a, src, r)
@@ -231,7 +227,7 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	warnSingle := sync.OnceFunc(func() { warnSingleMember(a, o, &r.Report.State, src.shown(a.OutTTY, src.pinned.Text)) })
 	defer warnSingle() // for formats without steps
 	v := restoredViewOf(r)
-	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
+	v.start = restoreplan.StartHere(opts, &r.Report.State)
 	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
 	v.node = a.Global.NodeAt(opts.DataDir)
 	v.pod = distro.PodOf(v.start.PeerURLs, a.Getenv)
@@ -275,39 +271,20 @@ func (o *restoreOptions) options(a *app.App) (restore.Options, error) {
 	if o.plan && o.filesTo != "" {
 		return restore.Options{}, cli.Usagef("--dry-run and --files-to cannot be used together: a dry run changes nothing")
 	}
-	if _, err := types.NewURLs(strings.Split(o.peers, ",")); err != nil && o.peers != "" {
-		return restore.Options{}, cli.Usagef("invalid --initial-advertise-peer-urls %q: want https://HOST:2380", o.peers)
-	}
-	if o.cluster == "" {
-		if o.peers == "" {
-			o.peers = defaultPeerURL
-		}
-		o.cluster = clusterOf(o.name, o.peers)
-	}
-	members, err := types.NewURLsMap(o.cluster)
+	member, err := o.member.Complete(o.plan)
 	if err != nil {
-		return restore.Options{}, cli.Usage(hint.With(fmt.Errorf("--initial-cluster: %w", err), "want NAME=PEERURL for each member, such as m1=https://10.0.0.1:2380"))
+		return restore.Options{}, cli.Usage(err)
 	}
-	names := slices.Sorted(maps.Keys(members))
-	if o.plan && o.name == defaultName && members[o.name] == nil {
-		o.name = names[0] // a plan includes all members, so the name does not matter
-	}
-	if members[o.name] == nil {
-		err := fmt.Errorf("member %q is not in --initial-cluster", o.name)
-		return restore.Options{}, cli.Usage(hint.With(err, "--name must be one of %s", strings.Join(names, ", ")))
-	}
-	if o.peers == "" {
-		o.peers = strings.Join(members[o.name].StringSlice(), ",")
-	}
+	o.member = member
 	if o.dataDir == "" && !o.onlyFiles {
-		o.dataDir = o.name + ".etcd"
+		o.dataDir = o.member.Name + ".etcd"
 		if !o.plan || o.nodeWithSteps(a).Name == "" {
 			a.Note("--data-dir is not set, so the data directory is %s in the current directory", map[bool]string{true: "NAME.etcd", false: o.dataDir}[o.plan])
 		}
 	}
 	opts := restore.Options{
-		DataDir: o.dataDir, WALDir: o.walDir, Name: o.name, PeerURLs: strings.Split(o.peers, ","),
-		InitialCluster: o.cluster, Token: o.token, SkipHashCheck: o.from.SkipHashCheck, MmapSize: o.mmapSize, Log: a.Logger(), Now: a.Now,
+		DataDir: o.dataDir, WALDir: o.walDir, Name: o.member.Name, PeerURLs: strings.Split(o.member.PeerURLs, ","),
+		InitialCluster: o.member.Cluster, Token: o.token, SkipHashCheck: o.from.SkipHashCheck, MmapSize: o.mmapSize, Log: a.Logger(), Now: a.Now,
 	}
 	bump, err := o.parseBump()
 	if err != nil {
@@ -316,7 +293,7 @@ func (o *restoreOptions) options(a *app.App) (restore.Options, error) {
 	opts.Bump, opts.MoveAside, opts.CheckToken = bump, o.moveAside, true
 	opts.Compact, opts.DisableAuth = o.compact, o.disableAuth
 	if o.owner != "" {
-		opts.Owner, err = parseOwner(o.owner)
+		opts.Owner, err = restoreplan.ParseOwner(o.owner)
 		if err != nil {
 			return opts, cli.Usage(err)
 		}
@@ -325,13 +302,4 @@ func (o *restoreOptions) options(a *app.App) (restore.Options, error) {
 		return opts, cli.Usage(hint.With(err, "--name must be one of the names in --initial-cluster, with the same peer URLs"))
 	}
 	return opts, nil
-}
-
-// clusterOf returns the --initial-cluster value of a cluster with one member.
-func clusterOf(name, peers string) string {
-	var all []string
-	for url := range strings.SplitSeq(peers, ",") {
-		all = append(all, name+"="+url)
-	}
-	return strings.Join(all, ",")
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
-	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -22,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -70,23 +69,10 @@ func (f *Flags) resolve(ctx context.Context, a *app.App, text string, accepted s
 
 // explain adds the next step to an error that a local source has caused: its data directory, or the way to a rescue.
 func (f *Flags) explain(ctx context.Context, a *app.App, err error, from *sources.Source) error {
-	if dir := dataDirOf(from.Path); dir != "" && errors.Is(err, restore.ErrNoTrailer) {
+	if dir := restoreplan.DataDirOf(from.Path); dir != "" && errors.Is(err, restore.ErrNoTrailer) {
 		return hint.Replace(err, "this is the database of a data directory, and the WAL beside it may have later writes; restore the directory:%s", f.command(dir))
 	}
 	return damage.Explain(ctx, a, err, rescue.Source{Path: from.Path, WALDir: f.SourceWALDir})
-}
-
-// dataDirOf returns the data directory of a database file, or "" unless the file is in one that has its WAL.
-func dataDirOf(file string) string {
-	path := repository.Absolute(file)
-	dir := datadir.Dir{Member: filepath.Dir(filepath.Dir(path))}
-	if _, err := os.Stat(dir.WAL("")); err != nil || dir.Database() != path {
-		return ""
-	}
-	if parent := filepath.Dir(dir.Member); datadir.At(parent) == dir {
-		return parent
-	}
-	return dir.Member
 }
 
 // source is an opened SOURCE of a restore.
@@ -94,12 +80,12 @@ type source struct {
 	restore.Source
 	close    func() error
 	from     *sources.Source
-	pinned   *sources.Source     // still means the same snapshot later and on other machines
-	opened   *repository.Opened  // has only notes and a manifest if the source is read in place
-	signing  repository.Signing  // of a plain file
-	warnings []string            // found while the source was read
-	later    *repository.Omitted // what a change log has after the latest backup; nil for another source
-	reached  *reached            // nil outside a repository, and before settleBump
+	pinned   *sources.Source      // still means the same snapshot later and on other machines
+	opened   *repository.Opened   // has only notes and a manifest if the source is read in place
+	signing  repository.Signing   // of a plain file
+	warnings []string             // found while the source was read
+	later    *repository.Omitted  // what a change log has after the latest backup; nil for another source
+	reached  *restoreplan.Reached // nil outside a repository, and before settleBump
 
 	directory directoryState     // zero unless the source is a data directory
 	accepted  *acceptedDirectory // shared by all readings of a command
@@ -186,15 +172,12 @@ func (s *source) openPipe(ctx context.Context, name string) error {
 // accept compares the snapshot with its manifest, before it is restored.
 func (s *source) accept(c restore.Copied) error {
 	if s.opened.Manifest != nil && s.from.Kind == sources.File {
-		err := s.opened.Manifest.Describes(c)
-		if outdated := s.signing.Outdated(s.Name, c); err != nil && outdated != "" {
-			s.warnings = append(s.warnings, outdated)
-			s.opened.Manifest = nil
-			return nil
-		}
+		outdated, err := restoreplan.CheckFile(s.Name, s.opened.Manifest, s.signing, c)
 		if err != nil {
-			return hint.With(fmt.Errorf("%s: %w", s.Name, err),
-				"if another program has replaced the file, rename %s.json and retry; the restore then checks the SHA-256 in the file", s.Name)
+			return err
+		}
+		if outdated != "" {
+			s.warnings, s.opened.Manifest = append(s.warnings, outdated), nil
 		}
 	}
 	if s.opened.Manifest != nil && c.Report != nil {

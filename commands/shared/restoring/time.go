@@ -7,27 +7,15 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 )
 
-// dataTime is the period that the restored data is from. An edge is zero if it is unknown.
-type dataTime struct {
-	Earliest time.Time `json:"earliest,omitzero"`
-	Latest   time.Time `json:"latest,omitzero"`
-}
+// dataTime prints the period that the restored data is from.
+type dataTime restoreplan.Period
 
 // dataTime returns the time of the restored data, or nil if it is unknown. rewound means that the snapshot has later revisions.
 func (s *source) dataTime(rewound bool) *dataTime {
-	switch {
-	case !s.opened.After.IsZero():
-		return &dataTime{s.opened.After, s.opened.At}
-	case !s.opened.At.IsZero():
-		return &dataTime{s.opened.At, s.opened.At}
-	case s.opened.Manifest == nil || s.Changes != nil:
-		return nil
-	case rewound:
-		return &dataTime{Latest: s.opened.Manifest.CreatedAt}
-	}
-	return &dataTime{s.opened.Manifest.CreatedAt, s.opened.Manifest.CreatedAt}
+	return (*dataTime)(restoreplan.PeriodOf(s.opened, rewound))
 }
 
 // String returns one time, or both edges if they are in different seconds.
