@@ -89,3 +89,9 @@ func TestAzureWorksWhereS3Does(t *testing.T) {
 	do(0, "snapshot restore AZ/log/@end --data-dir DIR/data", "")
 	do(0, "db get DIR/data a", "archived")
 }
+
+func TestANameThatIsNotABackupInAzure(t *testing.T) {
+	t.Parallel()
+	s := azuretest.Start(t)
+	checkUnknownNames(t, "azblob://"+s.Container(t)+"/prod/", append(s.Environ(), "ETCDKIT_AZURE_ENDPOINT="+s.URL)...)
+}

@@ -106,7 +106,7 @@ its backups (--force overrides that).`,
 			if src.Backup != "" {
 				opts.Names = append(opts.Names, src.Backup)
 			}
-			return sources.StoreKind(repository.AdviseCluster(runSnapshotCopy(ctx, a, src.Store, dst, opts), src.Text))
+			return sources.StoreKind(repository.AdviseCluster(runSnapshotCopy(ctx, a, src, dst, opts), src.Text))
 		}),
 	}
 	from.BindS3(cmd, "")
@@ -119,7 +119,8 @@ its backups (--force overrides that).`,
 	return cmd
 }
 
-func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts snapshot.CopyOptions) error {
+func runSnapshotCopy(ctx context.Context, a *app.App, source *sources.Source, to store.Store, opts snapshot.CopyOptions) error {
+	from := source.Store
 	copied, err := snapshot.CopyBackups(ctx, from, to, opts)
 	if several, ok := errors.AsType[*repository.AmbiguousError](err); ok && several.Succession.Current() != "" {
 		opts.Cluster = several.Succession.Current()
@@ -128,10 +129,10 @@ func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts
 	if errors.Is(err, snapshot.ErrClearText) {
 		err = cli.Guard(hint.With(err, "backups are copied as they are stored; to get encrypted ones, save to the target with --encrypt-to, or name only encrypted backups\n%s", allowClearTextAdvice))
 	}
-	if err != nil && len(copied) == 0 {
-		return err
-	}
 	if len(copied) == 0 {
+		if err := source.ExplainEmpty(ctx, a, err); err != nil {
+			return err
+		}
 		a.Note("no backups in %s", from.URL())
 		noteForeign(ctx, a, from)
 	}

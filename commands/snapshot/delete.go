@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,7 +78,7 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *sources.RepoFlags, ar
 	case !opts.Whole && namesCluster:
 		return hint.Append(missing, "to delete all backups of this cluster, add --all")
 	case !opts.Whole && len(opts.Names) == 0:
-		return missing
+		return cmp.Or(source.ExplainEmpty(ctx, a, nil), missing)
 	}
 	if slices.Contains(opts.Names, sources.Latest) { // an ID means the same backup for every cluster
 		if err := limitDeletion(ctx, a, source.Store, source.Text, &opts.Cluster); err != nil {

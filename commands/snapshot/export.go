@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,10 +30,11 @@ func runExport(ctx context.Context, a *app.App, f *sources.RepoFlags, from *sour
 	if f.FlagSet.Changed("encrypt-to") {
 		return cli.Usagef("--encrypt-to requires a repository as TO: %s would be a plain snapshot", to.Text)
 	}
-	from, err = selectOneBackup(from, to, names, cluster)
+	one, err := selectOneBackup(from, to, names, cluster)
 	if err != nil {
-		return err
+		return cmp.Or(from.ExplainEmpty(ctx, a, nil), err)
 	}
+	from = one
 	src, err := f.Open(ctx, a, from, repository.OpenOptions{})
 	if err != nil {
 		return repository.AdviseCluster(err, from.Text)

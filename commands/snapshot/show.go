@@ -57,7 +57,7 @@ func runSnapshotShow(ctx context.Context, a *app.App, f *sources.RepoFlags, clus
 	return f.WithOneCluster(ctx, a, source.Text, &cluster, func() error {
 		b, all, err := repository.Choose(ctx, source.Store, repository.Choice{Cluster: cluster, Name: cmp.Or(name, sources.Latest)})
 		if err != nil {
-			return sources.StoreKind(err)
+			return sources.StoreKind(source.ExplainEmpty(ctx, a, err))
 		}
 		noteHistories(a, all, b)
 		paths, err := includedPaths(ctx, a, source, b)

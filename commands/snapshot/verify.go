@@ -149,11 +149,14 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 	if f.chain {
 		links, err := verify.Log(ctx, repo, f.cluster, opts)
 		meter.Done()
+		if err != nil {
+			err = source.ExplainEmpty(ctx, a, err)
+		}
 		return reportChain(a, links, err)
 	}
 	chosen, results, err := f.chooseAndVerify(ctx, a, repo, source.Text, names, opts)
 	if len(chosen) == 0 {
-		return err
+		return source.ExplainEmpty(ctx, a, err)
 	}
 	meter.Done()
 	if !f.all {

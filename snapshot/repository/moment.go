@@ -71,7 +71,7 @@ func (l *Listing) findRoute(ctx context.Context, c Choice, opts OpenOptions) (*r
 		return nil, err
 	}
 	if len(l.Logs) == 0 {
-		return r, r.findWithoutLog(q)
+		return r, r.findWithoutLog(ctx, q)
 	}
 	switch err := r.find(ctx, q, opts); {
 	case err != nil && opts.LogOptional && opts.RequiresLog():
@@ -101,10 +101,10 @@ func (r *route) readBases(ctx context.Context, l *Listing, c Choice, m Moment) (
 }
 
 // findWithoutLog finds a time in a repository that has only backups.
-func (r *route) findWithoutLog(q timeline.Query) error {
-	before, after, unchanged := r.view.Timeline.Between(q.Time, q.AnyQuorum)
+func (r *route) findWithoutLog(ctx context.Context, q timeline.Query) error {
+	before, _, unchanged := r.view.Timeline.Between(q.Time, q.AnyQuorum)
 	if !unchanged {
-		return r.refuseTimeWithoutLog(q.Time, before, after)
+		return r.refuseTimeWithoutLog(ctx, q)
 	}
 	r.Route, r.written.To = &timeline.Route{Target: &timeline.Target{Query: q, Revision: before.Latest}, Base: before}, q.Time
 	r.note("using backup %s: no key has changed between it and the next backup", ShortID(before.Name))

@@ -231,19 +231,6 @@ func (r *route) refuseEndWithoutLog() error {
 		r.location, hint.Command("etcdkit", "snapshot", "archive", r.location))
 }
 
-// refuseTimeWithoutLog names the backups around a time. Either can be nil.
-func (r *route) refuseTimeWithoutLog(at time.Time, before, after *timeline.Backup) error {
-	text := ""
-	for i, b := range []*timeline.Backup{before, after} {
-		if b != nil {
-			text += fmt.Sprintf("the %s that time is from %s, at revision %d:\n%s%s\n", [...]string{"last backup before", "first backup after"}[i],
-				formatSecond(b.Created), b.Latest, hint.Indent, r.location+ShortID(b.Name))
-		}
-	}
-	return hint.With(fmt.Errorf("find %s: %w", formatSecond(at), ErrNoLog), "%sto restore any time in future, archive the cluster:%s",
-		text, hint.Command("etcdkit", "snapshot", "archive", r.location))
-}
-
 // refuseOtherHistory returns the error for a base that the log contradicts.
 func (r *route) refuseOtherHistory(ctx context.Context, cause error) error {
 	advice := "the cluster was probably rolled back; restore this backup without the change log"

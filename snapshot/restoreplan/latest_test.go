@@ -36,7 +36,8 @@ func TestCheckLatest(t *testing.T) {
 		"a lost log": {nil, &repository.Omitted{Archived: 20, Revision: 10}, LatestError{LogIsLost: true}, "cannot be restored"},
 		"a log of another backup": {
 			nil, &repository.Omitted{Archived: 20, Revision: 15, Base: "base"},
-			LatestError{SearchLog: true, Newest: &repository.State{Cluster: "c", Name: "base", Revision: 15}}, "up to revision 15",
+			LatestError{SearchLog: true, Newest: &repository.State{Cluster: "c", Name: "base", Revision: 15}},
+			"up to revision 15",
 		},
 		"a loss without an earlier backup": {fakeLoss{}, nil, LatestError{}, "keys are gone"},
 		"a loss at an unknown revision":    {fakeLoss{before: open}, nil, LatestError{BeforeLoss: open, SearchLog: true}, "keys are gone"},

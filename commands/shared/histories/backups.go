@@ -1,6 +1,7 @@
 package histories
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func (r *Reader) readBackups(ctx context.Context) error {
 	usable := r.usable(found)
 	backups := withoutLogged(slices.Clone(usable), found.Windows)
 	if len(backups) == 0 {
-		return cli.CannotTell(fmt.Errorf("%s has no usable backups", r.Source.Location))
+		return cli.CannotTell(cmp.Or(r.Source.ExplainEmpty(ctx, r.App, nil), fmt.Errorf("%s has no usable backups", r.Source.Location)))
 	}
 	r.HasLog = len(found.Windows) > 0
 	found.Windows = r.windowsOf(found)

@@ -158,7 +158,8 @@ func (r *Reader) ReadTransactions(ctx context.Context, source string, filter cha
 		return nil, 0, cli.Usage(repository.AdviseCluster(err, source))
 	}
 	if len(found.Windows) == 0 {
-		return nil, 0, cli.CannotTell(hint.With(repository.ErrNoLog, "compare two backups instead:%s", hint.Command("etcdkit", "db", "diff", r.Source.Named("ID").String(), r.Source.Named(sources.Latest).String())))
+		noLog := r.Source.ExplainEmpty(ctx, r.App, repository.ErrNoLog)
+		return nil, 0, cli.CannotTell(hint.With(noLog, "compare two backups instead:%s", hint.Command("etcdkit", "db", "diff", r.Source.Named("ID").String(), r.Source.Named(sources.Latest).String())))
 	}
 	for _, w := range r.windowsOf(found) {
 		for _, gap := range sources.GapsOf(w) {

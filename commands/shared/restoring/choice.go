@@ -41,7 +41,7 @@ func (f *Flags) refuseToChoose(s *source) error {
 	default:
 		choices = append(choices, "for the newest state, with the change log:"+f.command(s.from.In(m.ClusterID).AtRevision(changelog.End).String()))
 	}
-	choices = append(choices, fmt.Sprintf("for only the latest backup (%s):%s", output.Time(m.CreatedAt), f.command(backupIn(s.from, m.ClusterID, m.Name))))
+	choices = append(choices, fmt.Sprintf("for only the latest backup (%s):%s", output.Time(m.CreatedAt), f.command(s.from.ByID(m.ClusterID, m.Name))))
 	return cli.Guard(hint.With(err, "%s", strings.Join(choices, "\n")))
 }
 
@@ -53,18 +53,9 @@ func (f *Flags) adviseRivals(err error, from *sources.Source) error {
 	}
 	var lines []string
 	for _, b := range []*repository.Backup{rivals.Latest, rivals.Other} {
-		lines = append(lines, "for backup "+b.Whence()+":"+f.command(backupIn(from, b.ClusterID, b.Name)))
+		lines = append(lines, "for backup "+b.Whence()+":"+f.command(from.ByID(b.ClusterID, b.Name)))
 	}
 	return cli.Guard(hint.With(rivals, "%s\n%s", strings.Join(lines, "\n"), rivals.Remedy()))
-}
-
-// backupIn names a backup by its ID, and by its cluster if the source has one.
-func backupIn(from *sources.Source, cluster, name string) string {
-	ref := from.Named(repository.ShortID(name))
-	if ref.Cluster != "" {
-		ref.Cluster = cluster
-	}
-	return ref.String()
 }
 
 // command returns the line of a hint that repeats the user's command with another source. The flags in replaced, as --NAME=VALUE
@@ -80,7 +71,7 @@ func (f *Flags) command(source string, replaced ...string) string {
 
 // commandFor is command for a backup, and for its change log if the state has a revision.
 func (f *Flags) commandFor(from *sources.Source, state *repository.State) string {
-	backup := backupIn(from, state.Cluster, state.Name)
+	backup := from.ByID(state.Cluster, state.Name)
 	if state.Revision == 0 {
 		return f.command(backup)
 	}

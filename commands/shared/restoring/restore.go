@@ -91,7 +91,9 @@ func NewCmd(a *app.App) *cobra.Command {
   etcdkit snapshot restore s3://backups/prod/latest --files-to /root/files
   etcdkit snapshot restore backup.db --data-dir /var/lib/etcd --dry-run \
     --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380`,
-		Args: func(cmd *cobra.Command, args []string) error { return cobra.ExactArgs(1)(cmd, joinBackup(args)) },
+		Args: func(cmd *cobra.Command, args []string) error {
+			return cobra.ExactArgs(1)(cmd, sources.JoinBackup(args))
+		},
 	}
 	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
 		o.flags = cmd.Flags()
@@ -103,21 +105,13 @@ func NewCmd(a *app.App) *cobra.Command {
 		if err := refuseEmpty(cmd.Flags()); err != nil {
 			return err
 		}
-		return runRestore(ctx, a, o, joinBackup(args)[0])
+		return runRestore(ctx, a, o, sources.JoinBackup(args)[0])
 	})
 	o.bind(cmd.Flags())
 	o.from.bind(cmd)
 	app.Must(cmd.MarkFlagDirname("data-dir"))
 	app.Must(cmd.MarkFlagDirname("wal-dir"))
 	return app.Formats(cmd, output.Standard()...)
-}
-
-// joinBackup converts REPO NAME, as other snapshot commands accept it, to REPO/NAME.
-func joinBackup(args []string) []string {
-	if len(args) == 2 && args[0] != "" && sources.IsBackup(args[1]) {
-		return []string{sources.Ref{Location: args[0], Backup: args[1]}.String()}
-	}
-	return args
 }
 
 func (o *restoreOptions) bind(fs *pflag.FlagSet) {

@@ -35,6 +35,9 @@ func (f *RepoFlags) Open(ctx context.Context, a *app.App, s *Source, opts reposi
 			"name the directory in etcd's --data-dir flag, or a file; to see if other tools have stored snapshots here, run:%s", hint.Command("etcdkit", "snapshot", "list", s.Text))
 	case s.Store != nil:
 		o, err = f.openBackup(ctx, a, s, opts)
+		if err != nil {
+			err = f.adviseTime(a, s, s.ExplainEmpty(ctx, a, err))
+		}
 	case s.Single != nil:
 		o, err = s.Single.Open(ctx, s.Path, opts)
 	default:

@@ -83,6 +83,14 @@ func IsBackup(word string) bool {
 	return repository.IsShortID(word) || (word != "" && parsePlace(word).Backup == word)
 }
 
+// JoinBackup converts REPO NAME, as other snapshot commands accept it, to REPO/NAME.
+func JoinBackup(args []string) []string {
+	if len(args) == 2 && args[0] != "" && IsBackup(args[1]) {
+		return []string{Ref{Location: args[0], Backup: args[1]}.String()}
+	}
+	return args
+}
+
 // Whole returns the repository or the cluster, without a backup or a moment.
 func (r Ref) Whole() Ref { return Ref{Location: r.Location, Cluster: r.Cluster} }
 
@@ -95,6 +103,14 @@ func (r Ref) In(cluster string) Ref {
 // Named selects a backup.
 func (r Ref) Named(backup string) Ref {
 	return Ref{Location: r.Location, Cluster: r.Cluster, Backup: backup}
+}
+
+// ByID returns the SOURCE that names a backup by its ID, and by its cluster if r has one.
+func (r Ref) ByID(cluster, name string) string {
+	if r.Cluster != "" {
+		r.Cluster = cluster
+	}
+	return r.Named(repository.ShortID(name)).String()
 }
 
 // At selects a moment.

@@ -26,6 +26,9 @@ type Source struct {
 	Repo   *Repo              // the settings of the source; nil for the live cluster
 	Store  store.Store        // of a repository, a backup or a moment
 	Single *repository.Single // of a file or an object
+
+	typed    string // as it is on the command line
+	accepted Kind   // by the command
 }
 
 // Select returns another backup or moment of the same repository.
@@ -68,6 +71,7 @@ func (f *RepoFlags) Resolve(ctx context.Context, a *app.App, text string, accept
 	if text == "" && accepted.Has(Live) {
 		return &Source{Kind: Live}, nil
 	}
+	typed := text
 	if accepted.Has(Backup) {
 		text, err = f.qualify(a, text)
 		if err != nil {
@@ -86,19 +90,27 @@ func (f *RepoFlags) Resolve(ctx context.Context, a *app.App, text string, accept
 	if err != nil {
 		return nil, err
 	}
-	return r.Resolve(ctx, a, text, accepted)
+	s, err = r.Resolve(ctx, a, text, accepted)
+	if s == nil {
+		return nil, err
+	}
+	s.typed = typed
+	return s, f.adviseRefusedTime(ctx, a, s, err)
 }
 
-// Resolve is [RepoFlags.Resolve] for a text that Locate has turned into r.
+// Resolve is [RepoFlags.Resolve] for a text that Locate has turned into r. If the kind of the source is refused,
+// it returns the source, too.
 func (r *Repo) Resolve(ctx context.Context, a *app.App, text string, accepted Kind) (*Source, error) {
 	s, err := classify(a, text, r.Path, accepted)
+	if s != nil {
+		s.Repo = r
+	}
 	if err != nil {
-		return nil, err
+		return s, err
 	}
 	if s.Kind.Has(DataDir|Pipe) && len(r.Trust) > 0 {
 		return nil, cli.Usagef("--trust applies only to backups: %s has no manifest to verify", text)
 	}
-	s.Repo = r
 	if err := r.askStore(ctx, a, s, accepted); err != nil {
 		return nil, err
 	}
@@ -126,7 +138,7 @@ func classify(a *app.App, text, located string, accepted Kind) (*Source, error) 
 	if stored.Cluster != ref.Cluster { // @NAME is the folder of one cluster
 		ref = stored
 	}
-	s := &Source{Ref: ref, Kind: ref.kind(), Text: text, Path: stored.Location}
+	s := &Source{Ref: ref, Kind: ref.kind(), Text: text, Path: stored.Location, accepted: accepted}
 	kind, missing := KindAt(located)
 	if kind == DataDir && !accepted.Has(DataDir) && (!accepted.Has(File) || HasClusterFolder(located)) {
 		kind = Repository // any folder can hold backups
@@ -138,7 +150,7 @@ func classify(a *app.App, text, located string, accepted Kind) (*Source, error) 
 	case invalid != nil && accepted.Has(Moment): // for other commands, it is the name of a folder
 		return nil, invalid
 	case s.Kind == Moment && !accepted.Has(Moment):
-		return nil, s.refuse(accepted)
+		return s, s.refuse(accepted)
 	case s.Backup == Latest && accepted.Has(Repository) && !accepted.Has(Backup):
 		s.Kind = Repository // latest is the newest of all
 	}
@@ -171,7 +183,6 @@ func (s *Source) checkFolder(a *app.App, folder string, accepted Kind) error {
 	if !accepted.Has(DataDir) && err != nil {
 		_, err = os.Stat(folder) // a REPO is shown with its slash
 	}
-	parent, last := filepath.Split(s.Text)
 	switch {
 	case err == nil && info != nil && !info.IsDir():
 		return hint.With(fmt.Errorf("%s is a file, not a repository", name), "if the command accepts a file, omit the slash")
@@ -179,8 +190,8 @@ func (s *Source) checkFolder(a *app.App, folder string, accepted Kind) error {
 		return nil
 	case MissingAtSign(a, folder) != "":
 		return hint.With(err, "%s", MissingAtSign(a, folder))
-	case s.Backup == "" && hint.Nearest(last, []string{Latest}) != "" && HasClusterFolder(filepath.Dir(name)):
-		return hint.With(fmt.Errorf("find backup %s: %w", last, repository.ErrNoBackup), "did you mean %slatest?", parent)
+	case s.lacksNameInFolder(name, err):
+		return s.refuseName(err)
 	}
 	return hint.With(err, "check the path, and that its disk is mounted; want %s", accepted&^Live)
 }
@@ -237,6 +248,9 @@ func (r *Repo) findID(ctx context.Context, a *app.App, s *Source) error {
 		l, err := repository.ReadListing(ctx, s.Store, s.Cluster)
 		if err == nil && len(l.Manifests) > 0 {
 			s.Backup, err = nameOfID(l, s.Backup)
+			if errors.Is(err, repository.ErrNoBackup) { // it may be meant as a revision or a date
+				return hint.Append(err, s.formsIn(s.Folder()))
+			}
 			return err
 		}
 	}
