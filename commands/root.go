@@ -90,11 +90,6 @@ func nativeProgram(a *app.App, line []string) program {
 	return program{newRoot(a, line), a.Report, false}
 }
 
-// newConfigCmd lets config validate check the jobs, without one family importing the other.
-func newConfigCmd(a *app.App) *cobra.Command {
-	return config.NewCmd(a, config.JobChecks{Jobs: job.Validate, Variables: job.CheckVariables})
-}
-
 // runWith runs a command line with settings that the caller has prepared.
 func runWith(ctx context.Context, a *app.App, line []string) int {
 	return nativeProgram(a, line).run(ctx, a.Env, line)
@@ -188,7 +183,7 @@ func branches(a *app.App) []app.Branch {
 		{"secrets", nextstep.Local, secrets.NewCmd},
 		{"kube", nextstep.Cluster, kube.NewCmd},
 		{"playground", nextstep.Local, playground.NewCmd},
-		{"config", nextstep.Configuration, newConfigCmd},
+		{"config", nextstep.Configuration, config.NewCmd},
 	} {
 		all = append(all, app.Branch{Name: c.name, Build: func() *cobra.Command { return nextstep.Declare(c.reach, c.build(a)) }})
 	}

@@ -22,7 +22,7 @@ import (
 )
 
 // NewCmd returns the group of config commands.
-func NewCmd(a *app.App, jobs JobChecks) *cobra.Command {
+func NewCmd(a *app.App) *cobra.Command {
 	subs := []*cobra.Command{
 		newConfigViewCmd(a), newConfigContextsCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a),
 		newConfigRenameContextCmd(a), newConfigDeleteContextCmd(a),
@@ -36,7 +36,7 @@ func NewCmd(a *app.App, jobs JobChecks) *cobra.Command {
 		}
 	}
 	return a.Group("config", "Manage contexts and repositories, and check the configuration",
-		append(subs, newConfigCurrentContextCmd(a), newConfigValidateCmd(a, jobs), newConfigExampleCmd(a))...)
+		append(subs, newConfigCurrentContextCmd(a), newConfigValidateCmd(a), newConfigExampleCmd(a))...)
 }
 
 // noteOtherFile names root's second configuration file if jobs depend on one of the two. A password that is changed

@@ -52,7 +52,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 				return cli.Usage(hint.With(fmt.Errorf("missing URL: repository @%s does not exist yet", name), "%s",
 					sources.UnknownRepositoryHint(a, slices.Sorted(maps.Keys(a.Global.File.Repositories)), name)))
 			}
-			changes, err := f.Storable(a, sources.FromFlag, unset)
+			changes, err := f.Storable(a, settings.FromFlag, unset)
 			if err == nil && len(args) == 2 {
 				changes.URL, err = sources.StorableURL(a, args[1])
 				err = cmp.Or(err, f.RefuseLocalTarget(args[1]))

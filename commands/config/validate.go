@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -22,13 +23,7 @@ import (
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
-// JobChecks are what the commands for jobs know about the files beside a configuration file.
-type JobChecks struct {
-	Jobs      func(a *app.App, path, configFile string) (jobs int, warnings []error, err error)
-	Variables func(ctx context.Context, a *app.App, configFile string) error
-}
-
-func newConfigValidateCmd(a *app.App, jobs JobChecks) *cobra.Command {
+func newConfigValidateCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgFile),
 		Use:         "validate [FILE]",
@@ -44,7 +39,7 @@ Exit codes: 0 valid; 2 invalid or missing.`,
 		Example: "  etcdkit config validate /etc/etcdkit/config.yaml\n  etcdkit config validate new-jobs.yaml",
 		Args:    app.Named(cobra.MaximumNArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
-			v, err := validate(ctx, a, jobs, args)
+			v, err := validate(ctx, a, args)
 			if err != nil {
 				return err
 			}
@@ -64,7 +59,7 @@ type validation struct {
 	content string // what the files have, in words
 }
 
-func validate(ctx context.Context, a *app.App, jobs JobChecks, args []string) (validation, error) {
+func validate(ctx context.Context, a *app.App, args []string) (validation, error) {
 	v := validation{OK: true, Valid: true, File: a.Global.File.Path, Warnings: []string{}}
 	if len(args) == 1 {
 		v.File = args[0]
@@ -77,7 +72,7 @@ func validate(ctx context.Context, a *app.App, jobs JobChecks, args []string) (v
 		if _, err := os.Stat(beside); err != nil || a.Global.ConfigFile != "" {
 			beside = cmp.Or(a.Global.File.Path, beside)
 		}
-		count, warnings, err := jobs.Jobs(a, v.File, beside)
+		count, warnings, err := jobdir.Of(a, beside).Validate(v.File)
 		v.warn(a, warnings...)
 		v.JobsFile, v.content = v.File, output.Count(count, "job")
 		return v, cli.Usage(err)
@@ -85,14 +80,14 @@ func validate(ctx context.Context, a *app.App, jobs JobChecks, args []string) (v
 	if err := v.addConfig(a); err != nil {
 		return v, err
 	}
-	if leak := jobs.Variables(ctx, a, v.File); leak != nil {
+	if leak := jobdir.Of(a, v.File).CheckVariables(ctx); leak != nil {
 		v.warn(a, leak)
 	}
 	if filepath.Base(v.File) != scheduler.ConfigFile && v.File != a.Global.File.Path { // a draft, for which no job is meant yet
 		return v, nil
 	}
 	path := filepath.Join(filepath.Dir(v.File), scheduler.JobsFile)
-	count, warnings, err := jobs.Jobs(a, path, v.File)
+	count, warnings, err := jobdir.Of(a, v.File).Validate(path)
 	v.warn(a, warnings...)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) { // it is root's, and the result does not name it
 		return v, nil

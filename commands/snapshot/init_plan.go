@@ -147,7 +147,7 @@ func (s *setup) planRepository(args []string) error {
 			return err
 		}
 	}
-	given, err := s.flags.Storable(s.a, sources.FromVariable, nil) // the job does not have the variables of this shell
+	given, err := s.flags.Storable(s.a, settings.FromVariable, nil) // the job does not have the variables of this shell
 	if err == nil && len(args) > 0 && args[0] != mainRepository {
 		given.URL, err = sources.StorableURL(s.a, args[0])
 	}

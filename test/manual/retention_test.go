@@ -88,9 +88,9 @@ func policiesIn(text string) (all [][][2]string) {
 // keptOfADay returns how many of the last 24 hourly backups a policy keeps.
 func keptOfADay(t *testing.T, rules [][2]string) (kept int) {
 	t.Helper()
-	given := sources.Given{Settings: map[string]sources.Setting{}}
+	given := sources.Given{Settings: settings.Layer{}}
 	for _, r := range rules {
-		given.Settings[r[0]] = sources.Setting{FileSetting: settings.FileSetting{Values: []string{r[1]}}, Origin: sources.FromFlag}
+		given.Settings[r[0]] = settings.Value{FileSetting: settings.FileSetting{Values: []string{r[1]}}, Origin: settings.Origin{Source: settings.FromFlag}}
 	}
 	repo, err := sources.Merge(given, sources.Configuration{}, "backups/")
 	if err != nil {

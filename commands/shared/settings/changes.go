@@ -80,7 +80,7 @@ func (f *Flags) addDiscovered(changes Context) error {
 // storable returns the value of a flag in a form that works in every folder and contains no
 // secret.
 func (f *Flags) storable(name string) (s FileSetting, err error) {
-	s = valueOf(f.filled.Lookup(name))
+	s = ValueOf(f.filled.Lookup(name))
 	if isClusterSetting(name) && !f.Typed(name) {
 		s = f.setting(name)
 	}

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -71,8 +72,8 @@ func loginSettings() []string { return []string{"user", "password", "password-fi
 
 func isClusterSetting(flag string) bool { return slices.Contains(clusterSettings(), flag) }
 
-// parseInto sets one of the fields. Those with secrets are strings, so no error contains a secret.
-func parseInto(field any, value FileSetting) (err error) {
+// ParseInto sets a field of a connection or a repository. Those with secrets are strings, so no error contains a secret.
+func ParseInto(field any, value FileSetting) (err error) {
 	if list, ok := field.(*[]string); ok {
 		*list, err = value.items()
 		return err
@@ -93,6 +94,10 @@ func parseInto(field any, value FileSetting) (err error) {
 		var number int64
 		number, err = strconv.ParseInt(withoutLeadingZeros(text), 0, strconv.IntSize)
 		*field, kind = int(number), "int"
+	case interface{ Set(string) error }:
+		err = field.Set(text)
+	default:
+		return errors.New("unknown setting")
 	}
 	if err != nil {
 		return fmt.Errorf("invalid value %q: %w", text, explainValue(kind, err))
@@ -125,7 +130,7 @@ func (c *ConnectionSettings) ReachedContext() string {
 
 // ContextInUse returns the name of the context from which the endpoints come, or "".
 func (c *ConnectionSettings) ContextInUse() string {
-	if c.addressOrigin().Source != FromContext {
+	if c.addressOrigin().Source != FromFile {
 		return ""
 	}
 	return c.context

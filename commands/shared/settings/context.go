@@ -24,7 +24,7 @@ func (f *File) checkContext(name string, settings Context) error {
 			return hint.With(withLine(value.Line, fmt.Errorf("context %s: unknown setting %q", name, key)), "%s", hint.Suggestion(key, names,
 				"settings have the names of the connection flags: endpoints, cacert, cert, key, user, password-file"))
 		}
-		if err := parseInto(fields[key], value); err != nil {
+		if err := ParseInto(fields[key], value); err != nil {
 			return withLine(value.Line, fmt.Errorf("context %s: %s: %w", name, key, err))
 		}
 		if holdsPassword(key, value) {

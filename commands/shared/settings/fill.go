@@ -88,10 +88,10 @@ func (f *Flags) readFlags(fs *pflag.FlagSet, env *cli.Env) (in Inputs, err error
 			return
 		}
 		if origin := f.flagOrigins[flag.Name]; origin.Source == FromFlag {
-			in.Typed[flag.Name] = Value{valueOf(flag), origin}
+			in.Typed[flag.Name] = Value{ValueOf(flag), origin}
 		}
-		if variable, value := variableOf(flag.Name, env); variable != "" {
-			in.Variables[flag.Name] = Value{FileSetting{Values: []string{value}}, Origin{FromVariable, variable}}
+		if value := VariableValue(flag.Name, env); value.Values != nil {
+			in.Variables[flag.Name] = value
 		}
 	})
 	return in, err
@@ -117,10 +117,13 @@ func errVariable(variable, flag string, err error) error {
 	return hint.With(fmt.Errorf("variable %s: %w", variable, err), "valid values are those of --%s", flag)
 }
 
-// valueOf returns the value of a flag.
-func valueOf(flag *pflag.Flag) FileSetting {
-	if list, ok := flag.Value.(pflag.SliceValue); ok {
-		return FileSetting{Values: list.GetSlice(), List: true}
+// ValueOf returns the value of a flag as a setting.
+func ValueOf(flag *pflag.Flag) FileSetting {
+	switch value := flag.Value.(type) {
+	case pflag.SliceValue:
+		return FileSetting{Values: slices.Clone(value.GetSlice()), List: true}
+	case interface{ Exact() string }: // its String is rounded
+		return FileSetting{Values: []string{value.Exact()}}
 	}
 	return FileSetting{Values: []string{flag.Value.String()}}
 }
@@ -231,8 +234,11 @@ func isReference(value string) bool {
 	return value == "none" || strings.HasPrefix(value, "env:") || strings.HasPrefix(value, "file:")
 }
 
-// VariableValue returns the value that a variable gives to a flag, or "".
-func VariableValue(flag string, env *cli.Env) string {
-	_, value := variableOf(flag, env)
-	return value
+// VariableValue returns the value that a variable gives to a flag, or the zero Value.
+func VariableValue(flag string, env *cli.Env) Value {
+	variable, value := variableOf(flag, env)
+	if variable == "" {
+		return Value{}
+	}
+	return Value{FileSetting{Values: []string{value}}, Origin{FromVariable, variable}}
 }

@@ -30,5 +30,5 @@ func (f *Flags) inherited(name string) (value FileSetting, ok bool) {
 	}, name) {
 		return value, false
 	}
-	return valueOf(f.outer.filled.Lookup(name)), true
+	return ValueOf(f.outer.filled.Lookup(name)), true
 }

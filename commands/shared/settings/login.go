@@ -67,7 +67,7 @@ func (l Layer) isComplete() bool {
 func (m *merge) readSecrets(l Layer, names ...string) error {
 	for _, name := range names {
 		value := l[name]
-		if value.Origin.Source != FromContext || !m.context.has(name) || !refersElsewhere(m.context[name].FileSetting) {
+		if value.Origin.Source != FromFile || !m.context.has(name) || !refersElsewhere(m.context[name].FileSetting) {
 			continue
 		}
 		secret, err := m.ReadSecret(m.name, name)

@@ -111,7 +111,7 @@ func settingsOf(layers ...Layer) (ConnectionSettings, error) {
 		if fields[name] == nil {
 			continue
 		}
-		if err := parseInto(fields[name], value.FileSetting); err != nil { // typed values and the file are checked already
+		if err := ParseInto(fields[name], value.FileSetting); err != nil { // typed values and the file are checked already
 			return c, errVariable(value.Origin.Variable, name, err)
 		}
 		c.origins[name] = value.Origin
@@ -133,7 +133,7 @@ func (m *merge) selectContext() (err error) {
 	}
 	context := Layer{}
 	for name, setting := range settings {
-		context[name] = Value{setting, Origin{Source: FromContext}}
+		context[name] = Value{setting, Origin{Source: FromFile}}
 	}
 	if !m.IgnoreContext {
 		m.context = context

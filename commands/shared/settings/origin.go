@@ -3,12 +3,12 @@ package settings
 // A Source is a kind of place from which settings come.
 type Source byte
 
-// The sources of a setting.
+// The sources of a setting, in rising order of precedence.
 const (
 	FromDefault Source = iota
-	FromFlag
+	FromFile           // a context or a repository of the configuration file
 	FromVariable
-	FromContext
+	FromFlag
 )
 
 // An Origin says where the value of a setting came from.
@@ -19,7 +19,7 @@ type Origin struct {
 
 // String returns the origin as config view shows it.
 func (o Origin) String() string {
-	return [...]string{FromDefault: "default", FromFlag: "flag", FromVariable: "variable " + o.Variable, FromContext: "configuration file"}[o.Source]
+	return [...]string{FromDefault: "default", FromFlag: "flag", FromVariable: "variable " + o.Variable, FromFile: "configuration file"}[o.Source]
 }
 
 // Origin returns where the value of a flag came from. Call Fill first.

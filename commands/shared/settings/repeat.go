@@ -54,7 +54,7 @@ const ImpliedContext = "--context"
 
 // hasSettingOfContext reports whether the context gives a part of the cluster or of the login.
 func (c *ConnectionSettings) hasSettingOfContext() bool {
-	return slices.ContainsFunc(clusterSettings(), func(name string) bool { return c.origins[name].Source == FromContext })
+	return slices.ContainsFunc(clusterSettings(), func(name string) bool { return c.origins[name].Source == FromFile })
 }
 
 // BucketArgs returns the arguments with which another command reaches the same S3 service. It returns

@@ -9,36 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/pflag"
-
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // RepositorySettings returns the sorted flags that a repository can store.
 func RepositorySettings() []string { return slices.Sorted(maps.Values(repositoryFlags())) }
-
-// ValueOf returns the value of a flag as a setting.
-func ValueOf(flag *pflag.Flag) FileSetting {
-	switch value := flag.Value.(type) {
-	case pflag.SliceValue:
-		return FileSetting{Values: slices.Clone(value.GetSlice()), List: true}
-	case interface{ Exact() string }: // its String is rounded
-		return FileSetting{Values: []string{value.Exact()}}
-	}
-	return FileSetting{Values: []string{flag.Value.String()}}
-}
-
-// Items returns the items of a list, which may also be written with commas.
-func (s FileSetting) Items() ([]string, error) {
-	if s.List {
-		return s.Values, nil
-	}
-	items := splitList(s.Values[0])
-	if slices.Contains(items, "") {
-		return nil, errors.New("the list contains an empty item")
-	}
-	return items, nil
-}
 
 // RepositoryChanges returns given settings in the form in which a repository stores them. Those in unset have no values.
 func RepositoryChanges(given map[string]FileSetting, unset []string) (map[string]FileSetting, error) {

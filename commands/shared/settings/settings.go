@@ -29,7 +29,7 @@ func (f *Flags) Settings(fs *pflag.FlagSet) []Setting {
 		all = append(all, Setting{Name: flag.Name, Value: redactValue(flag.Name, value), Source: f.Origin(flag.Name).String()})
 	})
 	if namespace := f.File.Contexts[f.SelectedContext()].Namespace(); namespace != "" {
-		all = append(all, Setting{Name: NamespaceSetting, Value: namespace, Source: Origin{Source: FromContext}.String()})
+		all = append(all, Setting{Name: NamespaceSetting, Value: namespace, Source: Origin{Source: FromFile}.String()})
 	}
 	slices.SortStableFunc(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
 	return all

@@ -73,7 +73,7 @@ func (r *Repo) inherit(c Configuration) error {
 		}
 		if flag == "identity" && !slices.ContainsFunc(r.Identity, func(path string) bool { return !c.IsMissing(path) }) {
 			r.note("the secret key of @%s is not on this machine: %s", name, strings.Join(r.Identity, ", ")) // a node that only saves does not keep it
-			r.Identity, r.Settings[flag] = nil, Setting{}
+			r.Identity, r.Settings[flag] = nil, settings.Value{}
 			continue
 		}
 		taken = append(taken, flag)
@@ -135,7 +135,7 @@ func (r *Repo) canSignAs(c Configuration, stored settings.Repository) bool {
 
 // given returns the value that a flag or any variable gives to a setting for access, or "".
 func (r *Repo) given(env *cli.Env, stored settings.Repository, flag string) string {
-	if s := r.Settings[flag]; s.Origin > FromFile {
+	if s := r.Settings[flag]; s.Origin.Source > settings.FromFile {
 		return strings.Join(s.Values, ",")
 	}
 	return settings.StoreVariable(env, stored.URL, flag)
@@ -155,7 +155,7 @@ func (r *Repo) otherPlace(env *cli.Env, stored settings.Repository) string {
 			continue
 		}
 		given, own := r.given(env, stored, flag), strings.Join(stored.Settings[flag].Values, ",")
-		if own == "" && r.Settings[flag].Origin != FromFlag {
+		if own == "" && r.Settings[flag].Origin.Source != settings.FromFlag {
 			continue
 		}
 		own = cmp.Or(own, settings.StoreVariable(env, stored.URL, flag))

@@ -40,7 +40,7 @@ func (f *RepoFlags) RefuseLocalTarget(text string) error {
 func (f *RepoFlags) RefuseMisplacedEndpoint(env *cli.Env, from, to string) error {
 	flag := settings.EndpointFlag(to)
 	isMisplaced := flag != settings.EndpointFlag(from) && f.FlagSet.Changed(flag)
-	if !isMisplaced || f.given(env).Settings[flag].Origin != FromDefault || settings.StoreVariable(env, to, flag) != "" {
+	if !isMisplaced || f.given(env).Settings[flag].Origin.Source != settings.FromDefault || settings.StoreVariable(env, to, flag) != "" {
 		return nil
 	}
 	return cli.Usage(hint.With(fmt.Errorf("--%s applies to FROM, which is another kind of store", flag), "for TO, use --%s%s", f.prefix, flag))

@@ -15,23 +15,6 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// Origin says where a setting of a repository comes from.
-type Origin int
-
-// The origins, in rising order of precedence.
-const (
-	FromDefault Origin = iota
-	FromFile
-	FromVariable
-	FromFlag
-)
-
-// Setting is the value of one setting of a repository, as text.
-type Setting struct {
-	settings.FileSetting
-	Origin Origin
-}
-
 // StoredRules says when a command uses the retention rules of a configured repository.
 type StoredRules int
 
@@ -45,7 +28,7 @@ const (
 // Given is what the command line and the variables say about a repository.
 type Given struct {
 	// Settings has each setting that the command uses, by the name of its flag. The others are not even read from the file.
-	Settings map[string]Setting
+	Settings settings.Layer
 	Rules    StoredRules
 	Deletes  bool // the command deletes backups even without rules
 }
@@ -53,11 +36,11 @@ type Given struct {
 // Repo is a location with the settings that apply to it.
 type Repo struct {
 	Options
-	Path     string             // as it was typed, with the URL in place of @NAME
-	Settings map[string]Setting // the texts of Options, with their origins
-	Name     string             // of the configured repository at Path, or ""
-	IsNamed  bool               // the user has written @NAME
-	Remarks  []Remark           // about the settings that a path or a URL has got
+	Path     string         // as it was typed, with the URL in place of @NAME
+	Settings settings.Layer // the texts of Options, with their origins
+	Name     string         // of the configured repository at Path, or ""
+	IsNamed  bool           // the user has written @NAME
+	Remarks  []Remark       // about the settings that a path or a URL has got
 
 	deletes bool
 	prefix  string               // of the flags
@@ -130,7 +113,9 @@ func (r *Repo) uses(flag string) bool {
 }
 
 // lacks reports whether the command uses a setting that has no value yet.
-func (r *Repo) lacks(flag string) bool { return r.uses(flag) && r.Settings[flag].Origin == FromDefault }
+func (r *Repo) lacks(flag string) bool {
+	return r.uses(flag) && r.Settings[flag].Origin.Source == settings.FromDefault
+}
 
 // take sets a setting to its value in a configured repository.
 func (r *Repo) take(file *settings.File, name, flag string) error {
@@ -138,7 +123,7 @@ func (r *Repo) take(file *settings.File, name, flag string) error {
 	if err := r.set(flag, value); err != nil {
 		return badRepositorySetting(file, name, flag, err)
 	}
-	r.Settings[flag] = Setting{value, FromFile}
+	r.Settings[flag] = settings.Value{FileSetting: value, Origin: settings.Origin{Source: settings.FromFile}}
 	if _, isDuration := r.fields()[flag].(*keepDuration); isDuration && guessOf(value.Values[0]) != "" {
 		r.warn("--%s %s", flag, guessOf(value.Values[0]))
 	}
@@ -156,7 +141,7 @@ func (r *Repo) warn(format string, args ...any) {
 // storedArguments returns the flags that repeat a setting from the file, or nil if it has another origin.
 func (r *Repo) storedArguments(flag string) []string {
 	s := r.Settings[flag]
-	if s.Origin != FromFile {
+	if s.Origin.Source != settings.FromFile {
 		return nil
 	}
 	switch field := r.fields()[flag].(type) {

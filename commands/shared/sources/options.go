@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/flagvalue"
@@ -54,45 +52,7 @@ func (o *Options) set(name string, value settings.FileSetting) error {
 	if err := settings.RefuseKey(strings.Join(value.Values, ",")); err != nil {
 		return err
 	}
-	field := o.fields()[name]
-	if list, isList := field.(*[]string); isList {
-		items, err := value.Items()
-		*list = items
-		return err
-	}
-	if value.List {
-		return errors.New("want one value, got a list")
-	}
-	if err := parse(field, value.Values[0]); err != nil {
-		return fmt.Errorf("invalid value %q: %w", value.Values[0], err)
-	}
-	return nil
-}
-
-// parse writes a value to a field of Options.
-func parse(field any, text string) (err error) {
-	var want string
-	switch field := field.(type) {
-	case *string:
-		*field = text
-	case *bool:
-		want = "true or false"
-		*field, err = strconv.ParseBool(text)
-	case *int:
-		want = "a whole number"
-		*field, err = strconv.Atoi(text)
-	case *time.Duration:
-		want = "a number with the unit ms, s, m or h, such as 30s"
-		*field, err = time.ParseDuration(text)
-	case interface{ Set(string) error }:
-		return field.Set(text)
-	default:
-		return errors.New("no repository has this setting")
-	}
-	if err != nil {
-		return errors.New("want " + want)
-	}
-	return nil
+	return settings.ParseInto(o.fields()[name], value)
 }
 
 // CheckRepositories validates the settings of all configured repositories. Other

@@ -45,7 +45,7 @@ func (r *Repo) EffectiveFlags(a *app.App, fs *pflag.FlagSet, location string, wa
 		variable := settings.StoreVariable(a.Env, location, f.Name)
 		switch {
 		case !wanted(f.Name):
-		case r.Settings[f.Name].Origin == FromFile:
+		case r.Settings[f.Name].Origin.Source == settings.FromFile:
 			args = append(args, r.storedArguments(f.Name)...)
 		case f.Changed || f.Value.String() != f.DefValue:
 			args = append(args, settings.ArgumentsOf(f)...)

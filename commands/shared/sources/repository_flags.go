@@ -125,26 +125,22 @@ func (f *RepoFlags) BindSettings(cmd *cobra.Command) {
 
 // given reads the flags, which have got the values of their variables.
 func (f *RepoFlags) given(env *cli.Env) Given {
-	g := Given{Settings: map[string]Setting{}, Rules: f.Rules, Deletes: f.Deletes}
+	g := Given{Settings: settings.Layer{}, Rules: f.Rules, Deletes: f.Deletes}
 	for _, name := range f.used {
-		var s Setting
 		if f.FlagSet == nil || f.FlagSet.Lookup(f.prefix+name) == nil {
-			if value := settings.VariableValue(name, env); value != "" {
-				s = Setting{settings.FileSetting{Values: []string{value}}, FromVariable}
-			}
-			g.Settings[name] = s
+			g.Settings[name] = settings.VariableValue(name, env)
 			continue
 		}
-		flag := f.FlagSet.Lookup(f.prefix + name)
+		flag, value := f.FlagSet.Lookup(f.prefix+name), settings.Value{}
 		if flag.Value.String() != "" {
-			s.FileSetting = settings.ValueOf(flag)
+			value.FileSetting = settings.ValueOf(flag)
 		}
 		if flag.Changed {
-			s.Origin = FromFlag
+			value.Origin.Source = settings.FromFlag
 		} else if flag.Value.String() != flag.DefValue {
-			s.Origin = FromVariable
+			value.Origin.Source = settings.FromVariable
 		}
-		g.Settings[name] = s
+		g.Settings[name] = value
 	}
 	return g
 }
@@ -155,7 +151,7 @@ func (f *RepoFlags) Unconfigured(a *app.App, location string) (*Repo, error) {
 }
 
 // Storable checks the given settings, and returns them as a repository without a URL. from is the lowest origin that is stored.
-func (f *RepoFlags) Storable(a *app.App, from Origin, unset []string) (stored settings.Repository, err error) {
+func (f *RepoFlags) Storable(a *app.App, from settings.Source, unset []string) (stored settings.Repository, err error) {
 	r, err := f.Unconfigured(a, "")
 	if err != nil {
 		return stored, err
@@ -172,7 +168,7 @@ func (f *RepoFlags) Storable(a *app.App, from Origin, unset []string) (stored se
 	given := map[string]settings.FileSetting{}
 	for name, s := range r.Settings {
 		switch {
-		case s.Origin < from:
+		case s.Origin.Source < from:
 		case isKeepFlag(name) && (s.Values == nil || s.Values[0] == "0"):
 			given[name] = settings.FileSetting{}
 		case s.Values == nil:
