@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
@@ -94,4 +95,13 @@ func (s *source) storeFlags(a *app.App, o restoreOptions) []string {
 		return sources.GivenFlags(o.flags, func(flag string) bool { return flag == "config" || settings.IsStoreFlag(flag) })
 	}
 	return s.from.Repo.EffectiveFlags(a, o.flags, s.location(), settings.IsStoreFlag)
+}
+
+// connectionTo returns the flags with which a later command reaches restored members, and what the user must still add.
+func connectionTo(a *app.App, endpoints []string) (flags []string, addTLS string) {
+	flags = []string{"--endpoints", strings.Join(endpoints, ",")}
+	if name := a.Global.File.ContextWith(endpoints); name != "" {
+		return append(flags, "--context", name), ""
+	}
+	return flags, etcd.AddTLS(endpoints)
 }

@@ -198,7 +198,8 @@ func printPlan(w io.Writer, a *app.App, plan []PlanStep, files []string, dataDir
 	if brief {
 		fmt.Fprint(w, "# then start etcd on all nodes; each restore prints the command for its member\n\n")
 	}
-	fmt.Fprintf(w, "# finally, check the cluster%s\n%s %s\n", etcd.AddTLS(endpoints), check, hint.ShellLine("--endpoints", strings.Join(endpoints, ",")))
+	connection, addTLS := connectionTo(a, endpoints)
+	fmt.Fprintf(w, "# finally, check the cluster%s\n%s %s\n", addTLS, check, hint.ShellLine(connection...))
 }
 
 // filesOnNodes returns the local files and folders of the source, with absolute paths.

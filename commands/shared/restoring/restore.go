@@ -226,6 +226,7 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	v.node = a.Global.NodeAt(opts.DataDir)
 	v.pod = distro.PodOf(v.start.PeerURLs, a.Getenv)
 	v.alone = o.isAloneByDefault(&r.Report.State)
+	v.connection, v.addTLS = connectionTo(a, v.start.Endpoints())
 	v.Start, v.Files = v.start.Line(), files
 	v.backup, v.check = src.nextBackup(a, o), src.nextCheck(a, o, r)
 	v.DataTime, v.now = src.dataTime(v.NewestRevision > v.SourceRevision), a.Now()

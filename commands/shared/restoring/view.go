@@ -64,6 +64,8 @@ type restoredView struct {
 	node          distro.Node // if the data directory is that of its etcd
 	pod           *distro.Pod // if the member runs in a StatefulSet
 	start         etcd.Start
+	connection    []string // see connectionTo
+	addTLS        string
 	members       int      // of the new cluster
 	backup, check []string // see nextBackup and nextCheck
 	now           time.Time
@@ -179,7 +181,7 @@ func (v restoredView) nextSteps(w io.Writer) {
 		start = "If one member is what you want, start etcd "
 	}
 	start = strings.TrimSpace(start + strings.Join(v.BootsIn, " or "))
-	endpoints, tls := []string{"--endpoints", strings.Join(v.start.Endpoints(), ",")}, etcd.AddTLS(v.start.Endpoints())
+	endpoints, tls := v.connection, v.addTLS
 	switch {
 	case v.node.Advice.Start != "": // the node has the flags of etcd, and discovery finds the connection
 		step(start + ":")

@@ -91,3 +91,23 @@ func (c Context) endpoints() []string {
 	}
 	return setting.Values
 }
+
+// ContextWith returns the context that lists all these endpoints, or "". Of several, it prefers the current one.
+func (f *File) ContextWith(endpoints []string) string {
+	for _, name := range append([]string{f.Current}, slices.Sorted(maps.Keys(f.Contexts))...) {
+		own, err := settingsOf(f.Contexts[name].layer())
+		if err == nil && f.Contexts[name] != nil && own.lists(endpoints) {
+			return name
+		}
+	}
+	return ""
+}
+
+// layer returns the settings as an input of a merge.
+func (c Context) layer() Layer {
+	l := Layer{}
+	for name, setting := range c {
+		l[name] = Value{setting, Origin{Source: FromFile}}
+	}
+	return l
+}

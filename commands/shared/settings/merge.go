@@ -131,10 +131,7 @@ func (m *merge) selectContext() (err error) {
 	if settings == nil {
 		return err
 	}
-	context := Layer{}
-	for name, setting := range settings {
-		context[name] = Value{setting, Origin{Source: FromFile}}
-	}
+	context := settings.layer()
 	if !m.IgnoreContext {
 		m.context = context
 	}
