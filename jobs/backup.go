@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
@@ -14,10 +16,17 @@ import (
 // Backup is what snapshot init wants of a backup job. An empty field leaves its setting as it is.
 type Backup struct {
 	Repository string // as @NAME; only the job scheduler.Main has a default
-	Context    string // without it, the job has the cluster of its variables
 	PingURL    string
 	ChatURL    string            // of all jobs
 	Variables  map[string]string // that the job will have
+}
+
+// BackupName returns the name of the job that snapshot init installs for a repository.
+func BackupName(repository string) string {
+	if repository == scheduler.Repository {
+		return scheduler.Main
+	}
+	return scheduler.Main + "-" + regexp.MustCompile(`[^a-z0-9]+`).ReplaceAllString(strings.ToLower(repository), "-")
 }
 
 // HasAlerts reports whether a URL is given.
@@ -27,7 +36,7 @@ func (b Backup) HasAlerts() bool { return b.PingURL != "" || b.ChatURL != "" }
 // any setting except the schedule. A job that is not to be scheduled gets an entry only for its ping URL.
 func (in *Installation) SetBackup(b Backup) error {
 	values := jobfile.Values{jobfile.KeyKind: {string(scheduler.Backup)}}
-	for key, value := range map[string]string{jobfile.KeyRepository: b.Repository, "context": b.Context, jobfile.KeyPingURL: b.PingURL, jobfile.KeyChatURL: b.ChatURL} {
+	for key, value := range map[string]string{jobfile.KeyRepository: b.Repository, jobfile.KeyPingURL: b.PingURL, jobfile.KeyChatURL: b.ChatURL} {
 		if value != "" {
 			values[key] = []string{value}
 		}
@@ -75,7 +84,7 @@ func (in *Installation) refuseOverwriting() error {
 			"omit --chat-url, or change it first:%s", in.d.Command("set", "--chat-url", "URL")))
 	}
 	own, _ := file.Settings(in.name, nil, nil)
-	for _, key := range []string{jobfile.KeyKind, jobfile.KeyRepository, "context"} {
+	for _, key := range []string{jobfile.KeyKind, jobfile.KeyRepository} {
 		if differs(own, in.Changes, key) {
 			return refused(hint.With(fmt.Errorf("refusing to overwrite job %s in %s: its %s is %s", in.name, file.Path, key, own.First(key)),
 				"rename or remove that job, and repeat this command"))

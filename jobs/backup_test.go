@@ -19,10 +19,10 @@ func TestASecondBackupJobOverwritesNoOtherJob(t *testing.T) {
 	}
 	plan := func(name string) (*Installation, error) {
 		in := &Installation{Schedule: scheduler.Hourly, Changes: map[string][]string{}, d: d, name: name}
-		return in, in.SetBackup(Backup{Repository: "@lab", Context: "lab"})
+		return in, in.SetBackup(Backup{Repository: "@lab"})
 	}
 	in, err := plan("backup-lab")
-	if got := fmt.Sprint(in.Changes); err != nil || got != "map[context:[lab] kind:[backup] repository:[@lab] schedule:["+scheduler.Hourly.String()+"]]" {
+	if got := fmt.Sprint(in.Changes); err != nil || got != "map[kind:[backup] repository:[@lab] schedule:["+scheduler.Hourly.String()+"]]" {
 		t.Errorf("got %s, %v", got, err)
 	}
 	if _, err := plan("copy"); !errors.Is(err, ErrRefused) {

@@ -34,6 +34,9 @@ type Config struct {
 type Repository struct {
 	URL      string
 	Settings jobfile.Values // by flag
+	// KnowsCluster means that saves use Context, or without one the etcd of this machine, whatever the current context is.
+	KnowsCluster bool
+	Context      string
 	// IsAt reports whether a location names the repository. Only one of a Config has it.
 	IsAt func(location string) bool
 }

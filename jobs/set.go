@@ -199,6 +199,7 @@ func (in *Installation) complete(file *jobfile.File, s jobSettings) error {
 	}
 	var context string
 	switch {
+	case s.kind == scheduler.Backup && s.target().KnowsCluster:
 	case takesOver: // it has followed the current context so far
 		context = s.config.Current
 	case s.variables[scheduler.ConfigVariable] == "": // else snapshot init has chosen the etcd of this node

@@ -116,6 +116,9 @@ func (d Directory) defaultsFor(file *jobfile.File, s jobSettings) (defaults jobf
 	add(mainRepository+" in "+filepath.Base(d.Config), inheritedFromMain(s))
 	shared, _ := file.Shared() // resolve reports the mistake
 	add(sourceShared, shared)
+	if context := s.contextOfRepository(); context != "" {
+		add("repository in "+filepath.Base(d.Config), jobfile.Values{"context": {context}})
+	}
 	switch {
 	case s.kind == scheduler.Age:
 		if limit, source := d.ageLimit(file, s); limit != "" {
@@ -138,6 +141,32 @@ func (d Directory) defaultsFor(file *jobfile.File, s jobSettings) (defaults jobf
 		}
 	}
 	return defaults, nil
+}
+
+// contextOfRepository returns the cluster of the repository in which a job saves or deletes, if the job selects none, and
+// its variables select another one. s has only the job's own values.
+func (s jobSettings) contextOfRepository() string {
+	context := s.target().Context
+	if (s.kind != scheduler.Backup && s.kind != scheduler.Prune) || context == s.variables[scheduler.ContextVariable] || s.ownCluster() != "" {
+		return ""
+	}
+	return context
+}
+
+// target returns the configured repository that the job names, also by its path or URL.
+func (s jobSettings) target() (found Repository) {
+	if s.config == nil || strings.HasPrefix(s.repository(), "@") {
+		return s.configured()
+	}
+	for _, r := range s.config.Repositories {
+		if s.repository() != "" && r.IsAt(store.WithSlash(s.repository())) {
+			if found.URL != "" {
+				return Repository{}
+			}
+			found = r
+		}
+	}
+	return found
 }
 
 // ageLimit returns how old the backups of an age job may be, or "". The variable follows the schedule of the main job, so a
@@ -279,21 +308,29 @@ const localCluster = "the etcd of this machine"
 
 // cluster says what selects the cluster of the job. It is "" for the etcd that the job finds on this machine.
 func (s jobSettings) cluster() string {
-	shown := func(flag string, values ...string) string {
-		if flag == "endpoints" { // a mistyped one may contain a password
-			values = etcd.Shown(strings.Split(strings.Join(values, ","), ","))
-		}
-		return flag + " " + strings.Join(values, ",")
+	if own := s.ownCluster(); own != "" {
+		return own
 	}
-	for _, flag := range []string{"endpoints", "discovery-srv", "context", "discover"} {
-		if s.values[flag] != nil {
-			return shown(flag, s.values[flag]...)
-		}
-	}
-	for _, flag := range []string{"endpoints", "discovery-srv", "context", "discover"} {
+	return describeCluster(func(flag string) string {
 		suffix := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
-		if value := cmp.Or(s.variables["ETCDKIT_"+suffix], s.variables["ETCDCTL_"+suffix]); value != "" {
-			return shown(flag, value)
+		return cmp.Or(s.variables["ETCDKIT_"+suffix], s.variables["ETCDCTL_"+suffix])
+	})
+}
+
+// ownCluster is cluster without the variables.
+func (s jobSettings) ownCluster() string {
+	return describeCluster(func(flag string) string { return strings.Join(s.values[flag], ",") })
+}
+
+// describeCluster returns the first flag that selects a cluster and has a value, with that value.
+func describeCluster(valueOf func(flag string) string) string {
+	for _, flag := range []string{"endpoints", "discovery-srv", "context", "discover"} {
+		value := valueOf(flag)
+		if flag == "endpoints" && value != "" { // a mistyped one may contain a password
+			value = strings.Join(etcd.Shown(strings.Split(value, ",")), ",")
+		}
+		if value != "" {
+			return flag + " " + value
 		}
 	}
 	return ""

@@ -14,10 +14,13 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 const editExitCodes = `
@@ -168,13 +171,17 @@ func newConfigRenameContextCmd(a *app.App) *cobra.Command {
 		Annotations: app.ManagesContexts().Takes(app.ArgContext),
 		Use:         "rename-context NAME NEW_NAME",
 		Short:       "Rename a context",
-		Long:        "Renames a context in the configuration file. A selected context stays selected." + editExitCodes,
+		Long:        "Renames a context in the configuration file. A selected context stays selected,\nand the repositories and jobs that use it follow." + editExitCodes,
 		Example:     "  etcdkit config rename-context lab staging",
 		Args:        app.Named(cobra.ExactArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			file, _, err := editConfig(ctx, a, func(e *settings.Edit) error { return e.Rename(args[0], args[1]) })
 			if err != nil {
 				return err
+			}
+			if err := jobdir.Of(a, a.Global.File.Path).RenameContext(ctx, args[0], args[1]); err != nil {
+				return hint.With(fmt.Errorf("the context is renamed, but jobs may still have its old name: %w", err),
+					"write %s in %s and %s", args[1], scheduler.JobsFile, scheduler.VariablesFile)
 			}
 			r := contextEdit{File: file.Path, Context: args[1], Action: "renamed"}.result()
 			r.Simple = func(w io.Writer) { fmt.Fprintf(w, "renamed context %s to %s in %s\n", args[0], args[1], file.Path) }
@@ -189,11 +196,20 @@ func newConfigDeleteContextCmd(a *app.App) *cobra.Command {
 		Use:         "delete-context NAME",
 		Short:       "Remove a context from the configuration file",
 		Long: `Removes a context and its comments from the configuration file, and prints the
-settings that it had. The cluster and the certificate files are not changed.` + editExitCodes,
+settings that it had. The cluster and the certificate files are not changed.
+If a repository has the backups of this context, the command needs --force.
+
+Exit codes: 0 done; 1 the file could not be written; 2 wrong usage, or the
+configuration file is invalid; 5 a repository needs the context.`,
 		Example: "  etcdkit config delete-context lab",
 		Args:    app.Named(cobra.ExactArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			name, before := args[0], a.Global.File
+			if users := before.RepositoriesOf(name); len(users) > 0 && before.Contexts[name] != nil && !a.Global.Force {
+				return cli.Guard(hint.With(fmt.Errorf("refusing to delete context %s: every save to @%s would fail", name, users[0]),
+					"add --force if you will create the context again; to end these backups, first remove their job, if there is one, and the repository:%s%s",
+					jobdir.Of(a, before.Path).Command("remove", jobs.BackupName(users[0])), sources.ConfigCommand(a, "delete-repository", users[0])))
+			}
 			file, _, err := editConfig(ctx, a, func(e *settings.Edit) error { return e.Delete(name) })
 			if err != nil {
 				return err

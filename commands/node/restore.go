@@ -82,6 +82,7 @@ func newRestoreCmd(a *app.App) *cobra.Command {
 		if err := refuseRemote(a); err != nil {
 			return err
 		}
+		a.Global.ActsOnNode = true
 		if err := o.parseBump(); err != nil {
 			return err
 		}

@@ -29,13 +29,17 @@ type destination struct {
 	expectsNew   bool   // the user is setting the repository up
 }
 
+func destinationOf(typed string, repo store.Store) destination {
+	return destination{typed: typed, place: repository.PlaceOf(repo), server: store.Server(repo)}
+}
+
 // openDestination opens and checks a repository before the first write. It also completes opts for it.
 func (f *saveFlags) openDestination(ctx context.Context, a *app.App, located *sources.Repo, opts *snapshot.SaveOptions) (repo store.Store, d destination, err error) {
 	repo, err = located.OpenTarget(ctx, a)
 	if err != nil {
 		return nil, d, err
 	}
-	d = destination{typed: f.Target, place: repository.PlaceOf(repo), server: store.Server(repo)}
+	d = destinationOf(f.Target, repo)
 	d.expectsNew = f.FlagSet.Changed("no-create") && !f.noCreate
 	if l, _ := store.Parse(d.place); store.IsRemote(d.place) {
 		d.prepared = l.Prefix == ""
@@ -66,8 +70,9 @@ func (d destination) checkCreation(ctx context.Context, a *app.App, repo store.S
 		return hint.With(fmt.Errorf("no repository at %s", repo.URL()), "check the path, and that its disk is mounted; for the first backup, omit --no-create")
 	}
 	again := hint.Command("etcdkit", "snapshot", "save", d.typed, "--no-create=false")
-	if d.typed == mainRepository && jobs.TestedAt(jobdir.Machine(a), d.place) == repository.Encrypted {
-		again = hint.Command("etcdkit", "snapshot", "init")
+	name, isNamed := strings.CutPrefix(d.typed, "@")
+	if isNamed && a.Global.File.FileOfRepository(name, a.Env).IsOfJobs(name) && jobs.TestedAt(jobdir.Machine(a), d.place) == repository.Encrypted {
+		again = hint.Command(initCommand(name)...)
 	}
 	err := hint.With(fmt.Errorf("no repository at %s, although this machine has stored backups there", repo.URL()),
 		"check that its disk is mounted; until then, save to another directory\nif the backups cannot be recovered, create the repository again:%s", again)

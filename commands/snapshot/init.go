@@ -1,22 +1,15 @@
 package snapshot
 
 import (
-	"bytes"
 	"context"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/jobs/scheduler"
-	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 const initHelp = `Sets up encrypted backups to URL: a directory, s3://BUCKET/PREFIX/ or
@@ -29,13 +22,13 @@ It can be repeated, then also without URL. If nothing has changed, it verifies
 the last backup of this machine again, and takes none. No retention rule counts
 the backup of a repetition or of a test run.
 
-On a machine that is set up, --schedule changes or disables the job. Its name
-is backup: job list shows it, and job set changes its other settings.
+On a machine that is set up, --schedule changes or disables the job backup.
+--context NAME of another cluster adds @NAME and the job backup-NAME, with the
+key and the store's credentials of @main; with --endpoints, it adds the context.
 
 The key, the repository @main, the connection, and the store's variables in this
 shell, such as AWS_SECRET_ACCESS_KEY, go to /etc/etcdkit. For another user than
 root, they go to ~/.config/etcdkit, and with --config to the directory of that file.
-Each directory has a job of its own, so a second cluster needs a second directory.
 
 The defaults are --compress zstd, --node-files on a node, and for a repository
 without backups --keep-within 24h --keep-hourly 48 --keep-daily 14
@@ -47,9 +40,6 @@ backup is verified without a drill.
 Exit codes: 0 set up; 1 a step failed; 2 wrong usage or configuration; 3 the
 store lacks a permission, or the backup is damaged; 4 no quorum, or the drill
 has no result; 5 another setting, key or job exists.`
-
-// mainRepository is the repository that snapshot init sets up.
-const mainRepository = "@" + scheduler.Repository
 
 type initFlags struct {
 	sources.RepoFlags
@@ -74,19 +64,21 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 		Long:  initHelp,
 		Example: "  etcdkit snapshot init s3://backups/etcd/ --schedule hourly\n" +
 			"  etcdkit snapshot init /var/backups/etcd/ --schedule daily --dry-run\n" +
+			"  etcdkit snapshot init s3://backups/lab/ --context lab --schedule hourly\n" +
 			"  etcdkit snapshot init --schedule 6h",
 		Args: app.Named(cobra.MaximumNArgs(1)),
-		RunE: a.Run(func(ctx context.Context, args []string) error {
-			s, err := planSetup(ctx, a, f, args)
-			if err == nil && !f.dryRun {
-				err = s.apply(ctx)
-			}
-			if err != nil {
-				return err
-			}
-			return a.Print(s.result())
-		}),
 	}
+	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
+		s := &initRun{a: a, cmd: cmd, flags: f}
+		err := s.decide(ctx, args)
+		if err == nil && !f.dryRun {
+			err = s.apply(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		return a.Print(s.result())
+	})
 	f.BindSettings(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', or off")
@@ -100,7 +92,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 }
 
 // apply writes the settings, proves them, and then schedules the job.
-func (s *setup) apply(ctx context.Context) error {
+func (s *initRun) apply(ctx context.Context) error {
 	if s.keepsSettings { // a job must end even if the cluster or the store is gone
 		if s.job.wanted.HasAlerts() { // their URLs may be in new variables
 			if err := s.variables.Write(); err != nil {
@@ -109,81 +101,36 @@ func (s *setup) apply(ctx context.Context) error {
 		}
 		return s.applyJob(ctx)
 	}
-	if err := s.checkStore(ctx); err != nil {
+	if err := s.report(s.plan.Prepare(ctx, s.a.Now)); err != nil { // first, so that no setting names a key that does not exist
 		return err
 	}
-	if err := s.claimKey(ctx); err != nil {
+	file, err := s.write(ctx)
+	if err != nil {
 		return err
 	}
-	if err := s.write(ctx); err != nil { // a key may exist now, so its claim stays
-		return err
-	}
-	if err := s.saveAndDrill(ctx); err != nil {
+	if err := s.asJob(ctx, file, s.saveAndDrill); err != nil {
 		return hint.Append(err, s.adviseRepeating())
 	}
 	return s.applyJob(ctx)
 }
 
-func (s *setup) adviseRepeating() string {
+func (s *initRun) adviseRepeating() string {
 	return "the settings stay in " + s.folder + ", but this run has scheduled nothing; repeat it when the cause is gone"
 }
 
-// write stores the key first, so that no setting names a key that does not exist.
-func (s *setup) write(ctx context.Context) error {
+// write stores the variables and the settings, and returns the new configuration file.
+func (s *initRun) write(ctx context.Context) (*settings.File, error) {
 	if err := os.MkdirAll(s.folder, 0o700); err != nil {
-		return err
-	}
-	if s.createsKey {
-		recipient, err := repository.CreateIdentity(s.key)
-		if err != nil {
-			return err
-		}
-		s.setDefault("encrypt-to", recipient)
+		return nil, err
 	}
 	hasNewVariables := len(s.variables.Changed) > 0
 	if err := s.variables.Write(); err != nil {
-		return err
+		return nil, err
 	}
-	_, isEdited, err := sources.EditConfigAt(ctx, s.a, s.file.Path, s.edit)
-	s.hasNewSettings = hasNewVariables || isEdited
-	return err
-}
-
-// asJob runs a command as the job would: with its variables, a configuration file, and nobody to ask. Its result
-// is shown only if it fails.
-func (s *setup) asJob(ctx context.Context, file string, command func(*app.App) *cobra.Command, args ...string) error {
-	var result bytes.Buffer
-	env := cli.Unattended(s.a.Env, &result, s.a.Err)
-	env.Live, env.Piped, env.ErrWidth = s.a.Live, s.a.Piped, s.a.ErrWidth // the operator sees the progress
-	env.Environ = slices.DeleteFunc(slices.Clone(env.Environ), func(variable string) bool {
-		name, _, _ := strings.Cut(variable, "=")
-		_, isStored := s.variables.Values[name]
-		return isStored
-	})
-	env.Environ = append(env.Environ, scheduler.Environ(s.variables.Values)...)
-	if err := cli.Export(env, s.variables.Values); err != nil {
-		return err
+	file, isEdited, err := sources.EditConfigAt(ctx, s.a, s.file.Path, s.edit)
+	if err != nil {
+		return nil, err
 	}
-	a := app.New(s.a.Name, s.a.Dialect, env)
-	a.Tree = s.a.Tree
-	cmd := command(a)
-	a.Global.Bind(cmd.Flags(), a.Dialect)
-	cmd.SetContext(ctx)
-	args = append(args, sources.GivenFlags(s.flags.FlagSet, func(flag string) bool {
-		return slices.Contains([]string{"quiet", "debug", "expect-cluster-id", "dial-timeout", "command-timeout"}, flag) || (flag == "discover" && s.context == "")
-	})...)
-	if s.context != "" {
-		args = append(args, "--context", s.context)
-	}
-	if err := cmd.ParseFlags(append(args, "--config", file, "--write-out", "simple")); err != nil {
-		return err
-	}
-	if err := a.Prepare(cmd, nil); err != nil {
-		return err
-	}
-	err := cmd.RunE(cmd, cmd.Flags().Args())
-	if err != nil && s.a.Format == output.Simple {
-		output.Raw(s.a.Out, result.String())
-	}
-	return err
+	file.Path, s.hasNewSettings = s.file.Path, hasNewVariables || isEdited // it may be a link
+	return file, nil
 }

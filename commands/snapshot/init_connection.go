@@ -3,7 +3,6 @@ package snapshot
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -11,66 +10,80 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
-	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// planConnection makes the connection of this shell the context of the job.
-func (s *setup) planConnection() error {
-	g := &s.a.Global
-	ofJob := s.variables.Values[scheduler.ContextVariable]
+// planConnection makes the connection of this shell the context of the job. It returns the secrets of that context, as variables.
+func (s *initRun) planConnection() (secrets map[string]string, err error) {
+	g, cluster := &s.a.Global, s.file.ClusterOf(s.name)
+	isTyped, ofJob := g.Typed("context"), cmp.Or(cluster.Context, s.variables.Values[scheduler.ContextVariable])
 	selected := cmp.Or(g.Context, ofJob, g.File.Current, s.file.Current)
-	isGiven := func(flag string) bool { return g.Typed(flag) || g.Variable(flag) != "" }
-	hasEndpoints := isGiven("endpoints") || isGiven("discovery-srv") || (g.Typed("discover") && g.Discover != "none")
-	usesContext := g.Typed("context") || (selected != "" && !hasEndpoints)
+	base := s.file.Contexts[selected]
+	if cluster.IsKnown && !isTyped {
+		selected = cluster.Context
+		base = s.file.Contexts[selected]
+	} else if own := g.File.Contexts[selected]; own != nil { // root may have a file of its own
+		base = own
+	}
+	hasTypedEndpoints := g.Typed("endpoints") || g.Typed("discovery-srv") || (g.Typed("discover") && g.GivesEndpoints())
+	usesContext := isTyped || (selected != "" && (!g.GivesEndpoints() || (g.IsListedBy(base) && (cluster.IsKnown || hasTypedEndpoints))))
 	isHidden := g.Node().IsOnlyAProcess() && len(s.variables.Values) == 0 // the service cannot see the processes of others
-	if !usesContext && !hasEndpoints && !isHidden && !slices.ContainsFunc([]string{"cacert", "cert", "user", "auth-jwt-token"}, isGiven) {
-		return nil
-	}
-	given, err := g.Changes(!usesContext)
-	if err != nil {
-		return cli.Usage(err)
-	}
-	s.context, s.connection = cmp.Or(ofJob, scheduler.Repository), settings.Context{}
 	switch {
-	case usesContext && g.File.Contexts[selected] == nil && s.file.Contexts[selected] == nil:
-		return cli.Usage(hint.With(fmt.Errorf("context %q is not in the configuration file", selected), "%s", settings.AddContext(selected)))
+	case usesContext && base == nil && !hasTypedEndpoints:
+		return nil, cli.Usage(hint.With(fmt.Errorf("context %q is not in the configuration file", selected), "%s", settings.AddContext(selected)))
 	case usesContext:
 		s.context = selected
-		maps.Copy(s.connection, g.File.Contexts[selected])
-		delete(s.connection, settings.RepositorySetting) // it may be one of another file
-	case selected == "" && !isHidden && s.isOfThisNode(given):
-		s.context = ""
-		return nil
+	case g.GivesCluster() || isHidden:
+		s.context, base = cmp.Or(ofJob, scheduler.Repository), nil
+	default:
+		return nil, nil
 	}
-	maps.Copy(s.connection, given)
-	if variable := g.Variable("password"); variable != "" && s.connection["user"].Values != nil && s.connection["password"].Values == nil {
-		s.connection["password"] = settings.FileSetting{Values: []string{"env:" + variable}}
+	s.connection, err = g.AsContext(s.context, base, !cluster.IsKnown && !s.flags.dryRun, s.a.Env)
+	if err != nil {
+		return nil, cli.Usage(err)
 	}
-	if path := g.PasswordFile; path != "" && s.connection["user"].Values != nil && s.connection["password-file"].Values == nil {
-		s.connection["password-file"] = settings.FileSetting{Values: []string{repository.Absolute(path)}}
+	if selected == "" && !isHidden && s.isOfThisNode() {
+		s.context, s.connection = "", nil
+		return nil, nil
 	}
-	return s.checkConnection()
+	s.asFlags = s.connection.Arguments()
+	stored := s.file.Contexts[s.context]
+	conflicts := valuesOf(stored).Conflicts(valuesOf(s.connection))
+	secrets, err = s.connection.MoveSecrets(s.context, stored, s.isTaken, s.a.Env)
+	if err != nil {
+		return nil, cli.Usage(err)
+	}
+	conflicts = slices.DeleteFunc(conflicts, func(name string) bool { return slices.Equal(stored[name].Values, s.connection[name].Values) })
+	return secrets, s.checkConnection(conflicts)
 }
 
-// checkConnection refuses to change a context, or to send an existing job to another cluster.
-func (s *setup) checkConnection() error {
-	if other := differing(s.file.Contexts[s.context], s.connection); other != nil {
-		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite settings of context %s in %s: %s", s.context, s.file.Path, strings.Join(other, ", ")),
-			"omit them, or change them first with config set-context; for another cluster, name a file in another directory with --config"))
+// isTaken reports whether a variable of this shell cannot go to the job of a further cluster under its name, because all jobs share their variables.
+func (s *initRun) isTaken(variable string) bool {
+	stored, own := s.variables.Values[variable], s.a.Getenv(variable)
+	return s.isFurther() && (settings.IsOwnVariable(variable) || (!s.plan.WasSetUp && stored != "" && own != "" && own != stored))
+}
+
+// checkConnection refuses to send an existing job to another cluster, or to change settings of a context.
+func (s *initRun) checkConnection(conflicts []string) error {
+	if len(conflicts) > 0 {
+		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite settings of context %s in %s: %s", s.context, s.file.Path, strings.Join(conflicts, ", ")),
+			"omit them, or change them first with config set-context; %s", s.adviseFurtherCluster("URL")))
 	}
-	_, isSetUp := s.file.Repositories[scheduler.Repository]
-	if isSetUp && len(s.variables.Values) > 0 && s.context != cmp.Or(s.variables.Values[scheduler.ContextVariable], s.file.Current) {
+	cluster := s.file.ClusterOf(s.name)
+	if !cluster.IsKnown && !s.isFurther() && s.first().URL != "" && len(s.variables.Values) > 0 { // a job of the operator
+		cluster = settings.Cluster{IsKnown: true, Context: s.file.Current}
+	}
+	if cluster.IsKnown && s.context != cluster.Context {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to change the connection of the job in %s", s.folder),
-			"omit the flags and variables that select a cluster; for another cluster, name a file in another directory with --config"))
+			"omit the flags and variables that select a cluster; %s", s.adviseFurtherCluster("URL")))
 	}
 	return nil
 }
 
-// isOfThisNode reports whether a job would find this connection by itself. Without a context, the folder fits every node.
-func (s *setup) isOfThisNode(given settings.Context) bool {
+// isOfThisNode reports whether a job would find the connection by itself. Without a context, the folder fits every node.
+func (s *initRun) isOfThisNode() bool {
 	node := s.a.Global.Node()
 	found := map[string][]string{"endpoints": node.Endpoints, "cacert": {node.TLS.CACert}, "cert": {node.TLS.Cert}, "key": {node.TLS.Key}}
-	for name, setting := range given {
+	for name, setting := range s.connection {
 		if !strings.HasSuffix(name, "-timeout") && !slices.Equal(setting.Values, found[name]) {
 			return false
 		}

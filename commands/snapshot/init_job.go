@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
@@ -14,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/setup"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -28,15 +28,18 @@ type setupJob struct {
 }
 
 // planJob finds the job of these settings, and checks that it can get a schedule. "" means that the job stays as it is.
-func (s *setup) planJob(ctx context.Context, schedule scheduler.Schedule) (err error) {
+func (s *initRun) planJob(ctx context.Context, schedule scheduler.Schedule) (err error) {
 	var writes []string
-	if !store.IsRemote(s.repository.URL) {
-		writes = []string{s.repository.URL}
+	if !store.IsRemote(s.plan.URL) {
+		writes = []string{s.plan.URL}
 	}
-	j := &s.job
-	j.Installation, err = s.directory.Installation(ctx, scheduler.Main, writes...)
+	j, name := &s.job, jobs.BackupName(s.name)
+	j.Installation, err = s.directory.Installation(ctx, name, writes...)
 	j.Schedule = schedule
 	j.wanted = jobs.Backup{PingURL: s.flags.pingURL, ChatURL: s.flags.chatURL, Variables: s.variables.Values}
+	if s.isFurther() {
+		j.wanted.Repository = s.named()
+	}
 	switch {
 	case errors.Is(err, scheduler.ErrNoScheduler) && !j.Installs():
 		if !j.wanted.HasAlerts() {
@@ -53,12 +56,12 @@ func (s *setup) planJob(ctx context.Context, schedule scheduler.Schedule) (err e
 	if err := s.variables.CheckPortable(); err != nil && j.Form == scheduler.Direct && j.IsToRun() && !j.Before.RecordsRuns {
 		return cli.Usage(err) // a shell reads the file for this job
 	}
-	j.lastRun = s.directory.LastRun(scheduler.Main, j.Before)
+	j.lastRun = s.directory.LastRun(name, j.Before)
 	err = j.SetBackup(j.wanted)
 	if err == nil && (j.Installs() || j.wanted.HasAlerts()) {
 		j.files, err = j.Plan(ctx)
 	}
-	if err == nil && s.flags.dryRun && s.wasSetUp {
+	if err == nil && s.flags.dryRun && s.plan.WasSetUp {
 		_ = j.Compare(ctx) // only for the field changed; the real run reports what is wrong with the job
 	}
 	return jobdir.WithExitCode(err)
@@ -69,40 +72,63 @@ func (j *setupJob) needsLastBackup() bool {
 	return j.Existed() && !j.Before.RecordsRuns && j.lastRun == nil
 }
 
-// newestOfThisHost looks for a backup from this machine among the newest backups of a repository. It can return nil.
-func newestOfThisHost(ctx context.Context, listing *repository.Listing) (own *repository.Backup) {
-	const batch, most = 8, 100
-	host, _ := os.Hostname()
-	isOwn := func(b *repository.Backup) bool { return b.Writer.Host == host }
-	newest, _ := listing.Newest(ctx, batch, func(read []*repository.Backup) bool { // after an error, none is known
-		return len(read) >= most || slices.ContainsFunc(read, isOwn)
-	})
-	for _, b := range newest {
-		if isOwn(b) && (own == nil || b.CreatedAt.After(own.CreatedAt)) {
-			own = b
-		}
+// findLastBackup notes the newest backup of this machine, if the job needs that.
+func (j *setupJob) findLastBackup(ctx context.Context, listing *repository.Listing) {
+	if !j.needsLastBackup() {
+		return
 	}
-	return own
+	host, _ := os.Hostname()
+	if own := setup.NewestOfHost(ctx, listing, host); own != nil {
+		j.lastBackup = own.CreatedAt
+	}
+}
+
+// lookForLastBackup asks the store for the last run of a cron job. The job is shown even if the store does not answer.
+func (s *initRun) lookForLastBackup(ctx context.Context) {
+	const patience = 30 * time.Second
+	if !s.job.needsLastBackup() || s.job.Schedule == scheduler.Off {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err := s.asJob(ctx, s.file, func(ctx context.Context, job jobView) error {
+		repo, err := job.located.OpenTarget(ctx, job.App)
+		if err != nil {
+			return err
+		}
+		listing, err := repository.ReadListing(ctx, repo, "")
+		if err == nil {
+			s.job.findLastBackup(ctx, listing)
+		}
+		return err
+	})
+	if err != nil {
+		s.a.Warn("cannot list the backups: %v", err)
+	}
+}
+
+// isUnchanged reports whether the job is scheduled, and stays as it is.
+func (j *setupJob) isUnchanged(ctx context.Context) bool {
+	return j.Existed() && j.IsToRun() && j.Compare(ctx) == nil && !j.IsChanged() // applyJob reports the error
 }
 
 // applyJob gives the job the wanted schedule. A job that is to stay is tested, too, if something has changed.
-func (s *setup) applyJob(ctx context.Context) (err error) {
+func (s *initRun) applyJob(ctx context.Context) (err error) {
 	j := &s.job
 	if j.Scheduler == nil && !j.wanted.HasAlerts() {
 		return nil
 	}
-	if j.IsToRun() && !s.cannotRead { // the exit code is not enough, because the operator's own additions can hide a failure
-		before, err := repository.ReadListing(ctx, s.store, "")
+	if j.IsToRun() && !s.plan.CannotRead { // the exit code is not enough, because the operator's own additions can hide a failure
+		j.Confirm, err = s.plan.ExpectBackup(ctx)
 		if err != nil {
 			return err
 		}
-		j.Confirm = func(ctx context.Context) error { return s.requireNewObject(ctx, before) }
 	}
 	if err := j.Apply(ctx); err != nil {
 		return hint.Append(jobdir.WithExitCode(err), s.adviseAfterJobFailure())
 	}
-	if j.IsTested && s.cannotRead {
-		s.addUnproven("that the test run of the job has stored a backup, because these credentials cannot read; it has ended without an error")
+	if j.IsTested && s.plan.CannotRead {
+		s.plan.AddUnproven("that the test run of the job has stored a backup, because these credentials cannot read; it has ended without an error")
 	}
 	if j.Installs() && j.Form == scheduler.Managed && !j.After.Has(j.Schedule) {
 		s.a.Warn("your own drop-in for %s overrides the schedule %s", j.Scheduler.Name(), j.Schedule)
@@ -120,25 +146,10 @@ func (s *setup) applyJob(ctx context.Context) (err error) {
 }
 
 // adviseAfterJobFailure says what a failed run has left behind.
-func (s *setup) adviseAfterJobFailure() string {
+func (s *initRun) adviseAfterJobFailure() string {
 	if !s.job.Existed() {
 		return s.adviseRepeating()
 	}
 	return "the schedule is unchanged. Correct the settings in " + s.folder + ", or reinstall the job: " +
 		"repeat this command with --schedule off, delete your own changes from " + s.job.Scheduler.Name() + " if any are left, and repeat it with a schedule"
-}
-
-// requireNewObject returns an error unless the repository has a backup, or a record of an unchanged cluster, that it lacked before.
-func (s *setup) requireNewObject(ctx context.Context, before *repository.Listing) error {
-	after, err := repository.ReadListing(ctx, s.store, "")
-	if err != nil {
-		return err
-	}
-	known := slices.Concat(before.Manifests, before.Seen)
-	for _, o := range slices.Concat(after.Manifests, after.Seen) {
-		if !slices.ContainsFunc(known, func(old repository.Object) bool { return old.Base == o.Base && old.At.Equal(o.At) }) {
-			return nil
-		}
-	}
-	return fmt.Errorf("it has stored no backup in %s", s.repository.URL)
 }

@@ -15,13 +15,15 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/setup"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // setupReport is the result of snapshot init.
 type setupReport struct {
 	DryRun     bool              `json:"dryRun"`
-	Changed    bool              `json:"changed"` // this run has changed a setting or the job, or would without --dry-run
+	Changed    bool              `json:"changed"`    // this run has changed a setting or the job, or would without --dry-run
+	Repository string            `json:"repository"` // as @NAME
 	URL        string            `json:"url"`
 	Settings   map[string]string `json:"settings"`           // of the repository, by flag
 	Context    string            `json:"context,omitempty"`  // missing if the job finds its etcd by itself
@@ -50,14 +52,14 @@ type jobReport struct {
 	Problem    string    `json:"problem,omitempty"` // why the job will not run
 }
 
-func (s *setup) result() output.Result {
+func (s *initRun) result() output.Result {
 	r := setupReport{
 		DryRun: s.flags.dryRun, Changed: s.hasNewSettings || s.job.IsChanged() || (s.flags.dryRun && !s.keepsSettings),
-		URL: s.repository.URL, Settings: settings.Context(s.repository.Settings).Shown(), Context: s.context,
+		Repository: s.named(), URL: s.plan.URL, Settings: settings.Context(s.repository().Settings).Shown(), Context: s.context,
 		Files: append([]string{s.file.Path, s.variables.Path}, s.job.files...), Variables: slices.Sorted(maps.Keys(s.variables.Values)),
-		Key: s.key, NewKey: s.createsKey, Backup: s.backup, Drilled: s.drill != nil && s.drill.Level == repository.LevelRestored,
-		CheckLines:   scheduler.CheckLines(s.file.Path, s.limit()),
-		RestoreNeeds: s.restoreNeeds(), Unproven: s.unproven, Alerts: s.job.Alerts(),
+		Key: s.plan.Key, NewKey: s.plan.CreatesKey, Backup: s.backup, Drilled: s.drill != nil && s.drill.Level == repository.LevelRestored,
+		CheckLines:   scheduler.CheckLines(s.file.Path, s.name, s.limit()),
+		RestoreNeeds: s.plan.RestoreNeeds(s.variables.Values["SSL_CERT_FILE"]), Unproven: s.plan.Unproven, Alerts: s.job.Alerts(),
 	}
 	if schedule := cmp.Or(s.job.Schedule, s.job.After.Schedule); schedule != scheduler.Off {
 		r.Schedule = schedule.String()
@@ -71,9 +73,12 @@ func (s *setup) result() output.Result {
 }
 
 // limit returns the age that the checks should allow.
-func (s *setup) limit() string {
+func (s *initRun) limit() string {
 	if s.flags.dryRun && s.job.Installs() {
 		return s.job.Schedule.MaxAge()
+	}
+	if s.isFurther() && s.job.After.Schedule.Interval() > 0 {
+		return s.job.After.Schedule.MaxAge()
 	}
 	return cmp.Or(s.variables.Values[scheduler.MaxAgeVariable], scheduler.Hourly.MaxAge())
 }
@@ -93,11 +98,11 @@ func (j *setupJob) report(isDryRun bool) *jobReport {
 }
 
 // showsOnly reports whether this run only shows a machine that is set up.
-func (s *setup) showsOnly() bool {
+func (s *initRun) showsOnly() bool {
 	return s.keepsSettings && s.flags.dryRun && s.job.Schedule == "" && !s.job.wanted.HasAlerts()
 }
 
-func (s *setup) rows(r setupReport) (rows [][]string) {
+func (s *initRun) rows(r setupReport) (rows [][]string) {
 	add := func(name, value string) {
 		if value != "" {
 			rows = append(rows, []string{name, value})
@@ -108,9 +113,9 @@ func (s *setup) rows(r setupReport) (rows [][]string) {
 		settings = append(settings, name+"="+r.Settings[name])
 	}
 	add("settings", strings.Join(settings, " "))
-	if s.flags.noPrune || s.cannotDelete {
+	if s.flags.noPrune || s.plan.CannotDelete {
 		add("retention", "none; another machine must prune")
-	} else if !s.hasRules() {
+	} else if !s.plan.HasRules() {
 		add("retention", "none; to prune, add --keep-* rules")
 	}
 	add("context", r.Context)
@@ -144,23 +149,23 @@ func (s *setup) rows(r setupReport) (rows [][]string) {
 	return rows
 }
 
-func (s *setup) describeKey() string {
+func (s *initRun) describeKey() string {
 	switch {
-	case s.key == "":
+	case s.plan.Key == "":
 		return "not on this machine"
-	case s.createsKey:
-		return s.key + " (new)"
+	case s.plan.CreatesKey:
+		return s.plan.Key + " (new)"
 	}
-	return s.key + " is still on this machine"
+	return s.plan.Key + " is still on this machine"
 }
 
-func (s *setup) describeBackup() string {
+func (s *initRun) describeBackup() string {
 	switch {
 	case s.backup == "":
 		return ""
-	case s.cannotRead:
+	case s.plan.CannotRead:
 		return s.backup + ", NOT verified; run the drill with credentials that may read"
-	case s.lacksRoom:
+	case s.drill != nil && s.level != repository.LevelRestored:
 		return fmt.Sprintf("%s, verified without starting a server (level: %s); run the drill on another machine", s.backup, s.drill.Level)
 	case s.drill == nil:
 		return s.backup + "; without the key, the drill is skipped"
@@ -169,7 +174,7 @@ func (s *setup) describeBackup() string {
 	return fmt.Sprintf("%s, drill %s (level: %s)", s.backup, verdict, s.drill.Level)
 }
 
-func (s *setup) describeSchedule(job *jobReport) string {
+func (s *initRun) describeSchedule(job *jobReport) string {
 	if job == nil {
 		return "off"
 	}
@@ -183,7 +188,7 @@ func (s *setup) describeSchedule(job *jobReport) string {
 	return when + ", by " + job.Scheduler
 }
 
-func (s *setup) describeLastRun(job *jobReport) string {
+func (s *initRun) describeLastRun(job *jobReport) string {
 	switch {
 	case job.LastRun.IsZero() && s.job.needsLastBackup():
 		return "unknown; found no recent backup from this machine"
@@ -195,8 +200,8 @@ func (s *setup) describeLastRun(job *jobReport) string {
 	return strings.TrimSuffix(output.Time(job.LastRun)+", "+job.LastResult, ", ")
 }
 
-func (s *setup) writeReport(w io.Writer, r setupReport) {
-	place := mainRepository + " at " + r.URL
+func (s *initRun) writeReport(w io.Writer, r setupReport) {
+	place := s.named() + " at " + r.URL
 	switch endsJob := s.keepsSettings && s.job.Schedule == scheduler.Off; {
 	case s.showsOnly():
 		output.Text(w, 2, place+" is set up")
@@ -222,23 +227,33 @@ func (s *setup) writeReport(w io.Writer, r setupReport) {
 	}
 	if !r.DryRun {
 		fmt.Fprintln(w)
-		if s.flags.noPrune || s.cannotDelete {
+		if s.flags.noPrune || s.plan.CannotDelete {
 			output.Advice(w, "prune: ", s.advisePruning())
 		}
 		output.Advice(w, "next: ", s.nextStep(r))
 	}
 }
 
+// advisePruning says who must prune if the job does not.
+func (s *initRun) advisePruning() string {
+	command := []string{"etcdkit", "snapshot", "prune", s.named()}
+	for _, rule := range setup.DefaultRules() {
+		command = append(command, "--"+rule.Flag, rule.Value)
+	}
+	return "this machine deletes no backup. Prune regularly on a machine whose credentials may read and delete:" +
+		hint.Command(append(command, "--config", s.file.Path)...)
+}
+
 // nextStep returns the most urgent step. The guide has all of them.
-func (s *setup) nextStep(r setupReport) string {
+func (s *initRun) nextStep(r setupReport) string {
 	switch {
 	case s.isInPlayground():
 		return "the key and the settings are deleted with the playground. Until then, you can save, list and verify backups:" +
-			hint.Command("etcdkit", "snapshot", "list", mainRepository)
+			hint.Command("etcdkit", "snapshot", "list", s.named())
 	case r.NewKey:
 		return s.moveKey()
 	case r.Job == nil:
-		again := []string{"etcdkit", "snapshot", "init", "--schedule", "hourly"}
+		again := initCommand(s.name, "--schedule", "hourly")
 		if s.flags.FlagSet.Changed("config") {
 			again = append(again, "--config", s.file.Path)
 		}
@@ -248,14 +263,14 @@ func (s *setup) nextStep(r setupReport) string {
 	case s.job.NewLimit != "":
 		return fmt.Sprintf("on the machine that checks the backups, set %s=%s in %s, or --max %[2]s in its cron line",
 			scheduler.MaxAgeVariable, s.limit(), scheduler.VariablesFile)
-	case r.Key != "":
+	case r.Key != "" && !s.isFurther():
 		return s.moveKey()
-	case s.isSystemFolder() && store.IsRemote(r.URL): // the services cannot write to every folder
+	case !s.isFurther() && s.isSystemFolder() && store.IsRemote(r.URL): // the services cannot write to every folder
 		return "check the backups on the machine that has the key, unless it already does:" +
 			hint.Command("systemctl", "enable", "--now", "etcdkit-verify.timer", "etcdkit-age.timer")
 	}
 	return "check the backups regularly on the machine that has the key:" +
-		hint.Command("etcdkit", "snapshot", "verify", mainRepository, "--drill", "--config", s.file.Path)
+		hint.Command("etcdkit", "snapshot", "verify", s.named(), "--drill", "--config", s.file.Path)
 }
 
 // starterName returns what has to run for the job to start.
@@ -266,16 +281,16 @@ func (j *setupJob) starterName() string {
 	return "cron"
 }
 
-func (s *setup) isSystemFolder() bool {
+func (s *initRun) isSystemFolder() bool {
 	return s.folder == s.a.Machine.Path(scheduler.SystemFolder)
 }
 
 // moveKey returns the step that only the operator can take. Its mkdir fails if the copy could replace another key.
-func (s *setup) moveKey() string {
+func (s *initRun) moveKey() string {
 	const why = "without the key, the backups are lost. Check that your password manager has a copy. Now or later, move it to a machine outside the cluster"
-	if !s.isSystemFolder() || filepath.Dir(s.key) != s.folder {
-		return why + ". That machine needs " + s.key + " and the files above, under the same paths."
+	if !s.isSystemFolder() || filepath.Dir(s.plan.Key) != s.folder {
+		return why + ". That machine needs " + s.plan.Key + " and the files above, under the same paths."
 	}
 	return why + ", here called monitor:" + hint.Command("ssh", "root@monitor", "mkdir", s.folder) + " &&" +
-		hint.Command("scp", "-rp", s.folder, "root@monitor:/etc/") + " && " + hint.ShellLine("rm", s.key)
+		hint.Command("scp", "-rp", s.folder, "root@monitor:/etc/") + " && " + hint.ShellLine("rm", s.plan.Key)
 }

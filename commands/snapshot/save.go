@@ -42,9 +42,7 @@ type saveFlags struct {
 
 	allowClearText bool
 
-	cmd     *cobra.Command
-	isFirst bool // snapshot init saves: a loss is only a warning
-	saved   *snapshot.Saved
+	cmd *cobra.Command
 }
 
 const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a directory ending in /,
@@ -60,7 +58,8 @@ from a corrupt member (--require-quorum); 5 refused: TARGET is a file that must
 not be replaced, a configured directory has lost its backups, pruning would be
 unsafe, or clear text would begin (--allow-clear-text).`
 
-func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
+func newSnapshotSaveCmd(a *app.App) *cobra.Command {
+	f := &saveFlags{}
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgTarget).
 			CommonFlags("compress encrypt-to node-files keep-last keep-daily require-quorum keep-hourly metrics-file").
@@ -159,18 +158,13 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err != nil {
 		return explainClearText(a, sources.StoreKind(err), f.Target)
 	}
-	f.saved, err = done.Saved, done.Failure
+	err = done.Failure
 	if errors.Is(err, snapshot.ErrUnreliable) {
 		err = cli.CannotTell(err)
 	}
 	err = errors.Join(err, printSaved(a, done))
 	done.counts = err == nil
-	loss := judgeLoss(done.Loss, f.Target)
-	if loss != nil && f.isFirst {
-		a.Warn("%v\n%s", loss, hint.Of(loss))
-		return err
-	}
-	return errors.Join(err, loss)
+	return errors.Join(err, judgeLoss(done.Loss, f.Target))
 }
 
 // target returns where to save, with the settings of that place.

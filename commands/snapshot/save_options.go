@@ -37,25 +37,12 @@ func (f *saveFlags) backupOptions(a *app.App, located *sources.Repo) (opts snaps
 
 // options joins the flags and the settings of the target.
 func (f *saveFlags) options(a *app.App, located *sources.Repo) (snapshot.SaveOptions, error) {
-	opts := f.SaveOptions
-	opts.Compression = located.Compress
+	opts, err := withRepository(a, located, f.SaveOptions)
+	if err != nil {
+		return opts, err
+	}
 	if f.FlagSet.Changed("queue") {
 		opts.Queue = &f.queue
-	}
-	var err error
-	opts.Recipients, err = located.ReadRecipients(a)
-	if err != nil {
-		return opts, err
-	}
-	opts.Include, err = located.Included(a)
-	if err != nil {
-		return opts, err
-	}
-	if err := opts.Include.Check(opts.Codec); err != nil {
-		return opts, cli.Usage(err)
-	}
-	if _, err := codec.ParseCompression(opts.Compression); err != nil {
-		return opts, cli.Usage(fmt.Errorf("--compress: %w", err))
 	}
 	opts.Lock.Until, f.lockFor, err = parseUntil(f.lockUntil, a.Now())
 	if err != nil {
@@ -75,6 +62,27 @@ func (f *saveFlags) options(a *app.App, located *sources.Repo) (snapshot.SaveOpt
 		}
 		opts.Labels[key] = value
 	}
+	opts.LimitUpload, opts.PartSize, opts.StaleAfter = int64(f.limit), int64(f.partSize), time.Duration(f.stale)
+	return opts, nil
+}
+
+// withRepository completes the options of a save with the settings of its repository, and with the facts of this run.
+func withRepository(a *app.App, located *sources.Repo, opts snapshot.SaveOptions) (_ snapshot.SaveOptions, err error) {
+	opts.Compression = located.Compress
+	opts.Recipients, err = located.ReadRecipients(a)
+	if err != nil {
+		return opts, err
+	}
+	opts.Include, err = located.Included(a)
+	if err != nil {
+		return opts, err
+	}
+	if err := opts.Include.Check(opts.Codec); err != nil {
+		return opts, cli.Usage(err)
+	}
+	if _, err := codec.ParseCompression(opts.Compression); err != nil {
+		return opts, cli.Usage(fmt.Errorf("--compress: %w", err))
+	}
 	if policy := located.Keep; !policy.IsZero() {
 		if err := policy.Validate(); err != nil {
 			return opts, cli.Usage(err)
@@ -84,8 +92,10 @@ func (f *saveFlags) options(a *app.App, located *sources.Repo) (snapshot.SaveOpt
 	if err != nil {
 		return opts, err
 	}
-	opts.LimitUpload, opts.PartSize = int64(f.limit), int64(f.partSize)
-	opts.StaleAfter, opts.Runs = time.Duration(f.stale), repository.Runs{Dir: sources.RunsDir(a)}
+	if opts.Signing.Trusting() && opts.Signing.Key == nil {
+		return opts, cli.Usagef("--trust requires --sign-with here: an unsigned backup would not be trusted later")
+	}
+	opts.Runs = repository.Runs{Dir: sources.RunsDir(a)}
 	opts.Context = a.Global.ContextInUse()
 	opts.Host, _ = os.Hostname()
 	opts.Now, opts.ToolVersion = a.Now, toolversion.String()
@@ -110,8 +120,6 @@ func (f *saveFlags) checkTarget(target sources.Target, keep retention.Policy, op
 		return hint.With(errors.New("--continues requires a directory or bucket, not a single file or a pipe"), "name the repository of the old cluster")
 	case opts.Signing.Key != nil && target.Kind == sources.Pipe:
 		return errors.New("--sign-with cannot be used with standard output: it signs the manifest, which a pipe does not store")
-	case opts.Signing.Trusting() && opts.Signing.Key == nil:
-		return errors.New("--trust requires --sign-with here: an unsigned backup would not be trusted later")
 	case f.Overwrite && target.Kind != sources.File:
 		return errors.New("--overwrite requires a single file: in a directory or bucket, each backup gets its own name")
 	}

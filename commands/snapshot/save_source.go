@@ -12,6 +12,14 @@ import (
 
 // source returns the cluster that the flags select.
 func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, error) {
+	if current := a.Global.OverruledContext(); current != "" {
+		a.Note("using the cluster of %s, and not the current context %s", f.Target, current)
+	}
+	return clusterSource(ctx, a, f.cluster, f.metrics)
+}
+
+// clusterSource returns the selected endpoints, or all members of their cluster.
+func clusterSource(ctx context.Context, a *app.App, allMembers bool, metricsURLs []string) (snapshot.Source, error) {
 	conn, err := a.Connection()
 	if err != nil {
 		return snapshot.Source{}, err
@@ -20,7 +28,7 @@ func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, er
 		return snapshot.Source{}, err
 	}
 	a.NoteOtherEtcds("snapshot", "save", "REPO")
-	doors, endpoints, err := a.Doors(ctx, f.metrics)
+	doors, endpoints, err := a.Doors(ctx, metricsURLs)
 	if err != nil {
 		return snapshot.Source{}, err
 	}
@@ -35,7 +43,7 @@ func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, er
 			return page.Defragmenting(), err
 		},
 	}
-	if !f.cluster {
+	if !allMembers {
 		return src, nil
 	}
 	members, err := a.ListMembers(ctx, conn)

@@ -14,7 +14,7 @@ import (
 func NewCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("snapshot", "Take, manage, verify and restore backups",
 		nextstep.Declare(nextstep.Cluster, newSnapshotInitCmd(a)),
-		nextstep.Declare(nextstep.Cluster, newSnapshotSaveCmd(a, &saveFlags{})),
+		nextstep.Declare(nextstep.Cluster, newSnapshotSaveCmd(a)),
 		nextstep.Declare(nextstep.Cluster, newSnapshotArchiveCmd(a)),
 		nextstep.Declare(nextstep.Context, newSnapshotListCmd(a)),
 		newSnapshotShowCmd(a),

@@ -32,12 +32,9 @@ type verifyFlags struct {
 	chain            bool
 	cluster          string
 	encryptionConfig string
-	// judgesUse is false for the test of snapshot init, which must set up the backups of a cluster in trouble, too.
-	judgesUse bool
 
-	read    []*repository.Backup       // to choose the backups
-	listing *repository.Listing        // from which the backups were chosen
-	results []*repository.Verification // of those backups
+	read    []*repository.Backup // to choose the backups
+	listing *repository.Listing  // from which the backups were chosen
 }
 
 const verifyHelp = `Verifies backups of REPO (the latest, NAME, or all with --all) or a FILE, up to
@@ -69,10 +66,7 @@ decrypted, or it is from after a loss of data that snapshot age reports;
 requires another identity, or is from an etcd that is too new for a drill.`
 
 func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
-	return newVerifyCmdWith(a, &verifyFlags{judgesUse: true})
-}
-
-func newVerifyCmdWith(a *app.App, f *verifyFlags) *cobra.Command {
+	f := &verifyFlags{}
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup).Lists().
 			CommonFlags("drill latest all identity level"),
@@ -138,7 +132,7 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 			err = hint.With(err, "use another copy or an older backup; if the cluster is running, save a new backup now")
 		}
 		if err == nil {
-			err = f.judgeUse(a, results)
+			err = judgeUse(results)
 		}
 		return reportVerified(a, results, err)
 	}
@@ -162,13 +156,12 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 	if !f.all {
 		sources.WarnOtherContext(a, &chosen[0].Manifest)
 	}
-	f.results = results
 	verdict := judgeVerified(results)
 	if errors.Is(verdict, cli.ErrVerdict) && !f.all && !verify.OnlyFilesDamaged(results[0]) {
 		verdict = f.adviseFallback(ctx, source, chosen[0], len(names) == 0, verdict)
 	}
 	if err == nil && !errors.Is(verdict, cli.ErrVerdict) { // a loss shows without the secret key, too
-		verdict = worstOf(verdict, f.checkLoss(ctx, a, source, chosen, len(names) > 0 && names[0] != sources.Latest), f.judgeUse(a, results))
+		verdict = worstOf(verdict, f.checkLoss(ctx, a, source, chosen, len(names) > 0 && names[0] != sources.Latest), judgeUse(results))
 	}
 	return reportVerified(a, results, errors.Join(err, verdict))
 }
@@ -191,9 +184,6 @@ func verifySingle(ctx context.Context, file *sources.Source, opts verify.Options
 
 // checkLoss returns a verdict if the named or the latest backup is from after a loss, and warns if the latest one lacks files.
 func (f *verifyFlags) checkLoss(ctx context.Context, a *app.App, source *sources.Source, chosen []*repository.Backup, isNamed bool) error {
-	if !f.judgesUse {
-		return nil
-	}
 	if isNamed {
 		return judgeLoss(f.listing.CheckNamed(ctx, chosen[0], a.Now()), source.Location)
 	}
@@ -217,13 +207,8 @@ func (f *verifyFlags) checkLoss(ctx context.Context, a *app.App, source *sources
 }
 
 // judgeUse returns an error if intact backups would not bring back their Secrets, or if a drill could not start etcd.
-func (f *verifyFlags) judgeUse(a *app.App, results []*repository.Verification) error {
-	err := cmp.Or(judgeSecrets(results), judgeBoots(results))
-	if err != nil && !f.judgesUse {
-		a.Warn("%v; %s", err, hint.Of(err))
-		return nil
-	}
-	return err
+func judgeUse(results []*repository.Verification) error {
+	return cmp.Or(judgeSecrets(results), judgeBoots(results))
 }
 
 func judgeBoots(results []*repository.Verification) error {
@@ -320,7 +305,18 @@ func (f *verifyFlags) options(a *app.App, repo *sources.Repo, names []string) (v
 	default:
 		return opts, cli.Usagef("invalid --level %q: want stored, decoded or restored", f.level)
 	}
-	var err error
+	if f.encryptionConfig != "" {
+		var err error
+		opts.EncryptionConfig, err = sources.EncryptionConfigOf(a, f.encryptionConfig)
+		if err != nil {
+			return opts, cli.Usage(err)
+		}
+	}
+	return withKeys(a, repo, opts)
+}
+
+// withKeys completes the options of a verification with the keys of its repository, and with the facts of this run.
+func withKeys(a *app.App, repo *sources.Repo, opts verify.Options) (_ verify.Options, err error) {
 	opts.Signing, err = repo.ReadSigning(a)
 	if err != nil {
 		return opts, err
@@ -328,12 +324,6 @@ func (f *verifyFlags) options(a *app.App, repo *sources.Repo, names []string) (v
 	if opts.Signing.Trusting() && opts.Signing.Key == nil && !opts.NoRecord {
 		opts.NoRecord = true
 		a.Note("the result is not recorded: without --sign-with the record would not be trusted")
-	}
-	if f.encryptionConfig != "" {
-		opts.EncryptionConfig, err = sources.EncryptionConfigOf(a, f.encryptionConfig)
-		if err != nil {
-			return opts, cli.Usage(err)
-		}
 	}
 	ids, err := repo.ReadIdentities(a)
 	opts.Identities, opts.Now, opts.ToolVersion = ids, a.Now, toolversion.String()

@@ -148,15 +148,15 @@ type failedTest struct {
 }
 
 // CheckLines returns the lines of /etc/cron.d for the machine that checks the backups.
-func CheckLines(configFile, maxAge string) []string {
+func CheckLines(configFile, repository, maxAge string) []string {
 	line := func(times string, args ...string) string {
 		command := hint.ShellLine(slices.Concat([]string{"etcdkit"}, args, []string{"--config", configFile, "--quiet"})...)
 		return cronEntry{times: times, user: "root", command: escapeForCron(command)}.String()
 	}
 	return []string{
 		"PATH=/usr/local/bin:/usr/bin:/bin",
-		line("23 3 * * 0", "snapshot", "verify", "@"+Repository, "--drill"),
-		line("47 * * * *", "snapshot", "age", "@"+Repository, "--max", maxAge, "--verified-max", "8d"),
+		line("23 3 * * 0", "snapshot", "verify", "@"+repository, "--drill"),
+		line("47 * * * *", "snapshot", "age", "@"+repository, "--max", maxAge, "--verified-max", "8d"),
 	}
 }
 

@@ -37,7 +37,8 @@ func (p parser) ReadConfig(path string) (*jobs.Config, error) {
 		config.Contexts[name] = valuesOf(context)
 	}
 	for name, r := range file.Repositories {
-		config.Repositories[name] = jobs.Repository{URL: r.URL, Settings: valuesOf(r.Settings), IsAt: r.IsAt}
+		cluster := file.ClusterOf(name)
+		config.Repositories[name] = jobs.Repository{URL: r.URL, Settings: valuesOf(r.Settings), KnowsCluster: cluster.IsKnown, Context: cluster.Context, IsAt: r.IsAt}
 	}
 	return config, err
 }

@@ -36,23 +36,29 @@ func (f *Flags) Changes(isNew bool) (Context, error) {
 			return nil, err
 		}
 	}
+	return changes, f.complete(changes, isNew)
+}
+
+// complete adds what discovery finds to the settings of a context, and checks them.
+func (f *Flags) complete(changes Context, isNew bool) error {
+	typed := f.Typed
 	needsCluster := (isNew || typed("discover")) && !changes.namesCluster()
 	needsCertificates := typed("discover") && f.Discover != discoverAuto && typed("endpoints")
 	hasCertificates := cmp.Or(changes.first("cacert"), changes.first("cert"), changes.first("key")) != ""
 	if (needsCluster || needsCertificates) && !hasCertificates {
 		if err := f.addDiscovered(changes); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if endpoints, ok := changes["endpoints"]; ok {
 		if err := (etcd.Config{Endpoints: endpoints.Values}).CheckEndpoints(); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	changes.removeRivals("endpoints", "discovery-srv")
 	changes.removeRivals("password", "password-file", "auth-jwt-token")
 	_, err := etcd.ParseResolve(changes["resolve"].Values)
-	return changes, err
+	return err
 }
 
 // addDiscovered adds the certificates of this node, and its endpoints unless others are set.
@@ -100,7 +106,7 @@ func (f *Flags) storable(name string) (s FileSetting, err error) {
 		text, err = filepath.Abs(strings.TrimPrefix(text, "file:"))
 		s.Values[0] = "file:" + text
 	case !slices.Contains(fileSettings(), name):
-	case text == "-", strings.HasPrefix(text, "/dev/fd/"), strings.HasPrefix(text, "/proc/self/"):
+	case isStream(text):
 		err = fmt.Errorf("--%s %s exists only while this command runs: name a file", name, text)
 	default:
 		s.Values[0], err = filepath.Abs(text)

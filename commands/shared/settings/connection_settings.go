@@ -34,6 +34,9 @@ type ConnectionSettings struct {
 	reached  bool   // all endpoints belong to the selected context
 	needsTLS bool   // the login belongs to a context with TLS
 	origins  map[string]Origin
+
+	isOfTarget bool   // the repository has selected another cluster than other commands use
+	overruled  string // the current context, if that is not the cluster of the repository
 }
 
 // defaultSettings returns the defaults of etcdctl.

@@ -67,6 +67,13 @@ func (f *File) Validate(env *cli.Env) error {
 	if _, err := f.context(""); err != nil {
 		return err
 	}
+	for _, name := range slices.Sorted(maps.Keys(f.Repositories)) {
+		if own := f.Repositories[name].Context; own != "" {
+			if _, err := f.context(f.contextName(own)); err != nil {
+				return fmt.Errorf("repository %s: %w", name, err)
+			}
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
 		if err := f.CheckRepositoryOf(f.Contexts[name]); err != nil {
 			return text.Fault(fmt.Errorf("configuration file %s: context %s: %w", f.Path, name, err))

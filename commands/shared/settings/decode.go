@@ -107,8 +107,8 @@ func (f *File) decodeRepositories(node *yaml.Node) error {
 		}
 		repository := Repository{Settings: map[string]FileSetting{}, Line: r.line()}
 		for _, s := range settings {
-			if strings.EqualFold(s.name, "url") {
-				repository.URL, err = nonEmptyScalar(s.value, name+": url")
+			if own := map[string]*string{"url": &repository.URL, "context": &repository.Context}[strings.ToLower(s.name)]; own != nil {
+				*own, err = nonEmptyScalar(s.value, name+": "+strings.ToLower(s.name))
 				if err != nil {
 					return err
 				}

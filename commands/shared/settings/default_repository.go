@@ -10,7 +10,9 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -30,7 +32,7 @@ type DefaultRepository struct {
 	OfContext bool   // the context in use names it
 }
 
-// DefaultRepository returns the repository of the variable, else that of the context, else the only one. It returns an
+// DefaultRepository returns the repository of the variable, else that of the cluster, else the only one. It returns an
 // error if that repository may belong to another cluster. Call Fill first.
 func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	own, err := f.repositoryInFile()
@@ -68,7 +70,14 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 		return none, ErrNoRepository
 	}
 	choose := "name one of: @" + strings.Join(names, ", @")
+	isOnlyOne := len(names) == 1 && len(f.File.Contexts) <= 1
+	var ofCluster []string
+	if f.ReachedContext() != "" {
+		ofCluster = f.File.RepositoriesOf(name)
+	}
 	switch {
+	case len(f.File.Contexts) > 0 && f.usesNode() && len(f.File.RepositoriesOf("")) > 0:
+		return DefaultRepository{Location: "@" + scheduler.Repository, Reason: "the repository of this node"}, nil
 	case len(f.File.Contexts) > 0 && f.ReachedContext() == "":
 		return none, hint.With(errors.New("no repository given, and the cluster is not selected by a context"), "%s", choose)
 	case own != "":
@@ -79,13 +88,26 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 			return none, hint.With(fmt.Errorf("no repository given, and the contexts %s and %s share @%s", name, other, own), "give each cluster its own repository, or %s", choose)
 		}
 		return DefaultRepository{Location: "@" + own, Reason: "the repository of context " + name, OfContext: true}, nil
-	case len(names) == 1 && len(f.File.Contexts) <= 1:
+	case isOnlyOne:
 		return DefaultRepository{Location: "@" + names[0], Reason: "the only configured repository"}, nil
+	case slices.Contains(ofCluster, scheduler.Repository): // as long as it was the only one, it was not OfContext
+		return DefaultRepository{Location: "@" + scheduler.Repository, Reason: "the repository of context " + name}, nil
+	case len(ofCluster) == 1 && (!f.ActsOnNode || f.Typed("context")):
+		return DefaultRepository{Location: "@" + ofCluster[0], Reason: "the repository of context " + name, OfContext: true}, nil
 	case name == "":
 		return none, hint.With(errors.New("no repository given, and several are configured"), "set %s, or %s", repositoryVariable, choose)
 	}
 	return none, hint.With(fmt.Errorf("no repository given, and context %s does not name one", name), "%s\nor set the default of this context:%s",
 		choose, hint.Command("etcdkit", "config", "set-context", name, "--repository", "NAME"))
+}
+
+// usesNode reports whether the run is about the etcd that commands find on this machine.
+func (f *Flags) usesNode() bool {
+	if (f.ActsOnNode && !f.Typed("context")) || f.addressOrigin().Source == FromDefault {
+		return !f.IgnoreContext || f.context == ""
+	}
+	node := ConnectionSettings{Conn: etcd.Config{Endpoints: f.Node().Endpoints}}
+	return f.ReachedContext() == "" && node.includes(&f.ConnectionSettings)
 }
 
 // isOfAnotherContext reports whether this run uses a context, and the file assigns location to another cluster.
@@ -102,7 +124,8 @@ func (f *File) otherClusterAt(location string, c Context) string {
 	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
 		other := f.Contexts[name]
 		sameCluster := slices.Equal(other.endpoints(), c.endpoints()) && other.first("discovery-srv") == c.first("discovery-srv")
-		if f.Repositories[other.repository()].IsAt(location) && !sameCluster {
+		isAt := func(r Repository) bool { return r.Context == name && r.IsAt(location) }
+		if (f.Repositories[other.repository()].IsAt(location) || slices.ContainsFunc(slices.Collect(maps.Values(f.Repositories)), isAt)) && !sameCluster {
 			return name
 		}
 	}

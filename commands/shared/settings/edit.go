@@ -89,7 +89,7 @@ func (e *Edit) Delete(name string) error {
 	return nil
 }
 
-// Rename renames a context. A selected context stays selected.
+// Rename renames a context. It stays selected, and stays the cluster of the repositories that name it.
 func (e *Edit) Rename(from, to string) error {
 	settings, err := e.File.context(from)
 	if err != nil {
@@ -100,6 +100,11 @@ func (e *Edit) Rename(from, to string) error {
 	}
 	if _, taken := e.File.Contexts[to]; taken {
 		return hint.With(fmt.Errorf("context %q already exists in %s", to, e.File.Path), "choose another name, or delete that context first")
+	}
+	for name, r := range e.File.Repositories {
+		if e.File.contextName(r.Context) == from {
+			e.SetCluster(name, to)
+		}
 	}
 	delete(e.File.Contexts, from)
 	e.File.Contexts[to] = settings
@@ -116,7 +121,9 @@ func (e *Edit) Content() ([]byte, error) {
 	content, want := []byte(e.doc.String()), e.File
 	got, err := Parse(want.Path, content)
 	sameContext := func(a, b Context) bool { return maps.EqualFunc(a, b, sameSetting) }
-	sameRepository := func(a, b Repository) bool { return a.URL == b.URL && sameContext(a.Settings, b.Settings) }
+	sameRepository := func(a, b Repository) bool {
+		return a.URL == b.URL && a.Context == b.Context && sameContext(a.Settings, b.Settings)
+	}
 	if err != nil || len(content) > text.MaxFileSize || got.Current != want.Current ||
 		!maps.EqualFunc(got.Contexts, want.Contexts, sameContext) || !maps.EqualFunc(got.Repositories, want.Repositories, sameRepository) {
 		return nil, hint.With(fmt.Errorf("cannot edit %s without affecting other settings; the file is unchanged", want.Path),

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
 const (
@@ -42,6 +43,7 @@ type Context map[string]FileSetting
 // Repository is a named place for backups.
 type Repository struct {
 	URL      string
+	Context  string                 // its cluster, or ""; see ClusterOf
 	Settings map[string]FileSetting // by the flag that overrides it
 	Line     int
 }
@@ -52,7 +54,8 @@ type File struct {
 	Current      string // the context used when none is asked for
 	Contexts     map[string]Context
 	Repositories map[string]Repository
-	Warnings     []string // valid but unsafe settings
+	Warnings     []string      // valid but unsafe settings
+	Machine      *machine.Root // on which the file is; nil if it was only parsed
 
 	defaults []string // the default files, nil if the user has named a file
 	hides    []string // the default files if the user has named a file
@@ -202,6 +205,7 @@ func read(path string, env *cli.Env) (*File, error) {
 	if err != nil {
 		return nil, text.Fault(fmt.Errorf("configuration file %s: %w", path, err))
 	}
+	file.Machine = &env.Machine
 	if who := owner.WritableByOthers(path); who != "" {
 		file.Warnings = append(file.Warnings, fmt.Sprintf("configuration file %s: %s, who can redirect your commands to another cluster", path, who))
 	}

@@ -47,8 +47,8 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	if err := f.selectSeveral(file); err != nil {
 		return err
 	}
-	in.File, in.IgnoreContext, in.SecondCluster, in.RepositoryContext = file, f.IgnoreContext, f.SecondCluster, f.contextOfJob(fs, env)
-	in.ReadSecret = func(context, setting string) (string, error) {
+	in.File, in.IgnoreContext, in.SecondCluster = file, f.IgnoreContext, f.SecondCluster
+	in.ReadSecret = func(file *File, context, setting string) (string, error) {
 		if f.outer != nil { // the login is already known
 			return "", nil
 		}
@@ -57,7 +57,8 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	if f.Several != nil { // each context gets a run of its own
 		in.IgnoreContext, in.Variables = true, in.Variables.without(clusterSettings()...)
 	}
-	merged, err := MergeConnection(in)
+	f.inputs = f.withClusterOfTarget(in, fs, env)
+	merged, err := MergeConnection(f.inputs)
 	if err != nil {
 		return err
 	}

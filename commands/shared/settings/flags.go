@@ -31,6 +31,7 @@ type Flags struct {
 
 	IgnoreContext bool // Fill takes no settings from a context
 	IgnoreCurrent bool // Fill ignores the current context of the file, as a job must
+	ActsOnNode    bool // the default repository is that of this node, whatever the current context is
 	CreatesFile   bool // Fill accepts that the file of --config is missing
 	// QuietDiscovery hides the note about the etcd that was found on this node, unless --debug is set.
 	QuietDiscovery bool
@@ -50,6 +51,8 @@ type Flags struct {
 	login   etcd.Auth      // of outer
 	filled  *pflag.FlagSet // the flags, after Fill
 
+	inputs      Inputs            // after Fill
+	jobArgs     []string          // the ConnectionArgs of ForJob
 	flagOrigins map[string]Origin // of the typed flags, and of those that are not among the ConnectionSettings
 }
 

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/pflag"
-
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -17,21 +15,37 @@ import (
 
 // FileOfRepository returns the file that has the repository of this name, or else f.
 //
-// A user's own file hides that of the system. The repository of the system's backup job is the one exception, because
-// snapshot init stores it there also if root has a file.
+// A user's own file hides that of the system. The repositories that snapshot init has set up are the one exception,
+// because it stores them there also if root has a file.
 func (f *File) FileOfRepository(name string, env *cli.Env) *File {
-	_, isOwn := f.Repositories[f.RepositoryName(name)]
-	if isOwn || name != scheduler.Repository || f.defaults == nil {
+	if _, isOwn := f.Repositories[f.RepositoryName(name)]; isOwn {
 		return f
 	}
-	system, err := read(systemPath(env), env)
-	if err != nil || system.Repositories[name].URL == "" {
-		return f
+	for _, system := range f.WithJobFile(env)[1:] {
+		if system.IsOfJobs(name) {
+			return system
+		}
 	}
-	if job, _ := scheduler.VariablesOf(system.Path); job[scheduler.ConfigVariable] == "" {
-		return f
+	return f
+}
+
+// WithJobFile returns f, and then the file of the system if f hides it, and snapshot init has set it up.
+func (f *File) WithJobFile(env *cli.Env) []*File {
+	if f.defaults == nil || f.Path == systemPath(env) {
+		return []*File{f}
 	}
-	return system
+	if job, _ := scheduler.VariablesOf(systemPath(env)); job[scheduler.ConfigVariable] != "" {
+		if system, err := read(systemPath(env), env); err == nil {
+			return []*File{f, system}
+		}
+	}
+	return []*File{f}
+}
+
+// IsOfJobs reports whether the variables of the jobs are meant for a repository: it is @main, or names its cluster.
+func (f *File) IsOfJobs(repository string) bool {
+	r, exists := f.Repositories[repository]
+	return exists && (repository == scheduler.Repository || r.Context != "")
 }
 
 // OtherJobFile returns the absolute path of the configuration file if it belongs to a backup job, and is not one of the default
@@ -57,13 +71,13 @@ func (f *Flags) OtherJobFile() string {
 }
 
 // readSecret returns the secret that a setting of a context contains or refers to. If it refers to a variable that is not set,
-// and the backup job uses this context, the variable comes from the job's file.
+// and a backup job uses this context, the variable comes from the job's file.
 func (f *File) readSecret(context, name string, env *cli.Env) (string, error) {
 	setting := f.Contexts[context][name]
 	secret, err := Reference(setting.Values[0], env)
 	if variable, ok := strings.CutPrefix(setting.Values[0], "env:"); ok && err != nil {
 		job, jobErr := scheduler.VariablesOf(f.Path)
-		if job[scheduler.ContextVariable] == context && job[variable] != "" {
+		if (job[scheduler.ContextVariable] == context || len(f.RepositoriesOf(context)) > 0) && job[variable] != "" {
 			return job[variable], nil
 		}
 		err = ExplainIgnoredJob(err, jobErr)
@@ -81,37 +95,4 @@ func ExplainIgnoredJob(err, jobErr error) error {
 	}
 	ignored := fmt.Sprintf("the variables of the backup job were not used: %v", jobErr)
 	return hint.Replace(err, "%s", strings.Join(slices.DeleteFunc([]string{ignored, hint.Of(jobErr), hint.Of(err)}, func(line string) bool { return line == "" }), "\n"))
-}
-
-// savesMark is the annotation of SavesCluster.
-const savesMark = "etcdkit_saves"
-
-// SavesCluster declares that a command stores backups of the cluster in the repository of its first argument. The
-// declaration is kept in one of its flags.
-func SavesCluster(flag *pflag.Flag) {
-	if flag.Annotations == nil {
-		flag.Annotations = map[string][]string{}
-	}
-	flag.Annotations[savesMark] = []string{"true"}
-}
-
-// contextOfJob returns the context of the backup job, if the command saves to the job's repository and nothing selects
-// a cluster. Otherwise it returns "". The command would else save the etcd of this node, or lack the password.
-func (f *Flags) contextOfJob(fs *pflag.FlagSet, env *cli.Env) string {
-	if f.File.Current != "" || fs.Arg(0) != "@"+scheduler.Repository {
-		return ""
-	}
-	var saves, isSelected bool
-	fs.VisitAll(func(flag *pflag.Flag) {
-		saves = saves || flag.Annotations[savesMark] != nil
-		if isClusterSetting(flag.Name) {
-			variable, _ := variableOf(flag.Name, env)
-			isSelected = isSelected || flag.Changed || variable != ""
-		}
-	})
-	if !saves || isSelected || fs.Changed("discover") {
-		return ""
-	}
-	job, _ := scheduler.VariablesOf(f.File.Path) // opening the repository reports it
-	return job[scheduler.ContextVariable]
 }

@@ -70,7 +70,7 @@ func (m *merge) readSecrets(l Layer, names ...string) error {
 		if value.Origin.Source != FromFile || !m.context.has(name) || !refersElsewhere(m.context[name].FileSetting) {
 			continue
 		}
-		secret, err := m.ReadSecret(m.name, name)
+		secret, err := m.ReadSecret(m.File, m.name, name)
 		if err != nil {
 			return err
 		}

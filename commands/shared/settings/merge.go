@@ -15,12 +15,11 @@ import (
 type Inputs struct {
 	Typed, Variables Layer // they may have "context", too
 	File             *File
-	// RepositoryContext is the context of the repository that the command saves to, or "". It takes the place of the
-	// current context of the file.
-	RepositoryContext string
+	// Target is the repository that the command saves to. Its cluster takes the place of the current context.
+	Target Target
 	// ReadSecret returns the value of a context's setting that may be a reference, such as file:PATH.
 	// It is called only for the login that is used.
-	ReadSecret func(context, setting string) (string, error)
+	ReadSecret func(file *File, context, setting string) (string, error)
 
 	// IgnoreContext means that a context is selected, but gives no settings and need not exist.
 	IgnoreContext bool
@@ -67,7 +66,11 @@ type merge struct {
 // A login is one setting, see login.
 func MergeConnection(in Inputs) (c ConnectionSettings, err error) {
 	m := merge{Inputs: in}
-	if err := m.selectContext(); err != nil {
+	isOfTarget, err := m.useClusterOfTarget()
+	if !isOfTarget {
+		err = m.selectContext()
+	}
+	if err != nil {
 		return c, err
 	}
 	m.Variables = m.variablesBesideContext()
@@ -92,6 +95,12 @@ func MergeConnection(in Inputs) (c ConnectionSettings, err error) {
 		}
 	}
 	c.context, c.leftOut, c.reached = m.name, leftOut, m.own.includes(&c)
+	if current := in.File.contextName(cmp.Or(in.Variables.text("context"), in.File.Current)); isOfTarget {
+		c.isOfTarget = current != m.name || in.File != in.Target.File
+		if current != m.name {
+			c.overruled = current
+		}
+	}
 	if m.context == nil {
 		return c, nil
 	}
@@ -123,7 +132,7 @@ func settingsOf(layers ...Layer) (ConnectionSettings, error) {
 }
 
 func (m *merge) selectContext() (err error) {
-	m.name = m.File.contextName(cmp.Or(m.Typed.text("context"), m.Variables.text("context"), m.RepositoryContext, m.File.Current))
+	m.name = m.File.contextName(cmp.Or(m.Typed.text("context"), m.Variables.text("context"), m.File.Current))
 	settings, err := m.File.context(m.name)
 	if settings == nil && m.IgnoreContext {
 		return nil

@@ -198,8 +198,8 @@ func TestTheContextOfARepositoryReplacesOnlyTheCurrentOne(t *testing.T) {
 	flag := func(name, value string) settings.Layer {
 		return settings.Layer{name: {FileSetting: settings.FileSetting{Values: []string{value}}, Origin: settings.Origin{Source: settings.FromFlag}}}
 	}
-	for want, typed := range map[string]settings.Layer{"b at b:1": nil, "c at c:1": flag("context", "c"), " at x:1": flag("endpoints", "x:1")} {
-		c, err := settings.MergeConnection(settings.Inputs{Typed: typed, File: file, RepositoryContext: "b"})
+	for want, typed := range map[string]settings.Layer{"b at b:1": nil, "c at c:1": flag("context", "c"), " at x:1": flag("endpoints", "x:1"), "a at a:1": flag("endpoints", "a:1")} {
+		c, err := settings.MergeConnection(settings.Inputs{Typed: typed, File: file, Target: settings.Target{Name: "r", File: file, Context: "b"}})
 		if got := c.SelectedContext() + " at " + strings.Join(c.Conn.Endpoints, ","); err != nil || got != want {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}

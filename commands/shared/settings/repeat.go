@@ -27,7 +27,7 @@ func repeated() []string {
 // a job prints its advice for another shell. A password is never included. Call Fill first.
 func (f *Flags) ConnectionArgs() []string {
 	if f.filled == nil {
-		return nil
+		return f.jobArgs
 	}
 	var args []string
 	if file := f.OtherJobFile(); file != "" && !f.Typed("config") {
@@ -42,7 +42,11 @@ func (f *Flags) ConnectionArgs() []string {
 			args = append(args, "--"+name+"="+value)
 		}
 	}
-	if !f.Typed("context") && f.hasSettingOfContext() {
+	switch {
+	case f.isOfTarget && f.context != "" && f.inputs.Target.File == f.File:
+		args = append(args, "--context="+f.context)
+	case f.isOfTarget: // no flag selects that cluster alone
+	case !f.Typed("context") && f.hasSettingOfContext():
 		args = append(args, ImpliedContext, f.context)
 	}
 	return args
@@ -84,10 +88,15 @@ func repeatedValue(flag *pflag.Flag) (string, bool) {
 		value = strings.Join(etcd.Shown(strings.Split(value, ",")), ",")
 	case flag.Name == "user":
 		value, _, _ = strings.Cut(value, ":")
-	case flag.Name == "password-file" && (value == "-" || strings.HasPrefix(value, "/dev/fd/") || strings.HasPrefix(value, "/proc/")):
+	case flag.Name == "password-file" && (isStream(value) || strings.HasPrefix(value, "/proc/")):
 		return "", false
 	}
 	return value, value != ""
+}
+
+// isStream reports whether a path can be read only by this run.
+func isStream(path string) bool {
+	return path == "-" || path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/self/")
 }
 
 // ArgumentsOf returns the arguments that give a flag its value.

@@ -2,7 +2,9 @@ package sources
 
 import (
 	"cmp"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
@@ -12,51 +14,60 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// jobAt returns the repository of the backup job and the job's variables, if location is in that repository.
-func jobAt(a *app.App, location string) (settings.Repository, map[string]string, error) {
+// jobRepository is a repository of the backup jobs, with the file that has it.
+type jobRepository struct {
+	settings.Repository
+	name string
+	file *settings.File
+}
+
+// jobAt returns the repository of a backup job in which location is, and the variables of the jobs. Without one, they are nil.
+func jobAt(a *app.App, location string) (found jobRepository, variables map[string]string, err error) {
 	if a.Global.File == nil {
-		return settings.Repository{}, nil, nil
+		return found, nil, nil
 	}
-	file := a.Global.File.FileOfRepository(scheduler.Repository, a.Env)
-	r := file.Repositories[scheduler.Repository]
-	if r.URL == "" || !strings.HasPrefix(store.WithSlash(location), store.WithSlash(r.URL)) {
-		return r, nil, nil
+	for _, file := range a.Global.File.WithJobFile(a.Env) {
+		for _, name := range slices.Sorted(maps.Keys(file.Repositories)) {
+			r := file.Repositories[name]
+			if file.IsOfJobs(name) && len(r.URL) > len(found.URL) && strings.HasPrefix(store.WithSlash(location), store.WithSlash(r.URL)) {
+				found = jobRepository{r, name, file}
+			}
+		}
 	}
-	variables, err := scheduler.VariablesOf(file.Path)
-	return r, variables, err
+	if found.file != nil {
+		variables, err = scheduler.VariablesOf(found.file.Path)
+	}
+	return found, variables, err
 }
 
-// jobVariablesFile returns the file that jobAt reads.
-func jobVariablesFile(a *app.App) string {
-	file := a.Global.File.FileOfRepository(scheduler.Repository, a.Env)
-	return filepath.Join(filepath.Dir(file.Path), scheduler.VariablesFile)
-}
-
-// JobLimit returns the age that the checks of the backup job allow, if location is its repository. Otherwise it returns "".
+// JobLimit returns the age that the checks of the main backup job allow, if location is its repository. Otherwise it returns "".
 func JobLimit(a *app.App, location string) string {
-	_, variables, _ := jobAt(a, location) // opening the repository has reported it, if it matters
+	found, variables, _ := jobAt(a, location) // opening the repository has reported it, if it matters
+	if found.name != scheduler.Repository {
+		return ""
+	}
 	return variables[scheduler.MaxAgeVariable]
 }
 
-// jobAccess returns the variables with which the backup job reaches the store at a location. There are none unless the
+// jobAccess returns the variables with which a backup job reaches the store at a location, and their file. There are none unless the
 // location is the job's repository, at the job's server. A command that deletes gets them only for @NAME, see inherit.
-func (r *Repo) jobAccess(a *app.App, location string) (map[string]string, error) {
+func (r *Repo) jobAccess(a *app.App, location string) (access map[string]string, file string, err error) {
 	if !store.IsRemote(location) || (r.deletes && !r.IsNamed) {
-		return nil, nil
+		return nil, "", nil
 	}
 	stored, variables, err := jobAt(a, location)
 	if variables == nil {
-		return nil, err
+		return nil, "", err
 	}
 	job := &cli.Env{Environ: scheduler.Environ(variables)}
-	if !r.usesServerOf(job, stored, a.Env) {
-		return nil, nil
+	if !r.usesServerOf(job, stored.Repository, a.Env) {
+		return nil, "", nil
 	}
-	access := scheduler.StoreVariables(job.Environ, stored.URL)
+	access = scheduler.StoreVariables(job.Environ, stored.URL)
 	if name, ok := strings.CutPrefix(r.Access.Proxy, "env:"); ok && variables[name] != "" {
 		access[name] = variables[name]
 	}
-	return access, nil
+	return access, filepath.Join(filepath.Dir(stored.file.Path), scheduler.VariablesFile), nil
 }
 
 // usesServerOf reports whether this command would send its requests for a repository to the same server as the job.

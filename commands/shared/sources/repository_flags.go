@@ -32,6 +32,9 @@ type RepoFlags struct {
 // WithoutFlags returns what a command needs to list a repository if it has no flags for that.
 func WithoutFlags() *RepoFlags { return &RepoFlags{used: append(accessSettings(), "trust")} }
 
+// OfJob returns what a backup job needs, which has no flags for its repository.
+func OfJob() *RepoFlags { return &RepoFlags{used: settings.RepositorySettings()} }
+
 func accessSettings() []string {
 	return slices.DeleteFunc(settings.RepositorySettings(), func(flag string) bool { return !settings.IsStoreFlag(flag) })
 }
@@ -128,7 +131,10 @@ func (f *RepoFlags) given(env *cli.Env) Given {
 	g := Given{Settings: settings.Layer{}, Rules: f.Rules, Deletes: f.Deletes}
 	for _, name := range f.used {
 		if f.FlagSet == nil || f.FlagSet.Lookup(f.prefix+name) == nil {
-			g.Settings[name] = settings.VariableValue(name, env)
+			g.Settings[name] = settings.Value{}
+			if settings.IsStoreFlag(name) || isKeyFlag(name) { // the others have no variable
+				g.Settings[name] = settings.VariableValue(name, env)
+			}
 			continue
 		}
 		flag, value := f.FlagSet.Lookup(f.prefix+name), settings.Value{}

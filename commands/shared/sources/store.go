@@ -33,10 +33,7 @@ func (r *Repo) openAt(ctx context.Context, a *app.App, location string) (store.S
 		opts.Endpoint = cmp.Or(a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
 	}
 	var err, jobErr error
-	opts.Fallback, jobErr = r.jobAccess(a, location)
-	if opts.Fallback != nil {
-		opts.FallbackFile = jobVariablesFile(a)
-	}
+	opts.Fallback, opts.FallbackFile, jobErr = r.jobAccess(a, location)
 	opts.Proxy, err = proxyURL(opts.Proxy, a.Env, opts.Fallback)
 	if err != nil {
 		return nil, cli.Usage(fmt.Errorf("--s3-proxy: %w", err))
