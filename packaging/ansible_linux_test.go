@@ -113,6 +113,28 @@ func testTheRole(t *testing.T, playbook string) {
 		t.Parallel()
 		changeTheRules(t, newAnsibleNode(t, playbook))
 	})
+	t.Run("a second cluster", func(t *testing.T) {
+		t.Parallel()
+		addACluster(t, newAnsibleNode(t, playbook))
+	})
+}
+
+func addACluster(t *testing.T, n *ansibleNode) {
+	s3, endpoint := s3test.Start(t, s3test.Options{}), etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]
+	etcdtest.EnableAuth(t, etcdtest.Client(t, endpoint), "sesame")
+	bucket := "s3://" + s3.Bucket(t)
+	lab := map[string]any{"repository": map[string]any{"url": bucket + "/lab/", "keepMonthly": 3}, "job": map[string]any{"schedule": "daily"}}
+	n.vars["etcdkit_repository"] = map[string]any{"url": bucket + "/prod/", "endpoint": s3.URL, "region": s3test.Region}
+	n.vars["etcdkit_variables"] = map[string]any{"AWS_ACCESS_KEY_ID": s3.AccessKey, "AWS_SECRET_ACCESS_KEY": s3.SecretKey, "AWS_EC2_METADATA_DISABLED": "true", "LAB_PASSWORD": "sesame"}
+	n.vars["etcdkit_jobs"], n.vars["etcdkit_clusters"] = map[string]any{"backup": map[string]any{}}, map[string]any{"lab": lab}
+	n.play(2, "", "needs a context")
+
+	lab["context"] = map[string]any{"endpoints": []string{endpoint}, "user": "root", "password": "env:LAB_PASSWORD"}
+	n.play(0, "-vvv", "job backup: installed", "job backup-lab: installed")
+	n.play(0, "", "changed=0")
+	n.run(0, "etcdkit job run backup-lab; etcdkit job list backup-lab; etcdkit snapshot verify --context lab --identity backup.key", endpoint, "context lab", "daily", "using @lab")
+	lab["repository"] = map[string]any{"url": bucket + "/lab/", "keepMonthly": 6}
+	n.play(0, "--check", "retention of @lab: keepMonthly would be 6 (is 3)")
 }
 
 func changeTheSettings(t *testing.T, n *ansibleNode) {

@@ -29,6 +29,14 @@ etcdkit_store_ca_file: ""
 # How to reach etcd, with the keys of a context. Leave it empty to use the etcd of each node.
 etcdkit_context: {}
 
+# Further clusters, by name. Each has a context and a repository, and gets the job backup-NAME, whose settings are in job.
+# The repository @NAME has the default rules, the public keys, the credentials, and unless it has an endpoint, the server of @main.
+#   lab:
+#     context: {endpoints: [http://lab1:2379]}
+#     repository: {url: s3://backups/lab/}
+#     job: {schedule: daily}
+etcdkit_clusters: {}
+
 # The variables of backup.env, such as the credentials for the store.
 etcdkit_variables: {}
 

@@ -19,6 +19,7 @@ CONFIG, JOBS, VARIABLES, STORE_CA = "config.yaml", "jobs.yaml", "backup.env", "s
 HEADER = "# Ansible replaces this file.\n"
 BEGIN, END = "# BEGIN ANSIBLE MANAGED BLOCK\n", "# END ANSIBLE MANAGED BLOCK\n"
 SELECTING_RULES = ["keepLast", "keepHourly", "keepDaily", "keepWeekly", "keepMonthly", "keepYearly", "keepWithin"]
+SERVER_KEYS = ["endpoint", "azureEndpoint", "region", "addressing", "ca", "insecureSkipVerify", "checksum", "profile", "proxy", "retryFor"]
 
 
 class Failure(Exception):
@@ -49,9 +50,9 @@ def to_yaml(mapping, indent=""):
     return text
 
 
-def with_variables(text, variables):
+def with_variables(text, variables, more_lines):
     """Replaces the role's part of backup.env. etcdkit keeps variables of its own there, such as the limit of the age check."""
-    block = BEGIN
+    block = BEGIN + more_lines
     for name, value in entries(variables):
         if isinstance(value, (dict, list)) or re.search("[\r\0]", str(value)):
             raise Failure(f"{name} in etcdkit_variables must be plain text, without a carriage return.", "Put it in quotes, after !unsafe.")
@@ -61,9 +62,11 @@ def with_variables(text, variables):
     return (text.rstrip("\n") + "\n" if text else "") + block + END
 
 
-def rules_in(config):
-    """Returns the retention rules in the text of a config.yaml. A node need not have a parser for YAML."""
-    return dict(re.findall(r"""\b(keep(?:Log|ByMember)|maxSize|%s): *["']?([\w.]+)""" % "|".join(SELECTING_RULES), config or ""))
+def rules_in(config, repository):
+    """Returns the retention rules of a repository in the text of a config.yaml. A node need not have a parser for YAML."""
+    further = re.compile(r"^  ([^\s:]+):\n(?=(?:    .*\n)*?    context:)((?:    .*\n)+)", re.MULTILINE)
+    text = further.sub("", config or "") if repository == "main" else dict(further.findall(config or "")).get(repository, "")
+    return dict(re.findall(r"""\b(keep(?:Log|ByMember)|maxSize|%s): *["']?([\w.]+)""" % "|".join(SELECTING_RULES), text))
 
 
 def selects_backups(rules):
@@ -116,7 +119,7 @@ def with_action(result, *actions):
 class Node:
     def __init__(self, module):
         self.module, self.wanted = module, merged(module.params["settings"], module.params["secrets"])
-        self.jobs = self.wanted["jobs"] or {}
+        self.jobs, self.clusters = dict(self.wanted["jobs"] or {}), self.wanted["clusters"] or {}
         self.report, self.changed = [], False
 
     def warn(self, text):
@@ -134,13 +137,26 @@ class Node:
             messages += re.sub("^etcdkit: ", "", line).splitlines()
         return code == 0, json.loads(out) if out.startswith("{") else {}, messages
 
-    def repository(self, present):
-        """Returns the settings of @main. present are the rules that the node has now."""
+    def repositories(self):
         base = dict(self.wanted["repository_defaults"] or {})
-        own = {**dict.fromkeys(self.wanted["repository_keys"]), **self.wanted["repository"]}  # omit means null
-        defaults = dict(entries(self.wanted["retention"] or {}))
         if self.wanted["store_ca"]:
             base["ca"] = os.path.join(FOLDER, STORE_CA)
+        own = {**dict.fromkeys(self.wanted["repository_keys"]), **self.wanted["repository"]}  # omit means null
+        keys = {"encryptTo": self.wanted["public_keys"]}
+        main = {**self.with_rules("main", base, own), **keys}
+        repositories = {"main": main}
+        for name, cluster in self.clusters.items():
+            own = cluster["repository"]
+            shared = {key: value for key, value in base.items() if key not in ("nodeFiles", "include")}
+            is_same_kind = own["url"].partition("://")[0] == main["url"].partition("://")[0]
+            if is_same_kind and not own.get("endpoint") and not own.get("azureEndpoint"):
+                shared.update({key: main[key] for key in SERVER_KEYS if key in main})
+            repositories[name] = {**keys, **self.with_rules(name, shared, own), "context": name}
+        return repositories
+
+    def with_rules(self, name, base, own):
+        """Returns the settings of a repository, with the default rules that apply to it."""
+        defaults, present = dict(entries(self.wanted["retention"] or {})), rules_in(read(CONFIG), name)
         if not any(key.startswith(("keep", "maxSize")) for key in own):
             return {**base, **defaults, **own}
         if not selects_backups(own):  # without such a rule, all backups stay
@@ -148,7 +164,7 @@ class Node:
         risky = self.risky_defaults([rule for rule in defaults if rule not in {**base, **own}], present)
         if risky:
             self.warn(f"not adding the default {', '.join(risky)}, which could delete what this node keeps now. "
-                      "Set each in etcdkit_repository, to null or to a value, so that a new node prunes in the same way.")
+                      f"Set each in {'etcdkit_repository' if name == 'main' else 'etcdkit_clusters'}, to null or to a value, so that a new node prunes in the same way.")
         return {**{rule: value for rule, value in defaults.items() if rule not in risky}, **base, **own}
 
     def risky_defaults(self, defaults, present):
@@ -165,10 +181,11 @@ class Node:
         context, variables = self.wanted["context"], dict(self.wanted.get("variables") or {})
         if context:
             variables["ETCDKIT_CONTEXT"] = "main"
-        repository = {**self.repository(rules_in(read(CONFIG))), "encryptTo": self.wanted["public_keys"]}
+        of_node = "ETCDKIT_CONTEXT=\n" if self.clusters and not context else ""  # so that no current context becomes the cluster of @main
+        contexts = {**({"main": context} if context else {}), **{name: cluster["context"] for name, cluster in self.clusters.items()}}
         files = {STORE_CA: self.wanted["store_ca"]} if self.wanted["store_ca"] else {}
-        files[VARIABLES] = with_variables(read(VARIABLES) or "", variables)
-        files[CONFIG] = HEADER + to_yaml({"contexts": {"main": context} if context else None, "repositories": {"main": repository}})
+        files[VARIABLES] = with_variables(read(VARIABLES) or "", variables, of_node)
+        files[CONFIG] = HEADER + to_yaml({"contexts": contexts or None, "repositories": self.repositories()})
         files[JOBS] = HEADER + to_yaml({"chat-url": self.wanted.get("chat_url"), "jobs": self.jobs})
         return files
 
@@ -181,8 +198,18 @@ class Node:
         if lines:
             raise Failure(*lines, "The settings of this node are unchanged.")
 
+    def add_jobs_of_clusters(self):
+        for name, cluster in self.clusters.items():
+            is_complete = isinstance(cluster, dict) and cluster.get("context") and (cluster.get("repository") or {}).get("url")
+            if not is_complete or cluster.keys() - {"context", "repository", "job"} or name == "main" or not re.fullmatch("[a-z0-9-]+", name):
+                raise Failure(f"The cluster {name} of etcdkit_clusters needs a context and a repository with a url. It may also have a job, but nothing else.",
+                              "Its name must not be main, and may have lowercase letters, digits and hyphens.", "The settings of this node are unchanged.")
+            job = "backup-" + name
+            self.jobs[job] = {"kind": "backup", "repository": "@" + name, **(cluster.get("job") or {}), **self.jobs.get(job, {})}
+
     def run(self):
         self.check_jobs()
+        self.add_jobs_of_clusters()
         new = self.files()
         old = {name: read(name) for name in new}
         with tempfile.TemporaryDirectory(prefix="etcdkit-") as draft:
@@ -276,7 +303,9 @@ class Node:
         """Says what a real run would change. It cannot test a job."""
         self.changed = new != old
         self.report += [f"{name} would change" for name in new if new[name] != old[name]]
-        self.report += differences("retention", rules_in(old[CONFIG]), rules_in(new[CONFIG]))
+        for name in ["main", *self.clusters]:
+            subject = "retention" if name == "main" else f"retention of @{name}"
+            self.report += differences(subject, rules_in(old[CONFIG], name), rules_in(new[CONFIG], name))
         present, wanted = {}, {name: {} for name, _ in entries(self.jobs)}
         if os.path.exists(self.module.params["program"]):
             try:

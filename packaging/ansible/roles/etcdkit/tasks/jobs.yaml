@@ -12,11 +12,13 @@
       public_keys: "{{ etcdkit_public_keys }}"
       store_ca: "{{ lookup('ansible.builtin.file', etcdkit_store_ca_file, rstrip=false) if etcdkit_store_ca_file else '' }}"
       context: "{{ etcdkit_context | etcdkit_without_secrets }}"
+      clusters: "{{ etcdkit_clusters | etcdkit_without_secrets }}"
       jobs: "{{ etcdkit_jobs | etcdkit_without_secrets }}"
     secrets:
       repository: "{{ etcdkit_repository | etcdkit_secrets }}"
       repository_defaults: "{{ etcdkit_repository_defaults | etcdkit_secrets }}"
       context: "{{ etcdkit_context | etcdkit_secrets }}"
+      clusters: "{{ etcdkit_clusters | etcdkit_secrets }}"
       jobs: "{{ etcdkit_jobs | etcdkit_secrets }}"
       variables: "{{ etcdkit_variables }}"
       chat_url: "{{ etcdkit_chat_url }}"

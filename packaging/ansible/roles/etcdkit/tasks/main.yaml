@@ -1,6 +1,6 @@
 - name: Check that the variables can be read
   etcdkit_readable:
-    variables: [etcdkit_repository, etcdkit_context, etcdkit_variables, etcdkit_jobs, etcdkit_chat_url]
+    variables: [etcdkit_repository, etcdkit_context, etcdkit_clusters, etcdkit_variables, etcdkit_jobs, etcdkit_chat_url]
 
 - name: Check the variables
   ansible.builtin.assert:
