@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 const setRepositoryHelp = `Stores a directory, or an s3:// or azblob:// URL, under a name, with the flags that you
@@ -34,7 +35,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.AddsContexts().Takes(app.ArgRepositoryName, app.ArgFolder).FlagTakes("unset", app.ArgRepositorySettings).
 			CommonFlags("keep-last keep-daily compress encrypt-to unset").
-			FlagGroup("Which backups to keep", sources.KeepFlagNames).
+			FlagGroup("Which backups to keep", retention.RuleNames).
 			FlagGroup("What to save", "node-files include compress").
 			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
 		Use:   "set-repository NAME [URL]",
@@ -134,8 +135,8 @@ func newConfigRepositoriesCmd(a *app.App) *cobra.Command {
 		Use:         "get-repositories",
 		Aliases:     []string{"repositories"},
 		Short:       "List the repositories of the configuration file",
-		Long: `Lists the repositories of the configuration file, with the contexts that name
-them as their default.
+		Long: `Lists the repositories of the configuration file, with the contexts whose
+backups they hold.
 
 Exit codes: 0 listed; 2 the configuration file is invalid.`,
 		Example: "  etcdkit config get-repositories",
@@ -155,6 +156,9 @@ func repositoriesResult(file *settings.File) output.Result {
 	all, rows := []any{}, [][]string{}
 	for _, name := range slices.Sorted(maps.Keys(file.Repositories)) {
 		url, contexts := sources.ShownURL(file.Repositories[name]), file.ContextsOf(name)
+		if own := file.ClusterOf(name).Context; own != "" && !slices.Contains(contexts, own) {
+			contexts = append(contexts, own)
+		}
 		all = append(all, map[string]any{"name": name, "url": url, "contexts": contexts})
 		rows = append(rows, []string{"@" + name, url, cmp.Or(strings.Join(contexts, ", "), "-")})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 const initHelp = `Sets up encrypted backups to URL: a directory, s3://BUCKET/PREFIX/ or
@@ -56,7 +57,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 		Annotations: app.AddsContexts().Takes(app.ArgFolder).
 			CommonFlags("schedule dry-run s3-endpoint encrypt-to").
 			FlagGroup("Setting up", "schedule ping-url chat-url dry-run").
-			FlagGroup("Which backups to keep", "no-prune "+sources.KeepFlagNames).
+			FlagGroup("Which backups to keep", "no-prune "+retention.RuleNames).
 			FlagGroup("What to save", "node-files include compress").
 			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
 		Use:   "init [URL]",

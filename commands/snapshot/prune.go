@@ -30,7 +30,7 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.Unabbreviated(app.ChangesStoredData()).Takes(app.ArgRepository).
 			CommonFlags("dry-run keep-last keep-within keep-daily keep-weekly").
-			FlagGroup("Which backups to keep", sources.KeepFlagNames+" ignore-stored-rules").
+			FlagGroup("Which backups to keep", retention.RuleNames+" ignore-stored-rules").
 			FlagGroup("Which backups to check", "cluster-id lineage trust").
 			FlagGroup("Signed logs", "sign-with sign-password-file"),
 		Use:   "prune [REPO]",

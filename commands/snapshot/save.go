@@ -64,7 +64,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 		Annotations: app.ChangesNothing().Takes(app.ArgTarget).
 			CommonFlags("compress encrypt-to node-files keep-last keep-daily require-quorum keep-hourly metrics-file").
 			FlagGroup("What to save", "cluster node-files include require-quorum no-create skip-unchanged compress label overwrite continues").
-			FlagGroup("Which backups to keep", "keep no-prune queue "+sources.KeepFlagNames).
+			FlagGroup("Which backups to keep", "keep no-prune queue "+retention.RuleNames).
 			FlagGroup("Encryption, signatures and locks", "encrypt-to allow-clear-text sign-with sign-password-file trust lock-until legal-hold").
 			FlagGroup("Monitoring", "metrics-file ping-url").
 			FlagGroup("Speed and time limits", "stage limit-upload hold-stream parallel part-size max-duration stall-timeout"),

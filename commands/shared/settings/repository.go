@@ -35,7 +35,7 @@ func RepositoryKey(flag string) string {
 }
 
 func unknownRepositoryKey(repository string, f field) error {
-	keys := append([]string{"url"}, slices.Sorted(maps.Keys(repositoryFlags()))...)
+	keys := append([]string{"url", "context"}, slices.Sorted(maps.Keys(repositoryFlags()))...)
 	err := withLine(f.line(), fmt.Errorf("%s: unknown key %q", repository, f.name))
 	return hint.With(err, "%s", hint.Suggestion(f.name, keys, "known keys: "+strings.Join(keys, ", ")))
 }

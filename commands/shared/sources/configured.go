@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 // isKeyFlag reports whether a flag names keys for encryption or signatures.
@@ -97,7 +98,7 @@ func (r *Repo) addRules(c Configuration, rules StoredRules) error {
 			}
 			var added Options
 			var shown []string
-			for _, flag := range strings.Fields(KeepFlagNames) {
+			for _, flag := range strings.Fields(retention.RuleNames) {
 				if value, isStored := stored.Settings[flag]; isStored && r.lacks(flag) && flag != "max-size" && flag != "keep-log" {
 					if err := added.set(flag, value); err != nil {
 						return badRepositorySetting(file, name, flag, err)

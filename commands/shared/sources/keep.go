@@ -11,10 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
-// KeepFlagNames lists the flags of a retention policy for help pages, the most important one first.
-const KeepFlagNames = retention.RuleNames
-
-func isKeepFlag(flag string) bool { return slices.Contains(strings.Fields(KeepFlagNames), flag) }
+func isKeepFlag(flag string) bool { return slices.Contains(strings.Fields(retention.RuleNames), flag) }
 
 // BindKeep defines the flags of a retention policy.
 func (f *RepoFlags) BindKeep() {
@@ -29,7 +26,7 @@ func (f *RepoFlags) BindKeep() {
 	fs.Var(&keepFlag{}, "keep-log", "keep the change log for this long, such as 7d, and the backups that it needs (default since the oldest kept backup)")
 	fs.Var(new(flagvalue.Bytes), "max-size", "maximum total size of the kept backups, such as 50GiB; the oldest are deleted first")
 	fs.Bool("keep-by-member", false, "apply the --keep-* rules to the backups of each member separately")
-	f.use(strings.Fields(KeepFlagNames)...)
+	f.use(strings.Fields(retention.RuleNames)...)
 }
 
 // keepDuration is how long something is kept.
