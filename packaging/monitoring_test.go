@@ -96,7 +96,7 @@ func metricsIn(text string) []string {
 func writtenMetrics(t *testing.T) []string {
 	t.Helper()
 	var code strings.Builder
-	for _, dir := range []string{"../commands", "../disk", "../health", "../secrets", "../snapshot"} {
+	for _, dir := range []string{"../commands", "../disk", "../health", "../jobs", "../secrets", "../snapshot"} {
 		err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && !entry.IsDir() && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
 				code.WriteString(read(t, path))
