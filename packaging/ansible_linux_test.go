@@ -113,6 +113,28 @@ func testTheRole(t *testing.T, playbook string) {
 		t.Parallel()
 		changeTheRules(t, newAnsibleNode(t, playbook))
 	})
+	t.Run("a second cluster", func(t *testing.T) {
+		t.Parallel()
+		addACluster(t, newAnsibleNode(t, playbook))
+	})
+}
+
+func addACluster(t *testing.T, n *ansibleNode) {
+	s3, endpoint := s3test.Start(t, s3test.Options{}), etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]
+	etcdtest.EnableAuth(t, etcdtest.Client(t, endpoint), "sesame")
+	bucket := "s3://" + s3.Bucket(t)
+	lab := map[string]any{"repository": map[string]any{"url": bucket + "/lab/", "keepMonthly": 3}, "job": map[string]any{"schedule": "daily"}}
+	n.vars["etcdkit_repository"] = map[string]any{"url": bucket + "/prod/", "endpoint": s3.URL, "region": s3test.Region}
+	n.vars["etcdkit_variables"] = map[string]any{"AWS_ACCESS_KEY_ID": s3.AccessKey, "AWS_SECRET_ACCESS_KEY": s3.SecretKey, "AWS_EC2_METADATA_DISABLED": "true", "LAB_PASSWORD": "sesame"}
+	n.vars["etcdkit_jobs"], n.vars["etcdkit_clusters"] = map[string]any{"backup": map[string]any{}}, map[string]any{"lab": lab}
+	n.play(2, "", "needs a context")
+
+	lab["context"] = map[string]any{"endpoints": []string{endpoint}, "user": "root", "password": "env:LAB_PASSWORD"}
+	n.play(0, "-vvv", "job backup: installed", "job backup-lab: installed")
+	n.play(0, "", "changed=0")
+	n.run(0, "etcdkit job run backup-lab; etcdkit job list backup-lab; etcdkit snapshot verify --context lab --identity backup.key", endpoint, "context lab", "daily", "using @lab")
+	lab["repository"] = map[string]any{"url": bucket + "/lab/", "keepMonthly": 6}
+	n.play(0, "--check", "retention of @lab: keepMonthly would be 6 (is 3)")
 }
 
 func changeTheSettings(t *testing.T, n *ansibleNode) {
@@ -125,6 +147,7 @@ func changeTheSettings(t *testing.T, n *ansibleNode) {
 	t.Cleanup(chat.Close)
 	const webhook = "/sesame?key=a&token=b%3D"
 	jobs := map[string]any{"backup": map[string]any{"schedule": "hourly", "chat-url": chat.URL + webhook}, "health": map[string]any{}, "age": nil}
+	n.vars["etcdkit_chat_url"] = chat.URL + "/sesame-for-all"
 	n.vars["etcdkit_repository"] = map[string]any{"url": "s3://" + s3.Bucket(t) + "/etcd/", "endpoint": s3.URL, "region": s3test.Region}
 	n.vars["etcdkit_store_ca_file"], n.vars["etcdkit_variables"], n.vars["etcdkit_jobs"] = ca.File, variables, jobs
 	n.play(2, "", "etcdkit_variables uses vault_secret, which is undefined")
@@ -142,6 +165,10 @@ func changeTheSettings(t *testing.T, n *ansibleNode) {
 	if posted.String() != webhook {
 		t.Error("the test message has not arrived at the chat URL")
 	}
+	n.run(0, "etcdkit job run health --test-chat")
+	if posted.String() != webhook+"/sesame-for-all" {
+		t.Error("the test message has not arrived at the chat of all jobs")
+	}
 	n.play(0, "", "changed=0")
 	n.run(0, "etcdkit job run backup; cp backup.key /etc/etcdkit/; etcdkit snapshot verify @main/latest --drill")
 
@@ -154,8 +181,8 @@ func changeTheSettings(t *testing.T, n *ansibleNode) {
 	}
 	n.run(0, "etcdkit job list --strict; etcdkit job run backup")
 
-	n.vars["vault_secret"], n.vars["etcdkit_jobs"] = s3.SecretKey, map[string]any{"backup": map[string]any{"schedule": "6h"}}
-	n.play(0, "--check", "job backup: schedule would be 6h (is hourly)", "the job health is installed", "etcdkit_remove_unlisted")
+	n.vars["vault_secret"], n.vars["etcdkit_jobs"] = s3.SecretKey, map[string]any{"backup": map[string]any{"schedule": "6h", "chat-url": "none"}}
+	n.play(0, "--check", "chat-url would be none (is (hidden))", "job backup: schedule would be 6h (is hourly)", "the job health is installed", "etcdkit_remove_unlisted")
 	if n.run(0, state) != before {
 		t.Error("check mode has changed the node")
 	}

@@ -1,8 +1,10 @@
 // Package snapshot saves and copies backups of etcd. Its subpackages do the rest: repository reads
-// backups, verify checks them, retention deletes old ones, restore restores them, and dbfile reads
-// database files.
+// backups, verify checks them, retention deletes old ones, restore restores them by the rules of
+// restoreplan, and dbfile reads database files.
 //
 // # From the cluster into the repository
+//
+// [Backup] saves, judges the new backup, and prunes.
 //
 // [Save] first removes what killed runs left, so an unreachable store fails before etcd opens a snapshot. It then
 // takes the snapshot from the best member, and tries the next one after a failure. The bytes pass through a chain

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 const setRepositoryHelp = `Stores a directory, or an s3:// or azblob:// URL, under a name, with the flags that you
@@ -34,7 +35,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.AddsContexts().Takes(app.ArgRepositoryName, app.ArgFolder).FlagTakes("unset", app.ArgRepositorySettings).
 			CommonFlags("keep-last keep-daily compress encrypt-to unset").
-			FlagGroup("Which backups to keep", sources.KeepFlagNames).
+			FlagGroup("Which backups to keep", retention.RuleNames).
 			FlagGroup("What to save", "node-files include compress").
 			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
 		Use:   "set-repository NAME [URL]",
@@ -52,7 +53,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 				return cli.Usage(hint.With(fmt.Errorf("missing URL: repository @%s does not exist yet", name), "%s",
 					sources.UnknownRepositoryHint(a, slices.Sorted(maps.Keys(a.Global.File.Repositories)), name)))
 			}
-			changes, err := f.Storable(a, unset)
+			changes, err := f.Storable(a, settings.FromFlag, unset)
 			if err == nil && len(args) == 2 {
 				changes.URL, err = sources.StorableURL(a, args[1])
 				err = cmp.Or(err, f.RefuseLocalTarget(args[1]))
@@ -63,10 +64,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 			return setRepository(ctx, a, name, changes)
 		}),
 	}
-	f.BindSettings(&cobra.Command{})
-	for _, name := range settings.RepositorySettings() {
-		cmd.Flags().AddFlag(f.FlagSet.Lookup(name))
-	}
+	f.BindSettings(cmd)
 	cmd.Flags().StringSliceVar(&unset, "unset", nil, "settings to remove from the repository, such as keep-daily,identity")
 	return cmd
 }
@@ -137,8 +135,8 @@ func newConfigRepositoriesCmd(a *app.App) *cobra.Command {
 		Use:         "get-repositories",
 		Aliases:     []string{"repositories"},
 		Short:       "List the repositories of the configuration file",
-		Long: `Lists the repositories of the configuration file, with the contexts that name
-them as their default.
+		Long: `Lists the repositories of the configuration file, with the contexts whose
+backups they hold.
 
 Exit codes: 0 listed; 2 the configuration file is invalid.`,
 		Example: "  etcdkit config get-repositories",
@@ -158,6 +156,9 @@ func repositoriesResult(file *settings.File) output.Result {
 	all, rows := []any{}, [][]string{}
 	for _, name := range slices.Sorted(maps.Keys(file.Repositories)) {
 		url, contexts := sources.ShownURL(file.Repositories[name]), file.ContextsOf(name)
+		if own := file.ClusterOf(name).Context; own != "" && !slices.Contains(contexts, own) {
+			contexts = append(contexts, own)
+		}
 		all = append(all, map[string]any{"name": name, "url": url, "contexts": contexts})
 		rows = append(rows, []string{"@" + name, url, cmp.Or(strings.Join(contexts, ", "), "-")})
 	}

@@ -75,29 +75,30 @@ its backups (--force overrides that).`,
 				return err
 			}
 			opts.RefuseClearText = !allowClearText
-			target.Path, err = to.Locate(a, target.Text)
+			located, err := to.Locate(a, target.Text)
 			if err != nil {
 				return err
 			}
+			target.Path = located.Path
 			if err := to.RefuseMisplacedEndpoint(a.Env, src.Path, target.Path); err != nil {
 				return err
 			}
-			to.WarnIfTargetIsAWS(a, src, target)
+			located.WarnIfTargetIsAWS(a, src, target)
 			if !store.IsRemote(target.Path) {
 				folder := store.NewFolder(target.Path)
 				d := destination{typed: target.Text, place: repository.PlaceOf(folder)}
-				if err := d.checkCopy(ctx, a, folder); err != nil {
-					return err
+				if err := d.checkCreation(ctx, a, folder, false); errors.Is(err, cli.ErrGuard) && !a.Global.Force { // the copy reports other errors
+					return hint.Replace(err, "check that its disk is mounted; to create the repository again, add --force")
 				}
 				defer d.recordCopy(ctx, a, folder)
 			}
 			if src.Kind.Has(sources.Files) {
-				return explainClearText(a, runImport(ctx, a, &from, &to, src, args, opts), target.Text)
+				return explainClearText(a, runImport(ctx, a, &from, src, located, args, opts), target.Text)
 			}
 			if from.FlagSet.Changed("encrypt-to") || from.FlagSet.Changed("identity") {
 				return cli.Usagef("--encrypt-to and --identity require a file as FROM or TO: backups are copied as they are stored")
 			}
-			dst, err := to.OpenTarget(ctx, a, target.Path)
+			dst, err := located.OpenTarget(ctx, a)
 			if err != nil {
 				return err
 			}
@@ -105,7 +106,7 @@ its backups (--force overrides that).`,
 			if src.Backup != "" {
 				opts.Names = append(opts.Names, src.Backup)
 			}
-			return sources.StoreKind(repository.AdviseCluster(runSnapshotCopy(ctx, a, src.Store, dst, opts), src.Text))
+			return sources.StoreKind(repository.AdviseCluster(runSnapshotCopy(ctx, a, src, dst, opts), src.Text))
 		}),
 	}
 	from.BindS3(cmd, "")
@@ -118,7 +119,8 @@ its backups (--force overrides that).`,
 	return cmd
 }
 
-func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts snapshot.CopyOptions) error {
+func runSnapshotCopy(ctx context.Context, a *app.App, source *sources.Source, to store.Store, opts snapshot.CopyOptions) error {
+	from := source.Store
 	copied, err := snapshot.CopyBackups(ctx, from, to, opts)
 	if several, ok := errors.AsType[*repository.AmbiguousError](err); ok && several.Succession.Current() != "" {
 		opts.Cluster = several.Succession.Current()
@@ -127,10 +129,10 @@ func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts
 	if errors.Is(err, snapshot.ErrClearText) {
 		err = cli.Guard(hint.With(err, "backups are copied as they are stored; to get encrypted ones, save to the target with --encrypt-to, or name only encrypted backups\n%s", allowClearTextAdvice))
 	}
-	if err != nil && len(copied) == 0 {
-		return err
-	}
 	if len(copied) == 0 {
+		if err := source.ExplainEmpty(ctx, a, err); err != nil {
+			return err
+		}
 		a.Note("no backups in %s", from.URL())
 		noteForeign(ctx, a, from)
 	}

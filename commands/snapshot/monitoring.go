@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
+	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 // monitoring reports the outcome of a run to a monitoring system.
@@ -30,9 +30,9 @@ func (t *monitoring) isMonitored() bool { return t.metricsFile != "" || t.pingUR
 
 // outcome is the result of a save.
 type outcome struct {
+	snapshot.Outcome
 	lockedUntil time.Time // zero without a lock
-	saved       *snapshot.Saved
-	pruned      *retention.Pruned
+	compression string
 	target      sources.Target
 	unusual     string // see destination.check
 	counts      bool   // the run has done all its work, even if it fails for lost data
@@ -43,10 +43,11 @@ type outcome struct {
 func (t *monitoring) report(ctx context.Context, a *app.App, o outcome, start time.Time, err error) error {
 	if t.metricsFile != "" {
 		gauges := backupMetrics(o, start, a.Now(), err == nil)
-		err = errors.Join(err, metricsfile.Write(t.metricsFile, gauges, job.BackupMetricsToKeep()...))
+		err = errors.Join(err, metricsfile.Write(t.metricsFile, gauges, jobs.BackupMetricsToKeep()...))
 	}
 	if t.pingURL != "" {
-		if pingErr := job.Ping(ctx, a.Env, t.pingURL, err == nil); pingErr != nil {
+		read := func(reference string) (string, error) { return settings.Reference(reference, a.Env) }
+		if pingErr := jobs.Ping(ctx, read, t.pingURL, err == nil); pingErr != nil {
 			a.Warn("ping failed: %v", pingErr)
 		}
 	}
@@ -63,10 +64,10 @@ func backupMetrics(o outcome, start, end time.Time, ok bool) []metricsfile.Gauge
 		metricsfile.One("etcdkit_backup_last_run_timestamp_seconds", "Time at which the last run ended.", float64(end.Unix())),
 		metricsfile.One("etcdkit_backup_duration_seconds", "Duration of the last run.", end.Sub(start).Seconds()),
 	}
-	if o.saved == nil || o.saved.Manifest == nil {
+	if o.Saved == nil || o.Manifest == nil {
 		return gauges
 	}
-	m, quorum := o.saved.Manifest, 0.0
+	m, quorum := o.Manifest, 0.0
 	if m.Quorum {
 		quorum = 1
 	}

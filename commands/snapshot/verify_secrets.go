@@ -17,7 +17,7 @@ import (
 )
 
 // noteSecrets says whether the Secrets that Kubernetes has encrypted can be opened after a restore. It says the same only once.
-func noteSecrets(a *app.App, results []*repository.Verification) {
+func noteSecrets(ctx context.Context, a *app.App, results []*repository.Verification) {
 	var said []string
 	for _, v := range slices.Backward(results) { // the newest backup first
 		if v.Secrets == nil {
@@ -25,7 +25,7 @@ func noteSecrets(a *app.App, results []*repository.Verification) {
 		}
 		text, wrong := describeSecrets(v.Secrets)
 		if !wrong && v.Secrets.Config != "" {
-			text = cmp.Or(describeKeysOfNode(a, v), text)
+			text = cmp.Or(describeKeysOfNode(ctx, a, v), text)
 		}
 		if slices.Contains(said, text) {
 			continue
@@ -43,10 +43,10 @@ func noteSecrets(a *app.App, results []*repository.Verification) {
 }
 
 // describeKeysOfNode returns the note for a node whose API server lacks keys that the tried configuration has, or "".
-func describeKeysOfNode(a *app.App, v *repository.Verification) string {
+func describeKeysOfNode(ctx context.Context, a *app.App, v *repository.Verification) string {
 	config, isKnown := node.EncryptionOf(a.Machine, a.Node())
 	var missing []string
-	for _, key := range verify.KeysMissingIn(context.Background(), config, v) { //nolint:forbidigo // it asks no KMS, so nothing waits
+	for _, key := range verify.KeysMissingIn(ctx, config, v) {
 		missing = append(missing, describeKey(key))
 	}
 	if !isKnown || missing == nil {

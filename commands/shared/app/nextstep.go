@@ -85,7 +85,8 @@ func (a *App) commandVia(command string, endpoints []string) string {
 	if len(endpoints) > 0 && strings.HasPrefix(call, "etcdkit health") && a.UsesEtcdOfNode() { // it finds the other members by itself, and examines the node on which it runs
 		endpoints = nil
 	}
-	return nextstep.Flags{Connection: a.connectionVia(endpoints), Store: a.Global.BucketArgs(), Tree: a.Tree}.Complete(command)
+	store := append(a.Global.BucketArgs(), a.StoredAccess...)
+	return nextstep.Flags{Connection: a.connectionVia(endpoints), Context: a.Global.ImpliedContext(), Store: store, Tree: a.Tree}.Complete(command)
 }
 
 // UsesEtcdOfNode reports whether discovery has selected the endpoint.
@@ -100,7 +101,7 @@ func hasOwnCommand(next string) bool { return strings.Contains(next, hint.Indent
 
 // Connected is NextStep for a command line.
 func (a *App) Connected(line string) string {
-	return nextstep.Flags{Connection: a.connectionVia(nil), Tree: a.Tree}.Complete(line)
+	return nextstep.Flags{Connection: a.connectionVia(nil), Context: a.Global.ImpliedContext(), Tree: a.Tree}.Complete(line)
 }
 
 // connectionVia returns the connection flags that the user typed. If there are endpoints, they replace those of the user.

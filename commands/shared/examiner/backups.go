@@ -1,14 +1,13 @@
 package examiner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/health/diagnosis"
@@ -32,31 +31,20 @@ func (x *Examiner) backups() diagnosis.Backups {
 	return backups
 }
 
-// opener sets flags, so only the function that it returns may run beside a check.
+// opener can print notes, so only the function that it returns may run beside a check.
 func (x *Examiner) opener(name string) func(context.Context) (store.Store, error) {
-	location, err := x.locate(name)
-	flags := *x.store
-	flags.RetryFor = time.Nanosecond // no retries; 0 selects the default
+	located, err := cmp.Or(x.store, sources.WithoutFlags()).Locate(x.a, name)
+	if err == nil {
+		located.Access.RetryFor = time.Nanosecond // no retries; 0 selects the default
+	}
 	return func(ctx context.Context) (store.Store, error) {
 		if err != nil {
 			return nil, err
 		}
-		repo, err := flags.Resolve(ctx, x.a, location, sources.Repositories)
+		repo, err := located.Resolve(ctx, x.a, name, sources.Repositories)
 		if err != nil {
 			return nil, err
 		}
 		return repo.Store, nil
 	}
-}
-
-func (x *Examiner) locate(name string) (string, error) {
-	if x.store == nil {
-		x.store = &sources.RepoFlags{}
-		x.store.BindS3(&cobra.Command{}, "")
-		x.store.BindTrust()
-		if err := x.a.Global.FillFromVariables(x.store.FlagSet, x.a.Env); err != nil {
-			return "", err
-		}
-	}
-	return x.store.Locate(x.a, name)
 }

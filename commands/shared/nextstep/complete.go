@@ -14,6 +14,7 @@ import (
 // Flags are the arguments of this run that suggested commands may need, each as --NAME or --NAME=VALUE.
 type Flags struct {
 	Connection, Store []string
+	Context           string // in use, although it was not typed
 	// Tree returns all commands. If it is nil, each command counts as one that connects.
 	Tree func() *cobra.Command
 }
@@ -54,8 +55,15 @@ func (f Flags) completeCall(written []string) []string {
 }
 
 func (f Flags) connectionFor(words []string) []string {
-	if len(words) == 0 || isFlag(words[0]) { // it names its cluster itself
+	if len(words) == 0 {
 		return nil
+	}
+	if isFlag(words[0]) { // it names its cluster itself, but may lack the credentials
+		connection := f.withContextFor(words, Cluster)
+		if !hasFlag(connection, "context") || !hasFlag(words, "endpoints") || hasFlag(words, "context", "config", "discover", "cert", "user") {
+			return nil
+		}
+		return slices.DeleteFunc(connection, func(arg string) bool { return !Context.needs(flagName(arg)) })
 	}
 	reach := Cluster
 	if f.Tree != nil {
@@ -65,11 +73,24 @@ func (f Flags) connectionFor(words []string) []string {
 		}
 		reach = ReachOf(cmd, args)
 	}
-	hasConfig := slices.ContainsFunc(words, func(word string) bool { return flagName(word) == "config" })
-	if reach == Configuration && hasConfig {
+	if reach == Configuration && hasFlag(words, "config") {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(f.Connection), func(arg string) bool { return !reach.needs(flagName(arg)) })
+	return f.withContextFor(words, reach)
+}
+
+// withContextFor returns the connection flags for a call with this reach. They name a context that was not typed only
+// if the call has endpoints, because the context is left out unless it lists them.
+func (f Flags) withContextFor(words []string, reach Reach) []string {
+	args := slices.DeleteFunc(slices.Clone(f.Connection), func(arg string) bool { return !reach.needs(flagName(arg)) })
+	if f.Context == "" || !reach.needs("endpoints") || hasFlag(words, "context") || !hasFlag(slices.Concat(args, words), "endpoints", "discovery-srv") {
+		return args
+	}
+	return slices.Insert(args, 0, "--context="+f.Context)
+}
+
+func hasFlag(words []string, names ...string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return slices.Contains(names, flagName(word)) })
 }
 
 // storeFor returns the flags for a call that names a bucket. Without them, it would ask AWS.

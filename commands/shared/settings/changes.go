@@ -7,9 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/pflag"
-
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -26,11 +23,11 @@ func ContextSettings() []string {
 // a new context gets the connection that other commands would use: that of the variables, or
 // else the etcd of this node. Call Fill first.
 func (f *Flags) Changes(isNew bool) (Context, error) {
-	typed := func(name string) bool { return f.sources[name] == sourceFlag }
+	typed := f.Typed
 	useVariables := isNew && !typed("endpoints") && !typed("discovery-srv") && !typed("discover")
 	changes := Context{}
 	for _, name := range ContextSettings() {
-		if !typed(name) && (!useVariables || f.sources[name] == "") {
+		if !typed(name) && (!useVariables || f.Origin(name).Source == FromDefault) {
 			continue
 		}
 		var err error
@@ -39,23 +36,29 @@ func (f *Flags) Changes(isNew bool) (Context, error) {
 			return nil, err
 		}
 	}
+	return changes, f.complete(changes, isNew)
+}
+
+// complete adds what discovery finds to the settings of a context, and checks them.
+func (f *Flags) complete(changes Context, isNew bool) error {
+	typed := f.Typed
 	needsCluster := (isNew || typed("discover")) && !changes.namesCluster()
 	needsCertificates := typed("discover") && f.Discover != discoverAuto && typed("endpoints")
 	hasCertificates := cmp.Or(changes.first("cacert"), changes.first("cert"), changes.first("key")) != ""
 	if (needsCluster || needsCertificates) && !hasCertificates {
 		if err := f.addDiscovered(changes); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if endpoints, ok := changes["endpoints"]; ok {
 		if err := (etcd.Config{Endpoints: endpoints.Values}).CheckEndpoints(); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	changes.removeRivals("endpoints", "discovery-srv")
 	changes.removeRivals("password", "password-file", "auth-jwt-token")
 	_, err := etcd.ParseResolve(changes["resolve"].Values)
-	return changes, err
+	return err
 }
 
 // addDiscovered adds the certificates of this node, and its endpoints unless others are set.
@@ -83,17 +86,18 @@ func (f *Flags) addDiscovered(changes Context) error {
 // storable returns the value of a flag in a form that works in every folder and contains no
 // secret.
 func (f *Flags) storable(name string) (s FileSetting, err error) {
-	value := f.filled.Lookup(name).Value
-	if list, ok := value.(pflag.SliceValue); ok {
-		return FileSetting{Values: splitList(strings.Join(list.GetSlice(), ",")), List: true}, nil
+	s = ValueOf(f.filled.Lookup(name))
+	if isClusterSetting(name) && !f.Typed(name) {
+		s = f.setting(name)
 	}
-	text := value.String()
-	s.Values = []string{text}
-	variable, fromVariable := strings.CutPrefix(f.sources[name], sourcePrefix)
+	if s.List {
+		return FileSetting{Values: splitList(strings.Join(s.Values, ",")), List: true}, nil
+	}
+	text, variable := s.Values[0], f.Variable(name)
 	switch {
 	case strings.TrimSpace(text) == "":
 		err = hint.With(fmt.Errorf("--%s is empty", name), "to remove the setting, use --unset %s", name)
-	case fromVariable && Secret(name) && (name != "user" || strings.Contains(text, ":")):
+	case variable != "" && Secret(name) && (name != "user" || strings.Contains(text, ":")):
 		s.Values[0] = "env:" + variable
 	case holdsPassword(name, s):
 		err = hint.With(fmt.Errorf("--%s: refusing to store a secret in the configuration file", name),
@@ -102,7 +106,7 @@ func (f *Flags) storable(name string) (s FileSetting, err error) {
 		text, err = filepath.Abs(strings.TrimPrefix(text, "file:"))
 		s.Values[0] = "file:" + text
 	case !slices.Contains(fileSettings(), name):
-	case text == "-", strings.HasPrefix(text, "/dev/fd/"), strings.HasPrefix(text, "/proc/self/"):
+	case isStream(text):
 		err = fmt.Errorf("--%s %s exists only while this command runs: name a file", name, text)
 	default:
 		s.Values[0], err = filepath.Abs(text)
@@ -154,13 +158,4 @@ func (c Context) Shown() map[string]string {
 		}
 	}
 	return shown
-}
-
-// EditPath returns the file that commands edit: the one that they read, or else the first that
-// they would read. Call Fill first.
-func (f *Flags) EditPath(env *cli.Env) (string, error) {
-	if err := f.File.CheckEnabled(); err != nil {
-		return "", err
-	}
-	return cmp.Or(f.ConfigFile, f.File.Path, defaultPaths(env)[0]), nil
 }

@@ -10,7 +10,9 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -30,12 +32,12 @@ type DefaultRepository struct {
 	OfContext bool   // the context in use names it
 }
 
-// DefaultRepository returns the repository of the variable, else that of the context, else the only one. It returns an
+// DefaultRepository returns the repository of the variable, else that of the cluster, else the only one. It returns an
 // error if that repository may belong to another cluster. Call Fill first.
 func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	own, err := f.repositoryInFile()
 	location := strings.TrimSpace(env.Getenv(repositoryVariable)) // a file with variables may have the line ends of Windows
-	typed := f.sources["context"] == sourceFlag
+	typed := f.Typed("context")
 	if location == "" || (typed && own.OfContext) { // a typed context overrides the variables for a cluster
 		return own, err
 	}
@@ -49,7 +51,7 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	case own.Location == location:
 		return own, nil
 	case typed, !own.OfContext && f.isOfAnotherContext(location):
-		return DefaultRepository{}, hint.With(fmt.Errorf("no repository given, and %s may belong to another cluster than context %s", repositoryVariable, cmp.Or(f.Context, f.File.Current)),
+		return DefaultRepository{}, hint.With(fmt.Errorf("no repository given, and %s may belong to another cluster than context %s", repositoryVariable, f.context),
 			"name the repository, or unset %s", repositoryVariable)
 	case !own.OfContext:
 		return DefaultRepository{Location: location, Reason: "from " + repositoryVariable}, nil
@@ -61,15 +63,22 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 // repositoryInFile returns the repository of the context, or the only repository of a file with at most one cluster.
 func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 	names := slices.Sorted(maps.Keys(f.File.Repositories))
-	name := cmp.Or(f.Context, f.File.Current)
+	name := cmp.Or(f.context, f.leftOut)
 	settings := f.File.Contexts[name]
 	own := settings.repository()
 	if len(names) == 0 && own == "" {
 		return none, ErrNoRepository
 	}
 	choose := "name one of: @" + strings.Join(names, ", @")
+	isOnlyOne := len(names) == 1 && len(f.File.Contexts) <= 1
+	var ofCluster []string
+	if f.ReachedContext() != "" {
+		ofCluster = f.File.RepositoriesOf(name)
+	}
 	switch {
-	case len(f.File.Contexts) > 0 && !f.connectsTo(settings):
+	case len(f.File.Contexts) > 0 && f.usesNode() && len(f.File.RepositoriesOf("")) > 0:
+		return DefaultRepository{Location: "@" + scheduler.Repository, Reason: "the repository of this node"}, nil
+	case len(f.File.Contexts) > 0 && f.ReachedContext() == "":
 		return none, hint.With(errors.New("no repository given, and the cluster is not selected by a context"), "%s", choose)
 	case own != "":
 		if err := f.File.CheckRepositoryOf(settings); err != nil {
@@ -79,8 +88,12 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 			return none, hint.With(fmt.Errorf("no repository given, and the contexts %s and %s share @%s", name, other, own), "give each cluster its own repository, or %s", choose)
 		}
 		return DefaultRepository{Location: "@" + own, Reason: "the repository of context " + name, OfContext: true}, nil
-	case len(names) == 1 && len(f.File.Contexts) <= 1:
+	case isOnlyOne:
 		return DefaultRepository{Location: "@" + names[0], Reason: "the only configured repository"}, nil
+	case slices.Contains(ofCluster, scheduler.Repository): // as long as it was the only one, it was not OfContext
+		return DefaultRepository{Location: "@" + scheduler.Repository, Reason: "the repository of context " + name}, nil
+	case len(ofCluster) == 1 && (!f.ActsOnNode || f.Typed("context")):
+		return DefaultRepository{Location: "@" + ofCluster[0], Reason: "the repository of context " + name, OfContext: true}, nil
 	case name == "":
 		return none, hint.With(errors.New("no repository given, and several are configured"), "set %s, or %s", repositoryVariable, choose)
 	}
@@ -88,37 +101,14 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 		choose, hint.Command("etcdkit", "config", "set-context", name, "--repository", "NAME"))
 }
 
-// connectsTo reports whether this run uses the cluster of a context, which flags and variables can override.
-func (f *Flags) connectsTo(settings Context) bool {
-	overridden := func(flag string) bool { return f.sources[flag] != "" && f.sources[flag] != sourceFile }
-	return settings != nil && !overridden("discovery-srv") && (!overridden("endpoints") || f.isSubset("endpoints", contextChoice{settings: settings}))
-}
-
-// ConnectedContext returns the name of the context whose cluster this run uses, or "". Call Fill first.
-func (f *Flags) ConnectedContext() string {
-	if name := f.ContextInUse(); f.connectsTo(f.File.Contexts[name]) {
-		return name
+// usesNode reports whether the run is about the etcd that commands find on this machine.
+func (f *Flags) usesNode() bool {
+	if (f.ActsOnNode && !f.Typed("context")) || f.addressOrigin().Source == FromDefault {
+		return !f.IgnoreContext || f.context == ""
 	}
-	return ""
+	node := ConnectionSettings{Conn: etcd.Config{Endpoints: f.Node().Endpoints}}
+	return f.ReachedContext() == "" && node.includes(&f.ConnectionSettings)
 }
-
-// ClusterTyped reports whether the command line selects a cluster. Call Fill first.
-func (f *Flags) ClusterTyped() bool {
-	return f.Typed("context") || f.Typed("endpoints")
-}
-
-// ClusterNamed reports whether the command line or ETCDKIT_CONTEXT selects a cluster. Call Fill first.
-func (f *Flags) ClusterNamed() bool {
-	return f.ClusterTyped() || strings.HasPrefix(f.sources["context"], sourcePrefix)
-}
-
-// ClusterSelected reports whether a flag, a variable or the configuration file selects a cluster. Call Fill first.
-func (f *Flags) ClusterSelected() bool {
-	return f.sources["endpoints"] != "" || f.sources["discovery-srv"] != "" || f.Typed("discover")
-}
-
-// Typed reports whether a flag is on the command line. Call Fill first.
-func (f *Flags) Typed(name string) bool { return f.sources[name] == sourceFlag }
 
 // isOfAnotherContext reports whether this run uses a context, and the file assigns location to another cluster.
 func (f *Flags) isOfAnotherContext(location string) bool {
@@ -134,7 +124,8 @@ func (f *File) otherClusterAt(location string, c Context) string {
 	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
 		other := f.Contexts[name]
 		sameCluster := slices.Equal(other.endpoints(), c.endpoints()) && other.first("discovery-srv") == c.first("discovery-srv")
-		if f.Repositories[other.repository()].IsAt(location) && !sameCluster {
+		isAt := func(r Repository) bool { return r.Context == name && r.IsAt(location) }
+		if (f.Repositories[other.repository()].IsAt(location) || slices.ContainsFunc(slices.Collect(maps.Values(f.Repositories)), isAt)) && !sameCluster {
 			return name
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -26,22 +27,35 @@ func repeated() []string {
 // a job prints its advice for another shell. A password is never included. Call Fill first.
 func (f *Flags) ConnectionArgs() []string {
 	if f.filled == nil {
-		return nil
+		return f.jobArgs
 	}
 	var args []string
-	if file := f.OtherJobFile(); file != "" && f.sources["config"] != sourceFlag {
+	if file := f.OtherJobFile(); file != "" && !f.Typed("config") {
 		args = append(args, "--config="+file)
 	}
 	for _, name := range repeated() {
 		flag := f.filled.Lookup(name)
-		if flag == nil || f.sources[name] != sourceFlag {
+		if flag == nil || !f.Typed(name) {
 			continue
 		}
 		if value, ok := repeatedValue(flag); ok {
 			args = append(args, "--"+name+"="+value)
 		}
 	}
+	if f.isOfTarget && f.context != "" && f.inputs.Target.File == f.File {
+		args = append(args, "--context="+f.context)
+	}
 	return args
+}
+
+// ImpliedContext returns the context that gives a part of the cluster or of the login, although neither a flag nor a repository
+// has selected it. Otherwise it returns "".
+func (f *Flags) ImpliedContext() string {
+	isUsed := slices.ContainsFunc(clusterSettings(), func(name string) bool { return f.origins[name].Source == FromFile })
+	if !isUsed || f.filled == nil || f.isOfTarget || f.Typed("context") {
+		return ""
+	}
+	return f.context
 }
 
 // BucketArgs returns the arguments with which another command reaches the same S3 service. It returns
@@ -51,7 +65,7 @@ func (f *Flags) BucketArgs() (args []string) {
 		return nil
 	}
 	f.filled.VisitAll(func(flag *pflag.Flag) {
-		byVariable := strings.HasPrefix(f.sources[flag.Name], sourcePrefix) // it applies anyway
+		byVariable := f.Variable(flag.Name) != "" // it applies anyway
 		if IsStoreFlag(flag.Name) && !byVariable && flag.Value.String() != flag.DefValue {
 			args = append(args, ArgumentsOf(flag)...)
 		}
@@ -71,10 +85,15 @@ func repeatedValue(flag *pflag.Flag) (string, bool) {
 		value = strings.Join(etcd.Shown(strings.Split(value, ",")), ",")
 	case flag.Name == "user":
 		value, _, _ = strings.Cut(value, ":")
-	case flag.Name == "password-file" && (value == "-" || strings.HasPrefix(value, "/dev/fd/") || strings.HasPrefix(value, "/proc/")):
+	case flag.Name == "password-file" && (isStream(value) || strings.HasPrefix(value, "/proc/")):
 		return "", false
 	}
 	return value, value != ""
+}
+
+// isStream reports whether a path can be read only by this run.
+func isStream(path string) bool {
+	return path == "-" || path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/self/")
 }
 
 // ArgumentsOf returns the arguments that give a flag its value.

@@ -18,11 +18,11 @@ import (
 
 // Open opens the snapshot of a file, an object, a backup or a moment. For a repository, that is its latest backup.
 func (f *RepoFlags) Open(ctx context.Context, a *app.App, s *Source, opts repository.OpenOptions) (o *repository.Opened, err error) {
-	opts.Identities, err = readIdentities(a, s.keys.identity)
+	opts.Identities, err = s.Repo.ReadIdentities(a)
 	if err != nil {
 		return nil, err
 	}
-	opts.Signing, err = s.keys.ReadSigning(a)
+	opts.Signing, err = s.Repo.ReadSigning(a)
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +35,9 @@ func (f *RepoFlags) Open(ctx context.Context, a *app.App, s *Source, opts reposi
 			"name the directory in etcd's --data-dir flag, or a file; to see if other tools have stored snapshots here, run:%s", hint.Command("etcdkit", "snapshot", "list", s.Text))
 	case s.Store != nil:
 		o, err = f.openBackup(ctx, a, s, opts)
+		if err != nil {
+			err = f.adviseTime(a, s, s.ExplainEmpty(ctx, a, err))
+		}
 	case s.Single != nil:
 		o, err = s.Single.Open(ctx, s.Path, opts)
 	default:

@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -139,7 +141,7 @@ func (f *RepoFlags) WithOneCluster(ctx context.Context, a *app.App, source strin
 // be among the stored ones.
 func (f *RepoFlags) askUsualCluster(ctx context.Context, a *app.App, stored []string, cluster *string) error {
 	usual := "the configured endpoints"
-	if name := a.Global.ConnectedContext(); name != "" {
+	if name := a.Global.ContextInUse(); name != "" {
 		usual = "the current context " + name
 	} else if !a.Global.ClusterSelected() {
 		return nil
@@ -205,7 +207,7 @@ func (f *RepoFlags) connectedCluster(ctx context.Context, a *app.App, among *rep
 // WarnOtherContext warns if the user has selected one context, and the backup was saved through another one.
 // It does not ask etcd: a cluster that needs a restore rarely answers, or has a new ID.
 func WarnOtherContext(a *app.App, m *repository.Manifest) {
-	selected, saved := a.Global.ConnectedContext(), m.Writer.Context
+	selected, saved := a.Global.ContextInUse(), m.Writer.Context
 	if _, known := a.Global.File.Contexts[saved]; known && a.Global.ClusterTyped() && selected != "" && selected != saved {
 		a.Warn("backup %s is from context %s, but you selected context %s", repository.ShortID(m.Name), saved, selected)
 	}
@@ -250,4 +252,27 @@ func UnknownRepositoryHint(a *app.App, known []string, name string) string {
 		return settings.Known("repositories", known, name)
 	}
 	return settings.Known("repositories", known, name) + "\n" + a.Global.File.Searched() + "set --config, or " + add
+}
+
+// ReadSelected reads a repository. Of several clusters, it reads only the one that the user has selected, if any.
+func (f *RepoFlags) ReadSelected(ctx context.Context, a *app.App, repo store.Store, cluster string) (*repository.Contents, error) {
+	found, err := repository.ReadContents(ctx, repo, cluster)
+	if found == nil || (!f.onlyReads && !a.Global.ClusterTyped()) {
+		return found, err
+	}
+	several, ok := errors.AsType[*repository.AmbiguousError](repository.OneCluster(found.Backups))
+	if !ok {
+		return found, err
+	}
+	if l, listErr := repository.ReadListing(ctx, repo, ""); listErr == nil {
+		several.Succession, _ = l.Succession(ctx) // without it, the user must name the cluster
+	}
+	cluster, askErr := f.selectedCluster(ctx, a, several, time.Time{})
+	if cluster == "" {
+		if !f.onlyReads {
+			a.Note("listing the backups of all clusters")
+		}
+		return found, cmp.Or(askErr, err)
+	}
+	return repository.ReadContents(ctx, repo, cluster)
 }
