@@ -153,7 +153,7 @@ func (m *Machine) startPlane(ctx context.Context, p *Plan, plane *kubeadm.Contro
 }
 
 func (m *Machine) afterRebuild(job *Job) (next hint.Steps) {
-	next = m.afterRestore(job, m.rejoinThroughThisNode())
+	next = m.afterRestore(job, m.RejoinThroughThisNode())
 	if gone := slices.DeleteFunc(slices.Clone(job.Lost), func(name string) bool { return name == m.MemberName }); len(gone) > 0 {
 		line := append([]string{"kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "delete", "node"}, gone...)
 		next = append(next, hint.Step{Why: "on this node, delete the nodes that are gone, before new ones join with kubeadm", Command: hint.ShellLine(line...)})

@@ -83,10 +83,10 @@ func (j *joining) refuseOnRestoredNode(ctx context.Context, answered recovery.Su
 	switch missing := j.files().YetToJoin(ctx, own.Roster, j.Now()); {
 	case len(missing) > 0:
 		return hint.WithSteps(refuse("%s; yet to join: %s", isDone, namesOf(missing)),
-			hint.Step{Where: placeOf(missing), Why: "join this cluster", Command: j.rejoinThroughThisNode()})
+			hint.Step{Where: placeOf(missing), Why: "join this cluster", Command: j.RejoinThroughThisNode()})
 	case j.isAlone(own.Members):
 		return hint.WithSteps(refuse("%s, as its only member", isDone),
-			hint.Step{If: "another node is to join", Why: "run this there", Command: j.rejoinThroughThisNode()})
+			hint.Step{If: "another node is to join", Why: "run this there", Command: j.RejoinThroughThisNode()})
 	}
 	return nil
 }
@@ -339,5 +339,5 @@ func (j *joining) afterRejoin(members []Peer) hint.Steps {
 	if len(missing) == 0 {
 		return hint.Steps{checkHealth()}
 	}
-	return hint.Steps{{If: distro.NodeWasStopped, Where: placeOf(missing), Why: "join the cluster too", Command: j.rejoinThroughThisNode()}, checkHealth()}
+	return hint.Steps{{If: distro.NodeWasStopped, Where: placeOf(missing), Why: "join the cluster too", Command: j.RejoinThroughThisNode()}, checkHealth()}
 }

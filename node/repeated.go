@@ -75,7 +75,7 @@ func finishRestore() hint.Step {
 func (m *Machine) afterStart(ctx context.Context, ended *Job, own recovery.Data) hint.Steps {
 	endsRestore := ended != nil && ended.Procedure == Restore && ended.IsDone(distro.PlaceData)
 	if endsRestore && ended.ClusterID == own.Cluster && m.isAlone(local.PeersOf(m.files().Members(ctx))) {
-		return m.afterRestore(ended, m.rejoinThroughThisNode())
+		return m.afterRestore(ended, m.RejoinThroughThisNode())
 	}
 	return hint.Steps{checkHealth()}
 }

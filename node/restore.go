@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -78,7 +77,7 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		{distro.PlaceData, "move the restored data into place", func(context.Context) error { return m.placeData(job) }},
 		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startRestored(ctx, p) }},
 	}, m.controllerSteps(p), m.apiServerSteps(p))
-	p.Next = m.afterRestore(job, m.rejoinThroughThisNode())
+	p.Next = m.afterRestore(job, m.RejoinThroughThisNode())
 	p.Next = slices.Insert(p.Next, len(p.Next)-1, m.startAPIServers(ctx, p)...)
 	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.files().Members(ctx)) == 0 {
 		p.warn("no other node was checked, because neither this node nor the source lists the members")
@@ -133,19 +132,6 @@ func (m *Machine) restoreData(ctx context.Context, job *Job, source Source) erro
 }
 
 func (j *Job) isLost(p Peer) bool { return slices.Contains(j.Lost, p.Name) }
-
-// rejoinThroughThisNode returns the command for another node, which may not know this one: the settings of kubeadm name
-// only the nodes that have joined earlier.
-func (m *Machine) rejoinThroughThisNode() string {
-	host := etcd.HostOf(m.PeerURLs[0])
-	if etcd.IsLoopback(host) { // on another machine, that leads to its own etcd
-		return distro.RejoinCommand + " --endpoints URL"
-	}
-	if url, ok := m.ClientURLAt(host); ok {
-		return distro.RejoinCommand + " " + hint.ShellLine("--endpoints", url)
-	}
-	return distro.RejoinCommand
-}
 
 func (m *Machine) afterRestore(job *Job, rejoin string) (next hint.Steps) {
 	if stopped := slices.DeleteFunc(slices.Clone(job.Peers), job.isLost); len(stopped) > 0 {

@@ -86,7 +86,7 @@ func byHand(found distro.Node, steps hint.Steps) error {
 	if found.LocalURL == "" {
 		return cli.Guard(hint.With(errors.New("nothing was changed: etcd runs on other machines"), "run the command there: %s", strings.Join(found.Endpoints, ", ")))
 	}
-	if found.LacksManifest() {
+	if found.LacksManifest() || found.NoVolume.Dir != "" {
 		return cli.Guard(hint.With(errors.New("nothing was changed: "+found.Obstacle.Why), "%s\nthen run the command again", found.Obstacle.Next))
 	}
 	if found.Obstacle.Why != "" {

@@ -10,6 +10,8 @@ import (
 type mount struct {
 	at     string // in the container
 	source string // on the node; "" if it is no path of the node, like a named volume
+
+	isEmptyDir bool // it is deleted with its pod
 }
 
 // mounts say where the paths of a container are on the node. They are nil for a program that sees the files of the node.

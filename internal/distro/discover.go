@@ -210,6 +210,7 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 	}
 	h.applyEtcd(&n, member)
 	applyAPIServer(&n, api, member != nil)
+	n.NoVolume = h.noVolume(n)
 	n.Obstacle = h.obstacle(d, n)
 	if n.Operable() || n.LacksManifest() {
 		n.Advice.Stop, n.Advice.Start = "etcdkit node stop", "etcdkit node start"

@@ -45,12 +45,16 @@ type Node struct {
 	Etcd, APIServer Service
 	// Obstacle can say why the node is not Operable.
 	Obstacle Obstacle
+	// NoVolume is set if the static pod of etcd keeps its data inside its container.
+	NoVolume NoVolume
 	// EtcdFlags and APIFlags are the settings of these programs; nil if unknown.
 	EtcdFlags, APIFlags Settings
 	// SettingsFiles are where the settings of etcd can be changed.
 	SettingsFiles []string
 	// Journal is the unit whose journal has the messages of etcd, or "".
 	Journal string
+	// KubeletLog has the messages of the kubelet that runs etcd for a distribution, or is "".
+	KubeletLog string
 	// APIAddress is the host and port of this node's API server, or the usual ones.
 	APIAddress string
 

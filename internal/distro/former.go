@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
@@ -55,4 +56,17 @@ func (n Node) callersOf(port string) (hosts []string) {
 		}
 	}
 	return hosts
+}
+
+// RejoinThroughThisNode returns the command for another node, which may not know this one: the settings of kubeadm name
+// only the nodes that have joined earlier.
+func (n Node) RejoinThroughThisNode() string {
+	host := etcd.HostOf(n.PeerURLs[0])
+	if etcd.IsLoopback(host) { // on another machine, that leads to its own etcd
+		return RejoinCommand + " --endpoints URL"
+	}
+	if url, ok := n.ClientURLAt(host); ok {
+		return RejoinCommand + " " + hint.ShellLine("--endpoints", url)
+	}
+	return RejoinCommand
 }

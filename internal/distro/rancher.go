@@ -37,6 +37,7 @@ func rke2(h *host) description {
 		}
 		return "RKE2_DATA_DIR=" + hint.ShellLine(home) + " rke2-killall.sh" // otherwise it finds no pod, and etcd runs on
 	})
+	d.defaults.KubeletLog = path.Join(d.defaults.DataDir, "../../../agent/logs/kubelet.log")
 	d.defaults.Advice.Encrypt = hint.Steps{
 		{Why: "never edit the encryption configuration of RKE2: the server would not start again. On one server", Command: enable},
 		{Why: "restart the servers one at a time, this one first", Command: "systemctl restart rke2-server"},

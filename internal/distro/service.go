@@ -179,6 +179,8 @@ func (h *host) hasOtherDefaultEtcd(ofUnit, member Settings, servers []string) bo
 func (h *host) obstacle(d description, n Node) Obstacle {
 	isUsuallyAPod := slices.Contains(d.etcd, Service{Program: programEtcd}.Manifest()) && d.cas != nil
 	switch unmapped := n.EtcdFlags[keyUnmapped]; {
+	case n.NoVolume.Dir != "":
+		return Obstacle{n.NoVolume.String(), append(hint.Steps{SaveBeforeRestart()}.If("etcd answers"), n.NoVolume.Correction)}
 	case unmapped != "":
 		return Obstacle{
 			"etcd runs in a container, and it is unknown where its " + unmapped + " is on this node",

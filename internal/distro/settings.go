@@ -167,7 +167,7 @@ func (h *host) readYAML(name string) (Settings, error) {
 	if yaml.Unmarshal(raw, &file) != nil { // the error can quote a token
 		return nil, fmt.Errorf("read %s: invalid YAML", name)
 	}
-	s := Settings{}
+	s := Settings{keySource: name}
 	add := func(prefix string, section any) {
 		values, _ := section.(map[string]any)
 		for key, value := range values {
@@ -178,8 +178,8 @@ func (h *host) readYAML(name string) (Settings, error) {
 		}
 	}
 	add("", file)
-	add("", file["client-transport-security"])
-	add("peer-", file["peer-transport-security"])
+	add("", file[clientSecurity])
+	add("peer-", file[peerSecurity])
 	add("discovery-", file["discovery-config"])
 	return s, nil
 }
@@ -193,6 +193,7 @@ type pod struct {
 			HostPath struct {
 				Path string `json:"path"`
 			} `json:"hostPath"`
+			EmptyDir *struct{} `json:"emptyDir"`
 		} `json:"volumes"`
 	} `json:"spec"`
 }
@@ -212,6 +213,10 @@ type container struct {
 	} `json:"resources"`
 }
 
+func (c container) runs(program string) bool {
+	return c.Name == program || (len(c.Command) > 0 && path.Base(c.Command[0]) == program)
+}
+
 // parsePod returns the flags of the container that is called program or runs it, with the paths of the node.
 func parsePod(raw []byte, program string) (Settings, mounts, error) {
 	var p pod
@@ -219,7 +224,7 @@ func parsePod(raw []byte, program string) (Settings, mounts, error) {
 		return nil, nil, err
 	}
 	for _, c := range p.Spec.Containers {
-		if c.Name != program && (len(c.Command) == 0 || path.Base(c.Command[0]) != program) {
+		if !c.runs(program) {
 			continue
 		}
 		line := slices.Concat(c.Command, c.Args)
@@ -246,6 +251,7 @@ func (p pod) mountsOf(c container) (all mounts) {
 			if v.Name == used.Name && v.HostPath.Path != "" {
 				m.source = path.Join(v.HostPath.Path, used.SubPath)
 			}
+			m.isEmptyDir = m.isEmptyDir || (v.Name == used.Name && v.EmptyDir != nil)
 		}
 		all = append(all, m)
 	}

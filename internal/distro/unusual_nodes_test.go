@@ -120,7 +120,7 @@ func TestPathsOfAContainerAreMappedOrUnknown(t *testing.T) {
 		"an emptyDir":           {pod("", "/data", "emptyDir: {}"), ""},
 	} {
 		n, isKnown := discover(t, tc.root), tc.want != ""
-		if n.DataDir != tc.want || n.Operable() != isKnown || strings.Contains(n.Obstacle.Why, "unknown where") == isKnown {
+		if n.DataDir != tc.want || n.Operable() != isKnown || (strings.Contains(n.Obstacle.Why, "unknown where") || n.NoVolume.Dir != "") == isKnown {
 			t.Errorf("%s: the data is in %q, want %q; the obstacle is %q", name, n.DataDir, tc.want, n.Obstacle.Why)
 		}
 		if n.MemberName != "n1" || (n.Etcd.User != "") != (name == "no container") {
