@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -47,7 +48,7 @@ func (f *Facts) readEnding(ctx context.Context, root machine.Root, printed []etc
 	n, booted := f.Node, machine.Booted(root)
 	f.ending = endingOf(printed, podRestarts(root, f.Known))
 	f.ending.memoryLimit = shown(n.MemoryLimit(root))
-	if n.Etcd.Manager != distro.Kubelet || len(n.SettingsFiles) == 0 || !f.isStopped {
+	if (n.Etcd.Manager != distro.Kubelet && n.KubeletLog == "") || len(n.SettingsFiles) == 0 || !f.isStopped {
 		return
 	}
 	edited := changeOf(root.Path(n.Etcd.Manifest()), root.Path(n.SettingsFiles[0]))
@@ -56,6 +57,12 @@ func (f *Facts) readEnding(ctx context.Context, root machine.Root, printed []etc
 	}
 	// An error is over if etcd has run since. The kubelet deletes the logs of a stopped pod, so the database counts, too.
 	lastRan := latest(endOfLast(printed), changeOf(datadir.At(n.DataDir).Database()))
+	if n.KubeletLog != "" { // RKE2 is stopped by killing its pods, so a run that breaks off means nothing
+		if last := lastPodError(kubeletLog(root, n.KubeletLog, f.Now)); last.preventsStart() && last.time.After(latest(booted, edited, lastRan)) {
+			f.ending.podError, f.failure = last, failure{}
+		}
+		return
+	}
 	brokenOff := brokenOffSince(printed, latest(booted, edited))
 	last := lastPodError(journalOf(ctx, root, "kubelet", latest(booted, edited)))
 	isBetweenRuns := last.isBackOff() && brokenOff > 0 && lastRan.Sub(last.time) < stopLoopInterval
@@ -110,6 +117,23 @@ func brokenOffSince(runs []etcdlog.Run, since time.Time) (count int) {
 func journalOf(ctx context.Context, root machine.Root, program string, since time.Time) etcdlog.Run {
 	runs := kubernetesRuns(ctx, root, distro.Service{Manager: distro.Systemd, Program: program}, since)
 	return slices.DeleteFunc(slices.Concat(runs...), func(l etcdlog.Record) bool { return l.Time.Before(since) })
+}
+
+// kubeletLog returns the last messages in a file of klog, whose lines begin with the local time without a year.
+func kubeletLog(root fs.FS, file string, now time.Time) (messages etcdlog.Run) {
+	const layout = "0102 15:04:05.000000"
+	text, _ := readEnd(root, file) // only root can read it
+	for line := range strings.Lines(string(text)) {
+		at, err := time.ParseInLocation(layout, line[1:min(len(line), 1+len(layout))], now.Location())
+		if err != nil {
+			continue
+		}
+		if at = at.AddDate(now.Year(), 0, 0); at.Sub(now) > 24*time.Hour {
+			at = at.AddDate(-1, 0, 0)
+		}
+		messages = append(messages, etcdlog.Record{Time: at, Text: strings.TrimSpace(line)})
+	}
+	return messages
 }
 
 // lastPodError returns why the kubelet could not run the pod of etcd, or read its manifest. Only the ID of a static pod
@@ -167,10 +191,17 @@ func lastOOMKill(root fs.FS, containerd etcdlog.Run) podError {
 
 // adviseOnPodError returns what to repair before the kubelet can run etcd.
 func (f Facts) adviseOnPodError() hint.Steps {
-	if containsAny(f.ending.podError.text, []string{"ErrImage", "ImagePull", "InvalidImageName"}) {
+	lacksImage, log := containsAny(f.ending.podError.text, []string{"ErrImage", "ImagePull", "InvalidImageName"}), f.Node.KubeletLog
+	read := "journalctl -u kubelet -n 500 | grep etcd"
+	switch {
+	case lacksImage && log != "":
+		return hint.Steps{{Why: "let this node pull that image, or put the image archives of this release into " + path.Join(log, "../../images")}}
+	case lacksImage:
 		return hint.Steps{{Why: "correct the image" + inSettings(f.Node) + ", or let this node reach its registry"}}
+	case log != "":
+		read = hint.ShellLine("grep", "etcd", log)
 	}
-	return hint.Steps{{Why: "repair that cause; read the messages of the kubelet", Command: "journalctl -u kubelet -n 500 | grep etcd | tail"}}
+	return hint.Steps{{Why: "repair that cause; read the messages of the kubelet", Command: read + " | tail"}}
 }
 
 // StartError returns what systemd, the kubelet or the container runtime has said since a time about an etcd that does not
