@@ -35,7 +35,7 @@ func (v NoVolume) String() string {
 
 // SaveBeforeRestart returns the step that keeps such data.
 func SaveBeforeRestart() hint.Step {
-	return hint.Step{Where: hint.On(hint.ThisNode), Why: "first save what etcd serves now", Command: "etcdkit snapshot save " + SavedBeforeRestart}
+	return hint.Step{Where: hint.On(hint.ThisNode), Why: "first save what etcd serves now", Command: hint.ShellLine("etcdkit", "snapshot", "save", SavedBeforeRestart)}
 }
 
 // noVolume reads the manifest of a node whose data directory has no known place. It finds nothing if a variable decides
