@@ -26,6 +26,8 @@ type Drift struct {
 	kubelet        kubelet
 	missingDisk    MissingDisk
 	movedAPIServer hint.Steps // put its manifest back
+	configFile     string
+	unknownKeys    []distro.UnknownKey // in that file
 
 	undecryptable string    // what the API server has just failed to decrypt, or ""
 	restored      time.Time // when the data of this node was restored, if the API server is older than that
@@ -35,6 +37,7 @@ type Drift struct {
 func ReadDrift(ctx context.Context, root machine.Root, n distro.Node, now time.Time) Drift {
 	d := Drift{undecryptable: undecryptable(ctx, root, n.APIServer, now), restored: restoreSinceAPIServer(root, n)}
 	d.missingDisk, d.movedAPIServer = FindMissingDisk(root, n), n.MovedAPIServer(root)
+	d.configFile, d.unknownKeys = n.UnknownKeys(root)
 	if n.Etcd.Manager == distro.Kubelet {
 		d.copies, d.unappliedFlags, d.kubelet = n.Etcd.Copies(root), n.UnappliedFlags(root, now), readKubelet(ctx, root, now)
 	}
@@ -104,7 +107,7 @@ func JudgeDrift(f Facts) (all []health.Problem) {
 	if !f.isBlockedByDrift() {
 		all = f.driftOfEtcd()
 	}
-	return slices.Concat(f.forcedCluster(), all, f.stoppedKubelet(), f.unappliedManifest(), f.movedAPIServer(), f.undecryptableObjects(), f.outdatedAPIServer())
+	return slices.Concat(f.forcedCluster(), all, f.stoppedKubelet(), f.unappliedManifest(), f.unknownSettings(), f.movedAPIServer(), f.apiCrashes(), f.undecryptableObjects(), f.outdatedAPIServer())
 }
 
 // forcedCluster reports a flag that is meant for one start.
@@ -159,6 +162,9 @@ func (f Facts) undecryptableObjects() []health.Problem {
 		return nil
 	}
 	steps := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "find the key that it lacks; all API servers need all keys", Command: "etcdkit secrets scan"}}
+	if f.Node.EncryptionConfig != "" { // a key can have the right name and another value
+		steps[0].Command += " --decrypt-check"
+	}
 	return advise(health.Warning, problem.APIServerCannotDecrypt, steps, "the API server of this node logs that it cannot decrypt %s", f.Drift.undecryptable)
 }
 

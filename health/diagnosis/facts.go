@@ -91,7 +91,7 @@ type Facts struct {
 	move                move
 	outdatedControllers []distro.Service
 
-	apiCrash         string // the last message of an API server that should run
+	apiCrash         apiCrash // of an API server that should run
 	lockout          *Lockout
 	clientCAKey      string // the key of the CA of etcd's clients, or ""
 	stoppedOverrides []string
@@ -126,7 +126,7 @@ func Gather(ctx context.Context, root machine.Root, known Known) Facts {
 			f.outdatedControllers = distro.OutdatedControllers(root, known.Now)
 		}
 		if shouldRun(root, n.APIServer) && refuses(ctx, n.APIAddress) {
-			f.apiCrash, _ = APIServerCrashes(ctx, root, n.APIServer, known.Now)
+			f.apiCrash = readAPICrash(ctx, root, n.APIServer)
 		}
 		return f
 	}

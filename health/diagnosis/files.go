@@ -9,23 +9,31 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // disk is the filesystem of a folder.
 type disk struct {
 	path string
 	free int64
+
+	lacksInodes bool
 }
+
+// fewInodes are what etcd needs for its next WAL file, a raft snapshot and a defragmentation. Its crash frees one or two.
+const fewInodes = 8
 
 func disksOf(n distro.Node) (disks []disk) {
 	for _, dir := range []string{n.DataDir, n.WALDir} {
 		if free, err := freespace.Of(dir); err == nil && filepath.IsAbs(dir) {
-			disks = append(disks, disk{dir, int64(free)})
+			disks = append(disks, disk{dir, int64(free), freespace.LacksInodes(dir, fewInodes)})
 		}
 	}
 	return disks
@@ -34,6 +42,19 @@ func disksOf(n distro.Node) (disks []disk) {
 // fullest needs at least one disk.
 func (f Facts) fullest() disk {
 	return slices.MinFunc(f.disks, func(a, b disk) int { return cmp.Compare(a.free, b.free) })
+}
+
+// noInodes reports a disk on which etcd cannot create a file, however much space it has.
+func (f Facts) noInodes() []health.Problem {
+	at := slices.IndexFunc(f.disks, func(d disk) bool { return d.lacksInodes })
+	if at < 0 {
+		return nil
+	}
+	dir := f.disks[at].path
+	steps := f.repair("delete files on that disk, but nothing in the data directory; list the directories with the most files",
+		`du --inodes -xS "$(`+hint.ShellLine("stat", "-c", "%m", dir)+`)" | sort -n | tail -n 20`)
+	steps[0].Chore = distro.DeleteFiles
+	return advise(health.Critical, problem.DiskFull, steps, "the disk of %s is full: it has run out of inodes, so etcd cannot create its next WAL file", dir)
 }
 
 // deniedFiles returns the folders and certificates in etcd's settings that another user keeps from etcd, or a part of which.

@@ -46,7 +46,7 @@ func Judge(f Facts) (r Result) {
 	if f.isBlockedByDrift() {
 		obstacles = append(obstacles, f.driftOfEtcd()...)
 	}
-	if f.lacksDisk() { // these are not the files that count
+	if f.lacksStorage() { // these are not the files that count
 		obstacles = nil
 	}
 	switch {
@@ -58,11 +58,11 @@ func Judge(f Facts) (r Result) {
 	case f.hasStartedMeanwhile():
 		r.Silence = Silence{Why: "etcd has started during this check", Advice: hint.Only(checkAgain())}
 	}
-	if f.lacksDisk() {
-		r.Silence = Silence{Why: r.Why, Advice: f.toMount()}
+	if ways, isNeeded := f.toStorage(); isNeeded {
+		r.Silence = Silence{Why: r.Why, Advice: ways}
 	}
 	r.Findings, r.RenewCA = f.expiry()
-	r.Findings = slices.Concat(f.missingDisk(), f.hiddenDatabase(), f.copiedData(), r.Findings, f.oldCA(), f.unusablePeerCertificate(), f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.apiCrashes(), f.littleSpace(), f.restart())
+	r.Findings = slices.Concat(f.noVolume(), f.missingDisk(), f.hiddenDatabase(), f.copiedData(), r.Findings, f.oldCA(), f.unusablePeerCertificate(), f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.littleSpace(), f.restart())
 	return r
 }
 
@@ -98,7 +98,7 @@ func (f Facts) findCause(obstacles []health.Problem) Silence {
 	cause, isKnown := causeOf(f.failure.text)
 	isExplainedRemoval := f.hasFailed() && strings.Contains(f.failure.text, etcdlog.MemberRemoved) && f.Holding.IsOnlyRemoved()
 	switch {
-	case f.lacksDisk(): // what the files and the last message show follows from that
+	case f.lacksStorage():
 		return Silence{Why: stopped}
 	case len(obstacles) > 0:
 		return Silence{Why: obstacles[0].Evidence, Advice: obstacles[0].Advice}
@@ -159,7 +159,7 @@ const segmentBytes = 64_000_000
 
 func (f Facts) noSpace() []health.Problem {
 	if len(f.disks) == 0 || f.fullest().free >= segmentBytes {
-		return nil
+		return f.noInodes()
 	}
 	return advise(health.Critical, problem.DiskFull, fullDisk().nextOn(f), "the disk of %s is full: %s free, but the next WAL file needs %s",
 		f.fullest().path, output.Bytes(f.fullest().free), output.Bytes(segmentBytes))

@@ -64,7 +64,12 @@ func TestJudge(t *testing.T) {
 		"little space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes}}}, "a defragmentation needs"},
 		"old data":         {Facts{disks: []disk{{}}, oldData: old}, "delete the 2.0 KiB of old data"},
 		"old and damaged":  {Facts{Known: Known{Data: Data{Damage: "x"}}, disks: []disk{{}}, oldData: old}, "free space on that disk, but delete nothing in"},
-		"full WAL disk":    {Facts{disks: []disk{{free: 1 << 40}, {"/wal", segmentBytes - 1}}}, "critical  node disk-full the disk of /wal is full"},
+		"no inodes":        {Facts{disks: []disk{{path: "/d", free: 1 << 40, lacksInodes: true}}}, "critical  node disk-full the disk of /d is full: it has run out of inodes"},
+		"ended without inodes": {
+			Facts{Known: Known{State: Silent}, failure: failure{text: "no space left on device"}, disks: []disk{{path: "/d", free: 1 << 40, lacksInodes: true}}},
+			"{the disk of /d is full: it has run out of inodes",
+		},
+		"full WAL disk": {Facts{disks: []disk{{free: 1 << 40}, {path: "/wal", free: segmentBytes - 1}}}, "critical  node disk-full the disk of /wal is full"},
 	} {
 		r := Judge(tc.facts)
 		if got := fmt.Sprintf("{%s %s %v %s}", r.Why, r.Advice, r.Findings, r.RenewCA); !strings.Contains(got, tc.want) {

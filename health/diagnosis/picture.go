@@ -11,8 +11,8 @@ import (
 // ForPicture adds the diagnosis to what the files of this node show.
 func (f Facts) ForPicture(own recovery.ThisNode, r Result) recovery.ThisNode {
 	own.IsEmpty, own.Preparation, own.Start, own.LastResort = f.Data.IsEmpty, hint.Only(f.preparation()...), f.startAsItIs("on this node, "), f.lastResort()
-	if f.lacksDisk() {
-		own.Preparation = f.toMount()
+	if ways, isNeeded := f.toStorage(); isNeeded {
+		own.Preparation = ways
 		return own
 	}
 	own.NeedsData, own.BeforeJoin = r.NeedsData, r.BeforeJoin

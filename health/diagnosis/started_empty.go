@@ -75,10 +75,10 @@ func (k Known) AsSource(b Backup) *recovery.Backup {
 
 // backupIsAhead is only a warning, because a cluster that was reinstalled on purpose looks the same.
 func (k Known) backupIsAhead(lastResort hint.Ways, evidence string) []health.Problem {
+	if k.lacksStorage() { // the data is probably where etcd does not see it
+		return nil
+	}
 	found := health.NewProblem(health.Warning, problem.DataLost, evidence, "").WithSteps(distro.AfterDataLoss(lastResort.Usual.Steps...)...)
 	found.Check, found.Advice.IsText = KindNode, lastResort.IsText
-	if k.lacksDisk() {
-		found.Advice = k.toMount()
-	}
 	return []health.Problem{found}
 }

@@ -128,7 +128,8 @@ func kubeletLog(root fs.FS, file string, now time.Time) (messages etcdlog.Run) {
 		if err != nil {
 			continue
 		}
-		if at = at.AddDate(now.Year(), 0, 0); at.Sub(now) > 24*time.Hour {
+		at = at.AddDate(now.Year(), 0, 0)
+		if at.Sub(now) > 24*time.Hour {
 			at = at.AddDate(-1, 0, 0)
 		}
 		messages = append(messages, etcdlog.Record{Time: at, Text: strings.TrimSpace(line)})

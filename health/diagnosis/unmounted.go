@@ -89,7 +89,7 @@ func FindHiddenDatabase(root machine.Root, n distro.Node, now time.Time) *health
 		return nil
 	}
 	steps := hint.Steps{
-		{Why: "do not defragment, which can overwrite that database; save what etcd serves now", Command: "etcdkit snapshot save before-restart.db"},
+		{Why: "do not defragment, which can overwrite that database; save what etcd serves now", Command: distro.SaveBeforeRestart().Command},
 		{Where: hint.On(hint.ThisNode), Why: "stop etcd", Command: n.Advice.Stop},
 		{Why: "start etcd; it then has the data of the directory, without those writes", Command: n.Advice.Start},
 	}

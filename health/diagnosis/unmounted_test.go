@@ -51,9 +51,10 @@ only if the disk is permanently gone:
 		if !strings.Contains(first.Evidence, "a mount would hide the database that is there now (2.0 KiB") {
 			t.Errorf("%s: got %q", name, first.Evidence)
 		}
-		effects := []string{
-			r.Advice.String(), f.CompareWith(1, Backup{Revision: 9})[0].Advice.String(), f.ForPicture(recovery.ThisNode{}, r).Preparation.String(),
+		if lost := f.CompareWith(1, Backup{Revision: 9}); (lost == nil) != tc.explainsAll {
+			t.Errorf("%s: the comparison with the backup finds %v", name, lost)
 		}
+		effects := []string{r.Advice.String(), f.ForPicture(recovery.ThisNode{}, r).Preparation.String()}
 		for _, next := range effects {
 			if (next == want) != tc.explainsAll {
 				t.Errorf("%s: another problem has the steps %q", name, next)

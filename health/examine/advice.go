@@ -59,6 +59,8 @@ func (e *evidence) explains(cause, effect health.Problem) bool {
 		down := slices.DeleteFunc(e.members.Listed(), func(m health.Member) bool { return m.Learner || m.Life().Alive })
 		isWhyItIsDown := isAbsence(cause) || cause.Code == problem.PeerPortClosed || cause.Code == problem.ServesNoClients
 		return len(down) == 1 && cause.Member == down[0].Label() && isWhyItIsDown
+	case cause.Code == problem.YetToJoin:
+		return effect.Code == problem.TwoVoters || effect.Code == problem.EvenVoters
 	case cause.Code == problem.PeerPortClosed:
 		isCutOff := effect.Member == cause.Member && (effect.Check == health.KindReads || effect.Code == problem.NoLeader)
 		return isCutOff || effect.Code == problem.NeverStarted // a new member begins with a request to the peer ports
@@ -81,7 +83,7 @@ func (a adviser) isEndedBy(p health.Problem, advice recovery.Advice) bool {
 	switch {
 	case p.Code == problem.PeerPortClosed: // no repair of a member works without the port
 		return false
-	case p.Code == problem.CopiedData:
+	case p.Code == problem.CopiedData, p.Code == problem.YetToJoin:
 		return advice.CoversAll
 	case a.isOwnSilence(p):
 		return advice.CoversThisNode

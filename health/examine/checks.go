@@ -38,12 +38,14 @@ func checks() []check {
 		{advises, lostPackets},
 		{advises, liveKeysFillQuota},
 		{blocks, memberProblems},
+		{advises, nodesYetToJoin}, // after the members, because an old cluster that still runs comes first
 		{advises, wasteFillsQuota},
 		{advises, lockedOut},
 		{advises, lostData}, // after the members, whose problems may lead to one that still has the data
 		{blocks, memoryLimit},
 		{advises, pastTrouble},
 		{blocks, riskySettings},
+		{advises, failedBackups},
 	}
 }
 

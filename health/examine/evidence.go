@@ -51,6 +51,7 @@ type slowEvidence struct {
 
 	ownPeerPort     recovery.Survey // nil unless the member of this node answers
 	isAPIServerHeld bool
+	yetToJoin       []recovery.Peer // after a restore on this node
 }
 
 // A situation is what the slow evidence depends on. If it changes, that evidence is read again at once.
@@ -58,6 +59,7 @@ type situation struct {
 	own       diagnosis.State
 	hasQuorum bool
 	isFull    bool
+	voters    int
 	silent    string // the members that show no sign of life
 }
 
@@ -82,7 +84,7 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 		e.after = lookback.ReadProcess(x.Root, x.Node, x.Now())
 	}
 
-	now := situation{e.known.State, e.known.HasQuorum, slices.ContainsFunc(e.members.Problems, isAboutQuota), fmt.Sprint(e.silentMembers())}
+	now := situation{e.known.State, e.known.HasQuorum, slices.ContainsFunc(e.members.Problems, isAboutQuota), e.members.Cluster.Voters, fmt.Sprint(e.silentMembers())}
 	if early == nil && now != x.slow.readIn {
 		early = e.beginEarly(ctx, doors, endpoints[0], opts)
 	}
@@ -98,6 +100,7 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 		e.readNode(ctx, opts, <-early.drift)
 		e.finishEarly(ctx, early, opts)
 		if !x.IsDeciding {
+			e.yetToJoin = e.readYetToJoin(ctx)
 			timeout := cmp.Or(opts.Timeout, health.DefaultTimeout)
 			e.looks, e.quota = e.lookAgain(ctx, doors, &timedOut, timeout), e.measureQuota(ctx, doors, timeout)
 		}

@@ -60,6 +60,8 @@ type Examiner struct {
 type Given struct {
 	Job     local.Unfinished
 	Backups diagnosis.Backups
+	// FailedBackups are the backup jobs of this node whose last run has failed.
+	FailedBackups []FailedBackup
 	// OpenBackups opens their store, which can take as long as any request to it. It is nil unless NeedsBackups.
 	OpenBackups func(context.Context) (store.Store, error)
 }

@@ -74,6 +74,9 @@ func TestADiskIsNotMounted(t *testing.T) {
 	if !strings.Contains(strings.Join(strings.Fields(first), " "), "names a disk for /var/lib/etcd, but it is not mounted; a mount would hide") {
 		t.Fatalf("health does not begin with the mount:\n%s", out)
 	}
+	if strings.Contains(out, "DATA WAS LOST") || regexp.MustCompile(`etcdkit --endpoints\S* (\S+ )?health`).MatchString(out) {
+		t.Errorf("health speaks of a loss, or prints a check without certificates:\n%s", out)
+	}
 	o.follow()
 	m.run("etcdkit node stop --yes; umount /var/lib/etcd; rm -r /etc/fstab /var/lib/etcd; mv /srv/disk /var/lib/etcd; etcdkit node start --yes")
 }
@@ -83,7 +86,7 @@ func (m *machine) wantNoSuspicion() {
 	m.t.Helper()
 	_, out := m.try("etcdkit health --sample 0 --max-latency 1m")
 	m.t.Logf("%s# etcdkit health\n%s", m.name, out)
-	if found := regexp.MustCompile(`mount|OOM|memory|moved|probe`).FindString(out); found != "" {
+	if found := regexp.MustCompile(`mount|OOM|memory|moved|probe|volume|inodes|each start|yet to join|unknown key`).FindString(out); found != "" {
 		m.t.Errorf("health speaks of %q on a node that is well", found)
 	}
 }

@@ -107,8 +107,10 @@ func TestAnAPIServerCrashesAtEachStart(t *testing.T) {
 	if strings.Contains(out, "failing probe") {
 		t.Errorf("health suspects the restart by the node commands:\n%s", out)
 	}
+	m.await("out=$(etcdkit health --sample 0); grep '^warning.*exits at each start' <<<$out")
 	m.run(advised(t, out, "tail "), message)
 	m.run("sed -i /misspelled/d " + apiManifest)
 	m.run(advised(t, out, "systemctl "))
 	m.await(m.kubectl("get --raw /readyz"))
+	m.wantNoSuspicion()
 }

@@ -12,3 +12,10 @@ func Of(dir string) (uint64, error) {
 	}
 	return uint64(st.Bavail) * uint64(st.Bsize), nil // the types differ between systems
 }
+
+// LacksInodes reports whether the filesystem of dir has room for fewer new files than are needed. One without a limit,
+// such as Btrfs, reports a total of 0.
+func LacksInodes(dir string, need uint64) bool {
+	var st unix.Statfs_t
+	return unix.Statfs(dir, &st) == nil && st.Files > 0 && uint64(st.Ffree) < need
+}

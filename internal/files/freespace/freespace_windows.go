@@ -12,3 +12,6 @@ func Of(dir string) (uint64, error) {
 	err = windows.GetDiskFreeSpaceEx(path, &free, nil, nil)
 	return free, err
 }
+
+// LacksInodes returns false, because Windows has no such limit.
+func LacksInodes(string, uint64) bool { return false }

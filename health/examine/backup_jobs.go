@@ -1,0 +1,33 @@
+package examine
+
+import (
+	"time"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// FailedBackup is a backup job of this node whose last run has failed.
+type FailedBackup struct {
+	Job    string
+	Time   time.Time
+	Reason string // as the job has recorded it, or ""
+}
+
+// failedBackups returns notes, because etcd itself is well. Without quorum, the failure says nothing new.
+func failedBackups(e *evidence) (notes []health.Problem) {
+	if !e.known.HasQuorum || (e.MayBeOtherCluster && e.own == "") {
+		return nil
+	}
+	for _, failed := range e.FailedBackups {
+		evidence := "the backup job " + failed.Job + " of this node has failed at " + output.Time(failed.Time)
+		if failed.Reason != "" {
+			evidence += ": " + failed.Reason
+		}
+		list := hint.Step{Where: hint.On(hint.ThisNode), Why: "show the jobs and their last results", Command: "etcdkit job list"}
+		notes = append(notes, health.NewProblem(health.Info, problem.BackupJobFailed, output.Printable(evidence), "").WithSteps(list))
+	}
+	return notes
+}

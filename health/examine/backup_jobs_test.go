@@ -1,0 +1,26 @@
+package examine
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/health"
+)
+
+func TestAFailedBackupJobIsANote(t *testing.T) {
+	t.Parallel()
+	e := &evidence{Examiner: &Examiner{}, Given: Given{FailedBackups: []FailedBackup{{"nightly", time.Unix(0, 0), "no such bucket"}}}}
+	if found := failedBackups(e); found != nil {
+		t.Errorf("without quorum, got %v", found)
+	}
+	e.known.HasQuorum = true
+	found := failedBackups(e)
+	if len(found) != 1 || found[0].Severity != health.Info || !strings.Contains(found[0].Evidence, "nightly") || !strings.HasSuffix(found[0].Evidence, ": no such bucket") {
+		t.Errorf("got %v", found)
+	}
+	e.MayBeOtherCluster = true
+	if found := failedBackups(e); found != nil {
+		t.Errorf("for another cluster, got %v", found)
+	}
+}
