@@ -89,6 +89,28 @@ func TestATypedLoginBeatsTheContext(t *testing.T) {
 	}
 }
 
+func TestAChangedPasswordNamesTheFileOfTheContext(t *testing.T) {
+	t.Parallel()
+	cluster, root := withPasswords(t, 1)
+	s, stored, changed := newShell(t), root[len(root)-1], filepath.Join(t.TempDir(), "new")
+	s.run(0, append([]string{"config", "set-context", "prod", "--use", "--endpoints", cluster.Endpoints()[0]}, root...)...)
+	if err := os.WriteFile(changed, []byte("new-secret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out := s.run(0, "user", "passwd", "app", "--new-user-password-file", changed); strings.Contains(out, stored) {
+		t.Errorf("the context does not log in as app: %s", out)
+	}
+	for _, out := range []string{s.run(0, "user", "passwd", "root", "--new-user-password-file", changed), s.run(1, "get", "a")} {
+		if !strings.Contains(out, stored) {
+			t.Errorf("%s is not named in: %s", stored, out)
+		}
+	}
+	if err := os.Rename(changed, stored); err != nil {
+		t.Fatal(err)
+	}
+	s.run(0, "get", "a")
+}
+
 func TestAContextIsLeftOutForOtherEndpoints(t *testing.T) {
 	t.Parallel()
 	cluster, root := withPasswords(t, 1)

@@ -130,6 +130,9 @@ func runUserPasswd(ctx context.Context, t *tree, args []string, p newPassword) e
 		if err != nil {
 			return err
 		}
+		if stored := t.Global.StoredPassword(); stored != "" && args[0] == t.Global.Conn.Auth.User {
+			t.Note("%s", stored)
+		}
 		return t.print(t.doneResult((*pb.AuthUserChangePasswordResponse)(r), "Password updated"))
 	})
 }

@@ -128,7 +128,8 @@ func (s *initRun) refuseCredentials(cause error) error {
 		}
 	}
 	return cli.Guard(hint.Replace(fmt.Errorf("refusing to set up %s with the credentials in %s, which all jobs of that directory share: %w", s.named(), s.variables.Path, cause),
-		"give this cluster a directory of its own, and add that --config to later commands. In a shell with the credentials for its store, run:%s",
+		"give this cluster a directory of its own, and add that --config to later commands. That directory shares no chat, so add --chat-url for alerts. "+
+			"In a shell with the credentials for its store, run:%s",
 		hint.Command(append(words, s.ownFlags()...)...)))
 }
 

@@ -11,11 +11,13 @@ import (
 	"syscall"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -56,6 +58,9 @@ func (a *App) Report(cmd string, err error) int {
 		next = "run the command with sudo, or as the owner of the file"
 	case code == ExitUsage && !text.IsFault(err):
 		next = "read the help:" + hint.Command(append(strings.Fields(cmd), "--help")...)
+	}
+	if stored := a.Global.StoredPassword(); stored != "" && etcd.Is(err, rpctypes.ErrAuthFailed) {
+		next = a.NextStep("if the password has changed: "+stored) + "\n" + next
 	}
 	if leftOut := a.Global.LeftOutHint(); a.ran && mayLackContext(code) && !strings.Contains(next, leftOut) {
 		next = strings.TrimPrefix(next+"\n"+leftOut, "\n")

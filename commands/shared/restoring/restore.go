@@ -229,6 +229,9 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	v.connection, v.addTLS = connectionTo(a, v.start.Endpoints())
 	v.Start, v.Files = v.start.Line(), files
 	v.backup, v.check = src.nextBackup(a, o), src.nextCheck(a, o, r)
+	if v.check != nil {
+		v.backup = append(v.backup, "--continues", src.opened.Manifest.ClusterID)
+	}
 	v.DataTime, v.now = src.dataTime(v.NewestRevision > v.SourceRevision), a.Now()
 	return a.Print(output.Result{JSON: v, Routine: true, Simple: func(w io.Writer) {
 		v.facts(w)

@@ -204,7 +204,7 @@ func (v restoredView) nextSteps(w io.Writer) {
 		output.Script(w, hint.Indent+hint.ShellLine(slices.Concat(v.backup, endpoints)...))
 	}
 	if v.check != nil {
-		step("The restored cluster has a new ID. Its first backup prints how to switch the backup jobs to it. Then check its backups:")
+		step("The restored cluster has a new ID, to which --continues has switched the backup jobs. Check its backups:")
 		output.Script(w, hint.Indent+hint.ShellLine(v.check...))
 	}
 }

@@ -31,6 +31,7 @@ type ConnectionSettings struct {
 
 	context  string // the selected context, "" if it is left out
 	leftOut  string // the context that the typed endpoints do not belong to
+	listedBy string // the context that they belong to instead, or ""
 	reached  bool   // all endpoints belong to the selected context
 	needsTLS bool   // the login belongs to a context with TLS
 	origins  map[string]Origin
@@ -148,6 +149,9 @@ func (c *ConnectionSettings) addressOrigin() Origin {
 func (c *ConnectionSettings) LeftOutHint() string {
 	if c.leftOut == "" {
 		return ""
+	}
+	if c.listedBy != "" {
+		return fmt.Sprintf("these endpoints belong to context %s, which is not the current one; to use it, add %s", c.listedBy, hint.ShellLine("--context", c.listedBy))
 	}
 	return fmt.Sprintf("context %s was not used, because it does not list these endpoints; if they belong to its cluster, add %s",
 		c.leftOut, hint.ShellLine("--context", c.leftOut))

@@ -125,3 +125,17 @@ func SplitLogin(a etcd.Auth) (_ etcd.Auth, ok bool) {
 	a.User, a.Password = name, cmp.Or(a.Password, password)
 	return a, ok || a.Password != ""
 }
+
+// StoredPassword returns a sentence that says where the context of this run keeps the password of its login, and how to
+// change it. It returns "" if the password has another source.
+func (f *Flags) StoredPassword() string {
+	if f.File == nil || cmp.Or(f.origins["password-file"], f.origins["password"]).Source != FromFile {
+		return ""
+	}
+	context := f.File.Contexts[f.context]
+	if path, isFile := strings.CutPrefix(context.first("password"), "file:"); f.PasswordFile != "" || isFile {
+		return fmt.Sprintf("context %s reads its password from %s; write the new one there", f.context, cmp.Or(f.PasswordFile, path))
+	}
+	return fmt.Sprintf("the password is a setting of context %s; to change it, run:%s", f.context,
+		hint.Command("etcdkit", "config", "set-context", f.context, "--password-file", "FILE"))
+}

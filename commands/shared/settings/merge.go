@@ -101,6 +101,9 @@ func MergeConnection(in Inputs) (c ConnectionSettings, err error) {
 			c.overruled = current
 		}
 	}
+	if leftOut != "" && c.DiscoverySRV == "" {
+		c.listedBy = in.File.ContextWith(c.Conn.Endpoints)
+	}
 	if m.context == nil {
 		return c, nil
 	}

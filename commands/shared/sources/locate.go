@@ -19,6 +19,9 @@ import (
 // Locate returns a location with its settings, and tells the user which of them a path or a URL has got. See Merge.
 func (f *RepoFlags) Locate(a *app.App, location string) (*Repo, error) {
 	r, err := f.locate(a, f.given(a.Env), location)
+	if err == nil {
+		f.configured = r.Name
+	}
 	if err == nil && f.FlagSet != nil && f.FlagSet.Lookup("to-s3-endpoint") == nil && r.Name != "" {
 		a.StoredAccess = nil
 		for _, flag := range accessSettings() {

@@ -142,6 +142,9 @@ func (f *RepoFlags) WithOneCluster(ctx context.Context, a *app.App, source strin
 func (f *RepoFlags) askUsualCluster(ctx context.Context, a *app.App, stored []string, cluster *string) error {
 	usual := "the configured endpoints"
 	if name := a.Global.ContextInUse(); name != "" {
+		if own := a.Global.File.FileOfRepository(f.configured, a.Env).ClusterOf(f.configured); own.IsKnown && own.Context != name {
+			return nil // a backup of that context has strayed into the repository of another cluster
+		}
 		usual = "the current context " + name
 	} else if !a.Global.ClusterSelected() {
 		return nil

@@ -21,12 +21,13 @@ type RepoFlags struct {
 	prefix  string   // of the flags
 	used    []string // the settings that the command uses
 
-	cmd       *cobra.Command
-	byDefault settings.DefaultRepository // zero if the user has named the repository
-	asked     bool                       // etcd was asked for its cluster ID
-	running   string                     // cluster ID found by selectedCluster
-	onlyReads bool                       // the command reads a SOURCE, so the current context may select a cluster
-	said      []Remark                   // two sources can be in one repository
+	cmd        *cobra.Command
+	byDefault  settings.DefaultRepository // zero if the user has named the repository
+	configured string                     // the name of the repository that was located last, or ""
+	asked      bool                       // etcd was asked for its cluster ID
+	running    string                     // cluster ID found by selectedCluster
+	onlyReads  bool                       // the command reads a SOURCE, so the current context may select a cluster
+	said       []Remark                   // two sources can be in one repository
 }
 
 // WithoutFlags returns what a command needs to list a repository if it has no flags for that.
