@@ -74,6 +74,21 @@ func TestHealthNoticesAClusterThatHasStartedEmpty(t *testing.T) {
 	m.want(0, "snapshot save @main", "!ANOTHER CLUSTER")
 }
 
+func TestHealthNotesAFailedBackupJob(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := withBackups(t)
+	const note, jobs = "the backup job backup of this node has failed", "/etc/etcdkit/jobs.yaml"
+	m.write("/etc/etcdkit/backup.env", "AWS_EC2_METADATA_DISABLED=true\nETCDKIT_ENDPOINTS=http://127.0.0.1:1\n")
+	m.write(jobs, "jobs:\n  backup:\n    schedule: 1h\n    no-such-setting: 1\n")
+	m.want(0, quickHealth, "!"+note)
+	m.want(2, "job run backup")
+	m.want(0, quickHealth+" --strict", "HEALTHY", note, "no-such-setting", "etcdkit job list")
+	m.write(jobs, "jobs:\n  backup:\n    schedule: \"off\"\n")
+	m.want(0, quickHealth, "!"+note)
+}
+
 func TestHealthReadsTheBackupsDuringItsSample(t *testing.T) {
 	if !isolated(t) {
 		return

@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/examine"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -29,6 +33,19 @@ func (x *Examiner) backups() diagnosis.Backups {
 		backups.MissingKey = keys[0]
 	}
 	return backups
+}
+
+// failedBackups returns the backup jobs of this user whose last run has failed.
+func (x *Examiner) failedBackups() (all []examine.FailedBackup) {
+	directory, err := jobdir.Selected(x.a)
+	if err != nil {
+		return nil
+	}
+	runs := directory.FailedBackups()
+	for _, name := range slices.Sorted(maps.Keys(runs)) {
+		all = append(all, examine.FailedBackup{Job: name, Time: runs[name].Start, Reason: runs[name].Error})
+	}
+	return all
 }
 
 // opener can print notes, so only the function that it returns may run beside a check.
