@@ -21,7 +21,7 @@ type Flags struct {
 
 // Complete returns a shell line in which each call of etcdkit has the flags that it needs.
 func (f Flags) Complete(line string) string {
-	if len(f.Connection)+len(f.Store) == 0 {
+	if len(f.Connection)+len(f.Store) == 0 && f.Context == "" {
 		return line
 	}
 	var done []string
