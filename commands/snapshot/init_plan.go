@@ -226,11 +226,7 @@ func (s *initRun) survey(ctx context.Context, job jobView) error {
 // report prints the new remarks of the plan, and gives its error an exit code.
 func (s *initRun) report(err error) error {
 	for _, remark := range s.plan.TakeRemarks() {
-		if remark.IsWarning {
-			s.a.Warn("%s", remark.Text)
-		} else {
-			s.a.Note("%s", remark.Text)
-		}
+		s.a.Say(remark)
 	}
 	failed, isStoreError := errors.AsType[*setup.StoreError](err)
 	switch {

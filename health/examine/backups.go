@@ -205,7 +205,7 @@ func (g Given) readLatest(ctx context.Context, cluster string) (diagnosis.Backup
 		Time: latest.CreatedAt, Clusters: slices.Compact([]string{cluster, lastID}),
 	}
 	if isEmptied || view.Omitted(ctx, latest) != nil { // an ID would make the choice for the operator
-		b.Source = location + lastID + "/" + "latest"
+		b.Source = location + lastID + "/latest"
 	}
 	return b, nil
 }

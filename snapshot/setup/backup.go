@@ -58,6 +58,6 @@ func (p *Plan) warnOfMixedKeys(ctx context.Context, cluster string) {
 	}
 	newest, _ := listing.Newest(ctx, repository.FirstBatch, func([]*repository.Backup) bool { return true }) // an unreadable backup shows no key
 	for _, warning := range repository.KeyWarnings(newest) {
-		p.warn("%s", warning)
+		p.remarks.Warn("%s", warning)
 	}
 }

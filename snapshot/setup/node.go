@@ -23,15 +23,15 @@ func (p *Plan) AddNodeFiles(root machine.Root, node distro.Node, c Cluster) {
 	case p.Settings.Has("node-files") || node.Name == "":
 	case !c.has(node):
 		if !c.IsFurther && !p.WasSetUp {
-			p.note("the backups will have no files of this node, because it is not a member of the cluster; to store them anyway, add --node-files")
+			p.remarks.Note("the backups will have no files of this node, because it is not a member of the cluster; to store them anyway, add --node-files")
 		}
 	case len(node.Files) == 0:
 		if !p.Settings.Has("include") {
-			p.note("the backups will have no files of this node, because none are known; to store its certificates and tokens, add --include")
+			p.remarks.Note("the backups will have no files of this node, because none are known; to store its certificates and tokens, add --include")
 		}
 	default:
 		if _, omitted := bundle.Collect(root, node.Files); len(omitted) > 0 {
-			p.warn("the backups will lack the files of this node: %v", omitted[0])
+			p.remarks.Warn("the backups will lack the files of this node: %v", omitted[0])
 			return
 		}
 		p.Settings.setDefault("node-files", "true")

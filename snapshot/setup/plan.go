@@ -8,11 +8,11 @@ package setup
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -86,13 +86,7 @@ type Plan struct {
 	listing    *repository.Listing // from before the first backup
 	cannotList bool
 	claim      string // the object that reserves the creation of the key; see claimKey
-	remarks    []Remark
-}
-
-// Remark is a note or a warning for the operator.
-type Remark struct {
-	Text      string
-	IsWarning bool
+	remarks    hint.Remarks
 }
 
 // New returns a plan with the stored and the given settings, or a ConflictError.
@@ -145,17 +139,9 @@ func endpointOf(s Settings) string {
 }
 
 // TakeRemarks returns the remarks that are new since its last call.
-func (p *Plan) TakeRemarks() (remarks []Remark) {
+func (p *Plan) TakeRemarks() (remarks hint.Remarks) {
 	remarks, p.remarks = p.remarks, nil
 	return remarks
-}
-
-func (p *Plan) note(format string, args ...any) {
-	p.remarks = append(p.remarks, Remark{Text: fmt.Sprintf(format, args...)})
-}
-
-func (p *Plan) warn(format string, args ...any) {
-	p.remarks = append(p.remarks, Remark{Text: fmt.Sprintf(format, args...), IsWarning: true})
 }
 
 // AddUnproven records a claim that could not be proven, with the reason.

@@ -58,7 +58,7 @@ func (p *Plan) addDefaultRules() {
 		return
 	case p.Settings.Has("max-size"): // more new backups would push the older ones of the given rules over the limit
 		if !p.Settings.Has("keep-within") {
-			p.warn("with --max-size, your rules replace the default ones. So a save after a mistake can delete the backup from just before it; to prevent that, repeat this command with --keep-within 24h")
+			p.remarks.Warn("with --max-size, your rules replace the default ones. So a save after a mistake can delete the backup from just before it; to prevent that, repeat this command with --keep-within 24h")
 		}
 		return
 	}

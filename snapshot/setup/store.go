@@ -98,14 +98,14 @@ func (p *Plan) checkStore(ctx context.Context, now func() time.Time) error {
 			p.CannotRead = true
 		case c.Name == "delete" && c.Result == repository.ResultBad:
 			p.CannotDelete = true
-			p.note("these credentials may not delete, so two test objects stay in %s until it is pruned", p.store.URL())
+			p.remarks.Note("these credentials may not delete, so two test objects stay in %s until it is pruned", p.store.URL())
 		case c.Name == "abort" && !p.neverPrunes():
-			p.warn("these credentials may not abort an upload, so the parts of a failed one stay in the bucket, as do those of this test. " +
+			p.remarks.Warn("these credentials may not abort an upload, so the parts of a failed one stay in the bucket, as do those of this test. " +
 				"Backups and pruning work. To remove such parts, allow s3:AbortMultipartUpload, or add a lifecycle rule for incomplete uploads")
 		case c.Name == "abort":
-			p.note("these credentials may not abort an upload, so the parts of a failed one stay until the repository is pruned")
+			p.remarks.Note("these credentials may not abort an upload, so the parts of a failed one stay until the repository is pruned")
 		case c.Result == repository.ResultSkipped && !p.CannotRead:
-			p.note("%s: %s", c.Name, c.Detail)
+			p.remarks.Note("%s: %s", c.Name, c.Detail)
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -103,6 +104,15 @@ func (a *App) Warn(format string, args ...any) {
 	text := a.NextStep(fmt.Sprintf(format, args...))
 	a.Witness.Note(func(o *cli.Outcome) { o.Warnings = append(o.Warnings, text) })
 	a.printMessage("warning: ", text)
+}
+
+// Say prints a remark as a note or as a warning.
+func (a *App) Say(r hint.Remark) {
+	if r.IsWarning {
+		a.Warn("%s", r.Text)
+	} else {
+		a.Note("%s", r.Text)
+	}
 }
 
 // TimeMessages makes all further messages begin with the time, unless the journal of systemd adds it.

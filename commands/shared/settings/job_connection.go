@@ -38,8 +38,8 @@ func (f *Flags) AsContext(name string, base Context, asks bool, env *cli.Env) (C
 	if base != nil {
 		in.Typed["context"], in.Variables = Value{FileSetting: FileSetting{Values: []string{name}}}, f.inputs.Variables
 		in.ReadSecret = func(_ *File, _, setting string) (string, error) {
-			return strings.ReplaceAll(base.first(setting), ":", " "), nil
-		} // it stays a reference
+			return strings.ReplaceAll(base.first(setting), ":", " "), nil // the result keeps the reference, whose colon must not look like NAME:PASSWORD
+		}
 	}
 	merged, err := MergeConnection(in)
 	if err != nil {

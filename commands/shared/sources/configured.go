@@ -73,14 +73,14 @@ func (r *Repo) inherit(c Configuration) error {
 			return err
 		}
 		if flag == "identity" && !slices.ContainsFunc(r.Identity, func(path string) bool { return !c.IsMissing(path) }) {
-			r.note("the secret key of @%s is not on this machine: %s", name, strings.Join(r.Identity, ", ")) // a node that only saves does not keep it
+			r.Remarks.Note("the secret key of @%s is not on this machine: %s", name, strings.Join(r.Identity, ", ")) // a node that only saves does not keep it
 			r.Identity, r.Settings[flag] = nil, settings.Value{}
 			continue
 		}
 		taken = append(taken, flag)
 	}
 	if len(taken) > 0 {
-		r.note("using these settings of @%s, which has this URL: %s", name, strings.Join(taken, ", "))
+		r.Remarks.Note("using these settings of @%s, which has this URL: %s", name, strings.Join(taken, ", "))
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (r *Repo) addRules(c Configuration, rules StoredRules) error {
 			}
 			if len(shown) > 0 {
 				r.Keep = r.Keep.With(added.Keep)
-				r.note("adding the rules of @%s, which has this URL: %s", name, strings.Join(shown, " "))
+				r.Remarks.Note("adding the rules of @%s, which has this URL: %s", name, strings.Join(shown, " "))
 			}
 		}
 	}
@@ -122,12 +122,12 @@ func (r *Repo) canSignAs(c Configuration, stored settings.Repository) bool {
 	}
 	saves := r.uses("encrypt-to")
 	if saves && len(stored.Settings["trust"].Values) > 0 && len(stored.Settings["sign-with"].Values) == 0 {
-		r.warn("@%s has no key to sign with, so it will not trust this backup", r.Name)
+		r.Remarks.Warn("@%s has no key to sign with, so it will not trust this backup", r.Name)
 		return false
 	}
 	for _, path := range slices.Concat(stored.Settings["sign-with"].Values, stored.Settings["sign-password-file"].Values) {
 		if c.IsMissing(path) {
-			r.warn("%s is not on this machine, so this command neither signs nor checks signatures; @%s may ignore what it stores", path, r.Name)
+			r.Remarks.Warn("%s is not on this machine, so this command neither signs nor checks signatures; @%s may ignore what it stores", path, r.Name)
 			return false
 		}
 	}
@@ -172,8 +172,8 @@ func (r *Repo) noteNotInherited(file *settings.File, names []string, reason stri
 	encrypted := slices.ContainsFunc(names, func(name string) bool { return len(file.Repositories[name].Settings["encrypt-to"].Values) > 0 })
 	text := fmt.Sprintf("not using the settings of @%s, because %s", strings.Join(names, " or @"), reason)
 	if encrypted && r.lacks("encrypt-to") {
-		r.warn("%s; the backup is not encrypted", text)
+		r.Remarks.Warn("%s; the backup is not encrypted", text)
 		return
 	}
-	r.note("%s", text)
+	r.Remarks.Note("%s", text)
 }

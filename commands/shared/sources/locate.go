@@ -44,12 +44,8 @@ func (f *RepoFlags) locate(a *app.App, given Given, location string) (*Repo, err
 	}
 	r.prefix = f.prefix
 	for _, remark := range r.Remarks {
-		switch {
-		case slices.Contains(f.said, remark):
-		case remark.IsWarning:
-			a.Warn("%s", remark.Text)
-		default:
-			a.Note("%s", remark.Text)
+		if !slices.Contains(f.said, remark) {
+			a.Say(remark)
 		}
 	}
 	f.said = append(f.said, r.Remarks...)

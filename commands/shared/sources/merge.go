@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -40,17 +41,11 @@ type Repo struct {
 	Settings settings.Layer // the texts of Options, with their origins
 	Name     string         // of the configured repository at Path, or ""
 	IsNamed  bool           // the user has written @NAME
-	Remarks  []Remark       // about the settings that a path or a URL has got
+	Remarks  hint.Remarks   // about the settings that a path or a URL has got
 
 	deletes bool
 	prefix  string               // of the flags
 	key     *minisign.PrivateKey // of SignWith, read once, because decrypting it is slow
-}
-
-// Remark is a note or a warning for the user.
-type Remark struct {
-	Text      string
-	IsWarning bool
 }
 
 // Configuration is what a merge knows besides the command line.
@@ -125,17 +120,9 @@ func (r *Repo) take(file *settings.File, name, flag string) error {
 	}
 	r.Settings[flag] = settings.Value{FileSetting: value, Origin: settings.Origin{Source: settings.FromFile}}
 	if _, isDuration := r.fields()[flag].(*keepDuration); isDuration && guessOf(value.Values[0]) != "" {
-		r.warn("--%s %s", flag, guessOf(value.Values[0]))
+		r.Remarks.Warn("--%s %s", flag, guessOf(value.Values[0]))
 	}
 	return nil
-}
-
-func (r *Repo) note(format string, args ...any) {
-	r.Remarks = append(r.Remarks, Remark{Text: fmt.Sprintf(format, args...)})
-}
-
-func (r *Repo) warn(format string, args ...any) {
-	r.Remarks = append(r.Remarks, Remark{Text: fmt.Sprintf(format, args...), IsWarning: true})
 }
 
 // storedArguments returns the flags that repeat a setting from the file, or nil if it has another origin.

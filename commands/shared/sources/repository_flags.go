@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -27,7 +28,7 @@ type RepoFlags struct {
 	asked      bool                       // etcd was asked for its cluster ID
 	running    string                     // cluster ID found by selectedCluster
 	onlyReads  bool                       // the command reads a SOURCE, so the current context may select a cluster
-	said       []Remark                   // two sources can be in one repository
+	said       hint.Remarks               // two sources can be in one repository
 }
 
 // WithoutFlags returns what a command needs to list a repository if it has no flags for that.
