@@ -190,5 +190,6 @@ func (a *Answers) OneCluster() error {
 		parts = append(parts, output.ID(id)+" at "+strings.Join(endpoints, ","))
 	}
 	slices.Sort(parts)
-	return hint.With(fmt.Errorf("%w: %s", etcd.ErrTwoClusters, strings.Join(parts, "; ")), "pass the endpoints of only one cluster with --endpoints")
+	return hint.With(fmt.Errorf("%w: %s", etcd.ErrTwoClusters, strings.Join(parts, "; ")),
+		"if they are meant to be separate, pass the endpoints of only one cluster with --endpoints\notherwise, a member was restored or has started empty; %s", splitNext)
 }

@@ -10,6 +10,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -182,5 +183,28 @@ func TestADamagedBackupLeadsToTheOneBefore(t *testing.T) {
 	}
 	if _, value, errs := clitest.Kit(t, "db", "get", dir+"/m1", "key"); strings.TrimSpace(value) != "old" {
 		t.Errorf("restored %q, want the value of the backup before\n%s", value, errs)
+	}
+}
+
+// The other nodes have their own data at the path of the source, and that may be newer.
+func TestThePlanForADataDirectoryKeepsTheDataOfTheOtherNodes(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	for _, m := range cluster.Members {
+		m.Stop()
+	}
+	dir := cluster.Members[0].DataDir
+	code, out, errs := clitest.Kit(t, "snapshot", "restore", dir, "--dry-run", "--data-dir", dir, "--force")
+	before, _, _ := strings.Cut(out, "# then copy")
+	rename := regexp.MustCompile(`(?m)^#   (mv .*)$`).FindStringSubmatch(before)
+	if code != 0 || rename == nil {
+		t.Fatalf("exit code %d, and no command sets the data aside before the copy:\n%s%s", code, out, errs)
+	}
+	words := clitest.ShellWords(rename[1])
+	if err := os.Rename(words[1], words[2]); err != nil {
+		t.Fatal(err)
+	}
+	if kept := datadir.Generations(dir); len(kept) != 1 || kept[0] == datadir.At(dir) {
+		t.Errorf("the directory has %v, want only the renamed data", kept)
 	}
 }

@@ -77,6 +77,9 @@ func (d Dir) RaftSnapshots() ([]string, error) { return regular.WithEnding(d.Sna
 // AsideInfix follows the name of a folder that a restore or a rejoin has set aside, and precedes the time.
 const AsideInfix = ".old-"
 
+// AsideLayout is the form of the time after AsideInfix.
+const AsideLayout = "20060102T150405Z"
+
 // Generations returns the member at a --data-dir and all that were set aside there, the newest first.
 func Generations(path string) (all []Dir) {
 	own := At(path)

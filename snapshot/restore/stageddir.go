@@ -22,7 +22,7 @@ import (
 // Names inside a target directory.
 const (
 	asideInfix   = datadir.AsideInfix
-	asideTime    = "20060102T150405Z" // format of the time after the infix
+	asideTime    = datadir.AsideLayout
 	stagePrefix  = ".etcdkit-restore-"
 	stagedLog    = "wal" // name of a write-ahead log that is built beside the member directory
 	lostAndFound = "lost+found"

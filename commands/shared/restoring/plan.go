@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -100,7 +101,7 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 			if facts.Bump.By == 0 {
 				fmt.Fprintf(&script, "# without a revision bump, %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags(restore.UsualBump))
 			}
-			printPlan(&script, a, plan, files, opts.DataDir, output.IsScreen(w))
+			printPlan(&script, a, plan, setAside(o, src, a.Now()), files, opts.DataDir, output.IsScreen(w))
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
 		},
 	})
@@ -142,7 +143,7 @@ func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (
 			return
 		}
 		var text strings.Builder
-		printPlan(&text, a, plan, []string{repository.Absolute(path)}, opts.DataDir, output.IsScreen(w))
+		printPlan(&text, a, plan, nil, []string{repository.Absolute(path)}, opts.DataDir, output.IsScreen(w))
 		output.Script(w, strings.TrimSuffix(text.String(), "\n"))
 	}, nil
 }
@@ -157,7 +158,7 @@ func (s *source) shown(screen bool, text string) string {
 
 // printPlan prints a plan as commands for a shell, with comments. On a screen, a plan for several members is brief: it
 // omits the commands that start etcd, and the peer URLs, which a restore takes from --initial-cluster.
-func printPlan(w io.Writer, a *app.App, plan []PlanStep, files []string, dataDir string, isScreen bool) {
+func printPlan(w io.Writer, a *app.App, plan []PlanStep, aside, files []string, dataDir string, isScreen bool) {
 	brief := isScreen && len(plan) > 1
 	own := a.Global.NodeAt(dataDir).Advice
 	check := hint.ShellLine(append([]string{"etcdkit", "health"}, sources.JobFlags(a)...)...)
@@ -169,6 +170,9 @@ func printPlan(w io.Writer, a *app.App, plan []PlanStep, files []string, dataDir
 		fmt.Fprintf(w, "# first stop etcd; the restore keeps its old data as member.old-TIME\n%s\n", stop)
 	} else {
 		fmt.Fprintf(w, "# first stop etcd on all nodes; each restore keeps old data as member.old-TIME\n%s\n", stop)
+		if len(aside) > 0 {
+			fmt.Fprintf(w, "# then, on each OTHER node, rename its data, which may have later writes:\n#   %s\n\n", strings.Join(aside, "\n#   "))
+		}
 		if len(files) > 0 {
 			fmt.Fprintf(w, "# then copy to the same path on each node:\n#   %s\n\n", strings.Join(files, "\n#   "))
 		}
@@ -200,6 +204,22 @@ func printPlan(w io.Writer, a *app.App, plan []PlanStep, files []string, dataDir
 	}
 	connection, addTLS := connectionTo(a, endpoints)
 	fmt.Fprintf(w, "# finally, check the cluster%s\n%s %s\n", addTLS, check, hint.ShellLine(connection...))
+}
+
+// setAside returns the commands that keep the copy of a data directory from overwriting that of another node, or nil for
+// another source.
+func setAside(o restoreOptions, src *source, now time.Time) (commands []string) {
+	if src.from.Kind != sources.DataDir {
+		return nil
+	}
+	dir, _ := datadir.Find(src.from.Path) // the plan has read it
+	for _, path := range []string{dir.Member, o.from.SourceWALDir} {
+		if path != "" {
+			path = repository.Absolute(path)
+			commands = append(commands, hint.ShellLine("mv", path, path+datadir.AsideInfix+now.UTC().Format(datadir.AsideLayout)))
+		}
+	}
+	return commands
 }
 
 // filesOnNodes returns the local files and folders of the source, with absolute paths.
