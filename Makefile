@@ -122,7 +122,7 @@ test-race: reference ## run both tiers under the race detector (needs a C compil
 SHARING = ./commands/shared/app ./commands/ctl ./commands/job ./commands/shared/restoring ./commands/shared/sources ./commands/top/screen \
 	./disk ./health ./health/live ./secrets ./snapshot ./snapshot/changelog ./snapshot/archiver ./snapshot/changelog/watch \
 	./snapshot/repository ./snapshot/restore ./snapshot/verify ./commands/shared/cli ./snapshot/codec ./health/examine \
-	./health/examine/lookback ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./commands/ctl/internal/load \
+	./health/examine/lookback ./health/local ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./commands/ctl/internal/load \
 	./internal/etcd/mirror ./internal/keyspace ./internal/kube ./objects/sample ./internal/mvccdb ./node \
 	./internal/output/progress ./health/recovery ./snapshot/store ./objects
 

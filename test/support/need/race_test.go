@@ -20,7 +20,6 @@ var onlyAtNight = map[string]string{
 	"commands/snapshot":        "its one goroutine draws the progress of the archiver, and its tests take minutes",
 	"commands/kube":            onlyAResult,
 	"commands/shared/logfiles": noTests,
-	"commands/shared/peers":    noTests,
 	"commands/playground":      "its goroutines only run a member or the traffic, and close a channel at the end",
 	"commands/top":             onlyAResult,
 	"health/maintain":          onlyAResult,
