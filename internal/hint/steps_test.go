@@ -34,3 +34,11 @@ func TestTextKeepsItsWordingAndShowsItsCommands(t *testing.T) {
 		t.Errorf("got %q, want %q; the original is now %q", got, want, advice)
 	}
 }
+
+func TestTheOnlyWayKeepsTheConditionOfItsFirstStep(t *testing.T) {
+	t.Parallel()
+	steps := hint.Steps{{Why: "keep the address"}}.If("it is free").Or(hint.Step{Why: "change it"})
+	if got := hint.Only(steps...).Flat(); !reflect.DeepEqual(got, steps) {
+		t.Errorf("got %+v, want %+v", got, steps)
+	}
+}

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// A Way is a list of steps with the condition under which to take them. Its steps have no conditions of their own.
+// A Way is a list of steps with the condition under which to take them. Only without one may its steps have their own.
 type Way struct {
 	If    Condition
 	Steps Steps
@@ -73,7 +73,15 @@ func (w Ways) Flat() Steps {
 	if w.IsText {
 		return nil
 	}
-	return w.Usual.Steps.If(w.Usual.If).Or(w.Other.Steps.If(w.Other.If)...)
+	return w.Usual.flat().Or(w.Other.flat()...)
+}
+
+// flat returns the steps, of which the first has the condition of the way.
+func (w Way) flat() Steps {
+	if w.If == "" {
+		return w.Steps
+	}
+	return w.Steps.If(w.If)
 }
 
 // String returns the text of a next step, in which the steps of a way stand below their condition.
