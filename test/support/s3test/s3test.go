@@ -3,8 +3,11 @@ package s3test
 
 import (
 	"context"
+	"crypto/md5"
 	"crypto/rand"
 	"crypto/tls"
+	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
@@ -43,7 +46,8 @@ type Server struct {
 	Dir       string // holds a folder for each bucket, an object is a file in it
 	Process   *process.Process
 
-	tls *tls.Config
+	tls     *tls.Config
+	sidecar string // holds the metadata of the objects
 }
 
 // Start starts a server over an empty folder and waits until it answers.
@@ -51,11 +55,11 @@ func Start(t testing.TB, opts Options) *Server {
 	t.Helper()
 	dir, port := t.TempDir(), porttest.Reserve(t)
 	s := &Server{
-		URL: "http://" + port, Dir: filepath.Join(dir, "buckets"),
+		URL: "http://" + port, Dir: filepath.Join(dir, "buckets"), sidecar: filepath.Join(dir, "metadata"),
 		AccessKey: account().key, SecretKey: account().secret,
 	}
 	folders := map[string]string{
-		"sidecar": filepath.Join(dir, "metadata"), "versions": filepath.Join(dir, "versions"), "users": filepath.Join(dir, "users"), "buckets": s.Dir,
+		"sidecar": s.sidecar, "versions": filepath.Join(dir, "versions"), "users": filepath.Join(dir, "users"), "buckets": s.Dir,
 	}
 	for _, folder := range folders {
 		if err := os.Mkdir(folder, 0o700); err != nil {
@@ -167,6 +171,20 @@ func (s *Server) bucket(t testing.TB, opts minio.MakeBucketOptions) string {
 		t.Fatal(err)
 	}
 	return name
+}
+
+// Place adds an object without a request, as if it had arrived at a time. That is much faster than an upload.
+func (s *Server) Place(t testing.TB, bucket, key string, content []byte, arrived time.Time) {
+	t.Helper()
+	object := filepath.Join(s.Dir, bucket, key)
+	etag := filepath.Join(s.sidecar, bucket, key, "meta", "etag")
+	err := errors.Join(
+		os.MkdirAll(filepath.Dir(object), 0o700), os.WriteFile(object, content, 0o600), os.Chtimes(object, arrived, arrived),
+		os.MkdirAll(filepath.Dir(etag), 0o700), os.WriteFile(etag, fmt.Appendf(nil, `"%x"`, md5.Sum(content)), 0o600),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // cleanEnv is the environment without what versitygw would take for its flags.

@@ -1,0 +1,289 @@
+//go:build bench && linux
+
+package everycommand_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/etcdkit/etcdkit/objects/sample"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/faultproxy"
+	"github.com/etcdkit/etcdkit/test/support/gendb"
+	"github.com/etcdkit/etcdkit/test/support/reference"
+	"github.com/etcdkit/etcdkit/test/support/s3test"
+)
+
+// generator makes the inputs of a shape.
+type generator struct {
+	usual int    // the usual size; 0 for a shape without sizes
+	unit  string // of the size
+	fill  func(in *input, size int)
+}
+
+func generators() map[shape]generator {
+	return map[shape]generator{
+		startShape:       {0, "", func(*input, int) {}},
+		keysShape:        {10_000, "keys of 1 KiB", func(in *input, n int) { in.fillKeys(reference.Etcd37, n) }},
+		pagedShape:       {10_000, "keys of 1 KiB in etcd 3.6, which sends them in pages", func(in *input, n int) { in.fillKeys(reference.Etcd36, n) }},
+		kubernetesShape:  {3000, "objects, of which a third are pods", (*input).fillKubernetes},
+		directoriesShape: {1000, "users with two directories each", (*input).fillDirectories},
+		flatShape:        {20_000, "small keys in one directory", (*input).fillFlat},
+		revisionsShape:   {2000, "revisions of one Lease", (*input).fillRevisions},
+		leasesShape:      {1000, "leases", (*input).fillLeases},
+		changesShape:     {3000, "changes of 1 KiB, also in a WAL and a change log", (*input).fillChanges},
+		mirrorShape:      {500, "keys of 1 KiB", (*input).fillMirror},
+		backupsShape:     {500, "hourly backups in S3", (*input).fillBackups},
+		copiesShape:      {30, "hourly backups in S3", (*input).fillCopies},
+		releasesShape:    {5, "backups in S3, in each of which an object changes", (*input).fillReleases},
+		logShape:         {20_000, "slow requests in etcd's log", (*input).fillLog},
+		zerosShape:       {50, "MiB of zeros", (*input).fillZeros},
+	}
+}
+
+// sampleObjects returns the objects of a small cluster, as an API server stores them.
+func sampleObjects(b *testing.B) (all []sample.Object) {
+	b.Helper()
+	cluster, err := sample.NewCluster(time.Now())
+	must(b, err)
+	known := make(map[string]bool) // a transaction must not have the same key twice
+	for _, o := range cluster.Objects() {
+		// A cluster has only one such lease for each API server.
+		if !known[o.Key] && !strings.Contains(o.Key, "/masterleases/") {
+			all, known[o.Key] = append(all, o), true
+		}
+	}
+	return all
+}
+
+func podsOf(all []sample.Object) []sample.Object {
+	return slices.DeleteFunc(slices.Clone(all), func(o sample.Object) bool { return !strings.HasPrefix(o.Key, sample.Prefix+"/pods/") })
+}
+
+// besideKubernetes returns the options for the sample cluster and n more keys.
+func (in *input) besideKubernetes(n int, object func(i int) (string, []byte)) gendb.Options {
+	objects := sampleObjects(in.b)
+	return gendb.Options{Keys: len(objects) + n, Object: func(i int) (string, []byte) {
+		if i < len(objects) {
+			return objects[i].Key, objects[i].Value
+		}
+		return object(i - len(objects))
+	}}
+}
+
+// serve starts an etcd with generated keys and lastKey. $DB is its snapshot, and $DISTANT its endpoint at a round trip of 50 ms.
+func (in *input) serve(program reference.Program, keys gendb.Options) {
+	b := in.b
+	must(b, gendb.Write(b.Context(), in.path("GENERATED"), keys))
+	servers := etcdtest.NewServers(b, etcdtest.ServerOptions{Program: program, Flags: []string{"--quota-backend-bytes=8000000000"}})
+	in.etcd = servers.Members[0]
+	in.variables["ETCDCTL_ENDPOINTS"], in.variables["MEMBER"] = in.etcd.Endpoint, in.etcd.DataDir
+	in.shell(fmt.Sprintf(`"$UTL" snapshot restore "$GENERATED" --data-dir "$MEMBER" --name %s --initial-cluster %s --initial-advertise-peer-urls %s; rm "$GENERATED"`,
+		in.etcd.Name, servers.InitialCluster(), in.etcd.PeerURL))
+	if program != reference.Etcd37 {
+		in.shell(`"$UTL" migrate --data-dir "$MEMBER" --target-version ` + strings.TrimSuffix(program.Version(), path.Ext(program.Version())))
+	}
+	servers.Start()
+	in.client = etcdtest.Client(b, in.etcd.Endpoint)
+	in.put(lastKey, "red")
+	in.path("DB")
+	in.shell(`"$CTL" snapshot save "$DB"`)
+
+	distant, halfway := faultproxy.NewTCP(b, in.etcd.Endpoint), faultproxy.Flow{Delay: 25 * time.Millisecond}
+	distant.Set(faultproxy.Faults{ToServer: halfway, ToClient: halfway})
+	in.variables["DISTANT"] = distant.Addr()
+}
+
+func (in *input) serveSample() { in.serve(reference.Etcd37, in.besideKubernetes(0, nil)) }
+
+func (in *input) put(key, value string) {
+	_, err := in.client.Put(in.b.Context(), key, value)
+	must(in.b, err)
+}
+
+func (in *input) fillKeys(program reference.Program, n int) {
+	in.serve(program, gendb.Options{Keys: n, ValueBytes: 1024, Text: true, Compacted: true})
+}
+
+func (in *input) fillKubernetes(n int) {
+	all := sampleObjects(in.b)
+	pods := podsOf(all)
+	in.serve(reference.Etcd37, in.besideKubernetes(n, func(i int) (string, []byte) {
+		o := all[(i-i/3)%len(all)]
+		if i%3 == 0 {
+			o = pods[i/3%len(pods)]
+		}
+		return fmt.Sprintf("%s-%d", o.Key, i), o.Value
+	}))
+}
+
+func (in *input) fillDirectories(n int) {
+	in.serve(reference.Etcd37, in.besideKubernetes(2*n, func(i int) (string, []byte) {
+		return fmt.Sprintf("/app/users/%d/%s", i/2, []string{"profile", "sessions/1"}[i%2]), []byte("x")
+	}))
+}
+
+func (in *input) fillFlat(n int) {
+	in.serve(reference.Etcd37, in.besideKubernetes(n, func(i int) (string, []byte) { return "/app/users/" + strconv.Itoa(i), []byte("x") }))
+}
+
+func (in *input) fillRevisions(n int) {
+	const key = sample.Prefix + "/leases/kube-node-lease/busy"
+	in.variables["KEY"] = key
+	first := time.Now().UTC().Add(-time.Duration(n) * time.Second)
+	in.serve(reference.Etcd37, in.besideKubernetes(n, func(i int) (string, []byte) {
+		return key, fmt.Appendf(nil, `{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"busy","namespace":"kube-node-lease","uid":"u"},`+
+			`"spec":{"holderIdentity":"busy","leaseDurationSeconds":40,"renewTime":%q}}`, first.Add(time.Duration(i)*time.Second).Format(time.RFC3339))
+	}))
+}
+
+func (in *input) fillLeases(n int) {
+	in.serveSample()
+	grants, ctx := errgroup.WithContext(in.b.Context())
+	grants.SetLimit(32)
+	for range n {
+		grants.Go(func() error {
+			_, err := in.client.Grant(ctx, 24*3600)
+			return err
+		})
+	}
+	must(in.b, grants.Wait())
+	lease, err := in.client.Grant(in.b.Context(), 24*3600)
+	must(in.b, err)
+	_, err = in.client.Put(in.b.Context(), "/app/leader", "a", clientv3.WithLease(lease.ID))
+	must(in.b, err)
+	in.variables["LEASE"] = fmt.Sprintf("%x", lease.ID)
+}
+
+// fillChanges sets $BASE to a repository from before the changes, $REPO to one with their change log, $CHAIN to one that
+// also has a later backup, and $DATA to a copy of the data directory.
+func (in *input) fillChanges(n int) {
+	in.serveSample()
+	in.path("BASE")
+	in.path("DATA")
+	in.variables["REPO"] = in.path("REPO") + "/"
+	in.shell(`"$KIT" snapshot archive "$BASE/" --once`)
+	etcdtest.Fill(in.b, in.client, "/app/", n, 1024)
+	in.put(lastKey, "blue")
+	in.shell(`cp -a "$BASE" "$REPO"; "$KIT" snapshot archive "$REPO" --once; cp -a "$REPO" "$REPO/../chain"`)
+	in.variables["CHAIN"] = filepath.Join(in.dir, "chain") + "/"
+	in.shell(`"$KIT" snapshot save "$CHAIN"`)
+	in.etcd.Stop()
+	in.shell(`cp -a "$MEMBER" "$DATA"`)
+	in.etcd.Start()
+	in.shell(`"$CTL" get ` + lastKey) // waits for the election
+}
+
+func (in *input) fillMirror(n int) {
+	in.serve(reference.Etcd37, gendb.Options{Keys: n, Object: func(i int) (string, []byte) {
+		return "/app/" + strconv.Itoa(i), bytes.Repeat([]byte("v"), 1024) // they are copied before lastKey
+	}})
+	in.variables["MIRROR"] = etcdtest.StartServers(in.b, etcdtest.ServerOptions{}).Members[0].Endpoint
+	in.mirror = etcdtest.Client(in.b, in.variables["MIRROR"])
+}
+
+// startStore sets $STORE to an S3 server behind a proxy that counts, and $REPO to an empty repository.
+func (in *input) startStore() (server *s3test.Server, bucket string) {
+	server = s3test.Start(in.b, s3test.Options{})
+	bucket = server.Bucket(in.b)
+	in.store, in.account = faultproxy.NewHTTP(in.b, server.URL), server.Environ()
+	in.variables["STORE"], in.variables["REPO"] = in.store.URL, "s3://"+bucket+"/etcd/"
+	return server, bucket
+}
+
+// placeBackups fills buckets with the same n hourly backups. They are copies of one real backup under other names.
+func (in *input) placeBackups(n int, server *s3test.Server, buckets ...string) (ids []string) {
+	b := in.b
+	saved := in.path("SAVED")
+	in.shell(`"$KIT" snapshot save "$SAVED/" --compress zstd`)
+	manifests, err := filepath.Glob(filepath.Join(saved, "*", "*"+repository.ManifestSuffix))
+	if err != nil || len(manifests) != 1 {
+		b.Fatalf("want one manifest, found %q: %v", manifests, err)
+	}
+	raw, err := os.ReadFile(manifests[0])
+	must(b, err)
+	model, err := repository.ParseManifest(raw)
+	must(b, err)
+	data, err := os.ReadFile(filepath.Join(filepath.Dir(manifests[0]), model.Data))
+	must(b, err)
+	member, err := strconv.ParseUint(model.MemberID, 16, 64)
+	must(b, err)
+	for hours := n - 1; hours >= 0; hours-- {
+		m := *model
+		m.CreatedAt, m.Writer.Run = model.CreatedAt.Add(-time.Duration(hours)*time.Hour), repository.NewRun()
+		m.Name = repository.BaseName(m.CreatedAt, member, m.Writer.Run)
+		m.Data = strings.Replace(model.Data, model.Name, m.Name, 1)
+		raw, err := json.MarshalIndent(m, "", "  ")
+		must(b, err)
+		for _, bucket := range buckets {
+			server.Place(b, bucket, path.Join("etcd", m.ClusterID, m.Data), data, m.CreatedAt)
+			server.Place(b, bucket, path.Join("etcd", m.ClusterID, m.Name+repository.ManifestSuffix), raw, m.CreatedAt)
+		}
+		ids = append(ids, m.Writer.Run)
+	}
+	return ids
+}
+
+// fillBackups sets $OLDEST to the oldest backup that no run has named yet.
+func (in *input) fillBackups(n int) {
+	in.serveSample()
+	server, bucket := in.startStore()
+	ids := in.placeBackups(n, server, bucket)
+	in.perRun["OLDEST"] = func() string {
+		oldest := ids[0]
+		ids = ids[1:]
+		return oldest
+	}
+}
+
+// fillCopies sets $TARGET to an empty repository, and $COMPLETE to one that has all backups already.
+func (in *input) fillCopies(n int) {
+	in.serveSample()
+	server, bucket := in.startStore()
+	complete := server.Bucket(in.b)
+	in.placeBackups(n, server, bucket, complete)
+	in.variables["COMPLETE"] = "s3://" + complete + "/etcd/"
+	in.perRun["TARGET"] = func() string { return "s3://" + server.Bucket(in.b) + "/etcd/" }
+}
+
+func (in *input) fillReleases(n int) {
+	in.serveSample()
+	in.startStore()
+	for release := range n {
+		resp, err := in.client.Put(in.b.Context(), sample.Prefix+"/configmaps/shop/app", fmt.Sprintf(
+			`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"app","namespace":"shop","uid":"u"},"data":{"release":"r%d"}}`, release))
+		must(in.b, err)
+		_, err = in.client.Compact(in.b.Context(), resp.Header.GetRevision(), clientv3.WithCompactPhysical())
+		must(in.b, err)
+		in.shell(`"$KIT" snapshot save "$REPO" --allow-clear-text` + inStore)
+	}
+}
+
+func (in *input) fillLog(n int) {
+	var log []byte
+	first := time.Now().UTC().Add(-time.Duration(n) * time.Second)
+	for i := range n {
+		log = fmt.Appendf(log, `{"level":"warn","ts":%q,"caller":"txn/util.go:93","msg":"apply request took too long","took":"412.333123ms",`+
+			`"expected-duration":"100ms","prefix":"read-only range ","request":"key:\"/registry/pods/shop/web-%d\" ",`+
+			`"response":"range_response_count:1 size:4321"}`+"\n", first.Add(time.Duration(i)*time.Second).Format(time.RFC3339Nano), i)
+	}
+	must(in.b, os.WriteFile(in.path("LOG"), log, 0o600))
+}
+
+func (in *input) fillZeros(mib int) {
+	must(in.b, os.WriteFile(in.path("DB"), nil, 0o600))
+	must(in.b, os.Truncate(in.variables["DB"], int64(mib)<<20))
+}
