@@ -40,25 +40,32 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 	}
 	spans := spansOf(clusterID, objects)
 	needed := firstNeeded(spans, opts.UpTo)
-	var unlocked []*span
-	for _, s := range spans {
-		if first, found := needed[s.tag]; found && s.listed && s.last >= first {
-			continue
-		}
-		doomed, err := log.isDoomed(ctx, s, arrived, opts)
-		if err != nil {
-			return t, err
-		}
-		if !doomed {
-			continue
+	spans = slices.DeleteFunc(spans, func(s *span) bool {
+		first, found := needed[s.tag]
+		return found && s.listed && s.last >= first
+	})
+	doomed, locked := make([]bool, len(spans)), make([]bool, len(spans))
+	err := store.Each(len(spans), func(i int) (err error) {
+		s := spans[i]
+		if doomed[i], err = log.isDoomed(ctx, s, arrived, opts); err != nil || !doomed[i] {
+			return err
 		}
 		lock, err := repo.Locked(ctx, s.keys[len(s.keys)-1])
+		locked[i] = lock.Active(opts.Now) || errors.Is(err, store.ErrProtected)
+		if !locked[i] && err != nil && !errors.Is(err, store.ErrNotExist) {
+			return fmt.Errorf("prune the change log: %w", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return t, err
+	}
+	var unlocked []*span
+	for i, s := range spans {
 		switch {
-		case lock.Active(opts.Now), errors.Is(err, store.ErrProtected):
+		case locked[i]:
 			t.Locked += len(s.keys)
-		case err != nil && !errors.Is(err, store.ErrNotExist):
-			return t, fmt.Errorf("prune the change log: %w", err)
-		default:
+		case doomed[i]:
 			unlocked = append(unlocked, s)
 		}
 	}

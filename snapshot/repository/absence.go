@@ -45,7 +45,7 @@ func ConfirmAbsent(ctx context.Context, repo store.Store, keys []string, again b
 func statEach(ctx context.Context, repo store.Store, keys []string) map[string]error {
 	errs := make([]error, len(keys))
 	g := errgroup.Group{}
-	g.SetLimit(Readers)
+	g.SetLimit(store.AtOnce)
 	for i, key := range keys {
 		g.Go(func() error {
 			_, errs[i] = repo.Stat(ctx, key)

@@ -189,7 +189,7 @@ func (x *indexed) readAll(ctx context.Context, l *Listing, cluster string) error
 // readSignatures reads the signatures of all copies.
 func (x *indexed) readSignatures(ctx context.Context) error {
 	var g errgroup.Group
-	g.SetLimit(Readers)
+	g.SetLimit(store.AtOnce)
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(x.stored)), maps.Keys(x.fetched))
 	for _, key := range slices.DeleteFunc(keys, func(key string) bool { return x.listed[key+SignatureSuffix].Key == "" }) {
 		g.Go(func() error {

@@ -18,7 +18,7 @@ import (
 
 // Only the newest backups of a repository are read, in batches.
 const (
-	Readers    = 8 // manifests read in parallel
+	Readers    = 8 // manifests in a usual batch
 	FirstBatch = 4
 	LeastBatch = 2 // where every request counts
 	mostAhead  = 4 * Readers
@@ -35,6 +35,7 @@ type Listing struct {
 	Files           map[string]store.Object   // included files of backups, by key
 	Logs            map[string][]store.Object // objects of the logs, by cluster
 	Probes          []store.Object            // objects of a CheckStore that is running or was killed
+	objects         []store.Object            // all, as the store has listed them
 	others          []store.Object            // not written by this program
 	overlaps        changelog.Overlaps        // that an index remembers; it can be nil
 	whole           *Listing                  // of all clusters, nil if only one was listed
@@ -61,7 +62,7 @@ func ReadListing(ctx context.Context, repo store.Store, cluster string) (*Listin
 
 // NewListing sorts objects of a repository by kind.
 func NewListing(repo store.Store, objects []store.Object) *Listing {
-	l := &Listing{Repo: repo, Records: map[string][]string{}, Signatures: map[string][]store.Object{}, Keys: map[string]bool{}, Data: map[string]store.Object{}, Files: map[string]store.Object{}, Logs: map[string][]store.Object{}}
+	l := &Listing{Repo: repo, objects: objects, Records: map[string][]string{}, Signatures: map[string][]store.Object{}, Keys: map[string]bool{}, Data: map[string]store.Object{}, Files: map[string]store.Object{}, Logs: map[string][]store.Object{}}
 	for _, o := range objects {
 		name, ok := ParseKey(o.Key)
 		name.Arrived = o.Modified
@@ -304,7 +305,7 @@ func allDenied(all []*Backup) error {
 func (l *Listing) ReadEach(ctx context.Context, manifests []Object) ([]*Backup, error) {
 	all := make([]*Backup, len(manifests))
 	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(Readers)
+	g.SetLimit(store.AtOnce)
 	for i, o := range manifests {
 		g.Go(func() (err error) {
 			all[i], err = l.backup(gctx, o)

@@ -35,18 +35,20 @@ type remains struct {
 // findRemains returns the remains of a cluster, or ErrProtected if a part of its change log is locked.
 func findRemains(ctx context.Context, l *repository.Listing, cluster string, now time.Time) (*remains, error) {
 	r := &remains{log: changelog.Trimmed{ClusterID: cluster, UpTo: l.View(cluster, nil).Timeline.Reached()}}
-	for _, o := range l.Logs[cluster] {
-		lock, err := l.Repo.Locked(ctx, o.Key)
-		reason := lockReason(lock, now)
-		switch {
-		case errors.Is(err, store.ErrProtected):
-			reason = protectedReason(err)
-		case err != nil && !errors.Is(err, store.ErrNotExist):
-			return nil, fmt.Errorf("read the lock of the change log: %w", err)
+	log := l.Logs[cluster]
+	err := store.Each(len(log), func(i int) error {
+		switch reason, err := readLocks(ctx, l.Repo, now, log[i].Key); {
+		case err != nil:
+			return fmt.Errorf("read the lock of the change log: %w", err)
+		case reason != "":
+			return fmt.Errorf("%w: the change log of cluster %s is %s", ErrProtected, cluster, reason)
 		}
-		if reason != "" {
-			return nil, fmt.Errorf("%w: the change log of cluster %s is %s", ErrProtected, cluster, reason)
-		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range log {
 		r.objects = append(r.objects, []string{o.Key})
 		r.log.Objects++
 		r.log.Bytes += o.Size

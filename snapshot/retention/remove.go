@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"syscall"
 	"time"
 
@@ -30,26 +31,37 @@ func readListing(ctx context.Context, repo store.Store, cluster string) (*reposi
 
 // respectLocks keeps backups whose data or manifest is locked in the store.
 func (p *Pruned) respectLocks(ctx context.Context, repo store.Store, now time.Time) error {
-	for _, d := range p.Decisions {
-		if d.Keep {
-			continue
-		}
-		for _, name := range []string{d.Backup.Name + repository.ManifestSuffix, d.Backup.Data} {
-			lock, err := repo.Locked(ctx, d.Backup.Key(name))
-			reason := lockReason(lock, now)
-			switch {
-			case errors.Is(err, store.ErrProtected):
-				reason = protectedReason(err)
-			case err != nil && !errors.Is(err, store.ErrNotExist):
-				return fmt.Errorf("prune: %w", err)
-			}
-			if reason != "" {
-				d.spare(reason)
-				break
-			}
+	doomed := slices.DeleteFunc(slices.Clone(p.Decisions), func(d *Decision) bool { return d.Keep })
+	reasons := make([]string, len(doomed))
+	err := store.Each(len(doomed), func(i int) (err error) {
+		b := doomed[i].Backup
+		reasons[i], err = readLocks(ctx, repo, now, b.Key(b.Name+repository.ManifestSuffix), b.Key(b.Data))
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("prune: %w", err)
+	}
+	for i, reason := range reasons {
+		if reason != "" {
+			doomed[i].spare(reason)
 		}
 	}
 	return nil
+}
+
+// readLocks describes the first active lock of some objects. It returns "" if they are not locked.
+func readLocks(ctx context.Context, repo store.Store, now time.Time, keys ...string) (string, error) {
+	for _, key := range keys {
+		switch lock, err := repo.Locked(ctx, key); {
+		case errors.Is(err, store.ErrProtected):
+			return protectedReason(err), nil
+		case err != nil && !errors.Is(err, store.ErrNotExist):
+			return "", err
+		case lock.Active(now):
+			return lockReason(lock, now), nil
+		}
+	}
+	return "", nil
 }
 
 // lockReason describes an active lock. It returns "" if the object is not locked.

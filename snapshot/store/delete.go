@@ -1,9 +1,11 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"sync"
 )
 
 // maxBatch is the number of objects that S3 deletes in one request.
@@ -24,11 +26,12 @@ type Deletion struct {
 
 // DeleteAll deletes groups of objects, in batches if the store can do that. The first object of a group is deleted before
 // the others, and they stay if it does. DeleteAll continues after ErrProtected. It stops at any other error, and returns it.
+// So without batches, the groups are begun one by one. A remote store then gets the requests for the other objects side by side.
 func DeleteAll(ctx context.Context, s Store, groups [][]string) ([]Deletion, error) {
 	done := make([]Deletion, len(groups))
 	batches, _ := unwrapped(s).(batchDeleter)
 	step := 1
-	if batches != nil {
+	if batches != nil || TraitsOf(s).Remote {
 		step = maxBatch
 	}
 	d := &deleter{store: s, batches: batches}
@@ -43,7 +46,9 @@ type deleter struct {
 	store   Store
 	batches batchDeleter    // nil if the store has none
 	gone    map[string]bool // by the last batches
-	err     error           // the first one that is not ErrProtected
+
+	mu  sync.Mutex
+	err error // the first one that is not ErrProtected
 }
 
 func (d *deleter) deleteGroups(ctx context.Context, groups [][]string, done []Deletion) {
@@ -62,15 +67,22 @@ func (d *deleter) deleteGroups(ctx context.Context, groups [][]string, done []De
 		}
 	}
 	d.tryBatches(ctx, others)
-	for i, group := range groups {
-		for _, key := range group[1:] {
+	_ = Each(len(groups), func(i int) error { // the errors are in done
+		for _, key := range groups[i][1:] {
 			if done[i].Begun && done[i].Err == nil {
 				if err := d.delete(ctx, key); err != nil {
 					done[i].Left, done[i].Err = key, err
 				}
 			}
 		}
-	}
+		return nil
+	})
+}
+
+func (d *deleter) failure() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.err
 }
 
 func (d *deleter) tryBatches(ctx context.Context, keys []string) {
@@ -90,12 +102,14 @@ func (d *deleter) delete(ctx context.Context, key string) error {
 	if d.gone[key] {
 		return nil
 	}
-	if d.err != nil {
-		return d.err
+	if err := d.failure(); err != nil {
+		return err
 	}
 	err := d.store.Delete(ctx, key)
 	if !errors.Is(err, ErrProtected) {
-		d.err = err
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.err = cmp.Or(d.err, err)
 	}
 	return err
 }

@@ -65,7 +65,7 @@ func newTransport(opts Options) (*transport, error) {
 		DialContext:         (&net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}).DialContext,
 		TLSClientConfig:     tlsConfig,
 		TLSHandshakeTimeout: dialTimeout,
-		MaxIdleConnsPerHost: 16,
+		MaxIdleConnsPerHost: AtOnce,
 		IdleConnTimeout:     30 * time.Second,
 		WriteBufferSize:     socketBuffer,
 		ReadBufferSize:      socketBuffer,
