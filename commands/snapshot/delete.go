@@ -96,19 +96,20 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *sources.RepoFlags, ar
 	return sources.StoreKind(repository.AdviseCluster(err, source.Text))
 }
 
-// deleteConfirmed does a dry run and asks for confirmation. It then checks again, because the user may be slow.
+// deleteConfirmed does a dry run and asks for confirmation. It then checks again, because the user may be slow. Without a question,
+// one check is enough.
 func deleteConfirmed(ctx context.Context, a *app.App, repo store.Store, opts retention.DeleteOptions) (*retention.Pruned, error) {
-	dry := opts
-	dry.DryRun = true
-	plan, err := retention.Delete(ctx, repo, dry)
-	if err != nil {
-		return nil, err
+	asks := !opts.DryRun && !a.Global.Yes
+	first := opts
+	first.DryRun = opts.DryRun || asks
+	plan, err := retention.Delete(ctx, repo, first)
+	if plan != nil {
+		for _, loss := range plan.Notes {
+			a.Warn("%s", loss)
+		}
 	}
-	for _, loss := range plan.Notes {
-		a.Warn("%s", loss)
-	}
-	if opts.DryRun {
-		return plan, nil
+	if err != nil || !asks {
+		return plan, err
 	}
 	var described []string
 	opts.Names = nil // latest may be another backup after the answer

@@ -37,10 +37,7 @@ type decider struct {
 
 // decide applies the rules, and then keeps what the log and the histories need.
 func (d *decider) decide(ctx context.Context) error {
-	all, err := d.Newest(ctx, repository.FirstBatch, func(all []*repository.Backup) bool {
-		_, err := repository.NewestGood(all, false)
-		return err == nil
-	})
+	all, err := d.Newest(ctx, repository.FirstBatch, hasGoodBackup)
 	if err != nil {
 		return err
 	}
@@ -62,6 +59,11 @@ func (d *decider) decide(ctx context.Context) error {
 		return err
 	}
 	return d.plan(ctx)
+}
+
+func hasGoodBackup(all []*repository.Backup) bool {
+	_, err := repository.NewestGood(all, false)
+	return err == nil
 }
 
 // history returns the history to prune, or nil if it has no usable manifest.

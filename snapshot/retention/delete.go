@@ -36,19 +36,12 @@ func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned,
 	if err != nil {
 		return nil, err
 	}
-	all, err := l.Backups(ctx)
+	all, named, err := readNamed(ctx, l, opts)
 	if err != nil {
 		return nil, err
 	}
 	p := &Pruned{DryRun: opts.DryRun, Leftovers: []Leftover{}}
-	if opts.Whole && len(opts.Names) == 0 {
-		for _, b := range all {
-			opts.Names = append(opts.Names, b.Name)
-		}
-	}
-	if err := p.selectNamed(all, opts.Names); err != nil {
-		return nil, l.SuggestList(err)
-	}
+	p.selectNamed(named)
 	if opts.Whole {
 		if err := p.checkWhole(l, all, opts.Cluster); err != nil {
 			return nil, err
@@ -100,16 +93,23 @@ func (p *Pruned) refuseKept() error {
 	return nil
 }
 
+// readNamed returns the backups that opts selects, and all that it has read to find them. For a whole cluster, these are all.
+func readNamed(ctx context.Context, l *repository.Listing, opts DeleteOptions) (read, named []*repository.Backup, err error) {
+	if !opts.Whole {
+		named, err = l.Named(ctx, opts.Names)
+		return named, named, err
+	}
+	read, err = l.Backups(ctx)
+	if err != nil || len(opts.Names) == 0 {
+		return read, read, err
+	}
+	named, err = l.FindAll(read, opts.Names)
+	return read, named, err
+}
+
 // selectNamed adds a decision for each named backup. It keeps unreadable backups, unless they are only archived.
-func (p *Pruned) selectNamed(all []*repository.Backup, names []string) error {
-	for _, name := range names {
-		b, err := repository.Find(all, name, false)
-		if err != nil {
-			return err
-		}
-		if slices.Contains(p.Backups(), b) {
-			continue
-		}
+func (p *Pruned) selectNamed(named []*repository.Backup) {
+	for _, b := range named {
 		d := &Decision{Backup: b}
 		if !b.Archived() && (b.Schema == 0 || b.Unread() != "") {
 			d.keep("unreadable: " + cmp.Or(b.Unread(), b.Problem))
@@ -118,42 +118,103 @@ func (p *Pruned) selectNamed(all []*repository.Backup, names []string) error {
 		}
 		p.Decisions = append(p.Decisions, d)
 	}
-	return nil
 }
 
-// losses describes what only the doomed backups can restore, and which of them pruning would always keep.
-func losses(ctx context.Context, l *repository.Listing, all, doomed []*repository.Backup) (lost []string, err error) {
+// losses describes what only the doomed backups can restore, and which of them pruning would always keep. read has at least these.
+func losses(ctx context.Context, l *repository.Listing, read, doomed []*repository.Backup) (lost []string, err error) {
 	for _, cluster := range repository.Clusters(doomed) {
-		v := l.View(cluster, all)
-		if err := v.LoadAll(ctx); err != nil {
+		own := slices.DeleteFunc(slices.Clone(doomed), func(b *repository.Backup) bool { return b.ClusterID != cluster })
+		v, err := viewForDeletion(ctx, l.Of(cluster), read, own)
+		if err != nil {
 			return nil, err
 		}
-		if err := v.LoadSuccession(ctx); err != nil {
-			return nil, err
-		}
-		lost = append(lost, protections(v, doomed)...)
-		plan := &timeline.Plan{Doomed: map[*timeline.Backup]bool{}}
-		for _, b := range doomed {
-			plan.Doomed[v.Facts(b)] = true
-		}
-		if err := v.Load(ctx, func() timeline.Need { return v.Timeline.NeedForWindows(timeline.Restorable) }); err != nil {
-			return nil, err
-		}
-		// The end of a history is its newest backup, which is protected, or lies in a window.
-		for _, loss := range v.Timeline.Losses(plan, v.Timeline.Windows(), time.Time{}) {
-			switch name := repository.ShortID(loss.Backup.Name); {
-			case loss.Kind == timeline.LostEvidence:
-				lost = append(lost, "backup "+name+" would then seem to belong to a later history, and be pruned with it")
-			case loss.Window != nil:
-				lost = append(lost, fmt.Sprintf("the change log needs %s to restore all revisions from %d to %d", name, loss.Window.First, loss.Window.Last))
+		lines, err := lostHistory(ctx, v, own)
+		if err == nil && len(lines) > 0 { // a backup that was not read may prevent the loss
+			if err = v.LoadAll(ctx); err == nil {
+				lines, err = lostHistory(ctx, v, own)
 			}
 		}
+		if err != nil {
+			return nil, err
+		}
+		lost = slices.Concat(lost, protections(v, own), lines)
 	}
 	return lost, nil
 }
 
-// protections describes the doomed backups of one cluster that are kept regardless of the rules.
-func protections(v *repository.View, doomed []*repository.Backup) (lines []string) {
+// viewForDeletion reads the backups of a cluster on which the deletion of some others depends. Like a prune, it assumes that the
+// rest has the same history, unless it finds a sign of another one.
+func viewForDeletion(ctx context.Context, l *repository.Listing, read, doomed []*repository.Backup) (*repository.View, error) {
+	newest, err := l.Newest(ctx, repository.LeastBatch, hasGoodBackup)
+	if err != nil {
+		return nil, err
+	}
+	wasRead := func(b *repository.Backup) bool {
+		return slices.ContainsFunc(read, func(other *repository.Backup) bool { return other.Name == b.Name })
+	}
+	v := l.View(doomed[0].ClusterID, append(slices.DeleteFunc(newest, wasRead), read...))
+	facts := make([]*timeline.Backup, len(doomed))
+	for i, b := range doomed {
+		facts[i] = v.Facts(b)
+	}
+	need := func() timeline.Need {
+		if n := v.Timeline.NeedForDeletion(facts); !n.IsEmpty() {
+			return n
+		}
+		return needSuccessors(l, v, doomed)
+	}
+	if err := v.Load(ctx, need); err != nil {
+		return nil, err
+	}
+	if err := v.LoadSuccession(ctx); err != nil {
+		return nil, err
+	}
+	return v, v.Load(ctx, need)
+}
+
+// needSuccessors asks for the backups that may replace a doomed one as the newest of its kind, the newest first.
+func needSuccessors(l *repository.Listing, v *repository.View, doomed []*repository.Backup) timeline.Need {
+	reasons := newestReasons(v)
+	for _, b := range doomed {
+		if reasons[b] == "" || b.Keep {
+			continue
+		}
+		later := slices.DeleteFunc(v.Timeline.NeedAll().Backups, func(name string) bool {
+			return name < b.Name || (isVerified(b) && len(l.Records[name]) == 0)
+		})
+		if len(later) > 0 {
+			return timeline.Need{Backups: later[max(0, len(later)-len(v.Backups())/4-1):]} // a long search has few steps
+		}
+		if !isVerified(b) && v.Facts(b) != v.Timeline.Latest(false) { // a wrong clock may have given its successor an older name
+			return v.Timeline.NeedAll()
+		}
+	}
+	return timeline.Need{}
+}
+
+// lostHistory describes the revisions and the evidence that would be lost with the doomed backups of one cluster.
+func lostHistory(ctx context.Context, v *repository.View, doomed []*repository.Backup) (lines []string, _ error) {
+	plan := &timeline.Plan{Doomed: map[*timeline.Backup]bool{}}
+	for _, b := range doomed {
+		plan.Doomed[v.Facts(b)] = true
+	}
+	if err := v.Load(ctx, func() timeline.Need { return v.Timeline.NeedForWindows(timeline.Restorable) }); err != nil {
+		return nil, err
+	}
+	// The end of a history is its newest backup, which is protected, or lies in a window.
+	for _, loss := range v.Timeline.Losses(plan, v.Timeline.Windows(), time.Time{}) {
+		switch name := repository.ShortID(loss.Backup.Name); {
+		case loss.Kind == timeline.LostEvidence:
+			lines = append(lines, "backup "+name+" would then seem to belong to a later history, and be pruned with it")
+		case loss.Window != nil:
+			lines = append(lines, fmt.Sprintf("the change log needs %s to restore all revisions from %d to %d", name, loss.Window.First, loss.Window.Last))
+		}
+	}
+	return lines, nil
+}
+
+// newestReasons says why the marked backups, and the newest ones of each history, are kept regardless of the rules.
+func newestReasons(v *repository.View) map[*repository.Backup]string {
 	reasons := make(map[*repository.Backup]string)
 	for _, h := range v.Timeline.Histories {
 		var decisions []*Decision
@@ -172,6 +233,12 @@ func protections(v *repository.View, doomed []*repository.Backup) (lines []strin
 			}
 		}
 	}
+	return reasons
+}
+
+// protections describes the doomed backups of one cluster that are kept regardless of the rules.
+func protections(v *repository.View, doomed []*repository.Backup) (lines []string) {
+	reasons := newestReasons(v)
 	emptying := v.Timeline.Current().Emptying()
 	drainedAfter := v.Timeline.Current().DrainedAfter()
 	for _, b := range doomed {
