@@ -6,12 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -22,12 +28,16 @@ type CopyOptions struct {
 	Progress progress.Func
 	// RefuseClearText leaves out the backups with which clear text would begin in the target, and returns ErrClearText.
 	RefuseClearText bool
+	// Keep are the retention rules of the target. Without Names, an older backup that they would delete at once is left out.
+	Keep retention.Policy
+	Now  func() time.Time // only needed with Keep
 }
 
 // CopiedBackup is the result for one backup.
 type CopiedBackup struct {
 	Name       string `json:"name"`
-	Copied     bool   `json:"copied"` // false if it already existed or was not copied
+	Copied     bool   `json:"copied"`            // false if it already existed or was not copied
+	NotKept    bool   `json:"notKept,omitempty"` // it was skipped, because the retention rules of the target do not keep it
 	ServerSide bool   `json:"serverSide"`
 	Bytes      int64  `json:"bytes"`
 	Problem    string `json:"problem"` // why it was not copied
@@ -41,70 +51,134 @@ var ErrNotCopied = errors.New("not all backups were copied")
 // that already exist. Unusable backups are skipped too, and so are those of a cluster
 // whose log has another history in the copy, unless opts names them.
 func CopyBackups(ctx context.Context, from, to store.Store, opts CopyOptions) ([]CopiedBackup, error) {
-	if opts.Progress == nil {
-		opts.Progress = progress.Discard
-	}
-	source, err := repository.ReadListing(ctx, from, opts.Cluster)
-	if err != nil {
-		return nil, err
-	}
-	wanted, err := chooseAll(ctx, source, opts)
-	if err != nil {
-		return nil, err
-	}
-	target, err := repository.ReadListing(ctx, to, "")
-	if err != nil {
-		return nil, err
-	}
-	var failed []error
-	if len(opts.Names) == 0 {
-		wanted, failed = withoutOtherHistories(ctx, source, target, wanted)
-	}
-	have, err := completeBackups(ctx, target, wanted)
-	if err != nil {
-		return nil, err
-	}
-	if opts.RefuseClearText {
-		var refused []error
-		wanted, refused = withoutNewClearText(ctx, source, target, wanted, have, len(opts.Names) == 0)
-		failed = append(failed, refused...)
-	}
-	copied := make([]CopiedBackup, len(wanted))
-	done := 0
-	for i, b := range slices.Backward(wanted) { // the newest backup is the most important one
-		c := &copied[i]
-		*c = CopiedBackup{Name: b.Name, Bytes: b.StoredBytes}
-		switch {
-		case b.Problem != "" && len(opts.Names) == 0:
-			c.Problem = b.Problem
-			if b.Unreadable {
-				failed = append(failed, fmt.Errorf("%w: %s: %s", ErrNotCopied, b.Name, b.Problem))
-			}
-		case have[b.Name] == nil || (b.IsSigned() && !have[b.Name].IsSigned()) || lacksFiles(target, b):
-			c.ServerSide, err = copyBackup(ctx, from, to, b, have[b.Name] != nil)
-			if err != nil {
-				c.Problem = err.Error()
-				failed = append(failed, fmt.Errorf("copy backup %s: %w", b.Name, err))
-			}
-			if ctx.Err() != nil || errors.Is(err, store.ErrUnreachable) {
-				return copied[i:], errors.Join(failed...) // the others would fail too
-			}
-			c.Copied = err == nil
+	c := &copier{CopyOptions: opts}
+	results, err := c.run(ctx, from, to)
+	copied := map[string]CopiedBackup{}
+	for _, r := range results {
+		if r.Copied {
+			copied[r.Name] = r
 		}
-		done++
-		opts.Progress(int64(done), int64(len(wanted)))
 	}
-	return copied, errors.Join(failed...)
+	lacksWanted := slices.ContainsFunc(c.plan.Wanted, func(name string) bool { return !copied[name].Copied })
+	if !lacksWanted || len(c.plan.Unwanted) == 0 || endsCopy(ctx, err) {
+		return results, err
+	}
+	// A backup that was left out may have to take the place of one that could not be copied.
+	opts.Keep = retention.Policy{}
+	results, err = (&copier{CopyOptions: opts}).run(ctx, from, to)
+	for i, r := range results {
+		results[i] = cmp.Or(copied[r.Name], r)
+	}
+	return results, err
 }
 
-// withoutNewClearText removes the backups with which clear text would begin in the target, and returns the refusals. With
-// logs, it also refuses a log without encryption. have are the backups that the target already has.
-func withoutNewClearText(ctx context.Context, source, target *repository.Listing, wanted []*repository.Backup, have map[string]*repository.Backup, logs bool) (
-	_ []*repository.Backup, refused []error,
-) {
+// endsCopy reports whether the other backups would fail too.
+func endsCopy(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || errors.Is(err, store.ErrUnreachable)
+}
+
+// copier makes one pass over the backups.
+type copier struct {
+	CopyOptions
+	source, target *repository.Listing
+	plan           retention.CopyPlan
+	have           map[string]*repository.Backup // that the target has without a problem, by name
+}
+
+func (c *copier) run(ctx context.Context, from, to store.Store) (_ []CopiedBackup, err error) {
+	if c.source, err = repository.ReadListing(ctx, from, c.Cluster); err != nil {
+		return nil, err
+	}
+	c.source.Brief = true
+	wanted, err := c.chooseNamed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if c.target, err = repository.ReadListing(ctx, to, ""); err != nil {
+		return nil, err
+	}
+	c.target.Brief = true
+	var failed []error
+	if len(c.Names) == 0 {
+		if wanted, err = c.chooseAll(ctx); err != nil {
+			return nil, err
+		}
+		wanted, failed = withoutOtherHistories(ctx, c.source, c.target, wanted)
+	}
+	if c.have, err = completeBackups(ctx, c.target, wanted); err != nil {
+		return nil, err
+	}
+	if c.RefuseClearText {
+		var refused []error
+		wanted, refused = c.withoutNewClearText(ctx, wanted)
+		failed = append(failed, refused...)
+	}
+	results, errs := c.copyEach(ctx, wanted)
+	return results, errors.Join(append(failed, errs...)...)
+}
+
+// copyEach copies backups side by side. The newest one is the most important, so it goes first, and alone. There is no result
+// for a backup that was not reached.
+func (c *copier) copyEach(ctx context.Context, wanted []*repository.Backup) ([]CopiedBackup, []error) {
+	results, errs := make([]CopiedBackup, len(wanted)), make([]error, len(wanted))
+	const mostParts = store.DefaultParallel + 1 // that one upload holds in memory
+	parts := semaphore.NewWeighted(2 * mostParts)
+	var mu sync.Mutex
+	done := 0
+	_ = store.Each(len(wanted), func(nth int) error { // the errors are in errs
+		i := len(wanted) - 1 - nth
+		held := min(1+wanted[i].StoredBytes/store.MinPartSize, mostParts)
+		if err := parts.Acquire(ctx, held); err != nil {
+			errs[nth] = context.Cause(ctx)
+			return err
+		}
+		defer parts.Release(held)
+		results[i], errs[nth] = c.copyOne(ctx, wanted[i])
+		if endsCopy(ctx, errs[nth]) {
+			return cmp.Or(errs[nth], ctx.Err())
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if done++; c.Progress != nil {
+			c.Progress(int64(done), int64(len(wanted)))
+		}
+		return nil
+	})
+	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil && endsCopy(ctx, err) && !errors.Is(err, ErrNotCopied) }); i >= 0 {
+		errs = errs[:i+1] // the others have the same cause
+	}
+	return slices.DeleteFunc(results, func(r CopiedBackup) bool { return r.Name == "" }), errs
+}
+
+// copyOne copies what the target lacks of a backup.
+func (c *copier) copyOne(ctx context.Context, b *repository.Backup) (r CopiedBackup, err error) {
+	r = CopiedBackup{Name: b.Name, Bytes: b.StoredBytes}
+	switch there := c.have[b.Name]; {
+	case c.plan.Unwanted[b.Name] != nil:
+		r.NotKept = true
+	case b.Problem != "" && len(c.Names) == 0:
+		r.Problem = b.Problem
+		if b.Unreadable {
+			err = fmt.Errorf("%w: %s: %s", ErrNotCopied, b.Name, b.Problem)
+		}
+	case there == nil || (b.IsSigned() && !there.IsSigned()) || lacksFiles(c.target, b):
+		r.ServerSide, err = copyBackup(ctx, c.source.Repo, c.target.Repo, b, there != nil)
+		r.Copied = err == nil
+		if err != nil {
+			r.Problem = err.Error()
+			err = fmt.Errorf("copy backup %s: %w", b.Name, err)
+		}
+	}
+	return r, err
+}
+
+// withoutNewClearText removes the backups with which clear text would begin in the target, and returns the refusals. Without
+// Names, it also refuses a log without encryption.
+func (c *copier) withoutNewClearText(ctx context.Context, wanted []*repository.Backup) (_ []*repository.Backup, refused []error) {
+	source, target, logs := c.source, c.target, len(c.Names) == 0
 	for _, cluster := range repository.Clusters(wanted) {
 		isNewClearText := func(b *repository.Backup) bool {
-			return b.ClusterID == cluster && b.Problem == "" && !b.Encrypted() && have[b.Name] == nil
+			return b.ClusterID == cluster && b.Problem == "" && !b.Encrypted() && c.have[b.Name] == nil && c.plan.Unwanted[b.Name] == nil
 		}
 		var newest *repository.Backup
 		for _, b := range wanted {
@@ -132,33 +206,49 @@ func withoutNewClearText(ctx context.Context, source, target *repository.Listing
 	return wanted, refused
 }
 
-// chooseAll returns the backups that opts names, or all backups.
-func chooseAll(ctx context.Context, l *repository.Listing, opts CopyOptions) ([]*repository.Backup, error) {
-	l.Brief = true
-	if len(opts.Names) == 0 {
-		return l.Backups(ctx)
-	}
-	var chosen []*repository.Backup
-	for _, name := range opts.Names {
-		b, _, err := l.Choose(ctx, repository.Choice{Cluster: opts.Cluster, Name: name})
+// chooseNamed returns the backups of Names, each once.
+func (c *copier) chooseNamed(ctx context.Context) (chosen []*repository.Backup, _ error) {
+	for _, name := range c.Names {
+		b, _, err := c.source.Choose(ctx, repository.Choice{Cluster: c.Cluster, Name: name})
 		if err != nil {
 			return nil, err
 		}
-		chosen = append(chosen, b)
+		if !slices.ContainsFunc(chosen, func(other *repository.Backup) bool { return other.Name == b.Name }) {
+			chosen = append(chosen, b)
+		}
 	}
 	return chosen, nil
+}
+
+// chooseAll returns all backups of the source, oldest first. Those that the target is proven to have are Assumed.
+func (c *copier) chooseAll(ctx context.Context) ([]*repository.Backup, error) {
+	if !c.Keep.IsZero() {
+		c.plan = retention.PlanCopy(ctx, c.source, c.target, c.Keep, c.Cluster, c.Now())
+	}
+	known := c.source.CopiedTo(ctx, c.target)
+	maps.Copy(known, c.plan.Unwanted)
+	read := c.source.ReadEach
+	if len(known) == 0 {
+		read = c.source.Read // the credentials may not permit reading
+	}
+	all, err := read(ctx, slices.DeleteFunc(slices.Clone(c.source.Manifests), func(o repository.Object) bool { return known[o.Base] != nil }))
+	all = slices.AppendSeq(all, maps.Values(known))
+	repository.SortByAge(all)
+	return all, err
 }
 
 // completeBackups returns, by name, the wanted backups that a repository already has and that
 // have no problem.
 func completeBackups(ctx context.Context, l *repository.Listing, wanted []*repository.Backup) (map[string]*repository.Backup, error) {
-	l.Brief = true
-	names := map[string]bool{}
+	have, asked := map[string]*repository.Backup{}, map[string]bool{}
 	for _, b := range wanted {
-		names[b.Name] = true
+		if b.Assumed { // see chooseAll
+			have[b.Name] = b
+		} else {
+			asked[b.Name] = true
+		}
 	}
-	there, err := l.Read(ctx, slices.DeleteFunc(l.Manifests, func(o repository.Object) bool { return !names[o.Base] }))
-	have := map[string]*repository.Backup{}
+	there, err := l.Read(ctx, slices.DeleteFunc(slices.Clone(l.Manifests), func(o repository.Object) bool { return !asked[o.Base] }))
 	for _, b := range there {
 		if b.Problem == "" {
 			have[b.Name] = b

@@ -37,7 +37,8 @@ the way. The --s3-* and --azure-* flags apply to FROM, those with --to- to TO.
 So a bucket as TO is at AWS unless it has an endpoint of its own.
 
 Without names, the logs of "snapshot archive" are copied, too, and each run adds
-what is new.
+what is new. If TO is @NAME with retention rules, a backup that they would
+delete at once is skipped, unless it is newer than all backups in TO.
 
 If FROM is a snapshot file, also one that another tool has packed, it is checked
 and imported as a backup. It is compressed, encrypted and signed as TO is
@@ -102,7 +103,7 @@ its backups (--force overrides that).`,
 			if err != nil {
 				return err
 			}
-			opts.Names = args[2:]
+			opts.Names, opts.Keep, opts.Now = args[2:], located.Keep, a.Now
 			if src.Backup != "" {
 				opts.Names = append(opts.Names, src.Backup)
 			}
@@ -114,6 +115,7 @@ its backups (--force overrides that).`,
 	from.BindIdentity()
 	from.BindEncryption()
 	to.BindS3(cmd, "to-")
+	to.UseStoredRules()
 	bindAllowClearText(cmd.Flags(), &allowClearText)
 	bindCluster(cmd.Flags(), &opts.Cluster, "copy only backups of this cluster; for a file, the cluster that it belongs to")
 	return cmd
@@ -158,6 +160,8 @@ func copiedResult(copied []snapshot.CopiedBackup, logs []*changelog.CopiedLog) o
 			switch {
 			case c.Problem != "":
 				how = "not copied, incomplete backup: " + c.Problem
+			case c.NotKept:
+				how = "skipped, because the rules of the target do not keep it"
 			case c.ServerSide:
 				how = "copied by the S3 service"
 			case c.Copied:

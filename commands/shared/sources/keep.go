@@ -26,8 +26,11 @@ func (f *RepoFlags) BindKeep() {
 	fs.Var(&keepFlag{}, "keep-log", "keep the change log for this long, such as 7d, and the backups that it needs (default since the oldest kept backup)")
 	fs.Var(new(flagvalue.Bytes), "max-size", "maximum total size of the kept backups, such as 50GiB; the oldest are deleted first")
 	fs.Bool("keep-by-member", false, "apply the --keep-* rules to the backups of each member separately")
-	f.use(strings.Fields(retention.RuleNames)...)
+	f.UseStoredRules()
 }
+
+// UseStoredRules gives a repository that is written as @NAME its retention rules.
+func (f *RepoFlags) UseStoredRules() { f.use(strings.Fields(retention.RuleNames)...) }
 
 // keepDuration is how long something is kept.
 type keepDuration time.Duration
