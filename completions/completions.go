@@ -18,13 +18,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
-
-// maxCandidates is the maximum number of candidates, and of keys to read for
-// them.
-const maxCandidates = 200
 
 // Offer returns word as a candidate with an optional description. It returns nil
 // if a shell could interpret word as a command, a variable, a pattern, several
@@ -154,49 +149,4 @@ func members(ctx context.Context, c Cluster, words func(*pb.Member) []string) ([
 		all = append(all, words(m)...)
 	}
 	return all, nil
-}
-
-// Keys completes typed up to the next slash, like a shell completes paths. It
-// reads one key for each candidate.
-func Keys(ctx context.Context, c Cluster, typed string) ([]string, error) {
-	end := clientv3.GetPrefixRangeEnd(typed)
-	if typed == "" {
-		end = "\x00"
-	}
-	from := typed
-	if from == "" {
-		from = "\x00"
-	}
-	var all []string
-	for range maxCandidates {
-		resp, err := c.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(1), clientv3.WithKeysOnly(), clientv3.WithSerializable())
-		if err != nil {
-			return nil, err
-		}
-		if len(resp.Kvs) == 0 {
-			break
-		}
-		key := string(resp.Kvs[0].Key)
-		word := upToSlash(key, len(typed))
-		all = append(all, Key(key, typed)...)
-		from = key + "\x00"
-		if strings.HasSuffix(word, "/") && word != key {
-			from = clientv3.GetPrefixRangeEnd(word)
-		}
-	}
-	return slices.Compact(all), nil // a key may have the same name as a folder
-}
-
-// Key returns the candidate for a key that begins with typed. It does not offer a token.
-func Key(key, typed string) []string {
-	return Offer(kube.ShownKey([]byte(upToSlash(key, len(typed)))), "")
-}
-
-// upToSlash returns key up to and including the first slash after its first n
-// bytes.
-func upToSlash(key string, n int) string {
-	if i := strings.IndexByte(key[n:], '/'); i >= 0 {
-		return key[:n+i+1]
-	}
-	return key
 }

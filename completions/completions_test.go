@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -75,5 +77,59 @@ func TestNoCompletionsFromAnUnreachableCluster(t *testing.T) {
 	defer c.Close()
 	if words, err := completions.Keys(ctx, c, ""); err == nil || words != nil {
 		t.Errorf("got %q, %v; want an error", words, err)
+	}
+}
+
+// distant counts the round trips of a client that sends its requests in rounds.
+type distant struct {
+	completions.Cluster
+	mu       sync.Mutex
+	answered chan struct{} // of the round that is on its way
+	rounds   int
+}
+
+func (d *distant) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	d.mu.Lock()
+	if d.answered == nil {
+		d.answered = make(chan struct{})
+		d.rounds++
+		time.AfterFunc(50*time.Millisecond, func() {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			close(d.answered)
+			d.answered = nil
+		})
+	}
+	answered := d.answered
+	d.mu.Unlock()
+	<-answered
+	return d.Cluster.Get(ctx, key, opts...)
+}
+
+// A prompt waits for one second, which is twenty round trips to a distant cluster.
+func TestKeysAreCompletedInFewRoundTrips(t *testing.T) {
+	t.Parallel()
+	client := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	want := map[string][]string{}
+	add := func(typed, word string, keys int) {
+		etcdtest.Fill(t, client, typed+word, keys, 1)
+		want[typed] = append(want[typed], typed+word)
+	}
+	for _, resource := range strings.Fields(`clusterroles configmaps controllerrevisions daemonsets deployments endpointslices events jobs leases
+		namespaces nodes persistentvolumes pods priorityclasses replicasets roles secrets serviceaccounts services statefulsets storageclasses`) {
+		add("/registry/", resource+"/", 60)
+	}
+	for i := range 40 {
+		add("/tenants/", fmt.Sprintf("team-%02d/", i), 60)
+	}
+	etcdtest.Fill(t, client, "/flat/", 1000, 1)
+	for i := range 200 {
+		want["/flat/"] = append(want["/flat/"], fmt.Sprintf("/flat/%06d", i))
+	}
+	for typed, want := range want {
+		d := &distant{Cluster: client}
+		if got, err := completions.Keys(t.Context(), d, typed); err != nil || !slices.Equal(got, want) || d.rounds > 12 {
+			t.Errorf("%s: got %q, %v after %d round trips; want %d words after 12 at most", typed, got, err, d.rounds, len(want))
+		}
 	}
 }

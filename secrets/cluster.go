@@ -79,7 +79,7 @@ func (s *clusterScan) begin(prefixes []string) {
 // findPrefixes detects Kubernetes' prefixes. It also returns the known ones that
 // have keys, or that the user may not read.
 func (s *clusterScan) findPrefixes(ctx context.Context, kv kube.Getter) ([]string, error) {
-	found, unjudged, err := kube.Discover(ctx, kv)
+	found, unjudged, err := kube.DiscoverAll(ctx, kv, s.keys().ReadRange)
 	s.unjudged = unjudged
 	denied := errors.Is(err, rpctypes.ErrPermissionDenied) && len(s.opts.Known) > 0
 	if err != nil && !denied {
@@ -100,7 +100,7 @@ func (s *clusterScan) findPrefixes(ctx context.Context, kv kube.Getter) ([]strin
 // choosePrefixes returns the requested prefixes if they have objects, or detects
 // them if none was requested.
 func (s *clusterScan) choosePrefixes(ctx context.Context) ([]string, error) {
-	kv := getter{s}
+	kv := s.keys()
 	if s.opts.Prefixes == nil {
 		found, err := s.findPrefixes(ctx, kv)
 		if err == nil && len(found) == 0 {
@@ -165,24 +165,11 @@ func objectDirs(prefix string) []string {
 	return dirs
 }
 
-// getter is a kube.Getter that applies the timeout to each request.
-type getter struct{ *clusterScan }
-
-// Get implements kube.Getter.
-func (g getter) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	if g.opts.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, g.opts.Timeout)
-		defer cancel()
-	}
-	return g.client.Get(ctx, key, opts...)
-}
-
 func (s *clusterScan) wantsHistory() bool { return slices.Contains(s.opts.Places, History) }
 
 func (s *clusterScan) scanPlaces(ctx context.Context) error {
 	first := string(s.judge.scope.dirs[0])
-	resp, err := getter{s}.Get(ctx, first, clientv3.WithPrefix(), clientv3.WithCountOnly())
+	resp, err := s.keys().Get(ctx, first, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {
 		return err
 	}

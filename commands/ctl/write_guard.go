@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -196,7 +197,8 @@ func wholeKeyspace(op clientv3.Op) bool {
 
 const (
 	maxAncestors = 4  // parts of a Kubernetes prefix that is looked for
-	maxProbes    = 64 // keys looked at in a range
+	maxProbes    = 64 // directories of a range that are judged by one key
+	namesPerPage = 100
 )
 
 // kubePrefixAbove returns the prefix of Kubernetes objects that contains key, if any:
@@ -269,7 +271,7 @@ func ancestors(key string) []string {
 }
 
 // kubePrefixIn returns a prefix of Kubernetes objects that overlaps the range, if
-// any. It reads single keys and skips the rest of their directories.
+// any.
 func kubePrefixIn(ctx context.Context, client *clientv3.Client, known []string, from, end []byte) (string, error) {
 	if prefix, err := kubePrefixAbove(ctx, client, known, from); prefix != "" || err != nil || len(end) == 0 {
 		return prefix, err
@@ -285,36 +287,78 @@ func kubePrefixIn(ctx context.Context, client *clientv3.Client, known []string, 
 			return usual, err
 		}
 	}
-	var finder kube.Finder
-	looked := map[string]bool{}
-	next := from
-	for range maxProbes {
-		resp, err := client.Get(ctx, string(next), clientv3.WithRange(string(end)), clientv3.WithLimit(1))
+	s := &rangeSearch{client: client, end: string(end), looked: map[string]bool{}}
+	return s.run(ctx, string(from))
+}
+
+// rangeSearch looks for Kubernetes in a range of keys.
+type rangeSearch struct {
+	client *clientv3.Client
+	end    string
+	finder kube.Finder
+	looked map[string]bool // directories that were checked by their names
+}
+
+// run judges one key of each directory. If there are too many directories, it reads the names of
+// the remaining keys, because a search that gives up would allow the deletion.
+func (s *rangeSearch) run(ctx context.Context, next string) (prefix string, err error) {
+	for probes := 0; s.end == "\x00" || next < s.end; {
+		if probes >= maxProbes && len(s.finder.Prefixes()) > 0 {
+			break
+		}
+		if probes >= maxProbes {
+			keys := &keyspace.Cluster{Client: s.client}
+			if err := s.finder.AddRange(ctx, keys.ReadRange, next, s.end); err != nil {
+				return "", fmt.Errorf("look for Kubernetes objects: %w", err)
+			}
+			break
+		}
+		// etcd counts the rest of the range for each request, so a page serves several directories.
+		page, err := s.client.Get(ctx, next, clientv3.WithRange(s.end), clientv3.WithLimit(namesPerPage), clientv3.WithKeysOnly())
 		if err != nil {
 			return "", fmt.Errorf("look for Kubernetes objects: %w", err)
 		}
-		if len(resp.Kvs) == 0 {
-			break
-		}
-		kv := resp.Kvs[0]
-		finder.Add(kv.Key, kv.Value)
-		// The key's value may not identify it. If the names look like Kubernetes',
-		// ask: an unneeded question is better than an unwanted deletion.
-		for _, dir := range aboveTelltales(string(kv.Key)) {
-			if looked[dir] {
+		before := probes
+		for _, kv := range page.Kvs {
+			if string(kv.Key) < next || probes >= maxProbes {
 				continue
 			}
-			looked[dir] = true
-			if is, err := isKubePrefix(ctx, client, dir); is || err != nil {
-				return dir, err
+			if prefix, err := s.judge(ctx, kv.Key); prefix != "" || err != nil {
+				return prefix, err
 			}
+			next = string(firstKeyAfterFolder(string(kv.Key)))
+			probes++
 		}
-		next = firstKeyAfterFolder(string(kv.Key))
-		if !bytes.Equal(end, []byte{0}) && bytes.Compare(next, end) >= 0 {
+		if probes == before || (!page.More && probes < maxProbes) {
 			break
 		}
 	}
-	return strings.Join(finder.Prefixes(), ", "), nil
+	return strings.Join(s.finder.Prefixes(), ", "), nil
+}
+
+// judge adds a key to the finder, and returns a prefix if the names around the key are enough to tell.
+func (s *rangeSearch) judge(ctx context.Context, key []byte) (prefix string, err error) {
+	if s.finder.Needs(key) {
+		resp, err := s.client.Get(ctx, string(key))
+		if err != nil {
+			return "", fmt.Errorf("look for Kubernetes objects: %w", err)
+		}
+		for _, kv := range resp.Kvs {
+			s.finder.Add(kv.Key, kv.Value)
+		}
+	}
+	// The key's value may not identify it. If the names look like Kubernetes',
+	// ask: an unneeded question is better than an unwanted deletion.
+	for _, dir := range aboveTelltales(string(key)) {
+		if s.looked[dir] {
+			continue
+		}
+		s.looked[dir] = true
+		if is, err := isKubePrefix(ctx, s.client, dir); is || err != nil {
+			return dir, err
+		}
+	}
+	return "", nil
 }
 
 // aboveTelltales returns the directories of key that contain a directory named like

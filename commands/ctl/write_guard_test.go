@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -54,6 +55,19 @@ func TestDeletionsThatTouchKubernetes(t *testing.T) {
 				t.Errorf("got %q, %v; want %q", got, err, tc.want)
 			}
 		})
+	}
+}
+
+func TestADeletionFindsKubernetesBehindManyDirectories(t *testing.T) {
+	t.Parallel()
+	client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	const users = 1000
+	etcdtest.PutEach(t, client, users, "x", func(i int) string { return fmt.Sprintf("/app/users/%d/profile", i) })
+	etcdtest.PutEach(t, client, 1, "k8s\x00", func(int) string { return "/app/users/x/pods/a/b" })
+	cost.Take()
+	prefix, err := kubePrefixIn(t.Context(), client, nil, []byte("/app/"), []byte("/app0"))
+	if requests, counted := cost.Take(); prefix != "/app/users/x" || err != nil || requests > 10 || counted > 5*users {
+		t.Errorf("got %q, %v after %d requests, for which etcd counted %d keys", prefix, err, requests, counted)
 	}
 }
 

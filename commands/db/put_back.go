@@ -10,14 +10,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
-	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/mirror"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
@@ -107,7 +104,7 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (er
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
 	p := &mirror.PutBack{From: keyspace.Side{Source: from.Source, Range: keyspace.Range{Prefix: o.prefix, Revision: o.Revision}}, To: to.Live}
-	p.Guarded, err = kubernetesPrefixes(ctx, a, from, to)
+	known, err := knownPrefixes(ctx, a, from)
 	if err != nil {
 		return sources.JudgeSource(err)
 	}
@@ -125,7 +122,7 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (er
 	if from.File != nil {
 		sources.NoteLog(ctx, a, from.File)
 	}
-	if err := o.checkPlan(a, source, p.Outcome); err != nil {
+	if err := o.checkPlan(ctx, a, source, p, known); err != nil {
 		return err
 	}
 	if o.dryRun || p.Created+p.Replaced == 0 {
@@ -168,32 +165,26 @@ func (o *putBackOptions) open(ctx context.Context, a *app.App, source string) (*
 	return &sources.Keyspace{Source: dump, Name: source, Close: func() error { return nil }}, nil
 }
 
-// kubernetesPrefixes returns where Kubernetes keeps its keys in one of the keyspaces.
-func kubernetesPrefixes(ctx context.Context, a *app.App, all ...*sources.Keyspace) ([]string, error) {
-	prefixes := slices.Clone(a.Global.Found.KeyPrefixes)
-	for _, keys := range all {
-		found, _, err := keys.Kubernetes(ctx)
-		if etcd.Is(err, rpctypes.ErrPermissionDenied) { // this user cannot look, so the usual places count
-			found, err = kube.UsualPrefixes(), nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		prefixes = append(prefixes, found...)
+// knownPrefixes returns the prefixes of Kubernetes that this node and a stored source have.
+func knownPrefixes(ctx context.Context, a *app.App, from *sources.Keyspace) ([]string, error) {
+	if from.Live != nil || a.Global.Force {
+		return a.Global.Found.KeyPrefixes, nil
 	}
-	if len(prefixes) > 0 {
-		prefixes = append(prefixes, distro.BootstrapPrefix)
-	}
-	return prefixes, nil
+	found, _, err := from.Kubernetes(ctx) // the plan also judges the keys themselves
+	return slices.Concat(a.Global.Found.KeyPrefixes, found), err
 }
 
 // checkPlan refuses a source without the keys, and keys of Kubernetes.
-func (o *putBackOptions) checkPlan(a *app.App, source string, plan mirror.Outcome) error {
+func (o *putBackOptions) checkPlan(ctx context.Context, a *app.App, source string, plan *mirror.PutBack, known []string) error {
 	if plan.Created+plan.Replaced+plan.Same+plan.Different+len(plan.NoLease) == 0 {
 		return hint.With(fmt.Errorf("%s has no keys with the prefix %q", source, o.prefix), "check the prefix, or use a backup or a revision from before the keys were lost")
 	}
-	if plan.BelowGuard == 0 || a.Global.Force {
+	if a.Global.Force {
 		return nil
+	}
+	guarded, prefix, err := plan.Kubernetes(ctx, known)
+	if guarded == 0 || err != nil {
+		return err
 	}
 	extract := []string{"etcdkit", "kube", "extract", "recovered", "--clean", "-n", "NAMESPACE"}
 	if sources.LiveOr(source) != "" {
@@ -202,7 +193,7 @@ func (o *putBackOptions) checkPlan(a *app.App, source string, plan mirror.Outcom
 	if o.Revision != 0 {
 		extract = append(extract, "--rev", fmt.Sprint(o.Revision))
 	}
-	return cli.Guard(hint.With(fmt.Errorf("refusing to write %s of Kubernetes below %s without --force", output.Count(plan.BelowGuard, "key"), plan.GuardedPrefix),
+	return cli.Guard(hint.With(fmt.Errorf("refusing to write %s of Kubernetes below %s without --force", output.Count(guarded, "key"), prefix),
 		"a write to etcd bypasses the API server; write the objects to files for kubectl apply instead:%s", hint.Command(append(extract, sources.AccessFlags(o.FlagSet)...)...)))
 }
 

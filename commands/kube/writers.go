@@ -65,13 +65,17 @@ func runKubeWriters(ctx context.Context, a *app.App, f writersFlags) (err error)
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	keys, prefixes, err := openWritten(ctx, a, f.prefixes)
+	keys, err := new(sources.Flags).OpenKeys(ctx, a, "")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, keys.Close()) }()
-	if len(prefixes) == 0 {
-		return sources.NoObjects()
+	prefixes := sources.EtcdPrefixes(f.prefixes)
+	if prefixes == nil {
+		prefixes, err = sources.FindPrefixes(ctx, a, keys)
+	}
+	if err != nil {
+		return err
 	}
 	w := objects.NewWrites(prefixes, a.Now())
 	w.Writer = objects.WriterOf(ctx, opener)
@@ -84,29 +88,6 @@ func runKubeWriters(ctx context.Context, a *app.App, f writersFlags) (err error)
 	err = showWriters(ctx, a, f, w, failed)
 	stop()
 	return err
-}
-
-// openWritten opens the live cluster, and finds the etcd prefixes of Kubernetes unless some are given.
-// There may be none. The caller closes the keys.
-func openWritten(ctx context.Context, a *app.App, given []string) (keys *sources.Keyspace, prefixes []string, err error) {
-	keys, err = new(sources.Flags).OpenKeys(ctx, a, "")
-	if err != nil {
-		return nil, nil, err
-	}
-	prefixes, err = WrittenPrefixes(ctx, keys, given)
-	if err != nil {
-		return nil, nil, errors.Join(err, keys.Close())
-	}
-	return keys, prefixes, nil
-}
-
-// WrittenPrefixes returns the given etcd prefixes of Kubernetes, or else those in the keys.
-func WrittenPrefixes(ctx context.Context, keys *sources.Keyspace, given []string) (prefixes []string, err error) {
-	prefixes = sources.EtcdPrefixes(given)
-	if prefixes == nil {
-		prefixes, _, err = keys.Kubernetes(ctx)
-	}
-	return prefixes, err
 }
 
 // CountWrites adds every change to w until ctx ends or the watch fails.

@@ -77,7 +77,10 @@ func (s *panelSource) findPrefixes(ctx context.Context, keys *sources.Keyspace, 
 	if len(s.prefixes) > 0 || now().Sub(s.searched) < searchPause {
 		return nil
 	}
-	s.prefixes, err = kubecmd.WrittenPrefixes(ctx, keys, given)
+	s.prefixes = sources.EtcdPrefixes(given)
+	if s.prefixes == nil {
+		s.prefixes, _, err = keys.Kubernetes(ctx) // the panels show the keys of a missed prefix by their directories
+	}
 	if err == nil {
 		s.searched = now()
 	}

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"slices"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -194,7 +193,7 @@ func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts Consi
 			return fmt.Errorf("%s: %w", m.Member, err)
 		}
 		defer func() { _ = client.Close() }()
-		walkers = append(walkers, &walker{name: m.Member, client: client, revision: at, next: "\x00", limit: 100})
+		walkers = append(walkers, &walker{name: m.Member, client: client, revision: at, limit: firstLimit})
 	}
 	if c.Ahead == "" {
 		c.ComparedAt = c.Revision
@@ -235,38 +234,11 @@ func (c *Consistency) rank(suspects map[string]int64) {
 	slices.SortStableFunc(c.Suspects, func(a, b Suspect) int { return int(b.Keys - a.Keys) })
 }
 
-// walker reads one member's live keys in order, a page at a time.
-type walker struct {
-	name     string
-	client   health.Client
-	revision int64
-	next     string
-	limit    int64
-	page     []*mvccpb.KeyValue
-	done     bool
-}
-
-// fill reads the next page if the current one is used up.
-func (w *walker) fill(ctx context.Context) error {
-	if len(w.page) > 0 || w.done {
-		return nil
-	}
-	resp, err := surveyPageAt(ctx, w.client, w.next, w.limit, w.revision)
-	if err != nil {
-		return fmt.Errorf("%s: %w", w.name, err)
-	}
-	w.page, w.done = resp.Kvs, !resp.More
-	if n := len(w.page); n > 0 {
-		w.next, w.limit = string(w.page[n-1].Key)+"\x00", nextLimit(resp)
-	}
-	return nil
-}
-
 // lowest returns the lowest of the next keys of all walkers.
 func lowest(ctx context.Context, walkers []*walker) (key []byte, found bool, err error) {
 	for _, w := range walkers {
 		if err := w.fill(ctx); err != nil {
-			return nil, false, err
+			return nil, false, fmt.Errorf("%s: %w", w.name, err)
 		}
 		if len(w.page) > 0 && (!found || bytes.Compare(w.page[0].Key, key) < 0) {
 			key, found = w.page[0].Key, true

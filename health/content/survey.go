@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"slices"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
 // Usage is the space that the live keys of a cluster use.
@@ -32,8 +34,9 @@ type PrefixUse struct {
 const (
 	surveyPage     = 1 << 20 // target size of one page, in bytes
 	surveyMaxKeys  = 10_000
-	surveyPrefixes = 20 // listed prefixes; the others are summed up
-	prefixDepth    = 2  // segments, as in /registry/pods/
+	firstLimit     = 100 // keys on the first page
+	surveyPrefixes = 20  // listed prefixes; the others are summed up
+	prefixDepth    = 2   // segments, as in /registry/pods/
 )
 
 // Survey reads all live keys at one revision, in small pages, and returns the space that each
@@ -41,15 +44,16 @@ const (
 func Survey(ctx context.Context, client health.Client) (Usage, error) {
 	uses := map[string]*PrefixUse{}
 	var c Usage
-	next, limit := "\x00", int64(100)
+	keys := &walker{client: client, limit: firstLimit}
 	for {
-		resp, err := surveyPageAt(ctx, client, next, limit, c.Revision)
-		if err != nil {
+		if err := keys.fill(ctx); err != nil {
 			return c, fmt.Errorf("read live keys: %w", err)
 		}
-		c.Revision = cmp.Or(c.Revision, resp.Header.Revision)
+		if len(keys.page) == 0 {
+			break
+		}
 		size := int64(0)
-		for _, kv := range resp.Kvs {
+		for _, kv := range keys.page {
 			n := int64(len(kv.Key) + len(kv.Value))
 			size += n
 			prefix := prefixOf(kv.Key)
@@ -61,28 +65,44 @@ func Survey(ctx context.Context, client health.Client) (Usage, error) {
 			use.Keys++
 			use.Bytes += n
 		}
-		c.Keys += int64(len(resp.Kvs))
+		c.Keys += int64(len(keys.page))
 		c.LiveBytes += size
-		if !resp.More || len(resp.Kvs) == 0 {
-			break
-		}
-		next = string(resp.Kvs[len(resp.Kvs)-1].Key) + "\x00"
-		limit = nextLimit(resp)
+		keys.page = nil
 	}
-	c.Prefixes = largest(uses)
+	c.Revision, c.Prefixes = keys.revision, largest(uses)
 	return c, nil
 }
 
-func surveyPageAt(ctx context.Context, client health.Client, from string, limit, revision int64) (*clientv3.GetResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, 6*health.DefaultTimeout)
-	defer cancel()
-	opts := []clientv3.OpOption{clientv3.WithFromKey(), clientv3.WithLimit(limit)}
-	if revision > 0 {
-		// The first page fixed the revision with a linearizable read. From then on, serializable
-		// reads return the same data.
-		opts = append(opts, clientv3.WithRev(revision), clientv3.WithSerializable())
+// walker reads one member's live keys in order, a page at a time.
+type walker struct {
+	name     string
+	client   health.Client
+	revision int64 // if it is 0, the first page sets it
+	pager    etcd.Pager
+	limit    int64
+	page     []*mvccpb.KeyValue
+}
+
+// fill reads the next page if the current one is used up. The page stays empty at the end.
+func (w *walker) fill(ctx context.Context) error {
+	if len(w.page) > 0 {
+		return nil
 	}
-	return client.Get(ctx, from, opts...)
+	resp, err := w.pager.Next(w.limit, func(from, end string) (*clientv3.GetResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, 6*health.DefaultTimeout)
+		defer cancel()
+		opts := []clientv3.OpOption{clientv3.WithRange(end), clientv3.WithLimit(w.limit)}
+		if w.revision > 0 {
+			// A linearizable read has fixed the revision. From then on, serializable reads return the same data.
+			opts = append(opts, clientv3.WithRev(w.revision), clientv3.WithSerializable())
+		}
+		return w.client.Get(ctx, from, opts...)
+	})
+	if err != nil {
+		return err
+	}
+	w.revision, w.page, w.limit = cmp.Or(w.revision, resp.Header.GetRevision()), resp.Kvs, nextLimit(resp)
+	return nil
 }
 
 // prefixOf returns the first two segments of the key, such as /registry/pods/.

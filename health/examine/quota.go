@@ -26,6 +26,8 @@ type quotaUse struct {
 	liveBytes    int64         // of the keys that were read, or an estimate if that is most of the database
 	secrets      int64         // the number of Secrets, which are never read
 	isKubernetes bool
+	estimated    string // the last folder whose rest was counted
+	rest         int64  // the keys in it that were not read yet
 }
 
 func (u quotaUse) isMostlyFree() bool { return u.status.InUseBytes > 0 && u.status.Fragmented() >= 0.5 }
@@ -89,11 +91,14 @@ func (u *quotaUse) readLiveKeys(ctx context.Context, client health.Client) error
 	get := func(from string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 		return client.Get(ctx, from, append(opts, clientv3.WithSerializable())...)
 	}
-	for from := "\x00"; !u.isMostlyLive(); {
+	var pager etcd.Pager
+	for !u.isMostlyLive() {
 		if u.liveBytes > mostBytes {
 			return fmt.Errorf("there are more than %s of live keys", output.Bytes(mostBytes))
 		}
-		names, err := get(from, clientv3.WithFromKey(), clientv3.WithLimit(keysPerPage), clientv3.WithKeysOnly())
+		names, err := pager.Next(keysPerPage, func(from, end string) (*clientv3.GetResponse, error) {
+			return get(from, clientv3.WithRange(end), clientv3.WithLimit(keysPerPage), clientv3.WithKeysOnly())
+		})
 		if err != nil || len(names.Kvs) == 0 {
 			return err
 		}
@@ -105,16 +110,18 @@ func (u *quotaUse) readLiveKeys(ctx context.Context, client health.Client) error
 				return err
 			}
 			u.secrets += counted.Count
-			from = clientv3.GetPrefixRangeEnd(before + secretsFolder)
+			pager.Seek(clientv3.GetPrefixRangeEnd(before + secretsFolder))
 			continue
 		}
+		end := ""
 		for _, kv := range names.Kvs {
 			if strings.Contains(string(kv.Key), secretsFolder) {
+				pager.Seek(end)
 				break
 			}
-			from = string(kv.Key) + "\x00"
+			end = string(kv.Key) + "\x00"
 		}
-		page, err := get(first, clientv3.WithRange(from), clientv3.WithRev(names.Header.GetRevision()))
+		page, err := get(first, clientv3.WithRange(end), clientv3.WithRev(names.Header.GetRevision()))
 		if err != nil {
 			return err
 		}
@@ -136,6 +143,7 @@ func (u *quotaUse) addPage(page *clientv3.GetResponse, get func(string, ...clien
 		size += int64(len(kv.Key)+len(kv.Value)) + keyOverhead
 	}
 	u.liveBytes += size
+	u.rest -= int64(len(page.Kvs))
 	if len(page.Kvs) < keysPerPage {
 		return nil
 	}
@@ -144,12 +152,15 @@ func (u *quotaUse) addPage(page *clientv3.GetResponse, get func(string, ...clien
 	if len(folder) == 0 || !bytes.HasPrefix(page.Kvs[0].Key, folder) {
 		return nil
 	}
-	rest, err := get(string(last)+"\x00", clientv3.WithRange(clientv3.GetPrefixRangeEnd(string(folder))), clientv3.WithCountOnly())
-	if err != nil {
-		return err
+	if u.estimated != string(folder) { // to count its rest for each page would take quadratic time
+		rest, err := get(string(last)+"\x00", clientv3.WithRange(clientv3.GetPrefixRangeEnd(string(folder))), clientv3.WithCountOnly())
+		if err != nil {
+			return err
+		}
+		u.estimated, u.rest = string(folder), rest.Count
 	}
 	// An estimate that the database cannot even hold shows that the other keys are smaller.
-	if estimate := u.liveBytes + rest.Count*size/keysPerPage; 2*estimate > u.status.InUseBytes && estimate <= u.status.InUseBytes {
+	if estimate := u.liveBytes + max(u.rest, 0)*size/keysPerPage; 2*estimate > u.status.InUseBytes && estimate <= u.status.InUseBytes {
 		u.liveBytes = estimate
 	}
 	return nil

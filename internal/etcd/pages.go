@@ -46,6 +46,9 @@ func (r *reading) fetch(ctx context.Context, pages chan<- []*mvccpb.KeyValue) er
 	w := newWindow(r.req.RangeEnd, r.first, r.last)
 	for r.left > 0 {
 		limit, end := min(size, r.left), w.next(r.req.Key)
+		if r.req.Limit == 0 && r.left <= fewKeys {
+			end = w.end
+		}
 		resp, err := r.page(ctx, limit, end, size)
 		if err != nil {
 			return err

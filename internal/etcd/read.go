@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,8 @@ type Reader struct {
 	Timeout time.Duration
 	// MaxRecvBytes bounds each message of the server, 0 does not.
 	MaxRecvBytes int
+	// MaxPagePairs bounds the number of pairs in a page; 0 leaves that to the Reader.
+	MaxPagePairs int64
 	// StreamOnly uses RangeStream for small ranges too, and fails if the server does
 	// not support it.
 	StreamOnly bool
@@ -273,7 +276,7 @@ func tooLarge(err error) bool {
 // It grows slowly, because the next pairs may be larger.
 func (r *reading) pageSize(now int64) int64 {
 	average := max(r.bytes/max(r.pairs, 1), 1)
-	return max(min(pageBytes/average, 8*now, maxPagePairs), 1)
+	return max(min(pageBytes/average, 8*now, cmp.Or(r.MaxPagePairs, maxPagePairs)), 1)
 }
 
 // behind reports whether a serializable read hit a member that has not yet reached

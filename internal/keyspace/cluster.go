@@ -14,7 +14,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -22,6 +21,9 @@ const (
 	// maxRestarts is how often a read continues at a newer revision without having
 	// made progress.
 	maxRestarts = 3
+	// namesPerPage bounds the memory of etcd before 3.7, which loads the values of a page even if
+	// it returns only the keys.
+	namesPerPage = 2000
 	// progressEvery is the interval between requests for a watch's progress.
 	progressEvery = 100 * time.Millisecond
 )
@@ -40,11 +42,17 @@ type Cluster struct {
 	Throttle func(ctx context.Context, bytes int) error
 	// Serializable reads what a member has stored, which needs no quorum and may be outdated.
 	Serializable bool
+	// Likely are the prefixes of Kubernetes that the settings of this node name.
+	Likely []string
 }
 
 // Each implements [Source].
 func (c *Cluster) Each(ctx context.Context, r Range, fn func(*Record) error) (revision int64, err error) {
-	req := request(r)
+	return c.each(ctx, request(r), r.Revision == 0 || r.Newer, fn)
+}
+
+// each reads the keys of req. With newer, it continues at the newest revision after a compaction.
+func (c *Cluster) each(ctx context.Context, req *pb.RangeRequest, newer bool, fn func(*Record) error) (revision int64, err error) {
 	for tries := 1; ; tries++ {
 		var last []byte
 		revision, err = c.read(ctx, req, func(kv *mvccpb.KeyValue) error {
@@ -55,7 +63,7 @@ func (c *Cluster) Each(ctx context.Context, r Range, fn func(*Record) error) (re
 			tries = 1 // it made progress
 			req.Key = append(slices.Clip(last), 0)
 		}
-		if (r.Revision != 0 && !r.Newer) || !errors.Is(err, ErrCompacted) || tries == maxRestarts {
+		if !newer || !errors.Is(err, ErrCompacted) || tries == maxRestarts {
 			return revision, err
 		}
 		req.Revision = 0
@@ -85,6 +93,9 @@ func record(kv *mvccpb.KeyValue) *Record {
 // read reads a range of keys, and returns the revision at which it was read.
 func (c *Cluster) read(ctx context.Context, req *pb.RangeRequest, visit func(*mvccpb.KeyValue) error) (revision int64, err error) {
 	reader := etcd.Reader{Client: c.Client, Timeout: c.Timeout}
+	if req.KeysOnly {
+		reader.MaxPagePairs = namesPerPage
+	}
 	revision, req.Serializable = req.Revision, c.Serializable
 	err = reader.Read(ctx, req, etcd.Sink{
 		Head: func(resp *pb.RangeResponse) error {
@@ -145,8 +156,7 @@ func (c *Cluster) History(ctx context.Context, r Range, fn func(*Record) error) 
 
 // newest returns the newest revision of the cluster.
 func (c *Cluster) newest(ctx context.Context, r Range) (int64, error) {
-	req := request(r)
-	resp, err := c.Get(ctx, string(req.Key), clientv3.WithRange(string(req.RangeEnd)), clientv3.WithCountOnly())
+	resp, err := c.Get(ctx, string(request(r).Key), clientv3.WithCountOnly())
 	if err != nil {
 		return 0, err
 	}
@@ -174,11 +184,6 @@ func (c *Cluster) timeout(ctx context.Context) (context.Context, context.CancelF
 		return context.WithTimeout(ctx, c.Timeout)
 	}
 	return context.WithCancel(ctx)
-}
-
-// Kubernetes implements [Source].
-func (c *Cluster) Kubernetes(ctx context.Context) (prefixes []string, unjudged string, err error) {
-	return kube.Discover(ctx, c)
 }
 
 // Bounds returns the newest revision of the cluster, and that of the last compaction, 0 if

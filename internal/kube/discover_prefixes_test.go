@@ -7,15 +7,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
@@ -78,18 +76,6 @@ func TestDiscover(t *testing.T) {
 			}
 		})
 	}
-}
-
-// endless is a cluster that has another directory after each one, on every level.
-type endless struct{ asked atomic.Int64 }
-
-func (e *endless) Get(_ context.Context, key string, _ ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	asked := e.asked.Add(1)
-	if strings.HasSuffix(key, "s/") || strings.HasSuffix(key, "oauth/") { // the directory of a resource
-		return &clientv3.GetResponse{}, nil
-	}
-	dir := key[:strings.LastIndexByte(key, '/')+1]
-	return &clientv3.GetResponse{Kvs: []*mvccpb.KeyValue{{Key: fmt.Appendf(nil, "%s%09d/x", dir, asked)}}}, nil
 }
 
 func TestDiscoverFindsAControlPlaneAfterManyDirectories(t *testing.T) {
@@ -157,11 +143,77 @@ func TestDiscoverAsksForManyDirectoriesAtOnce(t *testing.T) {
 	}
 }
 
-func TestDiscoverStopsAfterTooManyRequests(t *testing.T) {
-	keyspace := &endless{}
-	found, _, err := kube.Discover(t.Context(), keyspace)
-	if hint.Of(err) == "" || found != nil || keyspace.asked.Load() > 101_000 {
-		t.Errorf("got %q, %v after %d requests; want an error with a hint", found, err, keyspace.asked.Load())
+// A search that gives up says so. DiscoverAll goes on, in linear time.
+func TestDiscoverHasABudget(t *testing.T) {
+	t.Parallel()
+	const keys = 15_000
+	for name, format := range map[string]string{
+		"many directories":        "/app/%05d/sessions/1",
+		"one flat directory":      "/app/%05d",
+		"names that suggest more": "/app/%05d/secrets/a/b",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+			etcdtest.PutEach(t, client, keys, "x", func(i int) string { return fmt.Sprintf(format, i) })
+			prefixes := []string{"/app/14000x", "/behind", "/registry"}
+			etcdtest.PutEach(t, client, len(prefixes), storedPod, func(i int) string { return prefixes[i] + "/pods/a/b" })
+			cost.Take()
+
+			found, unjudged, err := kube.Discover(t.Context(), client)
+			if err != nil || !slices.Equal(found, prefixes[1:]) || !strings.Contains(unjudged, "/app/") {
+				t.Errorf("got %q, %q, %v; want %q, and /app/ as unjudged", found, unjudged, err, prefixes[1:])
+			}
+			if requests, counted := cost.Take(); requests > 600 || counted > 6*keys {
+				t.Errorf("the search took %d requests, for which etcd counted %d keys", requests, counted)
+			}
+			if found, _, err := kube.Discover(t.Context(), client, prefixes[0]); err != nil || !slices.Equal(found, prefixes) {
+				t.Errorf("with a likely prefix: got %q, %v; want %q", found, err, prefixes)
+			}
+			cost.Take()
+
+			found, unjudged, err = kube.DiscoverAll(t.Context(), client, (&keyspace.Cluster{Client: client}).ReadRange)
+			if err != nil || !slices.Equal(found, prefixes) || unjudged != "" {
+				t.Errorf("all: got %q, %q, %v; want %q", found, unjudged, err, prefixes)
+			}
+			if requests, counted := cost.Take(); requests > 700 || counted > 16*keys {
+				t.Errorf("the complete search took %d requests, for which etcd counted %d keys", requests, counted)
+			}
+
+			for _, want := range []bool{false, true} {
+				if has, err := kube.HasSecrets(t.Context(), client); has != want || err != nil {
+					t.Errorf("HasSecrets = %t, %v; want %t", has, err, want)
+				}
+				etcdtest.PutEach(t, client, 1, storedPod, func(int) string { return prefixes[0] + "/secrets/a/b" })
+			}
+		})
+	}
+}
+
+// The size of a control plane does not use up the budget, and DiscoverAll also looks between its objects.
+func TestDiscoverSkipsTheObjectsOfAControlPlane(t *testing.T) {
+	t.Parallel()
+	client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	put := func(n int, value, format string) {
+		etcdtest.PutEach(t, client, n, value, func(i int) string { return fmt.Sprintf(format, i) })
+	}
+	for _, resource := range strings.Fields("configmaps deployments endpointslices events leases replicasets secrets services/specs") {
+		put(150, storedPod, "/k8s/"+resource+"/ns-%d/a")
+	}
+	put(11_000, storedPod, "/k8s/pods/ns-%d/a")
+	put(2000, `{"kind":"Widget","apiVersion":"a.io/v1"}`, "/k8s/a.io/widgets/ns-%d/a")
+	put(1, storedPod, "/k8s/pods/secrets/a/%d")
+	put(1, storedPod, "/k8s/a.io/widgets/ns-7x/pods/a/%d")
+	put(200, "x", "/other/secrets/a/%d")
+	put(1, storedPod, "/other/secrets/b/%d")
+	cost.Take()
+	found, unjudged, err := kube.Discover(t.Context(), client)
+	if requests, _ := cost.Take(); err != nil || unjudged != "" || !slices.Equal(found, []string{"/k8s", "/k8s/pods"}) || requests > 100 {
+		t.Errorf("got %q, %q, %v after %d requests", found, unjudged, err, requests)
+	}
+	found, _, err = kube.DiscoverAll(t.Context(), client, (&keyspace.Cluster{Client: client}).ReadRange)
+	if want := []string{"/k8s", "/k8s/a.io/widgets/ns-7x", "/k8s/pods", "/other"}; err != nil || !slices.Equal(found, want) {
+		t.Errorf("all: got %q, %v; want %q", found, err, want)
 	}
 }
 

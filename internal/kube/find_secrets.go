@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"context"
 	"slices"
-	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
 const secretsDir = "/secrets/"
@@ -23,45 +24,57 @@ func IsSecret(key, value []byte) bool {
 	return slices.Contains(UsualPrefixes(), string(prefix)) || (len(f.Prefixes()) > 0 && IsBuiltInObject(string(prefix), key))
 }
 
-// HasSecrets reports whether a live cluster has a Secret, with a few requests that need no quorum. Unlike Discover, it
-// finds an unusual prefix only in the first directories of the keyspace.
+// HasSecrets reports whether a live cluster has a Secret. Its requests need no quorum.
 func HasSecrets(ctx context.Context, kv Getter) (bool, error) {
-	const directories = 4
-	first := func(from, to string) (key, value []byte, err error) {
-		resp, err := kv.Get(ctx, from, clientv3.WithRange(to), clientv3.WithLimit(1), clientv3.WithSerializable())
-		if err != nil || len(resp.Kvs) == 0 {
-			return nil, nil, err
-		}
-		return resp.Kvs[0].Key, resp.Kvs[0].Value, nil
+	stored := storedKeys{kv}
+	if found, err := hasSecretsBelow(ctx, stored, UsualPrefixes()); found || err != nil {
+		return found, err
 	}
-	hasSecrets := func(prefix string) (bool, error) {
-		key, value, err := first(prefix+secretsDir, clientv3.GetPrefixRangeEnd(prefix+secretsDir))
-		return IsSecret(key, value), err
+	prefixes, _, err := DiscoverAll(ctx, stored, stored.readRange) // IsSecret cannot judge the others either
+	if err != nil {
+		return false, err
 	}
-	for _, prefix := range UsualPrefixes() {
-		if found, err := hasSecrets(prefix); found || err != nil {
-			return found, err
-		}
-	}
-	from := "/"
-	for range directories {
-		key, _, err := first(from, clientv3.GetPrefixRangeEnd("/"))
-		if key == nil {
+	return hasSecretsBelow(ctx, stored, prefixes)
+}
+
+func hasSecretsBelow(ctx context.Context, kv Getter, prefixes []string) (bool, error) {
+	for _, prefix := range prefixes {
+		resp, err := kv.Get(ctx, prefix+secretsDir, clientv3.WithPrefix(), clientv3.WithLimit(1))
+		if err != nil {
 			return false, err
 		}
-		top, _, isDirectory := strings.Cut(string(key[1:]), "/")
-		if !isDirectory {
-			from = string(key) + "\x00"
-			continue
-		}
-		from = clientv3.GetPrefixRangeEnd("/" + top + "/")
-		prefix, _, _, isObject := splitAtKind(key)
-		if !isObject {
-			prefix = "/" + top
-		}
-		if found, err := hasSecrets(prefix); found || err != nil {
-			return found, err
+		if len(resp.Kvs) > 0 && IsSecret(resp.Kvs[0].Key, resp.Kvs[0].Value) {
+			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// storedKeys reads what one member has stored.
+type storedKeys struct{ kv Getter }
+
+// Get implements Getter.
+func (s storedKeys) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	return s.kv.Get(ctx, key, append(opts, clientv3.WithSerializable())...)
+}
+
+// readRange is a RangeReader.
+func (s storedKeys) readRange(ctx context.Context, from, end string, keysOnly bool, visit func(key, value []byte)) error {
+	const keysPerPage = 500
+	get := func(from, end string) (*clientv3.GetResponse, error) {
+		opts := []clientv3.OpOption{clientv3.WithRange(end), clientv3.WithLimit(keysPerPage)}
+		if keysOnly {
+			opts = append(opts, clientv3.WithKeysOnly())
+		}
+		return s.Get(ctx, from, opts...)
+	}
+	for pager := etcd.NewPager(from, end); ; {
+		page, err := pager.Next(keysPerPage, get)
+		if err != nil || len(page.Kvs) == 0 {
+			return err
+		}
+		for _, kv := range page.Kvs {
+			visit(kv.Key, kv.Value)
+		}
+	}
 }

@@ -50,7 +50,7 @@ func (f *Finder) Add(key, value []byte) {
 		return // other programs may use the same words in their keys
 	}
 	prefix, kind, fits, ok := splitAtKind(key)
-	if !fits && bytes.Count(key, []byte("/")) > maxParts {
+	if !fits && isTooDeep(key) {
 		f.addTooDeep(key)
 	}
 	switch {
@@ -76,6 +76,37 @@ func (f *Finder) Add(key, value []byte) {
 
 // Knows reports whether the prefix of a key is already certain, so that Add ignores it.
 func (f *Finder) Knows(key []byte) bool { return f.isLast && IsBuiltInObject(f.last, key) }
+
+// Needs reports whether the value of a key can matter to Add.
+func (f *Finder) Needs(key []byte) bool {
+	_, _, ok := f.question(key)
+	return ok
+}
+
+// question returns the prefix and the resource that the value of a key can be evidence for.
+func (f *Finder) question(key []byte) (prefix, kind string, ok bool) {
+	if f.Knows(key) {
+		return "", "", false
+	}
+	prefix, kind, fits, ok := splitAtKind(key)
+	if !fits && isTooDeep(key) {
+		return "(too deep)", "", true // no prefix has this name
+	}
+	return prefix, kind, ok
+}
+
+// settled returns those of Prefixes that further evidence cannot remove as a guess or as an API group.
+func (f *Finder) settled() map[string]bool {
+	all := map[string]bool{}
+	for _, prefix := range f.Prefixes() {
+		proof := f.certain.all[prefix]
+		mayBeGroup := isGroup(prefix) && (proof == nil || !proof.protobuf) && f.core.all[prefix] == nil
+		all[prefix] = (proof == nil || proof.fits) && !mayBeGroup
+	}
+	return all
+}
+
+func isTooDeep(key []byte) bool { return bytes.Count(key, []byte("/")) > maxParts }
 
 // hasResourceName reports whether a part of prefix is the name of a resource, so
 // that a key below it can be split in two ways.
@@ -283,4 +314,15 @@ func parts(key []byte) int {
 
 func hasDir(key []byte, dir string) bool {
 	return len(key) > len(dir) && string(key[:len(dir)]) == dir && key[len(dir)] == '/'
+}
+
+// firstPart returns the part of key before its first slash. deeper is false if
+// key has no slash.
+func firstPart(key []byte) (part string, deeper bool) {
+	for i, b := range key {
+		if b == '/' {
+			return string(key[:i]), true
+		}
+	}
+	return string(key), false
 }

@@ -77,9 +77,17 @@ func wellKnown(dir string) bool {
 	switch dir {
 	case "secrets", "configmaps", "pods", "namespaces", "serviceaccounts", "minions", "events",
 		"deployments", "replicasets", "daemonsets", "leases", "endpointslices", "clusterroles",
-		"clusterrolebindings", "priorityclasses", "ranges", "masterleases", "services",
-		"routes", "oauth", "imagestreams", "deploymentconfigs", "rangeallocations": // OpenShift's
+		"clusterrolebindings", "priorityclasses":
 		return true
 	}
-	return false
+	others := otherWellKnown()
+	return slices.Contains(others[:], dir)
+}
+
+// otherWellKnown returns the well-known directories that are not the path of a built-in resource.
+func otherWellKnown() [8]string {
+	return [...]string{
+		"ranges", "masterleases", "services",
+		"routes", "oauth", "imagestreams", "deploymentconfigs", "rangeallocations", // OpenShift's
+	}
 }

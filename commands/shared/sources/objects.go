@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/secrets"
 )
@@ -117,18 +119,28 @@ func (f *KubeFlags) ObjectsOf(ctx context.Context, a *app.App, source *Source) (
 	if file, ok := keys.Source.(*keyspace.File); ok {
 		file.Expected = f.Expected
 	}
-	found, unjudged, err := keys.Kubernetes(ctx)
+	s.Prefixes, err = FindPrefixes(ctx, a, keys)
 	if err != nil {
-		return nil, AdviseScan(err)
+		return nil, err
 	}
-	if len(found) == 0 {
-		return nil, NoObjects()
-	}
-	if unjudged != "" {
-		a.Warn("objects may be missing: %s", unjudged)
-	}
-	s.Prefixes = found
 	return s, nil
+}
+
+// FindPrefixes returns the etcd prefixes of Kubernetes, or an error if it finds none. It is for
+// commands with --etcd-prefix.
+func FindPrefixes(ctx context.Context, a *app.App, keys *Keyspace) ([]string, error) {
+	found, unjudged, err := keys.Kubernetes(ctx)
+	switch {
+	case err != nil:
+		return nil, AdviseScan(err)
+	case len(found) == 0 && unjudged != "": // not ErrNotKubernetes, which callers take for an answer
+		return nil, cli.CannotTell(hint.With(fmt.Errorf("cannot find the prefix of Kubernetes: %s", output.Printable(unjudged)), "set it with --etcd-prefix"))
+	case len(found) == 0:
+		return nil, NoObjects()
+	case unjudged != "":
+		a.Warn("objects may be missing: %s; to skip the search, add --etcd-prefix %s", output.Printable(unjudged), output.Printable(cmp.Or(found[0], "/")))
+	}
+	return found, nil
 }
 
 // EtcdPrefixes returns prefixes in the form that the API server gives them, or nil.

@@ -182,7 +182,7 @@ func (f *Flags) KeysOf(ctx context.Context, a *app.App, source *Source) (*Keyspa
 
 // LiveKeys returns the keys of a running cluster. Closing them closes the client.
 func LiveKeys(a *app.App, client *clientv3.Client) *Keyspace {
-	live := &keyspace.Cluster{Client: client, Timeout: a.Global.CommandTimeout, Stall: WatchStall}
+	live := &keyspace.Cluster{Client: client, Timeout: a.Global.CommandTimeout, Stall: WatchStall, Likely: a.Global.Found.KeyPrefixes}
 	return &Keyspace{Source: live, From: &Source{Kind: Live}, Live: live, Name: strings.Join(client.Endpoints(), ","), Taken: a.Now(), Close: client.Close}
 }
 

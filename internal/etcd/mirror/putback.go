@@ -12,8 +12,10 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
 // putBackOps is the number of keys in one transaction. etcd allows 128 requests by default, including nested ones.
@@ -25,10 +27,9 @@ type PutBack struct {
 	To   *keyspace.Cluster
 	// SaveReplaced, if set, makes keys with another value be replaced. Plan passes it the present state of each.
 	SaveReplaced func(*keyspace.Record) error
-	// Guarded are prefixes, each without its last slash. Outcome counts the keys below them.
-	Guarded []string
 
 	planned map[string]int64 // the keys to write, each with its revision in the cluster, 0 if it is missing
+	finder  kube.Finder      // has the keys that Plan has read
 	Outcome
 }
 
@@ -40,9 +41,6 @@ type Outcome struct {
 	Different int      // the cluster has another value, which stays
 	NoLease   []string // skipped, because their lease is gone
 	Changed   []string // skipped, because somebody wrote them after the plan
-
-	BelowGuard    int    // number of the keys to write that are below a guarded prefix
-	GuardedPrefix string // of one of these
 }
 
 // Plan compares the source with the cluster, and changes nothing. It needs memory for the names of the keys to write.
@@ -51,6 +49,11 @@ func (p *PutBack) Plan(ctx context.Context) error {
 	leases := map[int64]bool{0: true}
 	live := keyspace.Side{Source: p.To, Range: keyspace.Range{Prefix: p.From.Range.Prefix}}
 	revisions, err := keyspace.Join(ctx, p.From, live, func(old, now *keyspace.Record) (err error) {
+		for _, r := range []*keyspace.Record{old, now} {
+			if r != nil {
+				p.finder.Add(r.Key, r.Value)
+			}
+		}
 		switch {
 		case old == nil:
 			return nil
@@ -89,12 +92,49 @@ func (p *PutBack) Planned() (create, replace []string) {
 	return create, replace
 }
 
+// Kubernetes returns how many of the planned keys belong to Kubernetes, and the prefix of some of them.
+// known are prefixes that were found elsewhere. It judges the keys that Plan has read and the
+// directories around them, so the other keys of the cluster do not matter.
+func (p *PutBack) Kubernetes(ctx context.Context, known []string) (count int, prefix string, err error) {
+	prefixes := slices.Concat(known, p.finder.Prefixes())
+	if count, prefix = p.countBelow(prefixes); count == len(p.planned) {
+		return count, prefix, nil
+	}
+	isDenied, err := p.To.FindAround(ctx, p.From.Range.Prefix, &p.finder)
+	if err != nil {
+		return 0, "", err
+	}
+	prefixes = append(prefixes, p.finder.Prefixes()...)
+	if isDenied { // this user cannot look, so the usual places count
+		prefixes = append(prefixes, kube.UsualPrefixes()...)
+	}
+	mayBeKubernetes := len(prefixes) > 0
+	if bootstrap, _ := p.countBelow([]string{distro.BootstrapPrefix}); bootstrap > 0 && !mayBeKubernetes {
+		found, unjudged, err := p.To.Kubernetes(ctx)
+		if err != nil && !etcd.Is(err, rpctypes.ErrPermissionDenied) {
+			return 0, "", err
+		}
+		mayBeKubernetes = len(found) > 0 || unjudged != "" || err != nil
+	}
+	if mayBeKubernetes {
+		prefixes = append(prefixes, distro.BootstrapPrefix)
+	}
+	count, prefix = p.countBelow(prefixes)
+	return count, prefix, nil
+}
+
+// countBelow returns how many planned keys are below one of the prefixes, and the last of those with such a key.
+func (p *PutBack) countBelow(prefixes []string) (count int, last string) {
+	for key := range p.planned {
+		if i := slices.IndexFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix+"/") }); i >= 0 {
+			count, last = count+1, max(last, prefixes[i])
+		}
+	}
+	return count, last
+}
+
 // plan records that a key will be written. now is nil if it does not exist.
 func (p *PutBack) plan(key string, now *keyspace.Record) error {
-	if i := slices.IndexFunc(p.Guarded, func(prefix string) bool { return strings.HasPrefix(key, prefix+"/") }); i >= 0 {
-		p.BelowGuard++
-		p.GuardedPrefix = p.Guarded[i]
-	}
 	if now == nil {
 		p.planned[key] = 0
 		p.Created++

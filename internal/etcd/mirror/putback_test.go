@@ -70,3 +70,42 @@ func TestPutBackKeepsWhatHappensAfterThePlan(t *testing.T) {
 		}
 	}
 }
+
+// The guard judges the keys to write and the directories around them, whatever else the cluster has.
+func TestPutBackFindsKubernetesAroundItsKeys(t *testing.T) {
+	t.Parallel()
+	client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	put := func(value string, keys ...string) {
+		etcdtest.PutEach(t, client, len(keys), value, func(i int) string { return keys[i] })
+	}
+	etcdtest.PutEach(t, client, 1000, "x", func(i int) string { return fmt.Sprintf("/app/users/%d/profile", i) })
+	put("k8s\x00", "/hosted/a/podgroups/n/a", "/mixed/secrets/n/b")
+	put("x", "/mixed/secrets/n/a")
+	live := &keyspace.Cluster{Client: client, Timeout: time.Minute}
+	for _, tc := range []struct{ key, value, prefix, want string }{
+		{"/app/color", "x", "/app/color", ""},
+		{"/hosted/a/a.io/widgets/w", "{}", "/hosted/a/a.io/", "/hosted/a"},
+		{"/hosted/a/a.io/widgets/w", "{}", "/host", "/hosted/a"},
+		{"/mixed/note", "x", "/mixed/note", "/mixed"},
+		{"/gone/pods/n/a", "k8s\x00", "/gone/", "/gone"},
+		{"/bootstrap/token", "x", "/bootstrap/", "/bootstrap"},
+	} {
+		put(tc.value, tc.key)
+		deleted, err := client.Delete(t.Context(), tc.key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cost.Take()
+		p := &mirror.PutBack{From: keyspace.Side{Source: live, Range: keyspace.Range{Prefix: tc.prefix, Revision: deleted.Header.Revision - 1}}, To: live}
+		if err := p.Plan(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		count, prefix, err := p.Kubernetes(t.Context(), nil)
+		if err != nil || prefix != tc.want || (count == 1) != (tc.want != "") {
+			t.Errorf("%s: %d keys below %q, %v; want the prefix %q", tc.prefix, count, prefix, err, tc.want)
+		}
+		if requests, counted := cost.Take(); tc.want == "" && (requests > 4 || counted > 1) {
+			t.Errorf("%s: %d requests, for which etcd counted %d keys", tc.prefix, requests, counted)
+		}
+	}
+}

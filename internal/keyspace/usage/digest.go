@@ -36,9 +36,8 @@ func (c *counter) digest(records iter.Seq[*keyspace.Record]) *part {
 			p.first = r.ModRevision
 		}
 		d := l.locate(r.Key)
-		if c.detect && !r.Deleted && !d.known { // a deletion has no value
-			l.found.Add(r.Key, r.Value)
-			d.known = d.cached && l.found.Knows(r.Key)
+		if c.detect && !r.Deleted { // a deletion has no value
+			l.addEvidence(d, r)
 		}
 		if !bytes.HasPrefix(r.Key, []byte(c.opts.Prefix)) {
 			continue
@@ -114,6 +113,14 @@ func (l *locator) locate(key []byte) *directory {
 		l.directories[string(dir)] = d
 	}
 	return d
+}
+
+// addEvidence passes a key in d to the search for the prefixes of Kubernetes.
+func (l *locator) addEvidence(d *directory, r *keyspace.Record) {
+	if !d.known {
+		l.found.Add(r.Key, r.Value)
+		d.known = d.cached && l.found.Knows(r.Key)
+	}
 }
 
 // writtenBy returns the group of the keys in a directory that a field manager wrote last.

@@ -3,8 +3,12 @@ package usage
 import (
 	"context"
 	"errors"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
 // MeasureLive reads every key of a live cluster once, and returns which keys use the space.
@@ -16,20 +20,58 @@ import (
 // history since the last compaction again and again, which blocks writes.
 func MeasureLive(ctx context.Context, keys *keyspace.Cluster, opts Options) (*Usage, error) {
 	opts = opts.withDefaults()
-	unjudged := ""
-	if opts.Kubernetes == nil {
-		found, why, err := keys.Kubernetes(ctx)
+	if opts.Kubernetes != nil {
+		return newLiveCounter(keys, opts, opts.Kubernetes).measure(ctx)
+	}
+	// The read assumes the usual prefixes of Kubernetes, and checks that on its way.
+	var around kube.Finder
+	if _, err := keys.FindAround(ctx, opts.Prefix, &around); err != nil {
+		return nil, err
+	}
+	l := newLiveCounter(keys, opts, slices.Concat(keys.Likely, kube.UsualPrefixes(), around.Prefixes()))
+	l.detect, l.stopsIfWrong, l.found = true, true, around
+	u, err := l.measure(ctx)
+	if errors.Is(err, errOtherPrefix) {
+		l, err = l.withSearchedPrefixes(ctx)
+		if err == nil {
+			u, err = l.measure(ctx)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	found := append([]string{}, l.found.Prefixes()...)
+	if l.confirmed(found) == nil {
+		u, err = newLiveCounter(keys, opts, found).measure(ctx)
 		if err != nil {
 			return nil, err
 		}
-		opts.Kubernetes, unjudged = append([]string{}, found...), why
 	}
-	l := newLiveCounter(keys, opts)
+	u.Kubernetes, u.Unjudged = found, l.found.Unjudged()
+	return u, nil
+}
+
+// errOtherPrefix ends a read at the first object below a prefix that was not assumed.
+var errOtherPrefix = errors.New("the prefix of Kubernetes is unusual")
+
+// withSearchedPrefixes returns a new counter that also assumes the prefixes that l and a search have found.
+func (l *liveCounter) withSearchedPrefixes(ctx context.Context) (*liveCounter, error) {
+	searched, _, err := l.keys.Kubernetes(ctx) // the read finds those that it misses
+	if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
+		return nil, err
+	}
+	next := newLiveCounter(l.keys, l.opts, slices.Concat(l.kubernetes, l.found.Prefixes(), searched))
+	next.detect, next.found = true, l.found
+	return next, nil
+}
+
+// measure reads the keys once.
+func (l *liveCounter) measure(ctx context.Context) (*Usage, error) {
 	if err := l.findBounds(ctx); err != nil {
 		return nil, err
 	}
 	first := l.newest
-	last, err := keys.Each(ctx, keyspace.Range{Prefix: opts.Prefix, Revision: first, Newer: true}, func(r *keyspace.Record) error {
+	last, err := l.keys.Each(ctx, keyspace.Range{Prefix: l.opts.Prefix, Revision: first, Newer: true}, func(r *keyspace.Record) error {
 		return l.add(ctx, r)
 	})
 	if err == nil {
@@ -39,7 +81,7 @@ func MeasureLive(ctx context.Context, keys *keyspace.Cluster, opts Options) (*Us
 		return nil, err
 	}
 	u := l.usage()
-	u.First, u.Last, u.Unjudged = first, last, unjudged
+	u.First, u.Last = first, last
 	for i, list := range u.keyLists() {
 		*list.keys = l.rankings[i].best
 		list.sort()
@@ -54,6 +96,7 @@ type liveCounter struct {
 	compacted, newest int64        // see [keyspace.Cluster.Bounds]
 	changed           []changedKey // whose older revisions are not counted yet
 	rankings          []ranking[KeyUse]
+	stopsIfWrong      bool // see errOtherPrefix
 }
 
 // changedKey is a key that existed at the last compaction and was changed since.
@@ -63,8 +106,8 @@ type changedKey struct {
 	version int64
 }
 
-func newLiveCounter(keys *keyspace.Cluster, opts Options) *liveCounter {
-	l := &liveCounter{locator: newCounter(opts, opts.Kubernetes).idleLocator(), keys: keys}
+func newLiveCounter(keys *keyspace.Cluster, opts Options, kubernetes []string) *liveCounter {
+	l := &liveCounter{locator: newCounter(opts, kubernetes).idleLocator(), keys: keys}
 	for _, list := range new(Usage).keyLists() {
 		l.rankings = append(l.rankings, ranking[KeyUse]{limit: opts.Top, amount: list.amount})
 	}
@@ -84,6 +127,12 @@ func (l *liveCounter) add(ctx context.Context, r *keyspace.Record) error {
 		}
 	}
 	d := l.locate(r.Key)
+	if l.detect {
+		l.addEvidence(d, r)
+	}
+	if l.stopsIfWrong && d.known && d.names[byResource] == "" {
+		return errOtherPrefix
+	}
 	group, managed := d.group, 0
 	if l.opts.Writer != nil && d.names[byResource] != "" {
 		var manager []byte

@@ -160,3 +160,37 @@ func TestACompactionDoesNotEndTheMeasurement(t *testing.T) {
 		t.Errorf("got %+v and %d keys, want %+v", u.Total, len(u.Largest), want)
 	}
 }
+
+// The read of all keys finds the prefixes of Kubernetes on its way.
+func TestAClusterIsMeasuredWithoutASearch(t *testing.T) {
+	t.Parallel()
+	client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	c := cluster{t, client}
+	const users = 2000
+	etcdtest.PutEach(t, client, users, "x", func(i int) string { return fmt.Sprintf("/app/users/%d/profile", i) })
+	measure := func(prefix string, objects int, want ...string) (requests int) {
+		cost.Take()
+		u, err := usage.MeasureLive(t.Context(), &keyspace.Cluster{Client: client}, usage.Options{Prefix: prefix})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range u.Resources {
+			objects -= r.Keys
+		}
+		if !slices.Equal(u.Kubernetes, want) || objects != 0 {
+			t.Errorf("%q: got the prefixes %q and %+v, want %q", prefix, u.Kubernetes, u.Resources, want)
+		}
+		requests, _ = cost.Take()
+		return requests
+	}
+	c.put("/registry/pods/a/b", "k8s\x00")
+	if requests := measure("", 1, "/registry"); requests > 15 {
+		t.Errorf("%d requests for %d directories", requests, users)
+	}
+	c.put("/own/a.io/widgets/w", "{}")
+	c.put("/own/pods/a/b", "k8s\x00")
+	c.put("/yaml/secrets/a/b", "apiVersion: v1\n")
+	measure("", 4, "/own", "/registry", "/yaml")
+	measure("/own/a.io/", 1, "/own")
+	measure("/yam", 1, "/yaml")
+}

@@ -94,22 +94,11 @@ func ClientOf(t testing.TB, cfg clientv3.Config) *clientv3.Client {
 // Fill writes n keys, prefix + a number of six digits, with values of the size.
 func Fill(t testing.TB, c *clientv3.Client, prefix string, n, size int) {
 	t.Helper()
-	const batch = 100 // etcd allows 128 operations in a transaction
-	ctx, cancel := context.WithTimeout(t.Context(), wait)
-	defer cancel()
 	value := make([]byte, size)
 	for i := range value {
 		value[i] = 'a' + byte(i%26)
 	}
-	for i := 0; i < n; i += batch {
-		var ops []clientv3.Op
-		for j := i; j < min(i+batch, n); j++ {
-			ops = append(ops, clientv3.OpPut(fmt.Sprintf("%s%06d", prefix, j), string(value)))
-		}
-		if _, err := c.Txn(ctx).Then(ops...).Commit(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	PutEach(t, c, n, string(value), func(i int) string { return fmt.Sprintf("%s%06d", prefix, i) })
 }
 
 // User is an account for EnableAuth, with rights on the keys under Prefix
