@@ -228,24 +228,26 @@ func (j *nativeJSONRange) broken(text string) string {
 	if j.indented {
 		return text
 	}
-	return strings.NewReplacer("\n", "", "  ", "", ": ", ":").Replace(text)
+	return strings.Join(strings.Fields(text), "")
 }
 
 func (j *nativeJSONRange) begin(head *pb.RangeResponse) {
-	ids, _ := withHexIDs(head.GetHeader())
-	header, _ := json.Marshal(ids)
+	header, _ := withHexIDs(head.GetHeader())
 	_, _ = io.WriteString(j.w, j.broken("{\n  \"header\": "))
 	_, _ = j.w.Write(header)
 	_, _ = io.WriteString(j.w, j.broken(",\n  \"kvs\": ["))
 }
 
 func (j *nativeJSONRange) pair(kv *mvccpb.KeyValue) {
-	start := j.broken(",\n    ")
-	if j.pairs == 0 {
-		start = j.broken("\n    ")
+	j.buf = j.buf[:0]
+	if j.pairs > 0 {
+		j.buf = append(j.buf, ',')
+	}
+	if j.indented {
+		j.buf = append(j.buf, "\n    "...)
 	}
 	j.pairs++
-	j.buf = appendKV(append(j.buf[:0], start...), kv, true, j.text)
+	j.buf = appendKV(j.buf, kv, true, j.text)
 	_, _ = j.w.Write(j.buf)
 }
 

@@ -4,110 +4,59 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"strconv"
 
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// object is a JSON object that keeps the order of its fields.
-type object []field
-
-type field struct {
-	name  string
-	value any
-}
-
-// MarshalJSON implements json.Marshaler.
-func (o object) MarshalJSON() ([]byte, error) {
-	b := bytes.NewBufferString("{")
-	for i, f := range o {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		name, err := json.Marshal(f.name)
-		if err != nil {
-			return nil, err
-		}
-		value, err := json.Marshal(f.value)
-		if err != nil {
-			return nil, err
-		}
-		b.Write(name)
-		b.WriteByte(':')
-		b.Write(value)
-	}
-	b.WriteByte('}')
-	return b.Bytes(), nil
-}
-
-// withHexIDs returns v as encoding/json would show it, with every 64-bit id a
-// second time in hexadecimal: JavaScript and jq round the number.
-func withHexIDs(v any) (any, error) {
-	b, err := json.Marshal(v)
+// withHexIDs encodes v as encoding/json does, with every 64-bit id a second time in
+// hexadecimal: JavaScript and jq round the number.
+func withHexIDs(v any) (output.EncodedJSON, error) {
+	text, err := json.Marshal(v)
 	if err != nil {
 		return nil, fmt.Errorf("print json: %w", err)
 	}
-	dec := json.NewDecoder(bytes.NewReader(b))
-	dec.UseNumber()
-	return decodeOrdered(dec)
+	out, copied := make([]byte, 0, len(text)+len(text)/8), 0
+	for at := 0; ; {
+		begin, end := nextString(text, at)
+		if begin < 0 {
+			return append(out, text[copied:]...), nil
+		}
+		at = end + 1
+		name := text[begin:end]
+		if !isID(name) || !bytes.HasPrefix(text[at:], []byte(":")) {
+			continue
+		}
+		value := text[at+1:]
+		number := value[:len(value)-len(bytes.TrimLeft(value, "+-.0123456789Ee"))]
+		if len(number) == 0 {
+			continue
+		}
+		at += 1 + len(number)
+		out = append(append(append(out, text[copied:at]...), `,"`...), name...)
+		out = append(append(append(out, `_hex":"`...), hexNumber(string(number))...), '"')
+		copied = at
+	}
 }
 
-// decodeOrdered reads one value.
-func decodeOrdered(dec *json.Decoder) (any, error) {
-	token, err := dec.Token()
-	if err != nil {
-		return nil, err
+// nextString returns where the content of the next string in valid JSON begins and ends, or -1. The position at is outside all strings.
+func nextString(text []byte, at int) (begin, end int) {
+	quote := bytes.IndexByte(text[at:], '"')
+	if quote < 0 {
+		return -1, -1
 	}
-	switch token {
-	case json.Delim('{'):
-		return decodeObject(dec)
-	case json.Delim('['):
-		return decodeArray(dec)
-	}
-	return token, nil
-}
-
-func decodeObject(dec *json.Decoder) (any, error) {
-	all := object{}
-	for dec.More() {
-		name, err := dec.Token()
-		if err != nil {
-			return nil, err
-		}
-		value, err := decodeOrdered(dec)
-		if err != nil {
-			return nil, err
-		}
-		text, ok := name.(string)
-		if !ok {
-			return nil, io.ErrUnexpectedEOF
-		}
-		all = append(all, field{text, value})
-		if number, ok := value.(json.Number); ok && isID(text) {
-			all = append(all, field{text + "_hex", hexNumber(number)})
+	begin = at + quote + 1
+	for end = begin; ; end++ {
+		end += bytes.IndexByte(text[end:], '"')
+		if backslashes := end - len(bytes.TrimRight(text[:end], `\`)); backslashes%2 == 0 {
+			return begin, end
 		}
 	}
-	_, err := dec.Token() // the closing brace
-	return all, err
-}
-
-func decodeArray(dec *json.Decoder) (any, error) {
-	all := []any{}
-	for dec.More() {
-		value, err := decodeOrdered(dec)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, value)
-	}
-	_, err := dec.Token() // the closing bracket
-	return all, err
 }
 
 // isID reports whether a field of etcd's responses holds a 64-bit id.
-func isID(field string) bool {
-	switch field {
+func isID(field []byte) bool {
+	switch string(field) {
 	case "cluster_id", "member_id", "memberID", "ID", "id", "leader", "lease":
 		return true
 	}
@@ -115,10 +64,10 @@ func isID(field string) bool {
 }
 
 // hexNumber writes an id in hexadecimal. Lease ids are signed.
-func hexNumber(n json.Number) string {
-	if u, err := strconv.ParseUint(n.String(), 10, 64); err == nil {
+func hexNumber(n string) string {
+	if u, err := strconv.ParseUint(n, 10, 64); err == nil {
 		return output.ID(u)
 	}
-	i, _ := n.Int64()
+	i, _ := strconv.ParseInt(n, 10, 64)
 	return output.ID(uint64(i))
 }

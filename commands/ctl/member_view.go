@@ -36,15 +36,21 @@ func newHexMember(m *pb.Member) hexMember {
 
 // MarshalJSON implements json.Marshaler.
 func (h hexMembers) MarshalJSON() ([]byte, error) {
-	out := object{{"header", hexHeader{
-		fmt.Sprintf("%x", h.header.GetClusterId()), fmt.Sprintf("%x", h.header.GetMemberId()), h.header.GetRevision(), h.header.GetRaftTerm(),
-	}}}
+	out := struct {
+		Header  hexHeader   `json:"header"`
+		Member  *hexMember  `json:"member,omitempty"`
+		Members []hexMember `json:"members"`
+	}{
+		Header: hexHeader{
+			fmt.Sprintf("%x", h.header.GetClusterId()), fmt.Sprintf("%x", h.header.GetMemberId()), h.header.GetRevision(), h.header.GetRaftTerm(),
+		},
+		Members: make([]hexMember, len(h.members)),
+	}
 	if h.member != nil {
-		out = append(out, field{"member", newHexMember(h.member)})
+		out.Member = new(newHexMember(h.member))
 	}
-	members := make([]hexMember, len(h.members))
 	for i, m := range h.members {
-		members[i] = newHexMember(m)
+		out.Members[i] = newHexMember(m)
 	}
-	return json.Marshal(append(out, field{"members", members}))
+	return json.Marshal(out)
 }

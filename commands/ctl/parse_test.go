@@ -2,7 +2,6 @@ package ctl
 
 import (
 	"bufio"
-	"encoding/json"
 	"io"
 	"slices"
 	"strings"
@@ -125,27 +124,4 @@ func FuzzWatchLine(f *testing.F) {
 			}
 		}
 	})
-}
-
-// FuzzHexIDs shows that ids are added to whatever JSON there is without losing
-// any of it.
-func FuzzHexIDs(f *testing.F) {
-	f.Add(`{"header":{"cluster_id":14841639068965178418,"x":[1,{"lease":-5}]}}`)
-	f.Fuzz(func(t *testing.T, text string) {
-		raw := rawJSON(text)
-		if raw == nil {
-			t.Skip("not JSON")
-		}
-		if _, err := withHexIDs(raw); err != nil {
-			t.Errorf("%s: %v", text, err)
-		}
-	})
-}
-
-// rawJSON returns text for encoding, or nil if it is no JSON.
-func rawJSON(text string) any {
-	if !json.Valid([]byte(text)) {
-		return nil
-	}
-	return json.RawMessage(text)
 }

@@ -49,7 +49,7 @@ func (t *tree) printTo(w io.Writer, r result) error {
 		return t.printUpstream(w, r)
 	}
 	native := t.native(r)
-	if native.JSON == nil && (t.Format == output.JSON || t.Format == output.YAML) {
+	if native.JSON == nil && r.json != nil && (t.Format == output.JSON || t.Format == output.YAML) {
 		withIDs, err := withHexIDs(r.json)
 		if err != nil {
 			return err

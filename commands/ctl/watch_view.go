@@ -80,7 +80,8 @@ func (v *watchView) printNative(resp clientv3.WatchResponse) error {
 		if err != nil {
 			return err
 		}
-		return compactJSON(v.t.Selecting(v.t.Out), line)
+		_, err = v.t.Selecting(v.t.Out).Write(append(line, '\n'))
+		return err
 	case output.YAML:
 		if _, err := io.WriteString(v.t.Out, "---\n"); err != nil {
 			return err

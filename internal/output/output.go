@@ -153,9 +153,22 @@ func (r Result) after(w io.Writer) {
 	}
 }
 
+// EncodedJSON is a value that is already valid JSON, in one line and without spaces. Unlike a
+// json.RawMessage, it is printed without being parsed again.
+type EncodedJSON []byte
+
+// MarshalJSON implements json.Marshaler.
+func (e EncodedJSON) MarshalJSON() ([]byte, error) { return e, nil }
+
 // printJSON writes one line, so that grep, wc and read work on it, and indents
 // it for a person at a terminal.
 func printJSON(w io.Writer, v any) error {
+	if line, ok := v.(EncodedJSON); ok && !IsScreen(w) {
+		if _, err := JSON.Document(w).Write(append(line, '\n')); err != nil {
+			return fmt.Errorf("print json: %w", err)
+		}
+		return nil
+	}
 	enc := json.NewEncoder(JSON.Document(w))
 	enc.SetEscapeHTML(false)
 	if IsScreen(w) {
