@@ -74,6 +74,12 @@ func (f Fields) sorted() Fields {
 	return slices.CompactFunc(f, func(a, b Field) bool { return a.Name == b.Name })
 }
 
+// Len implements output.Mapping.
+func (f Fields) Len() int { return len(f) }
+
+// Field implements output.Mapping.
+func (f Fields) Field(i int) (name string, value any) { return f[i].Name, f[i].Value }
+
 // MarshalJSON returns a JSON object with the fields in their order.
 func (f Fields) MarshalJSON() ([]byte, error) { return appendJSON(nil, f) }
 

@@ -33,11 +33,11 @@ func newObjectList(a *app.App, single bool) *objectList {
 	l := &objectList{w: bufio.NewWriter(a.Stream()), decoder: objects.NewDecoder()}
 	switch {
 	case a.Format == output.YAML && single:
-		l.format = listFormat{object: func(o *objects.Object) ([]byte, error) { return output.MarshalYAML(o) }}
+		l.format = listFormat{object: func(o *objects.Object) ([]byte, error) { return output.MarshalYAML(o.Fields) }}
 	case a.Format == output.YAML:
 		head := "apiVersion: v1\nkind: List\nitems:"
 		l.format = listFormat{
-			object: func(o *objects.Object) ([]byte, error) { return output.MarshalYAML([]any{o}) },
+			object: func(o *objects.Object) ([]byte, error) { return output.MarshalYAML([]any{o.Fields}) },
 			head:   head + "\n", empty: head + " []\n",
 		}
 	case single:
@@ -87,7 +87,7 @@ func (l *objectList) Add(i *objects.Item) error {
 	l.shown.Apply(o)
 	l.watch.wrap(o)
 	text, err := l.format.object(o)
-	if err != nil { // YAML cannot have every object
+	if err != nil { // such as a number that JSON cannot have
 		l.skip(fmt.Errorf("print %s/%s: %w", i.GroupResource(), i.ShownName(), err))
 		return nil
 	}

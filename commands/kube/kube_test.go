@@ -45,7 +45,7 @@ func TestKubeDecode(t *testing.T) {
 		"no object":    {"MARKER", nil, 4, "", "not a Kubernetes object"},
 		"other JSON":   {`{"header":{"revision":3}}`, nil, 4, "", "not a Kubernetes object"},
 		"odd text":     {`{"kind":"W","apiVersion":"a.b/v1","a":"\u00ad\u007f"}`, nil, 0, "a: \"\u00ad\\x7F\"\n", ""},
-		"no YAML":      {`{"kind":"W","apiVersion":"a.b/v1","` + strings.Repeat("k", 1100) + `":1}`, nil, 1, "", "print yaml: "},
+		"a long name":  {`{"kind":"W","apiVersion":"a.b/v1","` + strings.Repeat("k", 1100) + `":1}`, nil, 0, "? " + strings.Repeat("k", 1100) + "\n: 1\n", ""},
 		"wrong format": {secret, []string{"-o", "table"}, 2, "", "table"},
 	} {
 		t.Run(name, func(t *testing.T) {

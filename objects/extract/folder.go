@@ -2,7 +2,6 @@ package extract
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -78,7 +77,7 @@ func (f *folder) close(failed bool) (err error) {
 
 // write writes an object to a file of its own.
 func (f *folder) write(k kube.Key, o *objects.Object, custom bool) (err error) {
-	text, err := fileText(o)
+	text, err := output.MarshalYAML(o.Fields)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", nameOf(k), err)
 	}
@@ -103,19 +102,6 @@ func (f *folder) write(k kube.Key, o *objects.Object, custom bool) (err error) {
 	}
 	_, err = file.Write(text)
 	return errors.Join(err, file.Close())
-}
-
-// fileText returns an object as YAML. It stays JSON, which kubectl reads from such a file
-// too, if YAML cannot have it, because names have a limited length there.
-func fileText(o *objects.Object) ([]byte, error) {
-	text, err := o.MarshalJSON()
-	if err != nil {
-		return nil, err
-	}
-	if converted, err := output.MarshalYAML(json.RawMessage(text)); err == nil {
-		return converted, nil
-	}
-	return append(text, '\n'), nil
 }
 
 // steps returns the commands that apply the files. Server-side apply has no limit for the
