@@ -13,7 +13,22 @@ import (
 // Printable returns text from outside as one line that is safe to print on a terminal:
 // control characters, line breaks, characters that reorder text and
 // bytes that are not UTF-8 are replaced by escapes such as \x1b and \u202e.
-func Printable(text string) string { return string(appendPrintable(nil, text, "")) }
+func Printable(text string) string {
+	if plainLength(text) == len(text) {
+		return text
+	}
+	return string(appendPrintable(make([]byte, 0, len(text)), text, ""))
+}
+
+// plainLength returns how many bytes at the beginning of text are printable ASCII. Each of them is one column wide.
+func plainLength(text string) int {
+	for i := range len(text) {
+		if text[i] < ' ' || text[i] > '~' {
+			return i
+		}
+	}
+	return len(text)
+}
 
 // PrintableLines is Printable for text of several lines: line feeds and tabs stay.
 func PrintableLines(text string) string { return string(appendPrintable(nil, text, "\n\t")) }
@@ -23,6 +38,10 @@ func PrintableLines(text string) string { return string(appendPrintable(nil, tex
 // valid.
 func appendPrintable(b []byte, text, keep string) []byte {
 	for i := 0; i < len(text); {
+		if n := plainLength(text[i:]); n > 0 {
+			b, i = append(b, text[i:i+n]...), i+n
+			continue
+		}
 		r, size := utf8.DecodeRuneInString(text[i:])
 		switch {
 		case r == utf8.RuneError && size == 1:

@@ -247,6 +247,9 @@ func Abridge(text string, width int) string {
 	if displaywidth.String(text) <= width {
 		return text
 	}
+	if plainLength(text) == len(text) { // the usual case needs no measuring
+		return text[:width/2] + "…" + text[len(text)-(width-1)/2:]
+	}
 	head, tail := displaywidth.TruncateString(text, width/2, "")+"…", []rune(text)
 	tail = tail[max(0, len(tail)-width):]
 	for len(tail) > 0 && displaywidth.String(head+string(tail)) > width {

@@ -107,3 +107,15 @@ func TestRowsShowStatesInColour(t *testing.T) {
 		t.Errorf("got %q", out.String())
 	}
 }
+
+// Texts with and without other characters than ASCII are shortened at the same places.
+func TestAbridgeKeepsBothEnds(t *testing.T) {
+	t.Parallel()
+	const text = "0123456789-abcdefghij"
+	for width := range len(text) {
+		got, want := output.Abridge(text, width), output.Abridge(strings.Replace(text, "-", "é", 1), width)
+		if got != want {
+			t.Errorf("%d columns: got %q, want %q", width, got, want)
+		}
+	}
+}

@@ -1,12 +1,14 @@
 package output
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/clipperhouse/displaywidth"
 	"github.com/olekukonko/tablewriter"
+	"github.com/olekukonko/tablewriter/pkg/twwidth"
 	"github.com/olekukonko/tablewriter/tw"
 )
 
@@ -24,6 +26,9 @@ func tableRoom(w io.Writer) int {
 	return 0
 }
 
+// Most cells of a large table differ, so tablewriter's cache of their widths costs a quarter of its time.
+func init() { twwidth.SetCacheCapacity(0) } //nolint:gochecknoinits // it cannot be changed while a table is drawn
+
 // Box draws a table as upstream's etcdctl does: box characters, right-aligned,
 // upper-case headers, nothing wrapped.
 func Box(w io.Writer, header []string, rows [][]string) error {
@@ -32,7 +37,7 @@ func Box(w io.Writer, header []string, rows [][]string) error {
 		header = upper(header)
 		cfg = cfg.WithHeaderAutoFormat(tw.Off)
 	}
-	var drawn strings.Builder
+	var drawn bytes.Buffer
 	table := tablewriter.NewTable(&drawn, tablewriter.WithConfig(cfg.Build()))
 	table.Header(header)
 	if err := table.Bulk(rows); err != nil {
@@ -40,6 +45,10 @@ func Box(w io.Writer, header []string, rows [][]string) error {
 	}
 	if err := table.Render(); err != nil {
 		return fmt.Errorf("print table: %w", err)
+	}
+	if !screenOf(w).colors {
+		_, _ = w.Write(drawn.Bytes()) // views ignore the errors of their writer
+		return nil
 	}
 	var c canvas
 	c.box(drawn.String(), header)
