@@ -154,10 +154,10 @@ func aboutDestination(err error) error {
 // guardMirror asks for confirmation before keys are overwritten in the whole keyspace
 // or among Kubernetes objects. An empty destination needs no confirmation.
 func (t *tree) guardMirror(ctx context.Context, to *clientv3.Client, prefix string) error {
-	ctx, cancel := t.Timeout(ctx)
+	bounded, cancel := t.Timeout(ctx)
 	defer cancel()
 	key, opts := keyRange([]string{prefix}, true, false)
-	resp, err := to.Get(ctx, key, append(opts, clientv3.WithCountOnly())...)
+	resp, err := to.Get(bounded, key, append(opts, clientv3.WithCountOnly())...)
 	if err != nil {
 		return fmt.Errorf("destination: %w", err)
 	}
@@ -168,7 +168,7 @@ func (t *tree) guardMirror(ctx context.Context, to *clientv3.Client, prefix stri
 	case wholeKeyspace(op):
 		what = "the whole keyspace"
 	default:
-		what, err = kubeWords(kubePrefixIn(ctx, to, nil, op.KeyBytes(), op.RangeBytes()))
+		what, err = kubeWords(kubePrefixIn(ctx, to, t.Global.CommandTimeout, nil, op.KeyBytes(), op.RangeBytes()))
 		if err != nil {
 			return fmt.Errorf("destination: %w", err)
 		}

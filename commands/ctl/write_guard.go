@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -56,14 +57,14 @@ func (t *tree) confirmChange(question string) error {
 
 // touches returns the question to ask before a dangerous op, or "".
 func (t *tree) touches(ctx context.Context, client *clientv3.Client, op clientv3.Op) (string, error) {
-	ctx, cancel := t.Timeout(ctx)
+	bounded, cancel := t.Timeout(ctx)
 	defer cancel()
-	if changesBootstrap(ctx, client, op) {
+	if changesBootstrap(bounded, client, op) {
 		return "change " + distro.BootstrapPrefix + ", where k3s and RKE2 keep the certificates and encryption keys of the cluster?", nil
 	}
 	switch {
 	case op.IsPut():
-		prefix, err := kubePrefixAbove(ctx, client, t.Global.Found.KeyPrefixes, op.KeyBytes())
+		prefix, err := kubePrefixAbove(bounded, client, t.Global.Found.KeyPrefixes, op.KeyBytes())
 		if prefix == "" || err != nil {
 			return "", unlessDenied(err)
 		}
@@ -71,7 +72,7 @@ func (t *tree) touches(ctx context.Context, client *clientv3.Client, op clientv3
 	case !op.IsDelete():
 		return "", nil
 	}
-	return deletes(ctx, client, t.Global.Found.KeyPrefixes, op)
+	return deletes(ctx, client, t.Global.CommandTimeout, t.Global.Found.KeyPrefixes, op)
 }
 
 // changesBootstrap reports whether op changes only keys near distro.BootstrapPrefix, in a cluster of
@@ -96,15 +97,17 @@ func changesBootstrap(ctx context.Context, client *clientv3.Client, op clientv3.
 
 // deletes returns the question to ask before a dangerous deletion, or "". known are
 // Kubernetes' prefixes that are known already.
-func deletes(ctx context.Context, client *clientv3.Client, known []string, op clientv3.Op) (string, error) {
+func deletes(ctx context.Context, client *clientv3.Client, timeout time.Duration, known []string, op clientv3.Op) (string, error) {
 	what := "the whole keyspace"
 	if !wholeKeyspace(op) {
 		var err error
-		what, err = kubeWords(kubePrefixIn(ctx, client, known, op.KeyBytes(), op.RangeBytes()))
+		what, err = kubeWords(kubePrefixIn(ctx, client, timeout, known, op.KeyBytes(), op.RangeBytes()))
 		if err != nil {
 			return "", err
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	count, cluster, err := countKeys(ctx, client, op)
 	if err != nil {
 		return "", err
@@ -270,9 +273,30 @@ func ancestors(key string) []string {
 	return dirs
 }
 
-// kubePrefixIn returns a prefix of Kubernetes objects that overlaps the range, if
-// any.
-func kubePrefixIn(ctx context.Context, client *clientv3.Client, known []string, from, end []byte) (string, error) {
+// kubePrefixIn returns a prefix of Kubernetes objects that overlaps the range, if any. If the
+// range has too many directories for a sample of each, it reads the names of the remaining keys,
+// because a search that gives up would allow the deletion. That may take longer than timeout.
+func kubePrefixIn(ctx context.Context, client *clientv3.Client, timeout time.Duration, known []string, from, end []byte) (string, error) {
+	bounded, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if prefix, err := likelyPrefixIn(bounded, client, known, from, end); prefix != "" || err != nil || len(end) == 0 {
+		return prefix, err
+	}
+	s := &rangeSearch{client: client, next: string(from), end: string(end), looked: map[string]bool{}}
+	if prefix, err := s.sample(bounded); prefix != "" || err != nil {
+		return prefix, err
+	}
+	if s.probes == maxProbes && s.hasRest() && len(s.finder.Prefixes()) == 0 {
+		keys := &keyspace.Cluster{Client: client, Timeout: timeout}
+		if err := s.finder.AddRange(ctx, keys.ReadRange, s.next, s.end); err != nil {
+			return "", fmt.Errorf("look for Kubernetes objects: %w", err)
+		}
+	}
+	return strings.Join(s.finder.Prefixes(), ", "), nil
+}
+
+// likelyPrefixIn is kubePrefixIn for the prefixes around the range, and the known and usual ones.
+func likelyPrefixIn(ctx context.Context, client *clientv3.Client, known []string, from, end []byte) (string, error) {
 	if prefix, err := kubePrefixAbove(ctx, client, known, from); prefix != "" || err != nil || len(end) == 0 {
 		return prefix, err
 	}
@@ -287,53 +311,44 @@ func kubePrefixIn(ctx context.Context, client *clientv3.Client, known []string, 
 			return usual, err
 		}
 	}
-	s := &rangeSearch{client: client, end: string(end), looked: map[string]bool{}}
-	return s.run(ctx, string(from))
+	return "", nil
 }
 
 // rangeSearch looks for Kubernetes in a range of keys.
 type rangeSearch struct {
-	client *clientv3.Client
-	end    string
-	finder kube.Finder
-	looked map[string]bool // directories that were checked by their names
+	client    *clientv3.Client
+	next, end string // of what is left of the range
+	probes    int
+	finder    kube.Finder
+	looked    map[string]bool // directories that were checked by their names
 }
 
-// run judges one key of each directory. If there are too many directories, it reads the names of
-// the remaining keys, because a search that gives up would allow the deletion.
-func (s *rangeSearch) run(ctx context.Context, next string) (prefix string, err error) {
-	for probes := 0; s.end == "\x00" || next < s.end; {
-		if probes >= maxProbes && len(s.finder.Prefixes()) > 0 {
-			break
-		}
-		if probes >= maxProbes {
-			keys := &keyspace.Cluster{Client: s.client}
-			if err := s.finder.AddRange(ctx, keys.ReadRange, next, s.end); err != nil {
-				return "", fmt.Errorf("look for Kubernetes objects: %w", err)
-			}
-			break
-		}
+func (s *rangeSearch) hasRest() bool { return s.end == "\x00" || s.next < s.end }
+
+// sample judges the first key of up to maxProbes directories. It returns a prefix that their names show.
+func (s *rangeSearch) sample(ctx context.Context) (prefix string, err error) {
+	for s.probes < maxProbes && s.hasRest() {
 		// etcd counts the rest of the range for each request, so a page serves several directories.
-		page, err := s.client.Get(ctx, next, clientv3.WithRange(s.end), clientv3.WithLimit(namesPerPage), clientv3.WithKeysOnly())
+		page, err := s.client.Get(ctx, s.next, clientv3.WithRange(s.end), clientv3.WithLimit(namesPerPage), clientv3.WithKeysOnly())
 		if err != nil {
 			return "", fmt.Errorf("look for Kubernetes objects: %w", err)
 		}
-		before := probes
+		before := s.probes
 		for _, kv := range page.Kvs {
-			if string(kv.Key) < next || probes >= maxProbes {
+			if string(kv.Key) < s.next || s.probes == maxProbes {
 				continue
 			}
 			if prefix, err := s.judge(ctx, kv.Key); prefix != "" || err != nil {
 				return prefix, err
 			}
-			next = string(firstKeyAfterFolder(string(kv.Key)))
-			probes++
+			s.next = string(firstKeyAfterFolder(string(kv.Key)))
+			s.probes++
 		}
-		if probes == before || (!page.More && probes < maxProbes) {
+		if !page.More || s.probes == before {
 			break
 		}
 	}
-	return strings.Join(s.finder.Prefixes(), ", "), nil
+	return "", nil
 }
 
 // judge adds a key to the finder, and returns a prefix if the names around the key are enough to tell.

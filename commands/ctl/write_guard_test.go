@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -50,7 +51,7 @@ func TestDeletionsThatTouchKubernetes(t *testing.T) {
 		"everything by another name":                 {op: prefix("/"), want: "the whole keyspace, because the cluster has no other keys?"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := deletes(t.Context(), client, tc.known, tc.op)
+			got, err := deletes(t.Context(), client, time.Minute, tc.known, tc.op)
 			if err != nil || (got == "") != (tc.want == "") || !matches(got, tc.want) {
 				t.Errorf("got %q, %v; want %q", got, err, tc.want)
 			}
@@ -65,7 +66,7 @@ func TestADeletionFindsKubernetesBehindManyDirectories(t *testing.T) {
 	etcdtest.PutEach(t, client, users, "x", func(i int) string { return fmt.Sprintf("/app/users/%d/profile", i) })
 	etcdtest.PutEach(t, client, 1, "k8s\x00", func(int) string { return "/app/users/x/pods/a/b" })
 	cost.Take()
-	prefix, err := kubePrefixIn(t.Context(), client, nil, []byte("/app/"), []byte("/app0"))
+	prefix, err := kubePrefixIn(t.Context(), client, time.Minute, nil, []byte("/app/"), []byte("/app0"))
 	if requests, counted := cost.Take(); prefix != "/app/users/x" || err != nil || requests > 10 || counted > 5*users {
 		t.Errorf("got %q, %v after %d requests, for which etcd counted %d keys", prefix, err, requests, counted)
 	}

@@ -60,3 +60,16 @@ func TestLiveKeysAreMeasuredWithoutSecretsAndWithoutTheWholeFlood(t *testing.T) 
 		}
 	}
 }
+
+// etcd counts the rest of a range for each page, and a cluster at its quota has no time for that.
+func TestLiveKeysAreMeasuredInLinearTime(t *testing.T) {
+	t.Parallel()
+	client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	const keys = 12_000
+	etcdtest.Fill(t, client, "/flat/", keys, 1)
+	use := quotaUse{status: health.Status{InUseBytes: 1 << 30}}
+	err := use.readLiveKeys(t.Context(), client)
+	if _, counted := cost.Take(); err != nil || use.liveBytes != int64(keys*(len("/flat/000000a")+keyOverhead)) || counted > 20*keys {
+		t.Errorf("got %d bytes, %v; etcd counted %d keys", use.liveBytes, err, counted)
+	}
+}
