@@ -172,8 +172,9 @@ func (c Codec) NewWriter(w io.Writer) (io.WriteCloser, error) {
 		// WithLowerEncoderMem would move the whole window after each block, which takes a quarter of the time.
 		// A second goroutine for the blocks would cost a fifth more CPU time.
 		// By itself, level 1 stores a block without repetitions as it is, although base64 can shrink by a quarter.
-		compressed, err := zstd.NewWriter(e.Writer, zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level)),
-			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderConcurrency(1), zstd.WithAllLitEntropyCompression(true))
+		// The window comes before the level, which would otherwise halve the blocks of level 1, and cost a tenth more time.
+		compressed, err := zstd.NewWriter(e.Writer, zstd.WithWindowSize(zstdWindow), zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level)),
+			zstd.WithEncoderConcurrency(1), zstd.WithAllLitEntropyCompression(true))
 		if err != nil {
 			return nil, fmt.Errorf("compress: %w", err)
 		}
