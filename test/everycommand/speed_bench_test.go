@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -26,6 +27,7 @@ type speedRun struct {
 	scale  float64
 	rounds int
 	limit  time.Duration
+	copies map[string]string        // of each binary
 	starts map[string]time.Duration // the CPU time of the start of each binary
 	legend []string
 }
@@ -40,13 +42,18 @@ type build struct {
 // docs/dev/performance.md has its method and its variables.
 func BenchmarkCommands(b *testing.B) {
 	s := &speedRun{
-		builds: []*build{{name: "now", path: builtProgram(b)}}, starts: map[string]time.Duration{},
+		builds: []*build{{name: "now", path: builtProgram(b)}}, copies: map[string]string{}, starts: map[string]time.Duration{},
 		scale: setting(b, "BENCH_SCALE", "1"), rounds: max(int(setting(b, "BENCH_ROUNDS", "1")), 1),
 		limit: time.Duration(setting(b, "BENCH_SECONDS", "20") * float64(time.Second)),
 	}
 	if before := os.Getenv("BENCH_BEFORE"); before != "" {
 		s.builds = append(s.builds, &build{name: "before", path: before})
 	}
+	for _, build := range s.builds {
+		s.install(b, build.path)
+	}
+	s.install(b, reference.Path(b, reference.Etcdctl))
+	s.install(b, reference.Path(b, reference.Etcdutl))
 	rows := speedRows()
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		b.Run(string(name), func(b *testing.B) { s.runShape(b, name, selected(b, rows[name])) })
@@ -57,6 +64,14 @@ func BenchmarkCommands(b *testing.B) {
 			b.Errorf("%s: %s: %v", r.shape, r.title(), r.err)
 		}
 	}
+}
+
+// install copies a binary. The way in which a file was written decides the size of its pages in the cache, and so the
+// memory and the time of a start.
+func (s *speedRun) install(b *testing.B, binary string) {
+	b.Helper()
+	s.copies[binary] = filepath.Join(b.TempDir(), filepath.Base(binary))
+	must(b, exec.CommandContext(b.Context(), "cp", binary, s.copies[binary]).Run())
 }
 
 func setting(b *testing.B, variable, usual string) float64 {
@@ -116,8 +131,8 @@ func (s *speedRun) runRow(b *testing.B, name shape, r row, inputs []*input) {
 	var results []*result
 	for _, build := range s.builds {
 		link := filepath.Join(b.TempDir(), cmp.Or(r.program, "etcdkit"))
-		must(b, os.Symlink(build.path, link))
-		one := &result{row: r, shape: name, start: s.startOf(inputs[0], build.path)}
+		must(b, os.Symlink(s.copies[build.path], link))
+		one := &result{row: r, shape: name, start: s.startOf(inputs[0], s.copies[build.path])}
 		programs, results, build.results = append(programs, link), append(results, one), append(build.results, one)
 	}
 	rounds := s.rounds
@@ -127,7 +142,7 @@ func (s *speedRun) runRow(b *testing.B, name shape, r row, inputs []*input) {
 	for i, in := range inputs {
 		comparesUpstream := i == len(inputs)-1 && r.upstream != ""
 		if comparesUpstream {
-			programs = append(programs, reference.Path(b, r.upstream))
+			programs = append(programs, s.copies[reference.Path(b, r.upstream)])
 		}
 		costs, errs := s.inTurns(in, programs, r, rounds)
 		for j, one := range results {

@@ -69,8 +69,10 @@ func sampleObjects(b *testing.B) (all []sample.Object) {
 	return all
 }
 
+func isPod(o sample.Object) bool { return strings.HasPrefix(o.Key, sample.Prefix+"/pods/") }
+
 func podsOf(all []sample.Object) []sample.Object {
-	return slices.DeleteFunc(slices.Clone(all), func(o sample.Object) bool { return !strings.HasPrefix(o.Key, sample.Prefix+"/pods/") })
+	return slices.DeleteFunc(slices.Clone(all), func(o sample.Object) bool { return !isPod(o) })
 }
 
 // besideKubernetes returns the options for the sample cluster and n more keys.
@@ -120,14 +122,22 @@ func (in *input) fillKeys(program reference.Program, n int) {
 
 func (in *input) fillKubernetes(n int) {
 	all := sampleObjects(in.b)
-	pods := podsOf(all)
+	pods, others := podsOf(all), slices.DeleteFunc(all, isPod)
 	in.serve(reference.Etcd37, in.besideKubernetes(n, func(i int) (string, []byte) {
-		o := all[(i-i/3)%len(all)]
 		if i%3 == 0 {
-			o = pods[i/3%len(pods)]
+			return renamed(pods[i/3%len(pods)], i)
 		}
+		o := others[(i-i/3)%len(others)]
 		return fmt.Sprintf("%s-%d", o.Key, i), o.Value
 	}))
+}
+
+// renamed returns a pod with a number in its name. The name keeps its length, so the encoding stays valid.
+func renamed(pod sample.Object, number int) (key string, value []byte) {
+	directory, name := path.Split(pod.Key)
+	ending := fmt.Sprintf("%05s", strconv.FormatInt(int64(number), 36))
+	other := name[:len(name)-len(ending)] + ending
+	return directory + other, bytes.ReplaceAll(pod.Value, []byte(name), []byte(other))
 }
 
 func (in *input) fillDirectories(n int) {
