@@ -134,7 +134,7 @@ func FindPrefixes(ctx context.Context, a *app.App, keys *Keyspace) ([]string, er
 	case err != nil:
 		return nil, AdviseScan(err)
 	case len(found) == 0 && unjudged != "": // not ErrNotKubernetes, which callers take for an answer
-		return nil, cli.CannotTell(hint.With(fmt.Errorf("cannot find the prefix of Kubernetes: %s", output.Printable(unjudged)), "set it with --etcd-prefix"))
+		return nil, cli.CannotTell(hint.With(fmt.Errorf("cannot find the Kubernetes prefix: %s", output.Printable(unjudged)), "set it with --etcd-prefix"))
 	case len(found) == 0:
 		return nil, NoObjects()
 	case unjudged != "":

@@ -52,7 +52,7 @@ func MeasureLive(ctx context.Context, keys *keyspace.Cluster, opts Options) (*Us
 }
 
 // errOtherPrefix ends a read at the first object below a prefix that was not assumed.
-var errOtherPrefix = errors.New("the prefix of Kubernetes is unusual")
+var errOtherPrefix = errors.New("the Kubernetes prefix is unusual")
 
 // withSearchedPrefixes returns a new counter that also assumes the prefixes that l and a search have found.
 func (l *liveCounter) withSearchedPrefixes(ctx context.Context) (*liveCounter, error) {
