@@ -185,8 +185,12 @@ func TestACopySkipsOnlyWhatItsTargetWouldPrune(t *testing.T) {
 func TestClearTextDoesNotFollowAnEncryptedBackupThatOnlyTheTargetHas(t *testing.T) {
 	t.Parallel()
 	from, _ := hourlyBackups(t, 1, nil)
-	to := repositorytest.New()
-	to.Add(t, time.Hour, func(m *repository.Manifest) { m.Data, m.Recipients = m.Data+".age", []string{"age1"} })
+	encrypted, _ := hourlyBackups(t, 2, func(_ int, m *repository.Manifest) {
+		m.Name = repository.BaseName(m.CreatedAt, 2, "00000002")
+		m.Data, m.Recipients = m.Name+".db.age", []string{"age1"}
+	})
+	to := store.NewFolder(t.TempDir())
+	wantCopy(t, encrypted, to, retention.Policy{}, "cc")
 	results, err := snapshot.CopyBackups(t.Context(), from, to, snapshot.CopyOptions{RefuseClearText: true})
 	if !errors.Is(err, snapshot.ErrClearText) || slices.ContainsFunc(results, func(r snapshot.CopiedBackup) bool { return r.Copied }) {
 		t.Errorf("%+v, %v; want a refusal", results, err)
