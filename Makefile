@@ -124,7 +124,7 @@ SHARING = ./commands/shared/app ./commands/ctl ./commands/job ./commands/shared/
 	./snapshot/repository ./snapshot/restore ./snapshot/verify ./commands/shared/cli ./snapshot/codec ./health/examine \
 	./health/examine/lookback ./health/local ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./commands/ctl/internal/load \
 	./internal/etcd/mirror ./internal/keyspace ./internal/kube ./objects/sample ./internal/mvccdb ./node \
-	./internal/output/progress ./health/recovery ./snapshot/store ./objects
+	./internal/output/progress ./health/recovery ./snapshot/store ./objects ./completions
 
 # The check of unsafe pointers finds no races, but slows down bbolt.
 NO_CHECKPTR = -gcflags=all=-d=checkptr=0
