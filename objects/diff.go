@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"bytes"
 	"context"
 	"slices"
 
@@ -39,11 +38,7 @@ func (d *Difference) Item() *Item {
 func Diff(ctx context.Context, a, b *Reader, opts DiffOptions, fn func(*Difference) error) (compared int, err error) {
 	d := &differ{opts: opts, decoder: NewDecoder()}
 	for _, prefixes := range pairPrefixes(a.Prefixes, b.Prefixes) {
-		_, err := keyspace.Join(ctx, a.below(prefixes[0]), b.below(prefixes[1]), func(before, after *keyspace.Record) error {
-			compared++
-			if before != nil && after != nil && bytes.Equal(before.Value, after.Value) {
-				return nil
-			}
+		keys, err := keyspace.Diff(ctx, a.below(prefixes[0]), b.below(prefixes[1]), func(before, after *keyspace.Record) error {
 			found := &Difference{Before: a.item(ctx, before), After: b.item(ctx, after)}
 			item := found.Item()
 			if item == nil || !slices.Contains(prefixes[:], item.Prefix) { // an object of a control plane below this one
@@ -54,6 +49,7 @@ func Diff(ctx context.Context, a, b *Reader, opts DiffOptions, fn func(*Differen
 			}
 			return fn(found)
 		})
+		compared += keys
 		if err != nil {
 			return compared, err
 		}

@@ -1,7 +1,6 @@
 package db
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -85,10 +84,7 @@ type keyChange struct {
 func diffStream(ctx context.Context, sides [2]keyspace.Side, found *sources.Differences) listing.Result[keyChange] {
 	return listing.Result[keyChange]{
 		Each: func(fn func(keyChange) error) error {
-			_, err := keyspace.Join(ctx, sides[0], sides[1], func(before, after *keyspace.Record) error {
-				if before != nil && after != nil && bytes.Equal(before.Value, after.Value) {
-					return nil
-				}
+			_, err := keyspace.Diff(ctx, sides[0], sides[1], func(before, after *keyspace.Record) error {
 				change := keyChangeOf(before, after, sides[0].Range.Prefix)
 				found.Count(change.Change)
 				return fn(change)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -32,14 +33,12 @@ func (f *File) Each(ctx context.Context, r Range, fn func(*Record) error) (revis
 		return 0, err
 	}
 	s, err := f.search(ctx, r)
-	switch {
-	case err != nil:
+	if err := cmp.Or(err, r.checkReached(s.newest)); err != nil {
 		return 0, err
-	case r.Revision > s.newest:
-		return 0, fmt.Errorf("revision %d: %w: the newest one is %d", r.Revision, ErrFuture, s.newest)
 	}
 	revision = cmp.Or(r.Revision, s.newest)
-	slices.SortFunc(s.keys, func(a, b position) int { return cmp.Compare(a.key, b.key) })
+	slices.SortFunc(s.keys, func(a, b position) int { return strings.Compare(a.key, b.key) })
+	db := f.DB.Buffered()
 	for _, k := range s.keys {
 		if k.deleted {
 			continue
@@ -47,7 +46,7 @@ func (f *File) Each(ctx context.Context, r Range, fn func(*Record) error) (revis
 		if ctx.Err() != nil {
 			return revision, context.Cause(ctx)
 		}
-		stored, err := f.DB.RecordAt(k.offset, k.rev)
+		stored, err := db.RecordAt(k.offset, k.rev)
 		if err != nil {
 			return revision, err
 		}

@@ -5,7 +5,7 @@ package keyspace
 import (
 	"context"
 	"errors"
-	"strings"
+	"fmt"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -50,6 +50,8 @@ type Range struct {
 	// Needed limits [Scan] of a file to the parts with these revisions, in ascending order.
 	// nil selects all. Other records may be included.
 	Needed []mvccdb.RevisionRange
+
+	only func(key []byte) bool // if set, a file may omit the other keys
 }
 
 // Contains reports whether a key is in the range.
@@ -57,7 +59,20 @@ func (r Range) Contains(key []byte) bool {
 	if r.Exact {
 		return string(key) == r.Prefix
 	}
-	return strings.HasPrefix(string(key), r.Prefix)
+	return len(key) >= len(r.Prefix) && string(key[:len(r.Prefix)]) == r.Prefix // allocates nothing
+}
+
+// selects reports whether a record of a file is in the range, and not newer than its revision.
+func (r Range) selects(rec *mvccdb.Record) bool {
+	return len(rec.Key) > 0 && r.Contains(rec.Key) && (r.Revision == 0 || rec.Rev.Main <= r.Revision) && (r.only == nil || r.only(rec.Key))
+}
+
+// checkReached returns ErrFuture if the revision of the range is later than the newest one.
+func (r Range) checkReached(newest int64) error {
+	if r.Revision > newest {
+		return fmt.Errorf("revision %d: %w: the newest one is %d", r.Revision, ErrFuture, newest)
+	}
+	return nil
 }
 
 // Source is a keyspace.

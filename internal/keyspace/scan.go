@@ -22,7 +22,7 @@ func (r Range) records(b *mvccdb.Batch) iter.Seq[*Record] {
 		var rec Record
 		for i := range b.Records {
 			stored := &b.Records[i]
-			if len(stored.Key) == 0 || !r.Contains(stored.Key) || (r.Revision != 0 && stored.Rev.Main > r.Revision) {
+			if !r.selects(stored) {
 				continue
 			}
 			rec = *recordOf(stored)

@@ -25,14 +25,18 @@ type foundKeys struct {
 	newest    int64
 }
 
-func newSearch(r Range) *search { return &search{Range: r, places: mvccdb.NewKeys()} }
+func newSearch(r Range) *search {
+	s := &search{Range: r, places: mvccdb.NewKeys()}
+	s.places.GrowFast = true // the positions take much more memory
+	return s
+}
 
 // digest finds the revisions in a batch. Several goroutines may call it at the same time.
 func (s *search) digest(b *mvccdb.Batch) (found foundKeys, err error) {
 	for i := range b.Records {
 		rec := &b.Records[i]
 		found.newest = rec.Rev.Main
-		if len(rec.Key) > 0 && s.Contains(rec.Key) && (s.Revision == 0 || rec.Rev.Main <= s.Revision) {
+		if s.selects(rec) {
 			found.positions = append(found.positions, position{string(rec.Key), rec.Rev, rec.Offset, rec.Tombstone})
 			found.ids = append(found.ids, s.places.ID(rec.Key))
 		}
@@ -43,6 +47,9 @@ func (s *search) digest(b *mvccdb.Batch) (found foundKeys, err error) {
 // add adds the revisions of the next part.
 func (s *search) add(found foundKeys) error {
 	s.newest = max(s.newest, found.newest)
+	for _, id := range found.ids {
+		s.places.Prefetch(id)
+	}
 	for i, p := range found.positions {
 		place := s.places.Value(found.ids[i])
 		if *place == 0 {

@@ -3,7 +3,38 @@ package mvccdb
 import (
 	"encoding/binary"
 	"fmt"
+	"io"
 )
+
+// Buffered returns a DB for many calls of RecordAt by one goroutine. It keeps the last page, so a small record takes at most one
+// read of the file instead of two.
+func (db *DB) Buffered() *DB {
+	buffered := *db
+	buffered.r = &lastPage{file: db.r}
+	return &buffered
+}
+
+// lastPage reads a file, and keeps the page that was read last.
+type lastPage struct {
+	file   io.ReaderAt
+	offset int64
+	size   int
+	data   [usualPageSize]byte
+}
+
+func (p *lastPage) ReadAt(b []byte, offset int64) (int, error) {
+	within := int(offset % usualPageSize)
+	if begin := offset - int64(within); within+len(b) <= usualPageSize {
+		if p.size == 0 || p.offset != begin {
+			p.offset = begin
+			p.size, _ = p.file.ReadAt(p.data[:], begin) // the read below returns an error that concerns b
+		}
+		if within+len(b) <= p.size {
+			return copy(b, p.data[within:]), nil
+		}
+	}
+	return p.file.ReadAt(b, offset)
+}
 
 // RecordAt reads the record of a revision again. offset is its Element.Offset from
 // a scan. If something else is there now, RecordAt returns a *Damage: the file was

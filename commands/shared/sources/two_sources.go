@@ -70,6 +70,9 @@ type namedSource struct {
 	name string
 }
 
+// Unwrap lets [keyspace.Diff] recognize a file.
+func (s namedSource) Unwrap() keyspace.Source { return s.Source }
+
 // calleeError is an error of a callee, and not of the source.
 type calleeError struct{ error }
 
