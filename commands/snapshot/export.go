@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -19,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
@@ -48,7 +50,7 @@ func runExport(ctx context.Context, a *app.App, f *sources.RepoFlags, from *sour
 		return hint.With(err, "this backup is damaged; to choose another one, run:%s", hint.Command("etcdkit", "snapshot", "list", repo))
 	}
 	if err != nil {
-		return err
+		return damage.Explain(ctx, a, err, rescue.Source{Path: from.Path})
 	}
 	if omitted := src.Omitted(ctx); omitted != nil {
 		a.Warn("%s lacks the later changes up to revision %d; for a snapshot with the change log, run:%s", to.Text, omitted.Archived,

@@ -9,12 +9,14 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/version"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -42,7 +44,7 @@ func runImport(ctx context.Context, a *app.App, from *sources.RepoFlags, file *s
 	}
 	imported, err := snapshot.Import(ctx, src, repo, opts)
 	if err != nil {
-		return sources.StoreKind(err)
+		return sources.StoreKind(damage.Explain(ctx, a, err, rescue.Source{Path: file.Path}))
 	}
 	m := imported.Manifest
 	if imported.Derived {

@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -20,9 +19,9 @@ import (
 // errOther means that the data differs from the manifest.
 var errOther = errors.New("the data differs from its manifest")
 
-// openStored decodes body and compares it with the manifest. Reading fails when ctx is
+// openStored decodes body, which has storedBytes, and compares it with the manifest. Reading fails when ctx is
 // done.
-func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifest, opts OpenOptions) (*Opened, error) {
+func openStored(ctx context.Context, body io.ReadCloser, storedBytes int64, name string, m *Manifest, opts OpenOptions) (*Opened, error) {
 	stored := stream.NewCounted(stream.WithContext(ctx, body))
 	plain, encoded, err := m.Decoder()(stored, opts.Identities)
 	withoutIdentity := opts.mayLackIdentity() && m != nil
@@ -32,7 +31,10 @@ func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifes
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open %s: %w", name, err), body.Close())
 	}
-	bound, size := m.Bound(plain, encoded)
+	if opts.AnyTrailer { // a rescue needs no meta page
+		storedBytes = 0
+	}
+	bound, size := m.Bound(plain, encoded, storedBytes)
 	d := &decoded{src: bound, stored: stored, manifest: m, name: name, anyTrailer: opts.AnyTrailer}
 	if !encoded { // the stored bytes are the snapshot, which is hashed anyway
 		stored.Hash, d.local = nil, store.Local(body)
@@ -72,6 +74,9 @@ func (d *decoded) Read(p []byte) (int, error) {
 		if _, err = io.Copy(io.Discard, d.stored); err == nil {
 			return n, io.EOF
 		}
+	}
+	if errors.Is(err, mvccdb.ErrNotDatabase) { // see Bound
+		err = fmt.Errorf("%w: %w", stream.ErrIncomplete, err)
 	}
 	if err != nil {
 		return n, fmt.Errorf("read %s: %w", d.name, err)
@@ -117,35 +122,31 @@ var (
 	errBeyond = errors.New("the data is larger than the database in it")
 )
 
-const (
-	// headBytes contain both meta pages of a database.
-	headBytes = 1 << 20
-	// unusedBytes is the maximum size of the unused end of a database file. bbolt lets a
-	// file grow by 16 MiB at a time.
-	unusedBytes = 64 << 20
-)
+// unusedBytes is the maximum size of the unused end of a database file. bbolt lets a
+// file grow by 16 MiB at a time.
+const unusedBytes = 64 << 20
 
 // Bound returns a reader that fails if a decoded snapshot is larger than its manifest says,
 // because a small object can decompress to a huge one. Without a manifest, the size in the
-// meta page of the database counts. size is the expected size, 0 if unknown.
-func (m *Manifest) Bound(r io.Reader, encoded bool) (bound io.Reader, size int64) {
-	if m != nil {
+// meta page of the database counts, and the reader fails at once if there is no such page.
+// storedBytes is the size of the stored data; with 0, any data that is not encoded is accepted.
+// size is the expected size, 0 if unknown.
+func (m *Manifest) Bound(r io.Reader, encoded bool, storedBytes int64) (bound io.Reader, size int64) {
+	switch {
+	case m != nil:
 		return &bounded{src: r, left: m.SnapshotBytes, beyond: fmt.Errorf("%w: %w", stream.ErrIncomplete, errLarger)}, m.SnapshotBytes
-	}
-	if !encoded {
+	case encoded:
+		storedBytes = 0
+	case storedBytes == 0:
 		return r, 0
 	}
-	head := make([]byte, headBytes)
-	n, err := io.ReadFull(r, head)
-	whole := io.MultiReader(bytes.NewReader(head[:n]), r)
-	if err != nil { // r has ended, or returns the error again
+	whole, size, err := mvccdb.ReadHead(r, storedBytes)
+	switch {
+	case err != nil:
+		return &bounded{src: whole, beyond: err}, 0
+	case !encoded || size == 0:
 		return whole, 0
 	}
-	db, err := mvccdb.Open(bytes.NewReader(head), int64(n))
-	if err != nil {
-		return &bounded{src: whole, beyond: err}, 0
-	}
-	size = db.Extent()
 	return &bounded{src: whole, left: size + unusedBytes, beyond: fmt.Errorf("%w: %w: %w", stream.ErrIncomplete, codec.ErrDamaged, errBeyond)}, size
 }
 

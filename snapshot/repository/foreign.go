@@ -142,11 +142,11 @@ func (s *Single) Open(ctx context.Context, name string, opts OpenOptions) (*Open
 	if opts.Signing.Trusting() {
 		return nil, fmt.Errorf("%s: %w: the file has no manifest", name, ErrUntrusted)
 	}
-	body, _, err := s.Store.Get(ctx, s.Key)
+	body, size, err := s.Store.Get(ctx, s.Key)
 	if err != nil {
 		return nil, err
 	}
-	return openStored(ctx, body, name, nil, opts)
+	return openStored(ctx, body, size, name, nil, opts)
 }
 
 // Decoder returns what reverses the encoding of the snapshot. Without a manifest, another tool may have packed it.

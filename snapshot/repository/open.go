@@ -226,11 +226,11 @@ func (b *Backup) Open(ctx context.Context, repo store.Store, opts OpenOptions) (
 	if b.Problem != "" {
 		return nil, fmt.Errorf("open backup %s: %w: %s", b.Name, stream.ErrIncomplete, b.Problem)
 	}
-	body, _, err := repo.Get(ctx, b.Key(b.Data))
+	body, size, err := repo.Get(ctx, b.Key(b.Data))
 	if err != nil {
 		return nil, err
 	}
-	o, err := openStored(ctx, body, b.Name, &b.Manifest, opts)
+	o, err := openStored(ctx, body, size, b.Name, &b.Manifest, opts)
 	if err != nil {
 		return nil, err
 	}

@@ -24,11 +24,11 @@ func openFile(ctx context.Context, name string, opts OpenOptions) (*Opened, erro
 		return nil, err
 	}
 	dir, file := filepath.Split(name)
-	body, _, err := store.NewFolder(dir).Get(ctx, file)
+	body, size, err := store.NewFolder(dir).Get(ctx, file)
 	if err != nil {
 		return nil, err
 	}
-	o, err := openStored(ctx, body, name, m, opts)
+	o, err := openStored(ctx, body, size, name, m, opts)
 	if err == nil && m != nil {
 		o.readFiles = func(ctx context.Context) ([]bundle.File, error) { return m.ReadFilesBeside(ctx, name, opts.Identities) }
 	}

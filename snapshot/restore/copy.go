@@ -79,15 +79,12 @@ func copyIntact(ctx context.Context, out destination, src Source, opts Options) 
 // copyAndCheck copies src to out and checks the database. It returns damage
 // separately from err, because the caller reports a wrong SHA-256 first.
 func copyAndCheck(ctx context.Context, out destination, src Source, opts Options) (c *Copied, damage, err error) {
-	file, err := fileOf(src.Reader)
+	file, info, err := src.regularFile()
 	if err != nil {
 		return nil, nil, err
 	}
 	if file != nil {
-		src.Reader = file
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			return copyAlongside(ctx, out, file, info, src, opts)
-		}
+		return copyAlongside(ctx, out, file, info, src, opts)
 	}
 	if whole, ok := out.(*copyFile); ok { // only that can be read while it is written
 		return copyAheadOfHash(ctx, whole, src, opts)
@@ -98,17 +95,6 @@ func copyAndCheck(ctx context.Context, out destination, src Source, opts Options
 	}
 	damage = c.checkSource(ctx, out, c.FileSize, src, opts)
 	return c, damage, context.Cause(ctx)
-}
-
-// fileOf returns the file that r reads, or nil if r is a stream.
-func fileOf(r io.Reader) (*os.File, error) {
-	switch r := r.(type) {
-	case *os.File:
-		return r, nil
-	case interface{ File() (*os.File, error) }:
-		return r.File()
-	}
-	return nil, nil
 }
 
 // copyAlongside copies a file and checks it at the same time.
@@ -313,7 +299,7 @@ func copyHashed(ctx context.Context, out destination, src Source, progress func(
 
 // readPieces reads src to its end into the buffers of w, and sends them to read.
 func readPieces(ctx context.Context, src Source, w *pieceWriter, read chan<- []byte) error {
-	for first := true; ctx.Err() == nil; first = false {
+	for ctx.Err() == nil {
 		p, err := w.nextPiece()
 		if err != nil {
 			return err
@@ -321,11 +307,6 @@ func readPieces(ctx context.Context, src Source, w *pieceWriter, read chan<- []b
 		n, ended, err := readPiece(src.Reader, p)
 		if err != nil {
 			return err // names the source
-		}
-		if first && !ended {
-			if err := src.checkBeginning(p[:n]); err != nil {
-				return err
-			}
 		}
 		read <- p[:n]
 		if ended {

@@ -67,6 +67,9 @@ type Facts struct {
 // would choose.
 func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 	var f Facts
+	if err := src.checkBeginning(); err != nil {
+		return f, err
+	}
 	kept := newPlanCopy(src, opts)
 	defer func() { kept.remove() }()
 	c, err := readForPlan(ctx, src, &kept)
@@ -171,11 +174,6 @@ func readForPlan(ctx context.Context, src Source, kept *planCopy) (*Copied, erro
 		}
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
-		}
-		if s.Size == 0 && !end {
-			if err := src.checkBeginning(buf[:n]); err != nil {
-				return nil, err
-			}
 		}
 		s.Add(buf[:n])
 		if _, err := kept.Write(buf[:n]); err != nil {

@@ -162,6 +162,9 @@ func Run(ctx context.Context, src Source, opts Options) (*Restored, error) {
 func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t *stagedDir) (*Restored, error) {
 	opts.Log.Info("restoring snapshot", zap.String("path", src.Name), zap.String("wal-dir", t.wal), zap.String("data-dir", t.dir))
 	r := &Restored{Source: src.Name, DataDir: t.dir, WALDir: t.wal, Name: opts.Name, PeerURLs: opts.PeerURLs}
+	if err := src.checkBeginning(); err != nil {
+		return nil, err
+	}
 	prepare := restoreNewest
 	if opts.ToRevision != 0 {
 		prepare = restoreRevision

@@ -1,11 +1,11 @@
 package restore
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -91,17 +91,39 @@ func (s Source) spaceNeeded() int64 {
 	return s.Size + 2*s.Log.EntryBytes
 }
 
-// checkBeginning returns an error if b, the beginning of a stream of unknown
-// length, is not that of a database. Such a stream may be endless and fill the
-// disk.
-func (s Source) checkBeginning(b []byte) error {
-	if s.Size > 0 {
-		return nil
+// checkBeginning returns an error if a file, or a stream of unknown length, does not begin like a database. It may be huge or
+// endless, and fill the disk.
+func (s *Source) checkBeginning() error {
+	file, info, err := s.regularFile()
+	switch {
+	case err != nil:
+		return err
+	case file != nil:
+		_, _, err = mvccdb.ReadHead(io.NewSectionReader(file, 0, info.Size()), info.Size())
+	case s.Size == 0:
+		s.Reader, _, err = mvccdb.ReadHead(s.Reader, 0)
 	}
-	if _, err := mvccdb.Open(bytes.NewReader(b), int64(len(b))); err != nil {
+	if err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}
 	return nil
+}
+
+// regularFile returns the file that the source reads, or nil if it is a stream. A Reader that opens a file is replaced by it.
+func (s *Source) regularFile() (*os.File, os.FileInfo, error) {
+	if lazy, ok := s.Reader.(interface{ File() (*os.File, error) }); ok {
+		file, err := lazy.File()
+		if err != nil {
+			return nil, nil, err
+		}
+		s.Reader = file
+	}
+	if file, ok := s.Reader.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			return file, info, nil
+		}
+	}
+	return nil, nil, nil
 }
 
 // truncatedError has the text and the next step of its cause, and also matches its symptom, such as ErrNoTrailer.

@@ -26,9 +26,9 @@ func remoteSubject(database []byte, revision int64, reads *int) subject {
 	size, sum := int64(len(data)), fmt.Sprintf("%x", sha256.Sum256(data))
 	return subject{
 		manifest: &repository.Manifest{Revision: revision, SnapshotBytes: size, StoredBytes: size, SnapshotSHA256: sum, StoredSHA256: sum},
-		open: func(context.Context) (io.ReadCloser, error) {
+		open: func(context.Context) (io.ReadCloser, int64, error) {
 			*reads++
-			return io.NopCloser(bytes.NewReader(data)), nil
+			return io.NopCloser(bytes.NewReader(data)), size, nil
 		},
 	}
 }

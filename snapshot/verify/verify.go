@@ -46,7 +46,7 @@ type Options struct {
 type subject struct {
 	name     string
 	manifest *repository.Manifest // nil for a file without a manifest
-	open     func(ctx context.Context) (io.ReadCloser, error)
+	open     func(ctx context.Context) (io.ReadCloser, int64, error)
 	files    func(ctx context.Context, identities []age.Identity) ([]bundle.File, error)
 	file     string // path of the data if it is a local file, else ""
 }
@@ -56,9 +56,8 @@ type subject struct {
 func Backup(ctx context.Context, repo store.Store, b *repository.Backup, opts Options) (*repository.Verification, error) {
 	s := subject{name: b.Name, manifest: &b.Manifest}
 	key := b.Key(b.Data)
-	s.open = func(ctx context.Context) (io.ReadCloser, error) {
-		body, _, err := repo.Get(ctx, key)
-		return body, err
+	s.open = func(ctx context.Context) (io.ReadCloser, int64, error) {
+		return repo.Get(ctx, key)
 	}
 	s.files = func(ctx context.Context, ids []age.Identity) ([]bundle.File, error) {
 		return b.ReadFiles(ctx, repo, ids)
@@ -115,9 +114,8 @@ func File(ctx context.Context, name string, opts Options) (*repository.Verificat
 		return nil, hint.With(fmt.Errorf("%s: %w by a running etcd", name, dbfile.ErrLocked), "stop that etcd first, or verify a snapshot of it")
 	}
 	folder, file := store.NewFolder(filepath.Dir(name)), filepath.Base(name)
-	s := subject{name: name, manifest: m, file: name, open: func(ctx context.Context) (io.ReadCloser, error) {
-		body, _, err := folder.Get(ctx, file)
-		return body, err
+	s := subject{name: name, manifest: m, file: name, open: func(ctx context.Context) (io.ReadCloser, int64, error) {
+		return folder.Get(ctx, file)
 	}}
 	s.files = func(ctx context.Context, ids []age.Identity) ([]bundle.File, error) {
 		return m.ReadFilesBeside(ctx, name, ids)
@@ -146,9 +144,8 @@ func Object(ctx context.Context, o *repository.Single, name string, opts Options
 		v.add("signed", repository.ResultBad, fmt.Sprintf("%v: the file has no manifest", repository.ErrUntrusted), 0)
 		return v.close(), nil
 	}
-	return verify(ctx, subject{name: name, open: func(ctx context.Context) (io.ReadCloser, error) {
-		body, _, err := o.Store.Get(ctx, o.Key)
-		return body, err
+	return verify(ctx, subject{name: name, open: func(ctx context.Context) (io.ReadCloser, int64, error) {
+		return o.Store.Get(ctx, o.Key)
 	}}, opts)
 }
 
@@ -268,18 +265,19 @@ func (s subject) scratchBytes(opts Options) (n int64) {
 // examined.
 func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *stream.Copy, exam *examination) (readable bool, err error) {
 	start := opts.Now()
-	body, err := s.open(ctx)
+	body, size, err := s.open(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, body.Close()) }()
-	stored := &storedData{Counted: stream.NewCounted(stream.WithContext(ctx, body))}
+	stored := &storedData{Counted: stream.NewCounted(stream.WithContext(ctx, body)), size: size}
 	plain, decodeErr := s.decode(stored, opts, to, exam)
 	if decodeErr != nil && to.Err != nil {
 		return false, to.Err
 	}
-	// The stored bytes are checked to the end even if the decoder failed.
-	_, _ = io.Copy(io.Discard, stored)
+	if decodeErr == nil || s.manifest != nil { // a manifest describes the stored bytes, even if they cannot be decoded
+		_, _ = io.Copy(io.Discard, stored)
+	}
 	if stored.Err != nil {
 		return false, fmt.Errorf("read %s: %w", s.name, stored.Err) // the backup may be good
 	}
@@ -310,7 +308,7 @@ func (s subject) decode(stored *storedData, opts Options, to *stream.Copy, exam 
 		return nil, err
 	}
 	defer decoded.Close()
-	bound, size := s.manifest.Bound(decoded, encoded)
+	bound, size := s.manifest.Bound(decoded, encoded, stored.size)
 	if encoded {
 		ahead := codec.ReadAhead(bound)
 		defer ahead.Close()
@@ -345,6 +343,7 @@ func (s subject) decode(stored *storedData, opts Options, to *stream.Copy, exam 
 // storedData counts and hashes the bytes as they are stored.
 type storedData struct {
 	*stream.Counted
+	size   int64  // as the store announces it
 	shared string // the SHA-256 from shareHash
 }
 
@@ -396,6 +395,9 @@ func (v verifier) checkSnapshot(m *repository.Manifest, plain *stream.Checked, e
 	case err != nil && m == nil && lacksTrailer:
 		v.add("sha256", repository.ResultUnknown, "integrity unknown: the file has no SHA-256 at its end and no manifest", took)
 		return true
+	case errors.Is(err, mvccdb.ErrDamaged): // in both meta pages, so the rest was not read
+		v.add("decoded", repository.ResultBad, err.Error(), took)
+		return false
 	case err != nil:
 		v.add("sha256", repository.ResultBad, err.Error(), took)
 		return false
