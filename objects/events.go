@@ -58,27 +58,41 @@ type Event struct {
 	MayMiss bool
 }
 
-// Events returns the changes of the object, oldest first. name is the name of the object in
-// patches.
+// Events returns the changes of the object, oldest first. name is the name of the object in patches. If the newest one is
+// a deletion, it returns at least those since the last state before the deletion began, even beyond Limit.
 func (h *History) Events(name string) []Event {
-	t := &teller{name: name, opaque: h.Opaque, decoder: NewDecoder()}
+	all := h.steps()
+	first, base := h.selected(all)
+	base = max(base, 0)
+	t := &teller{History: h, name: name, decoder: NewDecoder()}
+	events := make([]Event, 0, len(all)-base)
+	for _, s := range all[base:] {
+		t.compare(&s)
+		events = append(events, s.Event)
+	}
+	boundByNeighbours(events)
+	return events[first-base:]
+}
+
+// steps returns the events without decoding a value.
+func (h *History) steps() []step {
+	var o outline
 	requests := h.requests
-	for _, v := range h.versions {
+	for _, v := range h.withChanges() {
 		for len(requests) > 0 && requests[0].after < v.ModRevision {
-			t.request(requests[0])
+			o.request(requests[0])
 			requests = requests[1:]
 		}
 		if v.CreateRevision != 0 { // a deletion does not have it
-			t.unseenDeletion(h.absentAfter(t.last), v.CreateRevision)
+			o.unseenDeletion(h.absentAfter(o.last), v.CreateRevision)
 		}
-		t.version(v)
+		o.version(v)
 	}
 	for _, r := range requests {
-		t.request(r)
+		o.request(r)
 	}
-	t.unseenDeletion(h.absentAfter(t.last), math.MaxInt64)
-	boundByNeighbours(t.events)
-	return t.events
+	o.unseenDeletion(h.absentAfter(o.last), math.MaxInt64)
+	return o.steps
 }
 
 // boundByNeighbours bounds the time of deletions by the writes before and after.
@@ -108,105 +122,121 @@ func (h *History) absentAfter(v *version) absence {
 	return first
 }
 
-// teller turns revisions into events.
-type teller struct {
-	name    string
-	opaque  bool // see History
-	decoder *Decoder
-	events  []Event
+// step is an event without what only its value shows.
+type step struct {
+	Event
+	version  *version // nil for a deletion that no source has
+	previous *version // the revision before, nil if there is none
+}
 
+// outline turns revisions into steps.
+type outline struct {
+	steps    []step
 	last     *version // the last revision, nil before the first one
 	requests int64    // number of requests since then
-	object   *Object  // the last object that could be read, nil if there is none or it was deleted
 }
 
 // version adds a revision.
-func (t *teller) version(v *version) {
+func (o *outline) version(v *version) {
 	e := Event{Action: Updated, Revision: v.ModRevision, Source: v.source, Size: v.Stored, Earliest: v.earliest, Latest: v.latest, Logged: v.logged}
-	continues := t.last != nil && !t.last.Deleted && t.last.CreateRevision == v.CreateRevision
+	continues := o.last != nil && !o.last.Deleted && o.last.CreateRevision == v.CreateRevision
 	switch {
 	case v.Deleted:
 		e.Action = Deleted
 		e.MayMiss = v.ModRevision <= v.compacted
 	case continues:
-		e.Missing = v.Version - t.last.Version - 1
+		e.Missing = v.Version - o.last.Version - 1
 	default:
 		e.Missing = v.Version - 1
 	}
 	if v.Version == 1 {
 		e.Action = Created
 	}
-	e.Missing = max(e.Missing-t.requests, 0)
-	t.compare(&e, v)
-	t.last, t.requests = v, 0
+	e.Missing = max(e.Missing-o.requests, 0)
+	o.steps = append(o.steps, step{e, v, o.last})
+	o.last, o.requests = v, 0
 }
 
 // request adds a request from a write-ahead log.
-func (t *teller) request(v *version) {
+func (o *outline) request(v *version) {
 	e := Event{Action: Updated, After: v.after, LogIndex: v.index, Source: v.source, Size: v.Stored}
-	switch {
-	case v.Deleted:
+	if v.Deleted {
 		e.Action = Deleted
-	case t.object == nil && v.after == 0:
-		e.Action = Created
 	}
-	t.requests++
-	t.compare(&e, v)
+	o.requests++
+	o.steps = append(o.steps, step{e, v, o.last})
 }
 
 // unseenDeletion adds a deletion that no source has: the object was absent later, or it was
 // created again at a revision.
-func (t *teller) unseenDeletion(absent absence, created int64) {
-	if t.last == nil || t.last.Deleted || created == t.last.CreateRevision {
+func (o *outline) unseenDeletion(absent absence, created int64) {
+	if o.last == nil || o.last.Deleted || created == o.last.CreateRevision {
 		return
 	}
 	before := min(absent.revision, created)
-	if before == math.MaxInt64 || t.events[len(t.events)-1].Action == Deleted {
+	if before == math.MaxInt64 || o.steps[len(o.steps)-1].Action == Deleted {
 		return
 	}
-	e := Event{Action: Deleted, After: t.last.ModRevision, Before: before, MayMiss: true}
+	e := Event{Action: Deleted, After: o.last.ModRevision, Before: before, MayMiss: true}
 	if absent.revision <= created {
 		e.Latest = absent.taken
 	}
-	t.events = append(t.events, e)
-	t.object = nil
+	o.steps = append(o.steps, step{Event: e})
 }
 
-// compare completes an event with what differs from the object before, and adds it.
-func (t *teller) compare(e *Event, v *version) {
-	if t.opaque {
-		e.Rewritten = t.last != nil && !t.last.Deleted && !v.Deleted && bytes.Equal(t.last.stored, v.stored)
+// teller compares the values of steps, in their order.
+type teller struct {
+	*History
+	name    string
+	decoder *Decoder
+	object  *Object // the last object that could be read, nil if there is none or it was deleted
+	content *Object // object without its managers
+}
+
+// compare completes a step with what differs from the object before.
+func (t *teller) compare(s *step) {
+	v := s.version
+	if v == nil {
+		t.object, t.content = nil, nil
+		return
+	}
+	if isRequest := s.Revision == 0; isRequest && !v.Deleted && t.object == nil && v.after == 0 {
+		s.Action = Created
+	}
+	if t.Opaque {
+		s.Rewritten = s.previous != nil && !s.previous.Deleted && !v.Deleted && bytes.Equal(s.previous.stored, v.stored)
 		t.object = nil
 		if !v.Deleted {
 			t.object = &Object{} // the key exists
 		}
-		t.events = append(t.events, *e)
 		return
 	}
 	var object *Object
 	if !v.Deleted {
-		object, e.Err = v.Decode(t.decoder)
-		if e.Err != nil {
-			t.events = append(t.events, *e)
+		object, s.Err = v.Decode(t.decoder)
+		if s.Err != nil {
 			return
 		}
-		e.Writer = writer(t.object, object)
-		if e.Writer != nil {
-			e.Time = t.object.newTime(e.Writer)
-		} else if e.Action == Created {
-			e.Time = object.Meta().Created
+		s.Writer = writer(t.object, object)
+		if s.Writer != nil {
+			s.Time = t.object.newTime(s.Writer)
+		} else if s.Action == Created {
+			s.Time = object.Meta().Created
 		}
 	}
-	if t.object != nil && object != nil {
-		c := compareObjects(t.object.withoutManagers(), object.withoutManagers(), true)
-		e.Fields, e.Changes = c.paths, c.changes
-		e.Rewritten = len(e.Fields) == 0
+	content := object.withoutManagers()
+	if t.content != nil && content != nil {
+		c := compareObjects(t.content, content, true)
+		s.Fields, s.Changes = c.paths, c.changes
+		s.Rewritten = len(s.Fields) == 0
 	}
-	if t.object != nil || object != nil {
-		e.Patch, e.Err = Patch(t.name, t.object.withoutManagers(), object.withoutManagers())
+	switch {
+	case t.NoPatches && content != nil: // a value that cannot be shown is still reported
+		_, s.Err = appendJSON(nil, content.Fields)
+	case !t.NoPatches && (t.content != nil || content != nil):
+		s.Patch, s.Err = Patch(t.name, t.content, content)
 	}
-	t.object = object
-	t.events = append(t.events, *e)
+	t.object, t.content = object, content
 }
 
 // withoutManagers returns the object without managedFields and generation, which change

@@ -21,8 +21,13 @@ type History struct {
 	Selection Selection // of exactly one object
 	// Opaque means that the value of the selected key can be anything. It is not decoded.
 	Opaque bool
+	// Limit selects the newest events, so that older revisions are not decoded; 0 selects all. It requires objects, not Opaque.
+	Limit int
+	// NoPatches leaves Event.Patch empty, which takes most of the time.
+	NoPatches bool
 
 	versions []*version // in the order of the revisions
+	changes  []*version // from change logs
 	requests []*version // from write-ahead logs, in the order of the logs
 	absent   []absence
 }
@@ -71,7 +76,10 @@ func (h *History) Add(ctx context.Context, source string, taken time.Time, r *Re
 		for _, v := range found {
 			v.compacted = compacted
 		}
-		h.addAll(found)
+		countFollowers(found)
+		for _, v := range found {
+			h.add(v)
+		}
 		if len(found) > 0 {
 			if exists {
 				return 0, ErrPrefixes
@@ -102,7 +110,8 @@ type LoggedChange struct {
 	After, Before time.Time
 }
 
-// AddChanges adds the revisions from a log of changes, in their order.
+// AddChanges adds the revisions from a log of changes, in their order. The parts of a log can be added in any
+// order, also before other sources.
 func (h *History) AddChanges(ctx context.Context, source string, r *Reader, changes []LoggedChange) {
 	var found []*version
 	for _, c := range changes {
@@ -114,7 +123,8 @@ func (h *History) AddChanges(ctx context.Context, source string, r *Reader, chan
 			found = append(found, v)
 		}
 	}
-	h.addAll(found)
+	countFollowers(found)
+	h.changes = append(h.changes, found...)
 }
 
 // item returns the object of a record. ok is false if the key does not belong to one.
@@ -133,36 +143,55 @@ func (h *History) writtenBy(taken time.Time) time.Time {
 	return time.Time{}
 }
 
-// addAll adds the revisions of one source, in their order. A transaction can both write and delete a key. Its changes are
+// countFollowers sets followedBy in the revisions of one source. A transaction can both write and delete a key. Its changes are
 // counted from its end, because a compaction keeps only the last one.
-func (h *History) addAll(found []*version) {
+func countFollowers(found []*version) {
 	for i := len(found) - 1; i > 0; i-- {
 		if v, next := found[i-1], found[i]; v.ModRevision == next.ModRevision && v.Deleted != next.Deleted {
 			v.followedBy = next.followedBy + 1
 		}
 	}
-	for _, v := range found {
-		h.add(v)
-	}
+}
+
+func compareVersions(a, b *version) int {
+	return cmp.Or(cmp.Compare(a.ModRevision, b.ModRevision), cmp.Compare(b.followedBy, a.followedBy))
 }
 
 // add adds a revision. If it is known, only its time can become more exact.
 func (h *History) add(v *version) {
-	at, known := slices.BinarySearchFunc(h.versions, v, func(a, b *version) int {
-		return cmp.Or(cmp.Compare(a.ModRevision, b.ModRevision), cmp.Compare(b.followedBy, a.followedBy))
-	})
-	if !known {
+	if at, known := slices.BinarySearchFunc(h.versions, v, compareVersions); known {
+		h.versions[at] = h.versions[at].withTimesOf(v)
+	} else {
 		h.versions = slices.Insert(h.versions, at, v)
-		return
 	}
-	if !v.logged.IsZero() {
-		h.versions[at].logged = v.logged
+}
+
+// withChanges returns the revisions of all sources and change logs, in their order.
+func (h *History) withChanges() (all []*version) {
+	both := slices.Concat(h.versions, h.changes)
+	slices.SortStableFunc(both, compareVersions)
+	for _, v := range both {
+		if last := len(all) - 1; last >= 0 && compareVersions(all[last], v) == 0 {
+			all[last] = all[last].withTimesOf(v)
+		} else {
+			all = append(all, v)
+		}
 	}
-	if old := h.versions[at]; old.earliest.IsZero() && !v.earliest.IsZero() {
-		old.earliest, old.latest = v.earliest, v.latest
-	} else if old.earliest.IsZero() && !v.latest.IsZero() && v.latest.Before(old.latest) {
-		old.latest = v.latest
+	return all
+}
+
+// withTimesOf returns a copy of v with the more exact times of the same revision in another source.
+func (v *version) withTimesOf(other *version) *version {
+	c := *v
+	if !other.logged.IsZero() {
+		c.logged = other.logged
 	}
+	if c.earliest.IsZero() && !other.earliest.IsZero() {
+		c.earliest, c.latest = other.earliest, other.latest
+	} else if c.earliest.IsZero() && !other.latest.IsZero() && other.latest.Before(c.latest) {
+		c.latest = other.latest
+	}
+	return &c
 }
 
 // AddRequests adds the requests of a write-ahead log, in their order. It ignores those

@@ -27,8 +27,12 @@ func runPrefixHistory(ctx context.Context, r *histories.Reader, source string, f
 	if total == 0 {
 		return r.OrIncomplete(fmt.Errorf("the change log in %s contains no matching changes of keys with the prefix %q", source, filter.Prefix))
 	}
-	if filter.Limit > 0 && total > filter.Limit {
-		all = all[len(all)-filter.Limit:]
+	if filter.Limit > 0 {
+		all = all[max(len(all)-filter.Limit, 0):]
+	}
+	if r.Stopped() {
+		r.App.Note("showing the newest %s; the older part of the change log was not read; --limit 0 shows all", output.Count(len(all), "revision"))
+	} else if total > len(all) {
 		r.App.Note("showing the newest %d of %d revisions; --limit 0 shows all", len(all), total)
 	}
 	if err := r.App.Print(transactionsResult(all)); err != nil {

@@ -33,7 +33,8 @@ etcd does not store who deleted an object, or when. The writes before and after 
 deletion limit its time; the audit log of the API server has the time and the user.
 
 Repeated updates of the same fields by the same manager are one line; --all shows
-each of them. -o json omits nothing.
+each of them. -o json omits nothing. --limit N shows the last N lines of --all, and
+reads only as many backups and as much of the change log as these need.
 
 Exit codes: 0 shown; 1 the object was not found; 2 wrong usage; 4 a source or a
 revision cannot be read.`
@@ -74,7 +75,7 @@ func newKubeHistoryCmd(a *app.App) *cobra.Command {
 	cmd.Flags().Lookup("rev").Usage = "show the history up to this revision (default the latest revision)"
 	cmd.Flags().StringVarP(&o.Namespace, "namespace", "n", "default", "namespace of the object")
 	cmd.Flags().BoolVar(&o.all, "all", false, "show each of several updates of the same fields by the same manager")
-	cmd.Flags().IntVar(&o.limit, "limit", 0, "show only this many of the newest entries (default all)")
+	cmd.Flags().IntVar(&o.limit, "limit", 0, "show only this many of the newest entries, each update as one (default all)")
 	cmd.Flags().BoolVar(&o.diff, "diff", false, "show the changes as unified diffs of the YAML")
 	cmd.Flags().StringVar(&o.WALDir, "wal-dir", "", "directory of the write-ahead log if it is outside the data directory in --from")
 	app.Must(cmd.MarkFlagDirname("wal-dir"))
@@ -85,6 +86,7 @@ func newKubeHistoryCmd(a *app.App) *cobra.Command {
 
 func (o *historyFlags) run(ctx context.Context, a *app.App, target objects.Target) error {
 	r := &histories.Reader{Options: &o.Options, App: a, Target: target}
+	r.History.Limit, r.History.NoPatches = o.limit, !o.diff
 	if err := r.ReadAll(ctx); err != nil {
 		return app.Unread(err)
 	}
@@ -93,15 +95,19 @@ func (o *historyFlags) run(ctx context.Context, a *app.App, target objects.Targe
 	events := r.History.Events(path.Join(gr, found.Namespace, found.Name))
 	if len(events) == 0 {
 		err := fmt.Errorf("%s/%s was not found%s", gr, found.Name, r.Where())
-		if r.Elsewhere != "" {
-			return hint.With(err, "%s", r.Elsewhere)
+		if r.Instead != "" {
+			return hint.With(err, "%s", r.Instead)
 		}
 		return hint.With(err, "older revisions may be in backups or in a data directory; name one with --from")
 	}
-	v := histories.ViewOf(events, o.diff)
+	shown := events
+	if o.limit > 0 {
+		shown = events[max(len(events)-o.limit, 0):]
+	}
+	v := histories.ViewOf(shown, o.diff)
 	err := v.UnreadError(r.Unread)
-	v.All = o.all || o.diff || a.Format == output.JSON || a.Format == output.YAML
-	v.Shorten(o.limit)
+	v.All = o.all || o.limit > 0 || o.diff || a.Format == output.JSON || a.Format == output.YAML
+	v.Omit(r.History.Len()-len(shown), r.Stopped())
 	printErr := a.Print(v.Result(a.Wide()))
 	if printErr == nil {
 		r.NoteRecovery(events)

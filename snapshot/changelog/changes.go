@@ -13,28 +13,25 @@ type Change struct {
 	After, Before time.Time
 }
 
-// Changes returns the wanted changes after a moment, up to a revision. isWanted must not keep its argument.
-func (l *Log) Changes(ctx context.Context, begin Mark, upTo int64, isWanted func(*mvccdb.Record) bool) (all []Change, err error) {
-	dated, since := 0, begin.From // number of changes whose times are final
-	marked := *l
-	marked.mark = func(m Mark) {
+// Changes returns the wanted changes in a part of the log. isWanted must not keep its argument.
+func (l *Log) Changes(ctx context.Context, p Part, isWanted func(*mvccdb.Record) bool) (all []Change, err error) {
+	dated, since := 0, p.Begin.From // number of changes whose times are final
+	mark := func(m Mark) {
 		for ; dated < len(all) && all[dated].Rev.Main <= m.Revision; dated++ {
 			all[dated].Before = m.To
 		}
 		since = m.From
 	}
-	err = marked.Each(ctx, begin.Revision, upTo, func(r *mvccdb.Record) error {
+	err = l.eachOfPart(ctx, p, func(r *mvccdb.Record) error {
 		if isWanted(r) {
 			kept := *r
 			kept.Key, kept.Value = append([]byte{}, r.Key...), append([]byte{}, r.Value...)
 			all = append(all, Change{Record: &kept, After: since})
 		}
 		return nil
-	}, func(int64, int64) error { return nil })
-	if err == nil && dated < len(all) { // the log ends with them, and the cluster has not changed since
-		if idle := readIdle(ctx, l.Repository, l.ClusterID).endOf(l.Lineage, upTo); idle != nil {
-			marked.mark(idle.Since)
-		}
+	}, mark)
+	if err == nil && dated < len(all) {
+		l.eachMarkAfter(ctx, p, mark)
 	}
 	return all, err
 }

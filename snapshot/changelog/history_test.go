@@ -303,7 +303,7 @@ func TestChangesBeforeAnErrorDoNotGetTheIdleTime(t *testing.T) {
 	last := newest(t, repo, end.Revision)
 	fail(t, repo.Delete(t.Context(), last.DataKey()))
 	log := changelog.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
-	all, err := log.Changes(t.Context(), changelog.Mark{Revision: 280}, end.Revision, func(*mvccdb.Record) bool { return true })
+	all, err := log.Changes(t.Context(), changelog.Part{Begin: changelog.Mark{Revision: 280}, Last: end.Revision}, func(*mvccdb.Record) bool { return true })
 	if err == nil || len(all) == 0 || !all[0].Before.IsZero() {
 		t.Errorf("%d changes, %v; want an error, and changes without a time", len(all), err)
 	}

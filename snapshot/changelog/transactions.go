@@ -26,17 +26,17 @@ type Filter struct {
 	Limit   int    // number of the newest transactions that are returned, 0 for all
 }
 
-// Transactions returns the selected transactions of a window, oldest first, and their number without the limit. After
-// an error, it returns those that it has read.
-func (l *Log) Transactions(ctx context.Context, w Window, f Filter) (all []Transaction, total int, err error) {
-	marked, since, dated := *l, time.Time{}, 0
-	marked.mark = func(m Mark) {
+// Transactions returns the selected transactions in a part of the log, oldest first, and their number without the limit.
+// After an error, it returns those that it has read.
+func (l *Log) Transactions(ctx context.Context, p Part, f Filter) (all []Transaction, total int, err error) {
+	since, dated := p.Begin.From, 0
+	mark := func(m Mark) {
 		for ; dated < len(all) && all[dated].Revision <= m.Revision; dated++ {
 			all[dated].Latest = m.To
 		}
 		since = m.From
 	}
-	err = marked.Each(ctx, w.First, w.Last, func(r *mvccdb.Record) error {
+	err = l.eachOfPart(ctx, p, func(r *mvccdb.Record) error {
 		if !bytes.HasPrefix(r.Key, f.Prefix) || (f.Except != nil && bytes.HasPrefix(r.Key, f.Except)) || (f.Deleted && !r.Tombstone) {
 			return nil
 		}
@@ -53,9 +53,9 @@ func (l *Log) Transactions(ctx context.Context, w Window, f Filter) (all []Trans
 			all[len(all)-1].Written++
 		}
 		return nil
-	}, func(int64, int64) error { return nil })
-	if idle := readIdle(ctx, l.Repository, l.ClusterID).endOf(l.Lineage, w.Last); idle != nil {
-		marked.mark(idle.Since)
+	}, mark)
+	if dated < len(all) {
+		l.eachMarkAfter(ctx, p, mark)
 	}
 	return all, total, err
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// readBackups adds the revisions of all backups of a repository, and of its log of changes. If the object has the
-// same revision in two backups, those between them are skipped: they have no other revisions.
+// readBackups adds the revisions of all backups of a repository, and of its log of changes.
 func (r *Reader) readBackups(ctx context.Context) error {
 	repo := r.Source.Store
 	found, err := r.ReadSelected(ctx, r.App, repo, r.Source.Cluster)
@@ -37,13 +36,11 @@ func (r *Reader) readBackups(ctx context.Context) error {
 	}
 	r.HasLog = len(found.Windows) > 0
 	found.Windows = r.windowsOf(found)
-	last, skipped := len(backups)-1, r.Unread
-	newest := r.readBackup(ctx, backups[last]) // it decides what the resource is
-	if last > 0 && ctx.Err() == nil {
-		r.readBetween(ctx, backups, r.readBackup(ctx, backups[0]), newest)
+	if err := r.readBackward(ctx, backups, found); err != nil {
+		return err
 	}
 	for _, b := range usable { // the log needs one readable backup, which says what the resource is
-		if r.Unread-skipped >= len(backups) && !slices.Contains(backups, b) && ctx.Err() == nil {
+		if r.failed >= len(backups) && !slices.Contains(backups, b) && ctx.Err() == nil {
 			backups = append(backups, b)
 			r.readBackup(ctx, b)
 		}
@@ -51,10 +48,10 @@ func (r *Reader) readBackups(ctx context.Context) error {
 	if err := r.readEarly(ctx, repo, found); err != nil {
 		return err
 	}
-	if r.Unread-skipped >= len(backups) || !r.hasResource() {
+	if r.failed >= len(backups) || !r.hasResource() {
 		return cli.CannotTell(fmt.Errorf("no backup in %s could be read", r.Source.Location))
 	}
-	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))
+	return errors.Join(r.readLogs(ctx, repo, found, 0), context.Cause(ctx))
 }
 
 // usable returns the readable backups, except those that are known to have another history
@@ -79,16 +76,44 @@ func (r *Reader) usable(found *repository.Contents) (backups []*repository.Backu
 	return backups
 }
 
-// readBetween reads the backups between the first and the last one, in which the object has
-// the revisions first and last.
-func (r *Reader) readBetween(ctx context.Context, backups []*repository.Backup, first, last int64) {
-	if len(backups) <= 2 || (first == last && first > 0) || ctx.Err() != nil {
-		return
+// readBackward reads backups from the newest one, which decides what the resource is, until the limit needs no older ones.
+// If the object has the same revision in two backups, those between them are skipped: they have no other revisions.
+func (r *Reader) readBackward(ctx context.Context, backups []*repository.Backup, found *repository.Contents) error {
+	r.older = len(backups) - 1
+	newest, unread := backups[r.older], backups[:r.older]
+	revision := r.readBackup(ctx, newest)
+	for len(unread) > 0 && ctx.Err() == nil {
+		if needed, err := r.needsAny(ctx, unread, found); !needed {
+			r.isCut = true
+			return err
+		}
+		next := len(unread) - 1
+		for revision > 0 && next > 0 && unread[next-1].EarliestRevision() >= revision {
+			next--
+		}
+		r.announceSearch(newest, unread[:next+1])
+		older := r.readBackup(ctx, unread[next])
+		for i, same := next+1, older == revision; i < len(unread) && !same && ctx.Err() == nil; i++ { // after an unreadable one
+			same = r.readBackup(ctx, unread[i]) == revision
+		}
+		revision, unread = older, unread[:next]
 	}
-	middle := len(backups) / 2
-	revision := r.readBackup(ctx, backups[middle])
-	r.readBetween(ctx, backups[:middle+1], first, revision)
-	r.readBetween(ctx, backups[middle:], revision, last)
+	return nil
+}
+
+// needsAny reports whether the limit needs any of some backups. It first reads what the logs have after them.
+func (r *Reader) needsAny(ctx context.Context, backups []*repository.Backup, found *repository.Contents) (bool, error) {
+	if r.History.Limit == 0 || !r.hasRead || slices.ContainsFunc(backups, func(b *repository.Backup) bool { return b.OpenEnded() }) {
+		return true, nil
+	}
+	end := int64(0)
+	for _, b := range backups {
+		end = max(end, b.LatestRevision())
+	}
+	if err := r.readLogs(ctx, r.Source.Store, found, end); err != nil {
+		return false, err
+	}
+	return r.History.Needs(end), nil
 }
 
 // readBackup adds the revisions of a backup. One that cannot be read is reported and
@@ -105,6 +130,7 @@ func (r *Reader) readBackup(ctx context.Context, b *repository.Backup) (last int
 	if err != nil && ctx.Err() == nil {
 		r.App.Warn("%v", err)
 		r.Unread++
+		r.failed++
 	}
 	return last
 }

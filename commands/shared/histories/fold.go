@@ -13,7 +13,6 @@ import (
 // historyRun is an event, or several updates of the same fields by the same manager.
 type historyRun struct {
 	Event
-	begin   int   // place of the first event
 	updates int   // that changed something
 	last    int64 // revision of the last one
 }
@@ -21,13 +20,13 @@ type historyRun struct {
 // runs folds the events, unless the user wants to see all.
 func (v *View) runs() (all []historyRun) {
 	if v.All {
-		for i, e := range v.Events {
-			all = append(all, historyRun{Event: e, begin: i, updates: 1})
+		for _, e := range v.Events {
+			all = append(all, historyRun{Event: e, updates: 1})
 		}
 		return all
 	}
 	for _, r := range objects.Fold(v.source) {
-		run := historyRun{Event: v.Events[r.Begin], begin: r.Begin, updates: r.Updates}
+		run := historyRun{Event: v.Events[r.Begin], updates: r.Updates}
 		if r.End > r.Begin+1 {
 			run.last, run.Changes = v.Events[r.End-1].Revision, r.Changes
 		}
@@ -52,20 +51,15 @@ func (r *historyRun) repeated(changes string) string {
 	return humanize.Comma(int64(r.updates)) + " updates of " + changes
 }
 
-// Shorten leaves only the newest entries; 0 leaves all.
-func (v *View) Shorten(limit int) {
-	runs := v.runs()
-	if limit == 0 || len(runs) <= limit {
-		return
-	}
-	v.hidden = len(runs) - limit
-	begin := runs[v.hidden].begin
-	v.Events, v.source = v.Events[begin:], v.source[begin:]
-}
+// Omit records what --limit leaves out: a number of older entries, and with mayBeMore those of sources that were not read.
+func (v *View) Omit(older int, mayBeMore bool) { v.hidden, v.mayHideMore = older, mayBeMore }
 
-// older says how many entries --limit has omitted.
+// older says what --limit has omitted.
 func (v *View) older(w io.Writer) {
-	if v.hidden > 0 {
+	switch {
+	case v.mayHideMore:
+		output.Remark(w, "older entries were not searched for; --limit sets how many are shown")
+	case v.hidden > 0:
 		output.Remark(w, fmt.Sprintf("%s not shown; --limit sets how many are shown", output.Count(v.hidden, "older entry")))
 	}
 }

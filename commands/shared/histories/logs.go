@@ -30,15 +30,15 @@ func withoutLogged(backups []*repository.Backup, windows []changelog.Window) []*
 	})
 }
 
-// readLogs adds the revisions in the logs of changes, which also contain the time of each. A log that cannot be read
-// is reported and counted.
-func (r *Reader) readLogs(ctx context.Context, repo store.Store, found *repository.Contents) (err error) {
-	if len(found.Windows) == 0 {
-		return nil
-	}
-	identities, err := r.Source.Repo.ReadIdentities(r.App)
-	if err != nil {
+// readLogs adds the revisions in the change logs, which also contain the time of each. With a limit, it reads only the parts
+// that end after a revision and are needed, and a later call continues there. A log that cannot be read is reported and counted.
+func (r *Reader) readLogs(ctx context.Context, repo store.Store, found *repository.Contents, after int64) (err error) {
+	if err := r.findLogs(repo, found); err != nil {
 		return err
+	}
+	isNeeded := func(revision int64) bool { return revision > after && r.History.Needs(revision) }
+	if !slices.ContainsFunc(r.logs, func(l *backwardLog) bool { return !l.isRead && isNeeded(l.rest.Last) }) {
+		return nil
 	}
 	opener, closeOpener, err := r.Opener(ctx, r.App)
 	if err != nil {
@@ -47,29 +47,68 @@ func (r *Reader) readLogs(ctx context.Context, repo store.Store, found *reposito
 	defer func() { err = errors.Join(err, closeOpener()) }()
 	reader := &objects.Reader{Prefixes: r.Prefixes, Opener: opener}
 	keys := r.History.Selection.Keys(r.Prefixes)
-	for _, w := range found.Windows {
-		log := &changelog.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
-		changes, err := changesIn(ctx, log, w, found.Backups, func(c *mvccdb.Record) bool { return slices.Contains(keys, string(c.Key)) })
-		if err != nil && ctx.Err() == nil {
-			r.App.Warn("changes may be missing: %v", err)
-			r.Unread++
+	isWanted := func(c *mvccdb.Record) bool { return slices.Contains(keys, string(c.Key)) }
+	for _, l := range slices.Backward(r.logs) {
+		if r.History.Limit > 0 {
+			err := l.readWhile(ctx, isNeeded, func(p changelog.Part) error {
+				changes, err := l.Changes(ctx, p, isWanted)
+				if err == nil {
+					r.History.AddChanges(ctx, LogSource, reader, loggedChanges(changes))
+				}
+				return err
+			})
+			if err == nil {
+				continue
+			}
 		}
-		r.History.AddChanges(ctx, LogSource, reader, changes)
+		changes, err := changesIn(ctx, l.Log, l.window, found.Backups, isWanted)
+		r.warnIfUnread(ctx, err)
+		r.History.AddChanges(ctx, LogSource, reader, loggedChanges(changes))
+		l.isRead = true
 	}
 	return nil
 }
 
+// findLogs sets r.logs, unless that was done. Each log begins at the first base of its window.
+func (r *Reader) findLogs(repo store.Store, found *repository.Contents) error {
+	if len(found.Windows) == 0 || r.logs != nil {
+		return nil
+	}
+	identities, err := r.Source.Repo.ReadIdentities(r.App)
+	if err != nil {
+		return err
+	}
+	for _, w := range found.Windows {
+		if bases := repository.BasesIn(w, found.Backups); len(bases) > 0 {
+			log := &changelog.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
+			r.logs = append(r.logs, &backwardLog{Log: log, window: w, rest: partAfter(bases[0], w)})
+		}
+	}
+	return nil
+}
+
+// partAfter returns the log of a window after one of its bases.
+func partAfter(base *repository.Backup, w changelog.Window) changelog.Part {
+	return changelog.Part{Begin: changelog.Mark{Revision: base.LatestRevision(), From: base.CreatedAt}, Last: w.Last}
+}
+
+// warnIfUnread reports and counts an error of a log.
+func (r *Reader) warnIfUnread(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		r.App.Warn("changes may be missing: %v", err)
+		r.Unread++
+	}
+}
+
 // changesIn returns the wanted changes in a window. If the log begins with other recipients, it returns that error
 // with the changes after the first base that the identities can decrypt.
-func changesIn(ctx context.Context, log *changelog.Log, w changelog.Window, all []*repository.Backup, isWanted func(*mvccdb.Record) bool) (changes []objects.LoggedChange, err error) {
+func changesIn(ctx context.Context, log *changelog.Log, w changelog.Window, all []*repository.Backup, isWanted func(*mvccdb.Record) bool) (changes []changelog.Change, err error) {
 	for i, b := range repository.BasesIn(w, all) {
 		if i > 0 && (b.LatestRevision() >= w.Last || codec.LocksOut(b.Recipients, log.Identities)) {
 			continue
 		}
-		some, failure := log.Changes(ctx, changelog.Mark{Revision: b.LatestRevision(), From: b.CreatedAt}, w.Last, isWanted)
-		for _, c := range some {
-			changes = append(changes, objects.LoggedChange{Record: recordOf(c), After: c.After, Before: c.Before})
-		}
+		some, failure := log.Changes(ctx, partAfter(b, w), isWanted)
+		changes = append(changes, some...)
 		if err = cmp.Or(err, failure); !errors.Is(failure, codec.ErrNoIdentity) {
 			break
 		}
@@ -109,7 +148,7 @@ func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened
 	if err := r.readEarly(ctx, repo, found); err != nil || !r.hasResource() {
 		return err
 	}
-	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))
+	return errors.Join(r.readLogs(ctx, repo, found, 0), context.Cause(ctx))
 }
 
 // windowsOf returns the windows that have the history of the newest backup. The same revision means another change
@@ -129,14 +168,18 @@ func (r *Reader) windowsOf(found *repository.Contents) (windows []changelog.Wind
 	return windows
 }
 
-func recordOf(c changelog.Change) *keyspace.Record {
-	return &keyspace.Record{
-		Key: c.Key, Value: c.Value, CreateRevision: c.CreateRevision, ModRevision: c.Rev.Main,
-		Version: c.Version, Lease: c.Lease, Deleted: c.Tombstone,
+func loggedChanges(changes []changelog.Change) (all []objects.LoggedChange) {
+	for _, c := range changes {
+		all = append(all, objects.LoggedChange{After: c.After, Before: c.Before, Record: &keyspace.Record{
+			Key: c.Key, Value: c.Value, CreateRevision: c.CreateRevision, ModRevision: c.Rev.Main,
+			Version: c.Version, Lease: c.Lease, Deleted: c.Tombstone,
+		}})
 	}
+	return all
 }
 
-// ReadTransactions reads the logs of a repository. A log that cannot be read is reported and counted.
+// ReadTransactions reads the logs of a repository from their end, until it has the transactions that the filter selects. total
+// counts those that it has seen. A log that cannot be read is reported and counted.
 func (r *Reader) ReadTransactions(ctx context.Context, source string, filter changelog.Filter) (all []changelog.Transaction, total int, err error) {
 	r.Source, err = r.Resolve(ctx, r.App, sources.LiveOr(source), sources.Databases|sources.Live|sources.Pipe)
 	if err != nil {
@@ -166,12 +209,30 @@ func (r *Reader) ReadTransactions(ctx context.Context, source string, filter cha
 			r.App.Warn("%s", gap)
 		}
 		log := &changelog.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
-		some, n, err := log.Transactions(ctx, w, filter)
-		if err != nil && ctx.Err() == nil {
-			r.App.Warn("changes may be missing: %v", err)
-			r.Unread++
-		}
-		all, total = append(all, some...), total+n
+		r.logs = append(r.logs, &backwardLog{Log: log, window: w, rest: changelog.Part{Begin: changelog.Mark{Revision: w.First}, Last: w.Last}})
+	}
+	for _, l := range slices.Backward(r.logs) {
+		some, n := r.transactionsIn(ctx, l, filter, total)
+		all, total = append(some, all...), total+n
 	}
 	return all, total, context.Cause(ctx)
+}
+
+// transactionsIn returns the selected transactions of one window. newer is the number of those in later windows.
+func (r *Reader) transactionsIn(ctx context.Context, l *backwardLog, filter changelog.Filter, newer int) (all []changelog.Transaction, total int) {
+	whole := l.rest
+	if filter.Limit > 0 {
+		err := l.readWhile(ctx, func(int64) bool { return newer+total < filter.Limit }, func(p changelog.Part) error {
+			some, n, err := l.Transactions(ctx, p, filter)
+			all, total = append(some, all...), total+n
+			return err
+		})
+		if err == nil {
+			return all, total
+		}
+	}
+	all, total, err := l.Transactions(ctx, whole, filter)
+	r.warnIfUnread(ctx, err)
+	l.isRead = true
+	return all, total
 }

@@ -3,6 +3,7 @@ package histories
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
@@ -39,8 +40,21 @@ type Reader struct {
 	early    []*repository.Backup // backups without Kubernetes or without the resource
 	earlyErr error                // of the first of them
 
-	Elsewhere string // the other namespaces in which an object of this name exists
-	HasLog    bool   // the source is a repository with a log of changes
+	logs        []*backwardLog
+	older       int  // number of backups before the newest one
+	failed      int  // number of backups that could not be read
+	hasRead     bool // the first source was read
+	isMissing   bool // that source lacks the object
+	isAnnounced bool // see announceSearch
+	isCut       bool // the limit has left backups unread
+
+	Instead string // what the user may have meant, if the first source lacks the object
+	HasLog  bool   // the source is a repository with a log of changes
+}
+
+// Stopped reports whether the limit has left older backups or parts of a log unread.
+func (r *Reader) Stopped() bool {
+	return r.isCut || slices.ContainsFunc(r.logs, func(l *backwardLog) bool { return !l.isRead })
 }
 
 // ReadAll reads the source, or all backups if it is a repository.
@@ -104,9 +118,10 @@ func (r *Reader) read(ctx context.Context, source *sources.Source) (last int64, 
 	if err != nil {
 		return 0, sources.ErrorOf(sourceName(source), err)
 	}
-	if last == 0 && !r.History.Opaque {
-		r.Elsewhere = s.Elsewhere(ctx, r.History.Selection)
+	if !r.hasRead && r.History.Len() == 0 {
+		r.isMissing, r.Instead = true, r.suggest(ctx, s)
 	}
+	r.hasRead = true
 	if s.File != nil && s.File.DataDir != "" {
 		r.readLog(ctx, s)
 	}

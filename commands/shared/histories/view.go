@@ -24,8 +24,9 @@ type View struct {
 	diff   bool
 	All    bool `json:"-"` // repeated updates are not folded
 
-	Encrypted bool `json:"-"` // some revisions could not be decrypted
-	hidden    int  // older entries that are not shown
+	Encrypted   bool `json:"-"` // some revisions could not be decrypted
+	hidden      int  // older entries that are not shown
+	mayHideMore bool // see Omit
 }
 
 // Event is one revision of an object, as it is shown.
