@@ -11,7 +11,8 @@ import (
 	"github.com/etcdkit/etcdkit/objects"
 )
 
-// randomBackups returns overlapping sources with gaps between them, oldest first. Some revisions cannot be decoded.
+// randomBackups returns overlapping sources with gaps between them, oldest first. Some revisions cannot be decoded, and
+// some change nothing.
 func randomBackups(rng *rand.Rand) (all []*records) {
 	var written []*keyspace.Record
 	created, version := int64(0), int64(0)
@@ -24,8 +25,10 @@ func randomBackups(rng *rand.Rand) (all []*records) {
 				created = revision
 			}
 			written = append(written, widget(created, revision, version, fmt.Sprint("m", rng.IntN(2))))
-			if rng.IntN(6) == 0 {
-				written[len(written)-1].Value = []byte("{")
+			if last := len(written) - 1; rng.IntN(6) == 0 {
+				written[last].Value = []byte("{")
+			} else if version > 1 && rng.IntN(3) == 0 {
+				written[last].Value = written[last-1].Value
 			}
 		}
 		if rng.IntN(3) > 0 {
