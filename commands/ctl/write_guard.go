@@ -273,8 +273,8 @@ func ancestors(key string) []string {
 	return dirs
 }
 
-// kubePrefixIn returns a prefix of Kubernetes objects that overlaps the range, if any. If the
-// range has too many directories for a sample of each, it reads the names of the remaining keys,
+// kubePrefixIn returns a prefix of Kubernetes objects that overlaps the range, if any. If a
+// sample of its directories shows none, it reads the names of all its keys,
 // because a search that gives up would allow the deletion. That may take longer than timeout.
 func kubePrefixIn(ctx context.Context, client *clientv3.Client, timeout time.Duration, known []string, from, end []byte) (string, error) {
 	bounded, cancel := context.WithTimeout(ctx, timeout)
@@ -286,9 +286,9 @@ func kubePrefixIn(ctx context.Context, client *clientv3.Client, timeout time.Dur
 	if prefix, err := s.sample(bounded); prefix != "" || err != nil {
 		return prefix, err
 	}
-	if s.probes == maxProbes && s.hasRest() && len(s.finder.Prefixes()) == 0 {
+	if s.probes > 0 && len(s.finder.Prefixes()) == 0 {
 		keys := &keyspace.Cluster{Client: client, Timeout: timeout}
-		if err := s.finder.AddRange(ctx, keys.ReadRange, s.next, s.end); err != nil {
+		if err := s.finder.AddRange(ctx, keys.ReadRange, string(from), s.end); err != nil {
 			return "", fmt.Errorf("look for Kubernetes objects: %w", err)
 		}
 	}

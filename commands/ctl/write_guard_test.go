@@ -72,6 +72,16 @@ func TestADeletionFindsKubernetesBehindManyDirectories(t *testing.T) {
 	}
 }
 
+func TestADeletionFindsKubernetesBehindAKeyOfTheSameDirectory(t *testing.T) {
+	t.Parallel()
+	client := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	etcdtest.PutEach(t, client, 1, "x", func(int) string { return "/app/config" })
+	etcdtest.PutEach(t, client, 1, "k8s\x00", func(int) string { return "/app/plane/pods/a/b" })
+	if prefix, err := kubePrefixIn(t.Context(), client, time.Minute, nil, []byte("/app/"), []byte("/app0")); prefix != "/app/plane" || err != nil {
+		t.Errorf("got %q, %v", prefix, err)
+	}
+}
+
 // matches compares the beginning and the end around a cluster's id.
 func matches(got, want string) bool {
 	before, after, _ := strings.Cut(want, "[0-9a-f]+")
