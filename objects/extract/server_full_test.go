@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/test/support/kubetest"
 )
@@ -157,7 +158,7 @@ func checkPlaceholders(t *testing.T, c *kubetest.ControlPlane, reader *objects.R
 			return err
 		}
 		o.Mask()
-		shown, err := fileText(o)
+		shown, err := output.MarshalYAML(o.Fields)
 		if err != nil {
 			return err
 		}

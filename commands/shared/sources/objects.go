@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/secrets"
@@ -129,15 +130,17 @@ func (f *KubeFlags) ObjectsOf(ctx context.Context, a *app.App, source *Source) (
 // FindPrefixes returns the etcd prefixes of Kubernetes, or an error if it finds none. It is for
 // commands with --etcd-prefix.
 func FindPrefixes(ctx context.Context, a *app.App, keys *Keyspace) ([]string, error) {
+	isUsual := func(prefix string) bool { return slices.Contains(kube.UsualPrefixes(), prefix) }
 	found, unjudged, err := keys.Kubernetes(ctx)
 	switch {
 	case err != nil:
 		return nil, AdviseScan(err)
 	case len(found) == 0 && unjudged != "": // not ErrNotKubernetes, which callers take for an answer
-		return nil, cli.CannotTell(hint.With(fmt.Errorf("cannot find the Kubernetes prefix: %s", output.Printable(unjudged)), "set it with --etcd-prefix"))
+		return nil, cli.CannotTell(hint.With(fmt.Errorf("cannot find the Kubernetes prefix: %s", output.Printable(unjudged)),
+			"set it with --etcd-prefix; this command reads all keys, and names the prefix in its first line:%s", hint.Command("etcdkit", "secrets", "scan")))
 	case len(found) == 0:
 		return nil, NoObjects()
-	case unjudged != "":
+	case unjudged != "" && !slices.ContainsFunc(found, isUsual): // the other keys beside a usual prefix are those of other programs
 		a.Warn("objects may be missing: %s; to skip the search, add --etcd-prefix %s", output.Printable(unjudged), output.Printable(cmp.Or(found[0], "/")))
 	}
 	return found, nil
