@@ -43,7 +43,7 @@ func runProcess(ctx context.Context, cmd *exec.Cmd, done func() bool) (c cost, e
 	go func() { ended <- cmd.Wait() }()
 	kill := func() {
 		_ = cmd.Process.Kill() // it may have just ended
-		<-ended
+		<-ended                //nolint:errcheck // it says that the process was killed
 	}
 	defer func() { c.wall, c.cpu = time.Since(began), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime() }()
 	for {
