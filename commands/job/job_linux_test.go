@@ -18,10 +18,11 @@ func TestTheGuideWorks(t *testing.T) {
 	url, wantPings := pingServer(t)
 	m.write("etc/etcdkit/ping-url", url)
 	here := strings.NewReplacer("/etc/", m.root+"/etc/", "/var/", m.root+"/var/")
+	m.run(0, here.Replace("etcdkit job set backup --ping-url file:/etc/etcdkit/ping-url")) // the guide gives it to snapshot init
 	for _, step := range []struct{ page, block string }{
 		{"jobs.md", "set health"},
 		{"jobs.md", "job remove"},
-		{"backups.md", "--ping-url"},
+		{"backups.md", "job run"},
 		{"jobs.md", "job run"},
 		{"jobs.md", "job list"},
 		{"backups.md", "set verify"},
@@ -33,10 +34,11 @@ func TestTheGuideWorks(t *testing.T) {
 	}
 	m.run(0, "etcdkit job set defrag -- --compact")
 	wantPings("ok ok")
-	_, example, _ := strings.Cut(guide.Text(t, docs+"jobs.md"), "```yaml\n")
+	const byHand = "reference/configuration.md#edit-the-file-of-the-jobs"
+	_, example, _ := strings.Cut(guide.Text(t, docs+byHand), "```yaml\n")
 	example, _, _ = strings.Cut(here.Replace(example), "```")
 	m.write(jobsFile, example)
-	jobs := guide.Read(t, docs+"jobs.md")
+	jobs := guide.Read(t, docs+byHand)
 	jobs.Shows("backup: updated", m.run(0, here.Replace(jobs.Block("job apply"))+"cat "+cronFile, "30 4 * * * root"))
 	if m.read(jobsFile) != example {
 		t.Error("job apply has changed the file")

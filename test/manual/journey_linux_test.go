@@ -2,6 +2,8 @@ package manual_test
 
 import (
 	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -51,7 +53,7 @@ func followTheGuides(t *testing.T, store journeyStore) {
 	j := &journey{site: s, monitor: s.newMachine("monitor")}
 	// The other sections run in the tests of the job commands, of cron lines, of saving by hand, and on real nodes.
 	j.backups = guide.Follow(t, docs+"backups.md",
-		"3-get-an-alert", "4-check-the-backups-regularly", "keep-a-second-copy", "save-and-verify-by-hand")
+		"4-check-the-backups-regularly", "keep-a-second-copy", "save-and-verify-by-hand")
 	j.restore = guide.Follow(t, docs+"restore.md", "restore-on-the-nodes", "if-all-nodes-are-lost")
 	j.otherSchedulers = guide.Read(t, docs+"reference/jobs.md")
 	j.startCluster()
@@ -123,6 +125,11 @@ func (j *journey) startCluster() {
 func (j *journey) setUpBackups(store journeyStore) {
 	first, second := j.nodes[0], j.nodes[1]
 	j.words = append(j.words, "AWS_ACCESS_KEY_ID=... AWS_SECRET_ACCESS_KEY=...", "env "+hint.ShellLine(store.environ...))
+	var pings clitest.LockedBuffer
+	service := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = pings.Write([]byte(r.URL.Path)) }))
+	j.t.Cleanup(service.Close)
+	j.words = append(j.words, "https://hc-ping.com", service.URL)
+	first.run(j.backups.Block("umask"))
 	out := first.sample(j.backups.Block("snapshot init s3:"))
 	if !strings.Contains(out, "configuration in the backup has their keys") || strings.Contains(out, "warning") {
 		j.t.Errorf("want a drill that decrypts the Secrets, and no warning:\n%s", out)
@@ -137,6 +144,9 @@ func (j *journey) setUpBackups(store journeyStore) {
 	wantPrinted(j.otherSchedulers.Block("snapshot age"), first.run("etcdkit snapshot init --dry-run -o jsonpath='{.checkLines[*]}'"))
 	if mode := first.run("stat -c %a /etc/etcdkit/backup.env /etc/etcdkit/backup.key"); mode != "600\n600\n" {
 		j.t.Errorf("the secrets have the modes %q", mode)
+	}
+	if first.run(j.backups.Block("job run")); pings.String() != "/UUID" {
+		j.t.Errorf("the job has called %q, want its ping URL once", pings.String())
 	}
 	first.run(j.backups.Block("ssh "))
 	j.monitor.run(j.backups.Block("--all --level"))

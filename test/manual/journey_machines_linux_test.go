@@ -99,7 +99,7 @@ func readFile(t *testing.T, name string) string {
 // here adapts the examples and the absolute paths of a guide to this machine.
 func (m *machine) here(text string) string {
 	text = strings.NewReplacer(m.words...).Replace(text)
-	return regexp.MustCompile(`(?m)(^|[ =>])(/etc/|/root/|/var/lib/|/usr/local/bin)`).ReplaceAllString(text, "${1}"+m.root+"$2")
+	return regexp.MustCompile(`(?m)(^|[ =>]|file:)(/etc/|/root/|/var/lib/|/usr/local/bin)`).ReplaceAllString(text, "${1}"+m.root+"$2")
 }
 
 // try runs commands in the reader's shell, which has no other variables than a login.

@@ -18,9 +18,9 @@ type site struct {
 	nodes                []*machine
 }
 
-// examples replaces the examples of the guides with the store on vault.
+// examples replaces the examples of the guides with the store on vault. The site has no service for pings.
 var examples = strings.NewReplacer("root@monitor", "root@vault", "https://s3.example.com", "http://10.99.0.20:7070",
-	"KEY_ID=...", "KEY_ID=reader", "ACCESS_KEY=...", "ACCESS_KEY=of-the-guides")
+	" --ping-url file:/etc/etcdkit/ping-url", "", "KEY_ID=...", "KEY_ID=reader", "ACCESS_KEY=...", "ACCESS_KEY=of-the-guides")
 
 // block returns the first code block of a guide that contains a text.
 func block(t *testing.T, page, text string) string {
