@@ -189,10 +189,8 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 		return cli.Usagef("--hash cannot be used with --wait: each hash blocks writes on its member")
 	}
 	opts.Timeout = a.Global.CommandTimeout
-	a.Global.QuietDiscovery = a.Format == output.Simple && !a.Wide() && opts.watch == 0 // until something is wrong
 	doors, endpoints, err := a.Doors(ctx, opts.metricsURLs)
 	if err != nil {
-		a.Global.AnnounceDiscovery(a.Env)
 		return err
 	}
 	opts.examiner, err = examiner.New(a, opts.upgrade.repo)
@@ -207,9 +205,6 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	report, err := awaitHealth(ctx, a, doors, endpoints, opts)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
-	}
-	if report.Verdict != health.Healthy {
-		a.Global.AnnounceDiscovery(a.Env)
 	}
 	watched := a.OneTTY && a.Format == output.Simple
 	if watched && errors.Is(err, health.ErrUnknown) && foundNoCluster(report) && len(report.Problems) == 1 && opts.metricsFile == "" {

@@ -44,6 +44,7 @@ func (r *outcomeReport) follow(tools *maintain.Tools) {
 	if !r.prints {
 		return
 	}
+	r.a.NoteDiscovery()
 	tools.Planned = func(plan []maintain.Action) {
 		r.plans++
 		if r.omitsPlan {

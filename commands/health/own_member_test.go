@@ -19,8 +19,8 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/porttest"
 )
 
-// nodeOf returns functions that write the settings of a member on its node, and run a command there.
-func nodeOf(t *testing.T, own *etcdtest.Server) (describe func(peerURL string), run func(want int, line, says string) (output string)) {
+// commandsOn returns functions that write the settings of a member on its node, and prepare a command there.
+func commandsOn(t *testing.T, own *etcdtest.Server) (describe func(peerURL string), command func(line string) *exec.Cmd) {
 	t.Helper()
 	root, etcdkit := t.TempDir(), clitest.Installed(t, t.TempDir())
 	machinetest.Share(t, machine.Root(root), own.DataDir)
@@ -34,11 +34,21 @@ func nodeOf(t *testing.T, own *etcdtest.Server) (describe func(peerURL string), 
 			t.Fatal(err)
 		}
 	}
-	run = func(want int, line, says string) string {
-		t.Helper()
+	return describe, func(line string) *exec.Cmd {
 		args := strings.Fields(line)
 		cmd := exec.CommandContext(clitest.Bounded(t), etcdkit, args...)
 		cmd.Dir, cmd.Env = t.TempDir(), append(clitest.Environ(t, args), machine.Variable+"="+root, "ETCDKIT_DISCOVER=default")
+		return cmd
+	}
+}
+
+// nodeOf is commandsOn with a function that runs the command.
+func nodeOf(t *testing.T, own *etcdtest.Server) (describe func(peerURL string), run func(want int, line, says string) (output string)) {
+	t.Helper()
+	describe, command := commandsOn(t, own)
+	run = func(want int, line, says string) string {
+		t.Helper()
+		cmd := command(line)
 		out, _ := cmd.CombinedOutput()
 		if code := cmd.ProcessState.ExitCode(); code != want || !strings.Contains(string(out), says) {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", line, code, want, says, out)
@@ -75,9 +85,9 @@ func TestAHealthyClusterShowsItsRoutineLinesOnlyOnRequest(t *testing.T) {
 	if out := run(0, "health", "\nHEALTHY"); strings.Contains(out, found) || strings.Contains(out, fewSyncs) {
 		t.Errorf("the report has routine lines:\n%s", out)
 	}
-	for _, format := range []string{"wide", "json"} {
-		if out := run(0, "health -o "+format, fewSyncs); strings.Count(out, found) != 1 {
-			t.Errorf("-o %s does not say once which etcd was found:\n%s", format, out)
+	for format, want := range map[string]int{"wide": 1, "json": 0} {
+		if out := run(0, "health -o "+format, fewSyncs); strings.Count(out, found) != want {
+			t.Errorf("-o %s does not say %d times which etcd was found:\n%s", format, want, out)
 		}
 	}
 	own.Stop()

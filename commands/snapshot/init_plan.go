@@ -180,6 +180,7 @@ func (s *initRun) asJob(ctx context.Context, file *settings.File, step func(cont
 	}
 	job := jobView{App: app.New(s.a.Name, s.a.Dialect, env)}
 	job.Tree = s.a.Tree
+	job.ShareDiscovery(s.a)
 	job.Global, err = s.a.Global.ForJob(file, s.context, env)
 	if err != nil {
 		return cli.Usage(err)

@@ -57,6 +57,8 @@ type App struct {
 
 	timeLayout string // of the time before each message, "" for no time
 
+	discovery *discovery
+
 	selected selection
 	waiting  sync.Once
 
@@ -72,7 +74,7 @@ func New(name string, dialect cli.Dialect, env *cli.Env) *App {
 			env.Out = output.Guard(env.Out)
 		}
 	}
-	a := &App{Env: env, Name: name, Dialect: dialect, Format: output.Simple}
+	a := &App{Env: env, Name: name, Dialect: dialect, Format: output.Simple, discovery: &discovery{}}
 	a.Global.Root = env.Machine
 	if open := env.TTY; open != nil && dialect == cli.Native {
 		env.TTY = func() (cli.Terminal, error) {
@@ -117,7 +119,6 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 		return nil
 	}
 	a.Global.IgnoreContext, a.Global.CreatesFile = cmd.Annotations[contextsMark] != "", cmd.Annotations[contextsMark] == addsContexts
-	a.Global.QuietDiscovery = slices.Index(ArgKinds(cmd), ArgKey) == 0 // people run get and put many times in a row
 	if err := a.Global.Fill(cmd.Flags(), a.Env); err != nil {
 		return cli.Usage(err)
 	}
@@ -155,6 +156,9 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 			return err
 		}
 		a.changesCluster = cmd.Annotations[changesMark] != ""
+		if dryRun(cmd) || a.Wide() || a.Global.Debug {
+			a.NoteDiscovery()
+		}
 		if len(a.Global.Several) > 0 {
 			return a.withTemplateError(a.runFleet(cmd.Context(), cmd, args))
 		}
@@ -311,6 +315,7 @@ func (a *App) Settings() (etcd.Config, error) {
 		return *a.conn, nil
 	}
 	c, err := a.Global.Connection(a.Env)
+	a.discovered(a.Global.Discovery)
 	if err != nil {
 		return c, err
 	}

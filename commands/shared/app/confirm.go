@@ -21,6 +21,9 @@ func (a *App) Confirm(question string) error {
 	if a.Global.Yes {
 		return nil
 	}
+	if a.changesCluster {
+		a.NoteDiscovery()
+	}
 	if name := a.Global.ContextInUse(); name != "" {
 		question = fmt.Sprintf("context %s: %s", name, question)
 	}

@@ -178,6 +178,7 @@ func (a *App) runContext(ctx context.Context, name string) contextRun {
 // belong to this cluster. It never reads from the terminal.
 func (a *App) InContext(name string, fs *pflag.FlagSet) (*App, error) {
 	other := New(a.Name, a.Dialect, cli.Unattended(a.Env, a.Out, a.Err))
+	other.ShareDiscovery(a)
 	other.Global.Bind(fs, a.Dialect)
 	other.Global.SecondCluster = true
 	line := []string{"--context=" + name}

@@ -66,6 +66,7 @@ func (a *App) Report(cmd string, err error) int {
 		next = strings.TrimPrefix(next+"\n"+leftOut, "\n")
 	}
 	if cli.Signal(err) == 0 {
+		a.NoteDiscovery()
 		a.printError(err, next, code)
 		return code
 	}

@@ -361,8 +361,8 @@ func TestDiscoveryMixesOnlyOnRequest(t *testing.T) {
 				t.Fatal(err)
 			}
 			c, err := f.Connection(env)
-			if err != nil || c.Endpoints[0] != tc.endpoint || c.TLS.Cert != f.Root.Path(tc.cert) || !strings.Contains(stderr.String(), tc.note) || (tc.note == "") != (stderr.Len() == 0) {
-				t.Errorf("endpoint %s with %q, %v, note %q; want %s with %q, %q", c.Endpoints[0], c.TLS.Cert, err, stderr.String(), tc.endpoint, tc.cert, tc.note)
+			if err != nil || c.Endpoints[0] != tc.endpoint || c.TLS.Cert != f.Root.Path(tc.cert) || !strings.Contains(f.Discovery, tc.note) || (tc.note == "") != (f.Discovery == "") || stderr.Len() > 0 {
+				t.Errorf("endpoint %s with %q, %v, note %q, printed %q; want %s with %q, %q", c.Endpoints[0], c.TLS.Cert, err, f.Discovery, stderr.String(), tc.endpoint, tc.cert, tc.note)
 			}
 		})
 	}

@@ -33,17 +33,16 @@ type Flags struct {
 	IgnoreCurrent bool // Fill ignores the current context of the file, as a job must
 	ActsOnNode    bool // the default repository is that of this node, whatever the current context is
 	CreatesFile   bool // Fill accepts that the file of --config is missing
-	// QuietDiscovery hides the note about the etcd that was found on this node, unless --debug is set.
-	QuietDiscovery bool
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool
 
 	Root  machine.Root // where discovery looks
 	Found distro.Node  // what discovery found, after Connection
 	Kine  *distro.Kine // set if Found is kine, and not etcd
+	// Discovery describes Found for a note, if it has selected the endpoint. It is "" inside another command.
+	Discovery string
 
-	discoveryErr     error // why the etcd of this node cannot be used
-	owesAnnouncement bool  // an etcd was found on this node, and no note has said so yet
+	discoveryErr error // why the etcd of this node cannot be used
 
 	Several []string       // the contexts, if several were selected, after Fill
 	File    *File          // the configuration file, after Fill

@@ -45,7 +45,9 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 		return nil
 	case err != nil && !isNamed:
 		f.discoveryErr = err
-		f.notify(env, "warning: %v; trying %s without certificates", err, c.Endpoints[0])
+		if f.outer == nil { // otherwise the outer command has printed it
+			fmt.Fprintf(env.Err, "etcdkit: warning: %v; trying %s without certificates\n", err, c.Endpoints[0])
+		}
 		return nil
 	case errors.Is(err, fs.ErrPermission):
 		return cli.Usage(hint.Replace(err, useSudo))
@@ -58,26 +60,10 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 		return nil
 	}
 	c.Endpoints = slices.Clone(found.Endpoints)
-	f.owesAnnouncement = !f.Quiet
-	if !f.QuietDiscovery || f.Debug {
-		f.AnnounceDiscovery(env)
+	if f.outer == nil {
+		f.Discovery = fmt.Sprintf("found %s on this node: %s", found.Title(), found.Endpoints[0])
 	}
 	return nil
-}
-
-// AnnounceDiscovery prints the note that QuietDiscovery has held back, if there is one.
-func (f *Flags) AnnounceDiscovery(env *cli.Env) {
-	if f.owesAnnouncement {
-		f.notify(env, "found %s on this node: %s", f.Found.Title(), f.Found.Endpoints[0])
-	}
-	f.owesAnnouncement = false
-}
-
-// notify prints a line about the discovery, unless the command runs inside another one, which has printed it.
-func (f *Flags) notify(env *cli.Env, format string, args ...any) {
-	if f.outer == nil {
-		fmt.Fprintf(env.Err, "etcdkit: "+format+"\n", args...)
-	}
 }
 
 // wantsLocalCertificates reports whether the command line has both --discover NAME and the

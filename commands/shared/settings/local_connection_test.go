@@ -72,13 +72,13 @@ func TestTheNextStepLeadsToTheCertificatesOfTheNode(t *testing.T) {
 	}
 }
 
-func TestTheDiscoveryNoticeIsOneLineAndPrintedOnce(t *testing.T) {
+func TestTheDiscoveryNoteIsOneLineOfTheOuterCommand(t *testing.T) {
 	outer, inner := &settings.Flags{Root: kubeadmNode(t)}, &settings.Flags{Root: kubeadmNode(t)}
-	if notice, err := connectOn(t, outer, ""); err != nil || strings.Count(notice, "\n") != 1 || len(notice) > 80 {
-		t.Errorf("got %q, %v; want one line of at most 80 columns", notice, err)
+	if _, err := connectOn(t, outer, ""); err != nil || outer.Discovery == "" || strings.Contains(outer.Discovery, "\n") || len("etcdkit: "+outer.Discovery) >= 80 {
+		t.Errorf("got %q, %v; want one line of at most 80 columns", outer.Discovery, err)
 	}
 	inner.Inherit(outer, etcd.Auth{})
-	if notice, err := connectOn(t, inner, ""); err != nil || notice != "" || inner.Found.Name != "kubeadm" {
-		t.Errorf("inside another command: found %q, printed %q, %v", inner.Found.Name, notice, err)
+	if notice, err := connectOn(t, inner, ""); err != nil || notice+inner.Discovery != "" || inner.Found.Name != "kubeadm" {
+		t.Errorf("inside another command: found %q, printed %q, %v", inner.Found.Name, notice+inner.Discovery, err)
 	}
 }

@@ -102,7 +102,7 @@ func TestAuth(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			conn, err := f.Connection(&cli.Env{Err: io.Discard}) // it may announce an etcd that runs on this machine
+			conn, err := f.Connection(&cli.Env{Err: io.Discard}) // it may warn of an etcd that runs on this machine
 			if err != nil || conn.Auth != tc.want {
 				t.Errorf("got %+v, %v; want %+v", conn.Auth, err, tc.want)
 			}
