@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -38,6 +39,15 @@ type dumped struct {
 	Version        int64  `json:"version"`
 	Value          []byte `json:"value,omitempty"`
 	Lease          int64  `json:"lease,omitempty"`
+	LeaseHex       string `json:"lease_hex,omitempty"`
+}
+
+// exactLease returns the ID of the lease. jq before 1.7 rounds the number, but keeps the hexadecimal form.
+func (kv dumped) exactLease() int64 {
+	if id, err := strconv.ParseInt(kv.LeaseHex, 16, 64); err == nil && float64(id) == float64(kv.Lease) {
+		return id
+	}
+	return kv.Lease
 }
 
 // asUTF8 removes a byte order mark, and converts the UTF-16 that PowerShell writes.
@@ -117,7 +127,7 @@ func (d *Dump) readField(in *json.Decoder) error {
 			return ErrDump
 		}
 		d.records = append(d.records, Record{
-			Key: kv.Key, Value: kv.Value, CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version, Lease: kv.Lease,
+			Key: kv.Key, Value: kv.Value, CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version, Lease: kv.exactLease(),
 		})
 	}
 	_, err = in.Token()
@@ -168,7 +178,7 @@ func NewDumpWriter(w io.Writer) *DumpWriter {
 
 // Add writes a key.
 func (d *DumpWriter) Add(r *Record) error {
-	raw, err := json.Marshal(dumped{r.Key, r.CreateRevision, r.ModRevision, r.Version, r.Value, r.Lease})
+	raw, err := json.Marshal(dumped{Key: r.Key, CreateRevision: r.CreateRevision, ModRevision: r.ModRevision, Version: r.Version, Value: r.Value, Lease: r.Lease})
 	if err != nil {
 		return err
 	}
