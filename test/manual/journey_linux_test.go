@@ -206,7 +206,7 @@ func (j *journey) practiseARestore() {
 	m1.run(j.restore.Block("snapshot list"))
 	plan := m1.sample(j.restore.Block("--dry-run --data-dir"))
 	m1.run(j.restore.Block("--files-to"))
-	m1.run(j.restore.Block("snapshot copy") + "etcdkit snapshot status etcd.db")
+	m1.run(guide.Read(j.t, docs+"reference/restore.md").Block("snapshot copy") + "etcdkit snapshot status etcd.db")
 	m2.write("/etc/etcdkit/backup.key", m1.read("/etc/etcdkit/backup.key"), 0o600)
 	m2.write("/root/credentials", regexp.MustCompile(`ETCDKIT_.*`).ReplaceAllString(m1.read("/etc/etcdkit/backup.env"), ""), 0o600)
 	if out := m2.run("set -a; . /root/credentials\n" + commandOf(j.t, plan, m1, "m2")); !strings.Contains(out, "--encrypt-to age1") {
