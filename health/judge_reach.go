@@ -97,11 +97,23 @@ func (j *judge) reach() {
 			j.find(Warning, m.Label(), problem.LoginRefused, m.hint, "%s", noAnswer(m))
 		case j.facts.Cluster.Voters == 0: // no member is known
 			j.find(Warning, m.Label(), problem.NoAnswer, cmp.Or(m.hint, "check --endpoints"), "no answer: %s", m.Error)
+		case j.isStale(m):
+			j.find(Info, m.Label(), problem.StaleEndpoint, "if its member was removed or replaced, omit it from --endpoints",
+				"this endpoint belongs to no member, and does not answer: %s", m.Error)
 		default:
 			j.find(Warning, m.Label(), problem.NoAnswer, cmp.Or(m.hint, "check --endpoints"),
 				"no answer, and the endpoint belongs to no known member: %s", m.Error)
 		}
 	}
+}
+
+// isStale reports whether nothing runs at an endpoint of no member, and the cluster is complete without it. The voters must
+// outnumber such endpoints, because a member that has lost its disk looks like a complete cluster of one.
+func (j *judge) isStale(m Member) bool {
+	listed := j.facts.Listed()
+	isGone := m.refused() || m.cause == causeUnreachable
+	isComplete := !j.mayLackQuorum() && !j.facts.HasBalancer() && !slices.ContainsFunc(listed, func(m Member) bool { return !m.Reachable })
+	return isGone && isComplete && len(j.facts.Members)-len(listed) < j.facts.Cluster.Voters
 }
 
 // missing reports a member of the member list that does not answer.

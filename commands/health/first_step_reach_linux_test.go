@@ -83,7 +83,7 @@ func TestLongTheFirstStepWorksForMembersThatThisHostCannotReach(t *testing.T) {
 	p.finds("", "DEGRADED", "this host sees only", "pass the endpoints of the other members", "!member replace")
 	p.finds("--endpoints "+startBalancer(t, p.Endpoints()), "DEGRADED", "is a load balancer", "pass the address of each member", "!member replace")
 	all := "--endpoints " + strings.Join(p.Endpoints(), ",")
-	p.finds(all+","+porttest.Reserve(t), "DEGRADED", "belongs to no known member")
+	p.finds(all+","+porttest.Reserve(t), "HEALTHY: ", "!UNHEALTHY", "belongs to no member")
 	p.finds(all, "HEALTHY: ", "!UNHEALTHY", "3 of 3")
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -141,5 +142,24 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		report.plans, report.steps = 0, 0
 		out, err = maintain.Replace(ctx, tools, endpoints, opts)
 	}
-	return errors.Join(a.Print(report.result(out, err)), app.Judged(err))
+	printErr := a.Print(report.result(out, err))
+	if err == nil && !opts.DryRun && a.ListsEndpointsInContext() {
+		noteStaleContext(ctx, a, tools.Doors, endpoints)
+	}
+	return errors.Join(printErr, app.Judged(err))
+}
+
+// noteStaleContext says how to update a context that has an endpoint of no member. The replacement is done, so it ignores errors.
+func noteStaleContext(ctx context.Context, a *app.App, doors health.Doors, endpoints []string) {
+	facts, err := health.Gather(ctx, doors, endpoints, health.Options{Timeout: a.Global.CommandTimeout, Reads: 1})
+	name := a.Global.ContextInUse()
+	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return !m.Listed })
+	switch {
+	case err != nil, i < 0, facts.HasBalancer():
+	case facts.Cluster.HasList():
+		a.Note("context %s still lists %s, which belongs to no member; update it:%s", name, facts.Members[i].Endpoint, a.ContextUpdate(facts.Members))
+	default:
+		a.Note("no member answers at the endpoints of context %s; set the client URL of the new member:%s",
+			name, hint.Command("etcdkit", "config", "set-context", name, "--endpoints", "URL"))
+	}
 }

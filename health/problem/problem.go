@@ -17,6 +17,7 @@ const (
 	SharedURL               Code = "shared-url"
 	LoadBalancer            Code = "load-balancer"
 	OnlyOnItsNode           Code = "only-on-its-node"
+	StaleEndpoint           Code = "stale-endpoint"
 	LoginRefused            Code = "login-refused"
 	OnlyALearner            Code = "only-a-learner"
 	LeaderReplaced          Code = "leader-replaced"

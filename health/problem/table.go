@@ -28,6 +28,7 @@ func Table() []Row {
 		{SharedURL, "reach", "a member answers at its own URL, and another one at a further URL that it advertises"},
 		{LoadBalancer, "reach", "an endpoint is a load balancer, through which no member can be checked"},
 		{OnlyOnItsNode, "reach", "a member can be asked only on its own node"},
+		{StaleEndpoint, "reach", "all members answer, but a given endpoint belongs to no member, as after a replacement"},
 		{LoginRefused, "reach", "etcd refuses the login, or requires one"},
 		{OnlyALearner, "reach", "only a learner answers"},
 		{LeaderReplaced, "reach", "the leader has failed during the check, and another one was elected"},

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/nextstep"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -36,9 +37,29 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(st
 		serving = answering
 	}
 	for i, p := range r.Problems {
+		if p.Code == problem.StaleEndpoint && a.ListsEndpointsInContext() {
+			p.Advice = hint.Text("if its member was removed or replaced, update the context:" + a.ContextUpdate(r.Members))
+		}
 		r.Problems[i] = a.problemVia(p, serving)
 	}
 	return func(text string) string { return a.nextStepVia(text, serving) }
+}
+
+// ListsEndpointsInContext reports whether the endpoints of this run are a list in a context, which new members outdate.
+func (a *App) ListsEndpointsInContext() bool {
+	return a.Global.ContextInUse() != "" && a.Global.DiscoverySRV == ""
+}
+
+// ContextUpdate returns the command that sets the endpoints of the context in use to those of the voters, like hint.Command.
+func (a *App) ContextUpdate(members []health.Member) string {
+	var endpoints []string
+	for _, m := range members {
+		if m.Listed && !m.Learner && m.Endpoint != "" {
+			endpoints = append(endpoints, m.Endpoint)
+		}
+	}
+	slices.Sort(endpoints)
+	return hint.Command("etcdkit", "config", "set-context", a.Global.ContextInUse(), "--endpoints", strings.Join(endpoints, ","))
 }
 
 // Advise renders the advice of a problem with the flags of NextStep.
