@@ -78,6 +78,11 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 	if err != nil {
 		return err
 	}
+	for _, m := range facts.Listed() {
+		if m.Name != "" && m.Name == args[0] {
+			t.Warn("member %s already has this name; choose another one, unless you will remove that member", m.Named())
+		}
+	}
 	for _, doubt := range peerURLDoubts(splitURLs(opts.peerURLs), facts.Listed()) {
 		t.Warn("%s", doubt)
 	}
