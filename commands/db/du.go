@@ -44,11 +44,16 @@ func newDBDuCmd(a *app.App) *cobra.Command {
 				return cli.Usagef("--depth, --top and --limit cannot be negative")
 			}
 			o.Leases = o.Prefix == "" // a lease belongs to no prefix
-			u, _, err := d.Measure(ctx, strings.Join(args, ""), o)
+			source := strings.Join(args, "")
+			u, size, err := d.Measure(ctx, source, o)
 			if err != nil {
 				return err
 			}
 			v := usageOf(u)
+			v.isLive = source == ""
+			if v.isLive && o.Prefix == "" {
+				v.uncounted = size.InUseBytes - u.Total.All()
+			}
 			return a.Print(output.Result{JSON: v, Simple: func(w io.Writer) { v.simple(w, limit) }, Table: v.table})
 		}),
 	}
@@ -73,6 +78,8 @@ type usageView struct {
 	MostRevised []keyUse  `json:"mostRevisedKeys"`
 	Leases      *int      `json:"leases"` // the number of leases; null with --prefix, or if they could not be counted
 	sources.ReadRevisions
+	isLive    bool
+	uncounted int64 // bytes that a live database uses beyond Total
 }
 
 type useView struct {
@@ -170,6 +177,13 @@ func (v usageView) simple(w io.Writer, limit int) {
 	section("by namespace", v.Namespaces)
 	header, rows := output.DefaultColumns(w, usageHeader("name"), rows, "size", "revisions")
 	output.Columns(w, header, rows, "keys", "history")
+	if v.isLive {
+		fmt.Fprintln(w)
+		output.Text(w, 2, "HISTORY is an estimate, and omits deleted keys; db du of a backup counts them")
+	}
+	if v.uncounted > 0 {
+		output.Text(w, 2, "deleted keys and etcd's overhead use about "+output.Bytes(v.uncounted)+" more")
+	}
 	if v.Leases != nil && *v.Leases > 0 {
 		fmt.Fprintf(w, "\n%s, not included in these sizes\n", output.Count(*v.Leases, "lease"))
 	}
