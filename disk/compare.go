@@ -39,14 +39,16 @@ func ReadReport(from io.Reader) (*Report, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read report: %w", err)
 	}
+	raw = text.Decode(raw)
 	r := new(Report)
-	if err := json.NewDecoder(bytes.NewReader(text.Decode(raw))).Decode(r); err != nil {
-		return nil, fmt.Errorf("read report: invalid JSON: %w", err)
+	err = json.NewDecoder(bytes.NewReader(raw)).Decode(r)
+	switch {
+	case err == nil && r.Path != "" && r.Pattern != "" && len(r.Rounds) > 0:
+		return r, nil
+	case bytes.Contains(raw, []byte(`"fio version"`)):
+		return nil, errors.New("the file has fio's format, but only a JSON report of disk check can be compared")
 	}
-	if r.Path == "" || r.Pattern == "" || len(r.Rounds) == 0 {
-		return nil, errors.New("read report: this is not a report of disk check")
-	}
-	return r, nil
+	return nil, errors.New("the file is not a complete JSON report of disk check")
 }
 
 // CompareWith compares the report with an older one.

@@ -170,10 +170,33 @@ func (r *Report) Caveat() string {
 	case r.Verdict != OK:
 	case r.stopped:
 		return "the check stopped early at a sync of " + FormatSeconds(r.slowest()) + ", so the disk may be too slow"
+	case r.slowSyncsOfEtcd() > 0:
+		return "the running etcd has itself measured a p99 above " + FormatSeconds(r.slowSyncsOfEtcd()) + " since it started"
 	case len(missed) > 0:
 		return "the disk is below etcd's minimum, and meets only your limits"
 	}
 	return ""
+}
+
+// CaveatNext returns the next step for a disk with the verdict OK on which a running etcd has slow syncs, or "".
+func (r *Report) CaveatNext() string {
+	if r.Verdict != OK || r.slowSyncsOfEtcd() == 0 {
+		return ""
+	}
+	return "the cause may be a past load, or a limit on etcd's CPU or I/O; check whether its syncs are still slow:" + hint.Command("etcdkit", "health")
+}
+
+// slowSyncsOfEtcd returns the lower bound of the p99 that a running etcd has measured, or 0 if that may be within etcd's limit.
+func (r *Report) slowSyncsOfEtcd() (seconds float64) {
+	for _, n := range r.Neighbours {
+		if n.Metrics == nil {
+			continue
+		}
+		if syncs := n.Metrics.WALFsync; syncs != nil && syncs.Count >= minSyncs && syncs.P99FromSeconds >= syncLimit {
+			seconds = max(seconds, syncs.P99FromSeconds)
+		}
+	}
+	return seconds
 }
 
 // slowNext returns the next step for a slow disk.

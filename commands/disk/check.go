@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -125,9 +126,9 @@ func runDiskCheck(ctx context.Context, a *app.App, f diskFlags, args []string) e
 	writePage := func(w io.Writer) error { return page.Write(w, report) }
 	pageErr := file.Keep(writePage)
 	if caveat := report.Caveat(); caveat != "" && (a.Global.Quiet || a.Format != output.Simple) { // no verdict line shows it
-		a.Warn("%s", caveat)
+		a.Warn("%s", strings.TrimSpace(caveat+"\n"+report.CaveatNext()))
 	}
-	return errors.Join(a.Print(diskResult(report, errors.Join(err, pageErr))), pageErr, a.Shown(err))
+	return errors.Join(a.Print(diskResult(report, a.NextStep(report.CaveatNext()), errors.Join(err, pageErr))), pageErr, a.Shown(err))
 }
 
 // checkMounted adds a warning and returns an error if the disk that is meant for a directory is not the one that was measured.
@@ -197,16 +198,20 @@ type checkResult struct {
 	*disk.Report
 }
 
-// diskResult returns the report in every output format. err is the error with which the command ends.
-func diskResult(r *disk.Report, err error) output.Result {
+// diskResult returns the report in every output format. next is the step after a caveat, and err is the error with which
+// the command ends.
+func diskResult(r *disk.Report, next string, err error) output.Result {
 	return output.Result{
 		Routine: err == nil,
 		JSON:    checkResult{OK: err == nil, Report: r},
 		Simple: func(w io.Writer) {
 			if output.IsBrief(w) {
-				printBrief(w, r, hint.Of(err))
-			} else {
-				printDisk(w, r)
+				printBrief(w, r, cmp.Or(hint.Of(err), next))
+				return
+			}
+			printDisk(w, r)
+			if next != "" {
+				output.Advice(w, "next: ", next)
 			}
 		},
 		Table: func() ([]string, [][]string) { return diskTable(r) },

@@ -170,6 +170,27 @@ func TestDiskCheckKeepsAPageAndComparesRuns(t *testing.T) {
 	}
 }
 
+func TestDiskCheckSaysWhichFileItCanCompare(t *testing.T) {
+	need.FirstTier(t)
+	dir, file := tempdir.New(t), filepath.Join(t.TempDir(), "old.json")
+	compare := func(content string) (int, string, string) {
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return diskCheck(t, dir, "--require", "p99=1h", "--compare", file)
+	}
+	_, fio, _ := diskCheck(t, dir, "--require", "p99=1h", "-o", "fio-json")
+	_, report, _ := diskCheck(t, dir, "--require", "p99=1h", "-o", "json")
+	for content, want := range map[string]string{fio: "has fio's format", report[:len(report)/2]: "not a complete JSON report"} {
+		if code, _, errs := compare(content); code != 2 || !strings.Contains(errs, want) || !strings.Contains(errs, "disk check -o json > old.json") {
+			t.Errorf("exit code %d, want 2, %q and how to save a report:\n%s", code, want, errs)
+		}
+	}
+	if code, out, errs := compare(report); code != 0 {
+		t.Errorf("exit code %d with a saved report:\n%s%s", code, out, errs)
+	}
+}
+
 func TestDiskCheckRefusesFilesItCannotUse(t *testing.T) {
 	dir := t.TempDir()
 	text := filepath.Join(dir, "notes.txt")

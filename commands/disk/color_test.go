@@ -31,7 +31,7 @@ func TestColorIsHeeded(t *testing.T) {
 			var out bytes.Buffer
 			a := app.New("etcdkit", cli.Native, &cli.Env{Out: &out, OutTTY: tc.terminal, Environ: tc.environ})
 			a.Global.Color, a.Format = tc.flag, output.Wide
-			if err := a.Print(diskResult(report, nil)); err != nil {
+			if err := a.Print(diskResult(report, "", nil)); err != nil {
 				t.Fatal(err)
 			}
 			if !strings.Contains(out.String(), "█") {
