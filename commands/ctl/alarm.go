@@ -21,7 +21,7 @@ import (
 
 func newAlarmCmd(t *tree) *cobra.Command {
 	list := &cobra.Command{
-		Annotations: app.ChangesNothing().Lists(),
+		Annotations: app.ChangesNothing().Lists().NamesIn("alarm"),
 		Use:         "list", Short: "List the active alarms",
 		Long: t.details(`Lists the active alarms, each with the member that raised it. NOSPACE: the quota
 is used up, and the cluster refuses writes. CORRUPT: the data of a member

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -139,6 +140,15 @@ func enableAuth(ctx context.Context, c *clientv3.Client) error {
 	}
 	_, err = c.AuthEnable(ctx)
 	return err
+}
+
+// explainRootIsKept adds the next step if etcd refuses to delete the user root, or to take its role away.
+func explainRootIsKept(err error) error {
+	if !etcd.Is(err, rpctypes.ErrInvalidAuthMgmt) {
+		return err
+	}
+	return hint.With(err, "while authentication is enabled, the user root and its role root must stay; to end someone's access as root, change the password:%s",
+		hint.Command("etcdkit", "user", "passwd", rootRole))
 }
 
 func newAuthStatusCmd(t *tree) *cobra.Command {

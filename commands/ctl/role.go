@@ -80,7 +80,7 @@ func newRoleDeleteCmd(t *tree) *cobra.Command {
 
 Exit codes: 0 deleted, 1 failed, 2 wrong usage.`, func(ctx context.Context, c *clientv3.Client, name string) (result, error) {
 		r, err := c.RoleDelete(ctx, name)
-		return t.doneResult((*pb.AuthRoleDeleteResponse)(r), fmt.Sprintf("Role %s deleted", name)), err
+		return t.doneResult((*pb.AuthRoleDeleteResponse)(r), fmt.Sprintf("Role %s deleted", name)), explainRootIsKept(err)
 	})
 }
 
@@ -98,7 +98,7 @@ Exit codes: 0 shown, 1 failed, 2 wrong usage.`, func(ctx context.Context, c *cli
 
 func newRoleListCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
-		Annotations: app.ChangesNothing().NamesIn("name"),
+		Annotations: app.ChangesNothing().Lists().NamesIn("name"),
 		Use:         "list", Short: "List all roles",
 		Long: t.details(`Lists the names of all roles.
 
@@ -117,6 +117,7 @@ Exit codes: 0 listed, 1 failed, 2 wrong usage.`),
 				r := (*pb.AuthRoleListResponse)(resp)
 				return t.print(result{
 					json: r, proto: r, simple: lines(t.names(r.GetRoles())...), empty: ifEmpty(len(r.GetRoles()), "no roles found"),
+					table: t.nameTable(r.GetRoles()),
 					fields: func(w io.Writer) {
 						t.kvView().header(w, r.GetHeader())
 						fmt.Fprint(w, `"Roles" :`)
@@ -128,7 +129,7 @@ Exit codes: 0 listed, 1 failed, 2 wrong usage.`),
 				})
 			})
 		}),
-	}, output.Fields, output.Protobuf)
+	}, output.Table, output.Fields, output.Protobuf)
 }
 
 func (t *tree) roleGetResult(name string, r *pb.AuthRoleGetResponse) result {

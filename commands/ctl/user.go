@@ -37,7 +37,7 @@ Exit codes: 0 deleted, 1 failed, 2 wrong usage.`),
 			return t.unbounded(ctx, func(ctx context.Context, client *clientv3.Client) error {
 				r, err := client.UserDelete(ctx, args[0])
 				if err != nil {
-					return err
+					return explainRootIsKept(err)
 				}
 				return t.print(t.doneResult((*pb.AuthUserDeleteResponse)(r), fmt.Sprintf("User %s deleted", args[0])))
 			})
@@ -47,7 +47,7 @@ Exit codes: 0 deleted, 1 failed, 2 wrong usage.`),
 
 func newUserListCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
-		Annotations: app.ChangesNothing().NamesIn("name"),
+		Annotations: app.ChangesNothing().Lists().NamesIn("name"),
 		Use:         "list", Short: "List all users",
 		Long: t.details(`Lists the names of all users.
 
@@ -64,10 +64,23 @@ Exit codes: 0 listed, 1 failed, 2 wrong usage.`),
 					return etcd.BlameCaller(err)
 				}
 				r := (*pb.AuthUserListResponse)(resp)
-				return t.print(result{json: r, proto: r, simple: lines(t.names(r.GetUsers())...), empty: ifEmpty(len(r.GetUsers()), "no users found")})
+				return t.print(result{
+					json: r, proto: r, simple: lines(t.names(r.GetUsers())...), empty: ifEmpty(len(r.GetUsers()), "no users found"),
+					table: t.nameTable(r.GetUsers()),
+				})
 			})
 		}),
-	}, output.Protobuf)
+	}, output.Table, output.Protobuf)
+}
+
+// nameTable returns the table of a list of users or roles.
+func (t *tree) nameTable(names []string) func() ([]string, [][]string) {
+	return t.nativeTable(func() (header []string, rows [][]string) {
+		for _, name := range t.names(names) {
+			rows = append(rows, []string{name})
+		}
+		return []string{"name"}, rows
+	})
 }
 
 func newUserGetCmd(t *tree) *cobra.Command {
@@ -212,7 +225,7 @@ Exit codes: 0 revoked, 1 failed, 2 wrong usage.`),
 			return t.unbounded(ctx, func(ctx context.Context, client *clientv3.Client) error {
 				r, err := client.UserRevokeRole(ctx, args[0], args[1])
 				if err != nil {
-					return err
+					return explainRootIsKept(err)
 				}
 				return t.print(t.doneResult((*pb.AuthUserRevokeRoleResponse)(r), fmt.Sprintf("Role %s is revoked from user %s", args[1], args[0])))
 			})

@@ -18,7 +18,7 @@ import (
 func newListCmd(a *app.App) *cobra.Command {
 	var isStrict bool
 	cmd := &cobra.Command{
-		Annotations: app.AddsContexts().Takes(app.ArgJob),
+		Annotations: app.AddsContexts().Takes(app.ArgJob).Lists().NamesIn("name"),
 		Use:         "list [NAME]",
 		Short:       "Show the jobs with their last and next runs",
 		Long: `Shows each job with its schedule, its last result, its next run and its alerts,
@@ -46,7 +46,7 @@ job at all.`,
 				v.OK = new(err == nil)
 			}
 			result := listResult(d, reports, v)
-			if len(args) > 0 {
+			if len(args) > 0 && !a.Selects() {
 				result = jobResult(reports[0], v)
 			}
 			result.Routine = isStrict && err == nil

@@ -30,8 +30,8 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 		return hint.With(err, "%s", text.SpaceIn(c.Auth.Password))
 	case c.isCallerUnknown(ctx, err):
 		return hint.With(err, "%s", unknownCallerNext)
-	case hintFor(err) != "":
-		return hint.With(err, "%s", hintFor(err))
+	case c.hintFor(err) != "":
+		return hint.With(err, "%s", c.hintFor(err))
 	case strings.Contains(err.Error(), webAnswer):
 		return c.explainWebServer(err)
 	case !couldBeConnection(err):

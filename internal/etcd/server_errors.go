@@ -3,15 +3,17 @@ package etcd
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// lockedOutNext ends the next step for a caller whom authentication refuses.
+// lockedOutNext ends the next step for a caller who has no user.
 const lockedOutNext = "\nif you are locked out, a client certificate with the common name root gets in; see \"You are locked out\" in:\n  etcdkit help recovery"
 
 const unknownCallerNext = "no user has the common name of your client certificate: set --user and a password" + lockedOutNext
@@ -43,14 +45,14 @@ func (c Config) isCallerUnknown(ctx context.Context, err error) bool {
 }
 
 // hintFor returns the next step for an error that a server returned, or "".
-func hintFor(err error) string {
+func (c Config) hintFor(err error) string {
 	switch {
 	case errors.Is(err, rpctypes.ErrAuthFailed), Is(err, rpctypes.ErrAuthFailed):
-		return "check --user and --password" + lockedOutNext
+		return "check --user and --password"
 	case Is(err, rpctypes.ErrUserEmpty):
 		return "authentication is enabled: set --user and a password, or use a client certificate whose common name is a user" + lockedOutNext
 	case Is(err, rpctypes.ErrPermissionDenied):
-		return "the user has no role that permits this key or request; as root, list its permissions:\n  etcdkit user get USER --detail"
+		return c.deniedNext()
 	case Is(err, rpctypes.ErrInvalidAuthToken):
 		return "the token is invalid or has expired: set a new one with --auth-jwt-token, or use --user and --password"
 	case Is(err, rpctypes.ErrAuthNotEnabled):
@@ -64,9 +66,30 @@ func hintFor(err error) string {
 	}
 	next := cmp.Or(memberHint(err), argumentHint(err), versionHint(err))
 	if _, reason, found := strings.Cut(err.Error(), " desc = "); found && next == "" { // a watch ends with only the text of an error
-		return hintFor(errors.New(reason))
+		return c.hintFor(errors.New(reason))
 	}
 	return next
+}
+
+// deniedNext returns the next step after a denied request. etcd lets every user read its own roles.
+func (c Config) deniedNext() string {
+	name, who := "USER", "your user"
+	if known := c.userName(); known != "" {
+		name, who = known, "user "+output.Printable(known)
+	}
+	return who + " has no role that permits this key or request; list its permissions:" + hint.Command("etcdkit", "user", "get", name, "--detail")
+}
+
+// userName returns the user of the requests, or "" if it is unknown, as with a token.
+func (c Config) userName() string {
+	if c.Auth != (Auth{}) || c.TLS.Cert == "" {
+		return c.Auth.User
+	}
+	pair, err := tls.LoadX509KeyPair(c.TLS.Cert, c.TLS.Key)
+	if err != nil {
+		return ""
+	}
+	return pair.Leaf.Subject.CommonName
 }
 
 // argumentHint returns the next step if the server refuses an argument.
@@ -78,6 +101,8 @@ func argumentHint(err error) string {
 		return "the lease may have expired; list the leases:\n  etcdkit lease list"
 	case Is(err, rpctypes.ErrUserNotFound):
 		return "list the users:\n  etcdkit user list"
+	case Is(err, rpctypes.ErrRootUserNotExist):
+		return "authentication requires the user root; add it, and then enable authentication:\n  etcdkit user add root\n  etcdkit auth enable"
 	case Is(err, rpctypes.ErrRoleNotFound):
 		return "list the roles:\n  etcdkit role list"
 	case Is(err, rpctypes.ErrWrongDowngradeVersionFormat), Is(err, rpctypes.ErrInvalidDowngradeTargetVersion):
