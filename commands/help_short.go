@@ -25,10 +25,10 @@ func shortHelp(cmd *cobra.Command, width int) string {
 	if cmd.HasSubCommands() {
 		foot := "\nUse --help for the full page, or \"" + cmd.CommandPath() + " COMMAND -h\" for a command.\n"
 		if tasksOf(cmd) != nil { // the titles leave no room for the usage
-			return cmd.Short + "\n\n" + commandsByTask(cmd, width) + foot
+			return cmd.Short + "\n\n" + commandsByTask(cmd, tasksOf(cmd), width) + foot
 		}
 		if !cmd.HasParent() { // its commands leave no room for the usage either
-			return cmd.Short + "\n" + rootCommandList(cmd, width) + foot
+			return cmd.Short + "\n\n" + commandsByTask(cmd, mainTasks(), width) + otherCommands(cmd, width) + foot
 		}
 		return cmd.Short + "\n" + helpSection("Usage", "  "+cmd.CommandPath()+" [command]\n") + commandList(cmd, width) + foot
 	}
@@ -63,27 +63,24 @@ func commandList(group *cobra.Command, width int) string {
 	return helpSection("Commands", output.Terms(terms, width))
 }
 
-// rootCommandList describes etcdkit's own commands, and only names those that etcdctl or etcdutl has.
-func rootCommandList(root *cobra.Command, width int) string {
+// otherCommands names the commands of the root that are not among the main tasks: first etcdkit's own, and then those that
+// etcdctl or etcdutl has.
+func otherCommands(root *cobra.Command, width int) string {
 	etcdctl, etcdutl := Tree("etcdctl", &cli.Env{}), Tree("etcdutl", &cli.Env{})
-	main := []string{"health", "top", "snapshot", "defrag-all"} // these come first
-	var upstream []string
+	var own, upstream []string
 	for _, cmd := range root.Commands() {
-		switch name := cmd.Name(); {
-		case !cmd.IsAvailableCommand() || slices.Contains(main, name):
+		name := cmd.Name()
+		isMain := slices.ContainsFunc(mainTasks(), func(t task) bool { return slices.Contains(t.commands, name) })
+		switch {
+		case !cmd.IsAvailableCommand() || isMain:
 		case findCommand(etcdctl, name) != nil || findCommand(etcdutl, name) != nil:
 			upstream = append(upstream, name)
 		default:
-			main = append(main, name)
+			own = append(own, name)
 		}
 	}
-	var terms []output.Term
-	for _, name := range main {
-		terms = append(terms, output.Term{Name: "  " + name, Text: findCommand(root, name).Short})
-	}
-	names := strings.Join(output.Wrap(strings.Join(upstream, ", "), width-2, width-2), "\n  ")
-	return helpSection("Main commands", output.Terms(terms, width)) +
-		helpSection("Commands of etcdctl and etcdutl", "  "+names+"\n")
+	wrap := func(text string) string { return strings.Join(output.Wrap(text, width-2, width-2), "\n  ") + "\n" }
+	return wrap("More commands: "+strings.Join(own, ", ")) + "Commands of etcdctl and etcdutl:\n  " + wrap(strings.Join(upstream, ", "))
 }
 
 // firstExamples returns a section with the whole examples that fit into room lines.

@@ -21,6 +21,15 @@ func tasksOf(group *cobra.Command) []task {
 	}
 }
 
+// mainTasks returns the commands that "etcdkit -h" has room to describe.
+func mainTasks() []task {
+	return []task{
+		{"Back up and restore:", []string{"snapshot", "job"}},
+		{"Check and inspect:", []string{"health", "top", "disk", "secrets", "kube"}},
+		{"Repair and maintain:", []string{"node", "member replace", "alarm recover", "defrag-all"}},
+	}
+}
+
 // groupSubcommands makes --help list the commands of a group by task.
 func groupSubcommands(group *cobra.Command) {
 	for _, t := range tasksOf(group) {
@@ -31,16 +40,16 @@ func groupSubcommands(group *cobra.Command) {
 	}
 }
 
-// commandsByTask lists the commands of a group for -h, with the same columns in all tasks.
-func commandsByTask(group *cobra.Command, width int) string {
+// commandsByTask lists commands of a group for -h, with the same columns in all tasks.
+func commandsByTask(group *cobra.Command, all []task, width int) string {
 	var terms []output.Term
-	for _, t := range tasksOf(group) {
+	for _, t := range all {
 		for _, name := range t.commands {
-			terms = append(terms, output.Term{Name: "  " + name, Text: findCommand(group, name).Short})
+			terms = append(terms, output.Term{Name: "  " + name, Text: findCommand(group, strings.Fields(name)...).Short})
 		}
 	}
 	list := "\n" + output.Terms(terms, width)
-	for _, t := range tasksOf(group) {
+	for _, t := range all {
 		firstLine := "\n  " + t.commands[0] + " "
 		list = strings.Replace(list, firstLine, "\n"+t.title+firstLine, 1)
 	}

@@ -205,6 +205,7 @@ func TestHelpBeginsWithWhatPeopleComeFor(t *testing.T) {
 	t.Parallel()
 	for line, order := range map[string]string{
 		"etcdkit --help":     `(?s)\n  health .*\n  defrag-all .*\n  snapshot .*\n  hashkv `,
+		"etcdkit -h":         `(?s)\nBack up.*\n  snapshot .*\nCheck.*\n  health .*\nRepair.*\n  member replace  .*\n  alarm recover  .*\nCommands of etcdctl`,
 		"etcdkit top --help": `(?s)^[^\n]+\n\nUsage:.*\nExamples:.*\nShows .*\nFlags:.*\nExit codes:\n`,
 	} {
 		if _, out, _ := clitest.Run(t, strings.Fields(line)...); !regexp.MustCompile(order).MatchString(out) {
@@ -222,7 +223,7 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 		_, out, _ := clitest.Run(t, append(strings.Fields(cmd.CommandPath()), "-h")...)
 		want := `(?s)\nExamples:\n.*\nUse --help [^\n]+\n$`
 		if cmd.HasSubCommands() {
-			want = `(?s)(ommands|backups):\n.*\nUse --help [^\n]+\n$`
+			want = `(?s)(ommands|backups|etcdutl):\n.*\nUse --help [^\n]+\n$`
 		}
 		if strings.Count(out, "\n") > 23 || regexp.MustCompile(`.{81}|\\\n\n`).MatchString(out) || !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("%s -h is too large or incomplete:\n%s", cmd.CommandPath(), out)
@@ -242,9 +243,10 @@ func TestShortHelpTellsOurCommandsFromThoseOfUpstream(t *testing.T) {
 	ours, rest, _ := strings.Cut(out, "\nCommands of etcdctl and etcdutl:\n")
 	list, _, _ := strings.Cut(rest, "\n\n")
 	theirs := strings.Fields(strings.ReplaceAll(list, ",", ""))
+	_, more, _ := strings.Cut(ours, "\nMore commands: ")
 	for _, cmd := range commands.Tree("etcdkit", &cli.Env{}).Commands() {
 		name := cmd.Name()
-		isOurs, isTheirs := strings.Contains(ours, "\n  "+name+"  "), slices.Contains(theirs, name)
+		isOurs, isTheirs := strings.Contains(ours, "\n  "+name+"  ") || slices.Contains(strings.Split(more, ", "), name), slices.Contains(theirs, name)
 		if cmd.IsAvailableCommand() && (isTheirs != upstream[name] || isOurs == isTheirs) {
 			t.Errorf("%s is missing, or in the wrong list:\n%s", name, out)
 		}

@@ -19,6 +19,9 @@ import (
 func newMemberCmd(t *tree) *cobra.Command {
 	group := t.group("member <subcommand>", "List, add, promote, update and remove members", groupMaintenance,
 		newMemberAddCmd(t), newMemberRemoveCmd(t), newMemberUpdateCmd(t), newMemberListCmd(t), newMemberPromoteCmd(t))
+	if t.added.Member != nil {
+		group.Short = "List, add, promote, update, remove and replace members"
+	}
 	return t.withNative(group, t.added.Member)
 }
 
