@@ -132,7 +132,7 @@ node is down; 4 required evidence is missing, or no endpoint answered.`,
 	opts.bindLimits(f)
 	settings.Env(f, "metrics-urls")
 	opts.upgrade.bind(cmd)
-	a.SetFleet(cmd, healthFleet())
+	a.SetFleet(cmd, healthFleet(a))
 	return cmd
 }
 
@@ -207,8 +207,9 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 		return context.Cause(ctx)
 	}
 	watched := a.OneTTY && a.Format == output.Simple
-	if watched && errors.Is(err, health.ErrUnknown) && foundNoCluster(report) && len(report.Problems) == 1 && opts.metricsFile == "" {
-		p := report.Problems[0] // one error says everything
+	shown, _ := shownProblems(report, a.Wide())
+	if watched && errors.Is(err, health.ErrUnknown) && foundNoCluster(report) && len(shown) == 1 && opts.metricsFile == "" {
+		p := shown[0] // one error says everything
 		where := contextClause(a.Global.ReachedContext()) + p.Member
 		return cli.CannotTell(a.NameDefault(hint.With(fmt.Errorf("%w: %s: %s", health.ErrUnknown, where, p.Evidence), "%s", p.Next)))
 	}

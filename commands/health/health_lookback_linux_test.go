@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/machine"
@@ -91,6 +92,30 @@ func TestHealthNotesACrashAndAnUnsafeSetting(t *testing.T) {
 	own.Kill()
 	own.Start()
 	n.await(0, "", "info "+own.Name+": etcd has restarted once")
+}
+
+func TestANoteOnThePastYieldsToAPresentProblem(t *testing.T) {
+	t.Parallel()
+	n := newLoggedNode(t, 1)
+	own := n.servers.Members[0]
+	const note = "etcd has restarted once"
+	n.await(0, "")
+	own.Kill()
+	own.Start()
+	n.await(0, "", note, "!earlier trouble")
+	const full = "--quota-warning 0.000001"
+	n.await(0, full, "DEGRADED", "a power failure", "on earlier trouble, add -o wide", "!"+note)
+	n.await(0, full+" -o wide", "DEGRADED", note, "!earlier trouble")
+	n.await(0, full+" -o json", "degraded", note, "!earlier trouble")
+
+	id, _ := n.leader(0)
+	alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: id, Alarm: pb.AlarmType_NOSPACE}
+	if _, err := pb.NewMaintenanceClient(etcdtest.Client(t, own.Endpoint).ActiveConnection()).Alarm(t.Context(), alarm); err != nil {
+		t.Fatal(err)
+	}
+	n.await(3, "", "NOSPACE", "!a power failure", "!earlier trouble", "!"+note)
+	n.await(3, "-o wide", "NOSPACE", note, "!earlier trouble")
+	n.await(3, "-o json", "NOSPACE", note, "!earlier trouble")
 }
 
 func TestLongHealthWarnsOfCrashesButDoesNotWaitForThem(t *testing.T) {

@@ -61,13 +61,15 @@ func foundNoCluster(r health.Report) bool {
 }
 
 // healthFleet shows the health of several clusters.
-func healthFleet() app.Fleet {
+func healthFleet(a *app.App) app.Fleet {
 	return app.Fleet{
 		Shared:    map[string]string{"version": "etcd"},
 		Routine:   func(row []string) bool { return row[0] == string(health.Healthy) },
 		OwnStatus: true,
 		Header:    []string{"alive", "tolerates", "leader", "version"},
-		Problems:  fleetProblems,
+		Problems: func(result []byte, failure app.Problem) []app.Problem {
+			return fleetProblems(result, failure, a.Wide())
+		},
 		Rows: func(result []byte) ([][]string, error) {
 			var r health.Report
 			if err := json.Unmarshal(result, &r); err != nil {
@@ -93,10 +95,11 @@ func healthFleet() app.Fleet {
 }
 
 // fleetProblems returns the problems of a report, and the failure unless it repeats them.
-func fleetProblems(result []byte, failure app.Problem) (problems []app.Problem) {
+func fleetProblems(result []byte, failure app.Problem, isWide bool) (problems []app.Problem) {
 	var r health.Report
 	_ = json.Unmarshal(result, &r) // a failed run may have no result
-	for _, group := range groupByNextStep(r.Problems) {
+	shown, rest := shownProblems(r, isWide)
+	for _, group := range groupByNextStep(shown) {
 		for _, f := range group {
 			for _, e := range f.Lines {
 				problems = append(problems, app.Problem{Text: e.String()})
@@ -104,8 +107,11 @@ func fleetProblems(result []byte, failure app.Problem) (problems []app.Problem) 
 		}
 		problems[len(problems)-1].Next = group[0].Next
 	}
+	if rest != "" {
+		problems = append(problems, app.Problem{Text: rest})
+	}
 	onlyVerdict := failure.Text == fmt.Sprint(r.Err(false)) || failure.Text == fmt.Sprint(r.Err(true))
-	if onlyVerdict && len(problems) > 0 && (r.Verdict != health.Unknown || foundNoCluster(r)) {
+	if onlyVerdict && len(shown) > 0 && (r.Verdict != health.Unknown || foundNoCluster(r)) {
 		return problems
 	}
 	return append(problems, failure)
@@ -119,8 +125,25 @@ func contextClause(name string) string {
 	return "context " + name + ", "
 }
 
+// shownProblems returns the problems that a report shows in full, and one line for the others, or "".
+func shownProblems(r health.Report, isWide bool) (shown []health.Problem, rest string) {
+	if isWide {
+		return r.Problems, ""
+	}
+	shown, omitted := lookback.WithoutDistractions(lookback.ForScreen(r))
+	if omitted == 0 {
+		return shown, ""
+	}
+	return shown, "to see " + output.Count(omitted, "note") + " on earlier trouble, add -o wide"
+}
+
 func healthWords(w io.Writer, r health.Report, contextName string) {
-	writeProblems(w, r.Problems)
+	shown, rest := shownProblems(r, output.IsWide(w))
+	writeProblems(w, shown)
+	if rest != "" {
+		fmt.Fprintln(w)
+		output.Text(w, 9, severityLabel(health.Info)+rest)
+	}
 	if h := r.Cluster.Hash; h != nil {
 		fmt.Fprintf(w, "\nhashes: %s\n", hashWords(*h, r.Members))
 	}
@@ -128,7 +151,7 @@ func healthWords(w io.Writer, r health.Report, contextName string) {
 		r.Gaps = slices.DeleteFunc(slices.Clone(r.Gaps), isRoutine)
 	}
 	// If no member answers, the problems already explain why nothing was checked.
-	if len(r.Problems) == 0 || len(r.Members) == 0 || examine.HasAnswer(r.Facts) {
+	if len(lookback.ForScreen(r)) == 0 || len(r.Members) == 0 || examine.HasAnswer(r.Facts) {
 		writeGaps(w, r.Gaps)
 	}
 	if len(r.Members)+len(r.Problems)+len(r.Gaps) > 0 {

@@ -15,7 +15,7 @@ func writeProblems(w io.Writer, problems []health.Problem) {
 	for _, group := range groupByNextStep(problems) {
 		fmt.Fprintln(w)
 		for _, f := range group {
-			label := fmt.Sprintf("%-8s ", f.Severity)
+			label := severityLabel(f.Severity)
 			for _, e := range f.Lines {
 				output.Text(w, 9, label+e.String())
 				label = strings.Repeat(" ", len(label))
@@ -24,6 +24,9 @@ func writeProblems(w io.Writer, problems []health.Problem) {
 		output.Advice(w, "  next: ", group[0].Next)
 	}
 }
+
+// severityLabel returns the first column of a problem.
+func severityLabel(s health.Severity) string { return fmt.Sprintf("%-8s ", s) }
 
 // groupByNextStep returns the findings of each next step, in the order of the worst finding of each.
 func groupByNextStep(problems []health.Problem) (groups [][]*health.Finding) {

@@ -23,6 +23,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/snapshot"
 	"github.com/etcdkit/etcdkit/commands/top/screen"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/examine/lookback"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -162,8 +163,13 @@ func (o Options) monitor(ctx context.Context, a *app.App) (*live.Monitor, error)
 		return nil, err
 	}
 	x.IsLive = true
+	check := func(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (health.Report, error) {
+		report, err := x.Examine(ctx, doors, endpoints, opts)
+		report.Problems = lookback.ForScreen(report)
+		return report, err
+	}
 	const reads = 3 // for each member and measurement: they count as its requests, too
-	return &live.Monitor{Doors: doors, Endpoints: endpoints, Check: x.Examine, Patience: live.Patience(a.Global.CommandTimeout), Options: health.Options{
+	return &live.Monitor{Doors: doors, Endpoints: endpoints, Check: check, Patience: live.Patience(a.Global.CommandTimeout), Options: health.Options{
 		Timeout: a.Global.CommandTimeout, Sample: time.Second, Reads: reads, Quota: o.Quota,
 	}}, nil
 }

@@ -13,7 +13,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -80,16 +79,5 @@ func (x *Examiner) Examine(ctx context.Context, doors health.Doors, endpoints []
 	}
 	report.Problems, report.Gaps = advise(e, find(e)), append(report.Gaps, e.gaps...)
 	report.Conclude()
-	if hasOutage(report) { // its report has to fit on a screen
-		report.Problems = slices.DeleteFunc(report.Problems, lookback.IsNote)
-	}
 	return report, cmp.Or(report.Err(opts.Strict), e.ownOutage)
-}
-
-// hasOutage reports whether the verdict is bad, or a member that was asked is down.
-func hasOutage(r health.Report) bool {
-	if r.Verdict == health.Unhealthy || r.Verdict == health.Unknown {
-		return true
-	}
-	return slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Asked() && !m.Life().Alive })
 }

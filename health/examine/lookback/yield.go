@@ -1,0 +1,43 @@
+package lookback
+
+import (
+	"slices"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
+)
+
+// ForScreen returns the problems of a report. In an outage, whose steps have to fit on a screen, it omits all notes of
+// this package.
+func ForScreen(r health.Report) []health.Problem {
+	isDown := func(m health.Member) bool { return m.Asked() && !m.Life().Alive }
+	if r.Verdict == health.Unhealthy || r.Verdict == health.Unknown || slices.ContainsFunc(r.Members, isDown) {
+		return slices.DeleteFunc(slices.Clone(r.Problems), IsNote)
+	}
+	return r.Problems
+}
+
+// WithoutDistractions returns the problems without those notes on the past that would distract from a warning, and the
+// number of these notes. A note stays if it can explain a warning.
+func WithoutDistractions(problems []health.Problem) (kept []health.Problem, omitted int) {
+	serious := slices.DeleteFunc(slices.Clone(problems), func(p health.Problem) bool { return p.Severity == health.Info })
+	kept = slices.DeleteFunc(slices.Clone(problems), func(note health.Problem) bool {
+		return len(serious) > 0 && isPast(note) && !slices.ContainsFunc(serious, func(p health.Problem) bool { return canExplain(note, p) })
+	})
+	return kept, len(problems) - len(kept)
+}
+
+// isPast reports whether a problem is a note on trouble that is over.
+func isPast(p health.Problem) bool {
+	return p.Severity == health.Info && slices.Contains([]problem.Code{
+		problem.RecentElections, problem.RecentStalls, problem.RecentRestarts, problem.CountedTrouble,
+		problem.CPULimitSinceStart, problem.MemoryHighSinceStart,
+	}, p.Code)
+}
+
+// canExplain reports whether p says that the member of a note, or the whole cluster, is slow or unstable.
+func canExplain(note, p health.Problem) bool {
+	return (p.Member == note.Member || p.Member == "") && slices.Contains([]health.Kind{
+		health.KindLeader, health.KindReads, health.KindLag, health.KindMetrics, health.KindResources, health.KindHistory,
+	}, p.Check)
+}
