@@ -258,24 +258,26 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 		return parsed
 	}
 	const key = "aescbc: {keys: [{name: k, secret: AAECAwQFBgcICQoLDA0ODw==}]}"
-	encrypt := []string{"only then move the encrypting provider to the first place", "rewrite", "scan DATADIR"}
+	const store, pass = "store the key outside", "pass the configuration to every API server"
+	rewrite := []string{"every API server encrypts with the same key", "only then rewrite", "scan DATADIR"}
+	encrypt := slices.Concat([]string{"every API server has the key", "only then move the encrypting provider to the first place"}, rewrite)
 	const add = "if the encryption configuration has no encrypting provider"
 	for name, tc := range map[string]struct {
 		config *kube.EncryptionConfig
 		want   []string
 	}{
-		"no configuration": {nil, slices.Concat([]string{"stop here"}, encrypt)},
-		"identity first":   {config("- resources: [secrets]\n  providers: [{identity: {}}, {" + key + "}]\n"), encrypt},
-		"another resource": {config("- resources: [widgets.example.com]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{add}, encrypt)},
-		"encryption is on": {config("- resources: [secrets]\n  providers: [{" + key + "}, {identity: {}}]\n"), encrypt[1:]},
-		"no identity":      {config("- resources: [secrets]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{"as the last provider"}, encrypt[1:])},
+		"no configuration": {nil, slices.Concat([]string{"stop here", store, pass}, encrypt, []string{"rm " + secrets.WorkingCopy})},
+		"identity first":   {config("- resources: [secrets]\n  providers: [{identity: {}}, {" + key + "}]\n"), slices.Concat([]string{store}, encrypt)},
+		"another resource": {config("- resources: [widgets.example.com]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{add, store, pass}, encrypt)},
+		"encryption is on": {config("- resources: [secrets]\n  providers: [{" + key + "}, {identity: {}}]\n"), rewrite},
+		"no identity":      {config("- resources: [secrets]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{"as the last provider"}, rewrite)},
 	} {
 		wantSteps(t, name, c.scanWith(secrets.Options{Config: tc.config}), tc.want...)
 	}
 	c.put("/registry/secrets/ns/a", encrypted)
 	wantSteps(t, "only old copies are in clear text", c.scan(), "change every credential that was in clear text, unless you already have. Then compact", "scan DATADIR", "new backup", "only if that scan")
 	other := config("- resources: [secrets]\n  providers: [{" + strings.Replace(key, "name: k,", "name: other,", 1) + "}]\n")
-	wantSteps(t, "a key is missing", c.scanWith(secrets.Options{Config: other}), "to the configuration", "rewrite", "old key")
+	wantSteps(t, "a key is missing", c.scanWith(secrets.Options{Config: other}), "to the configuration", "the same key", "rewrite", "old key")
 	c.put("/registry/x.example.com/$(reboot)/ns/a", `{"kind":"X","apiVersion":"x.example.com/v1"}`)
 	for _, s := range c.scanWith(secrets.Options{Config: config("- resources: ['*.*']\n  providers: [{" + key + "}]\n")}).Next {
 		if strings.Contains(s.Command, "reboot") {
@@ -301,7 +303,11 @@ func TestTheFirstStepMakesProgress(t *testing.T) {
 	}
 	c.compact()
 	c.defrag()
-	wantSteps(t, "only the WAL is left", c.dataDir(), "wait until", "snapshot restore", "after the wait", "new backup", "only if that scan")
+	r := c.dataDir()
+	wantSteps(t, "only the WAL is left", r)
+	if r.Conclude(secrets.Options{}, false); !strings.Contains(r.Done, "only has to age out") || !strings.Contains(r.Done, "Backups") {
+		t.Errorf("the end is %q", r.Done)
+	}
 }
 
 // A new key would replace the one in use, and a rewrite with identity first would decrypt objects.

@@ -14,7 +14,8 @@ func TestStepsPutTheConfigurationWhereTheAPIServerSeesIt(t *testing.T) {
 	c.put("/registry/secrets/ns/a", inClear)
 	const file = "/var/lib/minikube/certs/encryption-config.yaml"
 	wantSteps(t, "a new file", c.scanWith(secrets.Options{Distribution: "minikube"}),
-		"stop here", "> "+file, "take a backup", "encryption-provider-config="+file, "sed -i", "etcdkit node stop", "rewrite", "scan DATADIR")
+		"stop here", "> "+file, "store the key", "ssh NODE", "take a backup",
+		"encryption-provider-config="+file, "has the key", "sed -i", "etcdkit node stop", "the same key", "rewrite", "scan DATADIR", "rm /root/")
 
 	config, err := kube.ParseEncryptionConfig([]byte("apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n" +
 		"resources: [{resources: [secrets], providers: [{identity: {}}]}]"))
@@ -22,6 +23,6 @@ func TestStepsPutTheConfigurationWhereTheAPIServerSeesIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	for distribution, place := range map[string]string{"minikube": "must be in /var/lib/minikube/certs", "": "needs a mount"} {
-		wantSteps(t, distribution, c.scanWith(secrets.Options{Distribution: distribution, Config: config}), "add one", place, "rewrite", "scan DATADIR")
+		wantSteps(t, distribution, c.scanWith(secrets.Options{Distribution: distribution, Config: config}), "add one", "store the key", place, "has the key", "first place", "the same key", "rewrite", "scan DATADIR")
 	}
 }

@@ -10,15 +10,11 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
-// newConfig is a command that writes an EncryptionConfiguration with a new key, which only decrypts for now.
-// It does not overwrite an existing file. %s is replaced with the resources.
-const newConfig = `(umask 077; set -C; printf 'apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n` +
-	`- resources: [%s]\n  providers:\n  - identity: {}\n  - secretbox: {keys: [{name: key1, secret: %%s}]}\n' ` +
-	`"$(head -c 32 /dev/urandom | base64)" > ` + newConfigFile + `)`
-
-const newConfigFile = "encryption-config.new.yaml"
-
 const scanWithConfig = "etcdkit secrets scan --encryption-config FILE"
+
+const scanDataDir = "etcdkit secrets scan DATADIR"
+
+const changeCredentials = "change every credential that was in clear text, unless you already have. Then "
 
 const encryptGoal = "enable encryption at rest"
 
@@ -61,8 +57,8 @@ func nextSteps(r *Report, opts Options) []Step {
 		})
 	default:
 		steps = slices.Concat(steps,
-			withGoal(encryptGoal, orOwn(encryptSteps(r, config, opts.Distribution), own.Encrypt)),
-			withGoal("rewrite the objects with the current key", orOwn(rewriteSteps(r, config), own.Rewrite)))
+			withGoal(encryptGoal, orOwn(encryptSteps(r, opts), own.Encrypt)),
+			withGoal("check that all API servers use the same key, and only then rewrite the objects", orOwn(rewriteSteps(r, opts), own.Rewrite)))
 	}
 	if unknown := inState(r, Live, Unknown); len(unknown) > 0 {
 		steps = append(steps, Step{Why: "find out which program wrote the " + joinWithCommas(unknown) + " in an unknown format"})
@@ -74,17 +70,35 @@ func nextSteps(r *Report, opts Options) []Step {
 		return append(steps, Step{Why: "scan again; do not rewrite the objects before that, because a rewrite would decrypt them", Command: "etcdkit secrets scan"})
 	}
 	if plain {
-		return append(steps, Step{
+		return endWithWorkingCopy(opts, append(steps, Step{
 			Why: "change every credential that was in clear text, because older revisions, the WAL and backups still contain it. " +
-				"The steps that remove these copies come once nothing current is in clear text, so scan a member's data directory again after the rewrite",
-			Command: "etcdkit secrets scan DATADIR",
-		})
+				"Then scan a member's data directory, and follow the steps that remove these copies",
+			Command: scanDataDir,
+		}))
 	}
 	removal := removalSteps(r)
 	if len(removal) == 0 && len(inState(r, Live, Stale)) > 0 {
 		return append(steps, Step{Why: "check that no object needs an old key any more before you remove it", Command: "etcdkit secrets scan"})
 	}
-	return append(steps, removal...)
+	if steps = append(steps, removal...); len(steps) == 0 && opts.KeyFiles.HasWorkingCopy {
+		return lastSteps(r, opts)
+	}
+	return endWithWorkingCopy(opts, steps)
+}
+
+// lastSteps finish the work that a working copy shows to be unfinished. A scan cannot see whether the backups have been replaced.
+func lastSteps(r *Report, opts Options) []Step {
+	if slices.Contains(r.NotLookedAt, WAL) {
+		scan := Step{Why: "scan a member's data directory, and follow the steps that remove the old copies in clear text", Command: scanDataDir}
+		return endWithWorkingCopy(opts, []Step{scan})
+	}
+	steps := backupSteps()
+	agesOut := ""
+	if len(inState(r, WAL, clearStates()...)) > 0 {
+		agesOut = "the WAL only has to age out; "
+	}
+	steps[0].Why = agesOut + changeCredentials + steps[0].Why
+	return withGoal(agesOut+"replace the backups, and delete the working copy of the key", endWithWorkingCopy(opts, steps))
 }
 
 // isPartlyEncrypted reports whether there are both encrypted objects and objects in clear text.
@@ -131,7 +145,8 @@ func stepsOf(advice hint.Steps) (steps []Step) {
 }
 
 // encryptSteps make the API servers encrypt new writes. Every API server must know a key before any of them uses it.
-func encryptSteps(r *Report, config *kube.EncryptionConfig, distribution string) []Step {
+func encryptSteps(r *Report, opts Options) []Step {
+	config := opts.Config
 	plain := writtenInClearText(r, config)
 	for _, resource := range inState(r, Live, Plain, PlainAsConfigured) {
 		if !encrypts(config, resource) && !slices.Contains(plain, resource) {
@@ -141,25 +156,25 @@ func encryptSteps(r *Report, config *kube.EncryptionConfig, distribution string)
 	if len(plain) == 0 {
 		return nil
 	}
-	// An API server without the key cannot list the resource any more as soon as another one has encrypted an object.
-	rollOut := Step{Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time, so that all of them know the key; " +
-		"only then move the encrypting provider to the first place, and restart them again; " + distro.WhereAPIServersRead(distribution)}
-	if config != nil && !slices.ContainsFunc(plain, func(resource string) bool { return !hasKeyFor(config, resource) }) {
-		return useKeySteps(config, distribution)
-	}
-	if config != nil {
+	file := opts.installedFile()
+	pass := Step{Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time; " + distro.WhereAPIServersRead(opts.Distribution)}
+	switch setup := distro.EncryptionSetupOf(opts.Distribution); {
+	case config != nil && !slices.ContainsFunc(plain, func(resource string) bool { return !hasKeyFor(config, resource) }):
+		return append([]Step{storeStep(file)}, useKeySteps(file, config.PathOnNode != "" && config.EndsWithNewKey)...)
+	case config != nil:
 		add := Step{Why: "if the encryption configuration has no encrypting provider for " + joinWithCommas(plain) + ", add one after identity, and keep the existing providers"}
-		return []Step{add, rollOut}
+		return append([]Step{add, storeStep(file), pass}, useKeySteps(file, false)...)
+	case setup.File == "":
+		return slices.Concat(writeSteps(plain, opts.KeyFiles), []Step{storeStep(WorkingCopy), pass}, useKeySteps(file, false))
+	default:
+		var steps []Step
+		if opts.KeyFiles.Installed != setup.File {
+			steps = append(writeSteps(plain, opts.KeyFiles), installStep(setup.File))
+		}
+		load := stepsOf(setup.Load)
+		load[0].Paste = setup.YAML
+		return slices.Concat(steps, []Step{storeStep(setup.File), distributeStep(setup.File)}, load, useKeySteps(setup.File, true))
 	}
-	write := Step{Why: "if the API servers already have an --encryption-provider-config, stop here, and scan with --encryption-config FILE: a new file would lack its keys, and objects would be lost. " +
-		"Otherwise, write an encryption configuration for " + joinWithCommas(plain) + ", and keep a copy of it outside etcd"}
-	if slices.ContainsFunc(plain, isResourceName) {
-		write.Command = fmt.Sprintf(newConfig, strings.Join(slices.DeleteFunc(plain, func(s string) bool { return !isResourceName(s) }), ", "))
-	}
-	if own := distro.EncryptionSteps(distribution, newConfigFile); own != nil && write.Command != "" {
-		return append([]Step{write}, stepsOf(own)...)
-	}
-	return []Step{write, rollOut}
 }
 
 // hasKeyFor reports whether a configuration has a provider that can encrypt a resource.
@@ -169,13 +184,14 @@ func hasKeyFor(config *kube.EncryptionConfig, resource string) bool {
 	return covered && !config.Exempts(gr)
 }
 
-// useKeySteps are the encryptSteps that remain if the configuration has a key after identity.
-func useKeySteps(config *kube.EncryptionConfig, distribution string) []Step {
-	const everywhere = "make sure that every API server has this configuration (--encryption-provider-config), and was restarted with it"
-	if config.PathOnNode != "" && config.EndsWithNewKey {
-		return append([]Step{{Why: everywhere}}, stepsOf(distro.UseNewKey(config.PathOnNode))...)
+// useKeySteps make the API servers encrypt with a key that follows identity in their file. An API server without
+// the key cannot list the resource any more as soon as another one has encrypted an object.
+func useKeySteps(file string, endsWithNewKey bool) []Step {
+	steps := []Step{checkStep("has the key", file)}
+	if endsWithNewKey {
+		return append(steps, stepsOf(distro.UseNewKey(file))...)
 	}
-	return []Step{{Why: everywhere + "; only then move the encrypting provider to the first place, and restart them one at a time; " + distro.WhereAPIServersRead(distribution)}}
+	return append(steps, Step{Why: "only then move the encrypting provider to the first place, on each control-plane node, and restart the API servers one at a time"})
 }
 
 // identitySteps name the resources with objects in clear text that no provider reads.
@@ -204,25 +220,26 @@ func encrypts(config *kube.EncryptionConfig, resource string) bool {
 }
 
 // rewriteSteps rewrite every object with the current provider and key.
-func rewriteSteps(r *Report, config *kube.EncryptionConfig) []Step {
+func rewriteSteps(r *Report, opts Options) []Step {
+	config := opts.Config
 	resources := inState(r, Live, Plain, PlainAsConfigured, Stale)
 	if len(resources) == 0 || decryptedByRewrite(r, config) != nil {
 		return nil
 	}
-	step := Step{Why: "rewrite all " + joinWithCommas(resources) + " to store them with the current provider and key; check first that kubectl uses this cluster"}
+	step := Step{Why: "only then rewrite all " + joinWithCommas(resources) + " to store them with the current provider and key; check first that kubectl uses this cluster"}
 	if names := slices.DeleteFunc(resources, func(s string) bool { return !isResourceName(s) }); len(names) > 0 {
 		step.Command = fmt.Sprintf("kubectl get %s --all-namespaces -o json | kubectl replace -f -", strings.Join(names, ","))
 	}
-	return append(replaceKeySteps(r, config), step)
+	return append(replaceKeySteps(r, config), checkStep("encrypts with the same key", opts.installedFile()), step)
 }
 
 // removalSteps remove clear text from the places that a read does not return. Old
 // backups are deleted last, after a scan of a new one. A step that can succeed and leave clear text has a check.
+// The WAL has no step, because it ages out. Replacing a member would not clean it: the leader sends its recent entries to the new one.
 func removalSteps(r *Report) []Step {
 	found := func(p Place) bool { return len(inState(r, p, clearStates()...)) > 0 }
 	var steps []Step
 	history := found(Live) || found(History)
-	inMembers := history || found(Free) || found(WAL)
 	switch {
 	case history:
 		steps = append(steps, Step{Why: "compact and defragment, to delete older revisions and unused pages", Command: "etcdkit defrag-all --all --compact --keep 0"})
@@ -232,39 +249,26 @@ func removalSteps(r *Report) []Step {
 	if found(Other) {
 		steps = append(steps, Step{Why: "check the files with clear text that the member does not use, and delete those that you do not need"})
 	}
-	if !inMembers {
+	if inMembers := history || found(Free) || found(WAL); len(steps) == 0 || !inMembers {
 		return steps
 	}
-	if len(steps) > 0 {
-		steps = append(steps, Step{Why: "check which copies are left, on every member", Command: "etcdkit secrets scan DATADIR"})
-	} else {
-		steps = walSteps()
-	}
-	steps[0].Why = "change every credential that was in clear text, unless you already have. Then " + steps[0].Why
-	return append(steps,
-		Step{
+	steps[0].Why = changeCredentials + steps[0].Why
+	steps = append(steps, Step{Why: "check which copies are left, on every member; those in the WAL only have to age out", Command: scanDataDir})
+	return append(steps, backupSteps()...)
+}
+
+// backupSteps replace the backups that have clear text.
+func backupSteps() []Step {
+	return []Step{
+		{
 			Why:     "take a new backup, verify it, and check that nothing in it is in clear text",
 			Command: "etcdkit snapshot save REPO && etcdkit snapshot verify REPO --latest && etcdkit secrets scan REPO",
 		},
-		Step{
+		{
 			Why: "only if that scan found nothing, delete the older backups of this cluster: run this, and then again without --dry-run. " +
 				"It names each protected backup that stays. Those, the backups of earlier clusters, copies elsewhere and old versions in a bucket still contain the clear text",
 			Command: "etcdkit snapshot prune REPO/CLUSTERID/ --keep-last 1 --ignore-stored-rules --dry-run",
 		},
-	)
-}
-
-// walSteps remove clear text that only the WAL still has. Replacing a member does not always do that,
-// because the leader sends its recent entries to the new one.
-func walSteps() []Step {
-	return []Step{
-		{Why: "wait until etcd deletes its old WAL, after about 320 MB of writes, which can take days; a restore removes it sooner"},
-		{
-			Why: "only if you cannot wait, and can accept downtime: stop all API servers, so that no write is lost, and restore every member from a new snapshot, " +
-				"as this plan shows. When the cluster works again, delete the old data that the restore has set aside",
-			Command: "etcdkit snapshot save clean.db && etcdkit snapshot restore clean.db --data-dir DATADIR --dry-run",
-		},
-		{Why: "after the wait or the restore, check every member", Command: "etcdkit secrets scan DATADIR"},
 	}
 }
 

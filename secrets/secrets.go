@@ -81,6 +81,8 @@ type Options struct {
 	// Distribution, such as "k3s", selects the commands of the next steps if that
 	// distribution owns the encryption configuration.
 	Distribution string
+	// KeyFiles are the files with keys on this node. The next steps begin where they show that the work has stopped.
+	KeyFiles KeyFiles
 	// Prefixes are the etcd prefixes of Kubernetes, such as "/registry". If it is
 	// nil, the scan detects them.
 	Prefixes []string
@@ -254,12 +256,18 @@ type Report struct {
 	Notes []string `json:"notes,omitempty"`
 	// Next are the recommended steps, in order.
 	Next []Step `json:"next,omitempty"`
+	// Done is set if the scan has shown that no step is left. It names what only has to age out.
+	Done string `json:"done,omitempty"`
 }
 
 // Step is a recommended action.
 type Step struct {
 	Why     string `json:"why"`
 	Command string `json:"command,omitempty"`
+	// Paste has the lines to paste into the editor that Command opens.
+	Paste string `json:"paste,omitempty"`
+	// Verbatim means that Command handles a file with keys. It gets neither the flags of the scan, nor its connection.
+	Verbatim bool `json:"-"`
 	// Goal is set on the first of several steps whose progress a scan cannot see. It says what they achieve together.
 	Goal string `json:"-"`
 	// AllClusters means that the command must not be limited to the cluster of the scan. No step of this version sets it.

@@ -47,6 +47,8 @@ func judgeAPIServer(a *app.App, r *secrets.Report) error {
 			at = len(r.Next)
 		}
 		r.Next = slices.Insert(r.Next, at, restart)
+	case a.Wide() && node.HasLoadedEncryption(a.Machine):
+		a.Note("%s %s", secrets.Loaded, node.EncryptionConfig)
 	}
 	return nil
 }

@@ -35,6 +35,14 @@ func printBrief(w io.Writer, r *secrets.Report, verdict string, limit int) {
 	fmt.Fprintln(w)
 	output.Text(w, 2, verdict)
 	printFirstStep(w, r.Next)
+	printDone(w, r)
+}
+
+// printDone takes the place of the steps if no step is left.
+func printDone(w io.Writer, r *secrets.Report) {
+	if r.Done != "" {
+		output.Advice(w, "done: ", r.Done)
+	}
 }
 
 // printNames names each object in a state once, with the places that have a version of it.

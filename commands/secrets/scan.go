@@ -152,6 +152,9 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	}
 	f.fitSteps(ctx, a, report, from)
 	verdict, limit := errors.Join(apiErr, judgeSecrets(report, failOn)), f.limit
+	if apiErr == nil {
+		report.Conclude(opts, source == "")
+	}
 	if a.Brief() && !f.changed("limit") {
 		limit = min(limit, namesOnScreen(report))
 	}
@@ -174,6 +177,9 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 // commandOf returns the command of a step with the flags of this scan. Without them, the next scan would check less.
 func (f *secretsFlags) commandOf(a *app.App, step secrets.Step) string {
 	command := step.Command
+	if step.Verbatim {
+		return command
+	}
 	if strings.Contains(command, "etcdkit secrets scan") {
 		if f.config != "" && !strings.Contains(command, "--encryption-config") {
 			command += " " + hint.ShellLine("--encryption-config="+f.config)
@@ -245,6 +251,9 @@ func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options,
 	hasOwnSteps := found.Name == distro.Kubeadm || found.Name == distro.Minikube
 	if found.Advice.Encrypt != nil || hasOwnSteps {
 		opts.Distribution = found.Name
+	}
+	if !a.Global.Typed("endpoints") && found.APIFlags != nil {
+		opts.KeyFiles = secrets.FindKeyFiles(a.Machine, found)
 	}
 	opts.Config, err = f.encryptionConfig(a, found)
 	if err != nil || opts.Config != nil {

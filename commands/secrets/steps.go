@@ -19,8 +19,10 @@ import (
 func (f *secretsFlags) fitSteps(ctx context.Context, a *app.App, r *secrets.Report, from *sources.Source) {
 	isLive := from.Kind == sources.Live
 	if first := slices.IndexFunc(r.Next, isForEtcdsFiles); first >= 0 && isLive && isKine(a) {
-		r.Next = append(r.Next[:first], secrets.Step{Why: "change every credential that was in clear text. The database behind kine, and its backups, " +
-			"can still contain it, and etcdkit can neither scan nor clean them"})
+		change := secrets.Step{Why: "change every credential that was in clear text. The database behind kine, and its backups, " +
+			"can still contain it, and etcdkit can neither scan nor clean them"}
+		forKeyFiles := slices.DeleteFunc(r.Next[first:], func(s secrets.Step) bool { return !s.Verbatim })
+		r.Next = slices.Concat(r.Next[:first], []secrets.Step{change}, forKeyFiles)
 	}
 	dataDir := ""
 	if from.Kind == sources.DataDir {

@@ -78,7 +78,11 @@ func printSecrets(w io.Writer, r *secrets.Report, verdict string, limit int) {
 		if step.Command != "" {
 			output.Command(w, "       "+printable(step.Command))
 		}
+		if step.Paste != "" {
+			fmt.Fprintf(w, "\n%s\n\n", step.Paste)
+		}
 	}
+	printDone(w, r)
 }
 
 // printSummary shows the source and the counts.

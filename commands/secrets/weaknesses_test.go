@@ -40,7 +40,7 @@ func TestNoRewriteIsAdvisedThatWouldDecrypt(t *testing.T) {
 	s.Put("/registry/namespaces/shop", `{"apiVersion":"v1","kind":"Namespace"}`)
 	wantScan(t, s, rule("secrets", newKey, ownKey), "", 0, "OK", rewrite)
 	wantScan(t, s, rule("secrets", identity, ownKey), "", 3, "BAD: identity is the first provider for secrets", clearWrites,
-		"every API server has this configuration", "only then move the encrypting provider", "!"+rewrite, "!OK")
+		"check that every API server has the key", "only then move the encrypting provider", "!"+rewrite, "!OK")
 	wantScan(t, s, rule("secrets", identity), "", 3, "back to the configuration", clearWrites, "!"+rewrite)
 	wantScan(t, s, rule("configmaps", ownKey), "", 3, clearWrites, "!"+rewrite)
 	wantScan(t, s, rule("namespaces", identity)+rule("secrets", newKey, ownKey), "", 0, rewrite, "!"+clearWrites)
@@ -88,7 +88,7 @@ func TestWeaknessesOfTheConfigurationFailOnlyOnRequest(t *testing.T) {
 	if got := s.Run("secrets", "scan", "--fail-on", "stale"); got.Code != 4 || !strings.Contains(got.Out+got.Err, "--fail-on stale checked nothing") {
 		t.Errorf("a condition that cannot be checked does not exit 4 with the reason: %+v", got)
 	}
-	wantScan(t, s, rule("secrets", weak, ownKey), "", 0, "1. replace the example key", "2. rewrite all secrets")
+	wantScan(t, s, rule("secrets", weak, ownKey), "", 0, "1. replace the example key", "3. only then rewrite all secrets")
 }
 
 func TestTheResourcesOfOpenShiftsOwnAPIServersAreChecked(t *testing.T) {

@@ -3,6 +3,7 @@ package distro
 import (
 	"io/fs"
 	"slices"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -12,16 +13,22 @@ const flagEncryption = "encryption-provider-config"
 // RestartCommand restarts etcd and the API server of a node, and waits for both.
 const RestartCommand = "etcdkit node stop && etcdkit node start"
 
-// EncryptionSteps returns the steps that turn on encryption with a new file, whose last two lines are identity and
-// the new provider. It returns nil for a distribution whose way is not known.
-func EncryptionSteps(distribution, newFile string) hint.Steps {
+// EncryptionSetup says how the API servers of a distribution get their first encryption configuration.
+type EncryptionSetup struct {
+	File string     // where it belongs on each node
+	Load hint.Steps // restart the API servers with that file
+	YAML string     // what the first of these steps adds in an editor, if anything
+}
+
+// EncryptionSetupOf returns the zero value for a distribution whose way is not known.
+func EncryptionSetupOf(distribution string) EncryptionSetup {
 	switch distribution {
 	case Kubeadm:
-		return kubeadmEncryption(newFile)
+		return kubeadmEncryption()
 	case Minikube:
-		return minikubeEncryption(newFile)
+		return minikubeEncryption()
 	}
-	return nil
+	return EncryptionSetup{}
 }
 
 // WhereAPIServersRead says where a file must be so that the API servers of a distribution can read it.
@@ -37,27 +44,33 @@ const minikubeResets = "minikube start deletes all data of the cluster if the AP
 
 // minikubeEncryption uses the only folder of minikube that the API server's pod mounts. A new --extra-config replaces
 // all earlier ones: see updateExistingConfigFromFlags in cmd/minikube/cmd.
-func minikubeEncryption(newFile string) hint.Steps {
+func minikubeEncryption() EncryptionSetup {
 	const file = minikubeCerts + "/encryption-config.yaml"
-	return append(hint.Steps{
-		{Why: "on each control-plane node, put that file into the directory that the API server's pod mounts", Command: "(umask 077; set -C; cat " + newFile + " > " + file + ")"},
+	return EncryptionSetup{File: file, Load: hint.Steps{
 		{Why: "take a backup, because " + minikubeResets, Command: "etcdkit snapshot save REPO"},
 		{
 			Why:     "where you run minikube, restart the API server with the file; also repeat each --extra-config of your earlier starts, which this one replaces",
 			Command: "minikube start --extra-config=apiserver." + flagEncryption + "=" + file,
 		},
-	}, UseNewKey(file)...)
+	}}
 }
 
-func kubeadmEncryption(newFile string) hint.Steps {
+func kubeadmEncryption() EncryptionSetup {
 	const dir = "/etc/kubernetes/encryption"
 	const file = dir + "/config.yaml"
-	return append(hint.Steps{
-		{Why: "copy that file to every control-plane node, and put it in place on each", Command: "(umask 077; set -C; mkdir -p " + dir + "; cat " + newFile + " > " + file + ")"},
+	// The lines have the indentation of the ConfigMap in the editor.
+	const settings = `      extraArgs:
+      - name: ` + flagEncryption + `
+        value: ` + file + `
+      extraVolumes:
+      - name: encryption
+        hostPath: ` + dir + `
+        mountPath: ` + dir + `
+        readOnly: true`
+	return EncryptionSetup{File: file, YAML: settings, Load: hint.Steps{
 		{
-			Why: "add the flag and the mount to apiServer in the ClusterConfiguration, where an upgrade keeps them: " +
-				"`extraArgs: [{name: " + flagEncryption + ", value: " + file + "}]` (in v1beta3, NAME: VALUE) and " +
-				"`extraVolumes: [{name: encryption, hostPath: " + dir + ", mountPath: " + dir + ", readOnly: true}]`",
+			Why: "add the flag and the mount to the ClusterConfiguration, where an upgrade keeps them: paste the lines below under apiServer, and delete the {} after it. " +
+				"If one of the two lists exists, add only its entry. In v1beta3, an entry of extraArgs has the form NAME: VALUE",
 			Command: "kubectl -n kube-system edit configmap kubeadm-config",
 		},
 		{
@@ -65,7 +78,7 @@ func kubeadmEncryption(newFile string) hint.Steps {
 				"first add your own changes of them to the ClusterConfiguration, or pass your --patches",
 			Command: "kubeadm upgrade node phase control-plane --etcd-upgrade=false --certificate-renewal=false",
 		},
-	}, UseNewKey(file)...)
+	}}
 }
 
 // UseNewKey returns the steps that make the API servers encrypt with the last provider of their file, whose last two
@@ -73,8 +86,8 @@ func kubeadmEncryption(newFile string) hint.Steps {
 func UseNewKey(file string) hint.Steps {
 	return hint.Steps{
 		{
-			Why:     "only when all API servers know the key, move identity to the last place on each node",
-			Command: "sed -i '/- identity:/{$!{h;d}};${/- identity:/!G}' " + file,
+			Why:     "only then move identity to the last place, on each control-plane node",
+			Command: "sed -i '/- identity:/{$!{h;d}};${/- identity:/!G}' " + hint.ShellLine(file),
 		},
 		{Why: "restart the API server and etcd, on one node at a time", Command: RestartCommand},
 	}
@@ -88,17 +101,35 @@ func (n Node) LacksEncryption() bool {
 // HasUnloadedEncryption reports whether the node's API server has started without its encryption configuration,
 // or before the last change of that file.
 func (n Node) HasUnloadedEncryption(root fs.FS) bool {
-	info, err := fs.Stat(root, inRoot(n.EncryptionConfig))
-	if n.APIFlags[flagEncryption] == "" || err != nil {
-		return false
-	}
-	h := &host{root: root}
-	return slices.ContainsFunc(h.running(), func(p process) bool {
-		if p.program != programAPIServer || apiAddress(p.flags) != n.APIAddress {
-			return false
-		}
+	servers, changed := n.encryptingServers(root)
+	return slices.ContainsFunc(servers, func(p process) bool {
 		start, isKnown := p.Start()
-		isOutdated := isKnown && info.ModTime().After(start) && !p.flags.IsOn(flagEncryption+"-automatic-reload")
+		isOutdated := isKnown && changed.After(start) && !p.flags.IsOn(flagEncryption+"-automatic-reload")
 		return p.flags[flagEncryption] == "" || isOutdated
 	})
+}
+
+// HasLoadedEncryption reports whether the node's API server runs, and has started with its encryption configuration
+// after the last change of that file. An automatic reload does not count, because it may be late or may have failed.
+func (n Node) HasLoadedEncryption(root fs.FS) bool {
+	servers, changed := n.encryptingServers(root)
+	return len(servers) > 0 && !slices.ContainsFunc(servers, func(p process) bool {
+		start, isKnown := p.Start()
+		return !isKnown || changed.After(start) || p.flags[flagEncryption] != n.APIFlags[flagEncryption]
+	})
+}
+
+// encryptingServers returns the processes of the node's API server if it has an encryption configuration, and when that file last changed.
+func (n Node) encryptingServers(root fs.FS) (servers []process, changed time.Time) {
+	info, err := fs.Stat(root, inRoot(n.EncryptionConfig))
+	if n.APIFlags[flagEncryption] == "" || err != nil {
+		return nil, changed
+	}
+	h := &host{root: root}
+	for _, p := range h.running() {
+		if p.program == programAPIServer && apiAddress(p.flags) == n.APIAddress {
+			servers = append(servers, p)
+		}
+	}
+	return servers, info.ModTime()
 }

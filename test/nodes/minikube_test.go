@@ -30,8 +30,8 @@ func TestMinikube(t *testing.T) {
 	r := beginRecovery(t)
 	out := r.wantExit(badVerdict, m, "etcdkit secrets scan", "found minikube")
 	step := func(beginning string) string { return advised(t, out, beginning) }
-	r.run(m, step("(umask 077; set -C; printf"))
-	r.run(m, step("(umask 077; set -C; cat"))
+	r.run(m, step("(umask 077; set -C; { printf"))
+	r.run(m, step("(umask 077; set -C; mkdir"))
 	r.run(m, strings.Replace(step("etcdkit snapshot save"), "REPO", repository, 1))
 	r.run(m, step("minikube start")+earlierFlag)
 	r.run(m, step("sed "))
