@@ -58,8 +58,10 @@ func TestEncryptionToTheLastBackup(t *testing.T) {
 	r.run(m, strings.Replace(prune, "--dry-run", "", 1))
 	m.run(`[ $(ls /var/backups/etcd/*/*.db.* | wc -l) = 1 ]; etcdkit snapshot copy latest left.db; if grep -q ` + password + ` left.db; then exit 1; fi`)
 
+	const findKey = "grep -oP 'secret: \\K[^}]+' /etc/kubernetes/encryption/config.yaml | grep -rlFf - /root"
+	m.run(findKey, secrets.WorkingCopy)
 	r.run(m, next("grep ", "last, when the key is stored"))
-	m.wantExit(1, "grep -rl secretbox /root")
+	m.wantExit(1, findKey)
 	outside.run("grep secret: encryption-cp4-*.yaml | ssh cp4 grep -qFf - /etc/kubernetes/encryption/config.yaml")
 	end := r.run(m, live, "done: nothing is left to do") + r.wantExit(badVerdict, m, scan, "done: nothing is left to do", "only has to age out")
 	if strings.Contains(end, "next steps") {
