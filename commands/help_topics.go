@@ -85,7 +85,7 @@ Other variables
   ETCDKIT_REPOSITORY  default repository of snapshot commands: a directory, s3://BUCKET/PREFIX/ or @NAME
   NO_COLOR            any value turns colors off
   XDG_CONFIG_HOME     base directory of the configuration file (default ~/.config)
-  XDG_STATE_HOME      base directory of the journal of changes (default ~/.local/state)
+  XDG_STATE_HOME      base directory of the command journal (default ~/.local/state)
 `
 }
 

@@ -52,7 +52,7 @@ func nearestFolder(path string) (string, error) {
 			return path, nil
 		case err == nil && info.Mode()&os.ModeDevice != 0:
 			return "", hint.With(fmt.Errorf("%w %s: it is a device, not a directory", ErrCannotMeasure, path),
-				"format the device if it is empty, mount it, and pass the mount point; the check measures through a file system, as etcd writes")
+				"format the device if it is empty, mount it, and pass the mount point; the check measures through a filesystem, as etcd writes")
 		case err == nil:
 			return "", hint.With(fmt.Errorf("%w %s: not a directory", ErrCannotMeasure, path), "pass the directory that will hold etcd's data")
 		case !errors.Is(err, os.ErrNotExist), parent == path, links > maxLinks:

@@ -126,7 +126,7 @@ func (s *Saved) warn(c *candidate) {
 	}
 	if c.status.IsLearner {
 		s.Warnings = append(s.Warnings, fmt.Sprintf(
-			"%s is a learner: its data, at revision %d, may be old, so this does not count as a good backup; use the endpoint of a voting member", c.endpoint, c.revision))
+			"%s is a learner: its data, at revision %d, may be old, so this does not count as a good backup; use the endpoint of a voter", c.endpoint, c.revision))
 		return
 	}
 	if !c.quorum {

@@ -39,7 +39,7 @@ func (i Include) Check(c codec.Codec) error {
 		return nil
 	}
 	return hint.With(fmt.Errorf("%w: --include and --node-files require encryption, because such files are the keys to the cluster", ErrOptions),
-		"add --encrypt-to RECIPIENT; to create a key and print its recipient, run:\n  etcdkit snapshot keygen backup.key")
+		"add --encrypt-to PUBLIC_KEY; to create a secret key and print its public key, run:\n  etcdkit snapshot keygen backup.key")
 }
 
 // errIncludeTarget refuses a target that has no place for a second object.

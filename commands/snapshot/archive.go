@@ -58,7 +58,7 @@ one is active and the others are on standby.
 "etcdkit snapshot list REPO" shows what can be restored. The archive grows until
 you delete its old parts: add --keep-log 7d to the rules of "snapshot prune".
 
-Without a recipient, it refuses to follow an encrypted backup of the cluster,
+Without a public key, it refuses to follow an encrypted backup of the cluster,
 and to store Kubernetes Secrets in a bucket that has no unencrypted backup.
 --allow-clear-text overrides both.
 

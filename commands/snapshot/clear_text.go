@@ -26,7 +26,7 @@ func (f *saveFlags) checkAgeName(a *app.App, opts snapshot.SaveOptions) error {
 	if f.allowClearText || len(opts.Recipients) > 0 || !strings.HasSuffix(strings.ToLower(f.Target), codec.AgeSuffix) {
 		return nil
 	}
-	return explainClearText(a, fmt.Errorf("%w: the name %s promises encryption, but no recipient is set", snapshot.ErrClearText, f.Target), f.Target)
+	return explainClearText(a, fmt.Errorf("%w: the name %s promises encryption, but no public key is set", snapshot.ErrClearText, f.Target), f.Target)
 }
 
 // explainClearText adds the exit code and the next steps to a refusal of clear text. target is as the user has typed it.
@@ -37,7 +37,7 @@ func explainClearText(a *app.App, err error, target string) error {
 	encrypt := "to encrypt, add --encrypt-to with your public key"
 	if name, isNamed := strings.CutPrefix(target, "@"); isNamed {
 		name, _, _ = strings.Cut(name, "/")
-		encrypt = "to encrypt, give the repository your public key:" + sources.ConfigCommand(a, "set-repository", name, "--encrypt-to", "RECIPIENT")
+		encrypt = "to encrypt, give the repository your public key:" + sources.ConfigCommand(a, "set-repository", name, "--encrypt-to", "PUBLIC_KEY")
 	}
 	if errors.Is(err, snapshot.ErrSecretsInBucket) {
 		encrypt += "\nif you have no key yet, create one, and keep it outside the cluster:" + hint.Command("etcdkit", "snapshot", "keygen", "backup.key")

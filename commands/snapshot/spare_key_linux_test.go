@@ -14,7 +14,7 @@ func TestTheKeyBesideTheConfigurationDecrypts(t *testing.T) {
 	save := "etcdkit snapshot save @main --endpoints " + etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	run(0, `umask 077; mkdir etc/etcdkit; etcdkit snapshot keygen right.key; etcdkit snapshot keygen other.key
 		echo "repositories: {main: {url: $R/repo/, encryptTo: [$(grep -om1 'age1[a-z0-9]*' right.key)]}}" >etc/etcdkit/config.yaml; `+save)
-	run(4, drill, "no identity was given")
+	run(4, drill, "no secret key was given")
 
 	for _, useless := range []string{"cp other.key", "echo garbled >", "mkfifo", "mkdir"} {
 		run(0, useless+" "+key+"; "+save)

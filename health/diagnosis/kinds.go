@@ -34,7 +34,7 @@ func kindOf(message string) (Cause, bool) {
 		{[]string{"file already locked"}, "another process has locked the data directory", stopOtherEtcd, Facts.thenStart},
 		{
 			[]string{"input/output error", "structure needs cleaning"},
-			"the disk or its file system has failed", "look for disk errors with dmesg, and repair or replace the disk", Facts.thenStart,
+			"the disk or its filesystem has failed", "look for disk errors with dmesg, and repair or replace the disk", Facts.thenStart,
 		},
 	} {
 		if containsAny(message, c.Messages) {

@@ -227,7 +227,7 @@ func (r *recovery) checkClearable(facts health.Facts, armed []uint64) error {
 			}
 			return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on %s, whose size and quota are unknown, so the alarm could not be disarmed", health.ErrUnknown, m.Named()), "%s", next)
 		case m.Learner:
-			return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on the learner %s, because its own quota is used up (%s of %s); etcd does not defragment learners, so this command cannot clear the alarm",
+			return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on the learner %s, because its own quota is used up (%s of %s); etcd does not defragment learners, so this command cannot disarm the alarm",
 				ErrRefused, m.Named(), output.Bytes(m.Status.SizeBytes), output.Bytes(m.Status.QuotaBytes)),
 				"restart the learner with a larger --quota-backend-bytes, or remove it; then rerun this command:%s", hint.Command("etcdkit", "member", "remove", m.IDHex))
 		}

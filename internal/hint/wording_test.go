@@ -68,6 +68,29 @@ func TestMessagesUsePlainWords(t *testing.T) {
 	eachLiteral(t, wordingCheck(t))
 }
 
+// One thing has one name, which is that of the glossary.
+func TestMessagesHaveOneNameForAThing(t *testing.T) {
+	t.Parallel()
+	need.FirstTier(t)
+	others := map[string]*regexp.Regexp{
+		"public key":      regexp.MustCompile(`\b(its|all|with) recipients?\b|RECIPIENT`),
+		"secret key":      regexp.MustCompile(`\b(no|matching|read) identity\b|\bidentity file\b`),
+		"command journal": regexp.MustCompile(`\blocal journal\b|\bjournal of changes\b`),
+		"voter":           regexp.MustCompile(`\bvoting member`),
+		"clear text":      regexp.MustCompile(`\bin plain ?text\b`),
+		"filesystem":      regexp.MustCompile(`\b(a|the|its) file system`),
+		"disarm":          regexp.MustCompile(`\bclears? the alarm`),
+	}
+	eachLiteral(t, func(position, text string) {
+		text = strings.Join(strings.Fields(text), " ")
+		for name, other := range others {
+			if words := other.FindString(text); words != "" {
+				t.Errorf("%s: write %q in place of %q", position, name, words)
+			}
+		}
+	})
+}
+
 // The guides use the same words as the messages. The pages for developers are not checked.
 func TestGuidesUsePlainWords(t *testing.T) {
 	t.Parallel()

@@ -21,7 +21,7 @@ func (s *state) describe(why plan.Reason) string {
 		plan.Incomparable:    "the last change in the change log cannot be compared with the cluster",
 		plan.Postponed:       "the change log has continued without a base that it needed",
 		plan.Unlocked:        "the last base is not locked for as long as new changes",
-		plan.OtherRecipients: "the archive is not encrypted to all recipients of this run",
+		plan.OtherRecipients: "the archive is not encrypted for all public keys of this run",
 		plan.WrongTimes:      "earlier times in the change log are wrong",
 		plan.WasCorrupt:      "the alarm CORRUPT was disarmed",
 		plan.DamagedLog:      "the change log after the last base may be damaged",

@@ -95,7 +95,7 @@ func describeFork(revision int64) string {
 }
 
 func describeDoubt(w *timeline.Window) string {
-	const check = "run snapshot verify --chain with the identity"
+	const check = "run snapshot verify --chain with the secret key"
 	switch {
 	case w.Early:
 		return fmt.Sprintf("the change log after revision %d is older than the backup of this revision, so it may have another history; to check it, %s",

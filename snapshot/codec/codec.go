@@ -22,7 +22,7 @@ import (
 
 var (
 	// ErrNoIdentity means that data is encrypted and that no given identity decrypts it.
-	ErrNoIdentity = errors.New("no matching identity")
+	ErrNoIdentity = errors.New("no matching secret key")
 	// ErrDamaged means that compressed or encrypted data is damaged or truncated.
 	ErrDamaged = errors.New("the compressed or encrypted data is damaged")
 	// ErrWindowSize means that compressed data needs more memory than the decoder may use, or has a damaged header.
@@ -274,7 +274,7 @@ func decrypt(src io.Reader, head []byte, identities []age.Identity) (io.Reader, 
 	}
 	decrypted, err := age.Decrypt(src, identities...)
 	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
-		return nil, hint.With(fmt.Errorf("the data is encrypted for another key: %w", ErrNoIdentity), "pass the identity of one of the recipients with --identity FILE")
+		return nil, hint.With(fmt.Errorf("the data is encrypted for another key: %w", ErrNoIdentity), "pass the secret key for which it is encrypted with --identity FILE")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("decrypt: %w", err)

@@ -24,7 +24,7 @@ const secretKeyPrefix = "AGE-SECRET-KEY-"
 func ParseIdentities(raw []byte) ([]age.Identity, error) {
 	generatedComment := regexp.MustCompile(`^#\s*(CREATED|PUBLIC\sKEY):`)
 	var all []age.Identity
-	problem := errors.New("the file contains no valid age identities")
+	problem := errors.New("the file contains no valid secret key")
 	for i, line := range keyFileLines(raw) {
 		keys := secretKeysIn(line)
 		isDisabled := strings.HasPrefix(line, "#") && !generatedComment.MatchString(line)

@@ -48,7 +48,7 @@ func TestAKeyOpensHoweverItComesBack(t *testing.T) {
 		"only a disabled one":     {text: "\n# old: " + first, problem: "line 2 is in a comment"},
 		"cut off":                 {text: secondFile + first[:60], problem: "line 4 is incomplete"},
 		"wrapped":                 {text: first[:40] + "\r\n" + first[40:], problem: "line 1 is incomplete, broken across lines"},
-		"only the public key":     {text: strings.Replace(firstFile, first, "", 1), problem: "no valid age identities"},
+		"only the public key":     {text: strings.Replace(firstFile, first, "", 1), problem: "no valid secret key"},
 	} {
 		ids, err := repository.ParseIdentities([]byte(tc.text))
 		var keys []string

@@ -65,6 +65,6 @@ func KeyWarnings(all []*Backup) []string {
 	if len(hosts) < 2 || slices.ContainsFunc(newest[hosts[0]], isCommon) {
 		return nil
 	}
-	return []string{"the newest backups of " + output.Printable(strings.Join(hosts, ", ")) + " have no recipient in common, so no single key " +
+	return []string{"the newest backups of " + output.Printable(strings.Join(hosts, ", ")) + " have no public key in common, so no single key " +
 		"decrypts them all; keep the secret key of each host, and give all hosts the same --encrypt-to"}
 }

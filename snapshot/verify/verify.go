@@ -379,7 +379,7 @@ func (v verifier) checkStored(m *repository.Manifest, stored *storedData, took t
 
 // withoutIdentity ends a verification that cannot decrypt the data.
 func (v verifier) withoutIdentity(opts Options, cause error) {
-	detail := "the backup is encrypted, and no identity was given"
+	detail := "the backup is encrypted, and no secret key was given"
 	if len(opts.Identities) > 0 {
 		detail = cause.Error()
 	}

@@ -27,7 +27,7 @@ func plannedCluster(a *app.App, o restoreOptions, state *mvccdb.State, unread bo
 		a.Note("%s is not an old member (%s), so this plan has a single member; for a cluster, add --initial-cluster", o.member.Name, strings.Join(names, ", "))
 	default:
 		a.Note("planning for the %s stored in the snapshot: %s; if names or peer URLs have changed since, add --initial-cluster",
-			output.Count(len(names), "voting member"), strings.Join(names, ", "))
+			output.Count(len(names), "voter"), strings.Join(names, ", "))
 		return cluster
 	}
 	return o.member.Cluster

@@ -28,7 +28,7 @@ func (f *File) checkContext(name string, settings Context) error {
 			return withLine(value.Line, fmt.Errorf("context %s: %s: %w", name, key, err))
 		}
 		if holdsPassword(key, value) {
-			f.Warnings = append(f.Warnings, fmt.Sprintf("configuration file %s: line %d: context %s: %s contains a password in plain text; use file:PATH or env:NAME instead",
+			f.Warnings = append(f.Warnings, fmt.Sprintf("configuration file %s: line %d: context %s: %s contains a password in clear text; use file:PATH or env:NAME instead",
 				f.Path, value.Line, name, key))
 		}
 	}

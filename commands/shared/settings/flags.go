@@ -118,7 +118,7 @@ func (f *Flags) bindNative(fs *pflag.FlagSet, cluster *ConnectionSettings) {
 	fs.BoolVarP(&f.Yes, "yes", "y", false, "answer yes to all questions")
 	fs.BoolVar(&f.Force, "force", false, "override safety checks, such as those that protect quorum")
 	fs.BoolVarP(&f.Quiet, "quiet", "q", false, "print no progress and no notes, and no confirmation of a success")
-	fs.BoolVar(&f.NoJournal, "no-journal", false, "do not record commands that change a cluster in the local journal")
+	fs.BoolVar(&f.NoJournal, "no-journal", false, "do not record commands that change a cluster in the command journal")
 	fs.StringVar(&f.Discover, "discover", discoverAuto, "how to find the etcd of this node if no endpoints are set: auto, none, "+strings.Join(distro.Names(), ", "))
 	fs.StringSliceVar(&cluster.Resolve, "resolve", nil, "HOST:PORT=ADDRESS:PORT: connect to ADDRESS:PORT instead of HOST:PORT, for example through a tunnel; repeatable")
 	fs.StringVar(&f.Color, "color", f.Color, "use colors: auto (on a terminal, unless NO_COLOR is set), always or never")

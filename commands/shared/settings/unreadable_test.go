@@ -67,8 +67,8 @@ func TestUnsafeFilesEarnAWarning(t *testing.T) {
 		mode os.FileMode
 		want string
 	}{
-		"a password in clear":           {"contexts: {a: {endpoints: b, user: root, password: hunter2}}", 0o600, "line 1: context a: password contains a password in plain text"},
-		"a password behind a name":      {"contexts: {a: {endpoints: b, user: 'root:hunter2'}}", 0o600, "context a: user contains a password in plain text"},
+		"a password in clear":           {"contexts: {a: {endpoints: b, user: root, password: hunter2}}", 0o600, "line 1: context a: password contains a password in clear text"},
+		"a password behind a name":      {"contexts: {a: {endpoints: b, user: 'root:hunter2'}}", 0o600, "context a: user contains a password in clear text"},
 		"a reference":                   {"contexts: {a: {endpoints: b, user: root, password: 'env:PW'}}", 0o600, ""},
 		"a file that others can change": {"contexts: {a: {endpoints: b}}", 0o666, "can be written by other users (mode 0666)"},
 	} {

@@ -70,7 +70,7 @@ func (f *RepoFlags) BindS3(cmd *cobra.Command, prefix string) {
 
 // BindIdentity defines the flag for the keys that decrypt backups.
 func (f *RepoFlags) BindIdentity() {
-	f.FlagSet.StringSlice("identity", nil, "file with an age identity to decrypt backups; may be repeated")
+	f.FlagSet.StringSlice("identity", nil, "file with the secret key that decrypts backups; may be repeated")
 	settings.Env(f.FlagSet, "identity")
 	settings.Filled(f.FlagSet, "identity")
 	f.use("identity")
@@ -78,7 +78,7 @@ func (f *RepoFlags) BindIdentity() {
 
 // BindEncryption defines the flag for the recipients of encrypted backups.
 func (f *RepoFlags) BindEncryption() {
-	f.FlagSet.StringSlice("encrypt-to", nil, "age recipient (from snapshot keygen) to encrypt for, or a file with recipients; may be repeated")
+	f.FlagSet.StringSlice("encrypt-to", nil, "public key (from snapshot keygen) to encrypt for, or a file with such keys; may be repeated")
 	settings.Env(f.FlagSet, "encrypt-to")
 	settings.Filled(f.FlagSet, "encrypt-to")
 	f.use("encrypt-to")

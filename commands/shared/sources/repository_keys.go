@@ -31,11 +31,11 @@ func (r *Repo) ReadIdentities(a *app.App) ([]age.Identity, error) {
 			err = hint.With(err, "copy the secret key of the backups to this machine, or name its file with --identity FILE")
 		}
 		if err != nil {
-			return nil, cli.Usage(fmt.Errorf("read identity: %w", err))
+			return nil, cli.Usage(fmt.Errorf("read the secret key: %w", err))
 		}
 		ids, err := repository.ParseIdentities(raw)
 		if err != nil {
-			return nil, cli.Usage(hint.With(fmt.Errorf("identity file %s: %w", name, err), "name the file that snapshot keygen or age-keygen has created"))
+			return nil, cli.Usage(hint.With(fmt.Errorf("secret key %s: %w", name, err), "name the file that snapshot keygen or age-keygen has created"))
 		}
 		all = append(all, ids...)
 	}
@@ -77,7 +77,7 @@ func spareIdentities(a *app.App) []age.Identity {
 	return codec.Spare(ids)
 }
 
-const createAgeKey = "to create a key and print its recipient, run:\n  etcdkit snapshot keygen backup.key"
+const createAgeKey = "to create a secret key and print its public key, run:\n  etcdkit snapshot keygen backup.key"
 
 // ReadRecipients parses the values of --encrypt-to: recipients, or files with recipients.
 func (r *Repo) ReadRecipients(a *app.App) ([]age.Recipient, error) {
@@ -88,7 +88,7 @@ func (r *Repo) ReadRecipients(a *app.App) ([]age.Recipient, error) {
 			var err error
 			raw, err = a.ReadFile(value, cli.MaxSecretFile)
 			if err != nil {
-				return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "a recipient begins with age1; any other value is the name of a file with recipients; %s", createAgeKey))
+				return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "a public key begins with age1; any other value is the name of a file with public keys; %s", createAgeKey))
 			}
 		}
 		some, err := repository.ParseRecipients(raw)

@@ -158,7 +158,7 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 		s.view.notice = "Press y to run the command, or Esc to cancel."
 	case key != "y":
 		s.view = j.from
-		s.view.notice = "Cancelled; the command was not run."
+		s.view.notice = "Canceled; the command was not run."
 	case !j.drawn.IsZero() && time.Since(j.drawn) >= readingTime+s.roundTrip():
 		s.startJob(ctx, j)
 	default:

@@ -71,7 +71,7 @@ func TestAChangeNeedsAYAfterItsQuestion(t *testing.T) {
 		d.shows("y", "Read the question first") // typed as a word
 		d.pause = readingTime
 		d.shows("\r", "Press y to run the command")
-		d.shows("n", "Cancelled")
+		d.shows("n", "Canceled")
 		d.shows("D", "member control-3 of cluster 00000000000000c1")
 		if d.ran != nil {
 			t.Fatalf("ran %q", d.ran)
