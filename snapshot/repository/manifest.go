@@ -60,7 +60,7 @@ type Manifest struct {
 	Corrupt bool `json:"corrupt,omitempty"`
 
 	// Examined is true if every page and revision was checked when the backup was taken.
-	// Manifests of earlier versions do not have it.
+	// A manifest without the field counts as false.
 	Examined bool `json:"examined"`
 
 	// Revision and CompactRevision are known if the backup was examined. Otherwise the revision
