@@ -10,18 +10,18 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/etcdkit/etcdkit/commands/job"
 	"github.com/etcdkit/etcdkit/commands/kube"
 	"github.com/etcdkit/etcdkit/commands/playground"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/jobs/jobfile"
 )
 
 // explainMistakes makes errors about the command line name the nearest command or flag,
 // and the missing argument.
 func explainMistakes(a *app.App, root *cobra.Command, line []string) {
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return explainFlag(cmd, line, err) })
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return explainFlag(a, cmd, line, err) })
 	eachCommand(root, func(cmd *cobra.Command) {
 		switch {
 		case cmd.HasSubCommands():
@@ -103,7 +103,7 @@ func commandsCalled(group *cobra.Command, name string) (lines string) {
 
 // explainFlag adds the nearest flag to the error of an unknown one. An unknown command before
 // the flag is reported instead, because it is the cause.
-func explainFlag(cmd *cobra.Command, line []string, err error) error {
+func explainFlag(a *app.App, cmd *cobra.Command, line []string, err error) error {
 	args := cmd.Flags().Args() // those before the flag
 	if cmd.HasSubCommands() && len(args) > 0 {
 		return onlySubcommands(cmd, args)
@@ -125,8 +125,10 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	if habit := kube.KubectlFlagHint(name); habit != "" && app.IsLikeKubectl(cmd) {
 		return hint.With(err, "%s", habit)
 	}
-	if app.PathOf(cmd) == "job set" && hint.Nearest(name, jobfile.Keys()) == "" {
-		return hint.With(err, "the flags of the job's command follow after --, for example:%s", hint.Command("etcdkit", "job", "set", "defrag", "--", "--compact"))
+	if app.PathOf(cmd) == "job set" {
+		if next := job.MisplacedFlagHint(a, cmd, line, name); next != "" {
+			return hint.With(err, "%s", next)
+		}
 	}
 	namesBucket := slices.ContainsFunc(line, func(word string) bool { return strings.HasPrefix(word, "s3:") })
 	if name == "endpoint" && namesBucket && cmd.Flags().Lookup("s3-endpoint") != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -35,7 +36,10 @@ const (
 	factDefinition = "definition in the scheduler"
 )
 
-const digestPrefix = "hmac-sha256:"
+const (
+	digestPrefix  = "hmac-sha256:"
+	contentPrefix = "content of the file for "
+)
 
 func (s state) basisFile() string { return string(s) + ".tested" }
 
@@ -118,9 +122,15 @@ func (b basis) addFile(of, path string) {
 		return
 	}
 	if content, err := regular.ReadFile(path, text.MaxFileSize); err == nil {
-		fact := "content of the file for " + of
+		fact := contentPrefix + of
 		b.addSecret(fact, b.Facts[fact]+string(content)) // a setting can name several files
 	}
+}
+
+// forget removes what addSetting has added.
+func (b basis) forget(fact string) {
+	delete(b.Facts, fact)
+	delete(b.Facts, contentPrefix+fact)
 }
 
 // changesSince names each fact that differs from an earlier basis.
@@ -128,20 +138,21 @@ func (b basis) changesSince(old basis) (changes []string) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(old.Facts)), maps.Keys(b.Facts))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		was, is := old.Facts[name], b.Facts[name]
-		switch {
-		case was == is:
-		case is == "":
-			changes = append(changes, name+" is gone")
-		case strings.HasPrefix(is, digestPrefix) && was == "":
-			changes = append(changes, name+" is new")
-		case strings.HasPrefix(is, digestPrefix), strings.HasPrefix(was, digestPrefix):
-			changes = append(changes, name+" has changed")
-		case was == "":
-			changes = append(changes, name+" is now "+is)
-		default:
-			changes = append(changes, fmt.Sprintf("%s is now %s (was %s)", name, is, was))
+		if was, is := old.Facts[name], b.Facts[name]; was != is {
+			changes = append(changes, describeChange(name, was, is, strings.HasPrefix(is, digestPrefix) || strings.HasPrefix(was, digestPrefix)))
 		}
 	}
 	return changes
+}
+
+func describeChange(name, was, is string, isSecret bool) string {
+	switch {
+	case !isSecret:
+		return output.Change(name, was, is)
+	case is == "":
+		return name + " is gone"
+	case was == "":
+		return name + " is new"
+	}
+	return name + " has changed"
 }

@@ -5,31 +5,66 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 )
 
 // Compare sets Differences to what Apply would change or test again, and refuses what Apply must not do. It changes nothing.
-func (in *Installation) Compare(ctx context.Context) error {
+// The differences are printed after Apply too, so none of them describes the earlier state in the present tense.
+func (in *Installation) Compare(ctx context.Context) (err error) {
 	in.Differences = nil
+	var isEdited bool
+	var named []string
 	if in.Form == scheduler.Managed {
 		before, after, err := in.edit()
 		if err != nil {
 			return err
 		}
-		if !after.Equal(before) {
-			in.differs("%s gets the new settings", scheduler.JobsFile)
-		}
+		isEdited, named = !after.Equal(before), in.compareFiles(before, after)
 	}
 	switch {
 	case in.Schedule == scheduler.Off && in.Existed():
-		in.differs("%s still runs the job", in.Scheduler.Name())
+		in.differsInSchedule()
 	case in.IsToRun():
-		return cmp.Or(in.compareScheduler(ctx), in.compareBasis(ctx))
+		err = cmp.Or(in.compareScheduler(ctx), in.compareBasis(ctx, named))
 	}
-	return nil
+	if isEdited && !in.IsChanged() {
+		in.differs("%s gets the new settings", scheduler.JobsFile)
+	}
+	return err
+}
+
+// compareFiles names the settings that the edit gives another value, and returns their keys.
+func (in *Installation) compareFiles(before, after *jobfile.File) (named []string) {
+	old, _ := in.d.resolve(before, in.name, nil) // the edit may correct a mistake
+	wanted, _ := in.d.resolve(after, in.name, nil)
+	for _, key := range slices.Sorted(maps.Keys(in.Changes)) {
+		was, is := strings.Join(old.values[key], ","), strings.Join(wanted.values[key], ",")
+		if was == is || key == jobfile.KeyKind || key == jobfile.KeySchedule { // the scheduler itself shows the schedule
+			continue
+		}
+		if key == jobfile.KeyChatURL && is == noChat {
+			in.differs("%s", output.Change(key, "", is))
+		} else { // a setting with a mistake may be a misplaced secret
+			in.differs("%s", describeChange(key, was, is, in.d.Parser.IsSecret(key) || (was != "" && old.arguments == nil)))
+		}
+		named = append(named, key)
+	}
+	return named
+}
+
+func (in *Installation) differsInSchedule() {
+	var was string
+	if in.Existed() {
+		was = cmp.Or(in.Before.Schedule.String(), in.Before.Times)
+	}
+	in.differs("%s", output.Change(jobfile.KeySchedule, was, in.Schedule.String()))
 }
 
 func (in *Installation) differs(format string, args ...any) {
@@ -48,24 +83,24 @@ func (in *Installation) compareScheduler(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !in.Existed():
-		in.differs("it is not installed")
+		in.differsInSchedule()
 	case in.Before.Form != in.Form:
-		in.differs("it does not use %s yet", scheduler.JobsFile)
+		in.differs("it now uses %s", scheduler.JobsFile)
 	case hasOtherTimes && !isOperatorsTimes:
-		in.differs("schedule is now %s (was %s)", in.Schedule, cmp.Or(in.Before.Schedule.String(), in.Before.Times))
+		in.differsInSchedule()
 	default:
 		for _, file := range files {
-			in.differs("%s is missing or has other content", file)
+			in.differs("%s was missing or had other content", file)
 		}
 	}
 	if in.Before.IsHalted {
-		in.differs("%s is stopped or disabled", in.Scheduler.Name())
+		in.differs("%s was stopped or disabled", in.Scheduler.Name())
 	}
 	return nil
 }
 
-// compareBasis finds out whether the last test run still holds.
-func (in *Installation) compareBasis(ctx context.Context) error {
+// compareBasis finds out whether the last test run still holds. It omits the settings that are already named.
+func (in *Installation) compareBasis(ctx context.Context, named []string) error {
 	s, err := in.wantedSettings()
 	if err != nil && in.Form == scheduler.Direct { // its own command reads these settings
 		in.differs("only a test run can check its settings")
@@ -83,12 +118,16 @@ func (in *Installation) compareBasis(ctx context.Context) error {
 	}
 	tested := state.readBasis()
 	if tested.Facts == nil {
-		in.differs("no test run of its settings is recorded")
+		in.differs("no test run of its settings was recorded")
 		return nil
 	}
 	now := in.d.basisOf(s, in.program, tested.Salt)
 	definition, err := in.Scheduler.Definition(ctx)
 	now.addSecret(factDefinition, definition) // the operator may have added a secret
+	for _, key := range named {
+		now.forget(key)
+		tested.forget(key)
+	}
 	in.Differences = append(in.Differences, now.changesSince(tested)...)
 	return err
 }

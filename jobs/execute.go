@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/jobfile"
 )
 
 // CleanupTime is how long a command may take to end after its time limit. One that hangs on a disk never does.
@@ -109,9 +111,13 @@ func (d Directory) commandLine(s jobSettings, flags ...string) CommandLine {
 	return CommandLine{Args: slices.Concat(s.arguments, flags), Variables: d.variablesOf(s), ShowsWarnings: s.kind.Traits().ShowsWarnings}
 }
 
+// errTimeLimit ends a command. It is not context.DeadlineExceeded, which the command would take for a sign that etcd does
+// not respond, also while it waits for its store.
+var errTimeLimit = errors.New("not finished within the time limit of the job")
+
 // try runs a command line until a time limit.
 func (r runner) try(ctx context.Context, line CommandLine, limit time.Time) attempt {
-	limited, cancel := context.WithDeadline(ctx, limit)
+	limited, cancel := context.WithDeadlineCause(ctx, limit, errTimeLimit)
 	defer cancel()
 	outcome := r.Process.Run(limited, line)
 	return attempt{Outcome: outcome, isOverdue: ctx.Err() == nil && limited.Err() != nil}
@@ -126,8 +132,12 @@ func (d Directory) conclude(s jobSettings, t attempt) error {
 		d.warnOfFullMembers(t)
 		return nil
 	case t.isOverdue:
-		return hint.With(fmt.Errorf("job %s has exceeded its time limit of %s", s.name, output.Duration(s.timeLimit)),
-			"check that the cluster and the store answer; if the job needs more time, raise --time-limit with job set")
+		err := fmt.Errorf("job %s has exceeded its time limit of %s", s.name, output.Duration(s.timeLimit))
+		if step, isKnown := strings.CutSuffix(t.Message, ": "+errTimeLimit.Error()); isKnown { // for job list and the chat
+			err = fmt.Errorf("%w, at: %s", err, step)
+		}
+		return hint.With(err, "check that the store and the cluster answer; if they are only slow, give the job more time:%s",
+			d.Command("set", s.name, "--"+jobfile.KeyTimeLimit, strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace((2*s.timeLimit).String())))
 	}
 	return &CommandError{Code: t.Code, message: t.Message}
 }

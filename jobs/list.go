@@ -57,6 +57,7 @@ type Report struct {
 	Scheduler   string            `json:"scheduler,omitempty"` // the timer, or the place with the cron line; missing unless the job is installed
 	Managed     bool              `json:"managed"`             // false for a job that does not use jobs.yaml, such as one of an earlier release
 	LastRun     *Run              `json:"lastRun,omitempty"`
+	LastTest    time.Time         `json:"lastTest,omitzero"` // when the last test run of an installed job has succeeded
 	NextRun     time.Time         `json:"nextRun,omitzero"`
 	Cluster     string            `json:"cluster,omitempty"`   // what selects it, in words
 	Settings    map[string]string `json:"settings,omitempty"`  // by flag, with the defaults; secrets are hidden
@@ -129,6 +130,9 @@ func (d Directory) describe(ctx context.Context, file *jobfile.File, name string
 		r.note("cannot ask the scheduler: "+err.Error(), hint.Of(err))
 	case isInstalled:
 		r.addScheduler(runner.Name(), status)
+		if tested, err := os.Stat(d.stateOf(name).basisFile()); err == nil && r.Managed {
+			r.LastTest = tested.ModTime().UTC()
+		}
 	default:
 		r.Status = StatusNotInstalled
 	}

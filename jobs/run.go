@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -102,18 +103,24 @@ func (r runner) runAndReport(ctx context.Context, s jobSettings, failure error) 
 	stateErr = cmp.Or(stateErr, r.writeMetrics(s, run))
 	run.finish(r.Now(), cmp.Or(failure, stateErr))
 	stateErr = cmp.Or(stateErr, state.end(run))
-	if hasURL, err := r.ping(ctx, s, failure == nil && stateErr == nil); hasURL {
+	hasPassed := failure == nil && stateErr == nil
+	if hasURL, err := r.ping(ctx, s, hasPassed); hasURL {
 		run.Ping = &pingRecord{}
-		if err != nil {
+		switch {
+		case err != nil:
 			r.Log.Warn("ping failed: %v", err)
 			run.Ping.Error = err.Error()
+		case hasPassed:
+			r.Log.Note("the ping was delivered")
+		default:
+			r.Log.Note("the ping for the failure was delivered")
 		}
 		stateErr = cmp.Or(stateErr, errors.Join(r.writeMetrics(s, run), state.end(run)))
 	}
 	run.finish(run.End, cmp.Or(failure, stateErr))
 	if err := r.tellChat(ctx, s, run, before); err != nil {
-		r.Log.Warn("message to the chat failed: %v", err)
-		run.ChatError = err.Error()
+		run.ChatError = strings.TrimSuffix(err.Error()+"; "+hint.Of(err), "; ")
+		r.Log.Warn("message to the chat failed: %s", run.ChatError)
 		stateErr = cmp.Or(stateErr, state.end(run))
 	}
 	if failure != nil && stateErr != nil {

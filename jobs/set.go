@@ -74,6 +74,7 @@ func (d Directory) checkUnset(file *jobfile.File, name string, typed jobfile.Val
 		source := after.sources[key]
 		switch {
 		case typed[key] != nil || after.values[key] == nil:
+		case source == sourceDefault && before.sources[key] != sourceDefault: // the result names the change
 		case source == sourceDefault:
 			d.Log.Note("%s has its default, %s", key, after.values.First(key))
 		case before.sources[key] == scheduler.JobsFile && source == sourceShared:

@@ -80,7 +80,7 @@ func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values
 	s.kind, err = kindOf(name, own)
 	if err != nil {
 		s.values, _ = file.Settings(name, shared, typed) // the chat hears of this failure, too
-		return s, cmp.Or(mistake, file.Fault(name, err))
+		return s, cmp.Or(mistake, d.blame(file, name, typed, err))
 	}
 	var configErr error
 	s.config, configErr = d.Parser.ReadConfig(d.Config)
@@ -94,7 +94,19 @@ func (d Directory) resolve(file *jobfile.File, name string, typed jobfile.Values
 	if err == nil {
 		s.arguments, err = d.argumentsOf(s)
 	}
-	return s, cmp.Or(mistake, file.Fault(name, err), variablesErr, configErr, defaultsErr)
+	return s, cmp.Or(mistake, d.blame(file, name, typed, err), variablesErr, configErr, defaultsErr)
+}
+
+// blame names the file in the error of a job's settings, unless the typed ones have caused it.
+func (d Directory) blame(file *jobfile.File, name string, typed jobfile.Values, err error) error {
+	fault := file.Fault(name, err)
+	if err == nil || len(typed) == 0 {
+		return fault
+	}
+	if _, stored := d.resolve(file, name, nil); file.Has(name) && stored != nil && stored.Error() == fault.Error() {
+		return fault
+	}
+	return fmt.Errorf("job %s: %w", name, err)
 }
 
 // The sources of a setting that a job does not have itself.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"syscall"
@@ -115,7 +116,9 @@ func (o *setContextOptions) run(ctx context.Context, a *app.App, name string) er
 		}
 		changes[key] = settings.FileSetting{}
 	}
+	var before map[string]string
 	file, changed, err := editConfig(ctx, a, func(e *settings.Edit) error {
+		before = e.File.Contexts[name].Shown()
 		if err := e.Set(name, changes); err != nil || !o.use {
 			return err
 		}
@@ -133,7 +136,12 @@ func (o *setContextOptions) run(ctx context.Context, a *app.App, name string) er
 	if changed {
 		action = map[bool]string{true: "changed", false: "created"}[exists]
 	}
-	err = a.Print(contextEdit{file.Path, name, action, file.Contexts[name].Shown()}.result())
+	edit := contextEdit{file.Path, name, action, file.Contexts[name].Shown()}
+	result := edit.result()
+	if exists {
+		result.Simple = changesOf(describeEdit(action, "context "+name, file.Path), before, edit.Settings)
+	}
+	err = a.Print(result)
 	if o.use {
 		a.Note("commands without --context now use context %s", name)
 		warnIfOverridden(a, name)
@@ -248,6 +256,19 @@ func describeEdit(action, entry, file string) string {
 		return entry + " is unchanged in " + file
 	}
 	return action + " " + entry + " in " + file
+}
+
+// changesOf returns a view with only the settings that an edit has changed.
+func changesOf(title string, before, after map[string]string) func(io.Writer) {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
+	slices.Sort(names)
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return before[name] == after[name] })
+	return func(w io.Writer) {
+		fmt.Fprintln(w, title)
+		for _, name := range names {
+			fmt.Fprintln(w, "  - "+output.Change(name, before[name], after[name]))
+		}
+	}
 }
 
 // warnIfOverridden warns if a variable takes precedence over the selected context.

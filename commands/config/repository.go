@@ -24,7 +24,7 @@ import (
 const setRepositoryHelp = `Stores a directory, or an s3:// or azblob:// URL, under a name, with the flags that you
 give. Other commands then accept @NAME. An existing repository keeps its other
 settings, and its URL if you omit it. Paths are made absolute. Secret keys and
-passwords are never stored.
+passwords are never stored. With only NAME, the command shows all settings.
 With --keep-* rules, each snapshot save to @NAME also deletes old backups.
 
 ` + sources.DefaultRepositoryHelp
@@ -71,7 +71,11 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 
 func setRepository(ctx context.Context, a *app.App, name string, changes settings.Repository) error {
 	_, exists := a.Global.File.Repositories[name]
-	file, changed, err := editConfig(ctx, a, func(e *settings.Edit) error { return e.SetRepository(name, changes) })
+	var before map[string]string
+	file, changed, err := editConfig(ctx, a, func(e *settings.Edit) error {
+		before = shownSettings(e.File.Repositories[name])
+		return e.SetRepository(name, changes)
+	})
 	if err != nil {
 		return err
 	}
@@ -79,11 +83,22 @@ func setRepository(ctx context.Context, a *app.App, name string, changes setting
 	if changed {
 		action = map[bool]string{true: "changed", false: "created"}[exists]
 	}
-	settings := settings.Context(file.Repositories[name].Settings).Shown()
-	if (settings["include"] != "" || settings["node-files"] == "true") && settings["encrypt-to"] == "" {
+	after := shownSettings(file.Repositories[name])
+	if (after["include"] != "" || after["node-files"] == "true") && after["encrypt-to"] == "" {
 		a.Warn("saves to @%s will fail: --include and --node-files require --encrypt-to", name)
 	}
-	return a.Print(repositoryEditResult(file.Path, name, action, file.Repositories[name]))
+	result := repositoryEditResult(file.Path, name, action, file.Repositories[name])
+	if namesChange := changes.URL != "" || len(changes.Settings) > 0; exists && namesChange {
+		result.Simple = changesOf(describeEdit(action, "repository @"+name, file.Path), before, after)
+	}
+	return a.Print(result)
+}
+
+// shownSettings returns the settings of a repository with its URL, and without secrets.
+func shownSettings(r settings.Repository) map[string]string {
+	shown := settings.Context(r.Settings).Shown()
+	shown["url"] = sources.ShownURL(r)
+	return shown
 }
 
 func repositoryEditResult(path, name, action string, r settings.Repository) output.Result {

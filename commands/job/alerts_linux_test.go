@@ -37,7 +37,7 @@ func TestAllJobsShareAChatUnlessTheyHaveTheirOwn(t *testing.T) {
 	own.want("has FAILED")
 	shared.want()
 
-	m.run(0, "mv away var/backups/etcd; etcdkit job set backup --chat-url none; etcdkit job run backup", "chat-url=none")
+	m.run(0, "mv away var/backups/etcd; etcdkit job set backup --chat-url none; etcdkit job run backup; etcdkit job list backup", "chat-url=none")
 	alerts("backup=none health=chat")
 	m.run(1, breakRepository+fail)
 	m.run(0, "mv away var/backups/etcd; etcdkit job set backup --chat-url '"+own.url+"'")
@@ -46,7 +46,7 @@ func TestAllJobsShareAChatUnlessTheyHaveTheirOwn(t *testing.T) {
 	own.want("has FAILED") // the job has recovered while it had no chat
 	shared.want()
 
-	shown += m.run(0, "mv away var/backups/etcd; etcdkit job set backup --unset chat-url", "chat-url=(hidden) (all jobs in jobs.yaml)")
+	shown += m.run(0, "mv away var/backups/etcd; etcdkit job set backup --unset chat-url; etcdkit job list backup", "chat-url=(hidden) (all jobs in jobs.yaml)")
 	m.run(2, "etcdkit job set backup --unset chat-url", "--chat-url none")
 	shown += m.run(0, "etcdkit job list -o json; ls var/lib/etcdkit/jobs; cat var/lib/etcdkit/jobs/*")
 	m.run(0, "etcdkit job set --unset chat-url")

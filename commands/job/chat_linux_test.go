@@ -92,11 +92,11 @@ func TestAChatHearsOfAFailureOnceADayAndOfTheRecovery(t *testing.T) {
 func TestAFullDiskIsReportedOnceAndLeavesAnUnknownResult(t *testing.T) {
 	t.Parallel()
 	m, c := newMachine(t, "cron", startEtcd(t)), newChat(t)
-	m.run(0, "etcdkit job set health --chat-url '"+c.url+"'; etcdkit job list", "none yet")
+	m.run(0, "etcdkit job set health --chat-url '"+c.url+"'; etcdkit job list", "active tested")
 	m.run(0, "for i in 1 2; do (ulimit -f 0; etcdkit job run health --quiet) 2>&1 | cat; done", "record the run")
 	c.want("has FAILED", "file too large")
-	if out := m.run(3, "etcdkit job list --strict", "the result of the last run is unknown"); strings.Contains(out, "none yet") {
+	if out := m.run(3, "etcdkit job list --strict", "the result of the last run is unknown"); strings.Contains(out, "tested") {
 		t.Errorf("the job has run:\n%s", out)
 	}
-	m.run(0, "etcdkit job set health --schedule off; etcdkit job set health --schedule 5m; etcdkit job list --strict", "none yet")
+	m.run(0, "etcdkit job set health --schedule off; etcdkit job set health --schedule 5m; etcdkit job list --strict", "active tested")
 }

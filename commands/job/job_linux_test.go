@@ -138,7 +138,7 @@ func TestAnEditedJobIsNotTakenOver(t *testing.T) {
 			m.run(0, "etcdkit snapshot init --schedule daily; diff -r before etc")
 		}
 		m.installOldJob()
-		m.run(0, dropIn+"MemoryMax=1G; etcdkit job set backup", "schedule: daily")
+		m.run(0, dropIn+"MemoryMax=1G; etcdkit job set backup; etcdkit job list backup", "schedule: daily")
 	}
 }
 
@@ -147,6 +147,6 @@ func TestTheOperatorsTimesWin(t *testing.T) {
 	m := newMachine(t, "systemd", startEtcd(t))
 	m.installOldJob()
 	m.write(units+"etcdkit-backup.timer.d/override.conf", "[Timer]\nOnCalendar=\nOnCalendar=*-*-* 04:00:00")
-	m.run(0, "etcdkit job set backup --schedule 6h", "schedule: daily 04:00", "drop-in of your own")
+	m.run(0, "etcdkit job set backup --schedule 6h; etcdkit job list backup", "schedule: daily 04:00", "drop-in of your own")
 	m.run(0, "etcdkit snapshot init --schedule hourly", "daily 04:00, by", "your own drop-in")
 }

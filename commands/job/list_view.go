@@ -38,9 +38,11 @@ func listResult(d jobs.Directory, reports []jobs.Report, v verdict) output.Resul
 		WideOnly: []string{"scheduler"}, Widens: true, Optional: []string{"kind"},
 		Table: func() (header []string, rows [][]string) {
 			for _, r := range reports {
-				last, next := withoutRun(r), "-"
+				last, next := cmp.Or(withoutRun(r), "-"), "-"
 				if r.LastRun != nil {
 					last = shownResult(r.LastRun) + " " + output.Age(max(0, d.Now().Sub(r.LastRun.Start))) + " ago"
+				} else if !r.LastTest.IsZero() {
+					last = "tested " + output.Age(max(0, d.Now().Sub(r.LastTest))) + " ago"
 				}
 				if !r.NextRun.IsZero() {
 					next = "in " + output.Age(max(0, r.NextRun.Sub(d.Now())))
@@ -86,11 +88,15 @@ func describeAlerts(r jobs.Report) string {
 	return cmp.Or(strings.Join(r.Alerts, ","), "none")
 }
 
+// withoutRun returns "" for a job that is off, because its runs are deleted.
 func withoutRun(r jobs.Report) string {
-	if r.Managed {
-		return "none yet"
+	switch {
+	case !r.Managed:
+		return "unknown"
+	case r.Status == jobs.StatusOff:
+		return ""
 	}
-	return "unknown"
+	return "none yet"
 }
 
 func writeNotes(w io.Writer, r jobs.Report) {
@@ -131,6 +137,8 @@ func jobRows(r jobs.Report) [][]string {
 	last, tries, next := withoutRun(r), "", ""
 	if r.LastRun != nil {
 		last = output.Time(r.LastRun.Start) + ", " + shownResult(r.LastRun)
+	} else if !r.LastTest.IsZero() {
+		last = output.Time(r.LastTest) + ", a test run has succeeded"
 	}
 	if r.LastRun != nil && r.LastRun.Tries > 0 {
 		tries = fmt.Sprintf("%d; the last reason to try again: %s", r.LastRun.Tries, r.LastRun.RetryCause)
@@ -155,19 +163,21 @@ func jobRows(r jobs.Report) [][]string {
 }
 
 func jobResult(r jobs.Report, v verdict) output.Result {
-	return output.Result{JSON: judgedReport{v, r}, Table: jobTable(r), Simple: func(w io.Writer) { writeJob(w, r) }}
+	return output.Result{JSON: judgedReport{v, r}, Table: jobTable(r), Simple: func(w io.Writer) {
+		writeRows(w, jobRows(r))
+		writeNotes(w, r)
+	}}
 }
 
 func jobTable(r jobs.Report) func() ([]string, [][]string) {
 	return func() ([]string, [][]string) { return []string{"name", "value"}, jobRows(r) }
 }
 
-func writeJob(w io.Writer, r jobs.Report) {
+func writeRows(w io.Writer, rows [][]string) {
 	const width = len("scheduler: ")
-	for _, row := range jobRows(r) {
+	for _, row := range rows {
 		output.Lead(w, width, output.Neutral, fmt.Sprintf("%-*s", width, row[0]+":"), row[1])
 	}
-	writeNotes(w, r)
 }
 
 // setReport is the result of job set.
@@ -179,23 +189,22 @@ type setReport struct {
 	Differences []string `json:"differences,omitempty"` // in words, without the value of a secret
 }
 
-func setResult(r jobs.Report, c jobs.Change, isDryRun bool) output.Result {
+func setResult(d jobs.Directory, r jobs.Report, c jobs.Change, isDryRun bool) output.Result {
 	return output.Result{
 		JSON:    setReport{Report: r, DryRun: isDryRun, Changed: c.Changed, Tested: c.Tested, Differences: c.Differences},
 		Routine: !isDryRun && r.Status == jobs.StatusActive && len(r.Notes) == 0,
 		Table:   jobTable(r),
 		Simple: func(w io.Writer) {
-			switch {
-			case isDryRun && c.Changed:
-				output.Text(w, 2, "Job "+c.Name+" "+describeChange(c, isDryRun))
-				writeDifferences(w, c.Differences)
+			writeChange(w, d, c, isDryRun)
+			if isDryRun && c.Changed { // the report is that of the old job
 				return
-			case c.Changed && c.Tested:
-				output.Lead(w, 2, output.Good, "Installed ", "job "+c.Name+"; a test run has succeeded")
-			case !c.Changed:
-				output.Text(w, 2, "Job "+c.Name+" is "+describeChange(c, isDryRun))
 			}
-			writeJob(w, r)
+			if c.Action == jobs.ActionInstalled {
+				writeRows(w, slices.DeleteFunc(jobRows(r), func(row []string) bool {
+					return !slices.Contains([]string{"cluster", "scheduler", "alert", "next run"}, row[0])
+				}))
+			}
+			writeNotes(w, r)
 		},
 	}
 }

@@ -29,7 +29,8 @@ if it has stored its backup, even if the cluster is in trouble.
 The kinds are backup (snapshot save), verify (snapshot verify --drill), age
 (snapshot age), prune (snapshot prune), health, scan (secrets scan) and defrag
 (defrag-all). Flags for that command follow after --. Connection flags, such as
---context, are stored too. Settings that you do not name stay.
+--context, are stored too. Settings that you do not name stay. The command prints
+what has changed; job list NAME shows all settings.
 
 Without NAME, --chat-url or --unset chat-url changes the chat of all jobs. The
 installed jobs that use it are tested, and the result is that of job apply. A
@@ -44,14 +45,14 @@ encrypted job would store clear text.`
 
 func newSetCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Annotations: app.AddsContexts().Takes(app.ArgJob, app.ArgText, app.ArgMore).FlagTakes("unset", app.ArgText),
+		Annotations: app.AddsContexts().Takes(app.ArgJob, app.ArgText, app.ArgMore).FlagTakes("unset", app.ArgText).CommonFlags("schedule ping-url chat-url repository"),
 		Use:         "set NAME [-- FLAG...]",
 		Short:       "Add or change a job, test it, and install it",
 		Long:        setHelp,
 		Example: "  etcdkit job set backup --ping-url file:/etc/etcdkit/ping-url\n" +
 			"  etcdkit job set --chat-url file:/etc/etcdkit/chat-url\n" +
-			"  etcdkit job set defrag --schedule 'sun 04:30' -- --compact\n" +
-			"  etcdkit job set local --kind backup --repository /var/backups/copy/ \\\n      -- --keep-last 6",
+			"  etcdkit job set local --kind backup --repository /var/backups/copy/ \\\n      -- --keep-last 6\n" +
+			"  etcdkit job set defrag --schedule 'sun 04:30' -- --compact",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed(jobfile.KeyChatURL) || slices.Contains(unsetOf(cmd.Flags()), jobfile.KeyChatURL) {
 				return nil
@@ -76,14 +77,14 @@ func newSetCmd(a *app.App) *cobra.Command {
 			return err
 		}
 		report, err := d.Describe(ctx, args[0]) // after a dry run, it is still the old job, if there is any
-		return errors.Join(a.Print(setResult(report, change, opts.DryRun)), err)
+		return errors.Join(a.Print(setResult(d, report, change, opts.DryRun)), err)
 	}))
 	fs.String(jobfile.KeyKind, "", "what the job does: "+strings.Join(scheduler.Kinds(), ", ")+" (default NAME)")
 	fs.String(jobfile.KeySchedule, "", "when the job runs: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', 'sun 04:30', or off")
-	fs.String(jobfile.KeyRepository, "", "directory, bucket or @NAME of a backup, verify, age or prune job (default @main)")
+	fs.String(jobfile.KeyRepository, "", "directory, bucket or @NAME of a backup, verify, age or prune job (default @main); config set-repository changes the retention of @NAME")
 	fs.String(jobfile.KeyPingURL, "", "URL to call after success, or with /fail appended after failure; may be env:NAME or file:PATH")
 	fs.String(jobfile.KeyFailURL, "", "URL to call after failure, in place of the ping URL with /fail; may be env:NAME or file:PATH")
-	fs.String(jobfile.KeyChatURL, "", "webhook of Slack, Mattermost or Google Chat for failures and recoveries, or none; may be env:NAME or file:PATH")
+	fs.String(jobfile.KeyChatURL, "", "webhook of a chat, such as Slack, for failures and recoveries, or none; may be env:NAME or file:PATH")
 	fs.String(jobfile.KeyRetryFor, "", "how long a backup, verify or scan job tries again while etcd or the store is away, or off (default 10m)")
 	fs.String(jobfile.KeyMetricsFile, "", "write the metrics of each run also to this file")
 	fs.String(jobfile.KeyTimeLimit, "", "end a run after this time, such as 30m (default depends on the kind)")

@@ -3,12 +3,14 @@ package notify
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -20,7 +22,7 @@ type Message struct {
 	Cause     string // may be empty
 }
 
-// Post sends a message to an incoming webhook of Slack, Mattermost or Google Chat.
+// Post sends a message to an incoming webhook that takes the JSON of Slack.
 func Post(ctx context.Context, u *url.URL, m Message) error {
 	body, err := json.Marshal(map[string]string{"text": m.text()}) // Google Chat refuses fields that it does not know
 	if err != nil {
@@ -29,7 +31,24 @@ func Post(ctx context.Context, u *url.URL, m Message) error {
 	// After a redirect, the client would drop the message, and take any page for a success.
 	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	_, err = call{client: client, method: http.MethodPost, url: u, json: body}.deliver(ctx)
+	if _, isRefused := errors.AsType[refusedError](err); isRefused && workingForm(u) != "" {
+		return hint.With(err, "%s", workingForm(u))
+	}
 	return err
+}
+
+// workingForm says what a chat needs whose usual URL does not take the message, or returns "". It goes by the path,
+// because each of them has several hosts.
+func workingForm(u *url.URL) string {
+	switch {
+	case regexp.MustCompile(`^/api/(v\d+/)?webhooks/\d+/[^/]+/?$`).MatchString(u.Path):
+		return "for Discord, append /slack to the path of the webhook's URL"
+	case regexp.MustCompile(`^/bot\d+:`).MatchString(u.Path):
+		return "for Telegram, the URL must end in /botTOKEN/sendMessage?chat_id=ID, and the bot must be in that chat"
+	case regexp.MustCompile(`/workflows/[^/]+/triggers/`).MatchString(u.Path):
+		return `for Teams, the workflow must accept a call from anyone, and post the field "text" as a message, not as a card`
+	}
+	return ""
 }
 
 func (m Message) text() string {

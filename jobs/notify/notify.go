@@ -92,11 +92,14 @@ func (c call) try(ctx context.Context) (answer string, err error) {
 	return string(body), nil
 }
 
+// refusedError is an answer that another try will not change.
+type refusedError struct{ error }
+
 // refusal returns the error for an answer. It quotes no body, because that can repeat the URL.
 func refusal(resp *http.Response) error {
 	err := fmt.Errorf("the server answered %s", resp.Status)
 	if resp.StatusCode != http.StatusTooManyRequests && resp.StatusCode < http.StatusInternalServerError {
-		return err
+		return refusedError{err}
 	}
 	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // a date counts as no wish
 	return transientError{error: err, retryAfter: time.Duration(seconds) * time.Second}

@@ -152,7 +152,7 @@ func (j *journey) setUpBackups(store journeyStore) {
 	j.monitor.run(j.backups.Block("--all --level"))
 	wantPrinted("backup: installed; a test run has succeeded", second.run(j.backups.Block("root@cp1")+"test ! -e /etc/etcdkit/backup.key"))
 	wantPrinted(j.otherSchedulers.Block("systemctl enable"), second.run("etcdkit snapshot init --schedule hourly")) // make test-nodes runs it
-	if out := second.run(j.backups.Block("--schedule 6h") + j.backups.Block("job list")); !strings.Contains(out, "Installed job backup; a test run has succeeded") || !strings.Contains(out, "schedule:  6h") {
+	if out := second.run(j.backups.Block("--schedule 6h") + j.backups.Block("job list")); !strings.Contains(out, "backup: updated; a test run has succeeded") || !strings.Contains(out, "schedule:  6h") {
 		j.t.Errorf("want a changed schedule:\n%s", out)
 	}
 	for _, n := range []*machine{first, second} {
