@@ -108,12 +108,12 @@ func (j *judge) reach() {
 }
 
 // isStale reports whether nothing runs at an endpoint of no member, and the cluster is complete without it. The voters must
-// outnumber such endpoints, because a member that has lost its disk looks like a complete cluster of one.
+// be at least three and outnumber such endpoints, because a restored or emptied member looks like a complete cluster before the others join.
 func (j *judge) isStale(m Member) bool {
 	listed := j.facts.Listed()
 	isGone := m.refused() || m.cause == causeUnreachable
 	isComplete := !j.mayLackQuorum() && !j.facts.HasBalancer() && !slices.ContainsFunc(listed, func(m Member) bool { return !m.Reachable })
-	return isGone && isComplete && len(j.facts.Members)-len(listed) < j.facts.Cluster.Voters
+	return isGone && isComplete && j.facts.Cluster.Voters > max(len(j.facts.Members)-len(listed), 2)
 }
 
 // missing reports a member of the member list that does not answer.
