@@ -113,10 +113,24 @@ func testTheRole(t *testing.T, playbook string) {
 		t.Parallel()
 		changeTheRules(t, newAnsibleNode(t, playbook))
 	})
+	t.Run("only secrets are masked", func(t *testing.T) {
+		t.Parallel()
+		maskTheSecrets(t, newAnsibleNode(t, playbook))
+	})
 	t.Run("a second cluster", func(t *testing.T) {
 		t.Parallel()
 		addACluster(t, newAnsibleNode(t, playbook))
 	})
+}
+
+// maskTheSecrets lets any Ansible mask each value of the no_log option in the report, as ansible-core 2.22 does.
+func maskTheSecrets(t *testing.T, n *ansibleNode) {
+	n.run(0, "module=ansible/roles/etcdkit/library/etcdkit_settings.py; grep -q no_log_values $module; sed -i /no_log_values/d $module")
+	n.vars["etcdkit_context"] = map[string]any{"endpoints": []string{"127.0.0.1:1"}, "user": "backup", "password": "env:PASSWORD"}
+	n.vars["etcdkit_repository"] = map[string]any{"url": "/var/backups/etcd/", "keepDaily": 7, "keepByMember": true}
+	n.vars["etcdkit_variables"] = map[string]any{"AWS_EC2_METADATA_DISABLED": "true", "PASSWORD": "sesame"}
+	n.vars["etcdkit_jobs"] = map[string]any{"backup": map[string]any{}}
+	n.play(0, "--check -vvv", "retention: keepDaily would be 7", "keepByMember would be true", "job backup: would be added")
 }
 
 func addACluster(t *testing.T, n *ansibleNode) {

@@ -14,13 +14,14 @@
       context: "{{ etcdkit_context | etcdkit_without_secrets }}"
       clusters: "{{ etcdkit_clusters | etcdkit_without_secrets }}"
       jobs: "{{ etcdkit_jobs | etcdkit_without_secrets }}"
+      variables: "{{ etcdkit_variables | etcdkit_public_variables }}"
     secrets:
       repository: "{{ etcdkit_repository | etcdkit_secrets }}"
       repository_defaults: "{{ etcdkit_repository_defaults | etcdkit_secrets }}"
       context: "{{ etcdkit_context | etcdkit_secrets }}"
       clusters: "{{ etcdkit_clusters | etcdkit_secrets }}"
       jobs: "{{ etcdkit_jobs | etcdkit_secrets }}"
-      variables: "{{ etcdkit_variables }}"
+      variables: "{{ etcdkit_variables | etcdkit_secret_variables }}"
       chat_url: "{{ etcdkit_chat_url }}"
   register: etcdkit_applied
 
