@@ -52,6 +52,30 @@ func TestADeniedRequestNamesItsPossibleCauses(t *testing.T) {
 	}
 }
 
+// A bucket with default SSE-KMS needs the permissions on its key, although no request names that key.
+func TestADeniedRequestNamesThePermissionsOfTheKMS(t *testing.T) {
+	t.Parallel()
+	for message, blamesBucket := range map[string]bool{
+		"Access Denied": true,
+		"User: arn:aws:iam::1:user/u is not authorized to perform: kms:GenerateDataKey on resource: arn:aws:kms:r:1:key/k": false,
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprintf(w, "<Error><Code>AccessDenied</Code><Message>%s</Message></Error>", message)
+		}))
+		t.Cleanup(server.Close)
+		keys := variableMap("AWS_ACCESS_KEY_ID=hush AWS_SECRET_ACCESS_KEY=hush")
+		s := open(t, "s3://bkt/", store.Options{Endpoint: server.URL, Getenv: func(name string) string { return keys[name] }, MetadataDisabled: true})
+		_, err := s.Put(t.Context(), "x", strings.NewReader("x"), store.PutOptions{})
+		if got := hint.Of(err); !strings.Contains(got, "kms:GenerateDataKey and kms:Decrypt") || strings.Contains(got, "s3:PutObject") != blamesBucket {
+			t.Errorf("put after %q: %s", message, got)
+		}
+		if _, _, err := s.Get(t.Context(), "x"); !strings.Contains(hint.Of(err), "kms:Decrypt") {
+			t.Errorf("get after %q: %s", message, hint.Of(err))
+		}
+	}
+}
+
 func TestOtherAzureCredentialsKeepTheEndpointOfTheFallback(t *testing.T) {
 	t.Parallel()
 	const endpoint = "http://127.0.0.1:1/job" // opening sends no request

@@ -19,8 +19,14 @@ func MayLackPermission(err error) bool {
 	return false
 }
 
+// kmsRights are the permissions for SSE-KMS. Even a job that only writes needs both, for an upload in parts.
+const kmsRights = "kms:GenerateDataKey and kms:Decrypt"
+
 // deniedHint names the permission that a request needs, and what else makes a store answer with the same status.
-func (s *S3) deniedHint(req request) string {
+func (s *S3) deniedHint(req request, resp minio.ErrorResponse) string {
+	if strings.Contains(resp.Message, " kms:") { // AWS names the action that it has denied
+		return "the credentials need " + kmsRights + " on the KMS key that encrypts the objects, and the key's policy must allow them"
+	}
 	next := fmt.Sprintf("the credentials need %s on bucket %q", req.right, s.bucket) + s.encryptionHint(req) + s.signatureHints()
 	if req.verb == statVerb && s.transport.isNginx.Load() { // the response to HEAD has no body that could blame the signature
 		return s.withHostHint(next)
@@ -39,15 +45,18 @@ func (s *S3) withHostHint(next string) string {
 	return next + "\nif a proxy is in front of the store, it must pass the Host header unchanged"
 }
 
-// encryptionHint returns a line for an upload, which the policy of a bucket can deny for its encryption header.
+// encryptionHint returns the lines for a request that can be denied for its encryption header, or for its KMS key.
 func (s *S3) encryptionHint(req request) string {
 	switch {
+	case req.right == "s3:GetObject":
+		return "\nif the bucket uses SSE-KMS, they also need kms:Decrypt on its key"
 	case req.right != "s3:PutObject":
 		return ""
 	case s.opts.SSE == "":
-		return "\nif the bucket's policy requires an encryption header, add --s3-sse s3 or --s3-sse kms:KEYID"
+		return "\nif the bucket uses SSE-KMS, they also need " + kmsRights + " on its key" +
+			"\nif the bucket's policy requires an encryption header, add --s3-sse s3 or --s3-sse kms:KEYID"
 	case strings.HasPrefix(s.opts.SSE, "kms:"):
-		return "\nthe bucket's policy must allow the key in --s3-sse, and the credentials need kms:GenerateDataKey and kms:Decrypt on it"
+		return "\nthe bucket's policy must allow the key in --s3-sse, and the credentials need " + kmsRights + " on it"
 	}
 	return "\nthe bucket's policy may require another encryption header than that of --s3-sse"
 }

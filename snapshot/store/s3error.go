@@ -175,7 +175,7 @@ func (s *S3) explainResponse(what string, req request, err error) error {
 	case "QuotaExceeded":
 		return hint.With(fmt.Errorf("%s: %w", what, resp), "the store's quota is exhausted: raise it, or delete objects that you no longer need")
 	case minio.AccessDenied, "AllAccessDisabled", "Forbidden":
-		return hint.With(say(ErrDenied), "%s", s.deniedHint(req))
+		return hint.With(say(ErrDenied), "%s", s.deniedHint(req, resp))
 	case "PermanentRedirect", "TemporaryRedirect", "MovedPermanently", "IllegalLocationConstraintException":
 		return hint.With(fmt.Errorf("%s: %w", what, resp), "the bucket is in another region: set --s3-region%s", regionHint(resp))
 	case "EntityTooLarge":
@@ -191,7 +191,7 @@ func (s *S3) explainStatus(what string, req request, resp minio.ErrorResponse) e
 	case http.StatusRequestEntityTooLarge:
 		return hint.With(err, "a proxy in front of the store limits the size of requests: raise its limit, or choose a smaller --part-size")
 	case http.StatusForbidden, http.StatusUnauthorized:
-		return hint.With(fmt.Errorf("%s: %w (%w)", what, ErrDenied, resp), "%s", s.deniedHint(req))
+		return hint.With(fmt.Errorf("%s: %w (%w)", what, ErrDenied, resp), "%s", s.deniedHint(req, resp))
 	case http.StatusNotFound:
 		return fmt.Errorf("%s: %w (%w)", what, ErrNotExist, resp)
 	case http.StatusInsufficientStorage:
