@@ -49,6 +49,23 @@ func TestInitAcceptsLimitedCredentialsIfAsked(t *testing.T) {
 	}
 }
 
+// A bucket of Backblaze B2 always has versions, and its key may lack the right to read locks.
+func TestInitWithAKeyThatCannotReadLocks(t *testing.T) {
+	t.Parallel()
+	run, s3 := cronNode(t), s3test.Start(t, s3test.Options{Versioning: true})
+	proxy := faultproxy.NewHTTP(t, s3.URL)
+	for _, question := range []string{"object-lock", "retention", "legal-hold"} {
+		proxy.Add(faultproxy.Rule{Method: http.MethodGet, Path: question, Status: http.StatusForbidden, Code: "AccessDenied"})
+	}
+	setUp := "env " + hint.ShellLine(s3.Environ()...) + " etcdkit snapshot init s3://" + s3.LockedBucket(t) + "/etcd/ --s3-endpoint " + proxy.URL +
+		" --endpoints " + etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	if out := run(3, setUp, "hint: these credentials cannot read object locks; if you do not lock backups, add --s3-assume-unlocked"); strings.Contains(out, "--no-prune") {
+		t.Errorf("these credentials may delete:\n%s", out)
+	}
+	run(0, setUp+" --s3-assume-unlocked", "drill OK")
+	run(0, "etcdkit snapshot save @main; etcdkit snapshot save @main --keep-within 0 --keep-hourly 0 --keep-daily 0 --keep-weekly 0 --keep-last 1", "Pruned 1 of")
+}
+
 func TestInitAcceptsCredentialsThatMayNotAbort(t *testing.T) {
 	t.Parallel()
 	run, s3 := cronNode(t), s3test.Start(t, s3test.Options{})

@@ -14,7 +14,10 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-const noPruneHint = "if these credentials are meant not to delete, or only to write, add --no-prune; another machine must then prune"
+const (
+	noPruneHint  = "if these credentials are meant not to delete, or only to write, add --no-prune; another machine must then prune"
+	unlockedHint = "these credentials cannot read object locks; if you do not lock backups, add --s3-assume-unlocked"
+)
 
 // A StoreError means that the store does not permit what the job needs.
 type StoreError struct {
@@ -86,6 +89,8 @@ func (p *Plan) checkStore(ctx context.Context, now func() time.Time) error {
 	case err == nil:
 	case !errors.Is(err, repository.ErrStoreLacks):
 		return err
+	case !p.neverPrunes() && lacksOnlyLocks(checks):
+		return &StoreError{hint.Append(err, unlockedHint), p.store.URL(), checks}
 	case slices.ContainsFunc(checks, preventsSaving):
 		return &StoreError{err, p.store.URL(), checks}
 	case !p.neverPrunes() && slices.ContainsFunc(checks, preventsPruning):
@@ -120,6 +125,12 @@ func preventsSaving(c repository.Check) bool {
 // preventsPruning reports whether a step has failed that is needed to delete old backups.
 func preventsPruning(c repository.Check) bool {
 	return c.Result == repository.ResultBad && c.Name != "abort"
+}
+
+// lacksOnlyLocks reports whether pruning would work if it did not ask for the locks of the backups.
+func lacksOnlyLocks(checks []repository.Check) bool {
+	failed := slices.DeleteFunc(slices.Clone(checks), func(c repository.Check) bool { return !preventsPruning(c) })
+	return len(failed) == 1 && strings.Contains(failed[0].Detail, "--s3-assume-unlocked")
 }
 
 // ExpectBackup returns a function that fails unless the repository has got a backup, or a record of an unchanged cluster, since this call.
