@@ -27,6 +27,7 @@ type destination struct {
 	prepared     bool   // the folder or the bucket existed before the save, so its name is not mistyped
 	archive      bool   // the backups are the bases of an archive
 	expectsNew   bool   // the user is setting the repository up
+	wasUnused    bool   // before the save, this user had stored no backup there
 }
 
 func destinationOf(typed string, repo store.Store) destination {
@@ -41,6 +42,7 @@ func (f *saveFlags) openDestination(ctx context.Context, a *app.App, located *so
 	}
 	d = destinationOf(f.Target, repo)
 	d.expectsNew = f.FlagSet.Changed("no-create") && !f.noCreate
+	d.wasUnused = !d.wasUsed(a)
 	if l, _ := store.Parse(d.place); store.IsRemote(d.place) {
 		d.prepared = l.Prefix == ""
 	} else if info, err := os.Stat(filepath.Clean(located.Path)); err == nil && !info.IsDir() {
@@ -99,6 +101,9 @@ func (d destination) isKnownDirectory(a *app.App) bool {
 // check warns about the first backup of a cluster in a repository. It returns what is unusual about the repository, or "".
 func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
 	previous := d.record(a, saved.Manifest)
+	if previous == d.place && d.wasUnused && !d.archive { // the record is from a save that ran at the same time
+		previous = ""
+	}
 	switch moved := previous != "" && previous != d.place; {
 	case saved.ForeignRepository && moved:
 		a.Warn("the previous backup of this cluster went to %s", previous)
