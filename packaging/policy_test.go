@@ -134,8 +134,8 @@ func TestLocksNeedTheRightsThatTheGuideNames(t *testing.T) {
 	p := readPolicy(t)
 	objects := &p.Statement[len(p.Statement)-1]
 	for _, action := range []string{"s3:PutObjectRetention", "s3:PutObjectLegalHold"} {
-		if !strings.Contains(read(t, "../docs/stores.md"), action) {
-			t.Errorf("the guide does not mention %s", action)
+		if !strings.Contains(read(t, "../docs/reference/repositories.md"), action) {
+			t.Errorf("the reference does not mention %s", action)
 		}
 		objects.Action = append(objects.Action, action)
 	}

@@ -85,7 +85,7 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 	}
 	var needed []string
 	permission := regexp.MustCompile("`(s3:[A-Za-z]+)`")
-	for row := range strings.Lines(read("../../docs/stores.md")) {
+	for row := range strings.Lines(read("../../docs/reference/repositories.md")) {
 		if strings.HasPrefix(row, "| `s3:") && !strings.Contains(row, "`--lock-until`") && !strings.Contains(row, "optional") {
 			for _, name := range permission.FindAllStringSubmatch(row, -1) {
 				needed = append(needed, name[1])
