@@ -106,3 +106,17 @@ func (in *Installation) Alerts() []string {
 	s, _ := in.d.resolve(file, in.name, nil) // the repository may not be stored yet
 	return s.alerts()
 }
+
+// Scheduled returns the schedule that the job has or gets, in the words of the operator. A cron line alone does not show
+// whether its time of day was asked for.
+func (in *Installation) Scheduled() scheduler.Schedule {
+	if in.Schedule != "" {
+		return in.Schedule
+	}
+	if file, err := in.d.readJobs(); err == nil && file.Has(in.name) {
+		if s, _ := in.d.resolve(file, in.name, nil); in.After.Has(s.schedule) {
+			return s.schedule
+		}
+	}
+	return in.After.Schedule
+}

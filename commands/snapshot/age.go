@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -47,6 +48,9 @@ future are ignored with a warning. With --endpoints or --context, only backups
 of that cluster count, if it answers. If REPO has several clusters, the current
 context selects one, too.
 
+For @main of snapshot init, the default of --max is the limit of its job:
+BACKUP_MAX_AGE in backup.env, which follows the schedule.
+
 With --foreign, the snapshots of other tools count too, by the time of their
 files. If one of them is the newest, it is read, and must not be damaged.
 
@@ -56,7 +60,7 @@ Exit codes: 0 recent enough; 2 wrong usage or configuration; 3 too old or
 missing, or the cluster has lost data since an earlier backup; 4 unknown: REPO
 could not be read, or the only backup that may be recent enough is unreadable or
 has a date in the future.`,
-		Example: "  etcdkit snapshot age s3://backups/prod/ --max 26h --verified-max 8d",
+		Example: "  etcdkit snapshot age @main\n  etcdkit snapshot age s3://backups/prod/ --max 26h --verified-max 8d",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotAge(ctx, a, &f, args) }),
 	}
@@ -64,7 +68,7 @@ has a date in the future.`,
 	f.BindTrust()
 	a.OnBadSettings(cmd, f.unknown)
 	fs := cmd.Flags()
-	fs.Var(&f.limit, "max", "maximum age of the newest good backup, such as 26h or 2d; 0 for no limit")
+	fs.Var(&f.limit, "max", "maximum age of the newest good backup, such as 26h or 2d; 0 for no limit; @main takes its default from its job")
 	fs.Var(&f.verifiedLimit, "verified-max", "maximum age of the newest verified backup, such as 8d (default no limit)")
 	bindCluster(fs, &f.cluster, "consider only backups of this cluster")
 	settings.Env(fs, "cluster-id")
@@ -94,6 +98,7 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	if err := f.AskCluster(ctx, a, &f.cluster); err != nil { // recent backups of another cluster must not pass
 		return f.unknown(err)
 	}
+	isOfJob := f.takeLimitOfJob(a, repo.Path)
 	var age *repository.Freshness
 	err = f.WithOneCluster(ctx, a, location, &f.cluster, func() (err error) {
 		age, err = repository.Age(ctx, repo.Store, f.cluster, time.Duration(f.limit), time.Duration(f.verifiedLimit), a.Now())
@@ -104,33 +109,26 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	}
 	err = f.withForeign(ctx, a, repo, age, judgeAge(judgeLoss(err, repo.Location)))
 	sources.WarnOfHidden(ctx, a, repo.Store, f.cluster, age.Newest == "")
-	overdue := f.compareWithJob(a, repo.Path, age)
+	if isOfJob && errors.Is(err, repository.ErrTooOld) {
+		err = hint.Append(err, "the limit of the newest backup is "+scheduler.MaxAgeVariable+" in "+scheduler.VariablesFile+"; --max overrides it")
+	}
 	for _, note := range age.Notes {
 		a.Warn("%s", note)
 	}
 	if f.metricsFile != "" {
 		err = errors.Join(err, metricsfile.Write(f.metricsFile, ageMetrics(age)))
 	}
-	return errors.Join(a.Print(ageResult(age, overdue)), err)
+	return errors.Join(a.Print(ageResult(age)), err)
 }
 
-// compareWithJob names the limit of the backup job if this check has used the default instead, and reports whether
-// a backup that has passed exceeds it. That is only a warning, because scripts rely on the default.
-func (f *ageFlags) compareWithJob(a *app.App, location string, age *repository.Freshness) (overdue bool) {
-	if f.FlagSet.Changed("max") {
-		return false
-	}
+// takeLimitOfJob replaces the default limit with that of the job that fills the repository, and reports whether there is one.
+func (f *ageFlags) takeLimitOfJob(a *app.App, location string) bool {
 	var ofJob flagvalue.Duration
-	text := sources.JobLimit(a, location)
-	if text == "" || ofJob.Set(text) != nil || ofJob == f.limit {
+	if text := sources.JobLimit(a, location); f.FlagSet.Changed("max") || text == "" || ofJob.Set(text) != nil {
 		return false
 	}
-	if age.OK && age.AgeSeconds != nil && ofJob > 0 && *age.AgeSeconds > time.Duration(ofJob).Seconds() {
-		a.Warn("the backup job is overdue: its limit is %s. To make this check fail, add --max %[1]s; to find the cause:%[2]s", text, hint.Command("etcdkit", "job", "list"))
-		return true
-	}
-	a.Note("used the default limit; for that of the backup job, add --max %s", text)
-	return false
+	f.limit = ofJob
+	return true
 }
 
 // judgeAge turns the verdict on an age into an exit code.
@@ -199,19 +197,16 @@ func ageFleet() app.Fleet {
 }
 
 // writeAgeVerdict writes the verdict of a check that has passed.
-func writeAgeVerdict(w io.Writer, f *repository.Freshness, overdue bool) {
+func writeAgeVerdict(w io.Writer, f *repository.Freshness) {
 	within := "the newest backup is within the limit of " + output.Seconds(f.MaxSeconds)
-	switch {
-	case overdue:
-		output.Lead(w, 2, output.Warning, "WARNING: ", within+", but its job is overdue")
-	case len(f.Notes) > 0:
+	if len(f.Notes) > 0 {
 		output.Lead(w, 2, output.Warning, "WARNING: ", within+", but see above")
-	default:
-		output.Lead(w, 2, output.Good, "OK: ", within)
+		return
 	}
+	output.Lead(w, 2, output.Good, "OK: ", within)
 }
 
-func ageResult(f *repository.Freshness, overdue bool) output.Result {
+func ageResult(f *repository.Freshness) output.Result {
 	rows := func() [][]string {
 		line := func(what, name string, at time.Time, age *float64) []string {
 			name = output.Printable(name) // another tool may have chosen it
@@ -230,7 +225,7 @@ func ageResult(f *repository.Freshness, overdue bool) output.Result {
 		Routine: f.OK,
 		Simple: func(w io.Writer) {
 			if f.OK && f.MaxSeconds > 0 && output.IsScreen(w) {
-				writeAgeVerdict(w, f, overdue)
+				writeAgeVerdict(w, f)
 			}
 			for i, row := range rows() {
 				if output.IsScreen(w) && sources.IsBackup(row[1]) {

@@ -16,8 +16,8 @@ import (
 const initHelp = `Sets up encrypted backups to URL: a directory, s3://BUCKET/PREFIX/ or
 azblob://CONTAINER/PREFIX/. It checks the store, creates a key, takes the first
 backup, and proves that it can be restored. It then runs the job once as its
-scheduler will, and fails if that fails. It never prunes, and overwrites no key
-and no setting. Of several machines that run it at once, only one creates a key.
+timer or cron will, and fails if that fails. It never prunes, and overwrites no
+key or setting. If several machines run it at once, only one creates a key.
 
 It can be repeated, then also without URL. If nothing has changed, it verifies
 the last backup of this machine again, and takes none. No retention rule counts
@@ -55,7 +55,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	f := &initFlags{}
 	cmd := &cobra.Command{
 		Annotations: app.AddsContexts().Takes(app.ArgFolder).
-			CommonFlags("schedule dry-run s3-endpoint encrypt-to").
+			CommonFlags("schedule keep-daily ping-url chat-url s3-endpoint").
 			FlagGroup("Setting up", "schedule ping-url chat-url dry-run").
 			FlagGroup("Which backups to keep", "no-prune "+retention.RuleNames).
 			FlagGroup("What to save", "node-files include compress").
@@ -63,10 +63,10 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 		Use:   "init [URL]",
 		Short: "Set up scheduled, encrypted and tested backups",
 		Long:  initHelp,
-		Example: "  etcdkit snapshot init s3://backups/etcd/ --schedule hourly\n" +
+		Example: "  etcdkit snapshot init s3://backups/etcd/ --schedule hourly --keep-daily 30 \\\n" +
+			"      --ping-url file:/etc/etcdkit/ping-url\n" +
 			"  etcdkit snapshot init /var/backups/etcd/ --schedule daily --dry-run\n" +
-			"  etcdkit snapshot init s3://backups/lab/ --context lab --schedule hourly\n" +
-			"  etcdkit snapshot init --schedule 6h",
+			"  etcdkit snapshot init s3://backups/lab/ --context lab --schedule hourly",
 		Args: app.Named(cobra.MaximumNArgs(1)),
 	}
 	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
@@ -82,8 +82,8 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	})
 	f.BindSettings(cmd)
 	fs := cmd.Flags()
-	fs.StringVar(&f.schedule, "schedule", "", "how often a timer, or cron without systemd, takes a backup: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', or off")
-	fs.StringVar(&f.pingURL, "ping-url", "", "URL that the job calls after success, or with /fail appended after failure; may be env:NAME or file:PATH")
+	fs.StringVar(&f.schedule, "schedule", "", "how often to take a backup: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', or off")
+	fs.StringVar(&f.pingURL, "ping-url", "", "URL to call after each backup, with /fail appended after a failure; may be env:NAME or file:PATH")
 	fs.StringVar(&f.chatURL, "chat-url", "", "webhook of Slack, Mattermost or Google Chat for the failures of all jobs; may be env:NAME or file:PATH")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
 	fs.BoolVar(&f.noPrune, "no-prune", false, "set no retention rules, and accept credentials that cannot delete or can only write")
@@ -112,6 +112,7 @@ func (s *initRun) apply(ctx context.Context) error {
 	if err := s.asJob(ctx, file, s.saveAndDrill); err != nil {
 		return hint.Append(err, s.adviseRepeating())
 	}
+	s.findChecks(ctx)
 	return s.applyJob(ctx)
 }
 

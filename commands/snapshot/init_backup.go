@@ -50,7 +50,7 @@ func (s *initRun) saveAndDrill(ctx context.Context, job jobView) error {
 	}
 	s.level = s.plan.AffordableLevel(saved.SnapshotBytes, room)
 	if err := sources.Unreachable(s.verify(ctx, job, repo, saved)); err != nil {
-		return fmt.Errorf("restore the first backup: %w", err)
+		return fmt.Errorf("verify the first backup: %w", err)
 	}
 	return nil
 }

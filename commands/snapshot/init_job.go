@@ -23,6 +23,8 @@ type setupJob struct {
 	wanted jobs.Backup
 	files  []string // that the job gets
 
+	missingChecks []string // see findChecks
+
 	lastRun    *jobs.Run // nil if none is recorded
 	lastBackup time.Time // from this machine, before this run; it stands for an unrecorded run of cron
 }
@@ -65,6 +67,15 @@ func (s *initRun) planJob(ctx context.Context, schedule scheduler.Schedule) (err
 		_ = j.Compare(ctx) // only for the field changed; the real run reports what is wrong with the job
 	}
 	return jobdir.WithExitCode(err)
+}
+
+// findChecks notes which of the jobs that check the backups are not scheduled on this machine.
+func (s *initRun) findChecks(ctx context.Context) {
+	for _, kind := range []scheduler.Kind{scheduler.Verify, scheduler.Age} {
+		if in, err := s.directory.Installation(ctx, string(kind)); err != nil || !in.Existed() {
+			s.job.missingChecks = append(s.job.missingChecks, string(kind))
+		}
+	}
 }
 
 // needsLastBackup reports whether only the repository can show when the job has run.

@@ -63,10 +63,12 @@ func TestANewShellUsesTheSecretsOfTheJob(t *testing.T) {
 		t.Error("the output has a secret, or takes the bucket for a directory")
 	}
 	run(0, "etcdkit snapshot save @main; etcdkit snapshot list "+bucket+"/etcd/; etcdkit config validate")
-	run(0, "etcdkit snapshot age @main -o json", "93600", "for that of the backup job, add --max 3h")
+	run(0, "etcdkit snapshot age @main -o jsonpath='limit {.maxSeconds}.'", "limit 10800.")
+	run(0, "etcdkit snapshot age @main --max 26h -o jsonpath='limit {.maxSeconds}.'", "limit 93600.")
 	run(0, "etcdkit snapshot init --schedule 6h", "every 6h")
-	run(0, `file=$(find . -name backup.env); cp $file saved; sed -i 's/^BACKUP_MAX_AGE=.*/BACKUP_MAX_AGE=1ms/' $file
-etcdkit snapshot age @main --quiet; cp saved $file`, "warning: the backup job is overdue")
+	run(0, "cp etc/etcdkit/backup.env saved; sed -i 's/^BACKUP_MAX_AGE=.*/BACKUP_MAX_AGE=1ms/' etc/etcdkit/backup.env")
+	run(3, "etcdkit snapshot age @main --quiet", "BACKUP_MAX_AGE in backup.env; --max overrides it")
+	run(0, "etcdkit snapshot age @main --max 1h; cp saved etc/etcdkit/backup.env")
 
 	// The keys go to no other repository or server, and not to a command that deletes in a place without a name.
 	var requests atomic.Int32

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -61,7 +60,7 @@ func (s *initRun) result() output.Result {
 		CheckLines:   scheduler.CheckLines(s.file.Path, s.name, s.limit()),
 		RestoreNeeds: s.plan.RestoreNeeds(s.variables.Values["SSL_CERT_FILE"]), Unproven: s.plan.Unproven, Alerts: s.job.Alerts(),
 	}
-	if schedule := cmp.Or(s.job.Schedule, s.job.After.Schedule); schedule != scheduler.Off {
+	if schedule := s.job.Scheduled(); schedule != scheduler.Off {
 		r.Schedule = schedule.String()
 		r.Job = s.job.report(s.flags.dryRun)
 	}
@@ -110,7 +109,9 @@ func (s *initRun) rows(r setupReport) (rows [][]string) {
 	}
 	var settings []string
 	for _, name := range slices.Sorted(maps.Keys(r.Settings)) {
-		settings = append(settings, name+"="+r.Settings[name])
+		if s.plan.Matters(name) {
+			settings = append(settings, name+"="+r.Settings[name])
+		}
 	}
 	add("settings", strings.Join(settings, " "))
 	if s.flags.noPrune || s.plan.CannotDelete {
@@ -166,11 +167,14 @@ func (s *initRun) describeBackup() string {
 	case s.plan.CannotRead:
 		return s.backup + ", NOT verified; run the drill with credentials that may read"
 	case s.drill != nil && s.level != repository.LevelRestored:
-		return fmt.Sprintf("%s, verified without starting a server (level: %s); run the drill on another machine", s.backup, s.drill.Level)
+		return fmt.Sprintf("%s, verified without a drill (level: %s); run the drill on another machine", s.backup, s.drill.Level)
 	case s.drill == nil:
 		return s.backup + "; without the key, the drill is skipped"
 	}
 	verdict, _ := verdictOf(s.drill)
+	if s.drill.Level == repository.LevelRestored {
+		return s.backup + ", drill " + verdict
+	}
 	return fmt.Sprintf("%s, drill %s (level: %s)", s.backup, verdict, s.drill.Level)
 }
 
@@ -179,7 +183,7 @@ func (s *initRun) describeSchedule(job *jobReport) string {
 		return "off"
 	}
 	when := s.job.After.Times
-	if schedule := cmp.Or(s.job.Schedule, s.job.After.Schedule); schedule != "" {
+	if schedule := s.job.Scheduled(); schedule != "" {
 		when = schedule.Phrase()
 	}
 	if job.Tested {
@@ -251,7 +255,14 @@ func (s *initRun) nextStep(r setupReport) string {
 		return "the key and the settings are deleted with the playground. Until then, you can save, list and verify backups:" +
 			hint.Command("etcdkit", "snapshot", "list", s.named())
 	case r.NewKey:
-		return s.moveKey()
+		return "copy the files in " + s.folder + " to your password manager: without the key, the backups are lost\n" + s.adviseJobs(r)
+	}
+	return s.adviseJobs(r)
+}
+
+// adviseJobs returns the step that gets backups taken, and then checked.
+func (s *initRun) adviseJobs(r setupReport) string {
+	switch {
 	case r.Job == nil:
 		again := initCommand(s.name, "--schedule", "hourly")
 		if s.flags.FlagSet.Changed("config") {
@@ -263,14 +274,20 @@ func (s *initRun) nextStep(r setupReport) string {
 	case s.job.NewLimit != "":
 		return fmt.Sprintf("on the machine that checks the backups, set %s=%s in %s, or --max %[2]s in its cron line",
 			scheduler.MaxAgeVariable, s.limit(), scheduler.VariablesFile)
-	case r.Key != "" && !s.isFurther():
-		return s.moveKey()
-	case !s.isFurther() && s.isSystemFolder() && store.IsRemote(r.URL): // the services cannot write to every folder
+	case r.Key == "" && !s.isFurther():
 		return "check the backups on the machine that has the key, unless it already does:" +
-			hint.Command("systemctl", "enable", "--now", "etcdkit-verify.timer", "etcdkit-age.timer")
+			s.directory.Command("set", string(scheduler.Verify)) + s.directory.Command("set", string(scheduler.Age))
+	case !r.Drilled || s.isFurther():
+		return "check the backups regularly on a machine that has the key:" +
+			hint.Command("etcdkit", "snapshot", "verify", s.named(), "--drill", "--config", s.file.Path)
+	case len(s.job.missingChecks) == 0:
+		return "to see the results of the jobs:" + s.directory.Command("list")
 	}
-	return "check the backups regularly on the machine that has the key:" +
-		hint.Command("etcdkit", "snapshot", "verify", s.named(), "--drill", "--config", s.file.Path)
+	next := "to check the backups regularly:"
+	for _, name := range s.job.missingChecks {
+		next += s.directory.Command("set", name)
+	}
+	return next
 }
 
 // starterName returns what has to run for the job to start.
@@ -279,18 +296,4 @@ func (j *setupJob) starterName() string {
 		return j.Scheduler.Name()
 	}
 	return "cron"
-}
-
-func (s *initRun) isSystemFolder() bool {
-	return s.folder == s.a.Machine.Path(scheduler.SystemFolder)
-}
-
-// moveKey returns the step that only the operator can take. Its mkdir fails if the copy could replace another key.
-func (s *initRun) moveKey() string {
-	const why = "without the key, the backups are lost. Check that your password manager has a copy. Now or later, move it to a machine outside the cluster"
-	if !s.isSystemFolder() || filepath.Dir(s.plan.Key) != s.folder {
-		return why + ". That machine needs " + s.plan.Key + " and the files above, under the same paths."
-	}
-	return why + ", here called monitor:" + hint.Command("ssh", "root@monitor", "mkdir", s.folder) + " &&" +
-		hint.Command("scp", "-rp", s.folder, "root@monitor:/etc/") + " && " + hint.ShellLine("rm", s.plan.Key)
 }

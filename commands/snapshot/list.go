@@ -177,9 +177,6 @@ func writeBackupsByCluster(w io.Writer, found *repository.Contents, stays exempt
 	header, rows = withLabels(header, rows, all)
 	column := slices.Index(header, "cluster")
 	for i, row := range rows {
-		if v := all[i].Verified; v != nil && v.Result == repository.ResultOK && v.Level == repository.LevelRestored {
-			row[slices.Index(header, "verified")] = "drilled " + output.Roughly(now.Sub(v.At)) + " ago" // "restored" sounds like a real restore
-		}
 		rows[i] = slices.Delete(row, column, column+1)
 	}
 	header, rows = output.DefaultColumns(w, slices.Delete(header, column, column+1), rows, wideInList(all)...)
@@ -352,7 +349,7 @@ func verifiedAgo(b *repository.Backup, now time.Time) string {
 	}
 	found := string(v.Result)
 	if v.Result == repository.ResultOK {
-		found = string(v.Level)
+		found = levelName(v.Level)
 	}
 	return output.Roughly(now.Sub(v.At)) + ", " + found
 }
@@ -361,7 +358,7 @@ func verified(b *repository.Backup) string {
 	if b.Verified == nil {
 		return "never"
 	}
-	return fmt.Sprintf("%s %s, %s", b.Verified.Level, b.Verified.Result, output.Time(b.Verified.At))
+	return fmt.Sprintf("%s %s, %s", levelName(b.Verified.Level), b.Verified.Result, output.Time(b.Verified.At))
 }
 
 // manifestTable returns a row for each field of a manifest.

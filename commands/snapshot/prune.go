@@ -29,7 +29,7 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 	var ignoresStored bool
 	cmd := &cobra.Command{
 		Annotations: app.Unabbreviated(app.ChangesStoredData()).Takes(app.ArgRepository).
-			CommonFlags("dry-run keep-last keep-within keep-daily keep-weekly").
+			CommonFlags("dry-run keep-within keep-daily keep-weekly keep-last").
 			FlagGroup("Which backups to keep", retention.RuleNames+" ignore-stored-rules").
 			FlagGroup("Which backups to check", "cluster-id lineage trust").
 			FlagGroup("Signed logs", "sign-with sign-password-file"),
@@ -59,8 +59,9 @@ delete from the default repository only after confirmation, or with --yes.
 Exit codes: 0 pruned; 1 failed, or a backup could not be read; 2 wrong usage or
 configuration; 5 refused: a clock may be wrong, the backups may belong to
 another cluster, a whole change log would be deleted, or not confirmed.`,
-		Example: "  etcdkit snapshot prune s3://backups/prod/ --keep-hourly 48 --keep-daily 14 \\\n      --keep-weekly 8 --dry-run",
-		Args:    cobra.MaximumNArgs(1),
+		Example: "  etcdkit snapshot prune @main --dry-run\n" +
+			"  etcdkit snapshot prune s3://backups/prod/ --keep-within 2d --keep-daily 14 \\\n      --keep-weekly 8 --dry-run",
+		Args: cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			opts.StaleAfter = time.Duration(stale)
 			return runSnapshotPrune(ctx, a, &f, args, opts, ignoresStored)

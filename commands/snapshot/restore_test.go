@@ -181,7 +181,7 @@ func TestTheIdentityOfAConfiguredRepository(t *testing.T) {
 	}{
 		{"snapshot save @main", ".db.age", 0},
 		{"snapshot verify @main", ": OK (level: decoded)", 0},
-		{"snapshot verify @main --drill", ": OK (level: restored)", 0},
+		{"snapshot verify @main --drill", ": OK (drill)", 0},
 		{"secrets scan @main", "secrets", 3},
 		{"snapshot restore @main --data-dir " + filepath.Join(dir, "d"), "Restored ", 0},
 	} {

@@ -62,7 +62,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgTarget).
-			CommonFlags("compress encrypt-to node-files keep-last keep-daily require-quorum keep-hourly metrics-file").
+			CommonFlags("encrypt-to node-files keep-within keep-daily compress require-quorum keep-hourly metrics-file").
 			FlagGroup("What to save", "cluster node-files include require-quorum no-create skip-unchanged compress label overwrite continues").
 			FlagGroup("Which backups to keep", "keep no-prune queue "+retention.RuleNames).
 			FlagGroup("Encryption, signatures and locks", "encrypt-to allow-clear-text sign-with sign-password-file trust lock-until legal-hold").
@@ -72,7 +72,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 		Short: "Save a snapshot to a file, a directory, S3, Azure or a pipe",
 		Long:  saveHelp,
 		Example: "  etcdkit snapshot save backup.db\n" +
-			"  etcdkit snapshot save s3://backups/prod/ --encrypt-to age1... --keep-last 48\n" +
+			"  etcdkit snapshot save s3://backups/prod/ --encrypt-to age1... --keep-within 7d\n" +
 			"  etcdkit snapshot save - | ssh HOST 'cat > etcd.db'",
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotSave(ctx, a, f, args) }),

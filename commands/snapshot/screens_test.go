@@ -36,7 +36,7 @@ func TestScreens(t *testing.T) {
 	for name, r := range map[string]output.Result{
 		"snapshot-list":        listResult(&repository.Contents{Backups: sampleBackups(), Windows: windows}, nil, nil, "@main", time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)),
 		"snapshot-show":        {Table: func() ([]string, [][]string) { return manifestTable(&sampleBackups()[0].Manifest) }},
-		"snapshot-age":         ageResult(sampleAge(), false),
+		"snapshot-age":         ageResult(sampleAge()),
 		"snapshot-verify":      verifyResult(sampleVerifications(), true),
 		"snapshot-check-store": checkStoreResult("s3://backups/prod/", sampleVerifications()[0].Checks),
 		"snapshot-copy":        copiedResult([]snapshot.CopiedBackup{{Name: sampleBackups()[0].Name, Copied: true, Bytes: 9 << 20}}, nil),

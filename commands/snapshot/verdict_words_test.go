@@ -17,8 +17,7 @@ func TestAVerdictIsNoBetterThanItsFindings(t *testing.T) {
 	for name, result := range map[string]output.Result{
 		"a backup without quorum":            verifyResult(intact(true), true),
 		"a cluster that lost data":           verifyResult(intact(false), false),
-		"an overdue job":                     ageResult(&repository.Freshness{OK: true, MaxSeconds: 60}, true),
-		"a wrong clock":                      ageResult(&repository.Freshness{OK: true, MaxSeconds: 60, Notes: []string{"clock"}}, false),
+		"a wrong clock":                      ageResult(&repository.Freshness{OK: true, MaxSeconds: 60, Notes: []string{"clock"}}),
 		"a change log without its beginning": chainResult([]*verify.Link{{Result: repository.ResultOK, Warning: "missing"}}, true),
 	} {
 		var text strings.Builder

@@ -44,9 +44,9 @@ one of these levels:
   decoded    the decrypted and decompressed backup is the snapshot that etcd
              sent: all pages and revisions are readable, and the number of keys
              and the hash match the manifest (default)
-  restored   an etcd started from the backup in a scratch directory serves the same
-             keys at the same revision with the same hash (--drill); the times
-             of the steps add up to the recovery time
+  restored   a drill (--drill): an etcd started from the backup in a scratch
+             directory serves the same keys at the same revision with the same
+             hash; the times of the steps add up to the recovery time
 
 --chain verifies the change log instead: it replays the change log from each backup
 to the next one, and compares all keys. A gap in the change log counts as damage.

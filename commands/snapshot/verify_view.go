@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -20,6 +21,14 @@ func verdictOf(v *repository.Verification) (string, output.Tone) {
 		return intactWithWarnings, output.Warning
 	}
 	return strings.ToUpper(string(v.Result)), output.ToneOf(string(v.Result))
+}
+
+// levelName returns a level for people, to whom "restored" would sound like a real restore.
+func levelName(level repository.Level) string {
+	if level == repository.LevelRestored {
+		return "drill"
+	}
+	return string(level)
 }
 
 // intactWithWarnings is the verdict on an undamaged backup that may not bring back all data of its cluster.
@@ -64,9 +73,9 @@ func writeVerifiedHeading(w io.Writer, v *repository.Verification, failed bool) 
 	if failed && tone == output.Good {
 		verdict, tone = intactWithWarnings, output.Warning
 	}
-	level := "no level verified"
-	if v.Level != "" {
-		level = "level: " + string(v.Level)
+	level := "level: " + string(v.Level)
+	if v.Level == "" || v.Level == repository.LevelRestored {
+		level = cmp.Or(levelName(v.Level), "no level verified")
 	}
 	name := v.Name
 	if output.IsScreen(w) {

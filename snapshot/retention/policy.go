@@ -232,7 +232,7 @@ func (p Policy) rules() []rule {
 // protectNewest keeps the newest backups, whatever the rules say. That of a test run stays as long as it is the newest, or the
 // newest verified one, but the backup before it stays too.
 func (p Policy) protectNewest(decisions []*Decision) {
-	p.protectNewestOf(slices.DeleteFunc(slices.Clone(decisions), (*Decision).isTest))
+	p.protectNewestOf(decisions)
 	protect(decisions, "newest good backup, from a test run", (*repository.Backup).Good)
 	protect(decisions, "newest verified backup, from a test run", isVerified)
 }
@@ -240,16 +240,23 @@ func (p Policy) protectNewest(decisions []*Decision) {
 func isVerified(b *repository.Backup) bool { return b.Good() && b.VerifiedDeep() }
 
 // protectNewestOf keeps the newest good backup and all newer ones. If times and revisions disagree
-// about which good backup is the newest, it keeps both.
-func (p Policy) protectNewestOf(decisions []*Decision) {
+// about which good backup is the newest, it keeps both. It skips the backups of test runs.
+func (p Policy) protectNewestOf(all []*Decision) {
+	decisions := slices.DeleteFunc(slices.Clone(all), (*Decision).isTest)
+	qualified := func(reason string, fits func(*repository.Backup) bool) string {
+		if d := newestOf(all, fits); d != nil && d.isTest() {
+			return reason + " apart from test runs"
+		}
+		return reason
+	}
 	newest := newestOf(decisions, (*repository.Backup).Good)
 	if newest != nil {
 		newest.newest = true
 		newest.tooBig = p.MaxSize > 0 && newest.Backup.StoredBytes > p.MaxSize
-		newest.keep("newest good backup")
+		newest.keep(qualified("newest good backup", (*repository.Backup).Good))
 	}
-	protect(decisions, "newest backup with checked content", (*repository.Backup).Proven)
-	protect(decisions, "newest verified backup", isVerified)
+	protect(decisions, qualified("newest backup with checked content", (*repository.Backup).Proven), (*repository.Backup).Proven)
+	protect(decisions, qualified("newest verified backup", isVerified), isVerified)
 	for _, d := range slices.Backward(decisions) {
 		switch {
 		case d.future:

@@ -35,6 +35,12 @@ func (s Settings) rules() []string {
 // HasRules reports whether the job will prune.
 func (p *Plan) HasRules() bool { return len(p.Settings.rules()) > 0 }
 
+// Matters reports whether a setting is worth showing. The default rule for the change log is not, unless such a log was found.
+func (p *Plan) Matters(flag string) bool {
+	isDefault := !p.Given.Has(flag) && slices.Contains(DefaultRules(), Rule{flag, strings.Join(p.Settings[flag], ",")})
+	return flag != "keep-log" || !isDefault || (p.listing != nil && len(p.listing.Logs) > 0)
+}
+
 // neverPrunes reports whether the repository is to stay without rules, so that its job needs only the permission to write.
 // A repeated run does not need NoPrune again.
 func (p *Plan) neverPrunes() bool { return !p.HasRules() && (p.NoPrune || p.WasSetUp) }

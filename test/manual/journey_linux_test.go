@@ -140,7 +140,7 @@ func (j *journey) setUpBackups(store journeyStore) {
 			j.t.Errorf("the guide has %q, but the command prints:\n%s", want, out)
 		}
 	}
-	wantPrinted(j.backups.Block("ssh "), out)
+	wantPrinted(j.backups.Block("job set verify"), out)
 	wantPrinted(j.otherSchedulers.Block("snapshot age"), first.run("etcdkit snapshot init --dry-run -o jsonpath='{.checkLines[*]}'"))
 	if mode := first.run("stat -c %a /etc/etcdkit/backup.env /etc/etcdkit/backup.key"); mode != "600\n600\n" {
 		j.t.Errorf("the secrets have the modes %q", mode)
@@ -151,7 +151,7 @@ func (j *journey) setUpBackups(store journeyStore) {
 	first.run(j.backups.Block("ssh "))
 	j.monitor.run(j.backups.Block("--all --level"))
 	wantPrinted("backup: installed; a test run has succeeded", second.run(j.backups.Block("root@cp1")+"test ! -e /etc/etcdkit/backup.key"))
-	wantPrinted(j.otherSchedulers.Block("systemctl enable"), second.run("etcdkit snapshot init --schedule hourly")) // make test-nodes runs it
+	wantPrinted(j.backups.Block("job set verify"), second.run("etcdkit snapshot init --schedule hourly")) // make test-nodes runs it
 	if out := second.run(j.backups.Block("--schedule 6h") + j.backups.Block("job list")); !strings.Contains(out, "backup: updated; a test run has succeeded") || !strings.Contains(out, "schedule:  6h") {
 		j.t.Errorf("want a changed schedule:\n%s", out)
 	}

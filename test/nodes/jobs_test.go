@@ -134,7 +134,7 @@ func TestCronJobs(t *testing.T) {
 
 	for _, job := range []struct{ name, want string }{
 		{"etcd-backup", "Saved "},
-		{"etcd-backup-verify", "OK (level: restored)"},
+		{"etcd-backup-verify", "OK (drill)"},
 		{"etcd-backup-age", "verified backup:"},
 		{"etcd-secrets-scan", "aescbc"},
 	} {

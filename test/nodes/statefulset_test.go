@@ -33,7 +33,7 @@ func TestStatefulSet(t *testing.T) {
 	// The etcd of the node has this port only on loopback.
 	s.vault.wantExit(1, "etcdkit get state --endpoints http://cp1:2381", "--listen-client-urls")
 	user.run("etcdkit put state saved")
-	user.run(step("first-backup"), "Saved ", "OK (level: restored)")
+	user.run(step("first-backup"), "Saved ", "OK (drill)")
 	user.run("etcdkit put state later")
 
 	s.addVolume(1)
