@@ -55,7 +55,7 @@ type Report struct {
 	Status      Status            `json:"status"`              // active, off, not installed, stopped (its scheduler), broken (its binary or its repository is gone), overdue, invalid (its settings) or unknown
 	Schedule    string            `json:"schedule,omitempty"`  // that of the scheduler if the job is installed, else that of the file
 	Scheduler   string            `json:"scheduler,omitempty"` // the timer, or the place with the cron line; missing unless the job is installed
-	Managed     bool              `json:"managed"`             // false for a job that does not use jobs.yaml, such as one of an earlier release
+	Managed     bool              `json:"managed"`             // false for a job that does not use jobs.yaml, such as a shipped timer
 	LastRun     *Run              `json:"lastRun,omitempty"`
 	LastTest    time.Time         `json:"lastTest,omitzero"` // when the last test run of an installed job has succeeded
 	NextRun     time.Time         `json:"nextRun,omitzero"`

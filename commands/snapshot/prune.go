@@ -100,7 +100,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 	}
 	opts.Policy, opts.IsConfigured = source.Repo.Keep, source.Repo.Name != ""
 	if err := opts.Validate(); err != nil {
-		return cli.Usage(hint.With(err, "add rules, for example --keep-hourly 48 --keep-daily 14; to delete one backup, use snapshot delete"))
+		return cli.Usage(hint.With(err, "add rules, for example --keep-within 2d --keep-daily 30; to delete one backup, use snapshot delete"))
 	}
 	repo := source.Store
 	if err := limitToPinned(ctx, a, repo, &opts.Cluster); err != nil {
