@@ -25,7 +25,7 @@ import (
 func commandOfOthers(parent, name string) string {
 	switch parent + " " + name {
 	case "etcdkit ls":
-		return "etcdkit db du --prefix PREFIX --depth N\nor, to list every key instead of the first N levels:\n  etcdkit get --prefix --keys-only PREFIX"
+		return "etcdkit db du --prefix PREFIX --depth 2\nor, to list every key instead of the first two levels:\n  etcdkit get --prefix --keys-only PREFIX"
 	case "etcdkit set":
 		return "etcdkit put KEY VALUE"
 	case "etcdkit rm", "etcdkit delete":

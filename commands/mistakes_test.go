@@ -52,7 +52,7 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 		"kube get pods -Aw --from=x":   "requires a live cluster",
 		"kube get pods -o jsno":        "did you mean json?",
 		"kube get pods -o csv":         "invalid output format",
-		"ls":                           "use:\n  etcdkit db du --prefix PREFIX --depth N\n",
+		"ls":                           "use:\n  etcdkit db du --prefix PREFIX --depth 2\n",
 		"qqqqqqq":                      "list the commands:\n  etcdkit --help\n",
 		"health --wathc 5s":            "did you mean --watch?",
 		"health --version":             "use:\n  etcdkit version\n",

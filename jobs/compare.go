@@ -149,7 +149,7 @@ func (in *Installation) wantedSettings() (jobSettings, error) {
 
 // lostKey returns the error for a job that has encrypted its backups, and would now store clear text.
 func (d Directory) lostKey(s jobSettings) error {
-	return hint.With(errors.New("job "+s.name+" was installed as encrypted, but has no recipient any more, so it would store clear text"),
+	return hint.With(errors.New("job "+s.name+" was installed as encrypted, but has no public key any more, so it would store clear text"),
 		"give it --encrypt-to, or restore encryptTo of its repository or of %s in %s; if you want clear text, run:%s",
 		mainRepository, d.Config, d.Command("set", s.name, "--"+ClearTextFlag))
 }

@@ -197,7 +197,7 @@ func (s *initRun) describeLastRun(job *jobReport) string {
 	case job.LastRun.IsZero() && s.job.needsLastBackup():
 		return "unknown; found no recent backup from this machine"
 	case job.LastRun.IsZero():
-		return "none yet"
+		return "none yet, apart from test runs"
 	case s.job.needsLastBackup():
 		return output.Time(job.LastRun) + " (time of this machine's newest backup)"
 	}

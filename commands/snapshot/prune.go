@@ -46,7 +46,7 @@ context or the endpoints select one. If a cluster continues another one, the
 restored backup and all after it stay for 30 days; then the rules count the
 backups of both together.
 
-Ages are measured by the clock of the directory's file system or of the bucket. If
+Ages are measured by the clock of the directory's filesystem or of the bucket. If
 that clock differs from the local clock by more than 5 minutes, or if the newest
 backup is much older than the usual interval, prune deletes only with --force.
 

@@ -63,7 +63,7 @@ must decrypt them. Without either, or with a KMS, a note names the keys they nee
 Exit codes: 0 verified; 2 wrong usage; 3 damaged, its Secrets cannot be
 decrypted, or it is from after a loss of data that snapshot age reports;
 4 unknown: the backup could not be read, has neither a SHA-256 nor a manifest,
-requires another identity, or is from an etcd that is too new for a drill.`
+requires another secret key, or is from an etcd that is too new for a drill.`
 
 func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
 	f := &verifyFlags{}

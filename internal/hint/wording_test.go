@@ -73,12 +73,12 @@ func TestMessagesHaveOneNameForAThing(t *testing.T) {
 	t.Parallel()
 	need.FirstTier(t)
 	others := map[string]*regexp.Regexp{
-		"public key":      regexp.MustCompile(`\b(its|all|with) recipients?\b|RECIPIENT`),
-		"secret key":      regexp.MustCompile(`\b(no|matching|read) identity\b|\bidentity file\b`),
+		"public key":      regexp.MustCompile(`\b(a|no|its|all|with) recipients?\b|RECIPIENT`),
+		"secret key":      regexp.MustCompile(`\b(no|its|another|matching|read) identity\b|\bidentity file\b`),
 		"command journal": regexp.MustCompile(`\blocal journal\b|\bjournal of changes\b`),
 		"voter":           regexp.MustCompile(`\bvoting member`),
 		"clear text":      regexp.MustCompile(`\bin plain ?text\b`),
-		"filesystem":      regexp.MustCompile(`\b(a|the|its) file system`),
+		"filesystem":      regexp.MustCompile(`\b(a|the|its|directory's) file system`),
 		"disarm":          regexp.MustCompile(`\bclears? the alarm`),
 	}
 	eachLiteral(t, func(position, text string) {
