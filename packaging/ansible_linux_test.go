@@ -115,7 +115,7 @@ func testTheRole(t *testing.T, playbook string) {
 	})
 	t.Run("only secrets are masked", func(t *testing.T) {
 		t.Parallel()
-		maskTheSecrets(t, newAnsibleNode(t, playbook))
+		maskTheSecrets(newAnsibleNode(t, playbook))
 	})
 	t.Run("a second cluster", func(t *testing.T) {
 		t.Parallel()
@@ -124,7 +124,7 @@ func testTheRole(t *testing.T, playbook string) {
 }
 
 // maskTheSecrets lets any Ansible mask each value of the no_log option in the report, as ansible-core 2.22 does.
-func maskTheSecrets(t *testing.T, n *ansibleNode) {
+func maskTheSecrets(n *ansibleNode) {
 	n.run(0, "module=ansible/roles/etcdkit/library/etcdkit_settings.py; grep -q no_log_values $module; sed -i /no_log_values/d $module")
 	n.vars["etcdkit_context"] = map[string]any{"endpoints": []string{"127.0.0.1:1"}, "user": "backup", "password": "env:PASSWORD"}
 	n.vars["etcdkit_repository"] = map[string]any{"url": "/var/backups/etcd/", "keepDaily": 7, "keepByMember": true}

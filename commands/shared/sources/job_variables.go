@@ -43,7 +43,8 @@ func jobAt(a *app.App, location string) (found jobRepository, variables map[stri
 // JobLimit returns the age that the checks of the main backup job allow, if location is its repository. Otherwise it returns "".
 func JobLimit(a *app.App, location string) string {
 	found, variables, _ := jobAt(a, location) // opening the repository has reported it, if it matters
-	if found.name != scheduler.Repository || !found.IsAt(location) { // another repository can be below it
+	// Another repository can be below that of the job.
+	if found.name != scheduler.Repository || !found.IsAt(location) {
 		return ""
 	}
 	return variables[scheduler.MaxAgeVariable]
