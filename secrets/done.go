@@ -7,7 +7,7 @@ import "slices"
 func (r *Report) Conclude(opts Options, isLive bool) {
 	hasDoubts := len(r.Warnings)+len(r.Weaknesses)+len(r.OtherPrefixes)+r.NotOpened+r.CannotTell > 0 ||
 		slices.ContainsFunc(r.Places, func(p Coverage) bool { return !p.Read }) ||
-		slices.ContainsFunc(r.Summary, func(c Count) bool { return c.State == Stale })
+		len(inState(r, Live, Stale)) > 0
 	switch {
 	case len(r.Next) > 0 || hasDoubts:
 	case isLive && opts.Config != nil && opts.wants(Live):
@@ -19,5 +19,8 @@ func (r *Report) Conclude(opts Options, isLive bool) {
 			"Backups from before the encryption have the clear text until they are pruned"
 	default:
 		r.Done = "nothing is left to do on this member"
+	}
+	if r.Done != "" && slices.ContainsFunc(r.Summary, func(c Count) bool { return c.State == Stale }) {
+		r.Done += ". Only old copies are stale; keep their key while a backup needs it"
 	}
 }

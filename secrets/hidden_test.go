@@ -301,6 +301,9 @@ func TestTheFirstStepMakesProgress(t *testing.T) {
 	if first := c.scan().Next[0]; !strings.Contains(first.Command, "defrag-all --all --compact") {
 		t.Errorf("the first step for old revisions is %+v", first)
 	}
+	if !slices.ContainsFunc(c.scan().Next, func(s secrets.Step) bool { return strings.Contains(s.Why, "each other node that has a backup job") }) {
+		t.Error("pruning would keep the old backups of the other nodes")
+	}
 	c.compact()
 	c.defrag()
 	r := c.dataDir()

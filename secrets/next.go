@@ -261,7 +261,8 @@ func removalSteps(r *Report) []Step {
 func backupSteps() []Step {
 	return []Step{
 		{
-			Why:     "take a new backup, verify it, and check that nothing in it is in clear text",
+			Why: "take a new backup, verify it, and check that nothing in it is in clear text. " +
+				"Take one on each other node that has a backup job, too, because pruning keeps the newest backup of each node",
 			Command: "etcdkit snapshot save REPO && etcdkit snapshot verify REPO --latest && etcdkit secrets scan REPO",
 		},
 		{
