@@ -194,7 +194,7 @@ func (v versions) refuseOlder(p *Plan) error {
 	needed := v.bootsIn[0]
 	if diagnosis.IsOlder(v.installed, needed) {
 		return hint.With(refuse("%s needs etcd %s, but this node has %s", v.subject, needed, v.installed),
-			"install etcd %s on this node, or set its image in the static pod manifest; etcd cannot read the data of a newer version", needed)
+			"install etcd %s on this node, or set its image in the static pod manifest, whose tag counts as the version; etcd cannot read the data of a newer version", needed)
 	}
 	hasRunSuchData := v.ofOwnData != "" && !diagnosis.IsOlder(v.ofOwnData, needed)
 	if v.installed == "" && !hasRunSuchData {

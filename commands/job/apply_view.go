@@ -36,7 +36,7 @@ func applyResult(d jobs.Directory, r *jobs.Application) output.Result {
 		},
 		Simple: func(w io.Writer) {
 			if len(r.Jobs) == 0 {
-				output.Text(w, 2, r.File+" is missing or has no job")
+				output.Text(w, 2, r.File+" is missing or has no job; copy it from another node, or add a job with job set")
 			}
 			for _, c := range r.Jobs {
 				writeChange(w, d, c, r.DryRun)

@@ -59,6 +59,7 @@ func TestTheBackupsOfInitHaveTheirDrillAndTheirReasons(t *testing.T) {
 	run := cronNode(t)
 	out := run(0, "etcdkit snapshot init repo --schedule hourly --endpoints "+etcdtest.Start(t, embedded.Options{}).Endpoints()[0], "drill OK")
 	out += run(0, "etcdkit snapshot list @main", ", drill", "newest good backup apart from test runs")
+	run(0, "etcdkit snapshot list @main | tail -1", "newest good backup, from a test run")
 	out += run(0, "etcdkit snapshot verify @main --drill", "OK (drill)")
 	out += run(0, "etcdkit snapshot show @main/latest", "drill ok")
 	for _, other := range []string{"drilled", "level: restored", ", restored", "restored ok"} {

@@ -123,9 +123,12 @@ func listResult(found *repository.Contents, stays exemptions, foreign []reposito
 		list[i].EarlierHistory = found.OtherHistory(b.ClusterID, b.Lineage) != ""
 		list[i].Stays = stays[b]
 	}
-	stays = stays.worthSaying(found)
+	unexpected := stays.worthSaying(found)
 	table := func() ([]string, [][]string) {
 		header, rows := listTable(found, now)
+		if len(unexpected) == 0 {
+			return header, rows
+		}
 		return stays.withColumn(header, rows, all)
 	}
 	dated := datedBackups(found)
@@ -150,7 +153,7 @@ func listResult(found *repository.Contents, stays exemptions, foreign []reposito
 				return
 			}
 			if output.IsScreen(w) {
-				writeBackupsByCluster(w, found, stays, now)
+				writeBackupsByCluster(w, found, unexpected, now)
 			} else { // a pipe has room for the name
 				header, rows := table()
 				output.Columns(w, header, rows, optionalInList()...)

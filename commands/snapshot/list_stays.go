@@ -58,11 +58,8 @@ func (e exemptions) of(b *repository.Backup) string {
 	return strings.Join(parts, "; ")
 }
 
-// withColumn adds a last column to the table of all backups if any of them is exempt.
+// withColumn adds a last column to the table of all backups.
 func (e exemptions) withColumn(header []string, rows [][]string, all []*repository.Backup) ([]string, [][]string) {
-	if len(e) == 0 {
-		return header, rows
-	}
 	for i, b := range all {
 		text := e.of(b)
 		if text == "" {
