@@ -52,7 +52,7 @@ func (m *machine) cronJob() {
 	before := m.run(newest)
 	// The job is to run every minute. Cron misses an edit from the second in which it has started, so it starts again.
 	m.run(`sed -i -E 's/^[0-9]+ /* /' /etc/cron.d/etcdkit; systemctl restart cron-of-the-test`)
-	m.await("etcdkit job list copy | grep 'last run:.*succeeded'")
+	m.await("etcdkit job list copy | grep 'last run:.*, succeeded'")
 	if m.run(newest) == before {
 		m.t.Error("the cron line has stored no backup")
 	}
@@ -98,13 +98,14 @@ func TestBackupJobWithAPassword(t *testing.T) {
 	node.run(`systemctl stop etcdkit-backup.timer; touch -d yesterday /var/lib/systemd/timers/stamp-etcdkit-backup.timer
 		mkdir /run/systemd/system/etcdkit-backup.timer.d; printf '[Timer]\nRandomizedDelaySec=0\nAccuracySec=1s\n' >/run/systemd/system/etcdkit-backup.timer.d/now.conf
 		systemctl daemon-reload; systemctl start etcdkit-backup.timer`)
-	node.await(strings.TrimSpace(block(t, "backups.md", "job list")) + " | grep 'last run:.*succeeded'")
+	node.await(strings.TrimSpace(block(t, "backups.md", "job list")) + " | grep 'last run:.*, succeeded'")
 	if node.run(list) == before {
 		t.Error("the scheduled run has stored no backup")
 	}
 	node.run(newShell + "etcdkit snapshot save @main")
 
-	node.run(block(t, "backups.md", "--schedule 6h"), "schedule:  6h", "scheduler: etcdkit-backup.timer", "BACKUP_MAX_AGE=8h")
+	node.run(block(t, "backups.md", "--schedule 6h"), "schedule is now 6h (was hourly)", "BACKUP_MAX_AGE=8h")
+	node.run("etcdkit job list backup", "schedule:  6h", "scheduler: etcdkit-backup.timer")
 	node.run("systemctl show -P NextElapseUSecRealtime etcdkit-backup.timer | grep -E ' (00|06|12|18):00:00'")
 
 	node.run("etcdkit snapshot init --schedule off; etcdkit auth disable --context main --yes; rm -r /etc/etcdkit /run/systemd/system/etcdkit-backup.timer.d")
