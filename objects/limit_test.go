@@ -21,7 +21,8 @@ func randomBackups(rng *rand.Rand) (all []*records) {
 		case n == 0 && version > 0:
 			written, version = append(written, deletion(revision)), 0
 		case n < 5:
-			if version++; version == 1 {
+			version++
+			if version == 1 {
 				created = revision
 			}
 			written = append(written, widget(created, revision, version, fmt.Sprint("m", rng.IntN(2))))

@@ -308,7 +308,8 @@ func TestTheFirstStepMakesProgress(t *testing.T) {
 	c.defrag()
 	r := c.dataDir()
 	wantSteps(t, "only the WAL is left", r)
-	if r.Conclude(secrets.Options{}, false); !strings.Contains(r.Done, "only has to age out") || !strings.Contains(r.Done, "Backups") {
+	r.Conclude(secrets.Options{}, false)
+	if !strings.Contains(r.Done, "only has to age out") || !strings.Contains(r.Done, "Backups") {
 		t.Errorf("the end is %q", r.Done)
 	}
 }

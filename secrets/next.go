@@ -80,7 +80,8 @@ func nextSteps(r *Report, opts Options) []Step {
 	if len(removal) == 0 && len(inState(r, Live, Stale)) > 0 {
 		return append(steps, Step{Why: "check that no object needs an old key any more before you remove it", Command: "etcdkit secrets scan"})
 	}
-	if steps = append(steps, removal...); len(steps) == 0 && opts.KeyFiles.HasWorkingCopy {
+	steps = append(steps, removal...)
+	if len(steps) == 0 && opts.KeyFiles.HasWorkingCopy {
 		return lastSteps(r, opts)
 	}
 	return endWithWorkingCopy(opts, steps)

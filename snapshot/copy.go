@@ -86,7 +86,8 @@ type copier struct {
 }
 
 func (c *copier) run(ctx context.Context, from, to store.Store) (_ []CopiedBackup, err error) {
-	if c.source, err = repository.ReadListing(ctx, from, c.Cluster); err != nil {
+	c.source, err = repository.ReadListing(ctx, from, c.Cluster)
+	if err != nil {
 		return nil, err
 	}
 	c.source.Brief = true
@@ -94,18 +95,21 @@ func (c *copier) run(ctx context.Context, from, to store.Store) (_ []CopiedBacku
 	if err != nil {
 		return nil, err
 	}
-	if c.target, err = repository.ReadListing(ctx, to, ""); err != nil {
+	c.target, err = repository.ReadListing(ctx, to, "")
+	if err != nil {
 		return nil, err
 	}
 	c.target.Brief = true
 	var failed []error
 	if len(c.Names) == 0 {
-		if wanted, err = c.chooseAll(ctx); err != nil {
+		wanted, err = c.chooseAll(ctx)
+		if err != nil {
 			return nil, err
 		}
 		wanted, failed = withoutOtherHistories(ctx, c.source, c.target, wanted)
 	}
-	if c.have, err = completeBackups(ctx, c.target, wanted); err != nil {
+	c.have, err = completeBackups(ctx, c.target, wanted)
+	if err != nil {
 		return nil, err
 	}
 	if c.RefuseClearText {
@@ -139,7 +143,8 @@ func (c *copier) copyEach(ctx context.Context, wanted []*repository.Backup) ([]C
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if done++; c.Progress != nil {
+		done++
+		if c.Progress != nil {
 			c.Progress(int64(done), int64(len(wanted)))
 		}
 		return nil

@@ -110,7 +110,8 @@ func TestAHangingStoreIsNotTakenForEtcd(t *testing.T) {
 	for _, method := range []string{"", http.MethodPut} {
 		proxy.Add(faultproxy.Rule{Method: method, Stall: true})
 		for range 30 { // on a busy machine, the time can be up before the job has reached the store
-			if out = m.run(1, "etcdkit job run far", "time limit of 2"); strings.Contains(out, bucket) {
+			out = m.run(1, "etcdkit job run far", "time limit of 2")
+			if strings.Contains(out, bucket) {
 				break
 			}
 		}

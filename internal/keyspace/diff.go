@@ -16,7 +16,8 @@ func Diff(ctx context.Context, a, b Side, fn func(a, b *Record) error) (compared
 	if hashes != nil {
 		a.Range.only, b.Range.only = hashes.differs(a.Range.Prefix), hashes.differs(b.Range.Prefix)
 		var differing int
-		if compared, differing = hashes.count(); differing == 0 {
+		compared, differing = hashes.count()
+		if differing == 0 {
 			return compared, nil
 		}
 	}

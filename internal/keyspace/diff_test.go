@@ -31,7 +31,8 @@ func TestDiffIsJoinWithoutEqualValues(t *testing.T) {
 		var got, want []string
 		keys := 0
 		_, joinErr := keyspace.Join(t.Context(), sides[0], sides[1], func(a, b *keyspace.Record) error {
-			if keys++; a == nil || b == nil || !bytes.Equal(a.Value, b.Value) {
+			keys++
+			if a == nil || b == nil || !bytes.Equal(a.Value, b.Value) {
 				want = append(want, fmt.Sprint(a, b))
 			}
 			return nil

@@ -92,7 +92,8 @@ func (c *yamlConverter) value(v any) any {
 func throughJSON(v any) (parsed any, err error) {
 	text, encoded := v.(EncodedJSON)
 	if !encoded {
-		if text, err = json.Marshal(v); err != nil {
+		text, err = json.Marshal(v)
+		if err != nil {
 			return nil, err
 		}
 	}

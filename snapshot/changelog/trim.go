@@ -47,7 +47,8 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 	doomed, locked := make([]bool, len(spans)), make([]bool, len(spans))
 	err := store.Each(len(spans), func(i int) (err error) {
 		s := spans[i]
-		if doomed[i], err = log.isDoomed(ctx, s, arrived, opts); err != nil || !doomed[i] {
+		doomed[i], err = log.isDoomed(ctx, s, arrived, opts)
+		if err != nil || !doomed[i] {
 			return err
 		}
 		lock, err := repo.Locked(ctx, s.keys[len(s.keys)-1])

@@ -48,7 +48,8 @@ func (l *Listing) FindAll(all []*Backup, names []string) (found []*Backup, err e
 	for _, name := range names {
 		b := byName[name]
 		if b == nil {
-			if b, err = Find(all, name, false); err != nil {
+			b, err = Find(all, name, false)
+			if err != nil {
 				return nil, l.SuggestList(err)
 			}
 		}

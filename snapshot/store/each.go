@@ -23,7 +23,8 @@ func Each(n int, do func(i int) error) error {
 			if failed.Load() {
 				return nil
 			}
-			if errs[i] = do(i); errs[i] != nil {
+			errs[i] = do(i)
+			if errs[i] != nil {
 				failed.Store(true)
 			}
 			return nil

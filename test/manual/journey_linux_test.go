@@ -145,7 +145,8 @@ func (j *journey) setUpBackups(store journeyStore) {
 	if mode := first.run("stat -c %a /etc/etcdkit/backup.env /etc/etcdkit/backup.key"); mode != "600\n600\n" {
 		j.t.Errorf("the secrets have the modes %q", mode)
 	}
-	if first.run(j.backups.Block("job run")); pings.String() != "/UUID" {
+	first.run(j.backups.Block("job run"))
+	if pings.String() != "/UUID" {
 		j.t.Errorf("the job has called %q, want its ping URL once", pings.String())
 	}
 	first.run(j.backups.Block("ssh "))

@@ -97,7 +97,8 @@ func (p *PutBack) Planned() (create, replace []string) {
 // directories around them, so the other keys of the cluster do not matter.
 func (p *PutBack) Kubernetes(ctx context.Context, known []string) (count int, prefix string, err error) {
 	prefixes := slices.Concat(known, p.finder.Prefixes())
-	if count, prefix = p.countBelow(prefixes); count == len(p.planned) {
+	count, prefix = p.countBelow(prefixes)
+	if count == len(p.planned) {
 		return count, prefix, nil
 	}
 	isDenied, err := p.To.FindAround(ctx, p.From.Range.Prefix, &p.finder)
