@@ -16,7 +16,7 @@ import (
 )
 
 // Compare sets Differences to what Apply would change or test again, and refuses what Apply must not do. It changes nothing.
-// The differences are printed after Apply too, so none of them describes the earlier state in the present tense.
+// Apply prints the differences too, so their wording must still be true afterward.
 func (in *Installation) Compare(ctx context.Context) (err error) {
 	in.Differences = nil
 	var isEdited bool

@@ -127,8 +127,8 @@ var (
 const unusedBytes = 64 << 20
 
 // Bound returns a reader that fails if a decoded snapshot is larger than its manifest says,
-// because a small object can decompress to a huge one. Without a manifest, the size in the
-// meta page of the database counts, and the reader fails at once if there is no such page.
+// because a small object can decompress to a huge one. Without a manifest, the limit is the size
+// in the database's meta page. If that page is missing, the first read fails.
 // storedBytes is the size of the stored data; with 0, any data that is not encoded is accepted.
 // size is the expected size, 0 if unknown.
 func (m *Manifest) Bound(r io.Reader, encoded bool, storedBytes int64) (bound io.Reader, size int64) {
