@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -144,7 +145,7 @@ func (o *setContextOptions) run(ctx context.Context, a *app.App, name string) er
 	err = a.Print(result)
 	if o.use {
 		a.Note("commands without --context now use context %s", name)
-		warnIfOverridden(a, name)
+		warnIfOverridden(a, file, name)
 	} else if !exists && file.Current != name {
 		a.Note("use it with %s, or make it the default:%s", hint.ShellLine("--context", name), sources.ConfigCommand(a, "use-context", name))
 	}
@@ -168,7 +169,7 @@ comments, stays as it is.` + editExitCodes,
 			if err != nil {
 				return err
 			}
-			warnIfOverridden(a, args[0])
+			warnIfOverridden(a, file, args[0])
 			return a.Print(contextEdit{File: file.Path, Context: args[0], Action: "selected"}.result())
 		}),
 	}
@@ -272,12 +273,12 @@ func changesOf(title string, before, after map[string]string) func(io.Writer) {
 }
 
 // warnIfOverridden warns if a variable takes precedence over the selected context.
-func warnIfOverridden(a *app.App, name string) {
+func warnIfOverridden(a *app.App, file *settings.File, name string) {
 	if variable := a.Getenv("ETCDKIT_CONTEXT"); variable != "" && variable != name {
 		a.Warn("the variable ETCDKIT_CONTEXT overrides this choice with context %s", variable)
 	}
 	for _, variable := range []string{"ETCDKIT_ENDPOINTS", "ETCDCTL_ENDPOINTS"} {
-		if a.Getenv(variable) != "" {
+		if value := a.Getenv(variable); value != "" && file.ContextWith(strings.Split(value, ",")) != name {
 			a.Warn("the variable %s overrides the endpoints of this context; unset it", variable)
 		}
 	}

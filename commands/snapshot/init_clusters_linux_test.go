@@ -153,3 +153,29 @@ func TestASecondClusterSharesTheStoreOrGetsADirectory(t *testing.T) {
 	run(0, withKeys+advisedInit(t, out), "drill OK", "a test run has succeeded")
 	run(0, "cmp before etc/etcdkit/backup.env; test ! -e etc/etcdkit-far/backup.key; etcdkit job run backup; etcdkit job run backup --config etc/etcdkit-far/config.yaml")
 }
+
+func TestTheShellOfTheFirstClusterSetsUpTheSecond(t *testing.T) {
+	t.Parallel()
+	run, prod, lab := cronNode(t), startWithPassword(t, "sesame-1"), startWithPassword(t, "sesame-2")
+	shell := "export ETCDCTL_ENDPOINTS=" + prod + " ETCDCTL_USER=root ETCDCTL_PASSWORD=sesame-1\n"
+	run(0, shell+"etcdkit snapshot init prod/ --schedule hourly; etcdkit put name of-prod; etcdkit health; etcdkit snapshot list; etcdkit snapshot save @main")
+	if out := run(0, shell+"etcdkit config use-context main"); strings.Contains(out, "overrides") {
+		t.Errorf("a variable that equals the context causes a warning:\n%s", out)
+	}
+
+	// lab would answer "authentication failed" to the password of prod.
+	run(1, shell+"etcdkit snapshot init lab/ --context lab --endpoints "+lab, "user name is empty")
+	run(2, shell+"etcdkit config set-context lab --endpoints "+lab+" --user root; etcdkit get name --context lab", "set --password-file")
+	run(0, shell+"etcdkit config set-context lab --password env:ETCDCTL_PASSWORD")
+	for _, command := range []string{"get name", "snapshot init lab/"} {
+		run(2, shell+"etcdkit "+command+" --context lab", "refusing to send ETCDCTL_PASSWORD to context lab", "--password-file FILE")
+	}
+	run(0, shell+"umask 077; echo sesame-2 >password; etcdkit config set-context lab --user root --password-file password\n"+
+		"etcdkit snapshot init lab/ --context lab --schedule hourly", "Set up @lab", "a test run has succeeded")
+	run(0, shell+"etcdkit snapshot init @lab --dry-run", "@lab at", "context: lab")
+	run(0, shell+"etcdkit health --all-contexts; etcdkit get name", "of-prod")
+
+	// The context of prod refers to ETCDCTL_PASSWORD, which now has the password of lab.
+	shell = "export ETCDCTL_ENDPOINTS=" + lab + " ETCDCTL_USER=root ETCDCTL_PASSWORD=sesame-2\n"
+	run(0, shell+"etcdkit put name of-lab; etcdkit get name; etcdkit get name --context main", "of-lab", "of-prod")
+}

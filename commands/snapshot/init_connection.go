@@ -25,7 +25,8 @@ func (s *initRun) planConnection() (secrets map[string]string, err error) {
 		base = own
 	}
 	hasTypedEndpoints := g.Typed("endpoints") || g.Typed("discovery-srv") || (g.Typed("discover") && g.GivesEndpoints())
-	usesContext := isTyped || (selected != "" && (!g.GivesEndpoints() || (g.IsListedBy(base) && (cluster.IsKnown || hasTypedEndpoints))))
+	hasShellOfFirst := s.isFurther() && cluster.IsKnown && !hasTypedEndpoints && g.IsListedBy(s.file.Contexts[s.file.ClusterOf(scheduler.Repository).Context])
+	usesContext := isTyped || hasShellOfFirst || (selected != "" && (!g.GivesEndpoints() || (g.IsListedBy(base) && (cluster.IsKnown || hasTypedEndpoints))))
 	isHidden := g.Node().IsOnlyAProcess() && len(s.variables.Values) == 0 // the service cannot see the processes of others
 	switch {
 	case usesContext && base == nil && !hasTypedEndpoints:
@@ -37,7 +38,14 @@ func (s *initRun) planConnection() (secrets map[string]string, err error) {
 	default:
 		return nil, nil
 	}
-	s.connection, err = g.AsContext(s.context, base, !cluster.IsKnown && !s.flags.dryRun, s.a.Env)
+	var ofOthers map[string]string
+	if s.isFurther() {
+		ofOthers = s.variables.Values
+	}
+	s.connection, err = g.AsContext(s.context, base, ofOthers, !cluster.IsKnown && !s.flags.dryRun, s.a.Env)
+	if err == nil && base != nil && !cluster.IsKnown { // the variable would be stored
+		err = s.connection.RefuseLoginOfShell(s.context, s.a.Env)
+	}
 	if err != nil {
 		return nil, cli.Usage(err)
 	}

@@ -211,6 +211,43 @@ func TestThePasswordOfOtherVariablesStaysWithThem(t *testing.T) {
 	}
 }
 
+func TestVariablesThatEqualTheContextAreNoMixture(t *testing.T) {
+	secret := writeConfigAt(t, filepath.Join(t.TempDir(), "password"), "p\n")
+	relative, _ := filepath.Abs("ca.crt")
+	for _, tc := range []struct {
+		context, variables string
+		isMixture          bool
+	}{
+		{"user: root, password: 'env:ETCDCTL_PASSWORD'", "ETCDCTL_USER=root ETCDCTL_PASSWORD=p", false},
+		{"user: root, password: 'env:ETCDCTL_PASSWORD'", "ETCDCTL_USER=app ETCDCTL_PASSWORD=p", true},
+		{"user: root, password-file: " + secret, "ETCDKIT_PASSWORD=p", false},
+		{"user: root, password-file: " + secret, "ETCDKIT_PASSWORD=other", true},
+		{"user: root, password-file: " + secret, "ETCDKIT_PASSWORD=new ETCDCTL_ENDPOINTS=a:1", false},
+		{"user: root, password-file: " + secret, "ETCDKIT_PASSWORD=p ETCDCTL_USER=root ETCDCTL_ENDPOINTS=b:1", true},
+		{"user: root, password: 'file:" + secret + "'", "ETCDCTL_USER=root:p", false},
+		{"user: root, password: 'file:" + secret + "'", "ETCDCTL_USER=root:other", true},
+		{"user: root, password: 'env:UNSET'", "ETCDKIT_PASSWORD=p", true},
+		{"auth-jwt-token: 'file:" + secret + "'", "ETCDCTL_AUTH_JWT_TOKEN=p", false},
+		{"cacert: " + relative, "ETCDCTL_CACERT=ca.crt ETCDCTL_INSECURE_SKIP_TLS_VERIFY=0", false},
+		{"cacert: " + relative + ", user: root", "ETCDCTL_CACERT=other.crt ETCDCTL_ENDPOINTS=a:1", true},
+	} {
+		path := writeConfig(t, "context: a\ncontexts: {a: {endpoints: [a:1], "+tc.context+"}}")
+		if _, err := fill(t, []string{"--config", path}, strings.Fields(tc.variables)); (err != nil) != tc.isMixture {
+			t.Errorf("%s beside {%s}: got %v, want a refusal: %v", tc.variables, tc.context, err, tc.isMixture)
+		}
+	}
+}
+
+func TestAContextWithoutALoginGetsThatOfItsEndpoints(t *testing.T) {
+	path := writeConfig(t, "contexts: {a: {endpoints: [a:1]}, b: {endpoints: [b:1]}}")
+	for flags, want := range map[string]string{"--context=a": "root:p", "--context=b": "", "--context=a --endpoints=b:1": ""} {
+		f, err := fill(t, append(strings.Fields(flags), "--config", path), []string{"ETCDCTL_ENDPOINTS=a:1", "ETCDCTL_USER=root:p"})
+		if err != nil || f.Conn.Auth.User != want {
+			t.Errorf("%s: user %q, %v; want %q", flags, f.Conn.Auth.User, err, want)
+		}
+	}
+}
+
 func TestFillRefuses(t *testing.T) {
 	for name, tc := range map[string]struct {
 		args, environ []string

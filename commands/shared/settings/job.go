@@ -70,11 +70,17 @@ func (f *Flags) OtherJobFile() string {
 	return path
 }
 
-// readSecret returns the secret that a setting of a context contains or refers to. If it refers to a variable that is not set,
-// and a backup job uses this context, the variable comes from the job's file.
+// readSecret returns the secret that a setting of a context contains or refers to. If it refers to a variable that is not set, or
+// is set for another cluster, and a backup job uses this context, the variable comes from the job's file.
 func (f *File) readSecret(context, name string, env *cli.Env) (string, error) {
 	setting := f.Contexts[context][name]
+	if name == "password-file" {
+		return Reference("file:"+setting.Values[0], env)
+	}
 	secret, err := Reference(setting.Values[0], env)
+	if err == nil {
+		err = f.Contexts[context].refuseLoginOfShell(context, name, env)
+	}
 	if variable, ok := strings.CutPrefix(setting.Values[0], "env:"); ok && err != nil {
 		job, jobErr := scheduler.VariablesOf(f.Path)
 		if (job[scheduler.ContextVariable] == context || len(f.RepositoriesOf(context)) > 0) && job[variable] != "" {

@@ -32,9 +32,12 @@ func (f *Flags) IsListedBy(c Context) bool {
 
 // AsContext returns the connection that this command line would have with --context name, as a context. base has the
 // settings of that context, and is nil for a new one. The result can contain secrets, see MoveSecrets. If asks is set,
-// a missing password is asked for on the terminal.
-func (f *Flags) AsContext(name string, base Context, asks bool, env *cli.Env) (Context, error) {
+// a missing password is asked for on the terminal. ofJobs has the variables of the jobs of other clusters.
+func (f *Flags) AsContext(name string, base Context, ofJobs map[string]string, asks bool, env *cli.Env) (Context, error) {
 	in := Inputs{Typed: f.inputs.Typed.without("context"), Variables: f.inputs.Variables.without("context"), File: &File{Contexts: map[string]Context{name: base}}}
+	if f.Typed("context") && f.hasVariablesOfOtherCluster(ofJobs) {
+		in.Variables = in.Variables.without(clusterSettings()...)
+	}
 	if base != nil {
 		in.Typed["context"], in.Variables = Value{FileSetting: FileSetting{Values: []string{name}}}, f.inputs.Variables
 		in.ReadSecret = func(_ *File, _, setting string) (string, error) {
@@ -83,6 +86,19 @@ func (f *Flags) AsContext(name string, base Context, asks bool, env *cli.Env) (C
 		c["endpoints"] = FileSetting{Values: merged.Conn.Endpoints, List: true}
 	}
 	return c, nil
+}
+
+// hasVariablesOfOtherCluster reports whether the variables belong to another cluster than the typed endpoints: they have other
+// endpoints, or else a user with the secret that ofJobs has.
+func (f *Flags) hasVariablesOfOtherCluster(ofJobs map[string]string) bool {
+	variables := f.inputs.Variables
+	if variables.has("endpoints", "discovery-srv") {
+		return namesOtherEndpoints(variables["endpoints"], f.Conn.Endpoints) || variables.text("discovery-srv") != f.DiscoverySRV ||
+			(variables.has("discovery-srv") && f.Typed("endpoints"))
+	}
+	return !f.Typed("user") && slices.ContainsFunc(loginSettings(), func(name string) bool {
+		return variables.has(name) && ofJobs[variables[name].Origin.Variable] == variables.text(name)
+	})
 }
 
 // addPassword reads a password that only this run can get, from a stream or from the terminal.

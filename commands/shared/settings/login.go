@@ -108,7 +108,8 @@ func (f *Flags) auth(env *cli.Env) (etcd.Auth, error) {
 		return a, nil
 	}
 	password, err := env.AskPassword("Password: ")
-	if err != nil && f.Typed("user") && f.SelectedContext() != "" { // the variable would be a mixture
+	isVariableUnusable := f.Typed("user") || (f.ContextInUse() != "" && namesOtherEndpoints(f.inputs.Variables["endpoints"], f.Conn.Endpoints))
+	if err != nil && isVariableUnusable && f.SelectedContext() != "" { // the variable would be a mixture
 		return a, cli.Usage(hint.With(err, "set --password-file"))
 	}
 	if err != nil {

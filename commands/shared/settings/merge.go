@@ -17,8 +17,8 @@ type Inputs struct {
 	File             *File
 	// Target is the repository that the command saves to. Its cluster takes the place of the current context.
 	Target Target
-	// ReadSecret returns the value of a context's setting that may be a reference, such as file:PATH.
-	// It is called only for the login that is used.
+	// ReadSecret returns the value of a context's setting that may be a reference, such as file:PATH, and the content of
+	// its password-file. It is called only for the login that is used, or that variables may equal.
 	ReadSecret func(file *File, context, setting string) (string, error)
 
 	// IgnoreContext means that a context is selected, but gives no settings and need not exist.
@@ -54,6 +54,7 @@ func (l Layer) without(names ...string) Layer {
 // A merge is one run of MergeConnection.
 type merge struct {
 	Inputs
+	shell   Layer              // all variables, including those that do not apply
 	name    string             // of the selected context
 	context Layer              // its settings
 	own     ConnectionSettings // its connection, if there were no flags and variables
@@ -65,7 +66,7 @@ type merge struct {
 // typed endpoints are not its own, it is never mixed with a cluster in the variables, and a typed --context overrides those.
 // A login is one setting, see login.
 func MergeConnection(in Inputs) (c ConnectionSettings, err error) {
-	m := merge{Inputs: in}
+	m := merge{Inputs: in, shell: in.Variables}
 	isOfTarget, err := m.useClusterOfTarget()
 	if !isOfTarget {
 		err = m.selectContext()
@@ -152,14 +153,17 @@ func (m *merge) selectContext() (err error) {
 }
 
 // variablesBesideContext returns the variables that no flag overrides. One to which the context refers for a secret
-// moves to the context, because it is that context's secret.
+// moves to the context, because it is that context's secret. It stays if the variables have its user, too.
 func (m *merge) variablesBesideContext() Layer {
 	variables := m.Variables.without(slices.Collect(maps.Keys(m.Typed))...)
 	if m.context != nil && m.Typed.has("context") {
-		maps.DeleteFunc(variables, func(name string, _ Value) bool { return isClusterSetting(name) && !m.lacksPassword(name) })
-		if m.SecondCluster || m.variablesNameAnotherCluster() {
-			variables = variables.without(loginSettings()...)
-		}
+		isForContext := !m.SecondCluster && !m.variablesNameAnotherCluster()
+		maps.DeleteFunc(variables, func(name string, _ Value) bool {
+			return isClusterSetting(name) && !m.lacksLogin(name) && (!isForContext || !m.lacksPassword(name))
+		})
+	}
+	if variables.has("user") {
+		return variables
 	}
 	for name, value := range variables {
 		if isReferable(name) && m.context.text(name) == "env:"+value.Origin.Variable {
