@@ -33,6 +33,8 @@ func (e emptiedError) Error() string {
 
 func (emptiedError) Unwrap() error { return ErrLoss }
 
+func (emptiedError) IsRollback() bool { return false }
+
 func (e emptiedError) Before() *State {
 	if e.Last == nil {
 		return nil

@@ -22,6 +22,8 @@ type Loss interface {
 	Advice(location string) string
 	// Before returns the last state with the data, or nil if the repository no longer has one.
 	Before() *State
+	// IsRollback reports whether the revision has gone back.
+	IsRollback() bool
 	// affects reports whether a backup of the view is from after the loss.
 	affects(*View, *Backup) bool
 }

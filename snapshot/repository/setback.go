@@ -32,6 +32,9 @@ func (s *SetbackError) Error() string {
 
 func (*SetbackError) Unwrap() error { return ErrLoss }
 
+// IsRollback returns true.
+func (*SetbackError) IsRollback() bool { return true }
+
 // Before returns the end of the earlier history.
 func (s *SetbackError) Before() *State {
 	before := &State{Cluster: s.earlier.ClusterID, Name: s.earlier.Name, Created: s.earlier.CreatedAt}
