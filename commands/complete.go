@@ -68,7 +68,7 @@ func (c completer) forShell(a *app.App) cobra.CompletionFunc {
 		p := &prompt{App: a, cmd: cmd, args: args, typed: typed, directive: cobra.ShellCompDirectiveNoFileComp}
 		found := make(chan []string, 1)
 		go func() {
-			p.configured = a.Global.Fill(cmd.Flags(), a.Env) == nil && a.Global.Several == nil
+			p.configured = a.Fill(cmd) == nil && a.Global.Several == nil
 			found <- c(ctx, p)
 		}()
 		select {

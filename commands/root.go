@@ -25,6 +25,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/nextstep"
+	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/commands/slowlog"
 	"github.com/etcdkit/etcdkit/commands/snapshot"
 	"github.com/etcdkit/etcdkit/commands/top"
@@ -85,7 +86,7 @@ func nativeProgram(a *app.App, line []string) program {
 	a.Rerun = func(ctx context.Context, env *cli.Env, line []string) int {
 		return Main(ctx, append([]string{a.Name}, line...), env)
 	}
-	a.RunWith = runWith
+	a.RunWith, a.TargetOf = runWith, sources.TargetOf
 	a.Tree = sync.OnceValue(func() *cobra.Command { return newRoot(app.New(a.Name, cli.Native, &cli.Env{}), nil) })
 	return program{newRoot(a, line), a.Report, false}
 }

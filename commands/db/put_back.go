@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +18,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -32,6 +29,9 @@ Only keys that do not exist are written. --overwrite also replaces those with
 another value, after it has saved them to a file that put-back can read. A key is
 skipped if somebody writes it meanwhile, or if its lease is gone. The keys get
 new revisions. After a failure, run the command again.
+
+If SOURCE is from another cluster than the one that other commands use, you must
+select one of the two, with --context or --endpoints.
 
 Keys of Kubernetes are refused without --force, because they would bypass the API
 server: use "etcdkit kube extract".
@@ -63,7 +63,7 @@ func newDBPutBackCmd(a *app.App) *cobra.Command {
 		if err := o.check(args[0]); err != nil {
 			return err
 		}
-		return o.run(ctx, a, args[0])
+		return o.run(ctx, a, cmd, args[0])
 	})
 	o.Bind(cmd)
 	o.BindTimeout(cmd)
@@ -92,12 +92,18 @@ func (o *putBackOptions) check(source string) error {
 	return nil
 }
 
-func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (err error) {
+func (o *putBackOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command, source string) (err error) {
+	if err := checkRepositoryCluster(a, cmd); err != nil {
+		return err
+	}
 	from, err := o.open(ctx, a, source)
 	if err != nil {
 		return sources.JudgeOpening(sources.LiveOr(source), err)
 	}
 	defer func() { err = errors.Join(err, from.Close()) }()
+	if err := checkBackupCluster(a, cmd, o.SavedBy(from)); err != nil {
+		return err
+	}
 	to, err := o.OpenKeys(ctx, a, "")
 	if err != nil {
 		return err
@@ -126,7 +132,7 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (er
 		return err
 	}
 	if o.dryRun || p.Created+p.Replaced == 0 {
-		return a.Print(putBackResult(p, o.dryRun, ""))
+		return a.Print(putBackResult(a, p, o.dryRun, ""))
 	}
 	if err := a.Confirm(fmt.Sprintf("create %s and replace %d in %s?", output.Count(p.Created, "key"), p.Replaced, to.Name)); err != nil {
 		return err
@@ -136,7 +142,7 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (er
 		return err
 	}
 	err = hint.With(p.Write(ctx), "run the command again to write the other keys")
-	return errors.Join(a.Print(putBackResult(p, false, saved)), err)
+	return errors.Join(a.Print(putBackResult(a, p, false, saved)), err)
 }
 
 // open opens a dump, or any other source.
@@ -239,77 +245,4 @@ func (r *replacedKeys) abandon() {
 	if r.file != nil {
 		_ = r.file.Discard() // the command has failed already
 	}
-}
-
-// putBackView is the result of db put-back.
-type putBackView struct {
-	DryRun    bool     `json:"dryRun"`    // nothing was written; the numbers are those of the plan
-	Created   int      `json:"created"`   // keys that did not exist
-	Replaced  int      `json:"replaced"`  // keys that had another value
-	Same      int      `json:"same"`      // keys that already have the value
-	Different int      `json:"different"` // keys that keep another value, without --overwrite
-	LeaseGone []string `json:"leaseGone"` // keys that were skipped, because their lease is gone
-	Changed   []string `json:"changed"`   // keys that were skipped, because somebody wrote them meanwhile
-	SavedTo   string   `json:"savedTo"`   // the file with the replaced keys
-
-	WouldCreate  []string `json:"wouldCreate"`  // names of the keys; only with --dry-run
-	WouldReplace []string `json:"wouldReplace"` // names of the keys; only with --dry-run
-}
-
-func putBackResult(p *mirror.PutBack, dryRun bool, saved string) output.Result {
-	var create, replace []string
-	if dryRun {
-		create, replace = p.Planned()
-	}
-	v := putBackView{
-		DryRun: dryRun, Created: p.Created, Replaced: p.Replaced, Same: p.Same, Different: p.Different, SavedTo: saved,
-		LeaseGone: shownKeys(p.NoLease), Changed: shownKeys(p.Changed), WouldCreate: shownKeys(create), WouldReplace: shownKeys(replace),
-	}
-	return output.Result{JSON: v, Simple: v.simple}
-}
-
-func shownKeys(keys []string) []string {
-	shown := make([]string, len(keys))
-	for i, key := range keys {
-		shown[i] = output.Printable(kube.ShownKey([]byte(key)))
-	}
-	return shown
-}
-
-func (v putBackView) simple(w io.Writer) {
-	for _, key := range v.WouldCreate {
-		fmt.Fprintln(w, "create ", key)
-	}
-	for _, key := range v.WouldReplace {
-		fmt.Fprintln(w, "replace", key)
-	}
-	format := "Created %s, replaced %d"
-	if v.DryRun {
-		format = "Would create %s, and replace %d"
-	}
-	output.Text(w, 2, fmt.Sprintf(format, output.Count(v.Created, "key"), v.Replaced))
-	if v.Same > 0 {
-		output.Text(w, 2, fmt.Sprintf("Already there: %s with the same value", output.Count(v.Same, "key")))
-	}
-	if v.Different > 0 {
-		output.Text(w, 2, fmt.Sprintf("Kept: %s with another value; --overwrite replaces such keys", output.Count(v.Different, "key")))
-	}
-	writeSkipped(w, v.LeaseGone, "whose lease is gone")
-	writeSkipped(w, v.Changed, "that somebody wrote meanwhile")
-	if v.SavedTo != "" {
-		output.Text(w, 2, "The replaced keys are in "+v.SavedTo+"; to undo the replacing, run:")
-		fmt.Fprintln(w, hint.Indent+hint.ShellLine("etcdkit", "db", "put-back", v.SavedTo, "--prefix", "", "--overwrite"))
-	}
-}
-
-func writeSkipped(w io.Writer, keys []string, why string) {
-	const shown = 10
-	if len(keys) == 0 {
-		return
-	}
-	names := strings.Join(keys[:min(len(keys), shown)], ", ")
-	if len(keys) > shown {
-		names += ", and others; -o json lists all"
-	}
-	output.Text(w, 2, fmt.Sprintf("Skipped: %s %s: %s", output.Count(len(keys), "key"), why, names))
 }

@@ -76,7 +76,7 @@ func (o *healthOptions) checkLimits() error {
 func NewHealthCmd(a *app.App) *cobra.Command {
 	var opts healthOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Lists().FlagTakes("logs", app.ArgFile).
+		Annotations: app.ChangesNothing().Lists().FlagTakes("logs", app.ArgFile).FlagTakes("repository", app.ArgRepository).
 			CommonFlags("endpoints watch strict hash upgrade-to output").
 			FlagGroup("What to check", "only-endpoints hash require strict wait watch logs").
 			FlagGroup("Before an upgrade", "upgrade-to snapshot repository trust").

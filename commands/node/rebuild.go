@@ -49,7 +49,7 @@ func newRebuildCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).Takes(app.ArgSource).CommonFlags("dry-run lost continues identity").
 			FlagTakes("lost", app.ArgText).FlagTakes("node-name", app.ArgText).FlagTakes("advertise-address", app.ArgText).
-			FlagTakes("cri-socket", app.ArgText).FlagTakes("ignore-preflight-errors", app.ArgText),
+			FlagTakes("cri-socket", app.ArgText).FlagTakes("ignore-preflight-errors", app.ArgText).ActsOnNode(),
 		Use: "rebuild SOURCE", Short: "Make a new machine the control plane of a kubeadm backup", Long: rebuildHelp + sharedHelp,
 		Example: "  etcdkit node rebuild @main/latest --dry-run\n  etcdkit node rebuild @main/latest --lost cp1,cp2,cp3",
 		Args:    app.Named(cobra.ExactArgs(1)),

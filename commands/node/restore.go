@@ -73,7 +73,7 @@ func newRestoreCmd(a *app.App) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
 		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).Takes(app.ArgSource).FlagTakes("lost", app.ArgText).FlagTakes("bump-revision", app.ArgText).
-			CommonFlags("dry-run lost continues identity"),
+			CommonFlags("dry-run lost continues identity").ActsOnNode(),
 		Use: "restore SOURCE", Short: "Make this node a new cluster from a backup or its own data", Long: restoreHelp + sharedHelp,
 		Example: "  etcdkit node restore @main/latest --dry-run\n  etcdkit node restore @main/@end --identity backup.key\n  etcdkit node restore /var/lib/etcd --lost cp2,cp3",
 		Args:    app.Named(cobra.ExactArgs(1)),
@@ -82,7 +82,6 @@ func newRestoreCmd(a *app.App) *cobra.Command {
 		if err := refuseRemote(a); err != nil {
 			return err
 		}
-		a.Global.ActsOnNode = true
 		if err := o.parseBump(); err != nil {
 			return err
 		}

@@ -95,6 +95,9 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	if err != nil {
 		return f.unknown(err)
 	}
+	if err := sources.CheckOwner(ctx, a, repo, f.cluster); err != nil {
+		return f.unknown(err)
+	}
 	if err := f.AskCluster(ctx, a, &f.cluster); err != nil { // recent backups of another cluster must not pass
 		return f.unknown(err)
 	}

@@ -85,7 +85,6 @@ func (f *archiveFlags) bind(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	bindAllowClearText(fs, &f.allowClearText)
 	fs.BoolVar(&f.cluster, "cluster", false, "use all members of the cluster, not only --endpoints")
-	settings.SavesCluster(fs.Lookup("cluster"))
 	fs.StringSliceVar(&f.saveFlags.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	settings.Env(fs, "metrics-urls")
 	f.BindCompression("zstd", "")

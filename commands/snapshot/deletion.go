@@ -53,7 +53,12 @@ func limitToSelected(ctx context.Context, a *app.App, repo store.Store, source s
 	if err != nil {
 		return err
 	}
-	if n := len(l.Clusters()); (n == 1 && a.Global.ClusterNamed()) || (n > 1 && amongSeveral) {
+	n := len(l.Clusters())
+	if n > 1 && a.Global.FollowsTarget() {
+		succession, _ := l.Succession(ctx) // without it, the cluster is asked
+		amongSeveral = amongSeveral && !sources.NeedsNoClusterID(a, succession.Current())
+	}
+	if (n == 1 && a.Global.ClusterNamed()) || (n > 1 && amongSeveral) {
 		*cluster, err = clusterToDelete(ctx, a, l, source)
 	}
 	return err

@@ -113,7 +113,6 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	fs.DurationVar(&f.MaxDuration, "max-duration", snapshot.DefaultMaxDuration, "time limit for the snapshot, which keeps a read transaction open in etcd")
 	fs.Var(&f.stale, "stale-after", "age at which leftovers of runs on other machines are removed (default 24h)")
 	settings.Filled(fs, "lock-until")
-	settings.SavesCluster(fs.Lookup("cluster"))
 	return cmd
 }
 

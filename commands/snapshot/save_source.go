@@ -12,9 +12,6 @@ import (
 
 // source returns the cluster that the flags select.
 func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, error) {
-	if current := a.Global.OverruledContext(); current != "" {
-		a.Note("using the cluster of %s, and not the current context %s", f.Target, current)
-	}
 	return clusterSource(ctx, a, f.cluster, f.metrics)
 }
 

@@ -111,6 +111,11 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 	if err != nil {
 		return err
 	}
+	if len(names) == 0 || names[0] == sources.Latest {
+		if err := sources.CheckOwner(ctx, a, source, f.cluster); err != nil {
+			return err
+		}
+	}
 	opts, err := f.options(a, source.Repo, names)
 	if err != nil {
 		return err

@@ -86,6 +86,9 @@ func (s Settings) listensAt(endpoints []string) bool {
 	})
 }
 
+// ClientURLs returns all known endpoints of the etcd of this node.
+func (n Node) ClientURLs() []string { return slices.Concat(n.Endpoints, n.EtcdFlags.clientURLs()) }
+
 // clientURLs returns where a client on the same node may reach an etcd, loopback first.
 func (s Settings) clientURLs() []string {
 	var loopback, others []string

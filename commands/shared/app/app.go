@@ -38,7 +38,10 @@ type App struct {
 	// RunWith is Rerun with settings that the caller has prepared.
 	RunWith func(ctx context.Context, prepared *App, line []string) int
 	// Tree returns all commands, for the next steps that name them. It may be nil.
-	Tree   func() *cobra.Command
+	Tree func() *cobra.Command
+	// TargetOf returns how a command finds the repository that selects its cluster. It may be nil.
+	TargetOf func(*App, *cobra.Command) settings.TargetFinder
+
 	fleets map[*cobra.Command]Fleet
 
 	// StoredAccess has the flags that repeat how the configuration file reaches the store of this command, for next steps.
@@ -119,7 +122,7 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 		return nil
 	}
 	a.Global.IgnoreContext, a.Global.CreatesFile = cmd.Annotations[contextsMark] != "", cmd.Annotations[contextsMark] == addsContexts
-	if err := a.Global.Fill(cmd.Flags(), a.Env); err != nil {
+	if err := a.Fill(cmd); err != nil {
 		return cli.Usage(err)
 	}
 	if err := a.checkFleet(cmd); err != nil {
@@ -145,6 +148,15 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 		return cli.Usage(err)
 	}
 	return nil
+}
+
+// Fill reads the settings of a command whose flags are parsed. A repository among its arguments selects its cluster.
+func (a *App) Fill(cmd *cobra.Command) error {
+	a.Global.ActsOnNode = cmd.Annotations[onNodeMark] != ""
+	if a.TargetOf != nil {
+		a.Global.FindTarget = a.TargetOf(a, cmd)
+	}
+	return a.Global.Fill(cmd.Flags(), a.Env)
 }
 
 // Run adapts fn to cobra. Errors before fn are usage errors, errors of fn are not. Run
@@ -294,8 +306,23 @@ func (a *App) Connection() (etcd.Config, error) {
 		a.Remind("--insecure-skip-tls-verify disables certificate verification: an attacker on the network can read and change all traffic, including passwords")
 	}
 	a.RemindOfOverride()
+	a.noteTarget()
 	a.checked = true
 	return c, nil
+}
+
+// noteTarget says if the repository has replaced the current context, or a variable has replaced the cluster of the repository.
+func (a *App) noteTarget() {
+	g := &a.Global
+	if g.Target().Name == "" {
+		return
+	}
+	if current := g.OverruledContext(); current != "" {
+		a.Note("using the cluster of @%s, and not the current context %s", g.Target().Name, current)
+	}
+	if given, own := g.ClusterInVariables(), g.TargetCluster(); !g.IsClusterTyped() && given.Differs(own) {
+		a.Remind("using %s, although @%s belongs to %s; to use that one, add %s", given.Title, g.Target().Name, own.Title, hint.ShellLine(own.Args...))
+	}
 }
 
 // Redirect sends the rest of the run to other endpoints of the same cluster. Connection must have succeeded.

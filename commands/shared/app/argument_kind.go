@@ -73,7 +73,14 @@ func FlagKind(cmd *cobra.Command, flag string) (kind ArgKind, declared bool) {
 const (
 	storedBytesMark    = "etcdkit_stored_bytes"
 	inRepositoriesMark = "etcdkit_in_repositories"
+	onNodeMark         = "etcdkit_on_node"
 )
+
+// ActsOnNode declares that the command uses its SOURCE for the etcd of this node, whatever cluster the repository has.
+func (m Marks) ActsOnNode() Marks {
+	m[onNodeMark] = "true"
+	return m
+}
 
 // ReadsStoredBytes declares that the command examines a SOURCE as it is stored, so it accepts no moment.
 func (m Marks) ReadsStoredBytes() Marks {

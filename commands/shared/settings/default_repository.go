@@ -35,6 +35,9 @@ type DefaultRepository struct {
 // DefaultRepository returns the repository of the variable, else that of the cluster, else the only one. It returns an
 // error if that repository may belong to another cluster. Call Fill first.
 func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
+	if f.byDefault.Location != "" {
+		return f.byDefault, nil
+	}
 	own, err := f.repositoryInFile()
 	location := strings.TrimSpace(env.Getenv(repositoryVariable)) // a file with variables may have the line ends of Windows
 	typed := f.Typed("context")

@@ -57,11 +57,13 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	if f.Several != nil { // each context gets a run of its own
 		in.IgnoreContext, in.Variables = true, in.Variables.without(clusterSettings()...)
 	}
-	f.inputs = f.withClusterOfTarget(in, fs, env)
-	merged, err := MergeConnection(f.inputs)
+	f.inputs, f.byDefault = in, DefaultRepository{}
+	f.inputs.Target = f.findTarget(in, env)
+	merged, err := f.mergeForTarget()
 	if err != nil {
 		return err
 	}
+	f.byDefault.OfContext = f.byDefault.OfContext && merged.overruled == ""
 	merged.Conn.FailFast = f.Conn.FailFast
 	f.ConnectionSettings = merged
 	return f.fillNamespace(fs)

@@ -31,10 +31,11 @@ type Flags struct {
 
 	IgnoreContext bool // Fill takes no settings from a context
 	IgnoreCurrent bool // Fill ignores the current context of the file, as a job must
-	ActsOnNode    bool // the default repository is that of this node, whatever the current context is
+	ActsOnNode    bool // the default repository is that of this node, and no repository selects a cluster
 	CreatesFile   bool // Fill accepts that the file of --config is missing
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool
+	FindTarget    TargetFinder // nil if no repository selects the cluster
 
 	Root  machine.Root // where discovery looks
 	Found distro.Node  // what discovery found, after Connection
@@ -51,6 +52,8 @@ type Flags struct {
 	filled  *pflag.FlagSet // the flags, after Fill
 
 	inputs      Inputs            // after Fill
+	byDefault   DefaultRepository // after Fill, if the search for the Target has needed it
+	unusable    error             // why the command cannot connect, see mergeForTarget
 	jobArgs     []string          // the ConnectionArgs of ForJob
 	flagOrigins map[string]Origin // of the typed flags, and of those that are not among the ConnectionSettings
 }

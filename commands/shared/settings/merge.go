@@ -96,7 +96,7 @@ func MergeConnection(in Inputs) (c ConnectionSettings, err error) {
 		}
 	}
 	c.context, c.leftOut, c.reached = m.name, leftOut, m.own.includes(&c)
-	if current := in.File.contextName(cmp.Or(in.Variables.text("context"), in.File.Current)); isOfTarget {
+	if current := in.currentContext(); isOfTarget {
 		c.isOfTarget = current != m.name || in.File != in.Target.File
 		if current != m.name {
 			c.overruled = current

@@ -16,12 +16,14 @@ func (f *Flags) HasContext(name string, env *cli.Env) bool {
 // ClusterTyped reports whether the command line selects a cluster. Call Fill first.
 func (f *Flags) ClusterTyped() bool { return f.Typed("context") || f.Typed("endpoints") }
 
-// ClusterNamed reports whether the command line or ETCDKIT_CONTEXT selects a cluster. Call Fill first.
-func (f *Flags) ClusterNamed() bool { return f.ClusterTyped() || f.Variable("context") != "" }
+// ClusterNamed reports whether the command line or ETCDKIT_CONTEXT selects the cluster. Call Fill first.
+func (f *Flags) ClusterNamed() bool {
+	return f.ClusterTyped() || (f.Variable("context") != "" && f.overruled == "")
+}
 
 // ClusterSelected reports whether a flag, a variable or the configuration file selects a cluster. Call Fill first.
 func (f *Flags) ClusterSelected() bool {
-	return f.addressOrigin().Source != FromDefault || f.Typed("discover")
+	return f.addressOrigin().Source != FromDefault || f.Typed("discover") || f.unusable != nil
 }
 
 // OverridingVariable returns the variable that replaces the endpoints of the selected context with

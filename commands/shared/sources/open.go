@@ -50,6 +50,7 @@ func (f *RepoFlags) Open(ctx context.Context, a *app.App, s *Source, opts reposi
 		return nil, StoreKind(err)
 	}
 	if o.Manifest != nil {
+		f.savedBy = o.Manifest.Writer.Context
 		WarnOtherContext(a, o.Manifest)
 	}
 	if o.Warning != "" {

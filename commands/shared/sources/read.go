@@ -180,6 +180,17 @@ func (f *Flags) KeysOf(ctx context.Context, a *app.App, source *Source) (*Keyspa
 	return &Keyspace{Source: db.Keyspace(progress.Discard), From: source, File: db, Name: source.Text, Taken: taken, Close: db.Close}, nil
 }
 
+// SavedBy returns the context that the manifest of the last opened source names, or "".
+func (f *Flags) SavedBy(k *Keyspace) string {
+	if k.From == nil || k.From.Kind != File || f.savedBy != "" {
+		return f.savedBy
+	}
+	if m, err := repository.ManifestOf(k.From.Path); err == nil && m != nil { // the file was read in place
+		return m.Writer.Context
+	}
+	return ""
+}
+
 // LiveKeys returns the keys of a running cluster. Closing them closes the client.
 func LiveKeys(a *app.App, client *clientv3.Client) *Keyspace {
 	live := &keyspace.Cluster{Client: client, Timeout: a.Global.CommandTimeout, Stall: WatchStall, Likely: a.Global.Found.KeyPrefixes}

@@ -125,7 +125,7 @@ func (f *RepoFlags) WithOneCluster(ctx context.Context, a *app.App, source strin
 	if err := f.AskCluster(ctx, a, cluster); err != nil {
 		return err
 	}
-	if err := f.askUsualCluster(ctx, a, ambiguous.Clusters, cluster); err != nil {
+	if err := f.askUsualCluster(ctx, a, ambiguous, cluster); err != nil {
 		return err
 	}
 	if *cluster == "" {
@@ -137,19 +137,22 @@ func (f *RepoFlags) WithOneCluster(ctx context.Context, a *app.App, source strin
 	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, OwnFlags(f.cmd), f.asked)
 }
 
-// askUsualCluster sets cluster to that of the current context, or of the endpoints in the environment. It must answer, and
+// askUsualCluster sets cluster to that of the context in use, or of the endpoints in the environment. It must answer, and
 // be among the stored ones.
-func (f *RepoFlags) askUsualCluster(ctx context.Context, a *app.App, stored []string, cluster *string) error {
+func (f *RepoFlags) askUsualCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError, cluster *string) error {
 	usual := "the configured endpoints"
 	if name := a.Global.ContextInUse(); name != "" {
 		if own := a.Global.File.FileOfRepository(f.configured, a.Env).ClusterOf(f.configured); own.IsKnown && own.Context != name {
 			return nil // a backup of that context has strayed into the repository of another cluster
 		}
 		usual = "the current context " + name
+		if a.Global.FollowsTarget() {
+			usual = "context " + name
+		}
 	} else if !a.Global.ClusterSelected() {
 		return nil
 	}
-	if f.asked || *cluster != "" {
+	if f.asked || *cluster != "" || NeedsNoClusterID(a, among.Succession.Current()) {
 		return nil
 	}
 	f.asked = true
@@ -158,7 +161,7 @@ func (f *RepoFlags) askUsualCluster(ctx context.Context, a *app.App, stored []st
 		return err
 	case err != nil:
 		a.Note("could not ask %s for the cluster ID: %v", usual, err)
-	case slices.Contains(stored, output.ID(id)):
+	case slices.Contains(among.Clusters, output.ID(id)):
 		*cluster = output.ID(id)
 		a.Note("the repository has several clusters; using %s, the cluster of %s", *cluster, usual)
 	default:
@@ -169,10 +172,13 @@ func (f *RepoFlags) askUsualCluster(ctx context.Context, a *app.App, stored []st
 
 // connectedCluster returns the cluster that --context or --endpoints selects, or "". A cluster that
 // needs a restore rarely answers, so the endpoints in the manifests decide then.
-// For a command that reads a SOURCE, the current context also selects its cluster, as in WithOneCluster.
+// For a command that reads a SOURCE, the current context also selects its cluster, as in WithOneCluster. For a restore,
+// only the context of the repository does.
 func (f *RepoFlags) connectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError) (string, error) {
-	if f.onlyReads && !f.byDefault.OfContext && !a.Global.ClusterTyped() {
-		if err := f.askUsualCluster(ctx, a, among.Clusters, &f.running); err != nil || !slices.Contains(among.Clusters, f.running) {
+	own := a.Global.Target().Context
+	isOfRepository := own != "" && own == a.Global.ContextInUse() && among.Succession.Current() == ""
+	if (f.onlyReads || isOfRepository) && !f.byDefault.OfContext && !a.Global.ClusterTyped() {
+		if err := f.askUsualCluster(ctx, a, among, &f.running); err != nil || !slices.Contains(among.Clusters, f.running) {
 			return "", err
 		}
 		return f.running, nil

@@ -25,6 +25,7 @@ type RepoFlags struct {
 	cmd        *cobra.Command
 	byDefault  settings.DefaultRepository // zero if the user has named the repository
 	configured string                     // the name of the repository that was located last, or ""
+	savedBy    string                     // the context in the manifest that was opened last, or ""
 	asked      bool                       // etcd was asked for its cluster ID
 	running    string                     // cluster ID found by selectedCluster
 	onlyReads  bool                       // the command reads a SOURCE, so the current context may select a cluster
