@@ -49,11 +49,8 @@ func attach(ctx context.Context, doors Doors, given []*probe, list *clientv3.Mem
 			p.shared = triedOwnURLs || !p.moveToOwnURL(ctx, doors, cluster, asked, opts)
 		}
 	})
-	for _, p := range given {
-		if !slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return p.speaksFor(m) }) {
-			out = append(out, p)
-		}
-	}
+	strays := slices.DeleteFunc(slices.Clone(given), func(p *probe) bool { return slices.ContainsFunc(list.Members, p.speaksFor) })
+	out = append(out, joinAliases(ctx, doors, out, strays, opts)...)
 	return separateBalancers(ctx, doors, out, list, opts)
 }
 

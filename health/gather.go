@@ -52,6 +52,8 @@ type Doors struct {
 	Knock func(ctx context.Context, url string) error
 	// AskPeer returns the cluster of the member at a peer URL. It is used only with Handshake and Knock.
 	AskPeer func(ctx context.Context, peerURL string) (etcd.Roster, error)
+	// Addresses, if set, returns the addresses with ports to which a URL leads, or nil if they are unknown.
+	Addresses func(ctx context.Context, url string) []string
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
 	// Local is what the caller knows from the files of its own node.

@@ -221,6 +221,7 @@ type Member struct {
 	IsLeaderless  bool `json:"-"` // it has not answered the login, and has said without one that it has no leader
 
 	label string // replaces a name that several members share
+	alias string // an endpoint of the caller that leads to the address of a client URL; see joinAliases
 	hint  string // next step for Error, "" if unknown
 	cause cause  // of Error
 

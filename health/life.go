@@ -76,7 +76,7 @@ func MayLive(facts Facts, m Member) bool {
 		return true
 	}
 	return !slices.ContainsFunc(facts.Members, func(o Member) bool {
-		return o.Listed && o.Reachable && o.ID != m.ID && HasURL(o.ClientURLs, o.Endpoint) && !HasURL(m.ClientURLs, o.Endpoint)
+		return o.Listed && o.Reachable && o.ID != m.ID && o.advertises(o.Endpoint) && !m.advertises(o.Endpoint)
 	})
 }
 

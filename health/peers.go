@@ -171,7 +171,7 @@ func (j *judge) peerURLs(m Member) {
 	hasNewAddress := peer.MovedTo != "" && peer.MovedTo != recovery.WithOtherScheme(peer.URL)
 	oldHost := oneLine(etcd.HostOf(peer.URL))
 	// Through a tunnel or from outside a container, the peer URL means something else.
-	isDirect := isLocal || (HasURL(m.ClientURLs, m.Endpoint) && peer.URL != etcd.DefaultPeerURL)
+	isDirect := isLocal || (m.advertises(m.Endpoint) && peer.URL != etcd.DefaultPeerURL)
 	isDead := peer.MovedTo != "" || (peer.refused && isDirect)
 	switch {
 	case isLocal && hasNewAddress && m.hasDefaultPeerURL() && !j.mayLackQuorum():

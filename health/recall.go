@@ -22,7 +22,7 @@ func recall(members []Member, gaps []Gap, previous *Facts) []Member {
 		}
 		label := m.Label() // "" for a member that has never started
 		m.Listed, m.Name, m.ID, m.IDHex, m.Learner, m.label = true, old.Name, old.ID, old.IDHex, old.Learner, old.label
-		m.PeerURLs, m.ClientURLs = old.PeerURLs, old.ClientURLs
+		m.PeerURLs, m.ClientURLs, m.alias = old.PeerURLs, old.ClientURLs, old.alias
 		for j := range gaps {
 			if gaps[j].Member == label && label != "" {
 				gaps[j].Member = m.Label()
@@ -45,7 +45,7 @@ func (m Member) answersAs(result Member) bool {
 }
 
 func (m Member) isAt(endpoint string) bool {
-	return WithoutScheme(endpoint) == WithoutScheme(m.Endpoint) || HasURL(m.ClientURLs, endpoint)
+	return WithoutScheme(endpoint) == WithoutScheme(m.Endpoint) || m.advertises(endpoint)
 }
 
 // isStranger reports whether an endpoint has answered, but not as a member in the list of f.

@@ -102,7 +102,7 @@ func Matches(m Member, arg string) bool {
 	}
 	id, err := strconv.ParseUint(strings.TrimPrefix(strings.ToLower(arg), "0x"), 16, 64)
 	return (err == nil && m.ID != 0 && id == m.ID) || arg == m.Name ||
-		(m.Endpoint != "" && WithoutScheme(arg) == WithoutScheme(m.Endpoint)) || HasURL(m.ClientURLs, arg) || HasURL(m.PeerURLs, arg)
+		(m.Endpoint != "" && WithoutScheme(arg) == WithoutScheme(m.Endpoint)) || m.advertises(arg) || HasURL(m.PeerURLs, arg)
 }
 
 // describeMembers returns the IDs, names and peer URLs of the members as text.

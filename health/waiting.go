@@ -33,7 +33,7 @@ func isTimeout(err error) bool {
 // etcd serves its peers, and only listens on its client port. A paused process serves neither, and
 // a busy one returns its version on both.
 func (p *probe) isWaiting(ctx context.Context, doors Doors) bool {
-	isDirect := !p.Listed || HasURL(p.ClientURLs, p.Endpoint) || doors.Local.serves(p.Member)
+	isDirect := !p.Listed || p.advertises(p.Endpoint) || doors.Local.serves(p.Member)
 	runs := p.servesPeers() || p.hasMovedPeer()
 	if !runs || !isDirect || !p.hangs() {
 		return false

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -49,6 +50,20 @@ func (c Config) DialContext(ctx context.Context, network, addr string) (net.Conn
 		}
 	}
 	return new(net.Dialer).DialContext(ctx, network, addr)
+}
+
+// Addresses returns the addresses with ports to which DialContext may connect for an endpoint, or nil if they are unknown.
+func (c Config) Addresses(ctx context.Context, endpoint string) (addresses []string) {
+	target := HostPort(endpoint)
+	host, port, err := net.SplitHostPort(cmp.Or(c.Resolve[target], target))
+	if err != nil || isSocket(endpoint) {
+		return nil
+	}
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // an unknown name leads nowhere
+	for _, ip := range ips {
+		addresses = append(addresses, net.JoinHostPort(ip.String(), port))
+	}
+	return addresses
 }
 
 // dialTarget is DialContext for grpc, which marks a Unix socket with the scheme

@@ -54,6 +54,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Handshake: health.Handshaker(cfg.TLS, conn.DialContext),
 		Knock:     health.Knocker(cfg.TLS, conn.DialContext),
 		AskPeer:   peerAsker(conn, cfg.TLS, found.PeerTLS),
+		Addresses: conn.Addresses,
 		Now:       a.Now,
 		Local:     health.Local{Endpoint: found.LocalURL, PeerURLs: found.PeerURLs, Node: found, Past: past},
 	}, conn.Endpoints, nil
