@@ -73,7 +73,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 		s := &initRun{a: a, cmd: cmd, flags: f}
 		err := s.decide(ctx, args)
 		if err == nil && !f.dryRun {
-			err = s.apply(ctx)
+			err = s.withStored(s.apply(ctx))
 		}
 		if err != nil {
 			return err
@@ -96,7 +96,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 func (s *initRun) apply(ctx context.Context) error {
 	if s.keepsSettings { // a job must end even if the cluster or the store is gone
 		if s.job.wanted.HasAlerts() { // their URLs may be in new variables
-			if err := s.variables.Write(); err != nil {
+			if err := s.writeVariables(); err != nil {
 				return err
 			}
 		}
@@ -110,15 +110,13 @@ func (s *initRun) apply(ctx context.Context) error {
 		return err
 	}
 	if err := s.asJob(ctx, file, s.saveAndDrill); err != nil {
-		return hint.Append(err, s.adviseRepeating())
+		return hint.Append(err, adviceToRepeat)
 	}
 	s.findChecks(ctx)
 	return s.applyJob(ctx)
 }
 
-func (s *initRun) adviseRepeating() string {
-	return "the settings stay in " + s.folder + ", but this run has scheduled nothing; repeat it when the cause is gone"
-}
+const adviceToRepeat = "this run has scheduled nothing; repeat it when the cause is gone"
 
 // write stores the variables and the settings, and returns the new configuration file.
 func (s *initRun) write(ctx context.Context) (*settings.File, error) {
@@ -126,7 +124,7 @@ func (s *initRun) write(ctx context.Context) (*settings.File, error) {
 		return nil, err
 	}
 	hasNewVariables := len(s.variables.Changed) > 0
-	if err := s.variables.Write(); err != nil {
+	if err := s.writeVariables(); err != nil {
 		return nil, err
 	}
 	file, isEdited, err := sources.EditConfigAt(ctx, s.a, s.file.Path, s.edit)
@@ -134,5 +132,6 @@ func (s *initRun) write(ctx context.Context) (*settings.File, error) {
 		return nil, err
 	}
 	file.Path, s.hasNewSettings = s.file.Path, hasNewVariables || isEdited // it may be a link
+	s.noteEdit(file)
 	return file, nil
 }

@@ -179,3 +179,15 @@ func TestTheShellOfTheFirstClusterSetsUpTheSecond(t *testing.T) {
 	shell = "export ETCDCTL_ENDPOINTS=" + lab + " ETCDCTL_USER=root ETCDCTL_PASSWORD=sesame-2\n"
 	run(0, shell+"etcdkit put name of-lab; etcdkit get name; etcdkit get name --context main", "of-lab", "of-prod")
 }
+
+func TestAFailedInitNamesWhatItHasStored(t *testing.T) {
+	t.Parallel()
+	run, endpoint := cronNode(t), startWithPassword(t, "sesame-1")
+	const initialize = "etcdkit snapshot init repo/ --context prod --password sesame-1 --include missing"
+	run(0, "etcdkit config set-context prod --user root --endpoints "+endpoint)
+	out := run(1, initialize, "backup.env: ETCDKIT_CONFIG, ETCDKIT_CONTEXT, ETCD_PASSWORD_OF_PROD", "config.yaml: @main (new), context prod (password)", "backup.key: a new secret key")
+	again := run(1, initialize, "scheduled nothing")
+	if strings.Contains(out+again, "sesame") || strings.Contains(again, "has stored") {
+		t.Errorf("got a password, or a repetition that has stored something:\n%s\n%s", out, again)
+	}
+}

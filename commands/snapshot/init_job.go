@@ -159,7 +159,7 @@ func (s *initRun) applyJob(ctx context.Context) (err error) {
 // adviseAfterJobFailure says what a failed run has left behind.
 func (s *initRun) adviseAfterJobFailure() string {
 	if !s.job.Existed() {
-		return s.adviseRepeating()
+		return adviceToRepeat
 	}
 	return "the schedule is unchanged. Correct the settings in " + s.folder + ", or reinstall the job: " +
 		"repeat this command with --schedule off, delete your own changes from " + s.job.Scheduler.Name() + " if any are left, and repeat it with a schedule"

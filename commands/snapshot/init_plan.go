@@ -41,7 +41,8 @@ type initRun struct {
 	file           *settings.File // as it was before
 	content        []byte         // of file
 	variables      *scheduler.Variables
-	hasNewSettings bool // this run has changed these files
+	hasNewSettings bool     // this run has changed these files
+	stored         []string // what it has written to each of them
 
 	name    string // of the repository
 	plan    *setup.Plan
@@ -133,7 +134,7 @@ func (s *initRun) edit(e *settings.Edit) error {
 	if err := e.SetRepository(s.name, s.repository()); err != nil || s.context == "" {
 		return err
 	}
-	if s.isFurther() {
+	if !s.file.ClusterOf(s.name).IsKnown { // a link in the variables of the jobs stays there, so that a repetition changes nothing
 		e.SetCluster(s.name, s.context)
 	}
 	node := s.a.Global.Node()

@@ -52,7 +52,7 @@ func (s *initRun) planRepository(args []string) error {
 	request := setup.Request{
 		URL: cmp.Or(stored.URL, given.URL), Stored: valuesOf(stored.Settings), Given: valuesOf(given.Settings),
 		KeyFile: filepath.Join(s.folder, scheduler.KeyFile), NoPrune: s.flags.noPrune,
-		WasSetUp: stored.Context != "" || (!s.isFurther() && s.variables.Values[scheduler.ConfigVariable] != ""),
+		WasSetUp: (s.isFurther() && stored.Context != "") || (!s.isFurther() && s.variables.Values[scheduler.ConfigVariable] != ""),
 	}
 	if request.URL == "" {
 		return cli.Usagef("missing argument URL: want a directory, s3://BUCKET/PREFIX/ or azblob://CONTAINER/PREFIX/")
