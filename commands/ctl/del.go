@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -29,7 +30,7 @@ requires --yes. Deleted keys cannot be restored without a snapshot, so take one
 first.
 
 Two keys are the ends of a range, not a list. On a terminal, the command asks
-before it deletes that range, unless you add --range.
+before it deletes that range, and elsewhere it warns, unless you add --range.
 
   etcdkit del color
   etcdkit del --prefix /app/ --dry-run
@@ -42,7 +43,7 @@ func newDelCmd(t *tree) *cobra.Command {
 	cmd, opts := delCmd(t)
 	if !t.upstream() { // not in delCmd, because a request in a transaction has no dry run
 		cmd.Flags().BoolVar(&opts.dryRun, "dry-run", false, "show how many keys would be deleted and the first of them, but delete nothing")
-		cmd.Flags().Lookup("range").Usage = "delete the range between two keys without the question on a terminal"
+		cmd.Flags().Lookup("range").Usage = "delete the range between two keys without a question or a warning"
 	}
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error { return runDel(ctx, t, args, *opts) })
 	return t.offer(cmd, output.Fields, output.Protobuf)
@@ -75,6 +76,9 @@ func runDel(ctx context.Context, t *tree, args []string, opts delOptions) error 
 		return err
 	}
 	mayMeanList := len(args) == 2 && !opts.isRange && t.InTTY
+	if !t.InTTY {
+		opts.warnOfRange(t, args)
+	}
 	if opts.dryRun {
 		return t.previewDel(ctx, op, opts.prevKV, mayMeanList)
 	}
@@ -135,6 +139,14 @@ func (o *delOptions) op(ctx context.Context, t *tree, args []string) (clientv3.O
 		opts = append(opts, clientv3.WithPrevKV())
 	}
 	return clientv3.OpDelete(key, opts...), nil
+}
+
+// warnOfRange warns that two keys are no list, where del cannot ask. Under upstream's name, pause does that.
+func (o *delOptions) warnOfRange(t *tree, args []string) {
+	if len(args) == 2 && !o.isRange && !t.Dialect.PausesBeforeRangeDelete() {
+		t.Warn("del with two keys deletes the whole range from %q up to, but not including, %q; if you mean that range, add --range",
+			kube.ShownKey([]byte(args[0])), kube.ShownKey([]byte(args[1])))
+	}
 }
 
 func (o *delOptions) pause(ctx context.Context, t *tree, from, to string) error {

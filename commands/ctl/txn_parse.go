@@ -151,7 +151,13 @@ func parseOp(ctx context.Context, t *tree, line string) (clientv3.Op, error) {
 		return op, err
 	})
 	del, delOpts := delCmd(t)
-	del.RunE = requestOf(func(args []string) (clientv3.Op, error) { return delOpts.op(ctx, t, args) })
+	del.RunE = requestOf(func(args []string) (clientv3.Op, error) {
+		op, err := delOpts.op(ctx, t, args)
+		if err == nil {
+			delOpts.warnOfRange(t, args)
+		}
+		return op, err
+	})
 	root := requestsRoot(t, put, get, del)
 	root.SetArgs(args)
 	if err := root.ExecuteContext(ctx); err != nil || !found {

@@ -57,3 +57,19 @@ func TestDelWithTwoKeysAsksOnATerminal(t *testing.T) {
 	}
 	s.Want(0, "2\n", "del", "g", "i") // a script
 }
+
+func TestDelWithTwoKeysWarnsWhereItCannotAsk(t *testing.T) {
+	t.Parallel()
+	s := clitest.NewSession(t)
+	s.Put("c", "")
+	for line, warnings := range map[string]int{"del a c": 1, "del a c --range": 0, "del a --prefix": 0} {
+		for _, args := range [][]string{strings.Fields(line), {"txn"}} {
+			s.Put("ab", "")
+			s.Stdin = strings.NewReader("\n" + line + "\n\n\n")
+			got := s.Run(args...)
+			if got.Code != 0 || s.Count(t.Context(), "") != 1 || strings.Count(got.Err, `the whole range from "a"`) != warnings {
+				t.Errorf("%s with %s: want %d warnings, got %+v", line, args[0], warnings, got)
+			}
+		}
+	}
+}
