@@ -189,8 +189,12 @@ func TestATimeWithoutALog(t *testing.T) {
 	const restore = "snapshot restore DIR/r/ --data-dir DIR/d --to-time "
 	do(1, restore+times[1], `last backup before that time[^\n]*revision 2:.*first backup after that time[^\n]*revision 3:`)
 	do(1, restore+times[2], `last backup before that time[^\n]*revision 3:`)
-	do(0, restore+times[0], "no key has changed")
+	out := do(0, restore+times[0]+" -o jsonpath={.dataTime.latest}", "no key has changed.*users, roles and passwords are from the time of this backup")
 	do(0, "db get DIR/d a", "1")
+	typed := must(time.Parse(time.RFC3339Nano, times[0]))(t)
+	if said := must(time.Parse(time.RFC3339Nano, strings.TrimSpace(out)))(t); !said.Before(typed) {
+		t.Errorf("the data is said to be from %s, but its backup is older than %s", said, typed)
+	}
 }
 
 // After the loss of the cluster, the spool has the only copy of its last changes.

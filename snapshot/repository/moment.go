@@ -100,14 +100,16 @@ func (r *route) readBases(ctx context.Context, l *Listing, c Choice, m Moment) (
 	return q, nil
 }
 
-// findWithoutLog finds a time in a repository that has only backups.
+// findWithoutLog finds a time in a repository that has only backups. The data keeps the time of its backup, because a change of
+// users or roles creates no revision.
 func (r *route) findWithoutLog(ctx context.Context, q timeline.Query) error {
 	before, _, unchanged := r.view.Timeline.Between(q.Time, q.AnyQuorum)
 	if !unchanged {
 		return r.refuseTimeWithoutLog(ctx, q)
 	}
-	r.Route, r.written.To = &timeline.Route{Target: &timeline.Target{Query: q, Revision: before.Latest}, Base: before}, q.Time
-	r.note("using backup %s: no key has changed between it and the next backup", ShortID(before.Name))
+	r.Route = &timeline.Route{Target: &timeline.Target{Query: q, Revision: before.Latest}, Base: before}
+	r.note("using backup %s of %s: no key has changed between it and the next backup; users, roles and passwords are from the time of this backup",
+		ShortID(before.Name), formatSecond(before.Created))
 	return nil
 }
 
