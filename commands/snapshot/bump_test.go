@@ -63,9 +63,25 @@ func TestASecondRestoreDoesNotGoBehindTheDataThatItSetsAside(t *testing.T) {
 	expectRun(t, 5, with("--bump-revision=1000000000", "--mark-compacted", "--dry-run")...)
 	expectRun(t, 5, with("--bump-revision=1000000000", "--mark-compacted")...)
 	expectRun(t, 0, with("--bump-revision=none")...)
-	_, errs := expectRun(t, 5, with("--yes")...) // what was set aside earlier still counts
-	expectRun(t, 0, printedRestores(errs)[0]...)
+	// What was set aside earlier still counts, and the other member may lack it.
+	_, errs := expectRun(t, 5, with("--yes", "--initial-cluster", g.InitialCluster()+",other=http://127.0.0.1:1")...)
+	expectRun(t, 0, append(printedRestores(errs)[0], "--initial-cluster", g.InitialCluster())...)
 	g.wantWatchToEnd(seen)
+}
+
+func TestTheSameRestoreOfASingleMemberWorksEachNight(t *testing.T) {
+	t.Parallel()
+	g := startGeneration(t, "")
+	restore, seen := g.saveAndStop()
+	for night := range 3 {
+		if _, errs := expectRun(t, 0, restore...); strings.Contains(errs, "the old data has reached") != (night > 0) {
+			t.Errorf("night %d says: %s", night, errs)
+		}
+		g.wantWatchToEnd(seen)
+		g.fill()
+		seen = g.revision()
+		g.Members[0].Stop()
+	}
 }
 
 func TestTheDatabaseOfADataDirectoryLeadsToThatDirectory(t *testing.T) {

@@ -65,7 +65,8 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 	places := strings.Join(slices.Concat(settings.filesWith("server"), u.files, u.variableFiles), " or ")
 	server, start, stop := home+"/server", "systemctl start "+service, stopIn(home)
 	join := hint.Step{Why: "make sure that " + places + " there has the token and `server:` with the URL of a running server, and no `cluster-init`: otherwise it starts a second, empty cluster"}
-	rejoin := hint.Step{Why: "then move the old data away, and start it; it joins by itself", Command: hint.ShellLine("mv", "-T", server+"/db", server+"/db.old") + " && " + start}
+	moveAway := hint.ShellLine("mv", "-T", server+"/db", server+"/db.old-") + "$(date +%FT%H%M%S)"
+	rejoin := hint.Step{Why: "then move the old data away, and start it; it joins by itself", Command: moveAway + " && " + start}
 	return description{
 		cas:       []string{server + "/tls/etcd/server-ca.crt"},
 		clients:   pairs(server + "/tls/etcd/client"),

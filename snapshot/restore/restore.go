@@ -71,6 +71,8 @@ type Options struct {
 
 	// Served, if set, is a revision that clients have seen, see ServedRevision. A bump that stays below it is a *BehindError.
 	Served int64
+	// RaiseBump raises such a bump instead. It is for a restore that no other member's restore must match.
+	RaiseBump bool
 
 	Bump      Bump
 	MoveAside bool // rename an existing member directory instead of refusing it
@@ -122,6 +124,7 @@ type Restored struct {
 	SourceRevision int64
 	Revision       int64 // after the bump
 	BumpedBy       uint64
+	Passed         int64  // Options.Served, if the bump was raised for it
 	Compacted      bool   // revisions up to Revision are compacted
 	Kubernetes     string // prefix of the keys of Kubernetes, "" if there are none
 
@@ -184,11 +187,14 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 		return nil, err
 	}
 	r.Kubernetes, r.StaleKeys = r.seen.prefix(), r.seen.stale()
+	if behind := opts.Bump.behind(r.Report.Revision, opts.Served); behind != nil {
+		if !opts.RaiseBump {
+			return nil, behind
+		}
+		opts.Bump, r.Passed = Bump{By: behind.Enough, Compacted: true}, opts.Served
+	}
 	if err := r.setRevision(opts.Bump); err != nil {
 		return nil, err
-	}
-	if behind := opts.Bump.behind(r.SourceRevision, opts.Served); behind != nil {
-		return nil, behind
 	}
 	r.Token, err = copied.selectToken(opts, r.BumpedBy)
 	if err != nil {

@@ -73,7 +73,7 @@ func (s *source) settleBump(ctx context.Context, a *app.App, o restoreOptions, o
 }
 
 // adviseBump turns a bump that stays behind the old data into a refusal. It returns other errors as they are.
-// A member cannot raise its bump by itself, because the others may lack that data.
+// One of several members cannot raise its bump by itself, because the others may lack that data.
 func (o *restoreOptions) adviseBump(err error, src *source) error {
 	behind, found := errors.AsType[*restore.BehindError](err)
 	if !found {

@@ -86,6 +86,9 @@ func (s *source) addSnapshot(ctx context.Context, a *app.App, o restoreOptions, 
 	if err := s.settleBump(ctx, a, o, &opts); err != nil {
 		return nil, err
 	}
+	if node := a.Global.Node(); opts.RaiseBump && node.Advice.Restore != nil && node.DataDir != "" { // the snapshot replaces that data
+		opts.Served = restore.ServedRevision(ctx, node.DataDir)
+	}
 	folder, err := sources.TemporaryFolder(files.Dir) // the system's one can be small, or in memory
 	if err != nil {
 		return nil, err

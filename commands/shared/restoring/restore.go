@@ -245,6 +245,9 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 
 // warnAfter prints what the user must know about the restored data.
 func (o *restoreOptions) warnAfter(a *app.App, src *source, r *restore.Restored) {
+	if r.Passed > 0 {
+		a.Note("the old data has reached revision %d, so this restore uses %s", r.Passed, bumpFlags(r.BumpedBy))
+	}
 	src.warnAbout(a, r, &o.point)
 	if o.disableAuth {
 		a.Warn("authentication is off, so every client that can connect has full access. After the start, set a password and turn it on:%s%s",
@@ -289,6 +292,7 @@ func (o *restoreOptions) options(a *app.App) (restore.Options, error) {
 		return opts, err
 	}
 	opts.Bump, opts.MoveAside, opts.CheckToken = bump, o.moveAside, true
+	opts.RaiseBump = bump.Auto && len(restore.Members(opts)) == 1 && !restore.IsToken(o.token)
 	opts.Compact, opts.DisableAuth = o.compact, o.disableAuth
 	if o.owner != "" {
 		opts.Owner, err = restoreplan.ParseOwner(o.owner)
