@@ -171,6 +171,9 @@ func Dial(ctx context.Context, c Config) (*clientv3.Client, error) {
 		return nil, &connectError{c.explainFiles(err)}
 	}
 	cfg.Context = ctx
+	if c.Auth.Password != "" {
+		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(c.logInWithoutToken))
+	}
 	client, err := clientv3.New(cfg)
 	if err != nil {
 		return nil, &connectError{withDialHint(Diagnose(ctx, c, err))}

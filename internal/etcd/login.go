@@ -2,9 +2,11 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 )
@@ -39,4 +41,20 @@ func (l *sharedLogin) unary(ctx context.Context, method string, req, reply any, 
 		l.token.Store(new(response.GetToken()))
 	}
 	return err
+}
+
+// logInWithoutToken repeats a login on a new connection if the server has refused it for its old token, as etcd 3.4.23 does after
+// a restart. The client library sends that token with each request of its connection, and would repeat the login for ever.
+func (c Config) logInWithoutToken(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	err := invoke(ctx, method, req, reply, conn, opts...)
+	if _, isLogin := reply.(*etcdserverpb.AuthenticateResponse); !isLogin || !errors.Is(rpctypes.Error(err), rpctypes.ErrInvalidAuthToken) {
+		return err
+	}
+	c.Auth = Auth{}
+	anonymous, dialErr := Dial(ctx, c)
+	if dialErr != nil {
+		return err // the library tries again
+	}
+	defer anonymous.Close()
+	return anonymous.ActiveConnection().Invoke(ctx, method, req, reply, opts...)
 }
