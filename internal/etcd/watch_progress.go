@@ -64,7 +64,7 @@ type progressStream struct {
 
 func newProgressStream(ctx context.Context, stream pb.Watch_WatchClient) *progressStream {
 	s := &progressStream{Watch_WatchClient: stream}
-	ask := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
+	ask := progressRequest()
 	_ = stream.Send(ask) // Recv returns the error of a stream
 	go func() {
 		for sleep.For(ctx, progressEvery) == nil {
@@ -94,8 +94,7 @@ func (s *progressStream) Recv() (*pb.WatchResponse, error) {
 		if err != nil {
 			return nil, err
 		}
-		isRequestedProgress := resp.GetWatchId() == clientv3.InvalidWatchID && !resp.GetCreated() && !resp.GetCanceled()
-		if isRequestedProgress && !s.hasAsked.Load() { // the answer to the first request
+		if isRequestedProgress(resp) && !s.hasAsked.Load() { // the answer to the first request
 			s.isUnsafe = true
 			s.mayAsk.Store(false)
 			continue
@@ -105,4 +104,26 @@ func (s *progressStream) Recv() (*pb.WatchResponse, error) {
 		}
 		return resp, nil
 	}
+}
+
+// ProgressCanOvertake reports whether the server is one of the old ones that progressStream describes. It briefly watches a key.
+func ProgressCanOvertake(ctx context.Context, client *clientv3.Client, key []byte) (bool, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := pb.NewWatchClient(client.ActiveConnection()).Watch(ctx, grpc.WaitForReady(true))
+	if err != nil {
+		return false, err
+	}
+	_ = stream.Send(progressRequest()) // Recv returns the error of a stream
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: key}}})
+	first, err := stream.Recv()
+	return err == nil && isRequestedProgress(first), err
+}
+
+func progressRequest() *pb.WatchRequest {
+	return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
+}
+
+func isRequestedProgress(resp *pb.WatchResponse) bool {
+	return resp.GetWatchId() == clientv3.InvalidWatchID && !resp.GetCreated() && !resp.GetCanceled()
 }

@@ -6,14 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -26,10 +29,14 @@ const (
 	namesPerPage = 2000
 	// progressEvery is the interval between requests for a watch's progress.
 	progressEvery = 100 * time.Millisecond
+	// maxOldRevisions bounds a watch of all keys on an old server, which reads all later revisions again for each 1,000 that it sends.
+	maxOldRevisions = 20_000
 )
 
 // errStalled means that a watch sent nothing for too long.
 var errStalled = errors.New("the watch for older revisions stopped responding")
+
+var errOldServer = errors.New("this version of etcd cannot show that the history of a key is complete")
 
 // Cluster is the keyspace of a live cluster.
 type Cluster struct {
@@ -151,7 +158,7 @@ func (c *Cluster) History(ctx context.Context, r Range, fn func(*Record) error) 
 			return compacted, err
 		}
 	}
-	return compacted, c.changes(ctx, r, compacted+1, fn)
+	return compacted, c.changes(ctx, r, compacted+1, newest, fn)
 }
 
 // newest returns the newest revision of the cluster.
@@ -242,11 +249,42 @@ func (c *Cluster) Versions(ctx context.Context, keys []string, revision int64) (
 // MaxVersions is the number of requests that etcd allows in a transaction by default.
 const MaxVersions = 128
 
-// changes reads every change from a revision until that of r.
-func (c *Cluster) changes(ctx context.Context, r Range, from int64, fn func(*Record) error) error {
+// changes reads every change from a revision until that of r. newest is the revision of the cluster.
+func (c *Cluster) changes(ctx context.Context, r Range, from, newest int64, fn func(*Record) error) error {
 	if from > r.Revision {
 		return nil
 	}
+	probe, cancel := c.timeout(ctx)
+	defer cancel()
+	isOld, err := etcd.ProgressCanOvertake(probe, c.Client, request(r).Key)
+	if err != nil {
+		return fmt.Errorf("start a watch: %w", err)
+	}
+	if !isOld {
+		return c.replay(ctx, r, from, true, fn)
+	}
+	// Such a server does not say when a watch has caught up. But each revision changes some key, so a watch of all keys shows it.
+	if count := newest - from + 1; count > maxOldRevisions {
+		return adviseSnapshot(fmt.Errorf("%w, and has too many revisions to read them all (%s)", errOldServer, humanize.Comma(count)))
+	}
+	err = c.replay(ctx, Range{Revision: r.Revision}, from, false, func(rec *Record) error {
+		if key := string(rec.Key); key == r.Prefix || (!r.Exact && strings.HasPrefix(key, r.Prefix)) {
+			return fn(rec)
+		}
+		return nil
+	})
+	if err != nil && strings.Contains(err.Error(), rpctypes.ErrPermissionDenied.Error()) { // a watch has only the text
+		return adviseSnapshot(fmt.Errorf("%w, and this user may not read all keys", errOldServer))
+	}
+	return err
+}
+
+func adviseSnapshot(err error) error {
+	return hint.With(err, "save a snapshot, and read that file in place of the live cluster:%s", hint.Command("etcdkit", "snapshot", "save", "snapshot.db"))
+}
+
+// replay watches the keys of r from a revision until that of r.
+func (c *Cluster) replay(ctx context.Context, r Range, from int64, trustsProgress bool, fn func(*Record) error) error {
 	return c.watch(ctx, r, from, func(resp clientv3.WatchResponse) (bool, error) {
 		if resp.CompactRevision > 0 {
 			return true, fmt.Errorf("revision %d: %w", from, ErrCompacted)
@@ -254,17 +292,18 @@ func (c *Cluster) changes(ctx context.Context, r Range, from int64, fn func(*Rec
 		if err := resp.Err(); err != nil {
 			return true, err
 		}
-		size := 0
+		size, isComplete := 0, trustsProgress && resp.IsProgressNotify() && resp.Header.GetRevision() >= r.Revision
 		for _, e := range resp.Events {
 			if e.Kv.ModRevision > r.Revision {
 				return true, nil
 			}
+			isComplete = e.Kv.ModRevision == r.Revision // one response has all events of a revision
 			size += len(e.Kv.Key) + len(e.Kv.Value)
 			if err := fn(change(e)); err != nil {
 				return true, err
 			}
 		}
-		return resp.IsProgressNotify() && resp.Header.GetRevision() >= r.Revision, c.throttle(ctx, size)
+		return isComplete, c.throttle(ctx, size)
 	})
 }
 
