@@ -34,7 +34,8 @@ import (
 type archiveFlags struct {
 	saveFlags
 	archiver.Options
-	omitted            error // of the files of a base, with --once
+	omitted            error          // of the files of a base, with --once
+	settings           *sources.Watch // nil before the first run, and with --once
 	maxSize, spoolSize flagvalue.Bytes
 	baseEvery          flagvalue.Duration
 }
@@ -53,7 +54,8 @@ func newSnapshotArchiveCmd(a *app.App) *cobra.Command {
 of a configured repository. The archive consists of backups, called bases, and a
 log of all changes after them. The command runs until it is stopped, and
 continues where the last run ended. If several runs archive one cluster,
-one is active and the others are on standby.
+one is active and the others are on standby. A run follows changes of the
+repository's location and keys in the configuration file.
 
 "etcdkit snapshot list REPO" shows what can be restored. The archive grows until
 you delete its old parts: add --keep-log 7d to the rules of "snapshot prune".
@@ -112,8 +114,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return cli.Usage(hint.With(fmt.Errorf("snapshot archive has no command %q", text),
 			"show what can be restored, and how recent the archive is:\n  etcdkit snapshot list\n  etcdkit snapshot age"))
 	}
-	target := sources.ParseTarget(text)
-	if target.Kind != sources.Repository {
+	if sources.ParseTarget(text).Kind != sources.Repository {
 		return cli.Usagef("%q is not a repository: want a directory ending in /, s3://BUCKET/PREFIX/ or @NAME", text)
 	}
 	if err := f.RefuseLocalTarget(text); err != nil {
@@ -124,6 +125,16 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err != nil {
 		return err
 	}
+	err = f.followSettings(ctx, a, f.archive(ctx, a, located))
+	if err == nil && f.Once {
+		return f.omitted
+	}
+	return explainClearText(a, explainArchive(err, f.Target), f.Target)
+}
+
+// archive runs the archiver with one state of the settings of its repository.
+func (f *archiveFlags) archive(ctx context.Context, a *app.App, located *sources.Repo) (err error) {
+	target := sources.ParseTarget(f.Target)
 	target.Path = located.Path
 	opts := f.Options
 	opts.Save, err = f.saveFlags.options(a, located)
@@ -141,7 +152,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err != nil {
 		return err
 	}
-	d.archive = true
+	d.archive, opts.IsOutdated = true, f.outdatedCheck(a, located)
 	conn, err := a.Connection()
 	if err != nil {
 		return err
@@ -172,10 +183,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		archiver.UploadSpool(ctx, opts)
 	}
 	done()
-	if err == nil && f.Once {
-		return f.omitted
-	}
-	return explainClearText(a, explainArchive(err, f.Target), f.Target)
+	return err
 }
 
 // explainArchive adds the exit code and the next step to the error of a run.

@@ -77,6 +77,10 @@ type Options struct {
 	MaxSpool int64  // maximum size of the spool in bytes; 0 selects defaultMaxSpool
 	Temp     string // folder for a temporary copy of a base, and for changes that wait for an upload; "" means that of the system
 
+	// IsOutdated, if set, reports whether Repository or Save must no longer be used. It is called every second, and before each
+	// segment and base. The run then uploads its spool, and returns ErrOutdated.
+	IsOutdated func() bool
+
 	Report func(Event)
 	Saved  func(*snapshot.Saved) // called with each base
 	// Observe, if set, is called once an interval, after each segment, and at the end.
@@ -123,6 +127,7 @@ type archiver struct {
 	idleRefused    atomic.Bool                         // the store has refused to replace the Idle
 
 	isStopped func() bool // reports whether the context of Run is done
+	endRun    func(error) // ends that context
 	lockOwner string      // random; the value of each lock of this run begins with it
 
 	endpoints *endpoints
@@ -170,7 +175,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	o = o.withDefaults()
 	owner, stopOwner := startOwner(o)
 	defer stopOwner()
-	a := &archiver{Options: o, owner: owner, lockOwner: rand.Text(), indexDue: make(chan struct{}, 1)}
+	ctx, endRun := context.WithCancelCause(ctx)
+	defer endRun(nil)
+	a := &archiver{Options: o, owner: owner, endRun: endRun, lockOwner: rand.Text(), indexDue: make(chan struct{}, 1)}
 	a.endpoints, a.surveyor.restart = newEndpoints(o.Source.Endpoints), func(error) {}
 	a.isStopped = func() bool { return ctx.Err() != nil }
 	defer a.surveyor.closeClients()
@@ -180,6 +187,9 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() {
+		if errors.Is(context.Cause(ctx), ErrOutdated) {
+			err = errors.Join(err, ErrOutdated)
+		}
 		err = errors.Join(err, a.out.close(ctx))
 		a.reportStatus()
 	}()
@@ -193,6 +203,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	wg.Go(func() { a.out.upload(background) })
 	if !a.Once {
 		wg.Go(func() { a.keepIndex(background) })
+		wg.Go(func() { a.keepCheckingSettings(background) })
 	}
 
 	retry := pause{}

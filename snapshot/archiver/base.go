@@ -40,6 +40,9 @@ func positionAfter(base *repository.Manifest) watch.Position {
 func (a *archiver) save(ctx context.Context, task plan.Action, copied *databaseCopy) (*repository.Manifest, error) {
 	a.saving.Lock()
 	defer a.saving.Unlock()
+	if err := a.checkSettings(); err != nil {
+		return nil, err
+	}
 	a.note("saving a base: %s", a.state().describe(task.Why))
 	a.observe(plan.BaseStarted{})
 	opts, need := a.Save, a.state().Need

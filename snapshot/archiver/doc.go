@@ -8,6 +8,8 @@
 // Of several runs that archive one cluster, only the one that holds the lock is active. A run that starts while an
 // alarm keeps etcd from granting leases has no lock, and says so.
 //
+// The options of a run never change. When they are outdated, it ends, and its caller starts the next one.
+//
 // # Phases
 //
 // The pure function Next of snapshot/archiver/plan decides what a run does, and its type Reason lists why a base is taken. One

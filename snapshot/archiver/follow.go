@@ -42,6 +42,7 @@ func (a *archiver) archive(ctx context.Context) error {
 		a.note("storing new changes every %s in %s, until stopped", output.Duration(a.Interval), a.Repository.URL())
 		background, stop := context.WithCancel(ctx)
 		var wg sync.WaitGroup
+		defer a.markEndAtBase(ctx)
 		defer wg.Wait()
 		defer stop()
 		wg.Go(func() { a.keepBases(background) })
@@ -305,6 +306,9 @@ func (a *archiver) newFollower(client Client) *watch.Follower {
 		Seen: a.seen, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *changelog.Manifest, data []byte) error {
 			a.out.awaitRoom(ctx, m.StoredBytes, false)
+			if err := a.admitSegment(ctx, client, m); err != nil {
+				return err
+			}
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state().lock
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
 				a.fallBehind(m.Last)

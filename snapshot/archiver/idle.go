@@ -10,8 +10,10 @@ import (
 )
 
 // storeIdle stores since when the cluster has not changed, if the repository contains every change.
-func (a *archiver) storeIdle(ctx context.Context) error {
-	idle := a.state().idle()
+func (a *archiver) storeIdle(ctx context.Context) error { return a.putIdle(ctx, a.state().idle()) }
+
+// putIdle stores an Idle, which can be nil, unless segments wait in the spool.
+func (a *archiver) putIdle(ctx context.Context, idle *changelog.Idle) error {
 	if waiting, _ := a.out.waiting(); idle == nil || waiting > 0 {
 		return nil
 	}

@@ -52,10 +52,12 @@ func (f *RepoFlags) locate(a *app.App, given Given, location string) (*Repo, err
 	return r, nil
 }
 
-func configurationOf(a *app.App) Configuration {
+func configurationOf(a *app.App) Configuration { return configurationIn(a.Global.File, a.Env) }
+
+func configurationIn(file *settings.File, env *cli.Env) Configuration {
 	return Configuration{
-		File: a.Global.File, Variables: a.Env,
-		OfName: func(name string) *settings.File { return a.Global.File.FileOfRepository(name, a.Env) },
+		File: file, Variables: env,
+		OfName: func(name string) *settings.File { return file.FileOfRepository(name, env) },
 		IsMissing: func(path string) bool {
 			_, err := os.Stat(path)
 			return errors.Is(err, fs.ErrNotExist)

@@ -46,6 +46,8 @@ type Repo struct {
 	deletes bool
 	prefix  string               // of the flags
 	key     *minisign.PrivateKey // of SignWith, read once, because decrypting it is slow
+
+	keyFiles map[string][]byte // the content of those that were read, by path; a pipe can be read only once
 }
 
 // Configuration is what a merge knows besides the command line.
@@ -89,7 +91,7 @@ func Merge(given Given, c Configuration, location string) (*Repo, error) {
 
 // at returns a location with the given settings alone.
 func (g Given) at(location string) (*Repo, error) {
-	r := &Repo{Path: location, Settings: maps.Clone(g.Settings)}
+	r := &Repo{Path: location, Settings: maps.Clone(g.Settings), keyFiles: map[string][]byte{}}
 	for _, flag := range slices.Sorted(maps.Keys(g.Settings)) {
 		if value := g.Settings[flag].FileSetting; len(value.Values) > 0 {
 			if err := r.set(flag, value); err != nil {

@@ -77,6 +77,18 @@ func spareIdentities(a *app.App) []age.Identity {
 	return codec.Spare(ids)
 }
 
+// readKeyFile reads a file for encryption or signatures once.
+func (r *Repo) readKeyFile(a *app.App, path string) ([]byte, error) {
+	if content, wasRead := r.keyFiles[path]; wasRead {
+		return content, nil
+	}
+	content, err := a.ReadFile(path, cli.MaxSecretFile)
+	if err == nil {
+		r.keyFiles[path] = content
+	}
+	return content, err
+}
+
 const createAgeKey = "to create a secret key and print its public key, run:\n  etcdkit snapshot keygen backup.key"
 
 // ReadRecipients parses the values of --encrypt-to: recipients, or files with recipients.
@@ -86,7 +98,7 @@ func (r *Repo) ReadRecipients(a *app.App) ([]age.Recipient, error) {
 		raw := []byte(value)
 		if !strings.HasPrefix(strings.TrimSpace(value), "age1") {
 			var err error
-			raw, err = a.ReadFile(value, cli.MaxSecretFile)
+			raw, err = r.readKeyFile(a, value)
 			if err != nil {
 				return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "a public key begins with age1; any other value is the name of a file with public keys; %s", createAgeKey))
 			}

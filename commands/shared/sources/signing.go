@@ -37,7 +37,7 @@ func (r *Repo) trusted(a *app.App) (all []minisign.PublicKey, err error) {
 	for _, value := range r.Trust {
 		raw := []byte(value)
 		if !isPublicKey(strings.TrimSpace(value)) {
-			raw, err = a.ReadFile(value, cli.MaxSecretFile)
+			raw, err = r.readKeyFile(a, value)
 			if err != nil {
 				return nil, cli.Usage(hint.With(fmt.Errorf("--trust: %w", err), "a public key begins with RW; any other value is the name of a file with public keys"))
 			}
@@ -61,13 +61,13 @@ func (r *Repo) signingKey(a *app.App) (*minisign.PrivateKey, error) {
 	case r.SignWith == "":
 		return nil, nil
 	}
-	raw, err := a.ReadFile(r.SignWith, cli.MaxSecretFile)
+	raw, err := r.readKeyFile(a, r.SignWith)
 	if err != nil {
 		return nil, cli.Usage(fmt.Errorf("--sign-with: %w", err))
 	}
 	password := []byte{}
 	if r.SignPasswordFile != "" {
-		password, err = a.ReadFile(r.SignPasswordFile, cli.MaxSecretFile)
+		password, err = r.readKeyFile(a, r.SignPasswordFile)
 		if err != nil {
 			return nil, cli.Usage(fmt.Errorf("--sign-password-file: %w", err))
 		}
