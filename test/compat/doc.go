@@ -10,7 +10,8 @@
 //     to check them needs root. Releases before b58bb226 had neither command.
 //   - jobs.tar.gz has a machine with cron and one with systemd, each with a jobs.yaml, the state of its jobs, and their
 //     cron lines or units. It needs root, too. Releases before 5feb9816 had no such file. The state includes the
-//     records of "job apply" since 2d22cfcc, and those of chats and retries since 607bcea4.
+//     records of "job apply" since 2d22cfcc, and those of chats and retries since 607bcea4. Since 7c3e6fbc, the
+//     machines have a second cluster with its repository, a chat for all jobs, and the records of their saves.
 //
 // Only the newest release has these two files:
 //

@@ -74,7 +74,7 @@ func readListing(t *testing.T, machine, name string) []listedJob {
 // recordJobs stores jobs.yaml, the state of its jobs, and their units or cron lines.
 func recordJobs(t *testing.T, b build, release string) {
 	machines := t.TempDir()
-	tar := []string{"--sparse", "--numeric-owner", "--exclude=*/var/lib/root/*", "-czf", filepath.Join(release, "jobs.tar.gz")}
+	tar := []string{"--sparse", "--numeric-owner", "--exclude=*/var/lib/root/.cache", "-czf", filepath.Join(release, "jobs.tar.gz")}
 	for _, scheduler := range schedulers() {
 		machine := filepath.Join(machines, scheduler)
 		check(t, os.Mkdir(machine, 0o700))

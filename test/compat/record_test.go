@@ -87,7 +87,7 @@ func recordStored(t *testing.T, b build, release string) {
 		{Folder: "compressed/", Write: "--compress zstd"},
 		{Folder: "encrypted/", Write: encrypt, Read: decrypt},
 		{Folder: "signed/", Write: sign, Read: trust},
-		{Folder: "files/", Write: encrypt + " --include " + included, Read: decrypt, Included: included},
+		{Folder: "files/", Write: encrypt + " --include " + includedFile, Read: decrypt, Included: included},
 	}
 	logs := []repository{{Folder: "log/", Write: "--compress none"}, {Folder: "sealed-log/", Write: encrypt + sign, Read: decrypt + trust}}
 	for i := range all {

@@ -19,6 +19,13 @@ start_etcd() {
   until etcdkit get state --endpoints http://127.0.0.1:2379 >/dev/null 2>&1; do sleep 0.1; done
 }
 
+# start_lab starts a second cluster, which is not the etcd of this node.
+start_lab() {
+  etcd --data-dir /var/lib/lab --listen-peer-urls http://127.0.0.1:22380 \
+    --listen-client-urls http://127.0.0.1:22379 --advertise-client-urls http://127.0.0.1:22379 >/run/lab.log 2>&1 &
+  until etcdkit get state --endpoints http://127.0.0.1:22379 >/dev/null 2>&1; do sleep 0.1; done
+}
+
 install_etcd() {
   mkdir -p /etc/systemd/system /etc/default /etc/cron.d /var/lib/root
   echo 'root:x:0:0::/var/lib/root:/bin/sh' >/etc/passwd
@@ -65,6 +72,8 @@ run_scheduled() {
   command=$(scheduled "$1")
   env -i PATH="$PATH" sh -c "${command:?job $1 is not scheduled}"
 }
+
+public_key() { grep -om1 'age1[a-z0-9]*' /etc/etcdkit/backup.key; }
 
 # The command that the release has begun, and that each later one must be able to finish.
 restore() { etcdkit node restore @main/latest --yes --api-servers-stopped; }

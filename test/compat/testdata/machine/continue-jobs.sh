@@ -2,19 +2,38 @@
 . "$SCRIPTS/boot.sh"
 use_scheduler
 start_etcd
+has_lab() { [ -e /var/lib/lab ]; }
+if has_lab; then start_lab; fi
 mkdir -p /var/cache/etcdkit/verify # job set has created it, but the oldest records lack /var/cache
 etcdkit job list -o json >/var/lib/jobs-listed-today.json
 
 # The records of job apply still show which jobs are tested, and notice a secret that has changed since.
 if [ -e /var/lib/jobs-applied.json ]; then
   etcdkit job apply -o json | tee /run/applied.json
-  test "$(grep -o '"action": *"unchanged"' /run/applied.json | wc -l)" = 9
+  test "$(grep -o '"action": *"unchanged"' /run/applied.json | wc -l)" = "$(has_lab && echo 12 || echo 9)"
   echo http://127.0.0.1:9/other >/etc/etcdkit/ping-url
   etcdkit job apply --dry-run | grep 'ping-url has changed'
 fi
 
+# The records of saves notice an unmounted disk, and refuse clear text where the repository cannot be listed.
+refuses() {
+  local reason=$1 code=0
+  shift
+  "$@" 2>/run/refusal || code=$?
+  cat /run/refusal
+  test $code = 5
+  grep -q "$reason" /run/refusal
+}
+if has_lab; then
+  mv /var/backups/spare /run/spare
+  refuses 'has stored backups there' etcdkit snapshot save @spare
+  chmod 300 /var/backups/sealed{/*,}
+  refuses 'is encrypted' setpriv --bounding-set -dac_override,-dac_read_search etcdkit snapshot save /var/backups/sealed/
+  chmod 700 /var/backups/sealed{,/*}
+fi
+
 # The recorded backups are as old as their release. After such a gap, a job doubts the clock and does not prune.
-etcdkit snapshot save /var/backups/etcd/ --config none --encrypt-to "$(grep -om1 'age1[a-z0-9]*' /etc/etcdkit/backup.key)"
+etcdkit snapshot save /var/backups/etcd/ --config none --encrypt-to "$(public_key)"
 
 # saves checks that a job stores an encrypted backup of the present state.
 saves() {
@@ -44,3 +63,16 @@ saves local /var/backups/copy/
 etcdkit job remove local
 test -z "$(scheduled local)"
 saves backup /var/backups/etcd/
+
+# The second repository keeps its cluster, and the shared chat hears that its job works again.
+if has_lab; then
+  told_of_lab() { compgen -G '/var/lib/etcdkit/jobs/*backup-lab*.chat'; }
+  told_of_lab
+  etcdkit put state of-lab --context lab
+  etcdkit snapshot save @lab --no-prune
+  test "$(etcdkit db get @lab/latest state)" = of-lab
+  etcdkit put state of-job --context lab
+  for job in backup-lab verify-lab health-lab; do run_scheduled $job; done
+  test "$(etcdkit db get @lab/latest state)" = of-job
+  if told_of_lab; then false; fi
+fi
