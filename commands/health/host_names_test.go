@@ -26,6 +26,9 @@ func TestADeadMemberIsOneMemberByNameAndByAddress(t *testing.T) {
 	if strings.Contains(out, "no known member") || strings.Contains(out, cluster.Members[2].Endpoint) {
 		t.Errorf("the dead member is shown twice:\n%s", out)
 	}
+	if _, out := run("endpoint status --cluster", names...); strings.Contains(out, "tunnel") {
+		t.Errorf("a host name is taken for a tunnel:\n%s", out)
+	}
 
 	spare := cluster.Join(t)
 	replace := " --name m4 --peer-urls " + spare.PeerURL

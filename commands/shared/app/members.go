@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -95,11 +97,21 @@ func (a *App) visitAt(ctx context.Context, c etcd.Config, m *pb.Member, members 
 			return v
 		}
 	}
-	if len(strangers) > 0 {
+	mayBeTunnel := func(given string) bool { return !a.leadsToMember(ctx, c, given, members) }
+	if slices.ContainsFunc(slices.Collect(maps.Keys(strangers)), mayBeTunnel) {
 		v.note = fmt.Sprintf("member %s: its own URL %s is unreachable from here; if the member is behind a tunnel, add --resolve %s=ADDRESS:PORT",
 			memberLabel(m), own[0], etcd.HostPort(own[0]))
 	}
 	return v
+}
+
+// leadsToMember reports whether an endpoint is another name for the address of a client URL.
+func (a *App) leadsToMember(ctx context.Context, c etcd.Config, endpoint string, members []*pb.Member) bool {
+	ctx, cancel := a.Timeout(ctx)
+	defer cancel()
+	addresses := c.Addresses(ctx, endpoint)
+	leadsThere := func(url string) bool { return health.SharesURL(c.Addresses(ctx, url), addresses) }
+	return slices.ContainsFunc(members, func(m *pb.Member) bool { return slices.ContainsFunc(m.GetClientURLs(), leadsThere) })
 }
 
 // ownFirst returns the URLs at which the member may respond: those that only this member
