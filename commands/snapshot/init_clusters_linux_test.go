@@ -63,6 +63,9 @@ func TestRootBacksUpTwoClustersFromAWorkstation(t *testing.T) {
 	run(0, "etcdkit job list backup-lab; etcdkit job list backup", "context lab", "context prod")
 	run(0, "etcdkit snapshot list", "using @main")
 	run(0, "etcdkit snapshot list --context lab", "using @lab")
+	for _, command := range []string{"snapshot list @prod", "db get @prod/latest name", "snapshot init @prod"} {
+		run(2, "etcdkit "+command, "its repository is @main")
+	}
 
 	run(1, "mv prod prod-away; mv lab lab-away; for job in backup backup-lab backup backup-lab; do ! etcdkit job run $job; done; exit 1")
 	if got := messages.String(); strings.Count(got, "has FAILED") != 2 || !strings.Contains(got, "context prod") || !strings.Contains(got, "context lab") {

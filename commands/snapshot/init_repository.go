@@ -31,6 +31,8 @@ func (s *initRun) planRepository(args []string) error {
 	given, err := s.flags.Storable(s.a, settings.FromVariable, nil) // the job does not have the variables of this shell
 	if name, isNamed := strings.CutPrefix(location, "@"); isNamed && (name == scheduler.Repository || s.file.IsOfJobs(name)) {
 		s.name = name
+	} else if own := s.file.RepositoriesOf(name); isNamed && name != "" && len(own) > 0 {
+		err = hint.With(fmt.Errorf("unknown repository %s", location), "%s", sources.UnknownRepositoryHint(s.a, own, name))
 	} else if err == nil && len(args) > 0 {
 		given.URL, err = sources.StorableURL(s.a, location)
 	}

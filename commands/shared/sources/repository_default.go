@@ -249,6 +249,11 @@ func UnknownRepositoryHint(a *app.App, known []string, name string) string {
 	if err := a.Global.File.CheckEnabled(); err != nil {
 		return err.Error() + ": " + hint.Of(err)
 	}
+	for _, file := range a.Global.File.WithJobFile(a.Env) {
+		if own := file.RepositoriesOf(name); name != "" && len(own) > 0 {
+			return name + " is a context; its repository is @" + strings.Join(own, " or @")
+		}
+	}
 	add := "add @" + name + ", with a directory or s3://BUCKET/PREFIX/ as URL:" + ConfigCommand(a, "set-repository", name, "URL")
 	if name == scheduler.Repository {
 		add += "\nif another node takes the backups, work there, or copy its directory " + scheduler.SystemFolder +
