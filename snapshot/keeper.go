@@ -233,7 +233,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		saved.lastBase = k.hiddenBase(ctx, m.ClusterID, saved.logged)
 		saved.apart = k.contradictingLogs(ctx, m)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
-		saved.compareKeys(k.earlier.backups)
+		saved.noteKeyChange(k.earlier.backups, k.opts.SecretKeys)
 		err = saved.setLineage(k.earlier)
 	}
 	if err == nil {

@@ -95,6 +95,7 @@ func withRepository(a *app.App, located *sources.Repo, opts snapshot.SaveOptions
 	if opts.Signing.Trusting() && opts.Signing.Key == nil {
 		return opts, cli.Usagef("--trust requires --sign-with here: an unsigned backup would not be trusted later")
 	}
+	opts.SecretKeys = func() snapshot.SecretKeys { return located.SecretKeys(a) }
 	opts.Runs = repository.Runs{Dir: sources.RunsDir(a)}
 	opts.Context = a.Global.ContextInUse()
 	opts.Host, _ = os.Hostname()
