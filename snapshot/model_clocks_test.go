@@ -29,6 +29,7 @@ var rareClockSeeds = []int{
 	104020,         // latest changes with a prune
 	101454, 104665, // one wrong clock exposes another one
 	100466, 101006, 103529, 600038, // a copy looks like a rollback
+	123708, 200273, // after a prune, one cluster counts as two
 	701393, 702787, 702815, // a save misses the last backup after one from the future
 }
 

@@ -149,6 +149,7 @@
 //	what can be restored, and the gaps   [Timeline.Windows]
 //	the route to a moment                [Timeline.Resolve], then [Timeline.Route]
 //	whether the cluster has lost writes  [History.Setback]
+//	whether two clusters share the ID    [Timeline.Rivals]
 //	which keys have vanished             [History.Vanishings]
 //	whether the cluster was emptied      [History.Emptying]
 //	which cluster continues which        [Succession.Successor]

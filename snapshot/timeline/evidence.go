@@ -59,6 +59,7 @@ func (n *planner) findEvidence(more []func(*planner)) {
 			step(n)
 		}
 		n.keepHistories()
+		n.keepOneCluster()
 	}
 }
 
@@ -90,9 +91,22 @@ func (n *planner) isRecorded(l *lineageGroup, h *History) bool {
 	return slices.ContainsFunc(h.Backups, func(b *Backup) bool { return n.stays(b) && slices.Contains(b.Apart, l.last.Lineage) })
 }
 
-// keepHistories keeps doomed backups until the remaining ones have their present histories. To keep all of them is always enough.
-// Each search halves them to find one without which the newer ones are not enough, and leaves only those to the next search.
+// keepHistories keeps doomed backups until the remaining ones have their present histories.
 func (n *planner) keepHistories() {
+	n.keepUntil(func(left remains) bool { return left.hasHistoriesOf(n.History.t) })
+}
+
+// keepOneCluster keeps doomed backups until the remaining ones show no Rivals, unless there are some now. A host whose clock is behind
+// can have a history of its own, and only its earlier backups show that it saves the same cluster.
+func (n *planner) keepOneCluster() {
+	if t := n.History.t; len(t.Histories) > 1 && t.Rivals() == nil {
+		n.keepUntil(func(left remains) bool { return left.Rivals() == nil })
+	}
+}
+
+// keepUntil keeps doomed backups until something holds for the remaining ones. To keep all of them must be enough.
+// Each search halves them to find one without which the newer ones are not enough, and leaves only those to the next search.
+func (n *planner) keepUntil(holds func(remains) bool) {
 	t := n.History.t
 	candidates := slices.DeleteFunc(slices.Clone(t.Backups), n.stays)
 	slices.Reverse(candidates)
@@ -101,7 +115,7 @@ func (n *planner) keepHistories() {
 		for _, b := range candidates[:count] {
 			delete(deleted, b)
 		}
-		return t.without(deleted, nil).hasHistoriesOf(t)
+		return holds(t.without(deleted, nil))
 	}
 	for len(candidates) > 0 && !areEnough(0) {
 		// All candidates together are enough, so the last one needs no test.

@@ -54,6 +54,8 @@ type Backup struct {
 	Files  Files
 	OfNode bool // its files include those of a distribution
 
+	Member, Address string // the ID of the member that was saved, and where it was reached
+
 	Host               string    // whose clock has given the times
 	Created, Completed time.Time // by that clock
 	Order              time.Time // Created, or a later time that the writer has chosen because a clock was wrong
