@@ -58,6 +58,7 @@ already running.`,
 		case test:
 			mode = jobs.TestRun
 		}
+		removeKilledDrills(ctx, d)
 		err := d.Run(ctx, args[0], mode, processOf(a, d))
 		if err != nil || !testChat {
 			return err

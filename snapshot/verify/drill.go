@@ -26,6 +26,10 @@ const bootTimeout = 10 * time.Minute
 // restored data.
 func drills() scratch.Kind { return scratch.Kind{Prefix: "etcdkit-drill-", Marker: "in-use"} }
 
+// RemoveKilledDrills deletes the data that killed drills of this user have left in a directory. The next verification
+// there reports what cannot be deleted.
+func RemoveKilledDrills(directory string) { _, _ = drills().Sweep(directory) }
+
 // drill restores the decoded snapshot, boots an etcd server from it and compares the served
 // data with the file. The times of the steps add up to the recovery time.
 func (v verifier) drill(ctx context.Context, from *stream.Copy, opts Options) (err error) {
