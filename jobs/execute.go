@@ -41,8 +41,9 @@ type Process struct {
 type CommandLine struct {
 	Args          []string // without the name of the binary
 	Variables     map[string]string
-	IsSilent      bool // nobody reads its output
-	ShowsWarnings bool // also if a quiet run passes
+	IsSilent      bool   // nobody reads its output
+	ShowsWarnings bool   // also if a quiet run passes
+	HowToCreate   string // the next step if the repository is missing
 }
 
 // Outcome is how a command has ended.
@@ -108,7 +109,17 @@ func (t attempt) release(hasFailed bool) {
 }
 
 func (d Directory) commandLine(s jobSettings, flags ...string) CommandLine {
-	return CommandLine{Args: slices.Concat(s.arguments, flags), Variables: d.variablesOf(s), ShowsWarnings: s.kind.Traits().ShowsWarnings}
+	line := CommandLine{Args: slices.Concat(s.arguments, flags), Variables: d.variablesOf(s), ShowsWarnings: s.kind.Traits().ShowsWarnings}
+	line.HowToCreate = d.howToCreateAgain(s)
+	if d.stateOf(s.name).readBasis().Facts[factPlace] != s.place() {
+		line.HowToCreate = "if the repository is new, create it:" + d.Command("apply")
+	}
+	return line
+}
+
+// howToCreateAgain returns the next step for a missing repository that job apply does not create; see hasNewPlace.
+func (d Directory) howToCreateAgain(s jobSettings) string {
+	return "to start a new repository there, run:" + d.Command("set", s.name) + " -- --no-create=false" + d.Command("set", s.name, "--unset", "no-create")
 }
 
 // errTimeLimit ends a command. It is not context.DeadlineExceeded, which the command would take for a sign that etcd does

@@ -64,7 +64,11 @@ func (r runner) testRun(ctx context.Context, s jobSettings, isDraft bool) error 
 	}
 	log := &warningRecorder{Log: r.Log}
 	r.Log = log
-	try := r.try(ctx, r.commandLine(s, s.kind.Traits().TestFlags...), time.Now().Add(s.timeLimit))
+	line := r.commandLine(s, s.kind.Traits().TestFlags...)
+	if isDraft { // this is the test of job apply
+		line.HowToCreate = r.howToCreateAgain(s)
+	}
+	try := r.try(ctx, line, time.Now().Add(s.timeLimit))
 	err := r.conclude(s, try)
 	var report trialReport
 	switch failed, hasFailed := errors.AsType[*CommandError](err); {

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +70,8 @@ func (d destination) checkCreation(ctx context.Context, a *app.App, repo store.S
 	case err != nil:
 		return err
 	case !hadBackups:
-		return hint.With(fmt.Errorf("no repository at %s", repo.URL()), "check the path, and that its disk is mounted; for the first backup, omit --no-create")
+		return hint.With(fmt.Errorf("no repository at %s", repo.URL()), "check the path, and that its disk is mounted; %s",
+			cmp.Or(a.HowToCreate, "for the first backup, omit --no-create"))
 	}
 	again := hint.Command("etcdkit", "snapshot", "save", d.typed, "--no-create=false")
 	name, isNamed := strings.CutPrefix(d.typed, "@")

@@ -46,6 +46,8 @@ type App struct {
 
 	// StoredAccess has the flags that repeat how the configuration file reaches the store of this command, for next steps.
 	StoredAccess []string
+	// HowToCreate is the next step for a missing repository if a job runs this command, and else "".
+	HowToCreate string
 
 	monitors map[*cobra.Command]func(error) error // see OnBadSettings
 
