@@ -59,18 +59,24 @@ type Report struct {
 	LastRun     *Run              `json:"lastRun,omitempty"`
 	LastTest    time.Time         `json:"lastTest,omitzero"` // when the last test run of an installed job has succeeded
 	NextRun     time.Time         `json:"nextRun,omitzero"`
-	Cluster     string            `json:"cluster,omitempty"`   // what selects it, in words
-	Settings    map[string]string `json:"settings,omitempty"`  // by flag, with the defaults; secrets are hidden
-	Sources     map[string]string `json:"sources,omitempty"`   // where each of the settings stands, in words
-	ClearText   bool              `json:"clearText,omitempty"` // its backups are not encrypted
-	Output      string            `json:"output,omitempty"`    // how to read what its runs have printed, in words
-	Alerts      []string          `json:"alerts,omitzero"`     // chat and ping; empty if the job has neither, and missing unless it is in jobs.yaml
+	Cluster     string            `json:"cluster,omitempty"`    // what selects it, in words; for a check, missing unless the job or its repository has a context or endpoints
+	Repository  string            `json:"repository,omitempty"` // "@NAME", a directory or a bucket
+	Settings    map[string]string `json:"settings,omitempty"`   // by flag, with the defaults; secrets are hidden
+	Sources     map[string]string `json:"sources,omitempty"`    // where each of the settings stands, in words
+	ClearText   bool              `json:"clearText,omitempty"`  // its backups are not encrypted
+	Output      string            `json:"output,omitempty"`     // how to read what its runs have printed, in words
+	Alerts      []string          `json:"alerts,omitzero"`      // chat and ping; empty if the job has neither, and missing unless it is in jobs.yaml
 	MetricsFile string            `json:"metricsFile,omitempty"`
 	Notes       []Note            `json:"notes,omitempty"`
 
 	FailedApply  *FailedApply `json:"failedApply,omitempty"`  // missing once an apply or a run of the job has succeeded
 	SkipsPruning bool         `json:"skipsPruning,omitempty"` // another job has other retention rules for its repository
+
+	clusterName string
 }
+
+// ClusterName is Cluster for a table: the context or the endpoints alone.
+func (r Report) ClusterName() string { return r.clusterName }
 
 // Note is something about a job that needs attention.
 type Note struct {
@@ -247,8 +253,9 @@ func (d Directory) addSettings(r *Report, file *jobfile.File, status scheduler.S
 		r.note("it does not prune, because "+conflict.Error(), hint.Of(conflict))
 	}
 	r.ClearText = s.storesClearText()
-	if s.kind.Traits().UsesCluster {
-		r.Cluster = cmp.Or(s.cluster(), localCluster)
+	r.Repository, r.Cluster, r.clusterName = s.repository(), s.cluster(), s.selector().shownValue()
+	if s.kind.Traits().UsesCluster && r.Cluster == "" {
+		r.Cluster, r.clusterName = localCluster, "local"
 	}
 	r.MetricsFile = d.Machine.MetricsFile(d.job(r.Name))
 	r.Settings = map[string]string{}

@@ -28,6 +28,10 @@ type Config struct {
 	Repositories map[string]Repository
 	// RepositoryName returns the key in Repositories that a typed name means.
 	RepositoryName func(typed string) string
+	// ContextName returns the key in Contexts that a typed name means.
+	ContextName func(typed string) string
+	// RepositoryOfContext returns the name of the repository that a context has, or "".
+	RepositoryOfContext func(context string) string
 }
 
 // Repository is a place for backups.

@@ -159,6 +159,9 @@ func (d Directory) planSet(ctx context.Context, file *jobfile.File, name string,
 	if err != nil {
 		return nil, s, invalid(err)
 	}
+	if !slices.Equal(s.writes(), j.Writes) { // the added context has its own repository
+		return d.planSet(ctx, file, name, in.Changes)
+	}
 	in.Schedule = s.schedule
 	in.creates = s.kind == scheduler.Backup && in.hasNewPlace(file, s)
 	return in, s, nil
@@ -208,6 +211,9 @@ func (in *Installation) complete(file *jobfile.File, s jobSettings) error {
 	}
 	if context != "" {
 		in.Changes["context"] = []string{context}
+	}
+	if context != "" && takesOver && s.repository() != "" { // the context must not move its backups
+		in.Changes[jobfile.KeyRepository] = []string{s.repository()}
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,7 +13,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/duration"
-	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
@@ -125,6 +125,14 @@ func (d Directory) defaultsFor(file *jobfile.File, s jobSettings) (defaults jobf
 		}
 	}
 	add(sourceDefault, defaultsOf(s.kind))
+	switch repository := s.repositoryOfContext(); {
+	case repository != "":
+		add("context "+s.values.First("context")+" in "+filepath.Base(d.Config), jobfile.Values{jobfile.KeyRepository: {repository}})
+		s.values = maps.Clone(s.values)
+		s.values[jobfile.KeyRepository] = []string{repository} // the other defaults are those of a job that names it
+	case s.kind.Traits().UsesRepository && (s.kind != scheduler.Backup || s.name == scheduler.Main):
+		add(sourceDefault, jobfile.Values{jobfile.KeyRepository: {mainRepository}})
+	}
 	add(mainRepository+" in "+filepath.Base(d.Config), inheritedFromMain(s))
 	shared, _ := file.Shared() // resolve reports the mistake
 	add(sourceShared, shared)
@@ -145,7 +153,6 @@ func (d Directory) defaultsFor(file *jobfile.File, s jobSettings) (defaults jobf
 			add(sourceDefault, jobfile.Values{"scratch": {scratch}})
 		}
 	case s.name == scheduler.Main:
-		add(sourceDefault, jobfile.Values{jobfile.KeyRepository: {mainRepository}})
 		flags, err := d.Parser.ParseFlags(s.kind, splitWords(s.variables[scheduler.FlagsVariable]))
 		add(scheduler.FlagsVariable+" in "+scheduler.VariablesFile, flags)
 		if err != nil {
@@ -153,16 +160,6 @@ func (d Directory) defaultsFor(file *jobfile.File, s jobSettings) (defaults jobf
 		}
 	}
 	return defaults, nil
-}
-
-// contextOfRepository returns the cluster of the repository in which a job saves or deletes, if the job selects none, and
-// its variables select another one. s has only the job's own values.
-func (s jobSettings) contextOfRepository() string {
-	context := s.target().Context
-	if (s.kind != scheduler.Backup && s.kind != scheduler.Prune) || context == s.variables[scheduler.ContextVariable] || s.ownCluster() != "" {
-		return ""
-	}
-	return context
 }
 
 // target returns the configured repository that the job names, also by its path or URL.
@@ -313,39 +310,6 @@ func (s jobSettings) writes() []string {
 		directories = append(directories, filepath.Dir(metrics))
 	}
 	return slices.DeleteFunc(directories, func(path string) bool { return !filepath.IsAbs(path) })
-}
-
-// localCluster names the cluster of a job that selects none.
-const localCluster = "the etcd of this machine"
-
-// cluster says what selects the cluster of the job. It is "" for the etcd that the job finds on this machine.
-func (s jobSettings) cluster() string {
-	if own := s.ownCluster(); own != "" {
-		return own
-	}
-	return describeCluster(func(flag string) string {
-		suffix := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
-		return cmp.Or(s.variables["ETCDKIT_"+suffix], s.variables["ETCDCTL_"+suffix])
-	})
-}
-
-// ownCluster is cluster without the variables.
-func (s jobSettings) ownCluster() string {
-	return describeCluster(func(flag string) string { return strings.Join(s.values[flag], ",") })
-}
-
-// describeCluster returns the first flag that selects a cluster and has a value, with that value.
-func describeCluster(valueOf func(flag string) string) string {
-	for _, flag := range []string{"endpoints", "discovery-srv", "context", "discover"} {
-		value := valueOf(flag)
-		if flag == "endpoints" && value != "" { // a mistyped one may contain a password
-			value = strings.Join(etcd.Shown(strings.Split(value, ",")), ",")
-		}
-		if value != "" {
-			return flag + " " + value
-		}
-	}
-	return ""
 }
 
 // splitWords splits the value of a variable into arguments as systemd does: at spaces outside quotes.

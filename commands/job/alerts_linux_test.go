@@ -15,7 +15,7 @@ func TestAllJobsShareAChatUnlessTheyHaveTheirOwn(t *testing.T) {
 	setShared := "etcdkit job set --chat-url '" + shared.url + "'"
 	alerts := func(want string) {
 		t.Helper()
-		m.run(0, "etcdkit job list | awk '/ active / {print $1 \"=\" $(NF-1)}'", want)
+		m.run(0, "etcdkit job list | awk '/ active / {print $1 \"=\" $(NF-3)}'", want)
 	}
 	m.run(0, "etcdkit job set backup; etcdkit job set health")
 	alerts("backup=none health=none")

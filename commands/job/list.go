@@ -21,10 +21,11 @@ func newListCmd(a *app.App) *cobra.Command {
 		Annotations: app.AddsContexts().Takes(app.ArgJob).Lists().NamesIn("name"),
 		Use:         "list [NAME]",
 		Short:       "Show the jobs with their last and next runs",
-		Long: `Shows each job with its schedule, its last result, its next run and its alerts,
-and whether it is installed, can start, and has run when it should have. That
-includes jobs that are not in jobs.yaml. With NAME, it also shows each setting
-and its source, but never a secret URL, and how to read the output of the job.
+		Long: `Shows each job with its schedule, its last result, its next run, its alerts, its
+cluster and its repository, and whether it is installed, can start, and has run
+when it should have. That includes jobs that are not in jobs.yaml. With NAME, it
+also shows each setting and its source, but never a secret URL, and how to read
+the output of the job.
 
 With --strict, a job does not work if it is neither active nor off, if its last
 apply, run, ping or chat message has failed, if the result of its last run is

@@ -35,7 +35,7 @@ type listing struct {
 func listResult(d jobs.Directory, reports []jobs.Report, v verdict) output.Result {
 	result := output.Result{
 		JSON:     listing{verdict: v, File: d.Path(scheduler.JobsFile), Jobs: reports},
-		WideOnly: []string{"scheduler"}, Widens: true, Optional: []string{"kind"},
+		WideOnly: []string{"scheduler"}, Widens: true, Optional: []string{"kind", "next run"},
 		Table: func() (header []string, rows [][]string) {
 			for _, r := range reports {
 				last, next := cmp.Or(withoutRun(r), "-"), "-"
@@ -47,9 +47,12 @@ func listResult(d jobs.Directory, reports []jobs.Report, v verdict) output.Resul
 				if !r.NextRun.IsZero() {
 					next = "in " + output.Age(max(0, r.NextRun.Sub(d.Now())))
 				}
-				rows = append(rows, []string{r.Name, cmp.Or(string(r.Kind), "-"), cmp.Or(r.Schedule, "-"), string(r.Status), last, next, describeAlerts(r), cmp.Or(r.Scheduler, "-")})
+				rows = append(rows, []string{
+					r.Name, cmp.Or(string(r.Kind), "-"), cmp.Or(r.Schedule, "-"), string(r.Status), last, next, describeAlerts(r),
+					cmp.Or(r.ClusterName(), "-"), cmp.Or(r.Repository, "-"), cmp.Or(r.Scheduler, "-"),
+				})
 			}
-			return []string{"name", "kind", "schedule", "status", "last run", "next run", "alert", "scheduler"}, rows
+			return []string{"name", "kind", "schedule", "status", "last run", "next run", "alert", "cluster", "repository", "scheduler"}, rows
 		},
 		After: func(w io.Writer) {
 			for _, r := range reports {

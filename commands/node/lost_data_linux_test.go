@@ -80,11 +80,14 @@ func TestHealthNotesAFailedBackupJob(t *testing.T) {
 	}
 	m := withBackups(t)
 	const note, jobs = "the backup job backup of this node has failed", "/etc/etcdkit/jobs.yaml"
-	m.write("/etc/etcdkit/backup.env", "AWS_EC2_METADATA_DISABLED=true\nETCDKIT_ENDPOINTS=http://127.0.0.1:1\n")
+	m.write("/etc/etcdkit/backup.env", "AWS_EC2_METADATA_DISABLED=true\n")
 	m.write(jobs, "jobs:\n  backup:\n    schedule: 1h\n    no-such-setting: 1\n")
 	m.want(0, quickHealth, "!"+note)
 	m.want(2, "job run backup")
 	m.want(0, quickHealth+" --strict", "HEALTHY", note, "no-such-setting", "etcdkit job list")
+	m.write("/etc/etcdkit/backup.env", "AWS_EC2_METADATA_DISABLED=true\nETCDKIT_ENDPOINTS=http://127.0.0.1:1\n")
+	m.want(0, quickHealth, "!"+note) // the job saves another cluster
+	m.write("/etc/etcdkit/backup.env", "AWS_EC2_METADATA_DISABLED=true\n")
 	m.write(jobs, "jobs:\n  backup:\n    schedule: \"off\"\n")
 	m.want(0, quickHealth, "!"+note)
 }

@@ -1,6 +1,7 @@
 package examine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -14,14 +15,29 @@ type FailedBackup struct {
 	Job    string
 	Time   time.Time
 	Reason string // as the job has recorded it, or ""
+
+	Endpoints  []string // that the job uses, if it has any
+	IsOfNode   bool     // the job saves the etcd that it finds on this node
+	IsSelected bool     // the job finds its endpoints as this examination does
+}
+
+// isSavedBy reports whether a job saves the examined cluster.
+func (e *evidence) isSavedBy(job FailedBackup) bool {
+	isUsedByJob := func(m health.Member) bool {
+		return health.SharesURL(job.Endpoints, append([]string{m.Endpoint}, m.ClientURLs...))
+	}
+	return job.IsSelected || (job.IsOfNode && e.own != "") || slices.ContainsFunc(e.members.Members, isUsedByJob)
 }
 
 // failedBackups returns notes, because etcd itself is well. Without quorum, the failure says nothing new.
 func failedBackups(e *evidence) (notes []health.Problem) {
-	if !e.known.HasQuorum || (e.MayBeOtherCluster && e.own == "") {
+	if !e.known.HasQuorum {
 		return nil
 	}
 	for _, failed := range e.FailedBackups {
+		if !e.isSavedBy(failed) {
+			continue
+		}
 		evidence := "the backup job " + failed.Job + " of this node has failed at " + output.Time(failed.Time)
 		if failed.Reason != "" {
 			evidence += ": " + failed.Reason

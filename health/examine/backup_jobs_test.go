@@ -10,7 +10,8 @@ import (
 
 func TestAFailedBackupJobIsANote(t *testing.T) {
 	t.Parallel()
-	e := &evidence{Examiner: &Examiner{}, Given: Given{FailedBackups: []FailedBackup{{"nightly", time.Unix(0, 0), "no such bucket"}}}}
+	e := &evidence{Examiner: &Examiner{}, Given: Given{FailedBackups: []FailedBackup{{Job: "nightly", Time: time.Unix(0, 0), Reason: "no such bucket", IsOfNode: true}}}}
+	e.own = "m1"
 	if found := failedBackups(e); found != nil {
 		t.Errorf("without quorum, got %v", found)
 	}
@@ -19,7 +20,7 @@ func TestAFailedBackupJobIsANote(t *testing.T) {
 	if len(found) != 1 || found[0].Severity != health.Info || !strings.Contains(found[0].Evidence, "nightly") || !strings.HasSuffix(found[0].Evidence, ": no such bucket") {
 		t.Errorf("got %v", found)
 	}
-	e.MayBeOtherCluster = true
+	e.own = ""
 	if found := failedBackups(e); found != nil {
 		t.Errorf("for another cluster, got %v", found)
 	}

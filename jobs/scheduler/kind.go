@@ -59,7 +59,7 @@ type Traits struct {
 
 // Traits returns the row of a kind. It is the zero value for an unknown one.
 func (k Kind) Traits() Traits {
-	const main, on = "@" + Repository, "true"
+	const on = "true"
 	return map[Kind]Traits{
 		Backup: {
 			Command:     "snapshot save",
@@ -71,13 +71,13 @@ func (k Kind) Traits() Traits {
 		},
 		Verify: {
 			Command:        "snapshot verify",
-			Defaults:       map[string]string{"schedule": "weekly", "time-limit": "4h", "repository": main, "drill": on},
+			Defaults:       map[string]string{"schedule": "weekly", "time-limit": "4h", "drill": on},
 			Inherits:       []string{"identity", "sign-with", "sign-password-file", "trust"},
 			UsesRepository: true, WritesRepository: true, Retries: true,
 		},
 		Age: {
 			Command:        "snapshot age",
-			Defaults:       map[string]string{"schedule": "hourly", "time-limit": "10m", "repository": main, "max": "3h", "verified-max": "8d"},
+			Defaults:       map[string]string{"schedule": "hourly", "time-limit": "10m", "max": "3h", "verified-max": "8d"},
 			Inherits:       []string{"trust"},
 			UsesRepository: true, HasMetrics: true,
 		},
@@ -100,7 +100,7 @@ func (k Kind) Traits() Traits {
 		},
 		Prune: {
 			Command:        "snapshot prune",
-			Defaults:       map[string]string{"schedule": "daily", "time-limit": "2h", "repository": main},
+			Defaults:       map[string]string{"schedule": "daily", "time-limit": "2h"},
 			Inherits:       []string{"sign-with", "sign-password-file", "trust"},
 			TestFlags:      []string{"--dry-run"},
 			UsesRepository: true, WritesRepository: true,

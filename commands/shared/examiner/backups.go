@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -41,9 +39,13 @@ func (x *Examiner) failedBackups() (all []examine.FailedBackup) {
 	if err != nil {
 		return nil
 	}
-	runs := directory.FailedBackups()
-	for _, name := range slices.Sorted(maps.Keys(runs)) {
-		all = append(all, examine.FailedBackup{Job: name, Time: runs[name].Start, Reason: runs[name].Error})
+	for _, failed := range directory.FailedBackups() {
+		isOfNode := failed.Endpoints == nil && failed.Domain == ""
+		hasSameDomain := failed.Domain != "" && strings.EqualFold(failed.Domain, x.a.Global.DiscoverySRV)
+		all = append(all, examine.FailedBackup{
+			Job: failed.Job, Time: failed.Run.Start, Reason: failed.Run.Error, Endpoints: failed.Endpoints, IsOfNode: isOfNode,
+			IsSelected: hasSameDomain || (isOfNode && !x.a.Global.ClusterSelected()),
+		})
 	}
 	return all
 }

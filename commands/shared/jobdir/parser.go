@@ -30,7 +30,7 @@ func (p parser) ReadConfig(path string) (*jobs.Config, error) {
 		return nil, err
 	}
 	config := &jobs.Config{
-		Current: file.Current, RepositoryName: file.RepositoryName,
+		Current: file.Current, RepositoryName: file.RepositoryName, ContextName: file.ContextName, RepositoryOfContext: file.RepositoryOfContext,
 		Contexts: map[string]jobfile.Values{}, Repositories: map[string]jobs.Repository{},
 	}
 	for name, context := range file.Contexts {

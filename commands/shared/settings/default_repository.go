@@ -74,9 +74,9 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 	}
 	choose := "name one of: @" + strings.Join(names, ", @")
 	isOnlyOne := len(names) == 1 && len(f.File.Contexts) <= 1
-	var ofCluster []string
+	var ofCluster string
 	if f.ReachedContext() != "" {
-		ofCluster = f.File.RepositoriesOf(name)
+		ofCluster = f.File.RepositoryOfContext(name)
 	}
 	switch {
 	case len(f.File.Contexts) > 0 && f.usesNode() && len(f.File.RepositoriesOf("")) > 0:
@@ -93,10 +93,10 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 		return DefaultRepository{Location: "@" + own, Reason: "the repository of context " + name, OfContext: true}, nil
 	case isOnlyOne:
 		return DefaultRepository{Location: "@" + names[0], Reason: "the only configured repository"}, nil
-	case slices.Contains(ofCluster, scheduler.Repository): // as long as it was the only one, it was not OfContext
+	case ofCluster == scheduler.Repository: // as long as it was the only one, it was not OfContext
 		return DefaultRepository{Location: "@" + scheduler.Repository, Reason: "the repository of context " + name}, nil
-	case len(ofCluster) == 1 && (!f.ActsOnNode || f.Typed("context")):
-		return DefaultRepository{Location: "@" + ofCluster[0], Reason: "the repository of context " + name, OfContext: true}, nil
+	case ofCluster != "" && (!f.ActsOnNode || f.Typed("context")):
+		return DefaultRepository{Location: "@" + ofCluster, Reason: "the repository of context " + name, OfContext: true}, nil
 	case name == "":
 		return none, hint.With(errors.New("no repository given, and several are configured"), "set %s, or %s", repositoryVariable, choose)
 	}
