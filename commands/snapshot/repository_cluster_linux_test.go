@@ -1,6 +1,7 @@
 package snapshot_test
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/test/support/certs"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -158,6 +160,22 @@ func TestEachCommandUsesTheClusterOfItsRepository(t *testing.T) {
 			t.Errorf("%s: no connection to lab", line)
 		}
 	})
+}
+
+func TestEachJobUsesTheRepositoryOfItsCluster(t *testing.T) {
+	t.Parallel()
+	h := newTwoClusters(t)
+	h.run(0, "mv prod prod-away")
+	for _, kind := range scheduler.Kinds() {
+		if !scheduler.Kind(kind).Traits().UsesRepository {
+			continue
+		}
+		for name, flag := range map[string]string{"by-context": "--context lab", "by-repository": "--repository @lab"} {
+			h.sparingProd(0, fmt.Sprintf("etcdkit job set %s-%s --kind %[1]s %[3]s; etcdkit job run %[1]s-%[2]s", kind, name, flag))
+		}
+	}
+	h.run(0, "for data in lab/*/*.age; do echo damage | dd of=$data bs=1 seek=400 conv=notrunc status=none; done")
+	h.sparingProd(3, "etcdkit job run verify-by-context")
 }
 
 func TestAMonitoringHostNeedsNoFilesOfTheContext(t *testing.T) {
