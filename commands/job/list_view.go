@@ -35,7 +35,7 @@ type listing struct {
 func listResult(d jobs.Directory, reports []jobs.Report, v verdict) output.Result {
 	result := output.Result{
 		JSON:     listing{verdict: v, File: d.Path(scheduler.JobsFile), Jobs: reports},
-		WideOnly: []string{"scheduler"}, Widens: true, Optional: []string{"kind", "next run"},
+		WideOnly: []string{"scheduler"}, Widens: true, Optional: []string{"kind", "next run", "schedule"},
 		Table: func() (header []string, rows [][]string) {
 			for _, r := range reports {
 				last, next := cmp.Or(withoutRun(r), "-"), "-"
