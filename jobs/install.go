@@ -243,7 +243,7 @@ func (in *Installation) testAndStore(ctx context.Context) error {
 		return err
 	}
 	in.tested = &relied
-	return cmp.Or(removeFiles(state.removalMark()), state.rememberKey(s))
+	return cmp.Or(removeFiles(state.removalMark()), state.rememberTest(s))
 }
 
 // prepareTest creates the directories that a job cannot create in its sandbox, and the draft of its settings.

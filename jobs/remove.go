@@ -42,7 +42,7 @@ func (d Directory) Remove(ctx context.Context, name string) error {
 	if s, _ := d.resolve(file, name, nil); s.kind == scheduler.Backup {
 		_ = cmp.Or(state.makeDirectory(), replaceWithEmpty(state.removalMark())) // without it, snapshot init creates the repository
 	}
-	if err := removeFiles(state.basisFile(), state.keyMark(), state.failedApplyFile()); err != nil || rest.Equal(file) {
+	if err := cmp.Or(removeFiles(state.basisFile(), state.failedApplyFile()), state.forgetKey()); err != nil || rest.Equal(file) {
 		return err
 	}
 	return rest.Write()

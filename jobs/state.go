@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -104,26 +103,6 @@ func (s state) end(r record) error {
 		return errors.Join(err, replaceWithEmpty(s.recordFile()))
 	}
 	return nil
-}
-
-// keyMark exists as long as the job is meant to encrypt its backups.
-func (s state) keyMark() string { return string(s) + ".encrypted" }
-
-// rememberKey notes whether a job encrypts. Check hasLostKey first.
-func (s state) rememberKey(job jobSettings) error {
-	if job.storesClearText() {
-		return removeFiles(s.keyMark())
-	}
-	if _, err := os.Lstat(s.keyMark()); err == nil || !job.encrypts() {
-		return nil
-	}
-	return cmp.Or(s.makeDirectory(), wholefile.Write(s.keyMark(), nil, 0o600))
-}
-
-// hasLostKey reports whether a job that has encrypted so far would now store clear text.
-func (s state) hasLostKey(job jobSettings) bool {
-	_, err := os.Lstat(s.keyMark())
-	return err == nil && job.storesClearText()
 }
 
 // removalMark exists from the removal of a backup job to its next test run that passes. That run may create the repository.

@@ -48,13 +48,13 @@ If TO is a new local file NAME.db, one backup is written to it as a plain
 snapshot, which etcdutl accepts. The file is not encrypted.
 
 In a repository, unencrypted data must not follow an encrypted backup of its
-cluster, and Kubernetes Secrets must not be the first unencrypted data in a
+cluster, and Kubernetes Secrets must not be its first unencrypted data in a
 bucket. --allow-clear-text overrides both.
 
 Exit codes: 0 copied, or already in TO; 1 failed; 2 wrong usage or
 configuration; 5 clear text would begin in TO, so only encrypted backups of that
-cluster were copied, and no log; or TO is a configured directory that has lost
-its backups (--force overrides that).`,
+cluster were copied, and no log; or TO is a directory that has lost the backups
+that this machine has stored there (--force overrides that).`,
 		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy @main/latest etcd.db\n  etcdkit snapshot copy /var/backups/etcd/ s3://offsite/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
 		Args:    app.Named(cobra.MinimumNArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
@@ -87,7 +87,7 @@ its backups (--force overrides that).`,
 			located.WarnIfTargetIsAWS(a, src, target)
 			if !store.IsRemote(target.Path) {
 				folder := store.NewFolder(target.Path)
-				d := destination{typed: target.Text, place: repository.PlaceOf(folder)}
+				d := destination{typed: target.Text, place: repository.PlaceOf(folder), isCopy: true}
 				if err := d.checkCreation(ctx, a, folder, false); errors.Is(err, cli.ErrGuard) && !a.Global.Force { // the copy reports other errors
 					return hint.Replace(err, "check that its disk is mounted; to create the repository again, add --force")
 				}

@@ -14,8 +14,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/lastsave"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -27,6 +27,7 @@ type destination struct {
 	server       string // of a bucket
 	prepared     bool   // the folder or the bucket existed before the save, so its name is not mistyped
 	archive      bool   // the backups are the bases of an archive
+	isCopy       bool   // the backups come from another repository, so a refusal costs none
 	expectsNew   bool   // the user is setting the repository up
 	wasUnused    bool   // before the save, this user had stored no backup there
 }
@@ -43,7 +44,7 @@ func (f *saveFlags) openDestination(ctx context.Context, a *app.App, located *so
 	}
 	d = destinationOf(f.Target, repo)
 	d.expectsNew = f.FlagSet.Changed("no-create") && !f.noCreate
-	d.wasUnused = !d.wasUsed(a)
+	d.wasUnused = !lastSaves(a).WasUsed(d.at())
 	if l, _ := store.Parse(d.place); store.IsRemote(d.place) {
 		d.prepared = l.Prefix == ""
 	} else if info, err := os.Stat(filepath.Clean(located.Path)); err == nil && !info.IsDir() {
@@ -75,7 +76,7 @@ func (d destination) checkCreation(ctx context.Context, a *app.App, repo store.S
 	}
 	again := hint.Command("etcdkit", "snapshot", "save", d.typed, "--no-create=false")
 	name, isNamed := strings.CutPrefix(d.typed, "@")
-	if isNamed && a.Global.File.FileOfRepository(name, a.Env).IsOfJobs(name) && jobs.TestedAt(jobdir.Machine(a), d.place) == repository.Encrypted {
+	if isNamed && a.Global.File.FileOfRepository(name, a.Env).IsOfJobs(name) && lastSaves(a).OfJobsAt(d.place) == repository.Encrypted {
 		again = hint.Command(initCommand(name)...)
 	}
 	err := hint.With(fmt.Errorf("no repository at %s, although this machine has stored backups there", repo.URL()),
@@ -86,7 +87,7 @@ func (d destination) checkCreation(ctx context.Context, a *app.App, repo store.S
 	return cli.Guard(err)
 }
 
-// isKnownDirectory reports whether the repository is a configured directory, and this machine knows that it had backups.
+// isKnownDirectory reports whether the repository is a configured directory or that of a copy, and this machine knows that it had backups.
 func (d destination) isKnownDirectory(a *app.App) bool {
 	if store.IsRemote(d.place) {
 		return false
@@ -97,7 +98,7 @@ func (d destination) isKnownDirectory(a *app.App) bool {
 			isConfigured = isConfigured || r.IsAt(d.place)
 		}
 	}
-	return jobs.TestedAt(jobdir.Machine(a), d.place) != repository.NoneKnown || (isConfigured && d.wasUsed(a))
+	return lastSaves(a).OfJobsAt(d.place) != repository.NoneKnown || ((isConfigured || d.isCopy) && lastSaves(a).WasUsed(d.at()))
 }
 
 // check warns about the first backup of a cluster in a repository. It returns what is unusual about the repository, or "".
@@ -132,12 +133,41 @@ func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
 // OtherDestination returns where this user has saved a cluster last, unless that is this folder. It is "" if that is
 // unknown, or if that backup was encrypted: a place for encrypted backups must not be offered for one in clear text.
 func OtherDestination(a *app.App, cluster, folder string) string {
-	file := destinationFile(a.StateDir(), cluster)
-	if _, err := os.Stat(file + encryptedSuffix); err == nil {
+	previous, how := lastSaves(a).Last(cluster)
+	if how == repository.Encrypted || previous == repository.PlaceOf(store.NewFolder(folder)) {
 		return ""
 	}
-	if previous := readRecord(file); previous != repository.PlaceOf(store.NewFolder(folder)) {
-		return previous
+	return previous
+}
+
+// lastSaves returns the record of where and how this user has saved.
+func lastSaves(a *app.App) lastsave.Record { return jobdir.StateDirectories(a) }
+
+func (d destination) at() lastsave.Place { return lastsave.Place{Location: d.place, Server: d.server} }
+
+// record notes a new backup, and returns where this user has saved or archived its cluster before, or "".
+func (d destination) record(a *app.App, m *repository.Manifest) string {
+	previous := lastSaves(a).NoteSave(d.at(), m, d.archive)
+	if previous.Location == d.place && previous.Server != "" && previous.Server != d.server {
+		return previous.Location + " at " + previous.Server
 	}
-	return ""
+	return previous.Location
+}
+
+// recordCopy notes that a directory has backups after a copy.
+func (d destination) recordCopy(ctx context.Context, a *app.App, folder store.Store) {
+	if exists, _ := repository.HasClusters(ctx, folder); exists {
+		lastSaves(a).NoteCopy(d.at())
+	}
+}
+
+// lastSave is snapshot.SaveOptions.LastSave.
+func (d destination) lastSave(a *app.App, cluster string) repository.Encryption {
+	if cluster != "" {
+		return lastSaves(a).Of(d.at(), cluster)
+	}
+	if lastSaves(a).HasEncrypted(d.at()) {
+		return repository.Encrypted
+	}
+	return repository.NoneKnown
 }
