@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // ErrClearText means that nothing was stored, because clear text would begin in a repository without permission.
@@ -25,30 +26,56 @@ var ErrClearText = errors.New("refusing to store clear text")
 // ErrSecretsInBucket is the ErrClearText for a repository that may have no key yet.
 var ErrSecretsInBucket = fmt.Errorf("%w in a bucket", ErrClearText)
 
-// precedent is what is known about the backups in a repository.
-type precedent struct {
-	newest       repository.Encryption // of the cluster in question
-	hasClearText bool                  // of any cluster
+// precedentOf returns how the newest backup of a cluster is stored, or else that of a cluster that it continues: a restore gives
+// the same cluster a new ID. claims is called only if that matters.
+func precedentOf(newest func(cluster string) repository.Encryption, cluster string, claims func() []timeline.Claim) repository.Encryption {
+	if own := newest(cluster); own != repository.NoneKnown {
+		return own
+	}
+	for _, claim := range slices.Backward(claims()) {
+		if old := newest(claim.ClusterID); old != repository.NoneKnown {
+			return old
+		}
+	}
+	return repository.NoneKnown
 }
 
-// precedentIn reads the precedent for a cluster; "" stands for any.
-func precedentIn(ctx context.Context, l *repository.Listing, cluster string) precedent {
-	return precedent{newest: l.Of(cluster).NewestEncryption(ctx), hasClearText: l.HasClearText()}
+// newestIn returns a function that says how the newest backup of a cluster in a listing is stored; "" stands for any cluster.
+func newestIn(ctx context.Context, l *repository.Listing) func(cluster string) repository.Encryption {
+	return func(cluster string) repository.Encryption { return l.Of(cluster).NewestEncryption(ctx) }
 }
 
-// check decides whether a backup without encryption may follow. It calls hasSecrets only if the answer matters.
-func (p precedent) check(repo store.Store, hasSecrets func() (bool, error)) error {
-	if p.newest == repository.Encrypted {
+// ofPredecessor returns how the last backup of the cluster is stored whose place that of m has taken. A restore by hand leaves no
+// claim, so only the address or the context shows that.
+func ofPredecessor(ctx context.Context, l *repository.Listing, m *repository.Manifest, endpoints []string) repository.Encryption {
+	old := predecessor(m, l.LastOfEach(ctx), endpoints)
+	byAddress := *m
+	byAddress.Writer.Context = ""
+	switch {
+	case old == nil:
+		return repository.NoneKnown
+	case old.Encrypted():
+		return repository.Encrypted
+	case old.Writer.Host == m.Writer.Host, byAddress.MaySucceed(&old.Manifest, endpoints): // many clusters have the same name for their context
+		return repository.ClearText
+	}
+	return repository.NoneKnown
+}
+
+// checkPrecedent decides whether a backup without encryption may follow the precedent of its cluster. It calls hasSecrets only if
+// the answer matters.
+func checkPrecedent(precedent repository.Encryption, repo store.Store, hasSecrets func() (bool, error)) error {
+	if precedent == repository.Encrypted {
 		return fmt.Errorf("%w: the newest backup of this cluster in %s is encrypted", ErrClearText, repo.URL())
 	}
-	if _, isFolder := repository.FolderOf(repo); isFolder || p.hasClearText || p.newest == repository.ClearText {
+	if _, isFolder := repository.FolderOf(repo); isFolder || precedent == repository.ClearText {
 		return nil
 	}
 	switch found, err := hasSecrets(); {
 	case err != nil:
 		return hint.Append(fmt.Errorf("look for Kubernetes Secrets before storing clear text in a bucket: %w", err), "to skip this check, add --allow-clear-text")
 	case found:
-		return fmt.Errorf("%w: the data has Kubernetes Secrets, and no unencrypted backup is known to be in %s", ErrSecretsInBucket, repo.URL())
+		return fmt.Errorf("%w: the data has Kubernetes Secrets, and no unencrypted backup of this cluster is known to be in %s", ErrSecretsInBucket, repo.URL())
 	}
 	return nil
 }
@@ -58,26 +85,22 @@ func (k *keeper) checkClearText(ctx context.Context, c *candidate) error {
 	if !k.opts.GuardsClearText() {
 		return nil
 	}
-	of := func(cluster string) precedent {
-		if k.listing != nil {
-			return precedentIn(ctx, k.listing, cluster)
-		}
-		return precedent{newest: k.opts.LastSave(cluster)}
+	newest := k.opts.LastSave
+	if k.listing != nil {
+		newest = newestIn(ctx, k.listing)
 	}
-	p := of(output.ID(c.status.Header.GetClusterId()))
-	if p.newest == repository.NoneKnown { // a restore gives the same cluster a new ID
+	precedent := precedentOf(newest, output.ID(c.status.Header.GetClusterId()), func() []timeline.Claim {
 		claims, _ := readClaimsOf(ctx, c) // the save notes this error later
-		for _, claim := range slices.Backward(claims) {
-			p = of(claim.ClusterID)
-			if p.newest != repository.NoneKnown {
-				break
-			}
-		}
+		return claims
+	})
+	if precedent == repository.NoneKnown && k.listing != nil {
+		own := &repository.Manifest{Endpoint: c.endpoint, Writer: repository.Writer{Host: k.opts.Host, Context: k.opts.Context}}
+		precedent = ofPredecessor(ctx, k.listing, own, k.endpoints)
 	}
-	if p.newest == repository.NoneKnown && k.followsEncrypted(ctx, c) {
-		p.newest = repository.Encrypted
+	if precedent == repository.NoneKnown && newest("") == repository.Encrypted { // it may have been restored on a new address
+		return fmt.Errorf("%w: this is the first backup of this cluster in %s, and the newest backup there is encrypted", ErrClearText, k.repo.URL())
 	}
-	return p.check(k.repo, func() (bool, error) {
+	return checkPrecedent(precedent, k.repo, func() (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, k.opts.StallTimeout)
 		defer cancel()
 		found, err := kube.HasSecrets(ctx, c.client)
@@ -86,17 +109,6 @@ func (k *keeper) checkClearText(ctx context.Context, c *candidate) error {
 		}
 		return found, err
 	})
-}
-
-// followsEncrypted reports whether a cluster without backups has taken the place of one whose last backup is encrypted. A
-// restore by hand leaves no claim, so only the address or the context shows that.
-func (k *keeper) followsEncrypted(ctx context.Context, c *candidate) bool {
-	if k.listing == nil {
-		return false
-	}
-	own := &repository.Manifest{Endpoint: c.endpoint, Writer: repository.Writer{Host: k.opts.Host, Context: k.opts.Context}}
-	old := predecessor(own, k.listing.LastOfEach(ctx), k.endpoints)
-	return old != nil && old.Encrypted()
 }
 
 // backupHasSecrets reports whether a backup without encryption has a Kubernetes Secret.

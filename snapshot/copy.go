@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // CopyOptions selects the backups to copy from one repository to another.
@@ -194,7 +195,7 @@ func (c *copier) withoutNewClearText(ctx context.Context, wanted []*repository.B
 		if newest == nil && (!logs || !hasNewClearLog(ctx, source, target, cluster)) {
 			continue
 		}
-		err := precedentIn(ctx, target, cluster).check(target.Repo, func() (bool, error) {
+		err := checkPrecedent(c.precedent(ctx, cluster, newest), target.Repo, func() (bool, error) {
 			if newest == nil {
 				return false, errors.New("the change log has no unencrypted backup")
 			}
@@ -209,6 +210,19 @@ func (c *copier) withoutNewClearText(ctx context.Context, wanted []*repository.B
 		wanted, refused = slices.DeleteFunc(wanted, isNewClearText), append(refused, fmt.Errorf("cluster %s: %w", cluster, err))
 	}
 	return wanted, refused
+}
+
+// precedent returns how the target stores a cluster, or the one that it has replaced. newest is its backup in the source, or nil.
+func (c *copier) precedent(ctx context.Context, cluster string, newest *repository.Backup) repository.Encryption {
+	inTarget := newestIn(ctx, c.target)
+	if own := inTarget(cluster); own != repository.NoneKnown || newest == nil {
+		return own
+	}
+	old := precedentOf(inTarget, cluster, func() []timeline.Claim { return newest.Continues })
+	if cmp.Or(old, ofPredecessor(ctx, c.target, &newest.Manifest, nil)) == repository.ClearText {
+		return repository.ClearText
+	}
+	return repository.NoneKnown // this cluster may be the older one, and its backups may be from before the encryption began
 }
 
 // chooseNamed returns the backups of Names, each once.

@@ -73,11 +73,12 @@ func Import(ctx context.Context, src *repository.Opened, repo store.Store, opts 
 		return nil, fmt.Errorf("%s: %w", src.Name, err)
 	}
 	if opts.RefuseClearText && !m.Encrypted() {
-		cluster := m.ClusterID
-		if imported.Derived { // it may be any cluster of the repository
-			cluster = ""
+		newest := newestIn(ctx, listing)
+		precedent := newest(m.ClusterID)
+		if imported.Derived && newest("") == repository.Encrypted { // it may be any cluster of the repository
+			precedent = repository.Encrypted
 		}
-		if err := precedentIn(ctx, listing, cluster).check(repo, func() (bool, error) { return fileHasSecrets(ctx, unpacked, plain.Size) }); err != nil {
+		if err := checkPrecedent(precedent, repo, func() (bool, error) { return fileHasSecrets(ctx, unpacked, plain.Size) }); err != nil {
 			return nil, err
 		}
 	}

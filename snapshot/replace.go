@@ -32,6 +32,16 @@ type oldFile struct {
 	asked  answer             // the member's answer about its content
 }
 
+// isBetterThan reports whether m is from a corrupt member, and the file has other content than such a snapshot.
+func (f *oldFile) isBetterThan(m *repository.Manifest) bool {
+	if !m.Corrupt || f.overwrite {
+		return false
+	}
+	info, err := os.Stat(f.name)
+	old, _ := repository.ManifestOf(f.name) // without one, the file counts as good
+	return err == nil && info.Size() > 0 && (old == nil || !old.Corrupt || old.StoredBytes != info.Size())
+}
+
 // inspect reads which snapshot the file contains. It returns an error if the new
 // snapshot, which m describes, must not replace the file.
 func (f *oldFile) inspect(ctx context.Context, m *repository.Manifest) error {
@@ -45,7 +55,7 @@ func (f *oldFile) inspect(ctx context.Context, m *repository.Manifest) error {
 	}
 	info, err := os.Stat(f.name)
 	f.info = info
-	missing := errors.Is(err, fs.ErrNotExist)
+	missing := errors.Is(err, fs.ErrNotExist) || (err == nil && info.Size() == 0) // as mktemp leaves it
 	if err != nil && !missing {
 		return err
 	}
@@ -68,6 +78,9 @@ func (f *oldFile) inspect(ctx context.Context, m *repository.Manifest) error {
 		}
 	case old.ClusterID != m.ClusterID:
 		return refuse("%s is a snapshot of cluster %s, but the new snapshot is from cluster %s", f.name, old.ClusterID, m.ClusterID)
+	}
+	if m.Corrupt && !old.Corrupt {
+		return refuse("%s is a good snapshot, but %s has the alarm CORRUPT", f.name, m.Endpoint)
 	}
 	if reached := max(m.RevisionBefore, m.Revision); old.EarliestRevision() > reached {
 		return refuse("%s has revision %d, but %s only has revision %d", f.name, old.EarliestRevision(), m.Endpoint, reached)

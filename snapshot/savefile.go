@@ -20,7 +20,8 @@ import (
 
 // SaveFile writes a snapshot to the file called name, and its manifest to name.json. An
 // existing file is only replaced after the new snapshot was examined. Temporary files that
-// killed runs left behind for the same name are removed first.
+// killed runs left behind for the same name are removed first. The snapshot of a corrupt
+// member never replaces a better one: its name gets CorruptSuffix, as Manifest.Data shows.
 func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*Saved, error) {
 	if opts.Include.isSet() {
 		return nil, errIncludeTarget()
@@ -42,9 +43,13 @@ func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*
 	run, _ := opts.Runs.Start(repository.NewRun(), repository.RunFile{Repository: repository.Absolute(name)})
 	defer run.End()
 	temp := "." + file + "." + run.ID + partSuffix
-	old := oldFile{name: name, overwrite: opts.Overwrite}
+	var old oldFile
 	saved, err := src.capture(ctx, opts, run.ID, sink{stored: old.ask, put: func(ctx context.Context, m *repository.Manifest, r io.Reader, size int64) error {
-		m.Data = file
+		old = oldFile{name: name, overwrite: opts.Overwrite}
+		if old.isBetterThan(m) {
+			old.name += CorruptSuffix
+		}
+		m.Data = filepath.Base(old.name)
 		if err := old.inspect(ctx, m); err != nil {
 			return err
 		}
@@ -88,6 +93,9 @@ func checkTarget(name string) error {
 // errSpecialFile means that the path is a device, pipe, link or folder, which a snapshot
 // must not replace.
 var errSpecialFile = errors.New("the path exists and is not a regular file")
+
+// CorruptSuffix ends the name of a corrupt member's snapshot that is stored beside a better one.
+const CorruptSuffix = ".corrupt"
 
 // partSuffix is the extension of unfinished files.
 const partSuffix = ".part"

@@ -61,8 +61,8 @@ repository's location and keys in the configuration file.
 you delete its old parts: add --keep-log 7d to the rules of "snapshot prune".
 
 Without a public key, it refuses to follow an encrypted backup of the cluster,
-and to store Kubernetes Secrets in a bucket that has no unencrypted backup.
---allow-clear-text overrides both.
+and to store Kubernetes Secrets in a bucket without an unencrypted backup of the
+cluster. --allow-clear-text overrides both.
 
 ` + sources.DefaultRepositoryHelp + `
 

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/codec"
@@ -27,6 +28,22 @@ func (f *saveFlags) checkAgeName(a *app.App, opts snapshot.SaveOptions) error {
 		return nil
 	}
 	return explainClearText(a, fmt.Errorf("%w: the name %s promises encryption, but no public key is set", snapshot.ErrClearText, f.Target), f.Target)
+}
+
+// checkEncryptedFile refuses to replace an encrypted file with clear text.
+func (f *saveFlags) checkEncryptedFile(target sources.Target, opts snapshot.SaveOptions) error {
+	if f.allowClearText || len(opts.Recipients) > 0 || target.Kind != sources.File {
+		return nil
+	}
+	file, err := regular.Open(target.Path)
+	if err != nil {
+		return nil //nolint:nilerr // the save reports a file that it cannot replace
+	}
+	defer file.Close()
+	if codec.IsEncrypted(file) {
+		return fmt.Errorf("%w: %s is encrypted, but no public key is set", snapshot.ErrClearText, target.Path)
+	}
+	return nil
 }
 
 // explainClearText adds the exit code and the next steps to a refusal of clear text. target is as the user has typed it.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,9 +55,10 @@ newer snapshot of its cluster. The ping reports success only for exit code 0.
 Exit codes: 0 saved; 1 not saved, or saved but a file could not be read, or
 pruning or locking failed; 2 wrong usage or configuration; 3 saved, but the
 repository shows that the cluster has lost data; 4 saved, but without quorum or
-from a corrupt member (--require-quorum); 5 refused: TARGET is a file that must
-not be replaced, a configured directory has lost its backups, pruning would be
-unsafe, or clear text would begin (--allow-clear-text).`
+from a corrupt member (--require-quorum), or as TARGET.corrupt beside a good
+file; 5 refused: TARGET is a file that must not be replaced, a configured
+directory has lost its backups, pruning would be unsafe, or clear text would
+begin (--allow-clear-text).`
 
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
@@ -145,11 +147,14 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err := f.checkTarget(target, located.Keep, opts.SaveOptions); err != nil {
 		return cli.Usage(err)
 	}
+	if err := f.checkEncryptedFile(target, opts.SaveOptions); err != nil {
+		return explainClearText(a, err, f.Target)
+	}
 	done.target, done.lockedUntil, done.compression = target, opts.Lock.Until, opts.Compression
 	if target.Kind == sources.Repository {
 		done.Outcome, done.unusual, err = f.backUp(ctx, a, src, located, opts)
 	} else {
-		done.Outcome, err = saveSingle(ctx, a, src, target, opts)
+		done.Outcome, err = saveSingle(ctx, a, src, &done.target, opts)
 	}
 	if errors.Is(err, snapshot.ErrOverwrite) {
 		return cli.Guard(err)
@@ -234,8 +239,8 @@ func (f *saveFlags) backUp(ctx context.Context, a *app.App, src snapshot.Source,
 	return o, unusual, nil
 }
 
-// saveSingle writes a snapshot to a file or to standard output.
-func saveSingle(ctx context.Context, a *app.App, src snapshot.Source, target sources.Target, opts snapshot.BackupOptions) (o snapshot.Outcome, err error) {
+// saveSingle writes a snapshot to a file or to standard output. It changes target if the snapshot gets another name.
+func saveSingle(ctx context.Context, a *app.App, src snapshot.Source, target *sources.Target, opts snapshot.BackupOptions) (o snapshot.Outcome, err error) {
 	if target.Kind == sources.Pipe && a.OutTTY {
 		return o, cli.Usage(hint.With(errors.New("refusing to write a binary snapshot to a terminal"), "redirect standard output, or name a file"))
 	}
@@ -249,8 +254,13 @@ func saveSingle(ctx context.Context, a *app.App, src snapshot.Source, target sou
 		o.Saved, err = snapshot.SaveFile(ctx, src, target.Path, opts.SaveOptions)
 	}
 	end(o.Saved)
-	if err == nil {
-		o.Failure = o.Judge(opts.FailsWithoutQuorum)
+	if err != nil {
+		return o, err
 	}
-	return o, err
+	o.Failure = o.Judge(opts.FailsWithoutQuorum)
+	if target.Kind == sources.File && o.Manifest.Data != filepath.Base(target.Path) {
+		o.Failure = fmt.Errorf("%s was not replaced: %w", target.Path, o.Judge(true))
+		target.Path += snapshot.CorruptSuffix
+	}
+	return o, nil
 }

@@ -78,3 +78,34 @@ func TestClearTextDoesNotBeginWithTheNewIDOfACluster(t *testing.T) {
 	do(5, "snapshot save DIR/r/", "refusing to store clear text")
 	do(0, "snapshot save DIR/r/ --encrypt-to "+key, "new cluster ID")
 }
+
+func TestAWorseSnapshotDoesNotReplaceAFile(t *testing.T) {
+	t.Parallel()
+	s, dir := clitest.NewSession(t), t.TempDir()
+	do := lineChecker(t, dir, s.Endpoint)
+	key := regexp.MustCompile(`age1\w+`).FindString(do(0, "snapshot keygen DIR/key", ""))
+	s.Put("k", "right")
+	do(0, "snapshot save DIR/sealed.db --encrypt-to "+key, "")
+	do(5, "snapshot save DIR/sealed.db", "is encrypted.*--encrypt-to.*--allow-clear-text")
+	do(5, "snapshot save DIR/sealed.db --overwrite", "is encrypted")
+	do(0, "snapshot save DIR/sealed.db --encrypt-to "+key, ", encrypted")
+	do(0, "snapshot save DIR/sealed.db --allow-clear-text", "not encrypted")
+	do(0, "snapshot save DIR/sealed.db", "")
+
+	if err := os.WriteFile(dir+"/etcd.db", nil, 0o600); err != nil { // as mktemp does
+		t.Fatal(err)
+	}
+	do(0, "snapshot save DIR/etcd.db", "")
+	s.Put("k", "wrong")
+	member := must(s.Client.Status(t.Context(), s.Endpoint))(t).Header.MemberId
+	alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: member, Alarm: pb.AlarmType_CORRUPT}
+	must(pb.NewMaintenanceClient(s.Client.ActiveConnection()).Alarm(t.Context(), alarm))(t)
+	for range 2 {
+		do(4, "snapshot save DIR/etcd.db", `^Saved .*etcd.db.corrupt\n.*etcd.db was not replaced.*CORRUPT.*etcdkit.* health`)
+		do(0, "snapshot save DIR/only.db", "CORRUPT") // there is no better one
+	}
+	do(0, "db get DIR/etcd.db k", "right")
+	do(0, "db get DIR/etcd.db.corrupt k", "wrong")
+	do(0, "snapshot save DIR/etcd.db --overwrite", "CORRUPT")
+	do(0, "db get DIR/etcd.db k", "wrong")
+}

@@ -347,6 +347,13 @@ func (l *shortLines) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// IsEncrypted reports whether a file begins like one that age has encrypted.
+func IsEncrypted(file io.ReaderAt) bool {
+	head := make([]byte, markSize)
+	n, _ := file.ReadAt(head, 0)
+	return isEncrypted(head[:n])
+}
+
 // IsEncoded reports whether a file is compressed or encrypted in a format that Unpack can
 // read. It checks the first bytes, not the name.
 func IsEncoded(file io.ReaderAt) bool {

@@ -36,11 +36,6 @@ func (l *Listing) listedEncryption(o Object) Encryption {
 	return EncryptionIf(strings.HasSuffix(data, codec.AgeSuffix))
 }
 
-// HasClearText reports whether the listing has a backup without encryption.
-func (l *Listing) HasClearText() bool {
-	return slices.ContainsFunc(l.Manifests, func(o Object) bool { return l.listedEncryption(o) == ClearText })
-}
-
 // NewestEncryption returns how the newest backup of the listing is stored. It reads manifests only if the backups
 // differ, because their names do not always show their order.
 func (l *Listing) NewestEncryption(ctx context.Context) Encryption {
