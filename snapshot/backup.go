@@ -31,7 +31,7 @@ type Outcome struct {
 	*Saved
 	Pruned  *retention.Pruned // nil if the run has not pruned
 	Failure error             // the backup has a flaw, or pruning has failed
-	Loss    error             // a repository.ErrLoss for as long as the age check reports it
+	Loss    error             // a repository.ErrLoss for as long as the age check reports it, or a repository.ErrUnchecked
 }
 
 // Backup saves a snapshot in a repository, and judges it. It prunes only if the backup passes, because a flawed one must
@@ -54,7 +54,7 @@ func Backup(ctx context.Context, src Source, repo store.Store, opts BackupOption
 	if !opts.Policy.IsZero() && m.Lineage != "" {
 		o.prune(ctx, repo, opts)
 	}
-	if o.before != nil && !o.NewRepository && ctx.Err() == nil {
+	if (o.before != nil || !o.isWriteOnly) && !o.NewRepository && ctx.Err() == nil {
 		o.checkLoss(ctx, repo, opts.Now())
 	}
 	return o, nil
@@ -78,13 +78,16 @@ func (o *Outcome) prune(ctx context.Context, repo store.Store, opts BackupOption
 	}
 }
 
-// checkLoss looks for lost data. The backup is stored, so any other error is a warning.
+// checkLoss looks for lost data. A run that could not look must not pass, because it may hide a loss.
 func (o *Outcome) checkLoss(ctx context.Context, repo store.Store, now time.Time) {
 	switch err := repository.CheckLoss(ctx, repo, o.Manifest.ClusterID, now); {
 	case errors.Is(err, repository.ErrLoss):
 		o.Loss = fmt.Errorf("the backup was saved, but %w", err)
 	case err != nil && !errors.Is(err, store.ErrDenied): // the credentials may only permit writing
-		o.Warnings = append(o.Warnings, "cannot check whether the cluster has lost data: "+err.Error())
+		if !errors.Is(err, repository.ErrUnchecked) {
+			err = fmt.Errorf("%w: %w", repository.ErrUnchecked, err)
+		}
+		o.Loss = hint.With(fmt.Errorf("the backup was saved, but etcdkit %w", err), "check the store, then save again or run snapshot age")
 	}
 }
 

@@ -6,9 +6,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
-	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
@@ -26,13 +24,33 @@ func (k *keeper) readKeyHistory(ctx context.Context, m *repository.Manifest) *ti
 	return v.Facts(own).History()
 }
 
-// takeAccepted removes the IDs of backups from the values of --supersede, and returns them. The others are lineages.
+// setbacks returns the lineages of all histories that went further than that of the new backup, or nil if they cannot be read.
+func (k *keeper) setbacks(ctx context.Context, m *repository.Manifest) []string {
+	if k.listing == nil {
+		return nil
+	}
+	own := &repository.Backup{Manifest: *m}
+	v := k.listing.View(m.ClusterID, []*repository.Backup{own})
+	if v.LoadAll(ctx) != nil {
+		return nil
+	}
+	found := v.Facts(own).History().Setback(false)
+	if found == nil {
+		return nil
+	}
+	return found.Lineages
+}
+
+// takeAccepted removes the IDs of backups and "all" from the values of --supersede, and returns the IDs. The others are lineages.
 func (s *Saved) takeAccepted() (ids []string) {
 	var lineages []string
 	for _, id := range s.supersede {
-		if repository.IsShortID(id) {
+		switch {
+		case id == timeline.AllLosses:
+			s.acceptsAll = true
+		case repository.IsShortID(id):
 			ids = append(ids, id)
-		} else {
+		default:
 			lineages = append(lineages, id)
 		}
 	}
@@ -40,9 +58,9 @@ func (s *Saved) takeAccepted() (ids []string) {
 	return ids
 }
 
-// judgeKeys records whether the cluster is emptied, and reports whether it has warned that this has just happened. accepted are
+// judgeKeys records whether the cluster is emptied, and reports whether that has just happened. accepted are
 // the backups whose keys the operator has given up. A writer that cannot read takes that on trust.
-func (s *Saved) judgeKeys(e earlier, accepted []string) (warned bool) {
+func (s *Saved) judgeKeys(e earlier, accepted []string) (isNew bool) {
 	m := s.Manifest
 	isCounted := m.Fingerprint != nil && m.Fingerprint.Census != nil
 	if !isCounted || !m.Quorum || e.keyHistory == nil {
@@ -55,45 +73,55 @@ func (s *Saved) judgeKeys(e earlier, accepted []string) (warned bool) {
 	}
 	census := m.Fingerprint.Census
 	h := e.keyHistory(m)
-	census.Queue = h.WasQueue(m.Name)
+	wasQueue := h.WasQueue(m.Name)
+	census.Queue = wasQueue
 	if s.queue != nil {
 		census.Queue = *s.queue
 	}
 	if h == nil {
-		census.Accepted = len(accepted) > 0
+		census.Accepted = len(accepted) > 0 || s.acceptsAll
 		census.Judged = census.Accepted
 		return false
 	}
-	found, previous := h.Emptying(), h.LastJudgement()
-	if census.Queue {
+	open, previous := h.Emptyings(), h.LastJudgement()
+	if census.Queue || !wasQueue {
 		census.DrainedAfter = h.DrainedAfter()
+	}
+	if s.acceptsAll && open.Drained() != nil {
+		census.DrainedAfter = open.Drained().After
 	}
 	census.Compared = h.Compared()
 	census.Judged = true
-	if found != nil && slices.Contains(accepted, repository.ShortID(found.After)) {
-		return false
+	open = s.withoutAccepted(open, accepted)
+	census.Record(open)
+	for _, found := range open {
+		if !isFirstToRecord(m, found, previous) {
+			continue
+		}
+		isNew = true
+		if found.Lineage == "" { // else the save has warned of another history
+			s.Warnings = append(s.Warnings, repository.DescribeEmptying(found)+"; to see which backup has the data, run:"+
+				hint.Command("etcdkit", "snapshot", "age", s.target))
+		}
 	}
-	s.warnOfUnused(accepted, "snapshot age reports no lost keys after this backup")
-	if found == nil {
-		return false
-	}
-	census.EmptiedAfter = found.After
-	census.KeysBefore = found.KeysBefore
-	isNew := found.First != nil && found.First.Name == m.Name
-	source := store.WithSlash(s.target)
-	if found.IsInherited() {
-		census.EmptiedIn = found.Cluster
-		isNew = previous == nil || previous.EmptiedAfter != found.After
-		source += found.Cluster + "/"
-	}
-	if !isNew {
-		return false
-	}
-	s.Warnings = append(s.Warnings, fmt.Sprintf("most of the oldest keys have vanished after backup %s, and the cluster has %s instead of %d; "+
-		"that backup stays, and snapshot age fails, until the keys are back. If that was a mistake, restore it:%s",
-		repository.NameBeforeEmptying(found), output.Count(int(found.KeysNow), "key"), found.KeysBefore,
-		hint.Command("etcdkit", "snapshot", "restore", source+repository.ShortID(found.After), "--dry-run")))
-	return true
+	return isNew
+}
+
+// isFirstToRecord reports whether no earlier backup of the cluster shows a loss. previous can be nil.
+func isFirstToRecord(m *repository.Manifest, e *timeline.Emptying, previous *timeline.Census) bool {
+	isFirstAfter := e.First != nil && e.First.Name == m.Name
+	return isFirstAfter || (e.IsInherited() && (previous == nil || previous.EmptiedAfter == ""))
+}
+
+// withoutAccepted returns the losses that the operator has not given up.
+func (s *Saved) withoutAccepted(open timeline.Emptyings, accepted []string) timeline.Emptyings {
+	unused := slices.DeleteFunc(slices.Clone(accepted), func(id string) bool {
+		return slices.ContainsFunc(open, func(e *timeline.Emptying) bool { return repository.ShortID(e.After) == id })
+	})
+	s.warnOfUnused(unused, "snapshot age reports no lost keys after this backup")
+	return slices.DeleteFunc(open, func(e *timeline.Emptying) bool {
+		return s.acceptsAll || slices.Contains(accepted, repository.ShortID(e.After))
+	})
 }
 
 func (s *Saved) warnOfUnused(accepted []string, why string) {

@@ -21,7 +21,7 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 		f.Below = 0
 	}
 	if found.Lasting.Step > 0 {
-		f.Census = &timeline.Census{Keys: found.Lasting.Keys, Step: found.Lasting.Step}
+		f.Census = &timeline.Census{Keys: found.Lasting.Keys, Step: found.Lasting.Step, Sketch: found.Sketch.Digits, Objects: found.Sketch.OfObjects}
 		f.Census.SetOldest(found.LastingSince)
 	}
 	for _, o := range found.Oldest {

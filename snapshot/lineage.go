@@ -36,17 +36,6 @@ const (
 	another           // different histories
 )
 
-// compareKeys says if the previous backup of the cluster is encrypted, and the new one only for other keys.
-func (s *Saved) compareKeys(all []*repository.Backup) {
-	last := heads(all)
-	if len(last) == 0 || !last[0].Encrypted() || !s.Manifest.Encrypted() {
-		return
-	}
-	if !slices.ContainsFunc(s.Manifest.Recipients, func(key string) bool { return slices.Contains(last[0].Recipients, key) }) {
-		s.Notes = append(s.Notes, "the key of the previous backup does NOT open this one; keep both keys, or correct --encrypt-to")
-	}
-}
-
 // setLineage sets the lineage of the new backup: that of the newest good backup with the
 // same history, or a new one.
 func (s *Saved) setLineage(e earlier) error {
@@ -54,6 +43,10 @@ func (s *Saved) setLineage(e earlier) error {
 	if errors.Is(e.err, store.ErrDenied) {
 		s.Notes = append(s.Notes, "this backup was not compared with earlier ones, which cannot be read: "+e.err.Error())
 		s.Manifest.Lineage, s.Manifest.Apart, s.Manifest.Supersedes = newLineage(), s.supersede, s.supersede
+		s.isWriteOnly = true
+		if s.acceptsAll {
+			s.Manifest.Supersedes = append(slices.Clone(s.supersede), timeline.AllLosses)
+		}
 		s.judgeKeys(e, accepted)
 		return nil
 	}
@@ -69,6 +62,9 @@ func (s *Saved) setLineage(e earlier) error {
 		s.beginLineage(all, e.answers)
 	}
 	s.addOtherHistories(heads(all), e.answers)
+	if s.acceptsAll {
+		s.supersede = append(s.supersede, e.setbacks(s.Manifest)...)
+	}
 	s.setSupersedes(s.candidates(all), e.history)
 	warned := s.judgeKeys(e, accepted)
 	s.noteVanishedKeys(all, warned)
@@ -188,6 +184,7 @@ func (s *Saved) continueLineage(all []*repository.Backup, answers map[string]ans
 			proven = append(proven, b)
 		}
 	}
+	proven = s.withoutAbandoned(proven, all, answers)
 	if len(proven) == 0 {
 		return false
 	}
@@ -203,6 +200,30 @@ func (s *Saved) continueLineage(all []*repository.Backup, answers map[string]ans
 		joinLineage(m, b)
 	}
 	return true
+}
+
+// withoutAbandoned returns those of some backups with the same keys, the newest first, that the cluster has not left behind.
+//
+// A cluster that was rolled back has the same oldest keys as before, so it fits both sides once it has passed the old revision. It
+// only returns to the earlier side if its content or a log proves that. And each empty start fits the backup of an earlier one.
+func (s *Saved) withoutAbandoned(proven, all []*repository.Backup, answers map[string]answer) (left []*repository.Backup) {
+	for _, b := range proven {
+		facts := b.Facts()
+		hasProof := answers[b.Name].relation == same || b.Lineage == s.logged || b.SnapshotSHA256 == s.Manifest.SnapshotSHA256
+		hasOtherSide := slices.ContainsFunc(left, func(newer *repository.Backup) bool { return newer.LatestRevision() > 1 })
+		wasRolledBack := slices.ContainsFunc(all, func(later *repository.Backup) bool { return facts.IsRolledBackIn(later.Facts()) })
+		goesBack := slices.ContainsFunc(all, func(between *repository.Backup) bool {
+			return between.Order().After(b.Order()) && between.EarliestRevision() > s.Manifest.LatestRevision()
+		})
+		switch {
+		case goesBack && b.LatestRevision() == 1:
+		case wasRolledBack && (hasOtherSide || goesBack) && !hasProof:
+			s.apart = append(s.apart, b.Lineage)
+		default:
+			left = append(left, b)
+		}
+	}
+	return left
 }
 
 // areApart reports whether two backups are known to have different histories. A restored
@@ -246,9 +267,9 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 		switch found, why := s.relationTo(b, answers); {
 		case found == unproven:
 			m.Unproven = b.Name
-		case i == 0 && !slices.Contains(s.supersede, b.Lineage):
+		case i == 0 && !s.acceptsAll && !slices.Contains(s.supersede, b.Lineage):
 			s.Warnings = append(s.Warnings, fmt.Sprintf("ANOTHER HISTORY with the same cluster ID: %s (compared with backup %s). "+
-				"If the members have lost their data, restore that backup. "+
+				"If the members have lost their data, snapshot age names the backup to restore. "+
 				"If two clusters save here, give each its own directory or prefix. "+
 				"Pruning keeps the earlier backups. "+
 				"If you restored or reinstalled the cluster on purpose, add --supersede %s to one save", why, b.Name, b.Lineage))

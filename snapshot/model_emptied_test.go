@@ -17,24 +17,29 @@ const handful = 5
 
 // emptiedTruth follows all saves of an ordinary cluster, also those that are pruned later.
 type emptiedTruth struct {
-	after      string // the last backup before the cluster was emptied; "" if it is not
-	keysBefore int64
+	after  string   // the last backup before the cluster was first emptied; "" if it is not
+	losses []string // that backup, and those before the later losses that stay
 
 	previous string
-	*state   // of previous
+	*state                     // of previous
+	states   map[string]*state // of the losses
 }
 
 func (e *emptiedTruth) add(name string, now *state, supersede []string) {
-	switch {
-	case e.after != "":
-		isBack := 2*now.keys() >= e.keysBefore
-		if isBack || slices.Contains(supersede, repository.ShortID(e.after)) {
-			e.after = ""
+	if e.state != nil && e.born != now.born && e.keys() > handful && 2*now.keys() < e.keys() {
+		isReplaced := func(before string) bool { return before != e.after && 2*e.keys() >= e.states[before].keys() }
+		e.losses = append(slices.DeleteFunc(e.losses, isReplaced), e.previous)
+		if e.states == nil {
+			e.states = map[string]*state{}
 		}
-	case e.state != nil && e.born != now.born && e.keys() > handful && 2*now.keys() < e.keys():
-		e.after = e.previous
-		e.keysBefore = e.keys()
+		e.states[e.previous] = e.state
 	}
+	restored := slices.IndexFunc(e.losses, func(before string) bool { return e.states[before].born == now.born })
+	if restored >= 0 { // that backup is from before the later losses, too
+		e.losses = e.losses[:restored]
+	}
+	e.losses = slices.DeleteFunc(e.losses, func(before string) bool { return slices.Contains(supersede, repository.ShortID(before)) })
+	e.after = append(slices.Clone(e.losses), "")[0]
 	e.previous = name
 	e.state = now
 }
@@ -44,7 +49,7 @@ func (e *emptiedTruth) explains(err error) bool {
 	if err == nil || e.after == "" {
 		return err == nil && e.after == ""
 	}
-	return strings.Contains(err.Error(), "emptied: most of the oldest keys have vanished after backup "+repository.ShortID(e.after))
+	return strings.Contains(err.Error(), "lost data: most of the oldest keys have vanished after backup "+repository.ShortID(e.after))
 }
 
 func (s *simulation) ageError() error {
@@ -62,22 +67,14 @@ func (s *simulation) checkAlert() bool {
 
 // acceptEmptying follows the advice of age, which must end the alert.
 func (s *simulation) acceptEmptying() {
-	type advising interface {
-		error
-		Advice(location string) string
-	}
-	alert, _ := errors.AsType[advising](s.ageError())
-	id := supersedeFlag.FindStringSubmatch(alert.Advice(s.repo.url))[1]
+	alert, _ := errors.AsType[repository.Loss](s.ageError())
+	ids := strings.Split(supersedeFlag.FindStringSubmatch(alert.Advice(s.repo.url))[1], ",")
 	repo := store.Store(s.repo)
 	if s.oneIn(2) {
 		repo = putOnly{repo}
 	}
-	s.note("accepting the loss after %s through %T", id, repo)
-	isBack := 2*s.now.keys() >= s.emptied.keysBefore
-	s.save(repo, SaveOptions{Supersede: []string{id}}, true)
-	if isBack { // the save rightly says that the flag was not needed
-		s.warnings = slices.DeleteFunc(s.warnings, func(text string) bool { return strings.HasPrefix(text, "--supersede "+id+" has no effect") })
-	}
+	s.note("accepting the loss after %s through %T", ids, repo)
+	s.save(repo, SaveOptions{Supersede: ids}, true)
 	if s.checkAlert() {
 		s.fail("the advice of age has not ended the alert")
 	}

@@ -77,8 +77,8 @@ func (s *simulation) checkNeededStay(before, after report) {
 		lasts, _ := s.beforeDeletions(before.current())
 		needed = append(needed, lasts...)
 	}
-	if s.ordinary && s.emptied.after != "" {
-		needed = append(needed, s.emptied.after)
+	if s.ordinary {
+		needed = append(needed, s.emptied.losses...)
 	}
 	for _, name := range needed {
 		if !after.has(name) {
@@ -116,9 +116,9 @@ func (s *simulation) checkSaveOfDeletion(saved *Saved, earlier []*repository.Bac
 func (s *simulation) checkDeletionsAreNamed(r report, latest restored) {
 	lasts, _ := s.beforeDeletions(r.Backups)
 	if after := s.emptied.after; after != "" { // it comes first, and has no time limit
-		lasts = append([]string{after}, slices.DeleteFunc(lasts, func(name string) bool { return name == after })...)
+		lasts = append([]string{after}, slices.DeleteFunc(lasts, func(name string) bool { return slices.Contains(s.emptied.losses, name) })...)
 	}
-	said := r.VanishedWarnings(s.repo.url, time.Now())
+	said := slices.Concat(r.lossWarnings(s.repo.url, false), r.VanishedWarnings(s.repo.url, time.Now()))
 	names := func(text, name string) bool { return strings.Contains(text, "after backup "+repository.ShortID(name)) }
 	if !slices.EqualFunc(said, lasts, names) || latest.said != strings.Join(said, "\n") {
 		s.fail("keys were deleted after %q; list says %q, and a restore %q", lasts, said, latest.said)

@@ -74,7 +74,7 @@ var supersedeFlag = regexp.MustCompile(`--supersede (\S+)`)
 // supersede follows the advice of list about lost data, which must end the warning.
 func (s *simulation) supersede() {
 	r := s.report()
-	advice := supersedeFlag.FindStringSubmatch(strings.Join(r.SetbackWarnings(""), ""))
+	advice := supersedeFlag.FindStringSubmatch(strings.Join(r.rollbackWarnings(), ""))
 	if advice == nil {
 		return
 	}
@@ -87,7 +87,7 @@ func (s *simulation) supersede() {
 	s.note("superseding %.4s through %T", lineages, repo)
 	m := s.save(repo, SaveOptions{Supersede: lineages}, true)
 	isAdviceCurrent := s.now.resumes(s.backups[latest.Name]) && !slices.Contains(m.Apart, latest.Lineage)
-	after := strings.Join(s.report().SetbackWarnings(""), "")
+	after := strings.Join(s.report().rollbackWarnings(), "")
 	for _, lineage := range lineages {
 		if isAdviceCurrent && s.repo.unreadable == "" && !s.skewed && strings.Contains(after, lineage) {
 			s.fail("after --supersede, list still warns: %s", after)

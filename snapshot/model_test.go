@@ -248,18 +248,34 @@ type report struct {
 	cluster         string
 	listErr, ageErr error
 	age             *repository.Freshness
+	losses          []repository.Loss // that list warns of
 }
+
+// lossWarnings returns the warnings of list about all losses, or only about rollbacks.
+func (r report) lossWarnings(location string, onlyRollbacks bool) (warnings []string) {
+	for _, loss := range r.losses {
+		if loss.IsRollback() || !onlyRollbacks {
+			warnings = append(warnings, repository.WarnOfLoss(loss, location))
+		}
+	}
+	return warnings
+}
+
+func (r report) rollbackWarnings() []string { return r.lossWarnings("", true) }
 
 func (s *simulation) report() (r report) {
 	r.cluster = s.cluster
 	r.Contents, r.listErr = repository.ReadContents(s.Context(), s.repo, s.cluster)
+	if r.Contents != nil {
+		r.losses = r.Losses(s.Context())
+	}
 	r.age, r.ageErr = repository.Age(s.Context(), s.repo, s.cluster, 0, 0, time.Now())
 	return r
 }
 
 func (r report) String() string {
 	raw, err := json.Marshal([]any{r.Backups, r.Windows, r.age})
-	return fmt.Sprint(string(raw), err, r.listErr, r.ageErr, r.LostBases(), r.SetbackWarnings(""), r.NewestMoment(r.cluster))
+	return fmt.Sprint(string(raw), err, r.listErr, r.ageErr, r.LostBases(), r.rollbackWarnings(), r.NewestMoment(r.cluster))
 }
 
 // checkReaders checks all commands that only read.
@@ -269,7 +285,7 @@ func (s *simulation) checkReaders() {
 		s.fail("list: %v", r.listErr)
 	}
 	latest, end := s.restoreLatest(repository.Moment{}), s.restoreLatest(atEnd)
-	said := []string{latest.said, end.said, strings.Join(r.SetbackWarnings(s.repo.url), "\n")}
+	said := []string{latest.said, end.said, strings.Join(r.lossWarnings(s.repo.url, false), "\n")}
 	for range 2 {
 		some := s.states[s.IntN(len(s.states))]
 		said = append(said, s.restoreLatest(repository.Moment{Revision: some.revision}).said, s.restoreLatest(repository.Moment{Time: some.at.Add(time.Second)}).said)
@@ -330,9 +346,10 @@ func (s *simulation) checkEnd(r report, latest, end restored) {
 			s.fail("list recommends @%s, which says: %v", moment, got)
 		}
 	}
-	_, ageSeesLoss := errors.AsType[*repository.SetbackError](r.ageErr)
-	if listSeesLoss := len(r.SetbackWarnings("")) > 0; ageSeesLoss != listSeesLoss && !s.skewed {
-		s.fail("list warns %q, but age says: %v", r.SetbackWarnings(""), r.ageErr)
+	loss, isLost := errors.AsType[repository.Loss](r.ageErr)
+	ageSeesLoss := isLost && loss.IsRollback()
+	if listSeesLoss := len(r.rollbackWarnings()) > 0; ageSeesLoss != listSeesLoss && !s.skewed {
+		s.fail("list warns %q, but age says: %v", r.rollbackWarnings(), r.ageErr)
 	}
 	if latest.err != nil {
 		return
@@ -433,7 +450,7 @@ func (s *simulation) checkQuiet(r report, latest restored) {
 	if len(r.Backups) == 0 {
 		return
 	}
-	said := slices.Concat(s.warnings, r.LostBases(), r.SetbackWarnings(""), s.checkFilesAreNamed(r))
+	said := slices.Concat(s.warnings, r.LostBases(), r.rollbackWarnings(), s.checkFilesAreNamed(r))
 	if len(said) > 0 || !s.emptied.explains(r.ageErr) || latest.err != nil {
 		s.fail("an ordinary cluster causes %q, %v and %v", said, r.ageErr, latest)
 	}
@@ -528,8 +545,8 @@ func (s *simulation) prune() {
 
 // checkKept checks that a prune has hidden no loss of data, and that the last backup before a visible one stays.
 func (s *simulation) checkKept(before, after report) {
-	if lost := len(before.SetbackWarnings("")); lost != len(after.SetbackWarnings("")) {
-		s.fail("before the prune, list warned %q; now it warns %q", before.SetbackWarnings(""), after.SetbackWarnings(""))
+	if lost := len(before.rollbackWarnings()); lost != len(after.rollbackWarnings()) {
+		s.fail("before the prune, list warned %q; now it warns %q", before.rollbackWarnings(), after.rollbackWarnings())
 	}
 	good := slices.DeleteFunc(slices.Clone(before.Backups), func(b *repository.Backup) bool { return !b.Good() })
 	for i := 1; i < len(good) && !s.skewed; i++ {
@@ -545,7 +562,7 @@ func (s *simulation) checkKept(before, after report) {
 // checkBounded checks that nothing old remains of an ordinary cluster, except what the rules keep, what a restore needs, and a few bases.
 func (s *simulation) checkBounded(before, r report) {
 	needed := slices.Concat(slices.Concat(neededForFiles(before.Backups, month+day)), slices.Concat(s.beforeDeletions(before.Backups)))
-	needed = append(needed, s.emptied.after)
+	needed = append(needed, s.emptied.losses...)
 	var old []string
 	oldest := s.now.revision
 	for _, b := range r.Backups {

@@ -172,6 +172,16 @@ func (s *state) keys() int64 {
 	return min(s.revision-s.born+1, 12)
 }
 
+// sketch describes the keys. Those after an installation or a deletion are other keys.
+func (s *state) sketch() string {
+	digits := bytes.Repeat([]byte{'0'}, 64)
+	for i := s.keys() - 1; i >= 0; i-- {
+		sum := sha256.Sum256(fmt.Append(nil, s.back(s.born).id, i))
+		digits[sum[0]%64] = "123456789abcdef"[sum[1]%15]
+	}
+	return string(digits)
+}
+
 func (s *state) raftIndex() uint64 { return uint64(s.revision + s.extra) }
 
 // logEnd is where the archiver has stopped.
@@ -285,7 +295,7 @@ func (s *simulation) rollBack() {
 
 // fingerprint describes the keys. The first one is an object of Kubernetes, or else it is written by every revision.
 func (s *simulation) fingerprint() *repository.Fingerprint {
-	f := &repository.Fingerprint{Below: s.now.revision + 1, Kubernetes: s.kubernetes, Census: &timeline.Census{Keys: s.now.keys(), Step: 1}}
+	f := &repository.Fingerprint{Below: s.now.revision + 1, Kubernetes: s.kubernetes, Census: &timeline.Census{Keys: s.now.keys(), Step: 1, Sketch: s.now.sketch()}}
 	switch born := s.now.born; {
 	case born == 0:
 		if before := s.now.parent; before != nil && before.born > 0 && s.months { // deleted, but not yet compacted

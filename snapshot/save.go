@@ -68,7 +68,7 @@ type SaveOptions struct {
 	Copy func(size int64) io.Writer
 
 	// Supersede are earlier lineages that the cluster replaces on purpose, see repository.Manifest, and the short IDs of backups
-	// whose keys were deleted on purpose.
+	// whose keys were deleted on purpose. timeline.AllLosses stands for all of them.
 	Supersede []string
 	// Queue, if set, says whether the cluster is only a queue, for which it is normal to be emptied. Later saves inherit that.
 	Queue *bool
@@ -156,6 +156,9 @@ type Saved struct {
 	apart     []string            // lineages whose logs of changes contradict the snapshot
 	logged    string              // lineage whose log of changes leads to the snapshot
 	lastBase  *repository.Backup  // see keeper.hiddenBase
+
+	acceptsAll  bool // supersede had timeline.AllLosses
+	isWriteOnly bool // the credentials cannot read the earlier backups
 
 	encryption []*kube.EncryptionConfig // among the stored files
 }

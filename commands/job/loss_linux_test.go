@@ -50,3 +50,9 @@ func TestInitKeepsADirectJobOfAClusterThatHasLostItsData(t *testing.T) {
 		})
 	}
 }
+
+func TestAJobRefusesToAcceptEveryFutureLoss(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "cron", startEtcd(t))
+	m.run(2, "etcdkit job set backup -- --supersede 0123abcd,all", "every future loss")
+}

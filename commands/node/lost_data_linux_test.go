@@ -66,7 +66,7 @@ func TestHealthNoticesAClusterThatHasStartedEmpty(t *testing.T) {
 	m.startEmpty()
 	steps := m.stepsForLostData()
 	m.want(3, "snapshot save @main", "was saved") // the job does not wait for the operator
-	m.want(0, quickHealth, "DEGRADED", "may have lost data")
+	m.want(0, quickHealth, "DEGRADED", "has lost data")
 
 	m.takeStep(steps, "node restore")
 	m.want(0, "get state", "first")

@@ -153,6 +153,9 @@ func judgeLoss(err error, location string) error {
 	if loss, found := errors.AsType[repository.Loss](err); found {
 		return cli.Verdict(hint.With(err, "%s", loss.Advice(store.WithSlash(location))))
 	}
+	if errors.Is(err, repository.ErrUnchecked) {
+		return cli.CannotTell(err)
+	}
 	return err
 }
 

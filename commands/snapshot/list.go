@@ -70,7 +70,11 @@ usage or configuration.`,
 				a.Note("no backups in %s", location)
 			}
 			sources.WarnOfHidden(ctx, a, repo.Store, cluster, len(found.Backups) == 0)
-			for _, lost := range slices.Concat(found.LostBases(), found.SetbackWarnings(location), found.VanishedWarnings(location, a.Now())) {
+			warnings := found.LostBases()
+			for _, loss := range found.Losses(ctx) {
+				warnings = append(warnings, repository.WarnOfLoss(loss, location))
+			}
+			for _, lost := range slices.Concat(warnings, found.VanishedWarnings(location, a.Now())) {
 				a.Warn("%s", lost)
 			}
 			stays := findExemptions(ctx, repo.Store, found, cluster, a.Now())

@@ -30,7 +30,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	loseData()
 	empty := regexp.MustCompile(`ID (\w{8})`).FindStringSubmatch(do(3, "snapshot save DIR/r/", "lost their data"))[1]
 
-	advice := "earlier history reached revision 14.*restore \\S+/r/" + earlier + " --dry-run --to-revision 14"
+	advice := "earlier history reached revision 14.*restore \\S+/r/" + earlier[len(earlier)-8:] + " --dry-run --to-revision 14"
 	do(0, "snapshot list DIR/r/", "warning: .*"+advice)
 	for _, source := range []string{"DIR/r/", "DIR/r/latest", "DIR/r/@end"} {
 		do(5, "snapshot restore --data-dir DIR/refused "+source, "earlier history reached revision 14.*"+earlier[len(earlier)-8:]+" [^\n]*--to-revision.14")
@@ -38,7 +38,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	}
 	checks := []string{"snapshot age DIR/r/ --quiet", "snapshot verify DIR/r/ --quiet", "snapshot verify DIR/r/ --all --quiet"}
 	for _, check := range checks {
-		do(3, check, "may have lost data.*"+advice+`.*--supersede \w{16}`)
+		do(3, check, "has lost data.*"+advice+`.*--supersede \w{16}`)
 	}
 	do(0, "snapshot verify DIR/r/"+earlier, "")
 	do(0, "snapshot restore --dry-run DIR/r/"+empty, "")
@@ -47,15 +47,15 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 
 	// The archiver writes its lock to the empty cluster.
 	do(0, "snapshot archive DIR/r/ --once", "")
-	do(5, "snapshot restore --data-dir DIR/refused DIR/r/@end", "is empty.*"+advice)
+	do(5, "snapshot restore --data-dir DIR/refused DIR/r/@end", "refusing to restore @end.*"+earlier[len(earlier)-8:]+" [^\n]*--to-revision=14.*for the end anyway")
 	do(1, "db history DIR/r/ late --prefix", "ignored the change log from")
 
 	for range 8 {
 		do(0, "put a 1", "")
 	}
 	do(3, "snapshot save DIR/r/", "")
-	do(5, "snapshot restore DIR/r/latest --quiet --data-dir DIR/new", "ends at revision 11.*--to-revision=14")
-	do(0, "db get DIR/r/latest a --quiet", "warning: .*ends at revision 11.*"+advice)
+	do(5, "snapshot restore DIR/r/latest --quiet --data-dir DIR/new", "gone back to 11.*--to-revision=14")
+	do(0, "db get DIR/r/latest a --quiet", "warning: .*gone back to 11.*"+advice)
 	do(3, "snapshot age DIR/r/ -w json", `"ok": ?false`)
 	do(0, "snapshot copy DIR/r/ DIR/twice/", "")
 
@@ -73,7 +73,8 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	for range 3 {
 		do(0, "put a 1", "")
 	}
-	do(0, "snapshot save DIR/r/", "")
+	do(3, "snapshot save DIR/r/", "gone back to 1,.*"+advice) // a higher revision brings no write back
+	do(0, "snapshot save DIR/r/ --supersede "+lineage, "")
 	do(0, "db get DIR/r/latest a --quiet", `^[a1\s]*$`)
 	do(0, "snapshot age DIR/r/", "")
 
@@ -81,7 +82,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	do(0, "snapshot save DIR/accepted/", "")
 	loseData()
 	do(3, "snapshot save DIR/accepted/ --supersede "+lineage, "ANOTHER HISTORY")
-	do(3, "snapshot age DIR/accepted/", "may have lost data")
+	do(3, "snapshot age DIR/accepted/", "has lost data")
 
 	// After two losses, the advice skips the short history between them.
 	do(3, "snapshot save DIR/twice/", "ANOTHER HISTORY")
@@ -105,7 +106,7 @@ func TestListMarksAnEarlierHistoryAndCallsNoPrunedLogAGap(t *testing.T) {
 	}
 	servers.Start()
 	archive()
-	do(0, "snapshot save DIR/r/", "")
+	do(3, "snapshot save DIR/r/", "has lost data")
 	archive()
 	do(0, "snapshot prune DIR/r/ --keep-last 1", "deleted +log of")
 	do(0, "snapshot list DIR/r/ -w json", `"earlierHistory": ?true`)

@@ -78,7 +78,7 @@ func TestAVerificationFailsAfterALossButNotBeforeIt(t *testing.T) {
 	g.run(0, "del", "", "--from-key", "--yes", "--force")
 	empty := g.saveInTrouble("empty")
 	for _, selection := range []string{"--latest", "--drill", "--all", "--level=stored", empty.Name} {
-		if _, errs := expectRun(t, 3, "snapshot", "verify", g.repo, selection); !strings.Contains(errs, "emptied") {
+		if _, errs := expectRun(t, 3, "snapshot", "verify", g.repo, selection); !strings.Contains(errs, "has lost data") {
 			t.Errorf("%s does not name the loss: %s", selection, errs)
 		}
 	}

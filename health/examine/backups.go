@@ -193,7 +193,8 @@ func (g Given) readLatest(ctx context.Context, cluster string) (diagnosis.Backup
 	}
 	view := listing.View(lastID, read)
 	err = view.CheckLatest(ctx, latest)
-	if setback, ok := errors.AsType[*repository.SetbackError](err); ok {
+	setback, ok := errors.AsType[repository.Loss](err)
+	if ok && setback.IsRollback() {
 		return diagnosis.Backup{Setback: setback.Error(), SetbackNext: setback.Advice(location)}, nil
 	}
 	isEmptied := errors.Is(err, repository.ErrLoss)

@@ -34,6 +34,7 @@ type sampledRecord struct {
 	revision   Revision
 	created    int64
 	isLasting  bool // it is not a deletion, and has no lease
+	identity
 }
 
 func (s *keySample) follows(hash uint64) bool { return hash>>(64-s.zeros.Load()) == 0 }
@@ -45,9 +46,13 @@ func (s *keySample) add(rec *Record, page uint64) {
 	if len(rec.Key) == 0 || !s.follows(hash) {
 		return
 	}
+	r := sampledRecord{hash: hash, page: page, revision: rec.Rev, created: rec.CreateRevision, isLasting: !rec.Tombstone && rec.Lease == 0}
+	if r.isLasting {
+		r.identity = identify(rec, hash)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.records = append(s.records, sampledRecord{hash, page, rec.Rev, rec.CreateRevision, !rec.Tombstone && rec.Lease == 0})
+	s.records = append(s.records, r)
 	if len(s.records) >= sampleRecords {
 		s.shrink()
 	}
@@ -93,12 +98,17 @@ func (s *keySample) count(used func(page uint64) bool) (_ KeyCount, created []in
 	s.sort()
 	count := KeyCount{Step: 1 << s.zeros.Load()}
 	for i, r := range s.records {
-		isNewest := i == 0 || s.records[i-1].hash != r.hash
-		if isNewest && r.isLasting {
+		if s.isCounted(i) {
 			count.Keys += count.Step
 			created = append(created, r.created)
 		}
 	}
 	slices.Sort(created)
 	return count, slices.Clone(created[:min(len(created), OldestKeys)])
+}
+
+// isCounted reports whether one of the sorted records is the newest of its key, and lasts.
+func (s *keySample) isCounted(i int) bool {
+	isNewest := i == 0 || s.records[i-1].hash != s.records[i].hash
+	return isNewest && s.records[i].isLasting
 }

@@ -47,3 +47,33 @@ func TestKeysWithoutALeaseAreCounted(t *testing.T) {
 		}
 	}
 }
+
+// Manifests store the sketch, so its hashes must never change. It must not depend on how many keys the sample follows either.
+func TestASketchDependsOnlyOnTheKeysAndTheirIdentity(t *testing.T) {
+	t.Parallel()
+	sketchOf := func(zeros uint32, created int64, value string) Sketch {
+		var sample keySample
+		sample.zeros.Store(zeros)
+		for i := range int64(20_000) {
+			rec := Record{Rev: Revision{Main: created + i}}
+			rec.Key, rec.Value, rec.CreateRevision = fmt.Appendf(nil, "/app/%d", i), []byte(value), created+i
+			sample.add(&rec, inUse)
+		}
+		sample.count(func(uint64) bool { return true })
+		return sample.sketch()
+	}
+	const object, uid, otherUID = "k8s\x00 ", "0a1b2c3d-1111-4111-8111-111111111111", "9a1b2c3d-1111-4111-8111-111111111111"
+	plain, ofObjects := sketchOf(0, 2, "v"), sketchOf(0, 2, object+uid)
+	if plain != (Sketch{Digits: "a5498635adbc5c7f5648efd9f65868f8112b63a9ec9719ff4e33169ba13292ea"}) {
+		t.Errorf("got %+v", plain)
+	}
+	if ofObjects != (Sketch{Digits: "f2fa76fb1ce8e52a87a11c8da5bfccc76da7f488dcc67d4b7f48ae11d212eca5", OfObjects: true}) {
+		t.Errorf("got %+v for objects", ofObjects)
+	}
+	if sketchOf(3, 900, uid) != plain || sketchOf(3, 900, object+uid+" changed") != ofObjects {
+		t.Error("the same keys have another sketch")
+	}
+	if sketchOf(0, 2, object+otherUID) == ofObjects || sketchOf(0, 2, "k8s:enc:") == sketchOf(0, 900, "k8s:enc:") {
+		t.Error("objects that were created again have the same sketch")
+	}
+}

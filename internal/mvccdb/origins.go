@@ -46,6 +46,8 @@ type Origins struct {
 	Lasting KeyCount
 	// LastingSince are the create revisions of the oldest keys that Lasting has counted, at most OldestKeys, in order.
 	LastingSince []int64
+	// Sketch describes which keys Lasting has counted.
+	Sketch Sketch
 }
 
 // originTable finds the oldest keys among records in any order, with limited
@@ -165,6 +167,9 @@ func (t *originTable) oldest(revision int64, used func(page uint64) bool) Origin
 	t.sort()
 	found := Origins{Below: revision + 1}
 	found.Lasting, found.LastingSince = t.sample.count(used)
+	if used != nil {
+		found.Sketch = t.sample.sketch()
+	}
 	if cut := t.cut.Load(); cut > 0 {
 		found.Below = min(found.Below, cut)
 	}
@@ -208,7 +213,10 @@ func (o Origins) withCompleteness(complete bool) Origins {
 
 // randomUUID returns the first random UUID (version 4) in a value, or nil.
 // Every object of Kubernetes has one, which never changes.
-func randomUUID(value []byte) []byte {
+func randomUUID(value []byte) []byte { return bytes.Clone(findUUID(value)) }
+
+// findUUID is randomUUID, but the result points into the value.
+func findUUID(value []byte) []byte {
 	const size = 36
 	b := value[:min(len(value), searchedForUID)]
 	for from := 0; ; {
@@ -219,7 +227,7 @@ func randomUUID(value []byte) []byte {
 		at := from + dash - 8
 		from += dash + 1
 		if at >= 0 && at+size <= len(b) && isRandomUUID(b[at:at+size]) {
-			return bytes.Clone(b[at : at+size])
+			return b[at : at+size]
 		}
 	}
 }

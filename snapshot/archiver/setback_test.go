@@ -37,7 +37,7 @@ func (r *rig) saveWriteOnly() {
 func (r *rig) checkSetback(when string, want bool) (advice string) {
 	r.t.Helper()
 	_, err := repository.Age(r.t.Context(), r.Repository, "", time.Hour, 0, time.Now())
-	lost, found := errors.AsType[*repository.SetbackError](err)
+	lost, found := errors.AsType[repository.Loss](err)
 	if found != want || (!want && err != nil) {
 		r.t.Fatalf("%s: age returns %v; want a setback: %t", when, err, want)
 	}

@@ -15,7 +15,7 @@ import (
 // This file words what a good backup lacks, although another one has it: its oldest keys, or the files of the node. These are
 // only warnings, so a search that fails ends with what it has found.
 
-// VanishedWarnings returns a warning for each backup that stays because its oldest keys have vanished, and for an emptied cluster.
+// VanishedWarnings returns a warning for each backup that stays because its oldest keys have vanished, unless a Loss names it.
 // A cluster whose place another one has taken gets none, see LoadSuccessions.
 func (c *Contents) VanishedWarnings(location string, now time.Time) (warnings []string) {
 	for _, cluster := range Clusters(c.Backups) {
@@ -30,19 +30,14 @@ func (c *Contents) VanishedWarnings(location string, now time.Time) (warnings []
 func (o *Opened) warnOfVanishedKeys(ctx context.Context, location string) {
 	v, now := o.view, time.Now()
 	_ = v.Load(ctx, func() timeline.Need { return v.historyOf(o.backup).NeedForVanishings(now) })
-	_ = v.LoadEmptying(ctx, o.backup)
 	warnings := append([]string{o.Warning}, v.describeVanishings(v.historyOf(o.backup), location, now)...)
 	o.Warning = strings.TrimSpace(strings.Join(warnings, "\n"))
 }
 
 func (v *View) describeVanishings(h *timeline.History, location string, now time.Time) (warnings []string) {
-	emptying := h.Emptying()
-	if emptying != nil {
-		e := v.describeEmptying(emptying)
-		warnings = append(warnings, e.Error()+"; "+e.Advice(location))
-	}
+	emptyings := h.Emptyings()
 	for _, vanished := range h.Vanishings(now) {
-		if emptying.Needs(vanished.Last) {
+		if emptyings.Need(vanished.Last) {
 			continue
 		}
 		id := ShortID(vanished.Last.Name)

@@ -12,8 +12,15 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
-// ErrLoss matches every Loss.
-var ErrLoss = errors.New("the cluster has lost data")
+// Errors of the check for lost data.
+var (
+	// ErrLoss matches every Loss.
+	ErrLoss = errors.New("the cluster has lost data")
+	// ErrEmptied means that the newest state is an empty database, although an earlier history has data.
+	ErrEmptied = errors.New("the newest state is empty or nearly empty")
+	// ErrUnchecked means that the store has failed to answer for something that may show a loss.
+	ErrUnchecked = errors.New("cannot check whether the cluster has lost data")
+)
 
 // Loss says that the newest state of a cluster lacks data that an earlier backup has: the cluster was set back, or emptied.
 type Loss interface {
@@ -24,8 +31,6 @@ type Loss interface {
 	Before() *State
 	// IsRollback reports whether the revision has gone back.
 	IsRollback() bool
-	// affects reports whether a backup of the view is from after the loss.
-	affects(*View, *Backup) bool
 }
 
 // State names a state of a cluster that can be restored.
@@ -45,10 +50,26 @@ func CheckLoss(ctx context.Context, repo store.Store, cluster string, now time.T
 		return err
 	}
 	v, newest, err := l.viewOfNewest(ctx, 1, now)
-	if err != nil || newest == nil {
+	if err == nil && newest != nil {
+		err = v.checkLoss(ctx, newest)
+	}
+	if err != nil {
 		return err
 	}
-	return v.checkLoss(ctx, newest)
+	return v.checkAnswered(newest)
+}
+
+// checkAnswered returns ErrUnchecked if a backup that may show a loss could not be read this time. newest can be nil.
+func (v *View) checkAnswered(newest *Backup) error {
+	for _, b := range v.all {
+		if b.mayBecomeReadable() && v.historyOf(newest).MayHideLoss(v.Facts(b)) {
+			return fmt.Errorf("%w: cannot read backup %s: %s", ErrUnchecked, ShortID(b.Name), b.unreadBecause())
+		}
+	}
+	if v.succession.InDoubt && v.NeedsSuccession() {
+		return fmt.Errorf("%w: cannot read a backup that shows which cluster it replaces", ErrUnchecked)
+	}
+	return nil
 }
 
 // viewOfNewest reads the backups of the only cluster up to the newest good one, which it also returns. That backup can be nil.
@@ -67,26 +88,126 @@ func (l *Listing) viewOfNewest(ctx context.Context, batch int, now time.Time) (*
 	return v, v.Backup(v.Timeline.Current().Latest(false)), nil
 }
 
+// findLoss decides for all commands whether the history of a backup of the view lacks data. It returns nil if it does not, and
+// then has read few backups.
+func (v *View) findLoss(ctx context.Context, b *Backup) (*lossError, error) {
+	err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForSetback(!b.Quorum) })
+	if err != nil {
+		return nil, err
+	}
+	err = v.LoadEmptying(ctx, b)
+	h := v.historyOf(b)
+	e := &lossError{setback: h.Setback(!b.Quorum), emptyings: h.Emptyings(), isEncrypted: v.all[len(v.all)-1].Encrypted()}
+	if e.setback == nil && (err != nil || len(e.emptyings) == 0) {
+		return nil, err
+	}
+	e.accept = e.acceptedBy(h)
+	e.before = v.stateBefore(ctx, e)
+	e.isElsewhere = e.before != nil && e.before.Cluster != cmp.Or(e.clusterNow(), v.cluster)
+	return e, nil
+}
+
+// stateBefore returns the newest state with the data of the first loss, or nil.
+func (v *View) stateBefore(ctx context.Context, e *lossError) *State {
+	first := e.namedEmptying()
+	if first != nil {
+		if first.Last == nil {
+			return nil
+		}
+		return v.listing.stateOf(first.Last)
+	}
+	base := e.setback.Earlier.Base
+	later := v.stateOfClaimant(ctx, e.setback.Earlier.Latest)
+	if later != nil {
+		return later
+	}
+	before := &State{Cluster: base.Cluster, Name: base.Name, Created: base.Created}
+	revision := v.restorableFrom(ctx, base)
+	if revision > base.Latest {
+		before.Revision = revision
+	}
+	return before
+}
+
+func (l *Listing) stateOf(b *timeline.Backup) *State {
+	return &State{Cluster: b.Cluster, Name: b.Name, Created: b.Created, MayBeContinued: len(l.Logs[b.Cluster]) > 0}
+}
+
+// stateOfClaimant returns the last state with the data of a cluster that has continued this one after a backup, or nil. A restored
+// cluster gets its first ID back if it starts empty with its first settings. In doubt, the backup is the best that is known.
+func (v *View) stateOfClaimant(ctx context.Context, after *timeline.Backup) *State {
+	whole, err := v.listing.wholeRepository(ctx)
+	if err != nil || len(whole.Clusters()) < 2 {
+		return nil
+	}
+	succession, _ := whole.Succession(ctx)
+	claimant := whole.View(succession.LastClaimant(v.cluster), nil)
+	if claimant.cluster == "" || claimant.LoadAll(ctx) != nil {
+		return nil
+	}
+	last := claimant.Timeline.Latest(false)
+	emptying := claimant.Timeline.Current().Emptying()
+	if emptying != nil {
+		last = emptying.Last
+	}
+	if last == nil || !last.Order.After(after.Order) {
+		return nil
+	}
+	return whole.stateOf(last)
+}
+
+// NeedsSuccession reports whether LoadSuccession can change the answer to whether a cluster that is in use was emptied.
+func (v *View) NeedsSuccession() bool {
+	h := v.Timeline.Current()
+	latest := v.Backup(h.Latest(false))
+	return latest != nil && h.NeedsSuccession(latest.Continues)
+}
+
+// LoadEmptying reads what decides whether the history of a backup of the view is emptied. endpoints are as for LoadSuccession.
+func (v *View) LoadEmptying(ctx context.Context, b *Backup, endpoints ...string) error {
+	err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForEmptying() })
+	if err != nil || !v.NeedsSuccession() {
+		return err
+	}
+	return v.LoadSuccession(ctx, endpoints...)
+}
+
 // checkLoss returns the Loss in the history of a backup of the view, if there is one. If a second cluster with the same ID can
 // explain it, the error also has a *RivalsError.
 func (v *View) checkLoss(ctx context.Context, b *Backup) error {
-	lost := v.checkSetback(ctx, b)
+	lost, err := v.findLoss(ctx, b)
 	if lost == nil {
-		lost = v.checkEmptied(ctx, b)
+		return err
 	}
-	if !errors.Is(lost, ErrLoss) {
-		return lost
-	}
-	if rivals, _ := v.findRivals(ctx); rivals != nil { // in doubt, the loss stands alone
+	rivals, _ := v.findRivals(ctx) // in doubt, the loss stands alone
+	if rivals != nil {
 		return rivals.advise(fmt.Errorf("%w; %w", lost, rivals))
 	}
 	return lost
 }
 
+// Losses returns the Loss of each cluster that has one. A cluster whose place another one has taken has none, see LoadSuccessions.
+// A search that fails finds none, because the caller reports the backups that cannot be read.
+func (c *Contents) Losses(ctx context.Context) (all []Loss) {
+	for _, cluster := range Clusters(c.Backups) {
+		v := c.view(cluster)
+		latest := v.Backup(v.Timeline.Current().Latest(false))
+		if latest == nil || v.Timeline.Current().IsReplaced() {
+			continue
+		}
+		lost, _ := v.findLoss(ctx, latest)
+		if lost != nil {
+			all = append(all, lost)
+		}
+	}
+	return all
+}
+
 // CheckLatest returns a Loss if the latest backup of the view is from after one, and a *RivalsError if latest is ambiguous.
 func (v *View) CheckLatest(ctx context.Context, latest *Backup) error {
 	err := v.checkLoss(ctx, latest)
-	if e, found := errors.AsType[emptiedError](err); found && e.ClusterNow != latest.ClusterID && !e.affects(v, latest) {
+	e, found := errors.AsType[*lossError](err)
+	if found && e.setback == nil && e.clusterNow() != latest.ClusterID && !e.affects(latest) {
 		err = nil // only its successor was emptied
 	}
 	if err != nil {
@@ -102,11 +223,11 @@ func (l *Listing) CheckNamed(ctx context.Context, b *Backup, now time.Time) erro
 		return err
 	}
 	err = v.checkLoss(ctx, newest)
-	loss, found := errors.AsType[Loss](err)
+	loss, found := errors.AsType[*lossError](err)
 	switch {
 	case !found:
 		return err
-	case errors.Is(err, ErrAmbiguous) || !loss.affects(v, b): // the name has selected one of two clusters
+	case errors.Is(err, ErrAmbiguous) || !loss.affects(b): // the name has selected one of two clusters
 		return nil
 	}
 	return loss

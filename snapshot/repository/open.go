@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/codec"
@@ -29,7 +30,7 @@ type Opened struct {
 	Size     int64  // of the snapshot in bytes, 0 if unknown; without a manifest, it is an estimate
 	Manifest *Manifest
 	Notes    []string // for the user
-	Warning  string   // set if an earlier history is ahead of this newest state, or if its oldest keys have vanished
+	Warning  string   // set if this newest state is from after a loss, or if its oldest keys have vanished
 	Loss     Loss     // see OpenOptions.JudgeLoss
 
 	// Revision is the one that OpenOptions.Moment selects, 0 if that is the newest one.
@@ -100,7 +101,7 @@ type OpenOptions struct {
 	AnyQuorum  bool     // latest may select a backup that was taken without quorum
 	OlderOK    bool     // latest may select a backup that is older than an unusable one
 	Damaged    []string // names of backups that latest must not select, see Choice
-	// JudgeLoss sets Opened.Loss, in place of a warning or ErrEmptied, if the source is the latest backup and is from after a loss.
+	// JudgeLoss sets Opened.Loss, in place of a warning or ErrEmptied, if the source is the newest state and is from after a loss.
 	JudgeLoss bool
 	// ElseAnyQuorum turns AnyQuorum on if no backup with quorum fits.
 	ElseAnyQuorum bool
@@ -154,20 +155,34 @@ func (o *Opened) judgeLatest(ctx context.Context, opts OpenOptions) (err error) 
 	switch {
 	case opts.IsSet() && opts.Revision != changelog.End:
 		return o.view.checkRivals(ctx)
-	case opts.JudgeLoss && !opts.IsSet():
+	case opts.JudgeLoss:
 		err = o.view.CheckLatest(ctx, o.backup)
 		if loss, found := errors.AsType[Loss](err); found && !errors.Is(err, ErrAmbiguous) {
 			o.Loss = loss
 			return nil
 		}
 	default:
-		err = o.checkSetback(ctx, opts)
+		err = o.warnOfLoss(ctx, opts.typedLocation(o.view.listing.Repo))
 		err = cmp.Or(o.view.checkRivals(ctx), err)
 	}
 	if err == nil {
 		o.warnOfVanishedKeys(ctx, opts.typedLocation(o.view.listing.Repo))
 	}
 	return err
+}
+
+// warnOfLoss sets o.Warning if o is the newest state after a loss. It refuses an empty state. location ends with a slash.
+func (o *Opened) warnOfLoss(ctx context.Context, location string) error {
+	lost, err := o.view.findLoss(ctx, o.backup)
+	switch {
+	case lost == nil:
+		return err
+	case lost.setback != nil && lost.setback.IsEmptied():
+		return hint.With(fmt.Errorf("%w; %s", ErrEmptied, lost.Error()), "%s\nto use the newest backup anyway, name it: %s",
+			lost.restoreAdvice(location), location+lost.setback.Own.Latest.Name)
+	}
+	o.Warning = WarnOfLoss(lost, location)
+	return nil
 }
 
 // lacksBackup reports whether one more backup could avoid an error. It does not replace a damaged end of the log.

@@ -120,7 +120,7 @@ func (p *presumedSuccession) followedBy(v *View, endpoints []string) (clusters [
 	}
 	for cluster, other := range p.views {
 		hadAddress := func(old *Backup) bool {
-			return slices.ContainsFunc(v.newestRead(), func(b *Backup) bool { return b.hasAddressOf(&old.Manifest, endpoints) })
+			return slices.ContainsFunc(v.newestRead(), func(b *Backup) bool { return b.hasAddressOf(old, endpoints) })
 		}
 		if other != v && slices.ContainsFunc(other.newestRead(), hadAddress) {
 			clusters = append(clusters, cluster)
@@ -129,11 +129,17 @@ func (p *presumedSuccession) followedBy(v *View, endpoints []string) (clusters [
 	return clusters
 }
 
-// hasAddressOf is like MaySucceed, but equal contexts do not suffice, because snapshot init gives all clusters the same one.
-func (m *Manifest) hasAddressOf(old *Manifest, endpoints []string) bool {
-	withoutContext := *m
+// hasAddressOf is like MaySucceed, but equal contexts only suffice on one host, because snapshot init gives all clusters the same one.
+// Earlier releases went by the address alone, and their backups, which have no sketch, are judged in that way.
+func (b *Backup) hasAddressOf(old *Backup, endpoints []string) bool {
+	w := b.Writer
+	hasSameJob := w.Context != "" && w.Host != "" && w.Context == old.Writer.Context && w.Host == old.Writer.Host
+	if hasSameJob && b.Facts().HasSketch() && old.Facts().HasSketch() {
+		return true
+	}
+	withoutContext := b.Manifest
 	withoutContext.Writer.Context = ""
-	return old.Endpoint != "" && m.MaySucceed(old, endpoints) && withoutContext.MaySucceed(old, endpoints)
+	return old.Endpoint != "" && b.MaySucceed(&old.Manifest, endpoints) && withoutContext.MaySucceed(&old.Manifest, endpoints)
 }
 
 // loadSuccessionOf reads what decides whether the succession of a view is emptied.

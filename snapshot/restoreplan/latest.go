@@ -21,11 +21,18 @@ type LatestError struct {
 	// LogIsLost means that the change log went further than the backup, but cannot be restored.
 	LogIsLost bool
 
+	// IsEnd means that the source is the end of the change log, and not the latest backup.
+	IsEnd bool
+
 	reasons []string
 }
 
 func (e *LatestError) Error() string {
-	return "refusing to restore latest: " + strings.Join(e.reasons, "; ")
+	source := "latest"
+	if e.IsEnd {
+		source = "@end"
+	}
+	return "refusing to restore " + source + ": " + strings.Join(e.reasons, "; ")
 }
 
 // CheckLatest returns a *LatestError if the latest backup is from after a loss, or if a change log continues it.

@@ -239,13 +239,16 @@ func newestReasons(v *repository.View) map[*repository.Backup]string {
 // protections describes the doomed backups of one cluster that are kept regardless of the rules.
 func protections(v *repository.View, doomed []*repository.Backup) (lines []string) {
 	reasons := newestReasons(v)
-	emptying := v.Timeline.Current().Emptying()
+	emptyings := v.Timeline.Current().Emptyings()
 	drainedAfter := v.Timeline.Current().DrainedAfter()
 	for _, b := range doomed {
 		if b.Name == drainedAfter {
-			reasons[b] = "the last backup before the queue was emptied"
+			reasons[b] = "the last backup before an accepted loss"
+			if v.Timeline.Current().WasQueue("") {
+				reasons[b] = "the last backup before the queue was emptied"
+			}
 		}
-		if emptying.Needs(v.Facts(b)) {
+		if emptyings.Need(v.Facts(b)) {
 			reasons[b] = "the last backup before the cluster was emptied"
 		}
 		switch name := repository.ShortID(b.Name); {

@@ -166,7 +166,7 @@ func TestManyBackupsWithoutProofCostFewRequests(t *testing.T) {
 			}
 			repo := &counting{Store: s}
 			_, err := repository.Age(t.Context(), repo, "", day, 0, time.Now())
-			if _, found := errors.AsType[*repository.SetbackError](err); found != want || (!want && repo.reads.Load() > 10) {
+			if _, found := errors.AsType[repository.Loss](err); found != want || (!want && repo.reads.Load() > 10) {
 				t.Errorf("data lost at backup %d: %v after %d reads", lostAt, err, repo.reads.Load())
 			}
 		})

@@ -35,7 +35,7 @@
 //     has a lower revision than the end of the log of that lineage. If it was saved after that log had ended, the revision went
 //     back, and the two lineages contradict each other. If it was saved before, the cluster had not got that far yet, and there
 //     is no contradiction. (Suspect clocks, in package retention, are unrelated.)
-//   - A setback is an earlier history that got further than the current one, until an operator supersedes it.
+//   - A setback is an earlier history that got further than the cluster after it, until a restore or an operator ends it.
 //   - A vanishing is a backup whose lasting keys are all missing in the next one. An emptying takes most of the oldest
 //     keys, and most of all keys. In a cluster that the operator calls a queue, it is a drain, and raises no alert.
 //
@@ -151,7 +151,7 @@
 //	whether the cluster has lost writes  [History.Setback]
 //	whether two clusters share the ID    [Timeline.Rivals]
 //	which keys have vanished             [History.Vanishings]
-//	whether the cluster was emptied      [History.Emptying]
+//	whether the cluster was emptied      [History.Emptyings]
 //	which cluster continues which        [Succession.Successor]
 //	which clusters have had its place    [PresumedSuccession.Of]
 //	which backup has the files           [Backup.BetterFiles]

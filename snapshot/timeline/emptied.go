@@ -12,20 +12,36 @@ type Census struct {
 	// Oldest32 and Oldest64 are the create revisions of the 32nd and the 64th of the counted keys, the oldest first.
 	Oldest32 int64 `json:"oldest32,omitempty"`
 	Oldest64 int64 `json:"oldest64,omitempty"`
+	// Sketch has 4 bits of a hash for each of up to 64 counted keys. It shows how many keys two backups have in common.
+	Sketch string `json:"sketch,omitempty"`
+	// Objects means that most keys are Kubernetes objects.
+	Objects bool `json:"objects,omitempty"`
 	// Judged means that the writer has decided whether the cluster is emptied. Otherwise readers compare the earlier backups.
 	Judged bool `json:"judged,omitempty"`
 	// EmptiedAfter is the name of the last backup before the cluster was emptied, as long as the keys are not back.
 	EmptiedAfter string `json:"emptiedAfter,omitempty"`
 	EmptiedIn    string `json:"emptiedIn,omitempty"`  // the cluster of that backup, if it is an earlier one
 	KeysBefore   int64  `json:"keysBefore,omitempty"` // of that backup
+	// Losses are that loss of keys and the later ones, as long as their keys are not back.
+	Losses []LostKeys `json:"losses,omitempty"`
 	// Compared are the earlier clusters that the writer has taken into account.
 	Compared []string `json:"compared,omitempty"`
 	// Accepted means that the writer could not read, and that the operator has given up the lost keys of any cluster.
 	Accepted bool `json:"accepted,omitempty"`
 	// Queue means that the operator has disabled the alert for an emptied cluster.
 	Queue bool `json:"queue,omitempty"`
-	// DrainedAfter is the name of the backup before the queue was last emptied.
+	// DrainedAfter is the name of the backup before the queue was last emptied, or before the last loss that --supersede all has accepted.
 	DrainedAfter string `json:"drainedAfter,omitempty"`
+}
+
+// LostKeys describes the last backup before an Emptying.
+type LostKeys struct {
+	After      string `json:"after"`            // the name of the last backup before the loss
+	Cluster    string `json:"clusterID"`        // of that backup
+	KeysBefore int64  `json:"keys"`             // of that backup
+	Sketch     string `json:"sketch,omitempty"` // of that backup
+	// Lineage is that of the backup, if the keys were lost because the revision went back.
+	Lineage string `json:"lineage,omitempty"`
 }
 
 // SetOldest records the age of the counted keys from the create revisions of the oldest ones, which are in order.
@@ -46,32 +62,48 @@ func (c *Census) keepsOldestOf(before *Census) bool {
 // hasMostOf reports whether the backup has at least half of a number of keys.
 func (c *Census) hasMostOf(keys int64) bool { return 2*c.Keys >= keys }
 
-// Emptying says that a cluster has lost most of its oldest keys, and of all keys, between two backups, and that no later backup has
-// half as many keys again. It compares numbers, not names: a deployment may replace all keys, and keys that were put back have
-// new revisions. It ends only in this way, or when an operator accepts it, and never with time.
+// Emptying says that a cluster has lost most of its oldest keys between two backups, and also half of all keys, or three quarters
+// of its Kubernetes objects. Other clusters may replace all their keys in a deployment, so only their number counts.
 //
-// A restore does not end it either. It begins another history, with the same cluster ID or a new one, and the backups of all these
-// histories count as one series.
+// It ends when half of the same keys are back, with a restore of a backup from before it, or when an operator accepts it. Time and
+// other keys never end it. Without a sketch on both sides, or for a handful of keys, half as many keys do.
+//
+// Any other restore begins another history, with the same cluster ID or a new one, and the backups of all these histories count as
+// one series.
 //
 // A writer that can read passes it on in the Census, so that readers need only the newest backup, and pruning cannot change it.
 type Emptying struct {
-	After               string // the name of the backup before it
-	Cluster, ClusterNow string // the clusters of that backup and of the newest one
-	KeysBefore, KeysNow int64
+	LostKeys
+	ClusterNow string // the cluster of the newest backup
+	KeysNow    int64
 	// Last is the newest good backup with most of the keys. That is After, unless it is damaged or deleted. It can be nil.
 	Last *Backup
 	// First is the backup after it. It is nil if a writer has passed the Emptying on.
 	First *Backup
 }
 
+// Emptyings are those that have not ended, oldest first. One that lasts must not hide the next.
+type Emptyings []*Emptying
+
+// Need reports whether a backup is the last one with the keys of any of them.
+func (all Emptyings) Need(b *Backup) bool {
+	return b != nil && slices.ContainsFunc(all, func(e *Emptying) bool { return e.Last == b })
+}
+
+// with adds a new one. To keep a backup for each would stop retention in a cluster that is emptied daily, so it replaces those of a
+// similar or smaller size, except the first.
+func (all Emptyings) with(next *Emptying) Emptyings {
+	return append(slices.DeleteFunc(slices.Clone(all), func(e *Emptying) bool { return e != all[0] && next.replaces(e) }), next)
+}
+
+func (e *Emptying) replaces(earlier *Emptying) bool { return 2*e.KeysBefore >= earlier.KeysBefore }
+
+func (all Emptyings) has(after string) bool {
+	return slices.ContainsFunc(all, func(e *Emptying) bool { return e.After == after })
+}
+
 // IsInherited reports whether the keys were last seen in an earlier cluster.
 func (e *Emptying) IsInherited() bool { return e.Cluster != e.ClusterNow }
-
-// Needs reports whether a backup is the last one with the keys. Both can be nil.
-func (e *Emptying) Needs(b *Backup) bool {
-	isKnown := e != nil && b != nil
-	return isKnown && e.Last == b
-}
 
 // leastSamples is the number of counted keys that must be gone before an estimate proves anything.
 const leastSamples = 16
@@ -108,25 +140,52 @@ func (b *Backup) losesOldestIn(next *Backup) bool {
 	return 2*b.Keys.countLastingIn(next.Keys) < b.Keys.countLastingIn(b.Keys)
 }
 
-// isEmptiedSince reports whether a backup has lost most keys of the last of the earlier ones, and most of the oldest keys, too.
+// emptyingSince returns an Emptying if a backup has lost most keys of the last of the earlier ones, else nil.
 //
-// Another history may also have few keys because an older backup was restored. If it begins with a Setback, that is its alert.
-func (b *Backup) isEmptiedSince(earlier []*Backup) bool {
+// Another history may also lack the keys because an older backup was restored. If it begins with a Setback, the Emptying has the
+// same cause, and carries its alert to a new cluster ID.
+func (b *Backup) emptyingSince(earlier []*Backup) *Emptying {
 	if len(earlier) == 0 {
-		return false
+		return nil
 	}
 	last := earlier[len(earlier)-1]
-	switch {
-	case !last.losesMostIn(b):
-		return false
-	case last.History() == b.History():
-		return last.losesOldestIn(b)
+	before, after := last.Keys.Census, b.Keys.Census
+	usesSketch := after.canCompare(before) && before.Keys > handful
+	losesObjects := usesSketch && before.Objects && before.Keys > leastSamples*before.Step && after.lacksKeysOf(before)
+	if !losesObjects && !last.losesMostIn(b) {
+		return nil
 	}
-	isSetback := last.Cluster == b.Cluster && b.Latest < last.Earliest
-	return !isSetback && !slices.ContainsFunc(earlier, b.looksRestoredFrom)
+	e := &Emptying{LostKeys: LostKeys{After: last.Name, Cluster: last.Cluster, KeysBefore: before.Keys, Sketch: before.Sketch}, First: b}
+	var isLost bool
+	switch {
+	case last.History() == b.History():
+		isLost = last.losesOldestIn(b)
+	case last.Cluster == b.Cluster && b.Latest < last.Earliest:
+		isLost, e.Lineage = usesSketch, last.Lineage
+	case usesSketch:
+		isLost = b.Latest < last.Earliest || !slices.ContainsFunc(earlier, b.isRestoredFrom)
+	default:
+		isLost = !slices.ContainsFunc(earlier, b.looksRestoredFrom)
+	}
+	if !isLost {
+		return nil
+	}
+	return e
 }
 
-// looksRestoredFrom reports whether a backup has the revision and the keys of one of an earlier history. The marks of two clusters
+// isRestoredFrom reports whether a backup has the keys of an older one, and revisions that its own raft log has not created.
+func (b *Backup) isRestoredFrom(old *Backup) bool {
+	return int64(b.RaftIndex) < b.Earliest && b.hasKeysOf(old)
+}
+
+// hasKeysOf compares two counted backups of different histories. If their sketches cannot tell, the create revisions decide.
+func (b *Backup) hasKeysOf(old *Backup) bool {
+	before, after := old.Keys.Census, b.Keys.Census
+	mayHaveThem := after.hasMostOf(before.Keys) && !after.lacksKeysOf(before)
+	return after.hasKeysOf(before) || (mayHaveThem && old.Keys.withoutNames().lastsIn(b.Keys))
+}
+
+// looksRestoredFrom is isRestoredFrom for backups without a sketch, or with a handful of keys. The marks of two clusters
 // cannot be compared, so only the create revisions count. Each installation of Kubernetes has nearly the same ones, but unlike a
 // restored cluster, it has written all its revisions to its own raft log.
 func (b *Backup) looksRestoredFrom(old *Backup) bool {
@@ -193,77 +252,130 @@ func (h *History) NeedsSuccession(claims []Claim) bool {
 		return false
 	}
 	last := h.LastJudgement()
-	if last == nil || h.Emptying() != nil {
+	if last == nil || len(h.Emptyings()) > 0 {
 		return true
 	}
 	return slices.ContainsFunc(claims, func(c Claim) bool { return !slices.Contains(last.Compared, c.ClusterID) })
 }
 
-// Emptying returns nil unless the cluster, or the last one of its succession, is emptied now. h can be nil.
-func (h *History) Emptying() *Emptying { return h.succession().findEmptying(h.countedInSuccession()) }
+// Emptyings returns those that last in the cluster, or in the last one of its succession. h can be nil.
+func (h *History) Emptyings() Emptyings { return h.succession().findEmptyings(h.countedInSuccession()) }
 
-// passedOn returns the Emptying that the writer of a backup has recorded, or nil. It is void if the earlier cluster has turned out
-// to have a place of its own.
-func (s SuccessionFacts) passedOn(b *Backup) *Emptying {
-	c := b.Keys.Census
-	if c.EmptiedAfter == "" || slices.Contains(s.Others, c.EmptiedIn) {
-		return nil
+// Emptying returns the first of Emptyings, or nil. h can be nil.
+func (h *History) Emptying() *Emptying { return append(h.Emptyings(), nil)[0] }
+
+// Record stores the Emptyings that a writer passes on. Earlier releases read only the fields of the first one.
+func (c *Census) Record(all Emptyings) {
+	for _, e := range all {
+		c.Losses = append(c.Losses, e.LostKeys)
 	}
-	return &Emptying{After: c.EmptiedAfter, Cluster: cmp.Or(c.EmptiedIn, b.Cluster), KeysBefore: c.KeysBefore}
+	if len(all) == 0 {
+		return
+	}
+	c.EmptiedAfter, c.KeysBefore = all[0].After, all[0].KeysBefore
+	if all[0].IsInherited() {
+		c.EmptiedIn = all[0].Cluster
+	}
 }
 
-// ends reports whether a backup has most of the keys again, is that of a queue, or has the word of a writer who knew of the loss.
-func (b *Backup) ends(e *Emptying) bool {
+// passedOn returns the Emptyings that the writer of a backup has recorded. One is void if the earlier cluster has turned out
+// to have a place of its own.
+func (s SuccessionFacts) passedOn(b *Backup) (all Emptyings) {
 	c := b.Keys.Census
-	wasKnown := e.Cluster == b.Cluster || c.Accepted || slices.Contains(c.Compared, e.Cluster)
-	return c.hasMostOf(e.KeysBefore) || c.Queue || (c.Judged && wasKnown)
+	recorded := c.Losses
+	if len(recorded) == 0 && c.EmptiedAfter != "" {
+		recorded = []LostKeys{{After: c.EmptiedAfter, Cluster: cmp.Or(c.EmptiedIn, b.Cluster), KeysBefore: c.KeysBefore}}
+	}
+	for _, lost := range recorded {
+		if !slices.Contains(s.Others, lost.Cluster) {
+			all = append(all, &Emptying{LostKeys: lost})
+		}
+	}
+	return all
 }
 
-// followKeys goes through some counted backups, oldest first, and returns the Emptying that has not ended with the last one, or nil.
-// It also returns the newest drain of a queue, see lastDrain.
+// ends reports whether a backup has the keys again, or the word of an operator or of a writer who knew of the loss.
+func (b *Backup) ends(e *Emptying, earlier []*Backup) bool {
+	c, before := b.Keys.Census, &Census{Keys: e.KeysBefore, Sketch: e.Sketch}
+	wasKnown := e.Cluster == b.Cluster || c.Accepted || slices.Contains(c.Compared, e.Cluster)
+	switch {
+	case c.Queue, c.Judged && wasKnown, b.History().EndsWith(e, b.Supersedes):
+		return true
+	case !c.canCompare(before) || before.Keys <= handful:
+		return c.hasMostOf(before.Keys)
+	}
+	return c.hasKeysOf(before) || b.restoresBefore(e, earlier)
+}
+
+// EndsWith reports whether an Emptying was caused by a Setback of the history of one of some lineages.
+func (h *History) EndsWith(e *Emptying, lineages []string) bool {
+	return e.Lineage != "" && slices.ContainsFunc(lineages, func(name string) bool {
+		return name == e.Lineage || h.t.HistoryOf(name).Has(e.Lineage)
+	})
+}
+
+// restoresBefore reports whether a backup begins a history with the keys of one from before an Emptying. A backup whose keys the
+// emptied cluster had, too, proves nothing.
+func (b *Backup) restoresBefore(e *Emptying, earlier []*Backup) bool {
+	if len(earlier) == 0 || e.First == b {
+		return false
+	}
+	last := earlier[len(earlier)-1]
+	return last.History() != b.History() && slices.ContainsFunc(earlier, func(old *Backup) bool {
+		return old.Name <= e.After && b.isRestoredFrom(old) && !last.hasKeysOf(old)
+	})
+}
+
+// followKeys goes through some counted backups, oldest first, and returns the Emptyings that have not ended with the last one.
+// It also returns the newest drain, see lastDrain.
 //
 // The record of a writer counts more than a comparison of neighbors, because the writer has seen backups that may be pruned now.
-// While one Emptying lasts, no second one begins, so the alert keeps naming the backup from before the first loss.
-func (s SuccessionFacts) followKeys(counted []*Backup) (found *Emptying, drain Emptying) {
+func (s SuccessionFacts) followKeys(counted []*Backup) (open Emptyings, drain Emptying) {
 	for i, b := range counted {
-		if found == nil && b.isEmptiedSince(counted[:i]) {
-			last := counted[i-1]
-			found = &Emptying{After: last.Name, Cluster: last.Cluster, KeysBefore: last.Keys.Census.Keys, First: b}
+		c := b.Keys.Census
+		found := b.emptyingSince(counted[:i])
+		if found != nil && (len(open) == 0 || c.Sketch != "") {
+			open = open.with(found)
 		}
-		switch c := b.Keys.Census; {
+		switch drained := open.Drained(); {
 		case c.knowsEarlier():
-			drain = Emptying{After: c.DrainedAfter}
-		case c.Queue && found != nil:
-			drain = *found
+			drain = Emptying{LostKeys: LostKeys{After: c.DrainedAfter}}
+		case drained != nil && (c.Queue || slices.Contains(b.Supersedes, AllLosses)):
+			drain = *drained
 		}
-		if recorded := s.passedOn(b); recorded != nil {
-			found = recorded
-		} else if found != nil && b.ends(found) {
-			found = nil
+		recorded := s.passedOn(b)
+		if len(recorded) > 0 && c.Sketch == "" { // its writer follows only one
+			open = nil
 		}
+		open = append(recorded, slices.DeleteFunc(open, func(e *Emptying) bool { return recorded.has(e.After) || b.ends(e, counted[:i]) })...)
 	}
-	return found, drain
+	return open, drain
 }
 
-// findEmptying returns the Emptying of followKeys with all its fields, or nil.
-func (s SuccessionFacts) findEmptying(counted []*Backup) *Emptying {
-	found, _ := s.followKeys(counted)
-	if found == nil {
-		return nil
-	}
-	for _, b := range counted {
-		found.KeysNow = b.Keys.Census.Keys
-		found.ClusterNow = b.Cluster
-		if b.Keys.Census.hasMostOf(found.KeysBefore) {
-			found.Last = b
+// findEmptyings returns the Emptyings of followKeys with all their fields.
+func (s SuccessionFacts) findEmptyings(counted []*Backup) Emptyings {
+	open, _ := s.followKeys(counted)
+	for _, e := range open {
+		for _, b := range counted {
+			e.KeysNow, e.ClusterNow = b.Keys.Census.Keys, b.Cluster
+			mayReplace := (e.Last == nil || e.Last.Name != e.After) && (b.Name < e.After || e.Sketch == "")
+			if b.Name == e.After || (mayReplace && b.Keys.Census.hasMostOf(e.KeysBefore)) {
+				e.Last = b
+			}
 		}
 	}
-	return found
+	return open
 }
 
 // IsInDoubt reports whether a backup that was needed could not be read.
 func (t *Timeline) IsInDoubt() bool {
 	return t.facts.Succession.InDoubt || slices.ContainsFunc(t.Backups, (*Backup).causesDoubt)
+}
+
+// MayHideLoss reports whether a backup that cannot be read may show a loss that the others do not. h can be nil.
+func (h *History) MayHideLoss(unread *Backup) bool {
+	isJudgedSince := slices.ContainsFunc(h.counted(), func(b *Backup) bool { return b.Keys.Census.Judged && b.Name > unread.Name })
+	return !isJudgedSince || h.missingRivals()
 }
 
 // NeedForEmptying asks for the backups since the last judged one, and for the last one before an Emptying. Without a judged one,
@@ -273,20 +385,28 @@ func (h *History) NeedForEmptying() Need {
 	if latest == nil || latest.Keys == nil || len(h.t.facts.Listed) == 0 {
 		return Need{}
 	}
-	return h.needSinceJudged(latest).or(func() Need {
-		e := h.Emptying()
-		switch {
-		case e == nil:
-			return Need{}
-		case e.First != nil && e.First.History() != e.Last.History(): // it may have been restored from any older backup
-			return h.t.NeedAll()
-		case e.Last != nil && e.Last.Name == e.After:
-			return Need{}
-		case slices.Contains(h.t.Unread(h.t.facts.Listed...), e.After):
-			return Need{Backups: []string{e.After}}
-		}
-		return h.t.NeedAll() // the backup before the Emptying is damaged or deleted, so any other one may be Last
-	})
+	n := h.needSinceJudged(latest)
+	if !n.IsEmpty() {
+		return n
+	}
+	for _, e := range h.Emptyings() {
+		n = n.or(func() Need { return h.needBefore(e) })
+	}
+	return n
+}
+
+// needBefore asks for the last backup before an Emptying, and for those from which the cluster may have been restored.
+func (h *History) needBefore(e *Emptying) Need {
+	isJudged := func(b *Backup) bool { return b.Keys != nil && b.Keys.Census != nil && b.Keys.Census.Judged }
+	switch {
+	case len(h.t.Histories) > 1 && (e.First != nil || !slices.ContainsFunc(h.Backups, isJudged)):
+		return h.t.NeedAll()
+	case e.Last != nil && e.Last.Name == e.After:
+		return Need{}
+	case slices.Contains(h.t.Unread(h.t.facts.Listed...), e.After):
+		return Need{Backups: []string{e.After}}
+	}
+	return h.t.NeedAll() // the backup before the Emptying is damaged or deleted, so any other one may be Last
 }
 
 // needSinceJudged asks for the backups after the last judged one, or else after the oldest one, unless the latest backup shows that
@@ -326,15 +446,14 @@ func (b *Backup) staysFullUntil(later *Backup) bool {
 	return !isEmptied && 2*b.Keys.countLastingIn(later.Keys) >= oldestKeys
 }
 
-// keepBeforeEmptying keeps the last backup with the keys of an emptied cluster, in whichever history it is.
+// keepBeforeEmptying keeps the last backup with the keys of each Emptying, in whichever history it is.
 func (n *planner) keepBeforeEmptying() {
-	e := n.History.t.Current().Emptying()
-	switch {
-	case e == nil:
-	case e.Needs(n.History.Latest(false)): // a later history lacks the keys, and no rule says so
-		n.keep(Emptied, e.Last)
-	default:
-		n.spare(Emptied, e.Last)
+	for _, e := range n.History.t.Current().Emptyings() {
+		if e.Last != nil && e.Last == n.History.Latest(false) { // a later history lacks the keys, and no rule says so
+			n.keep(Emptied, e.Last)
+		} else {
+			n.spare(Emptied, e.Last)
+		}
 	}
 }
 
@@ -344,23 +463,16 @@ func (n *planner) keepBeforeEmptying() {
 func (n *planner) keepAnswerAboutKeys() {
 	current := n.History.t.Current()
 	succession, counted := current.succession(), current.countedInSuccession()
-	present := succession.findEmptying(counted)
-	emptyingWith := func(extra *Backup) *Emptying {
-		return succession.findEmptying(slices.DeleteFunc(slices.Clone(counted), func(b *Backup) bool { return n.plan.Doomed[b] && b != extra }))
+	present, drain := succession.followKeys(counted)
+	isSameWith := func(extra *Backup) bool {
+		open, d := succession.followKeys(slices.DeleteFunc(slices.Clone(counted), func(b *Backup) bool { return n.plan.Doomed[b] && b != extra }))
+		return d.After == drain.After && slices.EqualFunc(open, present, func(a, b *Emptying) bool { return a.After == b.After })
 	}
-	for !emptyingWith(nil).equals(present) {
+	for !isSameWith(nil) {
 		doomed := slices.DeleteFunc(slices.Clone(counted), n.stays)
 		slices.Reverse(doomed)
-		enough := slices.IndexFunc(doomed, func(b *Backup) bool { return emptyingWith(b).equals(present) })
+		enough := slices.IndexFunc(doomed, isSameWith)
 		// If no single backup is enough, the newest one stays, and the search is repeated. Keeping all of them is always enough.
 		n.spare(ShowsKeys, doomed[max(0, enough)])
 	}
-}
-
-// equals reports whether two answers raise the same alert. Both can be nil.
-func (e *Emptying) equals(other *Emptying) bool {
-	if e == nil || other == nil {
-		return e == other
-	}
-	return e.After == other.After
 }

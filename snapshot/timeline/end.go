@@ -128,8 +128,7 @@ func (e *End) IsSelected(w *Window) bool {
 	if isBroken || len(h.t.Orphans()) > 0 || len(h.t.damagedAfter(e.Latest, e.Revision, w.To)) > 0 {
 		return false
 	}
-	s := h.Setback(false)
-	return s == nil || !s.IsEmptied() // a restore refuses an empty state unless its backup is named
+	return h.Setback(false) == nil && h.Emptying() == nil // a restore refuses the end after a loss
 }
 
 // Written returns the last revision that is known to have been archived, even if its segments or all its bases are lost. w is
@@ -232,59 +231,4 @@ func (h *History) FirstWith(revision int64, anyQuorum bool) (first *Backup) {
 		}
 	}
 	return first
-}
-
-// Setback is another history that went further than the newest one. Members that lose their disks start empty with the same
-// cluster ID, and the next backup makes this state the latest.
-type Setback struct {
-	Own, Earlier *End     // Earlier belongs to the history that went furthest
-	Lineages     []string // one of each history that went further
-}
-
-// Setback returns nil unless another history went further, and no operator has replaced it on purpose. h can be nil.
-func (h *History) Setback(anyQuorum bool) *Setback {
-	s := &Setback{Own: h.End(anyQuorum)}
-	if s.Own == nil {
-		return nil
-	}
-	for _, other := range h.t.Histories {
-		if other == h {
-			continue
-		}
-		end := other.End(false)
-		wentFurther := end != nil && end.Archived > s.Own.Revision
-		if !wentFurther || other.supersededBy(h) != nil {
-			continue
-		}
-		s.Lineages = append(s.Lineages, end.Latest.Lineage)
-		if s.Earlier == nil || end.Archived > s.Earlier.Archived {
-			s.Earlier = end
-		}
-	}
-	if s.Earlier == nil {
-		return nil
-	}
-	return s
-}
-
-// lockRevisions is the revision up to which an archived cluster counts as empty. Each run of the archiver writes and deletes its
-// lock, and the manifests do not say which keys were written.
-const lockRevisions = 10
-
-// IsEmptied reports whether the newest state is empty, or has only the locks of an archiver.
-func (s *Setback) IsEmptied() bool {
-	hasLog := len(s.Own.Latest.History().t.facts.Logs) > 0
-	hasOnlyLocks := hasLog && s.Own.Revision <= lockRevisions && s.Own.Latest.Keys.mayBeLocks()
-	return s.Own.Revision == 1 || hasOnlyLocks
-}
-
-// supersededBy returns the backups that say that an operator has replaced the history: later ones, and those of its successor.
-func (h *History) supersededBy(successor *History) (marked []*Backup) {
-	last := h.Last()
-	for _, b := range h.t.Backups {
-		if (b.History() == successor || last.isOlder(b)) && slices.ContainsFunc(b.Supersedes, h.Has) {
-			marked = append(marked, b)
-		}
-	}
-	return marked
 }

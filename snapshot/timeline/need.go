@@ -134,7 +134,17 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 	if n.IsEmpty() && lacksRival { // a manifest names another history, but the samples have missed it
 		return t.needOlder()
 	}
+	if n.IsEmpty() && latest.HasSketch() && t.mayHideSetback() {
+		return t.NeedAll()
+	}
 	return n
+}
+
+// mayHideSetback reports whether no writer has compared some backups of one history. After the cluster has passed its old revision,
+// only two neighbors show a Setback.
+func (t *Timeline) mayHideSetback() bool {
+	since := t.UndisputedSince()
+	return len(t.groups) > len(t.Histories) && (since == "" || since > t.facts.Listed[0])
 }
 
 // missingRivals reports whether the history mentions another one that is not superseded, and of which no good backup was read.

@@ -55,6 +55,8 @@ const (
 	ShowsKeys                    // without it, the other backups would show another Emptying
 	ShowsClock                   // see Pruning.Witnesses
 	Drained                      // see History.DrainedAfter
+	Accepted                     // the same for a cluster that is not a queue
+	ShowsSetback                 // see History.SetbackWitnesses
 )
 
 // Plan says what a prune does.
@@ -89,7 +91,7 @@ func (p Pruning) newPlanner() *planner {
 func stepsWithoutLog() []func(*planner) {
 	return []func(*planner){
 		(*planner).keepBeforeEmptying, (*planner).keepBeforeDrain, (*planner).keepBeforeVanishedKeys,
-		(*planner).keepFiles, (*planner).keepBeforeRollback,
+		(*planner).keepFiles, (*planner).keepBeforeRollback, (*planner).keepSetbackWitnesses,
 	}
 }
 

@@ -2,6 +2,20 @@ package timeline
 
 // A queue is emptied whenever its consumers catch up, so an operator can declare that a cluster is one. An Emptying then ends
 // with the backup that shows it, and is called a drain. The backup before the newest drain stays, in case that one was a mistake.
+// A loss that an operator has accepted with AllLosses counts as a drain, too.
+
+// AllLosses stands for every loss so far. Only a writer that cannot read stores it among the lineages that it supersedes.
+const AllLosses = "all"
+
+// Drained returns the one whose backup stays if all are accepted, or nil. The history before a Setback stays anyway.
+func (all Emptyings) Drained() (drain *Emptying) {
+	for _, e := range all {
+		if e.Lineage == "" && (drain == nil || e.replaces(drain)) {
+			drain = e
+		}
+	}
+	return drain
+}
 
 // WasQueue reports whether a new backup follows those of a queue. A writer that cannot read may have saved in between.
 // h can be nil.
@@ -30,6 +44,10 @@ func (h *History) DrainedAfter() string { return h.lastDrain().After }
 func (n *planner) keepBeforeDrain() {
 	t := n.History.t
 	drain := t.Current().lastDrain()
-	n.spare(Drained, t.backupsByName()[drain.After])
+	why := Accepted
+	if t.Current().WasQueue("") {
+		why = Drained
+	}
+	n.spare(why, t.backupsByName()[drain.After])
 	n.spare(ShowsKeys, drain.First)
 }

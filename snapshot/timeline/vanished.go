@@ -143,7 +143,7 @@ func (h *History) NeedToKeep(doomed map[*Backup]bool, now time.Time) (n Need) {
 		}
 	}
 	if len(doomed) > 0 {
-		n = n.or(h.NeedForEmptying)
+		n = n.or(h.NeedForEmptying).or(h.needWitnesses)
 	}
 	return n.or(func() Need { return h.needToKeepFiles(doomed, now) })
 }

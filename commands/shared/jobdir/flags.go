@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
 // flagsOf returns the flags of a kind's command, with the global ones. They belong to a tree that never runs.
@@ -87,6 +89,10 @@ func (p parser) FormatFlags(kind scheduler.Kind, values jobfile.Values) (line []
 			value, err := settings.CheckedValue(flag, value)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			if name == "supersede" && slices.Contains(strings.Split(value, ","), timeline.AllLosses) {
+				return nil, hint.With(errors.New("supersede: a job cannot use all, because it would accept every future loss of data"),
+					"remove this setting, and run snapshot save once with --supersede all after you have created the cluster again")
 			}
 			line = append(line, "--"+name+"="+value)
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/restoreplan"
 )
 
-// refuseToChoose returns an error with a command for each choice if the source is the latest backup, and the repository has data
-// that this backup lacks. Only the operator knows which writes may be lost, so --yes does not choose.
+// refuseToChoose returns an error with a command for each choice if the source is the latest backup or @end, and the repository has
+// data that it lacks. Only the operator knows which writes may be lost, so --yes does not choose.
 func (f *Flags) refuseToChoose(s *source) error {
 	m := s.opened.Manifest
 	err := restoreplan.CheckLatest(m, s.opened.Loss, s.later)
@@ -41,7 +41,12 @@ func (f *Flags) refuseToChoose(s *source) error {
 	default:
 		choices = append(choices, "for the newest state, with the change log:"+f.command(s.from.In(m.ClusterID).AtRevision(changelog.End).String()))
 	}
-	choices = append(choices, fmt.Sprintf("for only the latest backup (%s):%s", output.Time(m.CreatedAt), f.command(s.from.ByID(m.ClusterID, m.Name))))
+	refusal.IsEnd = s.opened.Revision > 0
+	if refusal.IsEnd {
+		choices = append(choices, "for the end anyway, without that data:"+f.commandFor(s.from, &repository.State{Cluster: m.ClusterID, Name: m.Name, Revision: s.opened.Revision}))
+	} else {
+		choices = append(choices, fmt.Sprintf("for only the latest backup (%s):%s", output.Time(m.CreatedAt), f.command(s.from.ByID(m.ClusterID, m.Name))))
+	}
 	return cli.Guard(hint.With(err, "%s", strings.Join(choices, "\n")))
 }
 

@@ -1,0 +1,162 @@
+package timeline
+
+import "slices"
+
+// Setback is another history that went further than the cluster after it. Members that lose their disks start empty with the same
+// cluster ID, and the next backup makes this state the latest.
+//
+// It ends with a restore of a backup from before it, or when an operator accepts it. A higher revision brings no write back, so it
+// only ends a Setback whose first backup has no sketch: earlier releases have judged those, and their verdict stands.
+type Setback struct {
+	Own, Earlier *End     // Earlier belongs to the history that went furthest
+	Revision     int64    // to which the cluster is known to have gone back
+	Lineages     []string // one of each history that went further
+}
+
+// Setback returns nil unless another history went further, and no operator has replaced it on purpose. h can be nil.
+func (h *History) Setback(anyQuorum bool) *Setback {
+	s := &Setback{Own: h.End(anyQuorum)}
+	if s.Own == nil {
+		return nil
+	}
+	for _, end := range h.otherEnds() {
+		revision := s.Own.Revision
+		if revision >= end.Archived {
+			behind := end.stillBehind()
+			if behind == nil {
+				continue
+			}
+			revision = behind.Latest
+		}
+		s.Lineages = append(s.Lineages, end.Latest.Lineage)
+		if s.Earlier == nil || end.Archived > s.Earlier.Archived {
+			s.Earlier, s.Revision = end, revision
+		}
+	}
+	if s.Earlier == nil {
+		return nil
+	}
+	return s
+}
+
+// otherEnds returns the ends of the other histories that no operator has replaced.
+func (h *History) otherEnds() (ends []*End) {
+	for _, other := range h.t.Histories {
+		if other == h {
+			continue
+		}
+		end := other.End(false)
+		if end != nil && other.supersededBy(h) == nil {
+			ends = append(ends, end)
+		}
+	}
+	return ends
+}
+
+// beginnings returns for each other history its first backup with quorum after this one had ended, oldest first.
+func (h *History) beginnings() (first []*Backup) {
+	for _, b := range h.t.Backups[slices.Index(h.t.Backups, h.last)+1:] {
+		isKnown := slices.ContainsFunc(first, func(other *Backup) bool { return other.History() == b.History() })
+		if b.Known && b.Quorum && !isKnown {
+			first = append(first, b)
+		}
+	}
+	return first
+}
+
+// isBehind reports whether a backup shows a Setback that outlasts a higher revision. A wrong clock must not raise such an alert, so
+// the store must not have received the backups in the other order, unless a writer has found the contradiction.
+func (b *Backup) isBehind(end *End) bool {
+	earlier := end.Latest.History()
+	isInOrder := !b.Arrived.Before(earlier.last.Arrived) || slices.ContainsFunc(b.History().apart(), earlier.Has)
+	return b.HasSketch() && b.isBelow(end.Archived) && isInOrder
+}
+
+// IsRolledBackIn reports whether a later backup shows that the cluster has lost the writes of b.
+func (b *Backup) IsRolledBackIn(later *Backup) bool {
+	return later.HasSketch() && b.precedes(later) && later.isBelow(b.Earliest) && !later.Arrived.Before(b.Arrived)
+}
+
+// HasSketch reports whether its Census has a sketch.
+func (b *Backup) HasSketch() bool {
+	return b.Keys != nil && b.Keys.Census != nil && b.Keys.Census.Sketch != ""
+}
+
+// stillBehind returns the backup with which the cluster has gone back from the end of a history. It returns nil if there is none,
+// or if the cluster was restored since.
+func (e *End) stillBehind() (behind *Backup) {
+	for _, b := range e.Latest.History().beginnings() {
+		switch {
+		case b.isBehind(e):
+			behind = b
+		case behind != nil && b.hasKeysBefore(e):
+			behind = nil
+		}
+	}
+	return behind
+}
+
+// hasKeysBefore reports whether a backup may have the keys of one up to the end of a history. An early backup with a handful of keys
+// proves nothing, because each new installation may have them.
+func (b *Backup) hasKeysBefore(end *End) bool {
+	h := end.Latest.History()
+	counted := slices.DeleteFunc(slices.Clone(h.t.Current().counted()), h.last.isOlder)
+	if !b.HasSketch() || !slices.Contains(counted, end.Latest) || end.Latest.Keys.Census.Keys == 0 {
+		return true
+	}
+	return slices.ContainsFunc(counted, func(old *Backup) bool {
+		return (old == end.Latest || old.Keys.Census.Keys > handful) && b.hasKeysOf(old)
+	})
+}
+
+// SetbackWitnesses returns the backups that show that the cluster has gone back, and whether it was restored since. The later
+// backups of their histories cannot replace them. h can be nil.
+func (h *History) SetbackWitnesses() (all []*Backup) {
+	if h == nil {
+		return nil
+	}
+	for _, end := range h.otherEnds() {
+		first := end.Latest.History().beginnings()
+		i := slices.IndexFunc(first, func(b *Backup) bool { return b.isBehind(end) })
+		if i >= 0 {
+			all = append(all, first[i:]...)
+		}
+	}
+	return all
+}
+
+func (n *planner) keepSetbackWitnesses() {
+	n.spare(ShowsSetback, n.History.t.Current().SetbackWitnesses()...)
+}
+
+// needWitnesses asks for the SetbackWitnesses, if anything points to another history.
+func (h *History) needWitnesses() Need {
+	if h == nil || (len(h.otherEnds()) == 0 && !h.missingRivals()) {
+		return Need{}
+	}
+	return h.NeedForSetback(false)
+}
+
+// lockRevisions is the revision up to which an archived cluster counts as empty. Each run of the archiver writes and deletes its
+// lock, and the manifests do not say which keys were written.
+const lockRevisions = 10
+
+// IsEmptied reports whether the newest state is empty, or has only the locks of an archiver.
+func (s *Setback) IsEmptied() bool {
+	hasLog := len(s.Own.Latest.History().t.facts.Logs) > 0
+	hasOnlyLocks := hasLog && s.Own.Revision <= lockRevisions && s.Own.Latest.Keys.mayBeLocks()
+	return s.Own.Revision == 1 || hasOnlyLocks
+}
+
+// supersededBy returns the backups that say that an operator has replaced the history: later ones, and those of its successor.
+func (h *History) supersededBy(successor *History) (marked []*Backup) {
+	last := h.Last()
+	for _, b := range h.t.Backups {
+		isLater := last.isOlder(b)
+		namesIt := (b.History() == successor || isLater) && slices.ContainsFunc(b.Supersedes, h.Has)
+		if namesIt || (isLater && slices.Contains(b.Supersedes, AllLosses)) {
+			marked = append(marked, b)
+		}
+	}
+	return marked
+}
