@@ -80,7 +80,7 @@ type SaveOptions struct {
 	// Confirm, if set, is called with a member before its snapshot. After an error, the next member is used.
 	Confirm func(context.Context, Client) error
 	// LastSave, if set, makes a save to a repository return ErrClearText instead of beginning clear text there. It returns how
-	// this machine has last stored a cluster in the repository, and is called if that cannot be listed.
+	// this machine has last stored a cluster in the repository, and is called if that cannot be listed. "" stands for any cluster.
 	LastSave func(cluster string) repository.Encryption
 	// SecretKeys, if set, is called when the public key has changed since the previous backup.
 	SecretKeys func() SecretKeys
