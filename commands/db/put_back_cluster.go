@@ -45,8 +45,9 @@ func refuseToChoose(a *app.App, cmd *cobra.Command, origin string, own, used set
 	login := slices.DeleteFunc(a.Global.ConnectionArgs(), func(arg string) bool {
 		return strings.HasPrefix(arg, "--context=") || (strings.HasPrefix(arg, "--config=") && a.Global.Typed("config"))
 	})
+	flags := append(sources.OwnFlags(cmd), sources.GivenFlags(cmd.Flags(), func(flag string) bool { return flag == "yes" || flag == "force" })...)
 	command := func(c settings.Candidate) string {
-		return hint.Command(slices.Concat([]string{"etcdkit"}, c.Args, login, []string{"db", "put-back", cmd.Flags().Arg(0)}, sources.OwnFlags(cmd))...)
+		return hint.Command(slices.Concat([]string{"etcdkit"}, c.Args, login, []string{"db", "put-back", cmd.Flags().Arg(0)}, flags)...)
 	}
 	return cli.Guard(hint.With(fmt.Errorf("refusing to guess the cluster: %s %s, but you are using %s", origin, own.Title, used.Title),
 		"to put the keys back into %s:%s\nto copy them to %s:%s", own.Title, command(own), used.Title, command(used)))

@@ -212,7 +212,8 @@ func TestPutBackNeverChoosesBetweenTwoClusters(t *testing.T) {
 	for _, c := range []struct{ shell, source, reason string }{
 		{"", "@lab/latest", "@lab belongs to context lab, but you are using context prod"},
 		{"etcdkit config use-context lab; export ETCDKIT_CONTEXT=prod; ", "lab/latest", "you are using context prod"},
-		{"sed -i '/^context:/d' etc/etcdkit/config.yaml; export ETCDCTL_ENDPOINTS=" + h.prodURL + "; ", "@lab/latest", "you are using the cluster in ETCDCTL_ENDPOINTS"},
+		{"sed -i '/^context:/d' etc/etcdkit/config.yaml; export ETCDKIT_ENDPOINTS=" + h.prodURL + "; ", "@lab/latest", "you are using the cluster in ETCDKIT_ENDPOINTS"},
+		{"export ETCDCTL_ENDPOINTS=" + h.prodURL + "; ", "@lab/latest", "you are using context prod"},
 		{"mkdir -p etc/default; echo ETCD_LISTEN_CLIENT_URLS=" + h.prodURL + " >etc/default/etcd; ", "@lab/latest", "you are using the etcd of this machine"},
 		{"rm -f etc/default/etcd; etcdkit config use-context prod; ", "copy/latest --identity etc/etcdkit/backup.key", "the backup is from context lab"},
 		{"", "file.db", "the backup is from context lab"},
@@ -227,8 +228,8 @@ func TestPutBackNeverChoosesBetweenTwoClusters(t *testing.T) {
 		if len(advised) != 2 {
 			t.Fatalf("want a command for each cluster:\n%s", refusal)
 		}
-		h.sparingProd(0, c.shell+advised[0]+" --yes", "Created 1 key", "Cluster: context lab ("+h.labURL+")")
-		h.run(0, c.shell+advised[1]+" --yes", "Created 1 key", h.prodURL)
+		h.sparingProd(0, c.shell+advised[0], "Created 1 key", "Cluster: context lab ("+h.labURL+")")
+		h.run(0, c.shell+advised[1], "Created 1 key", h.prodURL)
 	}
 
 	// Without another cluster, nothing has to be chosen. The printed command undoes the change in the same cluster.
@@ -239,12 +240,17 @@ func TestPutBackNeverChoosesBetweenTwoClusters(t *testing.T) {
 	h.sparingProd(0, "etcdkit config use-context prod\n"+undo+" --yes; etcdkit get /app/name --context lab", "newer")
 }
 
-func TestAVariableThatReplacesTheClusterOfARepositoryIsNamed(t *testing.T) {
+func TestVariablesBesideTheClusterOfARepository(t *testing.T) {
 	t.Parallel()
 	h := newTwoClusters(t)
 	const diff = "etcdkit db diff @lab/latest live"
-	h.run(3, "ETCDCTL_ENDPOINTS="+h.prodURL+" "+diff, "using the cluster in ETCDCTL_ENDPOINTS, although @lab belongs to context lab", "add --context=lab")
-	h.sparingProd(0, "ETCDCTL_ENDPOINTS="+h.prodURL+" "+diff+" --context=lab")
+	shell := "export ETCDCTL_ENDPOINTS=" + h.prodURL + " ETCDCTL_USER=root ETCDCTL_PASSWORD=of-prod; "
+	h.sparingProd(0, shell+"etcdkit snapshot save @lab; etcdkit snapshot verify lab/; "+diff, h.labURL, "not the current context prod")
+
+	// Other endpoints are a choice.
+	h.run(3, "ETCDKIT_ENDPOINTS="+h.prodURL+" "+diff, "using the cluster in ETCDKIT_ENDPOINTS, although @lab belongs to context lab", "add --context=lab")
+	h.sparingProd(0, "ETCDKIT_ENDPOINTS="+h.prodURL+" "+diff+" --context=lab")
+	h.run(3, "ETCDCTL_ENDPOINTS="+strings.Replace(h.prodURL, "127.0.0.1", "localhost", 1)+" "+diff, "using the cluster in ETCDCTL_ENDPOINTS")
 	h.run(3, diff+" --endpoints "+h.prodURL)
 	h.run(3, "etcdkit db diff @lab/latest latest", "using @main")
 }

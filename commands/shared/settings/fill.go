@@ -59,6 +59,7 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	}
 	f.inputs, f.byDefault = in, DefaultRepository{}
 	f.inputs.Target = f.findTarget(in, env)
+	f.inputs.Variables = f.variablesForTarget()
 	merged, err := f.mergeForTarget()
 	if err != nil {
 		return err

@@ -41,6 +41,24 @@ func (f *Flags) namesLayout() bool {
 	return f.Typed("discover") && f.Discover != discoverAuto && f.Discover != discoverNone
 }
 
+// variablesForTarget returns the variables of this run. If ETCDCTL_ENDPOINTS only repeats another context than that of the
+// Target, it selects that context as ETCDKIT_CONTEXT would. People keep it in their shell for etcdctl, so it must not
+// send one configured cluster to the repository of another one.
+func (f *Flags) variablesForTarget() Layer {
+	variables := f.inputs.Variables
+	endpoints := variables["endpoints"]
+	if f.Target().Name == "" || endpoints.Origin.Variable != upstreamPrefix+"ENDPOINTS" || f.IsClusterTyped() || !f.ClusterInVariables().Differs(f.TargetCluster()) {
+		return variables
+	}
+	context := f.File.ContextWith(splitList(variables.text("endpoints")))
+	if context == "" {
+		return variables
+	}
+	variables = variables.without(clusterSettings()...)
+	variables["context"] = Value{FileSetting{Values: []string{context}}, endpoints.Origin}
+	return variables
+}
+
 // mergeForTarget is MergeConnection. If a command has a Target, and no cluster is typed, an unusable context is an error only
 // when the command connects: a monitoring host has the configuration file, but not the passwords.
 func (f *Flags) mergeForTarget() (ConnectionSettings, error) {
