@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -128,9 +129,18 @@ func TestSlowlogWritesItsReportOnANodeWithBackups(t *testing.T) {
 }
 
 func TestARestoredClusterStartsEmptyWithItsFirstID(t *testing.T) {
-	if !isolated(t) {
-		return
+	if isolated(t) {
+		recoverFromFirstID(t, false)
 	}
+}
+
+func TestARestoredClusterIsSavedEmptyWithItsFirstID(t *testing.T) {
+	if isolated(t) {
+		recoverFromFirstID(t, true)
+	}
+}
+
+func recoverFromFirstID(t *testing.T, isSaved bool) {
 	m := withBackups(t)
 	firstSettings := m.read(m.settings())
 	m.want(0, "node restore @main/latest --yes")
@@ -138,10 +148,21 @@ func TestARestoredClusterStartsEmptyWithItsFirstID(t *testing.T) {
 	m.want(0, "snapshot save @main")
 	m.write(m.settings(), firstSettings)
 	m.startEmpty()
-	m.want(3, "snapshot save @main", "was saved")
-
-	m.takeStep(m.stepsForLostData(), "node restore")
+	if isSaved {
+		m.want(3, "snapshot save @main", "was saved")
+		out := m.want(0, quickHealth, "lost data")
+		for _, command := range []string{"snapshot restore", "node restore", "snapshot save"} { // each prints the next one
+			line := regexp.MustCompile(`(?m)^ *etcdkit (` + command + ` @main.*)`).FindStringSubmatch(out)
+			if line == nil {
+				t.Fatalf("no %s in:\n%s", command, out)
+			}
+			out = m.want(0, line[1]+" --yes")
+		}
+	} else {
+		m.takeStep(m.stepsForLostData(), "node restore")
+	}
 	m.want(0, "get state", "second")
+	m.want(0, quickHealth, "HEALTHY")
 	m.want(0, "snapshot save @main")
 	m.want(0, "snapshot age @main")
 }

@@ -24,9 +24,9 @@ type Backup struct {
 	Revision int64
 	Time     time.Time
 
-	// Setback is set in place of the other fields if a job has already saved the empty cluster. It says which earlier
-	// backups are ahead, and SetbackNext how to restore them or to accept the new data.
-	Setback, SetbackNext string
+	// Loss is set if a job has already saved the cluster without its data. LossNext says how to restore the data, or to
+	// accept its loss.
+	Loss, LossNext string
 }
 
 // Position is how far a member has followed its cluster.
@@ -41,10 +41,10 @@ func (b Backup) restoreArguments() []string {
 	return []string{b.Source, "--continues", strings.Join(b.Clusters, ",")}
 }
 
-// MayHaveStartedEmpty reports whether the etcd of a node is worth comparing with its backups, which costs requests to the store.
+// MayHaveStartedEmpty reports whether the etcd of a node may have lost data that no backup shows yet.
 //
-// Only a start can lose the data, and etcd touches its member directory at each start. A day later, the backup job and
-// "snapshot age" have reported the loss.
+// Only a start can take the revision back, and etcd touches its member directory at each start. A day later, the backup job
+// has saved the cluster.
 func MayHaveStartedEmpty(n distro.Node, now time.Time) bool {
 	if n.LocalURL == "" {
 		return false
@@ -53,10 +53,10 @@ func MayHaveStartedEmpty(n distro.Node, now time.Time) bool {
 	return err == nil && now.Sub(member.ModTime()) < 24*time.Hour
 }
 
-// CompareWith returns a problem if the revision of the cluster is below that of its backup.
+// CompareWith returns a problem if the backups show a loss, or if the revision of the cluster is below that of its backup.
 func (k Known) CompareWith(revision int64, b Backup) []health.Problem {
-	if b.Setback != "" {
-		return k.backupIsAhead(hint.Text(b.SetbackNext), b.Setback)
+	if b.Loss != "" {
+		return k.backupIsAhead(hint.Text(b.LossNext), b.Loss)
 	}
 	if revision >= b.Revision {
 		return nil

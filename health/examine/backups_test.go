@@ -15,9 +15,10 @@ import (
 func TestAComparisonDuringAnElectionIsListedAsNotChecked(t *testing.T) {
 	t.Parallel()
 	pending := &pendingComparison{done: make(chan struct{}), result: comparison{latest: diagnosis.Backup{Revision: 900}, isMemberBehind: true}}
+	pending.backups = &backupReader{comparesRevision: true}
 	close(pending.done)
-	e := &evidence{}
-	e.known.HasQuorum, e.known.Member.Status = true, &health.Status{LeaderID: 1, Revision: 5}
+	e := &evidence{own: "a"}
+	e.known.HasQuorum, e.known.Member.Status = true, &health.Status{LeaderID: 1, Revision: 5, Index: 9}
 	e.finishEarly(t.Context(), &earlyEvidence{backup: pending}, health.Options{})
 	if len(e.gaps) != 1 || e.gaps[0].Check != health.KindHistory {
 		t.Errorf("the gaps are %v", e.gaps)
@@ -42,15 +43,15 @@ func TestAWaitingMemberIsComparedWithItsBackupOrListedAsNotChecked(t *testing.T)
 		"a peer that answers":   {dataDir: own.DataDir, ofBackup: 900, peers: recovery.Survey{{State: recovery.Runs}}, gaps: 1},
 		"no peer was asked":     {dataDir: own.DataDir, ofBackup: 900, isInoperable: true, gaps: 1},
 	} {
-		e := &evidence{Examiner: &Examiner{}}
+		e := &evidence{Examiner: &Examiner{}, own: "a"}
 		if !tc.isInoperable {
 			e.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "a", DataDir: tc.dataDir, PeerURLs: []string{"http://a:2380"}}
 		}
 		e.known.Member.Waiting, e.picture.Survey = true, tc.peers
-		latest := func(context.Context, string) (diagnosis.Backup, error) {
+		latest := func(context.Context, diagnosis.Position) (diagnosis.Backup, error) {
 			return diagnosis.Backup{Revision: tc.ofBackup}, nil
 		}
-		e.compareWithBackups(t.Context(), &pendingComparison{latest: latest}, health.Options{Timeout: time.Hour})
+		e.compareWithBackups(t.Context(), &pendingComparison{backups: &backupReader{comparesRevision: true, latest: latest}}, health.Options{Timeout: time.Hour})
 		if e.backup.isMemberBehind != tc.isBehind || len(e.gaps) != tc.gaps || lostData(e) != nil {
 			t.Errorf("%s: behind is %v, the gaps are %v, and the problems %v", name, e.backup.isMemberBehind, e.gaps, lostData(e))
 		}

@@ -234,6 +234,8 @@ func (e *evidence) beginEarly(ctx context.Context, doors health.Doors, endpoint 
 	go func() { early.drift <- diagnosis.ReadDrift(ctx, e.Root, e.Node, e.Now()) }()
 	if e.Node.LocalURL != "" && !e.IsDeciding {
 		early.recent = lookback.StartRecent(ctx, e.Root, e.Node, e.Now())
+	}
+	if e.OpenBackups != nil {
 		early.backup = e.beginComparison(ctx, doors, endpoint, opts)
 	}
 	return early

@@ -61,8 +61,9 @@ type Given struct {
 	Backups diagnosis.Backups
 	// FailedBackups are the backup jobs of this node whose last run has failed.
 	FailedBackups []FailedBackup
-	// OpenBackups opens their store, which can take as long as any request to it. It is nil unless NeedsBackups.
-	OpenBackups func(context.Context) (store.Store, error)
+	// OpenBackups opens their store, which can take as long as any request to it. It is nil without a repository,
+	// and if IsDeciding. withRole allows a request to the metadata service of a cloud.
+	OpenBackups func(ctx context.Context, withRole bool) (store.Store, error)
 }
 
 // Examine is health.Check with all the evidence, but leaves it to the caller to render the advice. The report is complete

@@ -96,7 +96,7 @@ func Table() []Row {
 		{NoFsync, "settings", "etcd runs with --unsafe-no-fsync"},
 		{OpenAccess, "settings", "clients on the network need neither TLS nor a login"},
 
-		{DataLost, "members", "the cluster is at a lower revision than it has been. If only a backup shows that, it is a warning, and its check is `node`"},
+		{DataLost, "members", "the cluster is at a lower revision than it has been, or has lost most of its keys. If only its backups show that, it is a warning, and its check is `node`"},
 		{ClusterRestored, "members", "the cluster was restored while this command was watching it"},
 		{YetToJoin, "members", "this node has restored the cluster, and other nodes have yet to join it"},
 		{AnotherCluster, "members", "a second cluster runs, or has taken the place of this one"},

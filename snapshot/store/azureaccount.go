@@ -34,11 +34,12 @@ type azureAccount struct {
 	name, key, sas string
 	source         string // of the credentials
 	getenv         func(string) string
+	withoutRole    bool
 }
 
 // readAzureAccount reads the variables. No error quotes a value: any of them may be a secret in the wrong place.
 func readAzureAccount(opts Options) (*azureAccount, error) {
-	a := &azureAccount{source: azureIdentity, getenv: opts.getenv}
+	a := &azureAccount{source: azureIdentity, getenv: opts.getenv, withoutRole: opts.WithoutRole}
 	if err := checkSizes(a.getenv("AZURE_FEDERATED_TOKEN_FILE")); err != nil {
 		return nil, err
 	}
@@ -169,6 +170,9 @@ func (a *azureAccount) identity(t *transport) (kind string, _ azcore.TokenCreden
 	}
 	if a.getenv("AZURE_CLIENT_CERTIFICATE_PATH") != "" {
 		return "client certificate", nil, errors.New("AZURE_CLIENT_CERTIFICATE_PATH is not supported: set AZURE_CLIENT_SECRET, or unset it to use the managed identity")
+	}
+	if a.withoutRole {
+		return "managed identity", nil, errors.New("this command does not ask for it")
 	}
 	managed := &azidentity.ManagedIdentityCredentialOptions{ClientOptions: opts}
 	if client != "" {

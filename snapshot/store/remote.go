@@ -35,7 +35,8 @@ type Options struct {
 	SSE              string // s3, kms:KEYID or c:FILE
 	Profile          string // of the AWS configuration files; "" means the whole chain
 	MetadataEndpoint string // of the machine's role credentials; "" means the well-known address
-	MetadataDisabled bool   // never ask for the role of the machine
+	MetadataDisabled bool   // never ask AWS for the role of the machine
+	WithoutRole      bool   // never ask the metadata service of any cloud
 	AssumeUnlocked   bool   // an object whose lock cannot be read has none, even in a bucket with versions
 
 	// For Azure:

@@ -130,7 +130,7 @@ func (a *awsAccount) load(ctx context.Context, client *http.Client, settingsFile
 	}
 	machine.Client = imds.NewFromConfig(a.config, func(o *imds.Options) {
 		o.HTTPClient, o.DisableDefaultTimeout, o.Retryer = client, true, aws.NopRetryer{} // half a second is too short for a busy machine
-		if a.opts.MetadataDisabled {
+		if a.opts.MetadataDisabled || a.opts.WithoutRole {
 			o.ClientEnableState = imds.ClientDisabled
 		}
 	})

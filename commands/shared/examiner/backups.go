@@ -1,16 +1,12 @@
 package examiner
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
-	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/examine"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -48,22 +44,4 @@ func (x *Examiner) failedBackups() (all []examine.FailedBackup) {
 		})
 	}
 	return all
-}
-
-// opener can print notes, so only the function that it returns may run beside a check.
-func (x *Examiner) opener(name string) func(context.Context) (store.Store, error) {
-	located, err := cmp.Or(x.store, sources.WithoutFlags()).Locate(x.a, name)
-	if err == nil {
-		located.Access.RetryFor = time.Nanosecond // no retries; 0 selects the default
-	}
-	return func(ctx context.Context) (store.Store, error) {
-		if err != nil {
-			return nil, err
-		}
-		repo, err := located.Resolve(ctx, x.a, name, sources.Repositories)
-		if err != nil {
-			return nil, err
-		}
-		return repo.Store, nil
-	}
 }

@@ -59,8 +59,8 @@ func New(a *app.App, store *sources.RepoFlags) (*Examiner, error) {
 // Examine returns the report and its verdict as an error. App.AdviseNext renders its advice.
 func (x *Examiner) Examine(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (health.Report, error) {
 	given := examine.Given{Job: x.machine().Unfinished(ctx), Backups: x.backups(), FailedBackups: x.failedBackups()}
-	if given.Backups.Repository != "" && x.NeedsBackups() {
-		given.OpenBackups = x.opener(given.Backups.Repository)
+	if given.Backups.Repository != "" && !x.IsDeciding {
+		given.OpenBackups = x.storeOpener(given.Backups.Repository)
 	}
 	return x.Examiner.Examine(ctx, doors, endpoints, opts, given)
 }
