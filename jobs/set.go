@@ -56,6 +56,7 @@ func (d Directory) applyJob(ctx context.Context, file *jobfile.File, name string
 		return nil, invalid(err)
 	}
 	in.options, in.shared = opts, shared
+	abandoned := d.abandonedRepository(file, s)
 	if err := in.Apply(ctx); err != nil {
 		return in, err
 	}
@@ -63,7 +64,25 @@ func (d Directory) applyJob(ctx context.Context, file *jobfile.File, name string
 		d.warnOfOtherCluster(s)
 		d.warnAfterSet(in, s)
 	}
+	if abandoned != "" && in.IsChanged() {
+		d.Log.Warn("no job of this machine saves to %s any more; if that is a mistake, undo the change, and give the new job a name of its own", abandoned)
+	}
 	return in, nil
+}
+
+// abandonedRepository returns the configured repository that a backup job leaves for another cluster, unless another job saves there.
+func (d Directory) abandonedRepository(file *jobfile.File, s jobSettings) string {
+	before, _ := d.resolve(file, s.name, nil) // planSet has reported the mistakes
+	if !file.Has(s.name) || s.kind != scheduler.Backup || before.cluster() == s.cluster() || before.sharesRepository(s) || !strings.HasPrefix(before.repository(), "@") {
+		return ""
+	}
+	for _, name := range file.Names() {
+		other, _ := d.resolve(file, name, nil)
+		if name != s.name && other.kind == scheduler.Backup && other.sharesRepository(before) {
+			return ""
+		}
+	}
+	return before.repository()
 }
 
 // checkUnset says where a setting stands that --unset cannot remove. That is an error if nothing at all would be removed.

@@ -176,6 +176,7 @@ func TestEachJobUsesTheRepositoryOfItsCluster(t *testing.T) {
 	}
 	h.run(0, "for data in lab/*/*.age; do echo damage | dd of=$data bs=1 seek=400 conv=notrunc status=none; done")
 	h.sparingProd(3, "etcdkit job run verify-by-context")
+	h.sparingProd(0, "etcdkit job set backup --context lab", "no job of this machine saves to @main any more")
 }
 
 func TestAMonitoringHostNeedsNoFilesOfTheContext(t *testing.T) {
