@@ -94,12 +94,22 @@ func TestRestoreAfterAllObjectsWereDeleted(t *testing.T) {
 		t.Fatal("the job has failed without storing a backup")
 	}
 
+	// At its next start, the control plane creates more than half of the keys again.
+	for _, n := range s.nodes {
+		n.run("kill -KILL $(pidof kube-apiserver kube-controller-manager) || :")
+	}
+	s.cp1.await(`[ "$(etcdkit get /registry/clusterrolebindings/ --prefix --keys-only | grep -c .)" -ge 40 ]`)
+	s.cp1.await(`[ "$(etcdkit get /registry/namespaces/kube-system --keys-only)" ]`)
+	for range 2 {
+		s.cp1.wantExit(badVerdict, "etcdkit job run backup", "has lost data", "etcdkit snapshot restore @main/")
+	}
+
 	const members = "for n in cp1 cp2 cp3; do ssh $n pidof etcd; done"
 	running := s.vault.run(members)
 	r := beginRecovery(t)
-	r.wantExit(badVerdict, s.cp1, step("snapshot verify"), "emptied")
-	r.wantExit(refused, s.cp1, step("--dry-run"), "emptied")
-	refusal := r.wantExit(refused, s.cp1, step("restore @main/latest\n"), "emptied", "before the loss")
+	r.wantExit(badVerdict, s.cp1, step("snapshot verify"), "has lost data")
+	r.wantExit(refused, s.cp1, step("--dry-run"), "has lost data")
+	refusal := r.wantExit(refused, s.cp1, step("restore @main/latest\n"), "has lost data", "before the loss")
 	if now := s.vault.run(members); now != running {
 		t.Fatalf("the refusal has changed the processes of etcd from %q to %q", running, now)
 	}
