@@ -174,10 +174,11 @@ func TestAHigherRevisionDoesNotEndARollback(t *testing.T) {
 	full, _ := g.save("full", encrypted...)
 	g.Members[0].Kill()
 	g.startWith(dir + "/old")
-	g.saveAfterLoss("behind", encrypted...)
+	behind, _ := g.saveAfterLoss("behind", encrypted...)
 	g.create("/registry/jobs/", 30, "a")
 	g.saveAfterLoss("ahead", encrypted...)
 	g.pruneAfterTheHold(full)
+	g.run(5, "snapshot", "delete", g.repo+behind.Name, "--yes")
 	_, errs = g.saveAfterLoss("later", encrypted...)
 	if !strings.Contains(errs, "snapshot restore "+g.repo+repository.ShortID(full.Name)) {
 		t.Errorf("the save does not name %s:\n%s", full.Name, errs)

@@ -55,10 +55,10 @@ newer snapshot of its cluster. The ping reports success only for exit code 0.
 Exit codes: 0 saved; 1 not saved, or saved but a file could not be read, or
 pruning or locking failed; 2 wrong usage or configuration; 3 saved, but the
 repository shows that the cluster has lost data; 4 saved, but without quorum or
-from a corrupt member (--require-quorum), or as TARGET.corrupt beside a good
-file; 5 refused: TARGET is a file that must not be replaced, a configured
-directory has lost its backups, pruning would be unsafe, or clear text would
-begin (--allow-clear-text).`
+from a corrupt member (--require-quorum), as TARGET.corrupt beside a good file,
+or the store did not answer for the check for lost data; 5 refused: TARGET is a
+file that must not be replaced, a configured directory has lost its backups,
+pruning would be unsafe, or clear text would begin (--allow-clear-text).`
 
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
@@ -99,7 +99,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f.BindCompression("", " (default none)")
 	fs.StringArrayVar(&f.labels, "label", nil, "label KEY=VALUE to add to the manifest; may be repeated")
 	fs.BoolVar(&f.Keep, "keep", false, "exempt this backup from pruning; --keep-* rules do not count it")
-	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier history or backup whose data the cluster lacks on purpose, as age prints it when it reports lost data")
+	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier history or backup whose data the cluster lacks on purpose, as age prints it when it reports lost data; all accepts every loss so far")
 	fs.BoolVar(&f.queue, "queue", false, "the cluster is only a queue: raise no alert if it is emptied; later saves inherit this until --queue=false")
 	flagvalue.BindContinues(fs, &f.continues)
 	fs.BoolVar(&f.Overwrite, "overwrite", false, "replace the file TARGET even if it is not an older snapshot of the same cluster")

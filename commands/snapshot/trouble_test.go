@@ -24,13 +24,13 @@ func TestASaveStoresPrunesAndThenFailsWhileDataIsLost(t *testing.T) {
 	etcdtest.Fill(t, s.Client, "/app/", 20, 1)
 	do(0, save, "")
 	do(0, "del /app/ --prefix --yes --force", "")
-	do(3, save, "^Saved .*the backup was saved, but the cluster was emptied")
+	do(3, save, "^Saved .*the backup was saved, but the cluster has lost data")
 	do(3, save+" --metrics-file DIR/metrics", "^Saved .*Pruned .*snapshot restore .*--supersede")
 	metrics := string(must(os.ReadFile(dir + "/metrics"))(t))
 	if !strings.Contains(metrics, "\netcdkit_backup_success 0") || !strings.Contains(metrics, "\netcdkit_backup_last_success_timestamp_seconds ") {
 		t.Errorf("want a failed run, and the time of its backup:\n%s", metrics)
 	}
-	do(0, "snapshot init DIR/repo/ --config DIR/etc/config.yaml", "warning: the backup was saved, but the cluster was emptied")
+	do(0, "snapshot init DIR/repo/ --config DIR/etc/config.yaml", "warning: the backup was saved, but the cluster has lost data")
 
 	_, errs := expectRun(t, 3, "snapshot", "save", dir+"/repo/", "--endpoints", s.Endpoint, "--config", dir+"/etc/config.yaml")
 	accept := regexp.MustCompile(`--supersede \w+`).FindString(errs)

@@ -213,10 +213,7 @@ func (o Origins) withCompleteness(complete bool) Origins {
 
 // randomUUID returns the first random UUID (version 4) in a value, or nil.
 // Every object of Kubernetes has one, which never changes.
-func randomUUID(value []byte) []byte { return bytes.Clone(findUUID(value)) }
-
-// findUUID is randomUUID, but the result points into the value.
-func findUUID(value []byte) []byte {
+func randomUUID(value []byte) []byte {
 	const size = 36
 	b := value[:min(len(value), searchedForUID)]
 	for from := 0; ; {
@@ -227,7 +224,7 @@ func findUUID(value []byte) []byte {
 		at := from + dash - 8
 		from += dash + 1
 		if at >= 0 && at+size <= len(b) && isRandomUUID(b[at:at+size]) {
-			return b[at : at+size]
+			return bytes.Clone(b[at : at+size])
 		}
 	}
 }

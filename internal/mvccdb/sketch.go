@@ -29,14 +29,31 @@ func identify(rec *Record, name uint64) identity {
 	switch {
 	case has("k8s:enc:"):
 	case has("k8s\x00"), has(`{"apiVersion"`), has(`{"kind"`), has("\xd9\xd9\xf7"): // protobuf, JSON and CBOR
-		uid = findUUID(rec.Value)
+		uid = startOfUID(rec.Value)
 	default:
 		return identity{digit: digitOf(name)}
 	}
 	if uid == nil {
 		return identity{digitOf(name + mix(uint64(rec.CreateRevision))), true}
 	}
-	return identity{digitOf(name + hashOfKey(uid[:8])), true}
+	return identity{digitOf(name + hashOfKey(uid)), true}
+}
+
+// startOfUID returns the first 8 characters of the first random UUID in a value, or nil. It runs for most records of a save, so
+// unlike randomUUID, it looks only at the dashes and the version.
+func startOfUID(value []byte) []byte {
+	b := value[:min(len(value), searchedForUID)]
+	for at := 8; at+16 <= len(b); at++ {
+		dash := bytes.IndexByte(b[at:len(b)-15], '-')
+		if dash < 0 {
+			break
+		}
+		at += dash
+		if b[at+5] == '-' && b[at+6] == '4' && b[at+10] == '-' && b[at+15] == '-' {
+			return b[at-8 : at]
+		}
+	}
+	return nil
 }
 
 func digitOf(hash uint64) uint8 { return uint8(1 + mix(hash)>>32%15) }

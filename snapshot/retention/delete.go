@@ -241,7 +241,11 @@ func protections(v *repository.View, doomed []*repository.Backup) (lines []strin
 	reasons := newestReasons(v)
 	emptyings := v.Timeline.Current().Emptyings()
 	drainedAfter := v.Timeline.Current().DrainedAfter()
+	witnesses := v.Timeline.Current().SetbackWitnesses()
 	for _, b := range doomed {
+		if reasons[b] == "" && slices.Contains(witnesses, v.Facts(b)) {
+			reasons[b] = "the backup that shows whether the cluster was rolled back"
+		}
 		if b.Name == drainedAfter {
 			reasons[b] = "the last backup before an accepted loss"
 			if v.Timeline.Current().WasQueue("") {

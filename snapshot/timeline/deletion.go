@@ -18,9 +18,9 @@ func (t *Timeline) NeedForDeletion(doomed []*Backup) Need {
 		return t.NeedAll()
 	}
 	if !t.IsProven() {
-		return t.NeedToDelete(names).or(h.NeedForEmptying)
+		return t.NeedToDelete(names).or(h.NeedForEmptying).or(h.needWitnesses)
 	}
-	return t.needCompared(isDoomed).or(h.NeedForEmptying)
+	return t.needCompared(isDoomed).or(h.NeedForEmptying).or(h.needWitnesses)
 }
 
 // needsAllForDeletion reports whether the neighbors of some backups, by their names, do not show what their deletion changes.
