@@ -60,8 +60,11 @@ func (g *generation) wantLoss(before repository.Manifest, flags ...string) (acce
 		code int
 		args []string
 	}{
-		{3, append([]string{"save", g.repo}, flags...)}, {0, []string{"list", g.repo}}, {5, []string{"restore", g.repo + "latest", "--dry-run"}},
-		{3, []string{"verify", g.repo}}, {3, []string{"age", g.repo}},
+		{3, append([]string{"save", g.repo}, flags...)},
+		{0, []string{"list", g.repo}},
+		{5, []string{"restore", g.repo + "latest", "--dry-run"}},
+		{3, []string{"verify", g.repo}},
+		{3, []string{"age", g.repo}},
 	} {
 		_, errs := g.run(c.code, append([]string{"snapshot"}, c.args...)...)
 		named := restore.FindStringSubmatch(errs)
@@ -248,10 +251,9 @@ func TestAClusterIsComparedWithTheOneThatItsContextHasSavedBefore(t *testing.T) 
 func TestSupersedeAllAcceptsEachNewInstallation(t *testing.T) {
 	t.Parallel()
 	g := startGeneration(t, t.TempDir()+"/")
-	var full repository.Manifest
 	for night := range 3 {
 		g.create(fmt.Sprint("/night", night, "/"), 20, "v")
-		full, _ = g.save("full")
+		g.save("full")
 		if night == 0 {
 			g.Members[0].Kill()
 			g.startWith("")
@@ -265,7 +267,7 @@ func TestSupersedeAllAcceptsEachNewInstallation(t *testing.T) {
 		g.save("later")
 	}
 	g.create("/app/", 20, "v")
-	full, _ = g.save("full")
+	full, _ := g.save("full")
 	g.remove("/app/")
 	g.wantLoss(full)
 	g.save("accepted", "--supersede", "all")

@@ -46,7 +46,7 @@ func resultTitles() map[string][]string {
 		"db/history.go":               {"db history"},
 		"db/history_prefix.go":        {"db history --prefix"},
 		"db/keys.go":                  {"db keys"},
-		"db/put_back_view.go":              {"db put-back"},
+		"db/put_back_view.go":         {"db put-back"},
 		"db/rank.go":                  {"db rank"},
 		"db/wal.go":                   {"db wal"},
 		"job/list_view.go":            {"job list", "job list NAME", "job set"},
