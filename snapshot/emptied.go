@@ -118,7 +118,10 @@ func (s *Saved) withoutAccepted(open timeline.Emptyings, accepted []string) time
 	unused := slices.DeleteFunc(slices.Clone(accepted), func(id string) bool {
 		return slices.ContainsFunc(open, func(e *timeline.Emptying) bool { return repository.ShortID(e.After) == id })
 	})
-	s.warnOfUnused(unused, "snapshot age reports no lost keys after this backup")
+	isNew := func(e *timeline.Emptying) bool { return e.First != nil && e.First.Name == s.Manifest.Name }
+	if len(open) < 2 || !isNew(open[len(open)-1]) { // else the new loss may have replaced an accepted one
+		s.warnOfUnused(unused, "snapshot age reports no lost keys after this backup")
+	}
 	return slices.DeleteFunc(open, func(e *timeline.Emptying) bool {
 		return s.acceptsAll || slices.Contains(accepted, repository.ShortID(e.After))
 	})

@@ -205,19 +205,21 @@ func (s *Saved) continueLineage(all []*repository.Backup, answers map[string]ans
 // withoutAbandoned returns those of some backups with the same keys, the newest first, that the cluster has not left behind.
 //
 // A cluster that was rolled back has the same oldest keys as before, so it fits both sides once it has passed the old revision. It
-// only returns to the earlier side if its content or a log proves that. And each empty start fits the backup of an earlier one.
+// only returns to the earlier side if its content or a log proves that. And the backup of an empty start fits every later history.
 func (s *Saved) withoutAbandoned(proven, all []*repository.Backup, answers map[string]answer) (left []*repository.Backup) {
-	for _, b := range proven {
+	isRolledBack := func(b *repository.Backup) bool {
 		facts := b.Facts()
+		return slices.ContainsFunc(all, func(later *repository.Backup) bool { return facts.IsRolledBackIn(later.Facts()) })
+	}
+	isAhead := func(b *repository.Backup) bool { return b.EarliestRevision() > s.Manifest.LatestRevision() }
+	for _, b := range proven {
+		later := slices.DeleteFunc(slices.Clone(all), func(other *repository.Backup) bool { return !other.Order().After(b.Order()) })
+		goesBack := slices.ContainsFunc(later, isAhead)
 		hasProof := answers[b.Name].relation == same || b.Lineage == s.logged || b.SnapshotSHA256 == s.Manifest.SnapshotSHA256
 		hasOtherSide := slices.ContainsFunc(left, func(newer *repository.Backup) bool { return newer.LatestRevision() > 1 })
-		wasRolledBack := slices.ContainsFunc(all, func(later *repository.Backup) bool { return facts.IsRolledBackIn(later.Facts()) })
-		goesBack := slices.ContainsFunc(all, func(between *repository.Backup) bool {
-			return between.Order().After(b.Order()) && between.EarliestRevision() > s.Manifest.LatestRevision()
-		})
 		switch {
-		case goesBack && b.LatestRevision() == 1:
-		case wasRolledBack && (hasOtherSide || goesBack) && !hasProof:
+		case b.LatestRevision() == 1 && (goesBack || slices.ContainsFunc(later, isRolledBack)):
+		case (hasOtherSide || goesBack) && !hasProof && isRolledBack(b):
 			s.apart = append(s.apart, b.Lineage)
 		default:
 			left = append(left, b)

@@ -75,7 +75,7 @@ func (s *simulation) acceptEmptying() {
 	}
 	s.note("accepting the loss after %s through %T", ids, repo)
 	s.save(repo, SaveOptions{Supersede: ids}, true)
-	if s.checkAlert() {
+	if s.checkAlert() && slices.Contains(ids, repository.ShortID(s.emptied.after)) { // this backup may show the next loss
 		s.fail("the advice of age has not ended the alert")
 	}
 }

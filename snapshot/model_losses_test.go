@@ -26,7 +26,7 @@ func TestModelOfLosses(t *testing.T) {
 func TestLongModelOfLosses(t *testing.T) {
 	need.SecondTier(t)
 	t.Parallel()
-	runSeeds(t, simulateLosses, secondTierSeeds)
+	runSeeds(t, simulateLosses, secondTierSeeds, 243, 433, 551, 700330, 700853)
 }
 
 // lossSimulation saves before and after each loss, so that the repository shows all of them.

@@ -373,6 +373,9 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 	}
 	s.backups[m.Name], s.skew = s.now, 0
 	s.emptied.add(m.Name, s.now, opts.Supersede)
+	if saved.isWriteOnly && len(opts.Supersede) > 0 { // it cannot know which losses the IDs name, and takes them for all
+		s.emptied.after, s.emptied.losses = "", nil
+	}
 	s.warnings = slices.Concat(s.warnings, k.warnings, s.checkSaveOfDeletion(saved, k.earlier.backups))
 	s.note("backup %s: revision %d, state %d, lineage %.4s, joined %.4s, apart %.4s, role %q, quorum %t, clock %s, files %s%s",
 		run, revision, s.now.id, m.Lineage, m.Joined, m.Apart, opts.Base, quorum, skew, opts.Host, opts.Include.Paths)

@@ -297,11 +297,17 @@ func (j judged) hasReplacedAhead() bool {
 func (v *View) withoutNeededAhead(ctx context.Context, all []dated, limit time.Duration, now time.Time) []dated {
 	for {
 		j := judgeAge("backup", all, limit, now)
-		if !j.hasReplacedAhead() || v.LoadAll(ctx) != nil || !v.Timeline.SeparatesHistories(j.ahead) {
+		if !j.hasReplacedAhead() || v.LoadAll(ctx) != nil || !v.showsHistories(j.ahead) {
 			return all
 		}
 		all = slices.DeleteFunc(all, func(d dated) bool { return d.name == j.ahead && InFuture(d.at, now) })
 	}
+}
+
+// showsHistories reports whether a backup separates two histories, or shows a rollback between them.
+func (v *View) showsHistories(name string) bool {
+	isNamed := func(b *timeline.Backup) bool { return b.Name == name }
+	return v.Timeline.SeparatesHistories(name) || slices.ContainsFunc(v.Timeline.Current().SetbackWitnesses(), isNamed)
 }
 
 // dated is a backup and a time at which it was the current state of the cluster.

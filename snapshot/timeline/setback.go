@@ -22,11 +22,11 @@ func (h *History) Setback(anyQuorum bool) *Setback {
 	for _, end := range h.otherEnds() {
 		revision := s.Own.Revision
 		if revision >= end.Archived {
-			behind := end.stillBehind()
-			if behind == nil {
+			witnesses, isRestored := end.witnesses()
+			if len(witnesses) == 0 || isRestored {
 				continue
 			}
-			revision = behind.Latest
+			revision = witnesses[0].Latest
 		}
 		s.Lineages = append(s.Lineages, end.Latest.Lineage)
 		if s.Earlier == nil || end.Archived > s.Earlier.Archived {
@@ -82,18 +82,18 @@ func (b *Backup) HasSketch() bool {
 	return b.Keys != nil && b.Keys.Census != nil && b.Keys.Census.Sketch != ""
 }
 
-// stillBehind returns the backup with which the cluster has gone back from the end of a history. It returns nil if there is none,
-// or if the cluster was restored since.
-func (e *End) stillBehind() (behind *Backup) {
-	for _, b := range e.Latest.History().beginnings() {
-		switch {
-		case b.isBehind(e):
-			behind = b
-		case behind != nil && b.hasKeysBefore(e):
-			behind = nil
-		}
+// witnesses returns the beginnings of the histories after an end, from one that has gone back to one that was restored. It returns
+// nil unless the first has gone back: a later Setback is that of the history in between.
+func (e *End) witnesses() (all []*Backup, isRestored bool) {
+	first := e.Latest.History().beginnings()
+	if len(first) == 0 || !first[0].isBehind(e) {
+		return nil, false
 	}
-	return behind
+	i := slices.IndexFunc(first, func(b *Backup) bool { return !b.isBehind(e) && b.hasKeysBefore(e) })
+	if i < 0 {
+		return first, false
+	}
+	return first[:i+1], true
 }
 
 // hasKeysBefore reports whether a backup may have the keys of one up to the end of a history. An early backup with a handful of keys
@@ -116,11 +116,8 @@ func (h *History) SetbackWitnesses() (all []*Backup) {
 		return nil
 	}
 	for _, end := range h.otherEnds() {
-		first := end.Latest.History().beginnings()
-		i := slices.IndexFunc(first, func(b *Backup) bool { return b.isBehind(end) })
-		if i >= 0 {
-			all = append(all, first[i:]...)
-		}
+		witnesses, _ := end.witnesses()
+		all = append(all, witnesses...)
 	}
 	return all
 }
