@@ -326,3 +326,41 @@ func TestASaveIgnoresAManifestThatIsDamagedForGood(t *testing.T) {
 	}
 	g.run(0, "snapshot", "save", g.repo)
 }
+
+func TestAnEmptiedClusterThatReturnsAfterARestoreStillLacksItsData(t *testing.T) {
+	t.Parallel()
+	for name, isSavedEmpty := range map[string]bool{"the loss was reported": true, "it was restored before the next save": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			first := startGeneration(t, t.TempDir()+"/")
+			first.create("/app/", 100, "v")
+			full, _ := first.save("full")
+			first.remove("/app/")
+			if isSavedEmpty {
+				first.wantLoss(full)
+			}
+			second := first.restore(full, false)
+			newest, _ := second.save("newest")
+			second.Members[0].Kill()
+			first.Start()
+			first.wantLoss(newest)
+			first.save("accepted", first.wantLoss(newest, "--keep-last", "1")...)
+			first.run(0, "snapshot", "age", first.repo)
+		})
+	}
+}
+
+func TestAnOldClusterBesideItsSuccessorIsJudgedByItsOwnBackups(t *testing.T) {
+	t.Parallel()
+	first := startGeneration(t, t.TempDir()+"/")
+	first.create("/app/", 100, "v")
+	full, _ := first.save("full")
+	second := first.restore(full, false)
+	second.save("restored")
+	first.Start()
+	intact, _ := first.save("intact")
+	first.run(0, "snapshot", "age", first.repo)
+	second.save("newest")
+	first.remove("/app/")
+	first.wantLoss(intact)
+}

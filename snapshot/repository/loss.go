@@ -114,10 +114,10 @@ func (v *View) stateBefore(ctx context.Context, e *lossError) *State {
 		if first.Last == nil {
 			return nil
 		}
-		return v.listing.stateOf(first.Last)
+		return cmp.Or(v.stateOfClaimant(ctx, first.Last, first), v.listing.stateOf(first.Last))
 	}
 	base := e.setback.Earlier.Base
-	later := v.stateOfClaimant(ctx, e.setback.Earlier.Latest)
+	later := v.stateOfClaimant(ctx, e.setback.Earlier.Latest, nil)
 	if later != nil {
 		return later
 	}
@@ -134,8 +134,9 @@ func (l *Listing) stateOf(b *timeline.Backup) *State {
 }
 
 // stateOfClaimant returns the last state with the data of a cluster that has continued this one after a backup, or nil. A restored
-// cluster gets its first ID back if it starts empty with its first settings. In doubt, the backup is the best that is known.
-func (v *View) stateOfClaimant(ctx context.Context, after *timeline.Backup) *State {
+// cluster gets its first ID back if it starts empty with its first settings, or on its old data directory. In doubt, the backup is
+// the best that is known. lost is nil for a setback.
+func (v *View) stateOfClaimant(ctx context.Context, after *timeline.Backup, lost *timeline.Emptying) *State {
 	whole, err := v.listing.wholeRepository(ctx)
 	if err != nil || len(whole.Clusters()) < 2 {
 		return nil
@@ -143,6 +144,9 @@ func (v *View) stateOfClaimant(ctx context.Context, after *timeline.Backup) *Sta
 	succession, _ := whole.Succession(ctx)
 	claimant := whole.View(succession.LastClaimant(v.cluster), nil)
 	if claimant.cluster == "" || claimant.LoadAll(ctx) != nil {
+		return nil
+	}
+	if lost != nil && !lost.IsRestoredIn(claimant.Timeline.Current(), succession) {
 		return nil
 	}
 	last := claimant.Timeline.Latest(false)

@@ -94,6 +94,9 @@ func (p *presumedSuccession) read(ctx context.Context, whole *Listing, endpoints
 			if claimedAt(b.Continues).After(claimedAt(c.Claims)) {
 				c.Claims = b.Continues
 			}
+			if b.CreatedAt.After(c.Last) && !slices.Contains(v.listed, b.Name) { // it makes the claims on this cluster void
+				c.Last = b.CreatedAt
+			}
 		}
 		p.Succession = append(p.Succession, c)
 	}

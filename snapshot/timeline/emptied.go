@@ -105,6 +105,15 @@ func (all Emptyings) has(after string) bool {
 // IsInherited reports whether the keys were last seen in an earlier cluster.
 func (e *Emptying) IsInherited() bool { return e.Cluster != e.ClusterNow }
 
+// IsRestoredIn reports whether the history of another cluster has taken over the lost keys. A cluster that has replaced this one
+// before Last was saved has run beside it, and has other writes. Last must be set, and h can be nil.
+func (e *Emptying) IsRestoredIn(h *History, s Succession) bool {
+	isLater := func(c Claim) bool { return c.ClusterID == e.ClusterNow && c.Since.After(e.Last.Created) }
+	return slices.ContainsFunc(h.counted(), func(b *Backup) bool {
+		return slices.ContainsFunc(s.find(b.Cluster).Claims, isLater) && b.hasKeysOf(e.Last)
+	})
+}
+
 // leastSamples is the number of counted keys that must be gone before an estimate proves anything.
 const leastSamples = 16
 
