@@ -64,6 +64,7 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 		a.Note("the old data has reached revision %d, so this plan uses %s", opts.Served, bumpFlags(facts.Bump.By))
 	}
 	opts.InitialCluster = plannedCluster(a, o, facts.State, unread)
+	o.planOnNode(a, &opts)
 	plan := planSteps(o, opts, facts, source, access)
 	from := src.dataTime(src.opened.Manifest != nil && opts.ToRevision > 0 && opts.ToRevision < src.opened.Manifest.LatestRevision())
 	fields := map[string]any{"plan": plan, "files": files, "dataTime": from, "unknownLeases": facts.UnknownLeases, "unknownLeaseKeys": facts.UnknownLeaseKeys}
@@ -135,6 +136,7 @@ func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (
 		return nil, nil, err
 	}
 	opts.InitialCluster = plannedCluster(a, o, facts.State, false)
+	o.planOnNode(a, &opts)
 	plan = planSteps(o, opts, facts, repository.Absolute(path), nil)
 	node := o.nodeWithSteps(a)
 	return plan, func(w io.Writer) {

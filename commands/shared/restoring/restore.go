@@ -61,6 +61,7 @@ type restoreOptions struct {
 	moveAside, plan        bool
 	compact, disableAuth   bool
 	noMembers              bool // no flag gives peer URLs
+	noDataDir              bool // --data-dir is not set
 	noCluster              bool // --initial-cluster is not set
 	point                  restorePoint
 	flags                  *pflag.FlagSet
@@ -190,7 +191,7 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	if err := src.settleBump(ctx, a, o, &opts); err != nil {
 		return errors.Join(err, src.close())
 	}
-	opts.Served = restoreplan.ServedRevision(ctx, opts, o.plan)
+	opts.Served = max(restoreplan.ServedRevision(ctx, opts, o.plan), o.servedOnNode(ctx, a, opts, src))
 	defer func() { warnAll(a, src.warnings) }()
 	src.printNotes(ctx, a)
 	if !o.plan || a.Format != output.Simple { // the text of a plan has these steps
@@ -279,8 +280,9 @@ func (o *restoreOptions) options(a *app.App) (restore.Options, error) {
 	o.member = member
 	if o.dataDir == "" && !o.onlyFiles {
 		o.dataDir = o.member.Name + ".etcd"
-		if !o.plan || o.nodeWithSteps(a).Name == "" {
-			a.Note("--data-dir is not set, so the data directory is %s in the current directory", map[bool]string{true: "NAME.etcd", false: o.dataDir}[o.plan])
+		o.noDataDir = true
+		if !o.plan { // see planOnNode
+			a.Note("--data-dir is not set, so the data directory is %s in the current directory", o.dataDir)
 		}
 	}
 	opts := restore.Options{
