@@ -38,13 +38,27 @@ func runPrefixHistory(ctx context.Context, r *histories.Reader, source string, f
 	if err := r.App.Print(transactionsResult(all)); err != nil {
 		return err
 	}
-	for _, t := range slices.Backward(all) {
-		if t.Deleted > 0 {
-			noteBeforeDeletion(r.App, r.Source.Ref, t.Revision)
-			break
-		}
+	for _, revision := range notableDeletions(all) {
+		noteBeforeDeletion(r.App, r.Source.Ref, revision)
 	}
 	return r.OrIncomplete(nil)
+}
+
+// notableDeletions returns the revision that has deleted most keys, and the last one that has deleted any, if that is another one.
+func notableDeletions(all []changelog.Transaction) []int64 {
+	var largest, last changelog.Transaction
+	for _, t := range all {
+		if t.Deleted > 0 {
+			last = t
+		}
+		if t.Deleted >= largest.Deleted {
+			largest = t
+		}
+	}
+	if last.Deleted == 0 {
+		return nil
+	}
+	return slices.Compact([]int64{largest.Revision, last.Revision})
 }
 
 // noteBeforeDeletion explains how to restore the keys that a revision in the log of a repository has deleted.

@@ -261,3 +261,20 @@ func TestATimeFromTheHistoryIncludesItsChange(t *testing.T) {
 		t.Errorf("%s: got %q, want the new value\n%s", row[0], out, errs)
 	}
 }
+
+func TestTheHistoryOffersTheStateBeforeTheLargestDeletion(t *testing.T) {
+	t.Parallel()
+	g := startGeneration(t, t.TempDir()+"/")
+	g.create("/many/", 10, "v")
+	g.create("/few/", 2, "v")
+	base, _ := g.save("full")
+	g.remove("/many/")
+	g.remove("/few/")
+	g.logAfter(base)
+	_, errs := g.run(0, "db", "history", g.repo, "", "--prefix", "--deleted")
+	for _, revision := range []int64{base.Revision, base.Revision + 1} {
+		if !strings.Contains(errs, fmt.Sprintf("restore %s@%d ", g.repo, revision)) {
+			t.Errorf("no restore of revision %d:\n%s", revision, errs)
+		}
+	}
+}
