@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -125,6 +126,17 @@ func (s *Saved) withoutAccepted(open timeline.Emptyings, accepted []string) time
 	return slices.DeleteFunc(open, func(e *timeline.Emptying) bool {
 		return s.acceptsAll || slices.Contains(accepted, repository.ShortID(e.After))
 	})
+}
+
+// warnOfRollback says what to type if the operator has named backups, and the cluster is still set back.
+func (s *Saved) warnOfRollback(e earlier, accepted []string) {
+	if len(accepted) == 0 {
+		return
+	}
+	lineages := e.setbacks(s.Manifest)
+	if len(lineages) > 0 {
+		s.Warnings = append(s.Warnings, "the ID of a backup does not accept a rollback; use --supersede "+strings.Join(lineages, ","))
+	}
 }
 
 func (s *Saved) warnOfUnused(accepted []string, why string) {

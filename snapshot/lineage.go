@@ -67,6 +67,7 @@ func (s *Saved) setLineage(e earlier) error {
 	}
 	s.setSupersedes(s.candidates(all), e.history)
 	warned := s.judgeKeys(e, accepted)
+	s.warnOfRollback(e, accepted)
 	s.noteVanishedKeys(all, warned)
 	if s.Manifest.Unproven != "" && s.Manifest.Quorum {
 		s.setUndisputed(all)

@@ -143,6 +143,7 @@ type Saved struct {
 	Cleaned   []retention.Leftover // leftovers of earlier runs
 	Included  int                  // number of files that were stored with the backup
 	Omitted   []error              // why some files of SaveOptions.Include were not stored
+	Emptied   error                // why SaveFile has kept a file whose keys the snapshot lacks
 
 	NewRepository     bool // the repository had no backups
 	ForeignRepository bool // it had only backups of other clusters, which this one does not seem to replace

@@ -22,6 +22,7 @@ import (
 // existing file is only replaced after the new snapshot was examined. Temporary files that
 // killed runs left behind for the same name are removed first. The snapshot of a corrupt
 // member never replaces a better one: its name gets CorruptSuffix, as Manifest.Data shows.
+// That of an emptied cluster gets EmptiedSuffix.
 func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*Saved, error) {
 	if opts.Include.isSet() {
 		return nil, errIncludeTarget()
@@ -64,7 +65,11 @@ func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*
 	}
 	if err == nil {
 		err = withFolderLocked(ctx, filepath.Dir(name), func() error {
-			if err := old.mayBecome(ctx, saved); err != nil {
+			err := old.mayBecome(ctx, saved)
+			if err == nil {
+				err = old.stayIfEmptied(ctx, saved)
+			}
+			if err != nil {
 				return err
 			}
 			return publish(ctx, folder, temp, saved.Manifest, opts.Signing)

@@ -131,9 +131,12 @@ func TestOrdinaryLivesRaiseNoAlert(t *testing.T) {
 			t.Parallel()
 			g := startGeneration(t, t.TempDir()+"/")
 			change := life(g)
+			file := t.TempDir() + "/etcd.db"
 			g.save("before")
+			g.run(0, "snapshot", "save", file)
 			change()
 			g.save("after")
+			g.run(0, "snapshot", "save", file)
 			g.run(0, "snapshot", "age", g.repo)
 			g.run(0, "snapshot", "restore", g.repo+"latest", "--dry-run")
 		})
@@ -363,4 +366,76 @@ func TestAnOldClusterBesideItsSuccessorIsJudgedByItsOwnBackups(t *testing.T) {
 	second.save("newest")
 	first.remove("/app/")
 	first.wantLoss(intact)
+}
+
+func TestThePrintedSaveAcceptsALossOnlyFromItsCluster(t *testing.T) {
+	t.Parallel()
+	g := startGeneration(t, t.TempDir()+"/")
+	g.fill()
+	g.save("full")
+	g.remove("app/")
+	g.saveAfterLoss("empty")
+	_, errs := expectRun(t, 3, "snapshot", "age", g.repo)
+	printed := strings.Fields(regexp.MustCompile(`snapshot save .*`).FindString(errs))
+	startGeneration(t, g.repo).run(5, printed...)
+	g.run(0, printed...)
+	expectRun(t, 0, "snapshot", "age", g.repo)
+}
+
+func TestKubernetesIsNotTakenForAQueue(t *testing.T) {
+	t.Parallel()
+	g := startGeneration(t, t.TempDir()+"/")
+	g.create("/registry/secrets/", 40, "first")
+	g.save("full")
+	g.remove("/registry/")
+	_, empty := g.saveAfterLoss("empty")
+	g.create("/registry/secrets/", 30, "again")
+	_, again := g.saveAfterLoss("again")
+	if strings.Contains(empty+again, "--queue") || !strings.Contains(again, "it has 32 keys, but most of the 42 earlier ones are not among them") {
+		t.Errorf("the saves say:\n%s%s", empty, again)
+	}
+}
+
+func TestASaveSaysThatTheIDOfABackupDoesNotAcceptARollback(t *testing.T) {
+	t.Parallel()
+	g := startGeneration(t, t.TempDir()+"/")
+	g.fill()
+	full, _ := g.save("full")
+	g.Members[0].Kill()
+	g.startWith("")
+	g.saveAfterLoss("empty")
+	_, errs := g.saveAfterLoss("wrong ID", "--supersede", repository.ShortID(full.Name))
+	if !strings.Contains(errs, "does not accept a rollback; use --supersede "+full.Lineage) {
+		t.Errorf("the save does not say what to type:\n%s", errs)
+	}
+	g.save("accepted", "--supersede", full.Lineage)
+}
+
+func TestAnEmptiedClusterDoesNotReplaceAGoodFile(t *testing.T) {
+	t.Parallel()
+	g, dir := startGeneration(t, ""), t.TempDir()
+	do := lineChecker(t, dir, g.Endpoints()[0])
+	key := regexp.MustCompile(`age1\w+`).FindString(do(0, "snapshot keygen DIR/key", ""))
+	saveBoth := func(code int, want string) {
+		t.Helper()
+		do(code, "snapshot save DIR/etcd.db", want)
+		do(code, "snapshot save DIR/sealed.db --encrypt-to "+key, want)
+	}
+	g.create("/app/", 120, "v")
+	saveBoth(0, "")
+	g.remove("/app/")
+	saveBoth(3, `^Saved .*\.db\.emptied\n.*\.db was not replaced.*1 key instead of 121.*snapshot restore \S+\.db .*--overwrite`)
+	g.create("/other/", 120, "new")
+	saveBoth(3, "was not replaced")
+	saveBoth(3, "was not replaced")
+	do(0, "db get DIR/etcd.db.emptied /other/1", "new")
+	do(0, "snapshot verify DIR/etcd.db.emptied", "")
+	do(0, "db put-back DIR/etcd.db --prefix /app/ --yes", "")
+	g.remove("/other/")
+	saveBoth(0, "")
+
+	g.remove("/app/")
+	do(3, "snapshot save DIR/etcd.db", "was not replaced")
+	do(0, "snapshot save DIR/etcd.db --overwrite", "")
+	do(0, "snapshot save DIR/etcd.db", "")
 }

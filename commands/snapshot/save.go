@@ -54,11 +54,12 @@ newer snapshot of its cluster. The ping reports success only for exit code 0.
 
 Exit codes: 0 saved; 1 not saved, or saved but a file could not be read, or
 pruning or locking failed; 2 wrong usage or configuration; 3 saved, but the
-repository shows that the cluster has lost data; 4 saved, but without quorum or
-from a corrupt member (--require-quorum), as TARGET.corrupt beside a good file,
-or the store did not answer for the check for lost data; 5 refused: TARGET is a
-file that must not be replaced, a configured directory has lost its backups,
-pruning would be unsafe, or clear text would begin (--allow-clear-text).`
+cluster has lost data (as TARGET.emptied beside a file that has it); 4 saved,
+but without quorum or from a corrupt member (--require-quorum), as
+TARGET.corrupt beside a good file, or the store did not answer for the check for
+lost data; 5 refused: TARGET is a file that must not be replaced, a configured
+directory has lost its backups, pruning would be unsafe, or clear text would
+begin (--allow-clear-text).`
 
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
@@ -258,7 +259,11 @@ func saveSingle(ctx context.Context, a *app.App, src snapshot.Source, target *so
 		return o, err
 	}
 	o.Failure = o.Judge(opts.FailsWithoutQuorum)
-	if target.Kind == sources.File && o.Manifest.Data != filepath.Base(target.Path) {
+	switch {
+	case o.Emptied != nil:
+		o.Failure = cli.Verdict(o.Emptied)
+		target.Path += snapshot.EmptiedSuffix
+	case target.Kind == sources.File && o.Manifest.Data != filepath.Base(target.Path):
 		o.Failure = fmt.Errorf("%s was not replaced: %w", target.Path, o.Judge(true))
 		target.Path += snapshot.CorruptSuffix
 	}

@@ -103,7 +103,8 @@ func (v *View) findLoss(ctx context.Context, b *Backup) (*lossError, error) {
 	}
 	e.accept = e.acceptedBy(h)
 	e.before = v.stateBefore(ctx, e)
-	e.isElsewhere = e.before != nil && e.before.Cluster != cmp.Or(e.clusterNow(), v.cluster)
+	e.cluster = cmp.Or(e.clusterNow(), v.cluster)
+	e.isElsewhere = e.before != nil && e.before.Cluster != e.cluster
 	return e, nil
 }
 

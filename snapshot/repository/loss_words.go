@@ -17,6 +17,7 @@ type lossError struct {
 	setback   *timeline.Setback
 	emptyings timeline.Emptyings
 
+	cluster     string // the ID that it has now
 	before      *State
 	accept      []string // the values of --supersede that end it
 	isElsewhere bool     // before belongs to another cluster ID
@@ -52,10 +53,16 @@ func DescribeEmptying(e *timeline.Emptying) string {
 	if e.IsInherited() {
 		text += " of its earlier ID " + e.Cluster
 	}
+	return text + ", and " + DescribeKeysLeft(e)
+}
+
+// DescribeKeysLeft compares the keys of an emptied cluster with those that it had.
+func DescribeKeysLeft(e *timeline.Emptying) string {
+	now := output.Count(int(e.KeysNow), "key")
 	if 2*e.KeysNow >= e.KeysBefore {
-		return fmt.Sprintf("%s, and it has other keys instead of most of those %d", text, e.KeysBefore)
+		return fmt.Sprintf("it has %s, but most of the %d earlier ones are not among them", now, e.KeysBefore)
 	}
-	return fmt.Sprintf("%s, and it has %s instead of %d", text, output.Count(int(e.KeysNow), "key"), e.KeysBefore)
+	return fmt.Sprintf("it has %s instead of %d", now, e.KeysBefore)
 }
 
 // namedEmptying returns the first loss if it is an emptying, and nil if it is the setback.
@@ -125,11 +132,13 @@ func (e *lossError) Advice(location string) string {
 	}
 	const onPurpose = "if you deleted the keys, or restored or reinstalled the cluster on purpose, "
 	ids := strings.Join(e.accept, ",")
-	accept := onPurpose + "run this on a machine that saves it:" + hint.Command("etcdkit", "snapshot", "save", target, "--supersede", ids)
+	accept := onPurpose + "run this on a machine that saves it:" + // whose default endpoints may lead to another cluster
+		hint.Command("etcdkit", "snapshot", "save", target, "--expect-cluster-id", e.cluster, "--supersede", ids)
 	if e.isEncrypted && !strings.HasPrefix(repo, "@") { // that command would lack the key
 		accept = onPurpose + "add this flag to one snapshot save:\n" + hint.Indent + "--supersede " + ids
 	}
-	if e.setback == nil {
+	isOfKubernetes := func(each *timeline.Emptying) bool { return each.Last != nil && each.Last.Keys.Kubernetes }
+	if e.setback == nil && !slices.ContainsFunc(e.emptyings, isOfKubernetes) {
 		accept += "\nif the cluster is only a queue, save it once with --queue to disable this alert"
 	}
 	return e.restoreAdvice(location) + "\n" + accept

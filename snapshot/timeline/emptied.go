@@ -182,6 +182,22 @@ func (b *Backup) emptyingSince(earlier []*Backup) *Emptying {
 	return e
 }
 
+// EmptyingAfter compares two snapshots of one history that are in no Timeline. It returns nil unless both are counted, and b lacks
+// the keys of the earlier one. wasLost means that a snapshot between them has lacked these keys.
+func (b *Backup) EmptyingAfter(last *Backup, wasLost bool) *Emptying {
+	if !b.isCounted() || !last.isCounted() {
+		return nil
+	}
+	before := last.Keys.Census
+	e := &Emptying{LostKeys: LostKeys{KeysBefore: before.Keys, Sketch: before.Sketch}, KeysNow: b.Keys.Census.Keys}
+	if b.emptyingSince([]*Backup{last}) != nil || (wasLost && !b.ends(e, nil)) {
+		return e
+	}
+	return nil
+}
+
+func (b *Backup) isCounted() bool { return b.Keys != nil && b.Keys.Census != nil }
+
 // isRestoredFrom reports whether a backup has the keys of an older one, and revisions that its own raft log has not created.
 func (b *Backup) isRestoredFrom(old *Backup) bool {
 	return int64(b.RaftIndex) < b.Earliest && b.hasKeysOf(old)
