@@ -20,7 +20,7 @@ func (f *oldFile) keysLostIn(m *repository.Manifest) *timeline.Emptying {
 		return nil
 	}
 	beside, _ := repository.ManifestOf(f.name + EmptiedSuffix) // without one, only the two snapshots count
-	wasLost := beside != nil && beside.ClusterID == m.ClusterID && beside.EarliestRevision() > f.backup.LatestRevision()
+	wasLost := beside != nil && beside.ClusterID == m.ClusterID && beside.CreatedAt.After(f.backup.CreatedAt)
 	return m.Facts().EmptyingAfter(f.backup.Facts(), wasLost)
 }
 

@@ -439,3 +439,19 @@ func TestAnEmptiedClusterDoesNotReplaceAGoodFile(t *testing.T) {
 	do(0, "snapshot save DIR/etcd.db --overwrite", "")
 	do(0, "snapshot save DIR/etcd.db", "")
 }
+
+func TestAnOldSnapshotBesideAFileRaisesNoAlert(t *testing.T) {
+	t.Parallel()
+	g, file := startGeneration(t, ""), t.TempDir()+"/etcd.db"
+	g.create("/app/", 100, "v")
+	g.run(0, "snapshot", "save", file)
+	g.remove("/app/")
+	g.run(3, "snapshot", "save", file)
+	g.Members[0].Kill()
+	g.startWith("")
+	g.create("/a/", 20, "v")
+	g.run(0, "snapshot", "save", file, "--overwrite")
+	g.remove("/a/")
+	g.create("/b/", 20, "v")
+	g.run(0, "snapshot", "save", file)
+}
