@@ -72,6 +72,13 @@ linters:
           allow: [*support, *internal, *snapshot, *objects, *secrets, *disk, *health, *node, *jobs, *packaging,
             *completions, github.com/etcdkit/etcdkit/commands]
 
+        # The judging asks nobody. Each request needs a context; forbidigo has the rest of this rule.
+        judging:
+          files: ["${base-path}/health/{verdict,advice}/**", "!$test"]
+          list-mode: strict
+          allow:
+ALLOW
+
         domains:
           files: ["${base-path}/{internal,snapshot,objects,secrets,disk,health,node,jobs}/**"]
           deny:
@@ -104,6 +111,8 @@ linters:
         - { pattern: '^yaml\.Marshal$', msg: "it changes or refuses some characters of a text: use output.MarshalYAML" }
         - pattern: '^fileutil\.(TryLockFile|LockFile)$'
           msg: "it follows links and waits at a pipe: use internal/files/scratch"
+        - pattern: '^(peerports\.Ports\b.*|time\.(Now|Since|Until))$'
+          msg: "the judging asks nobody, and reads no clock: add what it needs to the facts"
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -121,6 +130,9 @@ linters:
       - path: '^(disk/.*_linux|internal/files/dirfd/.*)\.go$'
         linters: [forbidigo]
         text: 'os\.(ReadFile|Open)' # of the kernel, and of folders
+      - path-except: '^health/(verdict|advice)/'
+        linters: [forbidigo]
+        text: the judging asks nobody
       - path: _test\.go$
         linters: [gochecknoglobals]
 

@@ -46,7 +46,8 @@ build: ## build bin/etcdkit, one static binary
 # Linking a test program takes up to five seconds, so make test selects by package. It runs the packages of WHOLE,
 # the tests of DECIDING that start no server, and the recoveries that use each node command.
 WHOLE = ./test/tour ./test/parity
-DECIDING = ./disk ./health ./health/maintain ./health/upgrade ./secrets ./snapshot/retention ./snapshot/repository \
+DECIDING = ./disk ./health ./health/cluster ./health/cluster/ask ./health/verdict ./health/problem \
+	./health/maintain ./health/upgrade ./secrets ./snapshot/retention ./snapshot/repository \
 	./snapshot/archiver/plan ./snapshot/codec ./commands/shared/settings ./health/etcdlog ./health/slowlog ./internal/mvccdb \
 	./node ./snapshot/timeline
 RECOVERIES = ^Test(RestoreOfThreeNodes|StopAndStartOfAllNodes|ARebuildFinishesAfterARebootAtEachStep)$$
@@ -119,12 +120,12 @@ test-race: reference ## run both tiers under the race detector (needs a C compil
 
 # Packages that start goroutines, for the race step of CI. One that only calls them adds time, and finds nothing new.
 # A test of test/support/need fails if one is missing, and has the exceptions.
-SHARING = ./commands/shared/app ./commands/ctl ./commands/job ./commands/shared/restoring ./commands/shared/sources ./commands/top/screen \
-	./disk ./health ./health/live ./secrets ./snapshot ./snapshot/changelog ./snapshot/archiver ./snapshot/changelog/watch \
+SHARING = ./commands/shared/app ./commands/ctl ./commands/job ./commands/shared/restorecmd ./commands/shared/sources ./commands/top/screen \
+	./disk ./health ./health/cluster/ask ./health/live ./secrets ./snapshot ./snapshot/changelog ./snapshot/archiver ./snapshot/changelog/watch \
 	./snapshot/repository ./snapshot/restore ./snapshot/verify ./commands/shared/cli ./snapshot/codec ./health/examine \
-	./health/examine/lookback ./health/local ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./commands/ctl/internal/load \
+	./health/examine/lookback ./health/thisnode/ondisk ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./commands/ctl/internal/load \
 	./internal/etcd/mirror ./internal/keyspace ./internal/kube ./objects/sample ./internal/mvccdb ./node \
-	./internal/output/progress ./health/recovery ./snapshot/store ./objects ./completions
+	./internal/output/progress ./health/peerports ./snapshot/store ./objects ./completions
 
 # The check of unsafe pointers finds no races, but slows down bbolt.
 NO_CHECKPTR = -gcflags=all=-d=checkptr=0

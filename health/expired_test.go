@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/test/support/certs"
 )
 
@@ -40,30 +43,30 @@ func TestAnExpiredCertificateIsReportedAsTheCause(t *testing.T) {
 			}()
 		}
 	}()
-	doors := health.Doors{
-		Dial: func(context.Context, string) (health.Client, error) {
+	access := ask.Access{
+		Dial: func(context.Context, string) (ask.Client, error) {
 			return nil, errors.New("the certificate has expired")
 		},
-		Handshake: health.Handshaker(ca.ClientConfig(t), new(net.Dialer).DialContext),
+		Handshake: ask.Handshaker(ca.ClientConfig(t), new(net.Dialer).DialContext),
 	}
 	dead := "https://127.0.0.1:1"
-	got, _ := health.Check(t.Context(), doors, []string{"https://" + listener.Addr().String(), dead}, health.Options{Timeout: 30 * time.Second})
+	got, _ := health.Check(t.Context(), access, []string{"https://" + listener.Addr().String(), dead}, cluster.Options{Timeout: 30 * time.Second})
 	critical := false
 	for _, p := range got.Problems {
-		critical = critical || (p.Severity == health.Critical && p.Check == health.KindCerts && strings.Contains(p.Evidence, "expired on"))
+		critical = critical || (p.Severity == problem.Critical && p.Check == problem.KindCerts && strings.Contains(p.Evidence, "expired on"))
 	}
 	if !critical {
 		t.Errorf("no critical problem with the certificate: %+v", got.Problems)
 	}
 	for _, g := range got.Gaps {
-		if g.Check == health.KindCerts {
+		if g.Check == problem.KindCerts {
 			t.Errorf("got a gap in certificates that are not required: %+v", g)
 		}
 	}
-	got, _ = health.Check(t.Context(), doors, []string{dead}, health.Options{Require: []health.Kind{health.KindCerts}})
+	got, _ = health.Check(t.Context(), access, []string{dead}, cluster.Options{Require: []problem.Kind{problem.KindCerts}})
 	required := false
 	for _, g := range got.Gaps {
-		required = required || (g.Check == health.KindCerts && g.Required)
+		required = required || (g.Check == problem.KindCerts && g.Required)
 	}
 	if !required {
 		t.Errorf("got no gap although certificates are required: %+v", got.Gaps)

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
@@ -160,7 +160,7 @@ func (d Directory) warnOfFullMembers(t attempt) {
 		return
 	}
 	for _, p := range outcome.Problems {
-		if p.Check == health.KindQuota {
+		if p.Check == problem.KindQuota {
 			d.Log.Warn("%s: %s, also after this job\n%s", p.Member, p.Evidence, p.Next)
 		}
 	}

@@ -6,27 +6,27 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // troubles returns those of the report of a health job.
-func (t attempt) troubles() []health.Problem {
-	if report, isHealth := t.Result.(interface{ Troubles() []health.Problem }); isHealth {
+func (t attempt) troubles() []problem.Problem {
+	if report, isHealth := t.Result.(interface{ Troubles() []problem.Problem }); isHealth {
 		return report.Troubles()
 	}
 	return nil
 }
 
 // troubleKey identifies a trouble from one run to the next. The member is part of it, so that a rolling restart fails no run.
-func troubleKey(p health.Problem) string {
-	if p.Check == health.KindReach { // a member that keeps crashing is away in several ways
+func troubleKey(p problem.Problem) string {
+	if p.Check == problem.KindReach { // a member that keeps crashing is away in several ways
 		return string(p.Check) + " " + p.Member
 	}
 	return string(p.Code) + " " + p.Member
 }
 
-func describeTroubles(troubles []health.Problem) string {
+func describeTroubles(troubles []problem.Problem) string {
 	var lines []string
 	for _, p := range troubles {
 		lines = append(lines, strings.TrimPrefix(p.Member+": "+p.Evidence, ": "))
@@ -41,11 +41,11 @@ func (d Directory) concludeHealth(s jobSettings, t attempt, run *record) error {
 	if hasVerdict := t.Code == exitOK || t.Code == exitVerdict; hasVerdict { // else the earlier troubles may still be there
 		run.Troubles = nil
 	}
-	var reasons []health.Problem
+	var reasons []problem.Problem
 	var causes []string
 	for _, p := range t.troubles() {
 		key := troubleKey(p)
-		if p.Severity == health.Critical || slices.Contains(earlier, key) {
+		if p.Severity == problem.Critical || slices.Contains(earlier, key) {
 			reasons, causes = append(reasons, p), append(causes, key)
 		}
 		if !slices.Contains(run.Troubles, key) {
@@ -64,7 +64,7 @@ func (d Directory) concludeHealth(s jobSettings, t attempt, run *record) error {
 	run.cause = append(causes, fmt.Sprint(t.Code))
 	err := d.conclude(s, t)
 	// The error of health names only the first problem.
-	if others := slices.DeleteFunc(reasons, func(p health.Problem) bool { return strings.Contains(t.Message, p.Evidence) }); len(others) > 0 {
+	if others := slices.DeleteFunc(reasons, func(p problem.Problem) bool { return strings.Contains(t.Message, p.Evidence) }); len(others) > 0 {
 		err = errors.Join(err, errors.New("also: "+describeTroubles(others)))
 	}
 	return err

@@ -4,8 +4,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/peerports"
 )
 
 // The advice asks the peer ports, and the guard of a rejoin reads through each voter. Both must draw the same conclusion.
@@ -26,21 +26,21 @@ func TestTheAdviceOffersARejoinExactlyIfItsGuardAcceptsIt(t *testing.T) {
 }
 
 // beforeRejoin returns both views of a cluster whose last members run. cp1 wants to join.
-func beforeRejoin(size, running int, version string) (survey recovery.Survey, facts health.Facts) {
+func beforeRejoin(size, running int, version string) (survey peerports.Survey, facts cluster.Facts) {
 	var all []Peer
 	for n := 1; n <= size; n++ {
 		all = append(all, cp(n))
 	}
 	hasLeader := running > size/2
 	for i, peer := range all {
-		seen := recovery.Sighting{Peer: peer, State: recovery.Stopped, Err: syscall.ECONNREFUSED}
-		member := health.Member{ID: peer.ID, Name: peer.Name, Listed: true, PeerURLs: peer.PeerURLs, Error: "connection refused"}
+		seen := peerports.Observation{Peer: peer, State: peerports.Stopped, Err: syscall.ECONNREFUSED}
+		member := cluster.Member{ID: peer.ID, Name: peer.Name, Listed: true, PeerURLs: peer.PeerURLs, Error: "connection refused"}
 		if i >= size-running {
-			seen.State, seen.Err, seen.Cluster, seen.Members = recovery.Runs, nil, oldCluster, all
-			seen.Status = &recovery.Status{Member: peer.ID, Version: version, HasLeader: hasLeader}
-			member.Reachable, member.Error, member.Status = true, "", &health.Status{Version: version}
+			seen.State, seen.Err, seen.Cluster, seen.Members = peerports.Runs, nil, oldCluster, all
+			seen.Status = &peerports.Status{Member: peer.ID, Version: version, HasLeader: hasLeader}
+			member.Reachable, member.Error, member.Status = true, "", &cluster.Status{Version: version}
 			if hasLeader {
-				member.Status.LeaderID, member.Reads = uint64(size), &health.Reads{Count: 1}
+				member.Status.LeaderID, member.Reads = uint64(size), &cluster.Reads{Count: 1}
 			}
 		}
 		survey, facts.Members = append(survey, seen), append(facts.Members, member)

@@ -13,10 +13,10 @@ import (
 	"github.com/etcdkit/etcdkit/node/internal/apiserver"
 )
 
-// knockAtAPIServer is knock for the port of an API server, which a load balancer may have. That accepts connections
+// pingAPIServer is ping for the port of an API server, which a load balancer may have. That accepts connections
 // also when nothing runs behind it. A listener that says nothing counts, because a starting API server is one.
-func (m *Machine) knockAtAPIServer(ctx context.Context, address string) portState {
-	if state := m.knock(ctx, address); state != listening {
+func (m *Machine) pingAPIServer(ctx context.Context, address string) portState {
+	if state := m.ping(ctx, address); state != listening {
 		return state
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
@@ -72,7 +72,7 @@ func (m *Machine) isOwnAPIServer(ctx context.Context, host string) bool {
 // refuseAPIServers returns an error if an API server answers on one of the hosts. It would serve the old state from its cache.
 func (m *Machine) refuseAPIServers(ctx context.Context, p *Plan, hosts []string) error {
 	states := atOnce(hosts, func(host string) portState {
-		return m.knockAtAPIServer(ctx, net.JoinHostPort(host, portOf(m.APIAddress)))
+		return m.pingAPIServer(ctx, net.JoinHostPort(host, portOf(m.APIAddress)))
 	})
 	var running []string
 	for i, host := range hosts {

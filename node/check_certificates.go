@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health/diagnosis"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/peerports"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -17,7 +17,7 @@ import (
 func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
 	n := m.Node
 	n.TLS = m.Client.TLS
-	faults, repair := diagnosis.UnusableCertificates(ctx, m.Root, n, m.Now())
+	faults, repair := thisnode.UnusableCertificates(ctx, m.Root, n, m.Now())
 	if faults == nil {
 		return nil
 	}
@@ -29,13 +29,13 @@ func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
 	next := hint.Steps{{Why: "then check the cluster, which may need no " + string(p.Job.Procedure), Command: checkHealth().Command}}
 	if p.Job.Procedure == Start {
 		repeat := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "repeat the start", Command: startCommand}}
-		next = append(repeat, diagnosis.AfterReissue(ctx, m.Root, n)...)
+		next = append(repeat, thisnode.AfterReissue(ctx, m.Root, n)...)
 	}
 	return hint.WithSteps(refuse("%s", evidence), append(repair, next...)...)
 }
 
 // adviseOnTLS adds the next step to a refusal if a member runs, but has failed the TLS handshake. No restore repairs that.
-func adviseOnTLS(refusal error, failed recovery.Survey) error {
+func adviseOnTLS(refusal error, failed peerports.Survey) error {
 	if !slices.ContainsFunc(failed, func(a answer) bool { return etcd.IsTLSError(a.Err) }) {
 		return refusal
 	}
@@ -45,7 +45,7 @@ func adviseOnTLS(refusal error, failed recovery.Survey) error {
 }
 
 // diagnosed returns the answers of some endpoints with the causes that gRPC hides.
-func (m *Machine) diagnosed(ctx context.Context, endpoints []string, answers recovery.Survey) recovery.Survey {
+func (m *Machine) diagnosed(ctx context.Context, endpoints []string, answers peerports.Survey) peerports.Survey {
 	return atOnce(endpoints, func(endpoint string) answer {
 		a := answers[slices.Index(endpoints, endpoint)]
 		a.Err = etcd.Diagnose(ctx, m.Client.At(endpoint), a.Err)

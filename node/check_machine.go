@@ -11,7 +11,7 @@ import (
 	"github.com/coreos/go-semver/semver"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -24,7 +24,7 @@ import (
 // kubeletRuns refuses to rely on a kubelet that would start no pod.
 func (m *Machine) kubeletRuns(ctx context.Context, _ *Plan) error {
 	hasPods := m.Etcd.Manager == distro.Kubelet || m.APIServer.Manager == distro.Kubelet
-	if !hasPods || !diagnosis.IsKubeletInactive(ctx, m.Root) {
+	if !hasPods || !thisnode.IsKubeletInactive(ctx, m.Root) {
 		return nil
 	}
 	return hint.With(refuse("the kubelet does not run, so it would start no static pod"),
@@ -164,7 +164,7 @@ type versions struct {
 }
 
 func (m *Machine) versionsFor(ctx context.Context, subject string, bootsIn []string) versions {
-	v := versions{subject: subject, bootsIn: bootsIn, installed: diagnosis.EtcdVersion(ctx, m.Root, m.Node)}
+	v := versions{subject: subject, bootsIn: bootsIn, installed: thisnode.EtcdVersion(ctx, m.Root, m.Node)}
 	if v.installed != "" {
 		return v
 	}
@@ -183,7 +183,7 @@ func (v versions) judge(p *Plan) error {
 		p.warn("the version of etcd was not checked, because %s has one that etcdkit does not know", v.subject)
 		return nil
 	}
-	if len(v.bootsIn) > 1 && diagnosis.IsOlder(v.bootsIn[len(v.bootsIn)-1], v.installed) {
+	if len(v.bootsIn) > 1 && thisnode.IsOlder(v.bootsIn[len(v.bootsIn)-1], v.installed) {
 		p.warn("%s is for etcd %s, but this node has %s; etcd upgrades its data by only one minor version, so it may not start",
 			v.subject, strings.Join(v.bootsIn, " or "), v.installed)
 	}
@@ -192,11 +192,11 @@ func (v versions) judge(p *Plan) error {
 
 func (v versions) refuseOlder(p *Plan) error {
 	needed := v.bootsIn[0]
-	if diagnosis.IsOlder(v.installed, needed) {
+	if thisnode.IsOlder(v.installed, needed) {
 		return hint.With(refuse("%s needs etcd %s, but this node has %s", v.subject, needed, v.installed),
 			"install etcd %s on this node, or set its image in the static pod manifest, whose tag counts as the version; etcd cannot read the data of a newer version", needed)
 	}
-	hasRunSuchData := v.ofOwnData != "" && !diagnosis.IsOlder(v.ofOwnData, needed)
+	hasRunSuchData := v.ofOwnData != "" && !thisnode.IsOlder(v.ofOwnData, needed)
 	if v.installed == "" && !hasRunSuchData {
 		p.warn("the version of this node's etcd is unknown; %s needs at least %s", v.subject, needed)
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -32,13 +32,13 @@ func (r relation) isForeign() bool { return !r.sharesMember && !r.sharesHistory 
 func (m *Machine) relate(ctx context.Context, source Source) relation {
 	own, contents := m.oldestKeys(ctx), source.Contents
 	r := relation{
-		members: local.PeersOf(source.Members), clusterID: contents.ClusterID, nodeHasData: len(own) > 0,
+		members: ondisk.PeersOf(source.Members), clusterID: contents.ClusterID, nodeHasData: len(own) > 0,
 		sourceRole: roleOf(contents.oldest, m.keyPrefix("")), nodeRole: roleOf(own, m.keyPrefix("")),
 	}
 	if r.nodeRole == noKubernetes && m.APIServer.Manager != distro.Unmanaged {
 		r.nodeRole = mainStore
 	}
-	known := slices.Concat([]Peer{{Name: m.MemberName, PeerURLs: m.PeerURLs}}, local.PeersOf(m.files().Members(ctx)), m.files().InitialPeers())
+	known := slices.Concat([]Peer{{Name: m.MemberName, PeerURLs: m.PeerURLs}}, ondisk.PeersOf(m.files().Members(ctx)), m.files().InitialPeers())
 	r.sharesMember = shareMember(known, r.members)
 	r.sharesHistory = shareHistory(own, contents.oldest) || contents.ClusterID == output.ID(m.files().Identity(ctx).Cluster)
 	return r

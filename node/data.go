@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
@@ -19,7 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
-func (m *Machine) files() local.Files { return local.Files{Root: m.Root, Node: m.Node} }
+func (m *Machine) files() ondisk.Files { return ondisk.Files{Root: m.Root, Node: m.Node} }
 
 func (m *Machine) data() datadir.Dir { return datadir.At(m.DataDir) }
 

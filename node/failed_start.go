@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -30,7 +30,7 @@ func (m *Machine) awaitEtcd(ctx context.Context, try func(context.Context) error
 			return err
 		}
 		lastLook = time.Now()
-		if failure := diagnosis.FailureSince(ctx, m.Root, m.Node, since); failure != nil {
+		if failure := thisnode.FailureSince(ctx, m.Root, m.Node, since); failure != nil {
 			if hasFailedBefore {
 				giveUp(failure)
 			}
@@ -51,7 +51,7 @@ func (m *Machine) watchStarter() func(context.Context) error {
 		if time.Since(lastLook) < interval {
 			return complaint
 		}
-		complaint, lastLook = diagnosis.StartError(ctx, m.Root, m.Node, since), time.Now()
+		complaint, lastLook = thisnode.StartError(ctx, m.Root, m.Node, since), time.Now()
 		if complaint != nil && !wasShown {
 			m.Waiting(hint.Append(complaint, "then interrupt this command, and run it again"))
 			wasShown = true
@@ -74,14 +74,14 @@ func (m *Machine) awaitAPIServer(ctx context.Context, try func(context.Context) 
 			return err
 		}
 		if time.Since(lastLook) >= failureInterval {
-			message, crashes = diagnosis.APIServerCrashes(ctx, m.Root, m.APIServer, since)
+			message, crashes = thisnode.APIServerCrashes(ctx, m.Root, m.APIServer, since)
 			lastLook = time.Now()
 		}
 		if message == "" {
 			return err
 		}
 		if crashes > 1 {
-			giveUp(hint.WithSteps(fmt.Errorf("the API server exits at each start: %s", message), diagnosis.AfterAPIServerCrash(m.APIServer)...))
+			giveUp(hint.WithSteps(fmt.Errorf("the API server exits at each start: %s", message), thisnode.AfterAPIServerCrash(m.APIServer)...))
 		}
 		return fmt.Errorf("%w; its last run ended with: %s", err, message)
 	})

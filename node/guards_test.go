@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/local"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/peerports"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -44,18 +44,18 @@ func firstNode(force bool) *Machine {
 }
 
 // knowing returns the peers of a node that has been in the old cluster with cp2 and cp3.
-func knowing(m *Machine, current ...Peer) recovery.Known {
+func knowing(m *Machine, current ...Peer) peerports.Known {
 	return m.files().SortPeers(current, slices.Concat(current, []Peer{cp(2), cp(3)}), []uint64{oldCluster})
 }
 
-func says(n int, cluster uint64, members ...Peer) answer {
-	return answer{Peer: cp(n), State: recovery.Runs, Roster: etcd.Roster{Cluster: cluster, Members: members}}
+func says(n int, clusterID uint64, members ...Peer) answer {
+	return answer{Peer: cp(n), State: peerports.Runs, Roster: etcd.Roster{Cluster: clusterID, Members: members}}
 }
 
 // surveyOf returns what a node finds if some of its peers give these answers. It leaves out the others.
-func surveyOf(t *testing.T, k recovery.Known, answers ...answer) (s recovery.Survey) {
+func surveyOf(t *testing.T, k peerports.Known, answers ...answer) (s peerports.Survey) {
 	for _, a := range answers {
-		ports := recovery.Ports{Timeout: time.Hour, AskPeer: func(context.Context, string) (etcd.Roster, error) { return a.Roster, a.Err }}
+		ports := peerports.Ports{Timeout: time.Hour, AskPeer: func(context.Context, string) (etcd.Roster, error) { return a.Roster, a.Err }}
 		one := k
 		one.Peers = slices.DeleteFunc(slices.Clone(k.Peers), func(known answer) bool { return !known.IsAt(a.PeerURLs) })
 		s = append(s, ports.AskKnown(t.Context(), one)...)
@@ -64,12 +64,12 @@ func surveyOf(t *testing.T, k recovery.Known, answers ...answer) (s recovery.Sur
 }
 
 // lookAt returns an answer as the survey of a node has it, with a port.
-func lookAt(t *testing.T, k recovery.Known, l look) look {
+func lookAt(t *testing.T, k peerports.Known, l look) look {
 	return look{surveyOf(t, k, l.answer)[0], l.port}
 }
 
-func dataOf(cluster, member uint64) recovery.Data {
-	return recovery.Data{Roster: etcd.Roster{Cluster: cluster}, Member: member}
+func dataOf(clusterID, member uint64) peerports.Data {
+	return peerports.Data{Roster: etcd.Roster{Cluster: clusterID}, Member: member}
 }
 
 // A verdict is the text that a guard must give. An empty field means that there is none.
@@ -188,15 +188,15 @@ func TestTheClusterThatARejoinSelects(t *testing.T) {
 	for name, tc := range map[string]struct {
 		current  []Peer
 		force    bool
-		answered recovery.Survey
+		answered peerports.Survey
 		want     verdict
 	}{
-		"only a former peer":              {answered: recovery.Survey{old}},
-		"a member and a former peer":      {current: []Peer{cp(2)}, answered: recovery.Survey{restored, old}, want: verdict{refusal: "two clusters"}},
-		"the same, forced":                {current: []Peer{cp(2)}, force: true, answered: recovery.Survey{restored, old}, want: verdict{warning: "former peer cp3"}},
-		"two former peers, forced":        {force: true, answered: recovery.Survey{restored, old}, want: verdict{refusal: "two clusters"}},
-		"a reused address comes first":    {current: []Peer{cp(2), cp(3)}, answered: recovery.Survey{says(2, anyCluster, renamed(2)), old}, want: verdict{warning: "reused"}},
-		"a member that has started again": {current: []Peer{cp(2), cp(3)}, answered: recovery.Survey{says(2, oldCluster, cp(2)), old}, want: verdict{refusal: "two clusters"}},
+		"only a former peer":              {answered: peerports.Survey{old}},
+		"a member and a former peer":      {current: []Peer{cp(2)}, answered: peerports.Survey{restored, old}, want: verdict{refusal: "two clusters"}},
+		"the same, forced":                {current: []Peer{cp(2)}, force: true, answered: peerports.Survey{restored, old}, want: verdict{warning: "former peer cp3"}},
+		"two former peers, forced":        {force: true, answered: peerports.Survey{restored, old}, want: verdict{refusal: "two clusters"}},
+		"a reused address comes first":    {current: []Peer{cp(2), cp(3)}, answered: peerports.Survey{says(2, anyCluster, renamed(2)), old}, want: verdict{warning: "reused"}},
+		"a member that has started again": {current: []Peer{cp(2), cp(3)}, answered: peerports.Survey{says(2, oldCluster, cp(2)), old}, want: verdict{refusal: "two clusters"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -228,24 +228,24 @@ func TestARejoinDoesNotUndoARestoreUnasked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			j := &joining{Machine: firstNode(tc.force), plan: &Plan{}}
-			tc.want.check(t, j.plan, j.guardRestore(tc.own, []uint64{oldCluster}, recovery.Survey{says(2, tc.wanted, cp(2))}))
+			tc.want.check(t, j.plan, j.guardRestore(tc.own, []uint64{oldCluster}, peerports.Survey{says(2, tc.wanted, cp(2))}))
 		})
 	}
 }
 
 // factsOf returns a cluster with one member for each letter, of which the first is on this node: a voter that is
 // alive (a), dead (d) or cut off (c), or a learner (l).
-func factsOf(members, version string) (facts health.Facts) {
+func factsOf(members, version string) (facts cluster.Facts) {
 	for i, kind := range members {
 		url := fmt.Sprintf("https://10.0.0.%d:2379", i+1)
-		m := health.Member{ID: uint64(i + 1), Name: cp(i + 1).Name, Listed: true, Learner: kind == 'l', Endpoint: url, ClientURLs: []string{url}, Error: "no answer"}
+		m := cluster.Member{ID: uint64(i + 1), Name: cp(i + 1).Name, Listed: true, Learner: kind == 'l', Endpoint: url, ClientURLs: []string{url}, Error: "no answer"}
 		if kind == 'a' || kind == 'c' {
 			m.Reachable = true
-			m.Status = &health.Status{Version: version}
+			m.Status = &cluster.Status{Version: version}
 		}
 		if kind == 'a' {
 			m.Status.LeaderID = 2
-			m.Reads = &health.Reads{Count: 1}
+			m.Reads = &cluster.Reads{Count: 1}
 		}
 		facts.Members = append(facts.Members, m)
 	}
@@ -340,13 +340,13 @@ func TestTheVersionOfAJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job, err := parseJob("", local.JobFile, released)
+	job, err := parseJob("", ondisk.JobFile, released)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !job.IsDone(distro.SetAside) || namesOf(job.Peers) != "cp1, cp2" || len(job.OldData) != 1 {
 		t.Errorf("got %+v", *job)
 	}
-	_, err = parseJob("", local.JobFile, []byte(`{"version": 2, "done": {"stop-etcd": true}}`))
+	_, err = parseJob("", ondisk.JobFile, []byte(`{"version": 2, "done": {"stop-etcd": true}}`))
 	verdict{refusal: "with the newer etcdkit"}.check(t, &Plan{}, err)
 }

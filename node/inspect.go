@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health/diagnosis"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Inspect completes the machine with what its settings do not show, before any plan is made. It changes no file, and
 // returns what the operator should know before a procedure.
 func (m *Machine) Inspect(ctx context.Context, procedure Procedure) (warnings []string) {
-	if missing := diagnosis.FindMissingDisk(m.Root, m.Node); missing.Point != "" && procedure != Stop {
+	if missing := thisnode.FindMissingDisk(m.Root, m.Node); missing.Point != "" && procedure != Stop {
 		warnings = append(warnings, missing.Evidence+"; this command would leave etcd on another disk, so first follow the advice of:"+hint.Command("etcdkit", "health"))
 	}
 	warnings = append(warnings, m.MovedManifests(m.Root)...)
@@ -34,7 +34,7 @@ func (m *Machine) Inspect(ctx context.Context, procedure Procedure) (warnings []
 // storedPeerURLs returns the peer URLs of this node according to its data, or nil. It goes by the name, because the
 // WAL with the ID may be lost. Members can share a name; then it returns nil.
 func (m *Machine) storedPeerURLs(ctx context.Context) []string {
-	named := slices.DeleteFunc(local.PeersOf(m.files().Members(ctx)), func(p Peer) bool { return p.Name != m.MemberName })
+	named := slices.DeleteFunc(ondisk.PeersOf(m.files().Members(ctx)), func(p Peer) bool { return p.Name != m.MemberName })
 	if len(named) != 1 {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
@@ -105,7 +105,7 @@ func Lock(root machine.Root) (unlock func() error, err error) {
 
 // unfinished returns the job that an earlier run has left, or nil.
 func unfinished(root machine.Root) (*Job, error) {
-	job, err := readJob(root, local.JobFile)
+	job, err := readJob(root, ondisk.JobFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -123,20 +123,20 @@ func readJob(root machine.Root, path string) (*Job, error) {
 func parseJob(root machine.Root, path string, raw []byte) (*Job, error) {
 	job := Job{root: root}
 	err := json.Unmarshal(raw, &job)
-	if job.Version > local.JobVersion { // its other fields may have changed
-		return nil, hint.With(refuse("%s has version %d, but this binary knows only version %d", path, job.Version, local.JobVersion),
+	if job.Version > ondisk.JobVersion { // its other fields may have changed
+		return nil, hint.With(refuse("%s has version %d, but this binary knows only version %d", path, job.Version, ondisk.JobVersion),
 			"finish or give up that job with the newer etcdkit that began it")
 	}
 	if err != nil {
 		return nil, hint.With(fmt.Errorf("read %s: %w", path, err), "delete this file to start over")
 	}
-	job.Version = local.JobVersion
+	job.Version = ondisk.JobVersion
 	return &job, nil
 }
 
 // String names the job in a sentence.
 func (j *Job) String() string {
-	began, err := time.Parse(local.StampLayout, j.Stamp)
+	began, err := time.Parse(ondisk.StampLayout, j.Stamp)
 	if err != nil {
 		return string(j.Procedure)
 	}
@@ -147,7 +147,7 @@ func (j *Job) String() string {
 func (j *Job) IsDone(a distro.Action) bool { return slices.Contains(j.Done, a) }
 
 // folder has the old settings, and the record of the job after its end.
-func (j *Job) folder() string { return filepath.Join(j.root.Path(local.JobDir), j.Stamp) }
+func (j *Job) folder() string { return filepath.Join(j.root.Path(ondisk.JobDir), j.Stamp) }
 
 // aside and staged return where the old and the new content of a folder of etcd are.
 func (j *Job) aside(folder string) string  { return folder + datadir.AsideInfix + j.Stamp }
@@ -161,20 +161,20 @@ func (j *Job) save() error {
 	if err != nil {
 		return err
 	}
-	return writeFile(j.root.Path(local.JobFile), raw, 0o600)
+	return writeFile(j.root.Path(ondisk.JobFile), raw, 0o600)
 }
 
 // forget deletes a job that has changed nothing, so that no later command takes it for unfinished.
 func (j *Job) forget() error {
 	j.Stamp = ""
-	return errors.Join(os.Remove(j.root.Path(local.JobFile)), wholefile.SyncDir(j.root.Path(local.JobDir)))
+	return errors.Join(os.Remove(j.root.Path(ondisk.JobFile)), wholefile.SyncDir(j.root.Path(ondisk.JobDir)))
 }
 
 func (j *Job) finish() error {
 	if j.Stamp == "" {
 		return nil
 	}
-	return move(j.root.Path(local.JobFile), filepath.Join(j.folder(), filepath.Base(local.JobFile)))
+	return move(j.root.Path(ondisk.JobFile), filepath.Join(j.folder(), filepath.Base(ondisk.JobFile)))
 }
 
 // WayBack returns the commands that put the old data and settings back, or nil if nothing was replaced.
@@ -262,7 +262,7 @@ func move(from, to string) error {
 
 // records returns the jobs of this node that can be read, the newest first.
 func records(root machine.Root) (jobs []*Job) {
-	for _, path := range local.RecordFiles(root) {
+	for _, path := range ondisk.RecordFiles(root) {
 		if job, err := readJob(root, path); err == nil {
 			jobs = append(jobs, job)
 		}
@@ -271,12 +271,12 @@ func records(root machine.Root) (jobs []*Job) {
 }
 
 // Unfinished returns what a node command has left undone, for health. It needs no Lock, and changes nothing.
-func (m *Machine) Unfinished(ctx context.Context) local.Unfinished {
+func (m *Machine) Unfinished(ctx context.Context) ondisk.Unfinished {
 	switch job, _, err := m.openJob(ctx); {
 	case err != nil && !errors.Is(err, fs.ErrPermission):
-		return local.Unfinished{Err: err}
+		return ondisk.Unfinished{Err: err}
 	case job != nil:
-		return local.Unfinished{Name: job.String(), IsRestore: job.Procedure == Restore, Ways: job.ways()}
+		return ondisk.Unfinished{Name: job.String(), IsRestore: job.Procedure == Restore, Ways: job.ways()}
 	}
-	return local.Unfinished{}
+	return ondisk.Unfinished{}
 }

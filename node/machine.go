@@ -7,7 +7,7 @@
 //
 // A plan is old by the time its steps run, so the guards run again at the step that they protect:
 //
-//   - Whom must this node ask? local.Files.KnownPeers. Package recovery asks them, and has the guards that health shares.
+//   - Whom must this node ask? ondisk.Files.KnownPeers. Package peerports asks them, and has the guards that health shares.
 //   - Would there be two clusters? guardNewCluster and guardStart before the start of etcd, lookAfterStart after it.
 //   - Can the cluster spare this member? guardReplacement, with the guards and under the lock of package maintain.
 //   - May an unfinished job go on? Job.whyOutdated.

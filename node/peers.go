@@ -13,19 +13,20 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/local"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/peerports"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
 // Peer is a member, or a node that has been one.
-type Peer = recovery.Peer
+type Peer = peerports.Peer
 
 // others returns each member once that is not on this node, with a name and a client URL.
-func (m *Machine) others(lists ...[]Peer) []Peer { return recovery.Others(m.Node, lists...) }
+func (m *Machine) others(lists ...[]Peer) []Peer { return peerports.Others(m.Node, lists...) }
 
 func isVoter(p Peer) bool { return p.ID != 0 && !p.Learner }
 
@@ -36,7 +37,7 @@ func portOf(address string) string {
 
 func namesOf(peers []Peer) string { return placeOf(peers).String() }
 
-func placeOf(peers []Peer) hint.Place { return recovery.PlaceOf(peers...) }
+func placeOf(peers []Peer) hint.Place { return peerports.PlaceOf(peers...) }
 
 // portState is the result of a connection. A higher one says more against a new cluster.
 type portState int
@@ -47,8 +48,8 @@ const (
 	listening
 )
 
-// knock connects without a proxy, which would answer in the place of the host.
-func (m *Machine) knock(ctx context.Context, address string) portState {
+// ping connects without a proxy, which would answer in the place of the host.
+func (m *Machine) ping(ctx context.Context, address string) portState {
 	conn, err := (&net.Dialer{Timeout: m.Timeout}).DialContext(ctx, "tcp", address)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -61,11 +62,11 @@ func (m *Machine) knock(ctx context.Context, address string) portState {
 }
 
 // answer is what a member says about its cluster.
-type answer = recovery.Sighting
+type answer = peerports.Observation
 
 // ports send the request with which a new member begins, so an answer also proves that the peer accepts the certificate of this node.
-func (m *Machine) ports() recovery.Ports {
-	return recovery.Ports{Timeout: m.Timeout, AskPeer: func(ctx context.Context, peerURL string) (etcd.Roster, error) {
+func (m *Machine) ports() peerports.Ports {
+	return peerports.Ports{Timeout: m.Timeout, AskPeer: func(ctx context.Context, peerURL string) (etcd.Roster, error) {
 		files := m.PeerTLS
 		cfg, err := transport.TLSInfo{TrustedCAFile: files.CACert, CertFile: files.Cert, KeyFile: files.Key, InsecureSkipVerify: files.InsecureSkipVerify}.ClientConfig()
 		if err != nil {
@@ -80,7 +81,7 @@ func (m *Machine) ask(ctx context.Context, p Peer) answer { return m.ports().Ask
 // votingAtPeerPorts counts the voters among members, and as alive those that have answered at their peer port.
 // Unlike Member.Life, this evidence needs no quorum and no user, but it also counts a member that is cut off. So it
 // only selects a warning or a wait, and never allows a change.
-func votingAtPeerPorts(members []Peer, answered recovery.Survey) (v health.Voting) {
+func votingAtPeerPorts(members []Peer, answered peerports.Survey) (v cluster.Voting) {
 	for _, member := range members {
 		if !member.Learner {
 			v = v.With(member.IsAmong(answered.Peers()))
@@ -120,8 +121,8 @@ func withClient(ctx context.Context, c etcd.Config, use func(*clientv3.Client) e
 func listMembers(ctx context.Context, c etcd.Config) (a answer, err error) {
 	err = withClient(ctx, c, func(client *clientv3.Client) error {
 		// etcd 3.4 lists its members without asking the others. A read waits for them, even if it is then refused.
-		_, err := client.Get(ctx, health.ProbeKey)
-		isConfirmed := err == nil || health.DeniedAfterRead(err) || etcd.Is(err, rpctypes.ErrCorrupt)
+		_, err := client.Get(ctx, ask.ProbeKey)
+		isConfirmed := err == nil || ask.DeniedAfterRead(err) || etcd.Is(err, rpctypes.ErrCorrupt)
 		if !isConfirmed {
 			return err
 		}
@@ -138,8 +139,8 @@ func listMembers(ctx context.Context, c etcd.Config) (a answer, err error) {
 // addPeers records whom a restore or a rebuild must find stopped: the members of this node's cluster, and those of the source.
 func (m *Machine) addPeers(ctx context.Context, job *Job, ofSource []mvccdb.Member) {
 	own := m.others(job.Peers, m.files().Peers(ctx))
-	job.Peers = m.others(own, local.PeersOf(ofSource))
-	if m.own(local.PeersOf(ofSource)).ID == 0 {
+	job.Peers = m.others(own, ondisk.PeersOf(ofSource))
+	if m.own(ondisk.PeersOf(ofSource)).ID == 0 {
 		job.SourcePeers = append(job.SourcePeers, job.Peers[len(own):]...)
 	}
 }

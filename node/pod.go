@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -41,7 +41,7 @@ func (m *Machine) removePod(ctx context.Context, s distro.Service, address strin
 		}
 	}
 	if m.has(s.Manifest()) {
-		if m.knock(ctx, address) != listening { // a pod that crashes may be about to start
+		if m.ping(ctx, address) != listening { // a pod that crashes may be about to start
 			end.settled = time.Now().Add(kubeletLag)
 		}
 		if err := m.moveManifest(s); err != nil {
@@ -66,7 +66,7 @@ func (m *Machine) forgetFailedPod(ctx context.Context, s distro.Service, address
 	if s.Manager != distro.Kubelet || kubelet.Manager != distro.Systemd || wasForgotten {
 		return nil
 	}
-	if m.knock(ctx, address) == listening {
+	if m.ping(ctx, address) == listening {
 		return nil
 	}
 	return m.restartKubelet(ctx)
@@ -81,7 +81,7 @@ func (m *Machine) restartKubelet(ctx context.Context) error {
 
 func (m *Machine) moveManifest(s distro.Service) error {
 	if stale := s.StoppedManifest(); m.has(stale) { // somebody has written a new manifest since the last stop
-		if err := m.moveFile(stale, stale+datadir.AsideInfix+m.Now().UTC().Format(local.StampLayout)); err != nil {
+		if err := m.moveFile(stale, stale+datadir.AsideInfix+m.Now().UTC().Format(ondisk.StampLayout)); err != nil {
 			return err
 		}
 	}

@@ -5,7 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -75,19 +76,19 @@ func (j *joining) checkUnderLock(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := j.findVoters(ctx, answered)
+	voters, err := j.findVoters(ctx, answered)
 	if err != nil {
 		return err
 	}
-	if err := j.refuseChangedCluster(cluster.Cluster); err != nil {
+	if err := j.refuseChangedCluster(voters.Cluster); err != nil {
 		return err
 	}
-	if err := j.noOtherLearner(cluster.Members); err != nil {
+	if err := j.noOtherLearner(voters.Members); err != nil {
 		return err
 	}
-	j.plan.Next = j.afterRejoin(cluster.Members)
+	j.plan.Next = j.afterRejoin(voters.Members)
 	if !j.job.IsDone(distro.RemoveMember) {
-		j.job.OldMemberID = j.oldMember(cluster, j.files().Identity(ctx))
+		j.job.OldMemberID = j.oldMember(voters, j.files().Identity(ctx))
 	}
 	return j.guard(ctx)
 }
@@ -113,13 +114,13 @@ func (j *joining) guard(ctx context.Context) error {
 	}
 	connection := j.Client
 	connection.FailFast = true
-	doors := health.Doors{
-		Dial: func(ctx context.Context, endpoint string) (health.Client, error) {
+	access := ask.Access{
+		Dial: func(ctx context.Context, endpoint string) (ask.Client, error) {
 			return etcd.Dial(ctx, connection.At(endpoint))
 		},
 		LogsIn: connection.Auth.User != "",
 	}
-	facts, err := health.Gather(ctx, doors, j.voters.Endpoints, health.Options{Reads: 1, Timeout: j.Timeout})
+	facts, err := ask.Gather(ctx, access, j.voters.Endpoints, cluster.Options{Reads: 1, Timeout: j.Timeout})
 	if err != nil {
 		return err
 	}
@@ -127,10 +128,10 @@ func (j *joining) guard(ctx context.Context) error {
 }
 
 // guardReplacement applies the guards of package maintain to the stop of the old member, and to the addition of the new one.
-func (j *joining) guardReplacement(facts health.Facts) error {
+func (j *joining) guardReplacement(facts cluster.Facts) error {
 	old := j.job.OldMemberID
 	without := facts
-	without.Members = slices.DeleteFunc(slices.Clone(facts.Members), func(m health.Member) bool { return m.Listed && m.ID == old })
+	without.Members = slices.DeleteFunc(slices.Clone(facts.Members), func(m cluster.Member) bool { return m.Listed && m.ID == old })
 	if len(without.Members) < len(facts.Members) {
 		change, err := maintain.GuardStop(facts, old)
 		switch {
@@ -153,12 +154,12 @@ func (j *joining) guardReplacement(facts health.Facts) error {
 }
 
 // hidesVoters reports whether some voters are not seen alive, and a load balancer or a tunnel may hide each of them.
-func hidesVoters(facts health.Facts) (hides bool) {
+func hidesVoters(facts cluster.Facts) (hides bool) {
 	for _, m := range facts.Listed() {
 		if m.Learner || m.Life().Alive {
 			continue
 		}
-		if !health.MayLive(facts, m) {
+		if !cluster.MayLive(facts, m) {
 			return false
 		}
 		hides = true
@@ -166,7 +167,7 @@ func hidesVoters(facts health.Facts) (hides bool) {
 	return hides
 }
 
-func (j *joining) refuseLostQuorum(after health.Voting) error {
+func (j *joining) refuseLostQuorum(after cluster.Voting) error {
 	err := refuse("the other members have no quorum without this node: %s", after)
 	if after.Voters == 2 && after.Alive == 1 {
 		return hint.With(err, "the cluster has only two, so remove this member while both run:%s", hint.Command("etcdkit", "member", "remove", output.ID(j.job.OldMemberID)))

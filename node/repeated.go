@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/health/local"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/peerports"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -72,9 +72,9 @@ func finishRestore() hint.Step {
 
 // afterStart returns the next steps of "node start". If that ends an interrupted restore, which can be nil, and no node
 // has joined since, they are those that the restore could not print.
-func (m *Machine) afterStart(ctx context.Context, ended *Job, own recovery.Data) hint.Steps {
+func (m *Machine) afterStart(ctx context.Context, ended *Job, own peerports.Data) hint.Steps {
 	endsRestore := ended != nil && ended.Procedure == Restore && ended.IsDone(distro.PlaceData)
-	if endsRestore && ended.ClusterID == own.Cluster && m.isAlone(local.PeersOf(m.files().Members(ctx))) {
+	if endsRestore && ended.ClusterID == own.Cluster && m.isAlone(ondisk.PeersOf(m.files().Members(ctx))) {
 		return m.afterRestore(ended, m.RejoinThroughThisNode())
 	}
 	return hint.Steps{checkHealth()}

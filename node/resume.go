@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/local"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/peerports"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/node/internal/apiserver"
@@ -29,7 +29,7 @@ func (m *Machine) Begin(ctx context.Context, procedure Procedure, source string)
 		return nil, err
 	}
 	for now := m.Now(); ; now = now.Add(time.Second) {
-		job := &Job{root: m.Root, Version: local.JobVersion, Procedure: procedure, Source: source, Stamp: now.UTC().Format(local.StampLayout), closes: outdated}
+		job := &Job{root: m.Root, Version: ondisk.JobVersion, Procedure: procedure, Source: source, Stamp: now.UTC().Format(ondisk.StampLayout), closes: outdated}
 		isTaken := exists(job.folder()) || exists(job.aside(m.dataFolders()[0]))
 		if !isTaken && (outdated == nil || outdated.Stamp != job.Stamp) {
 			return job, nil
@@ -69,7 +69,7 @@ func (m *Machine) close(job *Job) error {
 type situation struct {
 	etcdIsHeld, apiServerIsHeld bool // see local.Files.IsHeld
 	hasWAL                      bool
-	data                        recovery.Data
+	data                        peerports.Data
 	etcdAnswers                 bool
 	isVoter                     bool // the member of data has a vote in the cluster of the job
 	// awaitsAPIServer means that etcd serves sound data, and that the API server of this node does not work yet.
@@ -101,7 +101,7 @@ func (m *Machine) situation(ctx context.Context, job *Job) situation {
 }
 
 func (m *Machine) awaitsAPIServer(ctx context.Context) bool {
-	if m.APIServer.Manager == distro.Unmanaged || m.alarm(ctx) == health.AlarmCorrupt {
+	if m.APIServer.Manager == distro.Unmanaged || m.alarm(ctx) == cluster.AlarmCorrupt {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.Timeout)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/peerports"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -27,10 +27,10 @@ type look struct {
 // refuseOthers returns an error unless each peer is stopped, lost, or a member of the new cluster.
 func (m *Machine) refuseOthers(ctx context.Context, p *Plan) error {
 	k := m.files().KnownPeers(ctx, p.Job.Peers)
-	survey := make(chan recovery.Survey, 1)
+	survey := make(chan peerports.Survey, 1)
 	go func() { survey <- m.ports().AskKnown(ctx, k) }()
 	ports := atOnce(k.Peers, func(peer answer) port {
-		if peer.Tie == recovery.Former { // any program may listen on a machine that has left
+		if peer.Tie == peerports.Former { // any program may listen on a machine that has left
 			return port{}
 		}
 		return m.look(ctx, peer.Peer)
@@ -48,20 +48,20 @@ func (m *Machine) refuseOthers(ctx context.Context, p *Plan) error {
 // guardNewCluster decides from what runs on the peers whether this node may make a new cluster.
 func (m *Machine) guardNewCluster(p *Plan, past distro.Past, looks []look) error {
 	job := p.Job
-	var all, against, unknown recovery.Survey // the last one for a cluster whose data this node has never had
+	var all, against, unknown peerports.Survey // the last one for a cluster whose data this node has never had
 	var evidence []string
 	for _, l := range looks {
 		all = append(all, l.answer)
 		switch {
 		case l.Err != nil:
-			l.State = map[portState]recovery.State{closed: recovery.Stopped, silent: recovery.Off, listening: recovery.Runs}[l.port.state]
-			if l.State == recovery.Runs {
+			l.State = map[portState]peerports.State{closed: peerports.Stopped, silent: peerports.Off, listening: peerports.Runs}[l.port.state]
+			if l.State == peerports.Runs {
 				evidence = append(evidence, fmt.Sprintf("%s answers on %s (%s)", l.port.program, l.Name, l.port.address))
 			}
-		case m.otherClusters(p, recovery.Survey{l.answer}, job.ClusterID) == nil:
+		case m.otherClusters(p, peerports.Survey{l.answer}, job.ClusterID) == nil:
 			continue
 		default:
-			l.State = recovery.Runs
+			l.State = peerports.Runs
 			evidence = append(evidence, fmt.Sprintf("etcd answers on %s (%s) for cluster %s", l.Name, etcd.HostPort(l.PeerURLs[0]), output.ID(l.Cluster)))
 			if !slices.Contains(past.ClusterIDs, l.Cluster) {
 				unknown = append(unknown, l.answer)
@@ -97,7 +97,7 @@ func (m *Machine) guardNewCluster(p *Plan, past distro.Past, looks []look) error
 
 // adviseOnRunning returns the way past the peers that run. A cluster that this node has never been in may be the result
 // of a colleague's restore, and to replace it would lose what it has taken since.
-func adviseOnRunning(job *Job, running []Peer, unknown recovery.Survey) string {
+func adviseOnRunning(job *Job, running []Peer, unknown peerports.Survey) string {
 	stop := "on " + namesOf(running) + ", stop the node:" + hint.Command("etcdkit", "node", "stop")
 	canJoin := job.Procedure == Restore && !job.hasChanged()
 	if unknown == nil || !canJoin {
@@ -128,9 +128,9 @@ func (m *Machine) look(ctx context.Context, p Peer) port {
 	}
 	ports = atOnce(ports, func(at port) port {
 		if at.program == anAPIServer {
-			at.state = m.knockAtAPIServer(ctx, at.address)
+			at.state = m.pingAPIServer(ctx, at.address)
 		} else {
-			at.state = m.knock(ctx, at.address)
+			at.state = m.ping(ctx, at.address)
 		}
 		if at.state == silent && at.mayBeHidden {
 			at.state = closed

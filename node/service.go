@@ -36,7 +36,7 @@ func (m *Machine) stop(ctx context.Context, s distro.Service, address string) (e
 	}
 	return m.await(ctx, func(ctx context.Context) error {
 		// The API server serves its watches after it has closed the port.
-		listens, pids := m.knock(ctx, address) == listening, m.PIDs(m.Root, s)
+		listens, pids := m.ping(ctx, address) == listening, m.PIDs(m.Root, s)
 		pod.signal(pids, listens)
 		if listens || len(pids) > 0 || time.Now().Before(pod.settled) || (s == m.Etcd && m.isDataInUse()) {
 			return withLogs(s, fmt.Errorf("%s still runs", s.Program))

@@ -157,7 +157,7 @@ func (m *Machine) awaitPossibleQuorum(ctx context.Context, p *Plan) error {
 
 // missingForQuorum returns the members that do not run in the cluster of this node, or nil if enough others do.
 func (m *Machine) missingForQuorum(ctx context.Context) []Peer {
-	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs}) // the database may take voters for learners: see completeMembers in package local
+	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs}) // the database may take voters for learners: see completeMembers in package ondisk
 	if own.Err != nil {
 		return nil // the wait for its answer says why
 	}

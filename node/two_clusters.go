@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/health/local"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/peerports"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -17,13 +17,13 @@ import (
 //
 // --force overrides only a former peer. It has other uses, so it is often typed for another reason, and a member
 // of the node's present cluster or of its source can be stopped or removed instead.
-func (m *Machine) otherClusters(p *Plan, answered recovery.Survey, own uint64) (others recovery.Survey) {
+func (m *Machine) otherClusters(p *Plan, answered peerports.Survey, own uint64) (others peerports.Survey) {
 	for _, a := range answered {
 		switch {
 		case a.Cluster == own:
 		case a.IsUnrelated:
 			p.warn("cluster %s answers at the address of %s, but has nothing in common with this node: the address may have been reused", output.ID(a.Cluster), a.Name)
-		case m.Force && a.Tie == recovery.Former:
+		case m.Force && a.Tie == peerports.Former:
 			p.warn("the former peer %s answers for cluster %s, so there will be two clusters", a.Name, output.ID(a.Cluster))
 		default:
 			others = append(others, a)
@@ -40,24 +40,24 @@ func (m *Machine) noteSilence(p *Plan, silent []Peer) {
 }
 
 // refuseSecondCluster returns an error unless the member would start in the cluster of its peers.
-func (m *Machine) refuseSecondCluster(ctx context.Context, p *Plan, k recovery.Known, own recovery.Data) error {
+func (m *Machine) refuseSecondCluster(ctx context.Context, p *Plan, k peerports.Known, own peerports.Data) error {
 	if !m.hasWAL() && !m.Force {
 		return hint.With(refuse("%s has no WAL, so etcd could start a new, empty cluster", m.DataDir),
 			"if the cluster runs, then %s\notherwise, restore it; --force starts etcd anyway", m.ToReplace("this node"))
 	}
-	own.Members = local.PeersOf(m.files().Members(ctx))
+	own.Members = ondisk.PeersOf(m.files().Members(ctx))
 	survey := m.ports().AskKnown(ctx, k)
 	return errors.Join(context.Cause(ctx), m.guardStart(p, own, survey))
 }
 
 // guardStart decides from the answers of the peers whether this node may start with the data that it has.
-func (m *Machine) guardStart(p *Plan, own recovery.Data, survey recovery.Survey) error {
+func (m *Machine) guardStart(p *Plan, own peerports.Data, survey peerports.Survey) error {
 	var silent []Peer
 	for _, a := range survey.Failed() {
 		switch {
-		case a.Tie == recovery.Former: // it does not have the data of this node
+		case a.Tie == peerports.Former: // it does not have the data of this node
 			silent = append(silent, a.Peer)
-		case a.State != recovery.Stopped:
+		case a.State != peerports.Stopped:
 			p.warn("the cluster of %s was not checked: %v", a.Name, a.Err)
 		}
 	}
@@ -85,13 +85,13 @@ func (m *Machine) adviseOnRemoval() hint.Steps {
 	return hint.Prose("if it was removed, then " + m.ToReplace("this node").String())
 }
 
-func joinInstead(others recovery.Survey) hint.Step {
+func joinInstead(others peerports.Survey) hint.Step {
 	isRight := hint.Condition("the cluster of " + namesOf(others.Peers()) + " has the right data, as after a restore there")
 	return hint.Step{If: isRight, Where: hint.On(hint.ThisNode), Why: "join it", Command: distro.RejoinCommand}
 }
 
 // chooseCluster returns the ways from two clusters to one.
-func (m *Machine) chooseCluster(job *Job, others recovery.Survey) hint.Steps {
+func (m *Machine) chooseCluster(job *Job, others peerports.Survey) hint.Steps {
 	here, there := hint.On(hint.ThisNode), others.Place()
 	join := hint.Steps{joinInstead(others)}
 	if job.Procedure != Start {
@@ -105,12 +105,12 @@ func (m *Machine) chooseCluster(job *Job, others recovery.Survey) hint.Steps {
 
 // askAgain asks the peers after the start. One that listens without an answer is starting or busy, and gets more
 // time: if two nodes gave up on each other, both would keep their clusters.
-func (m *Machine) askAgain(ctx context.Context, p *Plan, k recovery.Known) (answered recovery.Survey) {
+func (m *Machine) askAgain(ctx context.Context, p *Plan, k peerports.Known) (answered peerports.Survey) {
 	const attempts = 3
 	for range attempts {
 		survey := m.ports().AskKnown(ctx, k)
 		answered = append(answered, survey.Answered()...)
-		k.Peers = slices.DeleteFunc(survey, func(a answer) bool { return a.State != recovery.Hangs })
+		k.Peers = slices.DeleteFunc(survey, func(a answer) bool { return a.State != peerports.Hangs })
 	}
 	for _, a := range k.Peers {
 		p.warn("the cluster of %s was not checked: %v", a.Name, a.Err)
@@ -123,7 +123,7 @@ func (m *Machine) askAgain(ctx context.Context, p *Plan, k recovery.Known) (answ
 // Two commands cannot see each other before their etcd runs. Each asks again afterwards, so at least the later one
 // finds the other, and stops its etcd; both may. mayStop decides from the members of this node's cluster whether
 // this command may do that.
-func (m *Machine) lookAfterStart(ctx context.Context, p *Plan, k recovery.Known, mayStop func(members []Peer) bool) error {
+func (m *Machine) lookAfterStart(ctx context.Context, p *Plan, k peerports.Known, mayStop func(members []Peer) bool) error {
 	answered := m.askAgain(ctx, p, k)
 	var own answer // read last, because a node may join meanwhile
 	err := m.await(ctx, func(ctx context.Context) error {

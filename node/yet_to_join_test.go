@@ -5,7 +5,7 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
@@ -40,7 +40,7 @@ func TestWhoHasYetToJoin(t *testing.T) {
 		n := firstNode(false).Node
 		n.DataDir = t.TempDir()
 		cluster := etcd.Roster{Cluster: tc.cluster, Members: append(tc.members, cp(1))}
-		if got := namesOf(local.Files{Root: root, Node: n}.YetToJoin(t.Context(), cluster, began.Add(tc.after))); got != tc.want {
+		if got := namesOf(ondisk.Files{Root: root, Node: n}.YetToJoin(t.Context(), cluster, began.Add(tc.after))); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -110,11 +110,11 @@ func (t *tree) guardDisarm(ctx context.Context) error {
 	if err != nil || !hasAlarm(active.Alarms, pb.AlarmType_CORRUPT) {
 		return err
 	}
-	doors, endpoints, err := t.Doors(ctx, nil)
+	access, endpoints, err := t.Access(ctx, nil)
 	if err != nil {
 		return err
 	}
-	_, err = content.Compare(ctx, doors, endpoints, health.Options{Timeout: t.Global.CommandTimeout})
+	_, err = content.Compare(ctx, access, endpoints, cluster.Options{Timeout: t.Global.CommandTimeout})
 	next := hint.Of(err)
 	switch {
 	case errors.Is(err, content.ErrDiffers):
@@ -139,7 +139,7 @@ func (t *tree) warnOfFullDatabase(ctx context.Context) {
 	switch {
 	case fullest == "":
 		t.Note("disarming NOSPACE frees no space; check the size of the databases:%s", hint.Command("etcdkit", "health"))
-	case used >= health.NearlyFull:
+	case used >= cluster.NearlyFull:
 		t.Warn("the database of %s still uses %.0f%% of its quota, so NOSPACE can return with the next writes; free space:%s",
 			fullest, 100*used, hint.Command("etcdkit", "alarm", "recover"))
 	}

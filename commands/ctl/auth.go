@@ -12,7 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -50,7 +50,7 @@ func runAuthEnable(ctx context.Context, t *tree, args []string) error {
 	err := t.switchAuth(ctx, args, "enable", "Authentication Enabled", func(ctx context.Context, client *clientv3.Client) error {
 		if !t.upstream() {
 			node = t.Node()
-			apiEndpoint = diagnosis.APIEndpointIn(ctx, client, node)
+			apiEndpoint = thisnode.APIEndpointIn(ctx, client, node)
 		}
 		if apiEndpoint != "" && !t.Global.Force {
 			if err := t.guardAPIServer(ctx, client, node, apiEndpoint); err != nil {
@@ -62,7 +62,7 @@ func runAuthEnable(ctx context.Context, t *tree, args []string) error {
 	if err != nil || apiEndpoint == "" {
 		return err
 	}
-	switch lockout := diagnosis.FindLockout(ctx, t.Machine, node); {
+	switch lockout := thisnode.FindLockout(ctx, t.Machine, node); {
 	case lockout == nil:
 	case t.Global.Force:
 		t.Warn("%s\n%s", lockout.Evidence, lockout.Next)
@@ -77,7 +77,7 @@ func (t *tree) guardAPIServer(ctx context.Context, client *clientv3.Client, node
 	if status, err := client.AuthStatus(ctx); err == nil && status.Enabled { // etcd 3.4 has no such request
 		return nil
 	}
-	lockout, err := diagnosis.PredictLockout(ctx, client, t.Machine, node, endpoint)
+	lockout, err := thisnode.PredictLockout(ctx, client, t.Machine, node, endpoint)
 	if lockout == nil {
 		return err
 	}

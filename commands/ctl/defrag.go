@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -135,7 +135,7 @@ func (t *tree) guardDefrag(ctx context.Context, all bool) error {
 	if err != nil {
 		return err
 	}
-	mayReachAny := all || slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Balancer })
+	mayReachAny := all || slices.ContainsFunc(facts.Members, func(m cluster.Member) bool { return m.Balancer })
 	for _, m := range facts.Members {
 		if err := guard(m); err != nil && (mayReachAny || !m.FromList) {
 			return app.Judged(err)

@@ -14,7 +14,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -28,7 +29,7 @@ type endpointHash struct {
 	OK       *bool              `json:"ok,omitempty"` // of the whole comparison; nil if nothing is compared
 }
 
-func newEndpointHashKVCmd(t *tree, cluster *bool) *cobra.Command {
+func newEndpointHashKVCmd(t *tree, allMembers *bool) *cobra.Command {
 	var revision int64
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Lists(),
@@ -43,16 +44,16 @@ Exit codes: 0 printed, or with --cluster the members agree; 1 an endpoint did
 not answer; 2 wrong usage; 3 with --cluster, the members differ; 4 with
 --cluster, not all members could be compared.`),
 		RunE: t.run(func(ctx context.Context, args []string) error {
-			return runEndpointHashKV(ctx, t, args, cluster, revision)
+			return runEndpointHashKV(ctx, t, args, allMembers, revision)
 		}),
 	}
 	cmd.PersistentFlags().Int64Var(&revision, "rev", 0, "maximum revision to hash (default the latest revision)")
 	return t.offer(cmd, output.Table, output.Fields)
 }
 
-func runEndpointHashKV(ctx context.Context, t *tree, args []string, cluster *bool, revision int64) error {
-	c, targets, err := t.looking(ctx, args, cluster)
-	judging := *cluster && !t.upstream()
+func runEndpointHashKV(ctx context.Context, t *tree, args []string, allMembers *bool, revision int64) error {
+	c, targets, err := t.looking(ctx, args, allMembers)
+	judging := *allMembers && !t.upstream()
 	if err != nil && judging && ctx.Err() == nil && !errors.Is(err, cli.ErrUsage) && !errors.Is(err, cli.ErrGuard) {
 		return cli.CannotTell(err)
 	}
@@ -85,13 +86,13 @@ func runEndpointHashKV(ctx context.Context, t *tree, args []string, cluster *boo
 
 // compareHashes hashes every member at one revision and compares the hashes.
 func (t *tree) compareHashes(ctx context.Context, c etcd.Config, targets []string, revision int64) error {
-	sources := make([]health.HashSource, len(targets))
+	sources := make([]ask.HashSource, len(targets))
 	responses := make([]*pb.HashKVResponse, len(targets))
-	who := health.NewAnswers()
+	who := ask.NewAnswers()
 	for i, ep := range targets {
 		sources[i] = t.hashSource(c.At(ep), ep, revision, who, &responses[i])
 	}
-	hashes := health.CompareHashes(ctx, sources)
+	hashes := ask.CompareHashes(ctx, sources)
 	if err := who.OneCluster(); err != nil {
 		return cli.Usage(err)
 	}
@@ -112,7 +113,7 @@ func (t *tree) compareHashes(ctx context.Context, c etcd.Config, targets []strin
 	if err := t.print(r); err != nil {
 		return err
 	}
-	if verdict == nil && hashes.Result == health.HashesEqual {
+	if verdict == nil && hashes.Result == cluster.HashesEqual {
 		t.Note("%s agree at revision %d", output.Count(compared, "member"), hashes.Revision)
 	}
 	return verdict
@@ -120,16 +121,16 @@ func (t *tree) compareHashes(ctx context.Context, c etcd.Config, targets []strin
 
 // hashSource returns how to hash the member at an endpoint. It notes in who which member has answered, and
 // keeps the response with the hash.
-func (t *tree) hashSource(c etcd.Config, ep string, revision int64, who *health.Answers, response **pb.HashKVResponse) health.HashSource {
-	return health.HashSource{
+func (t *tree) hashSource(c etcd.Config, ep string, revision int64, who *ask.Answers, response **pb.HashKVResponse) ask.HashSource {
+	return ask.HashSource{
 		Member: ep, Endpoint: ep,
-		State: func(ctx context.Context) (state health.HashState, err error) {
+		State: func(ctx context.Context) (state ask.HashState, err error) {
 			err = t.visitOne(ctx, c, func(ctx context.Context, client *clientv3.Client) error {
 				resp, err := client.Status(ctx, ep)
 				if err != nil {
 					return err
 				}
-				state = health.HashStateOf(resp)
+				state = ask.HashStateOf(resp)
 				return who.Note(ep, resp.Header)
 			})
 			if revision != 0 {
@@ -137,7 +138,7 @@ func (t *tree) hashSource(c etcd.Config, ep string, revision int64, who *health.
 			}
 			return state, err
 		},
-		Hash: func(ctx context.Context, at int64) (h health.MemberHash, err error) {
+		Hash: func(ctx context.Context, at int64) (h cluster.MemberHash, err error) {
 			err = t.visitOne(ctx, c, func(ctx context.Context, client *clientv3.Client) error {
 				resp, err := client.HashKV(ctx, ep, at)
 				if err != nil {
@@ -157,7 +158,7 @@ func (t *tree) hashSource(c etcd.Config, ep string, revision int64, who *health.
 
 // judgeHashes returns an error if the members differ or could not be compared. It
 // ignores learners, which return no hash.
-func (t *tree) judgeHashes(h health.Hashes) error {
+func (t *tree) judgeHashes(h cluster.Hashes) error {
 	missing, compared := "", 0
 	if t.unvisited > 0 {
 		missing = t.unreached().Error()
@@ -171,14 +172,14 @@ func (t *tree) judgeHashes(h health.Hashes) error {
 		}
 	}
 	switch {
-	case h.Result == health.HashesEqual && missing == "":
+	case h.Result == cluster.HashesEqual && missing == "":
 		return nil
-	case h.Result == health.HashesEqual:
+	case h.Result == cluster.HashesEqual:
 		return cli.CannotTell(hint.With(fmt.Errorf("%s agree at revision %d, but not all could be compared: %s", output.Count(compared, "member"), h.Revision, missing),
 			"find the cause:\n  etcdkit health"))
-	case h.Result == health.HashesDiffer && h.Ahead != "":
+	case h.Result == cluster.HashesDiffer && h.Ahead != "":
 		return cli.Verdict(hint.With(fmt.Errorf("members differ: %s", h.Ahead), "compare again:\n  etcdkit check consistency"))
-	case h.Result == health.HashesDiffer:
+	case h.Result == cluster.HashesDiffer:
 		return cli.Verdict(hint.With(fmt.Errorf("members differ at revision %d", h.Revision), "find the keys that differ:\n  etcdkit check consistency"))
 	case len(h.Members) == 1 && missing == "":
 		return nil

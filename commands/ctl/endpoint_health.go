@@ -18,7 +18,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -44,7 +45,7 @@ type nativeHealth struct {
 	Hint        string  `json:"hint,omitempty"`
 }
 
-func newEndpointHealthCmd(t *tree, cluster *bool) *cobra.Command {
+func newEndpointHealthCmd(t *tree, allMembers *bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Lists(),
 		Use:         "health", Short: "Check the health of endpoints",
@@ -60,13 +61,13 @@ To check the whole cluster, use "etcdkit health".
 Exit codes: 0 all endpoints are healthy; 1 the members could not be listed; 2
 wrong usage; 3 an endpoint is unhealthy, or --cluster could not reach a member;
 4 all endpoints are unreachable or refuse this user.`),
-		RunE: t.run(func(ctx context.Context, args []string) error { return runEndpointHealth(ctx, t, args, cluster) }),
+		RunE: t.run(func(ctx context.Context, args []string) error { return runEndpointHealth(ctx, t, args, allMembers) }),
 	}
 	return t.offer(cmd, output.Table, output.Fields)
 }
 
-func runEndpointHealth(ctx context.Context, t *tree, args []string, cluster *bool) error {
-	c, targets, err := t.looking(ctx, args, cluster)
+func runEndpointHealth(ctx context.Context, t *tree, args []string, allMembers *bool) error {
+	c, targets, err := t.looking(ctx, args, allMembers)
 	if err != nil {
 		return err
 	}
@@ -166,15 +167,15 @@ func (t *tree) judgeLearners(ctx context.Context, all []endpointHealth) error {
 	if t.upstream() || !slices.ContainsFunc(all, func(h endpointHealth) bool { return etcd.RefusedByLearner(h.err) }) {
 		return nil
 	}
-	doors, endpoints, err := t.Doors(ctx, nil)
+	access, endpoints, err := t.Access(ctx, nil)
 	if err != nil {
 		return err
 	}
 	for _, h := range all {
 		endpoints = append(slices.Clip(endpoints), h.Endpoint)
 	}
-	doors.Scrape, doors.Handshake = nil, nil
-	facts, err := health.Gather(ctx, doors, endpoints, health.Options{Reads: 1, Timeout: t.Global.CommandTimeout})
+	access.Scrape, access.Handshake = nil, nil
+	facts, err := ask.Gather(ctx, access, endpoints, cluster.Options{Reads: 1, Timeout: t.Global.CommandTimeout})
 	if err != nil {
 		return err
 	}
@@ -186,8 +187,8 @@ func (t *tree) judgeLearners(ctx context.Context, all []endpointHealth) error {
 	return nil
 }
 
-func (h *endpointHealth) judgeLearner(facts health.Facts) {
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.Endpoint == h.Endpoint })
+func (h *endpointHealth) judgeLearner(facts cluster.Facts) {
+	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.Endpoint == h.Endpoint })
 	switch {
 	case i < 0 || facts.Members[i].Replication == nil:
 		h.fail(hint.With(fmt.Errorf("%w: it is a learner, and no voter was asked", errNotJudged), "add the endpoint of a voter to --endpoints"))

@@ -11,7 +11,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/peers"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
@@ -29,15 +30,15 @@ func newMemberCmd(t *tree) *cobra.Command {
 type memberCommand struct {
 	ready func() error // checks the flags
 	// accept returns an error if the command does not apply to the member, if set. Natively only.
-	accept func(m health.Member) error
+	accept func(m cluster.Member) error
 	// guard refuses a change that would cost quorum. Natively only.
-	guard func(facts health.Facts, id uint64) (maintain.Change, error)
+	guard func(facts cluster.Facts, id uint64) (maintain.Change, error)
 	// confirm asks before the change, if set. Natively only.
-	confirm func(m health.Member) error
-	dry     bool                                               // only show the effect on the quorum
-	before  func(context.Context, health.Facts, health.Member) // prepares the change; it may be nil
+	confirm func(m cluster.Member) error
+	dry     bool                                                 // only show the effect on the quorum
+	before  func(context.Context, cluster.Facts, cluster.Member) // prepares the change; it may be nil
 	do      func(ctx context.Context, c *clientv3.Client, id uint64) (result, error)
-	after   func(health.Member) // says what remains to be done; it may be nil
+	after   func(cluster.Member) // says what remains to be done; it may be nil
 }
 
 func (t *tree) runMember(ctx context.Context, args []string, m memberCommand) error {
@@ -73,7 +74,7 @@ func (t *tree) runNativeMember(ctx context.Context, arg string, m memberCommand)
 	if err != nil {
 		return err
 	}
-	member, err := health.Resolve(facts.Listed(), arg)
+	member, err := cluster.Resolve(facts.Listed(), arg)
 	if err != nil {
 		return app.Judged(err)
 	}
@@ -158,7 +159,7 @@ func (t *tree) noteQuorum(change maintain.Change) {
 
 // changeMembers sends a change to a live voter, preferably one that stays. It retries
 // while recently started servers report an unhealthy cluster.
-func (t *tree) changeMembers(ctx context.Context, facts health.Facts, leaving uint64, change func(context.Context, *clientv3.Client) error) error {
+func (t *tree) changeMembers(ctx context.Context, facts cluster.Facts, leaving uint64, change func(context.Context, *clientv3.Client) error) error {
 	c, err := t.connection()
 	if err != nil {
 		return err
@@ -176,13 +177,13 @@ func (t *tree) changeMembers(ctx context.Context, facts health.Facts, leaving ui
 
 // facts returns the members and whether they are alive. If the member list is
 // missing, the error contains the cause.
-func (t *tree) facts(ctx context.Context) (health.Facts, error) {
-	doors, endpoints, err := t.Doors(ctx, nil)
+func (t *tree) facts(ctx context.Context) (cluster.Facts, error) {
+	access, endpoints, err := t.Access(ctx, nil)
 	if err != nil {
-		return health.Facts{}, err
+		return cluster.Facts{}, err
 	}
-	doors.Handshake = nil
-	facts, err := health.Gather(ctx, doors, endpoints, health.Options{Timeout: t.Global.CommandTimeout, Reads: 1})
+	access.Handshake = nil
+	facts, err := ask.Gather(ctx, access, endpoints, cluster.Options{Timeout: t.Global.CommandTimeout, Reads: 1})
 	if err != nil || len(facts.Listed()) > 0 {
 		return facts, app.Judged(err)
 	}
@@ -208,7 +209,7 @@ func (t *tree) peerURLs(text string) []string {
 	if t.upstream() {
 		return splitURLs(text)
 	}
-	return health.CleanURLs(splitURLs(text))
+	return cluster.CleanURLs(splitURLs(text))
 }
 
 func splitURLs(text string) []string { return strings.Split(text, ",") }

@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -73,7 +73,7 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 	if t.upstream() {
 		return t.request(ctx, add)
 	}
-	opts.peerURLs = strings.Join(health.CleanURLs(splitURLs(opts.peerURLs)), ",")
+	opts.peerURLs = strings.Join(cluster.CleanURLs(splitURLs(opts.peerURLs)), ",")
 	facts, err := t.facts(ctx)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 }
 
 // peerURLDoubts describes the likely mistakes in the peer URLs of a new member. etcd accepts such URLs.
-func peerURLDoubts(urls []string, members []health.Member) (doubts []string) {
+func peerURLDoubts(urls []string, members []cluster.Member) (doubts []string) {
 	var others []string
 	for _, m := range members {
 		others = append(others, m.PeerURLs...)
@@ -116,7 +116,7 @@ func peerURLDoubts(urls []string, members []health.Member) (doubts []string) {
 }
 
 // planAddition prints the result of a dry run. It also checks what the real run leaves to etcd.
-func (t *tree) planAddition(name string, opts memberAddOptions, members []health.Member, change maintain.Change) error {
+func (t *tree) planAddition(name string, opts memberAddOptions, members []cluster.Member, change maintain.Change) error {
 	isNew := func(url string) bool { return slices.Contains(splitURLs(opts.peerURLs), url) }
 	for _, m := range members {
 		if slices.ContainsFunc(m.PeerURLs, isNew) {
@@ -126,7 +126,7 @@ func (t *tree) planAddition(name string, opts memberAddOptions, members []health
 	role := "voter"
 	if opts.learner {
 		role = "learner"
-		if i := slices.IndexFunc(members, func(m health.Member) bool { return m.Learner }); i >= 0 {
+		if i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Learner }); i >= 0 {
 			t.Warn("%s is a learner already; etcd refuses a second one, unless it runs with a higher --max-learners", members[i].Named())
 		}
 	}
@@ -195,7 +195,7 @@ func (t *tree) adviseNewMember(name, peerURLs string, r *pb.MemberAddResponse) {
 		steps = "start the new member with these variables and an empty data directory; also set its --listen-peer-urls, " +
 			"--listen-client-urls and --advertise-client-urls" + etcd.AddTLS(urls)
 	default:
-		fmt.Fprintf(t.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n", etcd.AddTLS(urls), maintain.StartCommand(name, urls, health.Listed(r.GetMembers())))
+		fmt.Fprintf(t.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n", etcd.AddTLS(urls), maintain.StartCommand(name, urls, cluster.Listed(r.GetMembers())))
 	}
 	if r.GetMember().GetIsLearner() {
 		promote := "\nthen give it a vote; this command waits until it has caught up:"
@@ -215,7 +215,7 @@ func (t *tree) adviseNewMember(name, peerURLs string, r *pb.MemberAddResponse) {
 // member has the same name.
 func (t *tree) initialCluster(name, peerURLs string, r *pb.MemberAddResponse) string {
 	if !t.upstream() {
-		return maintain.InitialCluster(name, splitURLs(peerURLs), health.Listed(r.GetMembers()))
+		return maintain.InitialCluster(name, splitURLs(peerURLs), cluster.Listed(r.GetMembers()))
 	}
 	var all []string
 	for _, m := range r.GetMembers() {

@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -58,7 +58,7 @@ func (t *tree) bindMemberDryRun(cmd *cobra.Command, dryRun *bool) {
 }
 
 // confirmRemoval asks before a voter is removed that is alive.
-func (t *tree) confirmRemoval(m health.Member) error {
+func (t *tree) confirmRemoval(m cluster.Member) error {
 	if m.Learner || !m.Life().Alive {
 		return nil
 	}
@@ -66,12 +66,12 @@ func (t *tree) confirmRemoval(m health.Member) error {
 }
 
 // isLivingLeader reports whether a member has a leadership to hand over.
-func isLivingLeader(facts health.Facts, m health.Member) bool {
-	return m.Life().Alive && m.ID == health.LeaderID(facts.Members)
+func isLivingLeader(facts cluster.Facts, m cluster.Member) bool {
+	return m.Life().Alive && m.ID == cluster.LeaderID(facts.Members)
 }
 
 // handOver moves the leadership away from a member that is about to be removed, which spares the cluster an election timeout.
-func (t *tree) handOver(ctx context.Context, facts health.Facts, m health.Member) {
+func (t *tree) handOver(ctx context.Context, facts cluster.Facts, m cluster.Member) {
 	if wasAsked := !t.Global.Yes && m.Life().Alive; wasAsked { // the leader may have changed meanwhile
 		if now, err := t.facts(ctx); err == nil {
 			facts = now
@@ -80,7 +80,7 @@ func (t *tree) handOver(ctx context.Context, facts health.Facts, m health.Member
 	if !isLivingLeader(facts, m) {
 		return
 	}
-	var to health.Member
+	var to cluster.Member
 	tools, _, err := t.Tools(ctx, nil)
 	if err == nil {
 		to, err = maintain.MoveLeader(ctx, tools, facts, m.ID)
@@ -93,14 +93,14 @@ func (t *tree) handOver(ctx context.Context, facts health.Facts, m health.Member
 }
 
 // noteRestOfRemoval says what a kubeadm node still runs after its member was removed.
-func (t *tree) noteRestOfRemoval(m health.Member) {
+func (t *tree) noteRestOfRemoval(m cluster.Member) {
 	if steps := t.Global.Found.ToRetire(output.Printable(m.Label())); steps != nil && m.Life().Alive {
 		t.Note("the kubelet of that node keeps starting etcd, which now ends at once, and its API server no longer works\n%s", steps)
 	}
 }
 
 // plannedRemoval is the result of a dry run of member remove.
-func plannedRemoval(facts health.Facts, m health.Member, c maintain.Change) result {
+func plannedRemoval(facts cluster.Facts, m cluster.Member, c maintain.Change) result {
 	action := maintain.Action{Action: "remove", Member: m.Label(), MemberIDHex: m.IDHex}
 	if isLivingLeader(facts, m) {
 		action.Detail = "it is the leader, and first hands over its leadership"
@@ -153,7 +153,7 @@ could be lost (--force overrides).`),
 			ready := func() error { return t.checkPeerURLs(peerURLs) }
 			return t.runMember(ctx, args, memberCommand{
 				ready: ready,
-				guard: func(facts health.Facts, id uint64) (maintain.Change, error) {
+				guard: func(facts cluster.Facts, id uint64) (maintain.Change, error) {
 					return maintain.GuardUpdate(facts, id, t.peerURLs(peerURLs))
 				},
 				do: func(ctx context.Context, c *clientv3.Client, id uint64) (result, error) {
@@ -211,7 +211,7 @@ alive (--force overrides).`),
 }
 
 // ensureLearner returns an error for a voter, which etcd would refuse to promote.
-func ensureLearner(m health.Member) error {
+func ensureLearner(m cluster.Member) error {
 	if m.Learner {
 		return nil
 	}
@@ -256,7 +256,7 @@ func (t *tree) promoteWhenReady(ctx context.Context, args []string, opts promote
 	if !member.Learner {
 		t.Note("%s was already a voter", member.Named())
 	} else if now, err := t.facts(ctx); err == nil { // the wait may have been long
-		before := health.VotingOf(slices.DeleteFunc(now.Members, func(m health.Member) bool { return m.ID == member.ID }))
+		before := cluster.VotingOf(slices.DeleteFunc(now.Members, func(m cluster.Member) bool { return m.ID == member.ID }))
 		t.noteQuorum(maintain.Change{Before: before, After: before.With(true)})
 	}
 	return t.changeMembers(ctx, facts, 0, func(ctx context.Context, client *clientv3.Client) error {
@@ -271,13 +271,13 @@ func (t *tree) promoteWhenReady(ctx context.Context, args []string, opts promote
 
 // awaitName returns the member that arg identifies, and what is left of limit. A learner has no name before its first start.
 // It is not selected until then, because it may be another one than the user means.
-func (t *tree) awaitName(ctx context.Context, members []health.Member, arg string, limit time.Duration) (_ health.Member, left time.Duration, _ error) {
+func (t *tree) awaitName(ctx context.Context, members []cluster.Member, arg string, limit time.Duration) (_ cluster.Member, left time.Duration, _ error) {
 	deadline := time.Now().Add(limit)
 	for left = limit; ; left = time.Until(deadline) {
-		member, err := health.Resolve(members, arg)
-		i := slices.IndexFunc(members, func(m health.Member) bool { return m.Learner && m.Name == "" })
+		member, err := cluster.Resolve(members, arg)
+		i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Learner && m.Name == "" })
 		switch {
-		case !errors.Is(err, health.ErrNoMember), i < 0, arg == "", strings.Contains(arg, "://"): // a URL is no name
+		case !errors.Is(err, cluster.ErrNoMember), i < 0, arg == "", strings.Contains(arg, "://"): // a URL is no name
 			return member, max(left, time.Millisecond), err
 		case left <= 0:
 			return member, 0, hint.With(fmt.Errorf("promote %s: not ready within %s: no member with this name has been started", arg, output.Duration(limit)),

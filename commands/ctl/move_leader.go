@@ -16,7 +16,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -77,8 +77,8 @@ func runMoveLeader(ctx context.Context, t *tree, args []string) error {
 	if err != nil {
 		return err
 	}
-	members, endpoints := health.Listed(list), slices.Clone(c.Endpoints)
-	next, err := health.Resolve(members, args[0])
+	members, endpoints := cluster.Listed(list), slices.Clone(c.Endpoints)
+	next, err := cluster.Resolve(members, args[0])
 	if err != nil {
 		return app.Judged(err)
 	}
@@ -100,7 +100,7 @@ func runMoveLeader(ctx context.Context, t *tree, args []string) error {
 	return err
 }
 
-func (t *tree) moveLeader(ctx context.Context, client *clientv3.Client, leader, target uint64, members ...health.Member) error {
+func (t *tree) moveLeader(ctx context.Context, client *clientv3.Client, leader, target uint64, members ...cluster.Member) error {
 	ctx, cancel := t.Timeout(ctx)
 	defer cancel()
 	resp, err := client.MoveLeader(ctx, target)
@@ -197,9 +197,9 @@ var errNoLeader = errors.New("no endpoint that answered is the leader")
 func leads(s *clientv3.StatusResponse) bool { return s.Header.GetMemberId() == s.Leader }
 
 // moveLeaderResult describes a move. A terminal gets the names of the members, and a script their IDs.
-func (t *tree) moveLeaderResult(leader, target uint64, r *pb.MoveLeaderResponse, members ...health.Member) result {
+func (t *tree) moveLeaderResult(leader, target uint64, r *pb.MoveLeaderResponse, members ...cluster.Member) result {
 	shown := func(id uint64) string {
-		if i := slices.IndexFunc(members, func(m health.Member) bool { return m.ID == id }); i >= 0 && t.OutTTY {
+		if i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.ID == id }); i >= 0 && t.OutTTY {
 			return members[i].Label()
 		}
 		return t.shownID("%x", id)

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -94,7 +94,7 @@ func checkWAL(ctx context.Context, d *sources.Database, source rescue.Source) wa
 	case len(wal.faults) > 0:
 		wal.summary = fmt.Sprintf("damaged; the last readable entry is %d", l.Last.Index)
 	case !damage.InUse(source.Path):
-		wal.faults = local.Mismatch(ctx, source.Path, l, d.Wait)
+		wal.faults = ondisk.Mismatch(ctx, source.Path, l, d.Wait)
 	}
 	return wal
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -136,7 +136,7 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 func warnOfHiddenWrites(a *app.App, all []*dbfile.Candidate) {
 	for _, c := range all {
 		if c.Log != nil && c.Log.Damage != "" {
-			a.Warn("the damaged WAL of %s may have had later writes; to see what all directories give together, run:%s", c.DataDir, local.RescueCommand(damagedFirst(all)...))
+			a.Warn("the damaged WAL of %s may have had later writes; to see what all directories give together, run:%s", c.DataDir, ondisk.RescueCommand(damagedFirst(all)...))
 			return
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/listing"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/datadir/wal"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -85,7 +85,7 @@ func runDBWAL(ctx context.Context, a *app.App, dir string) (err error) {
 		return err
 	}
 	if !datadir.Is(dir) {
-		return cli.Verdict(hint.With(l.Faults[0], "stop etcd, and recover the data directory:%s", local.RescueCommand(rescue.Source{Path: "DATADIR", WALDir: dir})))
+		return cli.Verdict(hint.With(l.Faults[0], "stop etcd, and recover the data directory:%s", ondisk.RescueCommand(rescue.Source{Path: "DATADIR", WALDir: dir})))
 	}
 	return cli.Verdict(hint.With(l.Faults[0], "%s", damage.Advice(ctx, a, rescue.Source{Path: dir})))
 }

@@ -20,7 +20,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -135,10 +137,10 @@ func TestLongAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{
 		Program: reference.Etcd35, Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},
 	})
-	endpoints, opts := []string{"http://" + startBalancer(t, servers.Endpoints())}, health.Options{Timeout: 5 * time.Second, Reads: 2, Limits: healthtest.Lenient()}
-	doors, known := live.Supervised(t.Context(), healthtest.Doors(), 300*time.Millisecond, opts.Timeout), []health.Member(nil) // as in top
-	check := func() health.Report {
-		report, _ := health.Check(t.Context(), doors(known), endpoints, opts)
+	endpoints, opts := []string{"http://" + startBalancer(t, servers.Endpoints())}, cluster.Options{Timeout: 5 * time.Second, Reads: 2, Limits: healthtest.Lenient()}
+	access, known := live.Supervised(t.Context(), healthtest.Access(), 300*time.Millisecond, opts.Timeout), []cluster.Member(nil) // as in top
+	check := func() verdict.Report {
+		report, _ := health.Check(t.Context(), access(known), endpoints, opts)
 		opts.Previous, known = &report.Facts, report.Members
 		return report
 	}
@@ -152,7 +154,7 @@ func TestLongAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 		return err == nil
 	})
 	for range 3 {
-		if report := check(); report.Verdict != health.Degraded || health.Hidden(report.Facts) == "" {
+		if report := check(); report.Verdict != verdict.Degraded || verdict.Hidden(report.Facts) == "" {
 			t.Fatalf("%s, want a degraded cluster with quorum: %+v", report.Verdict, report.Problems)
 		}
 	}
@@ -160,7 +162,7 @@ func TestLongAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 	servers.Members[2].Kill()
 	etcdtest.Until(t, "the loss of quorum", func(context.Context) bool {
 		report := check()
-		return report.Verdict == health.Unhealthy && strings.Contains(health.Stalled(report.Facts), "quorum is probably lost")
+		return report.Verdict == verdict.Unhealthy && strings.Contains(verdict.Stalled(report.Facts), "quorum is probably lost")
 	})
 }
 
@@ -174,9 +176,9 @@ func TestAMemberThatIsCutOffBehindALoadBalancerIsReported(t *testing.T) {
 	etcdtest.Until(t, "a warning, although the last status has a leader", func(context.Context) bool {
 		order = slices.Concat(order[1:], order[:1]) // with one order, the last status of every check could come from the same member
 		endpoints := []string{"http://" + startBalancer(t, order)}
-		report, _ := health.Check(t.Context(), healthtest.Doors(), endpoints, health.Options{Reads: 1, Limits: healthtest.Lenient()})
+		report, _ := health.Check(t.Context(), healthtest.Access(), endpoints, cluster.Options{Reads: 1, Limits: healthtest.Lenient()})
 		return strings.Contains(fmt.Sprint(report.Problems), "behind this load balancer has no leader") &&
-			slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Balancer && m.Status != nil && m.Status.LeaderID != 0 })
+			slices.ContainsFunc(report.Members, func(m cluster.Member) bool { return m.Balancer && m.Status != nil && m.Status.LeaderID != 0 })
 	})
 }
 
@@ -184,15 +186,15 @@ func TestAMemberThatIsCutOffBehindALoadBalancerIsReported(t *testing.T) {
 func TestALoadBalancerThatIsNoticedLateHidesNoMember(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
-	members, opts := servers.Endpoints(), health.Options{Reads: 1, Limits: healthtest.Lenient()}
+	members, opts := servers.Endpoints(), cluster.Options{Reads: 1, Limits: healthtest.Lenient()}
 	servers.Members[2].Kill()
 	etcdtest.Until(t, "a degraded cluster", func(context.Context) bool {
-		report, _ := health.Check(t.Context(), healthtest.Doors(), members[:2], opts)
-		return report.Verdict == health.Degraded
+		report, _ := health.Check(t.Context(), healthtest.Access(), members[:2], opts)
+		return report.Verdict == verdict.Degraded
 	})
 	const beforeTheReads = 5 // the connection of the client, its status, and three requests that look for a load balancer
 	balancer := startBalancer(t, slices.Concat(slices.Repeat(members[:1], beforeTheReads), slices.Repeat(members[1:2], 100)))
-	if report, _ := health.Check(t.Context(), healthtest.Doors(), []string{"http://" + balancer}, opts); report.Verdict != health.Degraded {
+	if report, _ := health.Check(t.Context(), healthtest.Access(), []string{"http://" + balancer}, opts); report.Verdict != verdict.Degraded {
 		t.Errorf("%s, want a degraded cluster: %+v", report.Verdict, report.Problems)
 	}
 }
@@ -202,9 +204,9 @@ func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
 	t.Parallel()
 	endpoints := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Calm}).Endpoints()
 	endpoints = slices.Concat(endpoints[:2], slices.Repeat(endpoints[:1], 100))
-	opts := health.Options{Only: true, Reads: 1, Limits: healthtest.Lenient()}
-	report, _ := health.Check(t.Context(), healthtest.Doors(), []string{"http://" + startBalancer(t, endpoints)}, opts)
-	if report.Verdict == health.Unhealthy || !strings.Contains(fmt.Sprint(report.Problems), "probably a load balancer") {
+	opts := cluster.Options{Only: true, Reads: 1, Limits: healthtest.Lenient()}
+	report, _ := health.Check(t.Context(), healthtest.Access(), []string{"http://" + startBalancer(t, endpoints)}, opts)
+	if report.Verdict == verdict.Unhealthy || !strings.Contains(fmt.Sprint(report.Problems), "probably a load balancer") {
 		t.Errorf("%s, want a warning about the load balancer: %+v", report.Verdict, report.Problems)
 	}
 }
@@ -222,7 +224,7 @@ func TestALearnerBehindALoadBalancerDoesNotHideTheCluster(t *testing.T) {
 	fault := func(turns []string, flags ...string) string {
 		balancer := startBalancer(t, turns)
 		code, out, errs := clitest.Kit(t, append([]string{"health", "--endpoints", balancer, "--sample", "0s", "-o", "json"}, flags...)...)
-		var report health.Report
+		var report verdict.Report
 		if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 || len(report.Members) != 2 || !report.Members[0].Reachable || !report.Members[1].Reachable {
 			return fmt.Sprintf("%q: exit code %d, want 0 and two members that answer:\n%s%s", flags, code, out, errs)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -38,11 +38,11 @@ differ; 4 not all members could be compared.`,
 		Args:    cobra.NoArgs,
 		RunE: a.Run(func(ctx context.Context, _ []string) error {
 			opts.Timeout = a.Global.CommandTimeout
-			doors, endpoints, err := a.Doors(ctx, nil)
+			access, endpoints, err := a.Access(ctx, nil)
 			if err != nil {
 				return err
 			}
-			found, err := content.CheckConsistency(ctx, doors, endpoints, opts)
+			found, err := content.CheckConsistency(ctx, access, endpoints, opts)
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
@@ -89,14 +89,14 @@ func consistencyView(c content.Consistency, ok bool) output.Result {
 }
 
 func consistencyWords(w io.Writer, c content.Consistency) {
-	if c.Result == health.HashesSingle {
+	if c.Result == cluster.HashesSingle {
 		fmt.Fprintln(w, "SINGLE MEMBER: nothing to compare")
 		return
 	}
 	if c.Result == "" { // refused before anything was asked
 		return
 	}
-	if c.Result == health.HashesEqual && len(c.Gaps) > 0 {
+	if c.Result == cluster.HashesEqual && len(c.Gaps) > 0 {
 		output.Paint(w, output.Warning, "PARTLY COMPARED")
 		fmt.Fprint(w, ": the members that answered agree")
 	} else {
@@ -121,7 +121,7 @@ func consistencyWords(w io.Writer, c content.Consistency) {
 	for _, g := range c.Gaps {
 		output.Text(w, 2, "not compared: "+g.Describe())
 	}
-	if c.Result == health.HashesDiffer {
+	if c.Result == cluster.HashesDiffer {
 		printDifferingKeys(w, c)
 	}
 }

@@ -81,7 +81,7 @@ running; 129, 130, 131, 143 ended by a signal.`,
 	return cmd
 }
 
-// smallestShare stands for 0, which package health would replace with its default.
+// smallestShare stands for 0, which package cluster would replace with its default.
 const smallestShare = 1e-9
 
 func (o *defragOptions) parse() error {
@@ -93,7 +93,7 @@ func (o *defragOptions) parse() error {
 	if o.Keep < 0 {
 		return cli.Usagef("invalid --keep %d: must not be negative", o.Keep)
 	}
-	// Package health replaces 0 with its default, so 0 becomes the smallest value.
+	// Package cluster replaces 0 with its default, so 0 becomes the smallest value.
 	o.MinFree = max(1, o.MinFree)
 	o.MinFragmentation, o.MinQuotaUsed = max(smallestShare, o.MinFragmentation), max(smallestShare, o.MinQuotaUsed)
 	o.DiskFree, err = freeSpace(o.diskFree, o.dataDirs)

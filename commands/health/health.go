@@ -13,12 +13,15 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/commands/shared/examiner"
 	"github.com/etcdkit/etcdkit/commands/shared/flagvalue"
+	"github.com/etcdkit/etcdkit/commands/shared/healthcheck"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/top"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/examine"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
@@ -27,7 +30,7 @@ import (
 
 // healthOptions are the flags of health.
 type healthOptions struct {
-	health.Options
+	cluster.Options
 	metricsURLs []string
 	metricsFile string
 	logs        []string
@@ -38,13 +41,13 @@ type healthOptions struct {
 	minFree     string
 	upgrade     upgradeFlags
 
-	examiner *examiner.Examiner // set when the command has connected
+	examiner *healthcheck.Examiner // set when the command has connected
 }
 
 // maxReads limits the load that one check puts on a cluster.
 const maxReads = 10_000
 
-// checkLimits checks the thresholds. It rejects zero, which package health
+// checkLimits checks the thresholds. It rejects zero, which package cluster
 // would replace with the default.
 func (o *healthOptions) checkLimits() error {
 	l := &o.Limits
@@ -120,8 +123,8 @@ node is down; 4 required evidence is missing, or no endpoint answered.`,
 	f.BoolVar(&opts.Only, "only-endpoints", false, "check only the given endpoints, not the other members")
 	f.StringSliceVar(&opts.require, "require", nil, "evidence without which the verdict is UNKNOWN: reads, metrics, certs, hash, version, members")
 	f.StringSliceVar(&opts.metricsURLs, "metrics-urls", nil, "URLs of the members' metrics, matched by host, or HOST:PORT=URL for one client URL (default /metrics at each client URL)")
-	f.DurationVar(&opts.Sample, "sample", examiner.DefaultSample, "time between two readings of the metrics, which grows to 5s after a slow fsync unless you set it; 0 to read them only if they are the only source of the quota")
-	f.IntVar(&opts.Reads, "reads", health.DefaultReads, "number of linearizable reads through each member; with only --sample, two per second")
+	f.DurationVar(&opts.Sample, "sample", healthcheck.DefaultSample, "time between two readings of the metrics, which grows to 5s after a slow fsync unless you set it; 0 to read them only if they are the only source of the quota")
+	f.IntVar(&opts.Reads, "reads", cluster.DefaultReads, "number of linearizable reads through each member; with only --sample, two per second")
 	f.Int64Var(&opts.Quota, "quota-backend-bytes", 0, "quota in bytes of members that do not report one (etcd 3.5 without metrics)")
 	f.DurationVar(&opts.watch, "watch", 0, "repeat the check at this interval until Ctrl-C; without a value, every 5s; on a terminal, it opens top")
 	f.Lookup("watch").NoOptDefVal = "5s"
@@ -138,7 +141,7 @@ node is down; 4 required evidence is missing, or no endpoint answered.`,
 
 // bindLimits defines the flags for the limits of warnings.
 func (o *healthOptions) bindLimits(f *pflag.FlagSet) {
-	o.Limits = health.DefaultLimits()
+	o.Limits = cluster.DefaultLimits()
 	l := &o.Limits
 	f.DurationVar(&l.Latency, "max-latency", l.Latency, "warn if the median read takes longer than this")
 	f.Uint64Var(&l.Lag, "max-lag", l.Lag, "warn if this many committed entries wait to be applied by a member")
@@ -166,12 +169,12 @@ func watchInterval(cmd *cobra.Command, args []string) error {
 
 func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	for _, name := range opts.require {
-		kind := health.Kind(name)
-		if !health.Optional(kind) {
+		kind := problem.Kind(name)
+		if !verdict.Optional(kind) {
 			return cli.Usagef("invalid --require %q: want reads, metrics, certs, hash, version or members", name)
 		}
 		opts.Require = append(opts.Require, kind)
-		opts.Hash = opts.Hash || kind == health.KindHash
+		opts.Hash = opts.Hash || kind == problem.KindHash
 	}
 	if err := opts.checkLimits(); err != nil {
 		return err
@@ -189,29 +192,29 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 		return cli.Usagef("--hash cannot be used with --wait: each hash blocks writes on its member")
 	}
 	opts.Timeout = a.Global.CommandTimeout
-	doors, endpoints, err := a.Doors(ctx, opts.metricsURLs)
+	access, endpoints, err := a.Access(ctx, opts.metricsURLs)
 	if err != nil {
 		return err
 	}
-	opts.examiner, err = examiner.New(a, opts.upgrade.repo)
+	opts.examiner, err = healthcheck.New(a, opts.upgrade.repo)
 	if err != nil {
 		return err
 	}
 	opts.examiner.IsDeciding, opts.examiner.UpgradeTo, opts.examiner.IsLive = opts.judgesOnlyPresent(), opts.upgrade.to, opts.watch > 0
 	a.NoteOtherEtcds("health")
 	if opts.watch > 0 {
-		return watchHealth(ctx, a, doors, endpoints, opts)
+		return watchHealth(ctx, a, access, endpoints, opts)
 	}
-	report, err := awaitHealth(ctx, a, doors, endpoints, opts)
+	report, err := awaitHealth(ctx, a, access, endpoints, opts)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	watched := a.OneTTY && a.Format == output.Simple
 	shown, _ := shownProblems(report, a.Wide())
-	if watched && errors.Is(err, health.ErrUnknown) && foundNoCluster(report) && len(shown) == 1 && opts.metricsFile == "" {
+	if watched && errors.Is(err, verdict.ErrUnknown) && foundNoCluster(report) && len(shown) == 1 && opts.metricsFile == "" {
 		p := shown[0] // one error says everything
 		where := contextClause(a.Global.ReachedContext()) + p.Member
-		return cli.CannotTell(a.NameDefault(hint.With(fmt.Errorf("%w: %s: %s", health.ErrUnknown, where, p.Evidence), "%s", p.Next)))
+		return cli.CannotTell(a.NameDefault(hint.With(fmt.Errorf("%w: %s: %s", verdict.ErrUnknown, where, p.Evidence), "%s", p.Next)))
 	}
 	if source := a.Global.EndpointSource(); source != "" && foundNoCluster(report) {
 		err = hint.With(err, "%s", source)
@@ -225,13 +228,13 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 }
 
 // isShown reports whether the report of an unhealthy cluster contains everything that err says.
-func isShown(report health.Report, err error) bool {
-	return report.Verdict == health.Unhealthy && errors.Is(errors.Unwrap(cli.Core(err)), health.ErrUnhealthy)
+func isShown(report verdict.Report, err error) bool {
+	return report.Verdict == verdict.Unhealthy && errors.Is(errors.Unwrap(cli.Core(err)), verdict.ErrUnhealthy)
 }
 
 // membersOf returns what the next check needs to find the members again. It has no metrics, because
 // --sample says how long they are measured.
-func membersOf(r health.Report) *health.Facts {
+func membersOf(r verdict.Report) *cluster.Facts {
 	r.Members = slices.Clone(r.Members)
 	for i := range r.Members {
 		r.Members[i].Metrics = nil
@@ -240,14 +243,14 @@ func membersOf(r health.Report) *health.Facts {
 }
 
 // checkHealth returns the report with the next steps for this run, and the verdict as an error.
-func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts healthOptions) (health.Report, error) {
+func checkHealth(ctx context.Context, a *app.App, access ask.Access, endpoints []string, opts healthOptions) (verdict.Report, error) {
 	answered := a.Waiting(opts.Sample+2*time.Second, "all members to answer")
-	report, err := opts.examiner.Examine(ctx, doors, endpoints, opts.Options)
+	report, err := opts.examiner.Examine(ctx, access, endpoints, opts.Options)
 	answered()
 	if ctx.Err() != nil {
 		return report, context.Cause(ctx)
 	}
-	if report.Verdict == health.Unknown && !examine.HasAnswer(report.Facts) {
+	if report.Verdict == verdict.Unknown && !examine.HasAnswer(report.Facts) {
 		err = explainNoAnswer(a, err)
 	}
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
@@ -261,12 +264,12 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 }
 
 // explainNoAnswer adds to a verdict which settings may be missing.
-func explainNoAnswer(a *app.App, verdict error) error {
+func explainNoAnswer(a *app.App, failure error) error {
 	if tried := a.DefaultEndpoint(); tried != "" {
-		verdict = fmt.Errorf("%w: no endpoint is set, and %s does not answer", health.ErrUnknown, tried)
+		failure = fmt.Errorf("%w: no endpoint is set, and %s does not answer", verdict.ErrUnknown, tried)
 		if next := a.UnselectedContexts(); next != "" {
-			verdict = hint.Append(verdict, next)
+			failure = hint.Append(failure, next)
 		}
 	}
-	return a.AdviseCertificates(verdict)
+	return a.AdviseCertificates(failure)
 }

@@ -13,11 +13,12 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/logfiles"
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/examine"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/slowlog"
+	"github.com/etcdkit/etcdkit/health/thisnode"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -45,7 +46,7 @@ func runHealthOfLogs(ctx context.Context, a *app.App, paths []string) error {
 	if err != nil {
 		return err
 	}
-	report := examine.LogReport{Problems: []diagnosis.LogProblem{}}
+	report := examine.LogReport{Problems: []thisnode.LogProblem{}}
 	analysis := slowlog.NewAnalysis()
 	var unread []string
 	var unknownLines int64
@@ -69,9 +70,9 @@ func runHealthOfLogs(ctx context.Context, a *app.App, paths []string) error {
 		a.Warn("%s has no message of etcd", label)
 	}
 	speed, _ := analysis.Report() // without events, it has no periods
-	report.Problems = diagnosis.JoinLogs(report.Problems, speed)
-	verdict := report.Conclude()
-	return errors.Join(a.Print(logsView(report)), app.Judged(verdict))
+	report.Problems = thisnode.JoinLogs(report.Problems, speed)
+	result := report.Conclude()
+	return errors.Join(a.Print(logsView(report)), app.Judged(result))
 }
 
 func logsView(r examine.LogReport) output.Result {
@@ -86,13 +87,13 @@ func logsView(r examine.LogReport) output.Result {
 			read = output.Count(int(unknown), "line")
 		}
 		output.Text(w, 0, fmt.Sprintf("Read %s from %s.", read, output.Printable(strings.Join(labels, ", "))))
-		var problems []health.Problem
+		var problems []problem.Problem
 		for _, p := range r.Problems {
 			problems = append(problems, p.Problem)
 		}
 		writeProblems(w, problems)
 		fmt.Fprintln(w)
-		if r.Verdict != health.Unknown {
+		if r.Verdict != verdict.Unknown {
 			output.Text(w, 0, strings.ToUpper(string(r.Verdict))+" at the end of the logs; the cluster itself was not checked")
 			return
 		}

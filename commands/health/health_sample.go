@@ -1,8 +1,8 @@
 package health
 
 import (
-	"github.com/etcdkit/etcdkit/commands/shared/examiner"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/commands/shared/healthcheck"
+	"github.com/etcdkit/etcdkit/health/problem"
 )
 
 // judgesOnlyPresent reports whether the caller decides about a next step, which must not be held up by trouble that is over.
@@ -14,11 +14,11 @@ func (o *healthOptions) planSample(isTyped func(flag string) bool) {
 	switch {
 	case isTyped("min-events"): // the user wants no verdict on a smaller sample
 	case o.judgesOnlyPresent(): // a repair or an upgrade waits for this verdict
-		o.SlowSyncs = health.Info
+		o.SlowSyncs = problem.Info
 	case isTyped("sample"), o.watch > 0:
-		o.SlowSyncs = health.Warning
+		o.SlowSyncs = problem.Warning
 	default:
-		o.SlowSyncs = health.Warning
-		o.MaxSample = examiner.LongestSample
+		o.SlowSyncs = problem.Warning
+		o.MaxSample = healthcheck.LongestSample
 	}
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/upgrade"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
@@ -61,7 +62,7 @@ func (u *upgradeFlags) check(watching bool) error {
 }
 
 // judge adds to the report whether the cluster is ready.
-func (u *upgradeFlags) judge(ctx context.Context, a *app.App, report *health.Report) error {
+func (u *upgradeFlags) judge(ctx context.Context, a *app.App, report *verdict.Report) error {
 	var e upgrade.Evidence
 	e.Skipped = "the members stored in the database were not checked: save a snapshot, and pass it with --snapshot"
 	if u.snapshot != "" {
@@ -74,14 +75,14 @@ func (u *upgradeFlags) judge(ctx context.Context, a *app.App, report *health.Rep
 	if u.repository != "" {
 		e.Backup = u.newestBackup(ctx, a, report.Cluster.IDHex)
 	}
-	if slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Status != nil && strings.HasPrefix(m.Status.Version, "3.5.") }) {
+	if slices.ContainsFunc(report.Members, func(m cluster.Member) bool { return m.Status != nil && strings.HasPrefix(m.Status.Version, "3.5.") }) {
 		e.V2 = v2Keys(ctx, a, report.Members)
 	}
 	return upgrade.Judge(report, u.to, e)
 }
 
 // v2Keys lists the top folder of the v2 API, through the first member that serves it.
-func v2Keys(ctx context.Context, a *app.App, members []health.Member) upgrade.V2Keys {
+func v2Keys(ctx context.Context, a *app.App, members []cluster.Member) upgrade.V2Keys {
 	for _, m := range members {
 		if !m.Reachable {
 			continue
@@ -125,9 +126,9 @@ func storedMembers(ctx context.Context, a *app.App, path string) (stored *upgrad
 }
 
 // newestBackup looks for the newest good backup of the cluster.
-func (u *upgradeFlags) newestBackup(ctx context.Context, a *app.App, cluster string) *upgrade.BackupAge {
+func (u *upgradeFlags) newestBackup(ctx context.Context, a *app.App, clusterID string) *upgrade.BackupAge {
 	b := &upgrade.BackupAge{Where: u.repository}
-	repo, err := u.repo.ResolveIn(ctx, a, u.repository, sources.Repositories, &cluster)
+	repo, err := u.repo.ResolveIn(ctx, a, u.repository, sources.Repositories, &clusterID)
 	if err != nil {
 		b.Error = err.Error()
 		return b
@@ -135,7 +136,7 @@ func (u *upgradeFlags) newestBackup(ctx context.Context, a *app.App, cluster str
 	if !strings.HasPrefix(b.Where, "@") {
 		b.Where = store.WithSlash(b.Where) // without it, the advised save would name a file
 	}
-	age, err := repository.Age(ctx, repo.Store, cluster, 0, 0, a.Now())
+	age, err := repository.Age(ctx, repo.Store, clusterID, 0, 0, a.Now())
 	switch {
 	case age == nil && err != nil && !errors.Is(err, repository.ErrTooOld):
 		b.Error = err.Error()

@@ -10,24 +10,26 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/examine"
 	"github.com/etcdkit/etcdkit/health/examine/lookback"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // healthView shows the members, then the problems with their next steps, and the verdict
 // last, where it stays on the screen. The verdict names the context, if there is one.
-func healthView(r health.Report, contextName string) output.Result {
+func healthView(r verdict.Report, contextName string) output.Result {
 	view := output.Result{After: func(w io.Writer) { healthWords(w, r, contextName) }}
-	view.Routine = r.Verdict == health.Healthy && (r.Upgrade == nil || r.Upgrade.Ready)
+	view.Routine = r.Verdict == verdict.Healthy && (r.Upgrade == nil || r.Upgrade.Ready)
 	if foundNoCluster(r) {
 		view.Simple, view.After = view.After, nil
 		return view
 	}
 	view.Table = func() ([]string, [][]string) {
-		members := slices.SortedStableFunc(slices.Values(r.Members), func(a, b health.Member) int { return strings.Compare(a.Label(), b.Label()) })
+		members := slices.SortedStableFunc(slices.Values(r.Members), func(a, b cluster.Member) int { return strings.Compare(a.Label(), b.Label()) })
 		rows := make([][]string, len(members))
 		for i, m := range members {
 			rows[i] = []string{
@@ -45,33 +47,33 @@ func healthView(r health.Report, contextName string) output.Result {
 }
 
 // healthResult is healthView in all formats. ok says whether the check has passed.
-func healthResult(r health.Report, contextName string, ok bool) output.Result {
+func healthResult(r verdict.Report, contextName string, ok bool) output.Result {
 	view := healthView(r, contextName)
 	view.Routine = view.Routine && ok
 	view.JSON = struct {
-		health.Report
+		verdict.Report
 		OK bool `json:"ok"` // true exactly if the exit code is 0
 	}{r, ok}
 	return view
 }
 
 // foundNoCluster reports whether no member answers or is known. A table would contain only dashes.
-func foundNoCluster(r health.Report) bool {
-	return !slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Reachable || m.ID != 0 })
+func foundNoCluster(r verdict.Report) bool {
+	return !slices.ContainsFunc(r.Members, func(m cluster.Member) bool { return m.Reachable || m.ID != 0 })
 }
 
 // healthFleet shows the health of several clusters.
 func healthFleet(a *app.App) app.Fleet {
 	return app.Fleet{
 		Shared:    map[string]string{"version": "etcd"},
-		Routine:   func(row []string) bool { return row[0] == string(health.Healthy) },
+		Routine:   func(row []string) bool { return row[0] == string(verdict.Healthy) },
 		OwnStatus: true,
 		Header:    []string{"alive", "tolerates", "leader", "version"},
 		Problems: func(result []byte, failure app.Problem) []app.Problem {
 			return fleetProblems(result, failure, a.Wide())
 		},
 		Rows: func(result []byte) ([][]string, error) {
-			var r health.Report
+			var r verdict.Report
 			if err := json.Unmarshal(result, &r); err != nil {
 				return nil, err
 			}
@@ -96,7 +98,7 @@ func healthFleet(a *app.App) app.Fleet {
 
 // fleetProblems returns the problems of a report, and the failure unless it repeats them.
 func fleetProblems(result []byte, failure app.Problem, isWide bool) (problems []app.Problem) {
-	var r health.Report
+	var r verdict.Report
 	_ = json.Unmarshal(result, &r) // a failed run may have no result
 	shown, rest := shownProblems(r, isWide)
 	for _, group := range groupByNextStep(shown) {
@@ -111,7 +113,7 @@ func fleetProblems(result []byte, failure app.Problem, isWide bool) (problems []
 		problems = append(problems, app.Problem{Text: rest})
 	}
 	onlyVerdict := failure.Text == fmt.Sprint(r.Err(false)) || failure.Text == fmt.Sprint(r.Err(true))
-	if onlyVerdict && len(shown) > 0 && (r.Verdict != health.Unknown || foundNoCluster(r)) {
+	if onlyVerdict && len(shown) > 0 && (r.Verdict != verdict.Unknown || foundNoCluster(r)) {
 		return problems
 	}
 	return append(problems, failure)
@@ -126,7 +128,7 @@ func contextClause(name string) string {
 }
 
 // shownProblems returns the problems that a report shows in full, and one line for the others, or "".
-func shownProblems(r health.Report, isWide bool) (shown []health.Problem, rest string) {
+func shownProblems(r verdict.Report, isWide bool) (shown []problem.Problem, rest string) {
 	if isWide {
 		return r.Problems, ""
 	}
@@ -137,17 +139,17 @@ func shownProblems(r health.Report, isWide bool) (shown []health.Problem, rest s
 	return shown, "to see " + output.Count(omitted, "note") + " on earlier trouble, add -o wide"
 }
 
-func healthWords(w io.Writer, r health.Report, contextName string) {
+func healthWords(w io.Writer, r verdict.Report, contextName string) {
 	shown, rest := shownProblems(r, output.IsWide(w))
 	writeProblems(w, shown)
 	if rest != "" {
 		fmt.Fprintln(w)
-		output.Text(w, 9, severityLabel(health.Info)+rest)
+		output.Text(w, 9, severityLabel(problem.Info)+rest)
 	}
 	if h := r.Cluster.Hash; h != nil {
 		fmt.Fprintf(w, "\nhashes: %s\n", hashWords(*h, r.Members))
 	}
-	if r.Verdict == health.Healthy && !output.IsWide(w) {
+	if r.Verdict == verdict.Healthy && !output.IsWide(w) {
 		r.Gaps = slices.DeleteFunc(slices.Clone(r.Gaps), isRoutine)
 	}
 	// If no member answers, the problems already explain why nothing was checked.
@@ -164,25 +166,25 @@ func healthWords(w io.Writer, r health.Report, contextName string) {
 }
 
 // isRoutine reports whether every quiet cluster has a gap: its members have written too little to judge their disks.
-func isRoutine(g health.Gap) bool { return g.Check == "fsync" }
+func isRoutine(g problem.Gap) bool { return g.Check == "fsync" }
 
 // reasonOf returns the worst problem of an unhealthy cluster that has quorum: the summary would read like good news.
-func reasonOf(r health.Report) string {
-	if r.Verdict != health.Unhealthy || isLost(r) || len(r.Problems) == 0 {
+func reasonOf(r verdict.Report) string {
+	if r.Verdict != verdict.Unhealthy || isLost(r) || len(r.Problems) == 0 {
 		return ""
 	}
-	return health.Findings(r.Problems)[0].Lines[0].String() + "; "
+	return problem.Findings(r.Problems)[0].Lines[0].String() + "; "
 }
 
 // healthSummary describes the quorum of the cluster.
-func healthSummary(r health.Report) string {
+func healthSummary(r verdict.Report) string {
 	c, asked := r.Cluster, len(r.Members)
 	for _, m := range r.Members {
 		if !m.Asked() {
 			asked--
 		}
 	}
-	lost, _ := health.LostQuorum(r.Facts)
+	lost, _ := verdict.LostQuorum(r.Facts)
 	switch {
 	case lost != "" && !c.HasList():
 		return lost
@@ -192,10 +194,10 @@ func healthSummary(r health.Report) string {
 		return fmt.Sprintf("%d of %d voters answer", c.Answering, c.Voters)
 	case asked < len(r.Members): // the number of tolerated failures is unknown
 		return fmt.Sprintf("cluster %s, %s, quorum is %d; checked only %d of %d members", c.IDHex, output.Count(c.Voters, "voter"), c.Quorum, asked, len(r.Members))
-	case health.Stalled(r.Facts) != "":
-		return fmt.Sprintf("cluster %s, %s", c.IDHex, health.Stalled(r.Facts))
-	case health.Hidden(r.Facts) != "":
-		return fmt.Sprintf("cluster %s %s", c.IDHex, health.Hidden(r.Facts))
+	case verdict.Stalled(r.Facts) != "":
+		return fmt.Sprintf("cluster %s, %s", c.IDHex, verdict.Stalled(r.Facts))
+	case verdict.Hidden(r.Facts) != "":
+		return fmt.Sprintf("cluster %s %s", c.IDHex, verdict.Hidden(r.Facts))
 	case c.Voters > 0:
 		return fmt.Sprintf("cluster %s, %d of %d voters alive%s, quorum is %d, tolerates %s", c.IDHex, c.Alive, c.Voters, seenAsPeers(r), c.Quorum, output.Count(c.CanLose, "more failure"))
 	}
@@ -203,7 +205,7 @@ func healthSummary(r health.Report) string {
 }
 
 // seenAsPeers says how many voters count as alive although they could not be asked.
-func seenAsPeers(r health.Report) string {
+func seenAsPeers(r verdict.Report) string {
 	n, via := 0, ""
 	for _, m := range r.Members {
 		if m.Link != nil && m.Life().Alive && !m.Learner {
@@ -216,13 +218,13 @@ func seenAsPeers(r health.Report) string {
 	return fmt.Sprintf(" (%d seen only through %s)", n, via)
 }
 
-func hashWords(h health.Hashes, members []health.Member) string {
-	if h.Result == health.HashesSingle {
+func hashWords(h cluster.Hashes, members []cluster.Member) string {
+	if h.Result == cluster.HashesSingle {
 		return "single member, nothing to compare"
 	}
 	var without []string
 	for _, m := range members {
-		if m.Listed && !slices.ContainsFunc(h.Members, func(o health.MemberHash) bool { return o.Member == m.Label() && o.Error == "" }) {
+		if m.Listed && !slices.ContainsFunc(h.Members, func(o cluster.MemberHash) bool { return o.Member == m.Label() && o.Error == "" }) {
 			without = append(without, m.Label())
 		}
 	}
@@ -233,7 +235,7 @@ func hashWords(h health.Hashes, members []health.Member) string {
 	return words
 }
 
-func worstOf(r health.Report, m health.Member) string {
+func worstOf(r verdict.Report, m cluster.Member) string {
 	if !m.Asked() {
 		return "not checked"
 	}
@@ -251,22 +253,22 @@ func worstOf(r health.Report, m health.Member) string {
 		}
 	}
 	switch {
-	case m.Status == nil, r.Verdict == health.Unknown && r.Cluster.Voters == 0:
+	case m.Status == nil, r.Verdict == verdict.Unknown && r.Cluster.Voters == 0:
 		return "unknown"
 	case !m.Learner && isLost(r):
-		return string(health.Critical)
+		return string(problem.Critical)
 	}
 	return "ok"
 }
 
-func version(m health.Member) string {
+func version(m cluster.Member) string {
 	if m.Status == nil {
 		return "-"
 	}
 	return m.Status.Version
 }
 
-func role(r health.Report, m health.Member) string {
+func role(r verdict.Report, m cluster.Member) string {
 	switch {
 	case m.LoopbackOnly && m.Life().Alive && !m.Learner && r.Cluster.Leader != m.Label():
 		return "follower"
@@ -290,26 +292,26 @@ func role(r health.Report, m health.Member) string {
 }
 
 // isLost reports whether the cluster has lost its quorum. A member may still take itself for the leader.
-func isLost(r health.Report) bool {
-	lost, _ := health.LostQuorum(r.Facts)
+func isLost(r verdict.Report) bool {
+	lost, _ := verdict.LostQuorum(r.Facts)
 	return lost != ""
 }
 
-func size(m health.Member) string {
+func size(m cluster.Member) string {
 	if m.Status == nil {
 		return "-"
 	}
 	return output.Bytes(m.Status.SizeBytes)
 }
 
-func inUse(m health.Member) string {
+func inUse(m cluster.Member) string {
 	if m.Status == nil {
 		return "-"
 	}
 	return output.Bytes(m.Status.InUseBytes)
 }
 
-func quotaUsed(m health.Member) string {
+func quotaUsed(m cluster.Member) string {
 	switch {
 	case m.Status == nil || m.Status.QuotaBytes == 0:
 		return "-"
@@ -320,7 +322,7 @@ func quotaUsed(m health.Member) string {
 	}
 }
 
-func reads(m health.Member) string {
+func reads(m cluster.Member) string {
 	switch {
 	case m.Reads == nil:
 		return "-"
@@ -331,28 +333,28 @@ func reads(m health.Member) string {
 	}
 }
 
-func slowestRead(m health.Member) string {
+func slowestRead(m cluster.Member) string {
 	if m.Reads == nil || m.Reads.Count == 0 {
 		return "-"
 	}
 	return output.Seconds(m.Reads.MaxSeconds)
 }
 
-func lag(m health.Member) string {
+func lag(m cluster.Member) string {
 	if m.Status == nil {
 		return "-"
 	}
 	return fmt.Sprint(m.Status.Index - min(m.Status.Index, m.Status.Applied))
 }
 
-func fsync(m health.Member) string {
+func fsync(m cluster.Member) string {
 	if m.Metrics == nil {
 		return "-"
 	}
 	return percentile(m.Metrics.WALFsync)
 }
 
-func commit(m health.Member) string {
+func commit(m cluster.Member) string {
 	if m.Metrics == nil {
 		return "-"
 	}
@@ -365,7 +367,7 @@ const fewEvents = 50
 
 // percentile shows the 99th percentile of the sample, with the number of events if they are few. Without any, it shows
 // the percentile since the server started.
-func percentile(t *health.Timing) string {
+func percentile(t *cluster.Timing) string {
 	switch {
 	case t == nil || t.TotalP99Seconds == nil:
 		return "-"
@@ -380,13 +382,13 @@ func percentile(t *health.Timing) string {
 
 // roundTrip shows the 99th percentile of the round trips to the slowest peer. It counts from the start of the server, because
 // etcd measures them only every 30 seconds.
-func roundTrip(r health.Report, m health.Member) string {
+func roundTrip(r verdict.Report, m cluster.Member) string {
 	if m.Metrics == nil {
 		return "-"
 	}
 	var seconds []float64
 	for _, trip := range m.Metrics.PeerRoundTrips {
-		isMember := slices.ContainsFunc(r.Members, func(peer health.Member) bool { return strconv.FormatUint(peer.ID, 16) == trip.To })
+		isMember := slices.ContainsFunc(r.Members, func(peer cluster.Member) bool { return strconv.FormatUint(peer.ID, 16) == trip.To })
 		if isMember && trip.TotalP99Seconds != nil { // etcd keeps the metrics of removed members
 			seconds = append(seconds, *trip.TotalP99Seconds)
 		}
@@ -398,9 +400,9 @@ func roundTrip(r health.Report, m health.Member) string {
 }
 
 // healthMetrics are the gauges of a report.
-func healthMetrics(r health.Report) []metricsfile.Gauge {
+func healthMetrics(r verdict.Report) []metricsfile.Gauge {
 	verdicts := metricsfile.Gauge{Name: "etcdkit_health_verdict", Help: "1 for the cluster's current verdict, 0 for the others."}
-	for _, v := range []health.Verdict{health.Healthy, health.Degraded, health.Unhealthy, health.Unknown} {
+	for _, v := range []verdict.Verdict{verdict.Healthy, verdict.Degraded, verdict.Unhealthy, verdict.Unknown} {
 		is := 0.0
 		if r.Verdict == v {
 			is = 1
@@ -408,7 +410,7 @@ func healthMetrics(r health.Report) []metricsfile.Gauge {
 		verdicts.Samples = append(verdicts.Samples, metricsfile.Sample{Labels: map[string]string{"verdict": string(v)}, Value: is})
 	}
 	problems := metricsfile.Gauge{Name: "etcdkit_health_problems", Help: "Number of problems, by severity."}
-	for _, s := range []health.Severity{health.Critical, health.Warning, health.Info} {
+	for _, s := range []problem.Severity{problem.Critical, problem.Warning, problem.Info} {
 		n := 0
 		for _, p := range r.Problems {
 			if p.Severity == s {
@@ -421,7 +423,7 @@ func healthMetrics(r health.Report) []metricsfile.Gauge {
 		verdicts, problems,
 		metricsfile.One("etcdkit_health_checked_timestamp_seconds", "Unix time of the check.", float64(r.Time.Unix())),
 	}
-	if r.Verdict == health.Unknown { // 0 would mean that the next failure stops the cluster
+	if r.Verdict == verdict.Unknown { // 0 would mean that the next failure stops the cluster
 		return gauges
 	}
 	return append(gauges, metricsfile.One("etcdkit_health_can_lose", "Number of further voter failures that the cluster tolerates.", float64(r.Cluster.CanLose)))

@@ -8,7 +8,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -18,14 +20,14 @@ const waitPause = time.Second
 
 // awaitHealth repeats the check until it passes or --wait has elapsed, and returns the last result. A check that has
 // begun is finished, because half of one would blame members that are well.
-func awaitHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts healthOptions) (health.Report, error) {
+func awaitHealth(ctx context.Context, a *app.App, access ask.Access, endpoints []string, opts healthOptions) (verdict.Report, error) {
 	deadline := time.Now().Add(opts.wait)
 	for first := true; ; first = false {
-		report, err := checkHealth(ctx, a, doors, endpoints, opts)
+		report, err := checkHealth(ctx, a, access, endpoints, opts)
 		if err == nil && opts.wait > 0 {
 			err = report.Err(true)
 		}
-		wrongLogin := slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.LoginFailed })
+		wrongLogin := slices.ContainsFunc(report.Members, func(m cluster.Member) bool { return m.LoginFailed })
 		left := time.Until(deadline)
 		if !isVerdict(err) || wrongLogin || left <= 0 {
 			return report, err

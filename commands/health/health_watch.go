@@ -19,8 +19,11 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	topcmd "github.com/etcdkit/etcdkit/commands/top"
 	"github.com/etcdkit/etcdkit/commands/top/screen"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -31,7 +34,7 @@ type healthWatch struct {
 	a         *app.App
 	every     time.Duration
 	bandwidth topcmd.Bandwidth
-	check     func(ctx context.Context) (health.Report, error)
+	check     func(ctx context.Context) (verdict.Report, error)
 }
 
 // runHealthOrTop opens top for --watch on a terminal, unless top would ignore one of the settings.
@@ -51,13 +54,13 @@ func runHealthOrTop(ctx context.Context, a *app.App, cmd *cobra.Command, opts he
 }
 
 // watchHealth repeats the check. As in top, a member that hangs does not delay the report on the others.
-func watchHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts healthOptions) error {
+func watchHealth(ctx context.Context, a *app.App, access ask.Access, endpoints []string, opts healthOptions) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	opts.Shown = "health"
-	supervised := live.Supervised(ctx, doors, live.Patience(opts.Timeout), opts.Timeout)
-	var known []health.Member
-	return healthWatch{a, opts.watch, opts.bandwidth, func(ctx context.Context) (health.Report, error) {
+	supervised := live.Supervised(ctx, access, live.Patience(opts.Timeout), opts.Timeout)
+	var known []cluster.Member
+	return healthWatch{a, opts.watch, opts.bandwidth, func(ctx context.Context) (verdict.Report, error) {
 		report, err := checkHealth(ctx, a, supervised(known), endpoints, opts)
 		known, opts.Previous = report.Members, membersOf(report)
 		return report, err
@@ -71,7 +74,7 @@ func (h healthWatch) run(ctx context.Context) error {
 	forPeople := h.a.Format == output.Simple || h.a.Format == output.Table
 	switch {
 	case !forPeople:
-		return h.repeat(ctx, func(r health.Report, ok bool) error {
+		return h.repeat(ctx, func(r verdict.Report, ok bool) error {
 			return h.a.Print(healthResult(r, h.a.Global.ReachedContext(), ok))
 		})
 	case h.a.OutTTY:
@@ -84,7 +87,7 @@ func (h healthWatch) run(ctx context.Context) error {
 		}
 	}
 	last := ""
-	return h.repeat(ctx, func(r health.Report, _ bool) error {
+	return h.repeat(ctx, func(r verdict.Report, _ bool) error {
 		state := stateOf(r)
 		if state == last {
 			return nil
@@ -95,7 +98,7 @@ func (h healthWatch) run(ctx context.Context) error {
 }
 
 // repeat checks until ctx ends or show fails.
-func (h healthWatch) repeat(ctx context.Context, show func(r health.Report, ok bool) error) error {
+func (h healthWatch) repeat(ctx context.Context, show func(r verdict.Report, ok bool) error) error {
 	for {
 		report, err := h.check(ctx)
 		if ctx.Err() != nil {
@@ -116,7 +119,7 @@ func (h healthWatch) repeat(ctx context.Context, show func(r health.Report, ok b
 func (h healthWatch) onScreen(ctx context.Context, terminal screen.Terminal) error {
 	key, err := screen.ShowPages(ctx, terminal, int(h.bandwidth), func(ctx context.Context, show func(screen.Page)) error {
 		show(func(int, int) []string { return []string{"Waiting for the first check.   q quit"} })
-		return h.repeat(ctx, func(r health.Report, _ bool) error {
+		return h.repeat(ctx, func(r verdict.Report, _ bool) error {
 			show(func(columns, rows int) []string { return h.page(r, columns, rows) })
 			return nil
 		})
@@ -129,7 +132,7 @@ func (h healthWatch) onScreen(ctx context.Context, terminal screen.Terminal) err
 
 // page returns the time and the report. If the terminal is too small, the end of the findings is
 // missing, but never the verdict.
-func (h healthWatch) page(r health.Report, columns, rows int) []string {
+func (h healthWatch) page(r verdict.Report, columns, rows int) []string {
 	var text strings.Builder
 	screen := output.Screen(&text, columns)
 	if h.a.Wide() {
@@ -144,12 +147,12 @@ func (h healthWatch) page(r health.Report, columns, rows int) []string {
 		lines = append(lines, continued(strings.TrimSuffix(line, "\n"), columns)...)
 	}
 	head := []string{output.Abridge(fmt.Sprintf("%s, every %s   q quit", output.Time(r.Time), output.Duration(h.every)), columns), ""}
-	verdict := len(lines)
-	for verdict > 0 && lines[verdict-1] != "" {
-		verdict--
+	verdictAt := len(lines)
+	for verdictAt > 0 && lines[verdictAt-1] != "" {
+		verdictAt--
 	}
-	if room := rows - len(head) - 1 - (len(lines) - verdict); room < verdict {
-		lines = slices.Concat(lines[:max(room, 0)], []string{"..."}, lines[verdict:])
+	if room := rows - len(head) - 1 - (len(lines) - verdictAt); room < verdictAt {
+		lines = slices.Concat(lines[:max(room, 0)], []string{"..."}, lines[verdictAt:])
 	}
 	return append(head, lines...)
 }
@@ -164,10 +167,10 @@ func continued(line string, columns int) []string {
 }
 
 // stateOf returns what must change before a pipe gets another line. Measurements change all the time.
-func stateOf(r health.Report) string {
+func stateOf(r verdict.Report) string {
 	parts := []string{string(r.Verdict), healthSummary(r)}
 	for _, p := range r.Problems {
-		if p.Severity != health.Info {
+		if p.Severity != problem.Info {
 			parts = append(parts, fmt.Sprint(p.Severity, p.Member, p.Check))
 		}
 	}
@@ -175,17 +178,17 @@ func stateOf(r health.Report) string {
 }
 
 // changeLine describes the whole state in one line.
-func changeLine(r health.Report) string {
+func changeLine(r verdict.Report) string {
 	parts := []string{healthSummary(r)}
-	for _, f := range health.Findings(r.Problems) {
+	for _, f := range problem.Findings(r.Problems) {
 		for _, e := range f.Lines {
-			if f.Severity != health.Info {
+			if f.Severity != problem.Info {
 				parts = append(parts, e.String())
 			}
 		}
 	}
-	for _, g := range health.JoinGaps(r.Gaps) {
-		if g.Required && r.Verdict == health.Unknown {
+	for _, g := range problem.JoinGaps(r.Gaps) {
+		if g.Required && r.Verdict == verdict.Unknown {
 			parts = append(parts, fmt.Sprintf("cannot check %s: %s", g.Check, g.Reason))
 		}
 	}

@@ -4,13 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 func TestAnUnknownVerdictInAPipeHasItsReason(t *testing.T) {
 	t.Parallel()
-	r := health.Report{Verdict: health.Unknown}
-	r.Gaps = []health.Gap{{Check: health.KindQuota, Reason: "no metrics", Required: true}}
+	r := verdict.Report{Verdict: verdict.Unknown}
+	r.Gaps = []problem.Gap{{Check: problem.KindQuota, Reason: "no metrics", Required: true}}
 	if line := changeLine(r); !strings.Contains(line, "cannot check quota: no metrics") {
 		t.Error(line)
 	}

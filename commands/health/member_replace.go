@@ -11,7 +11,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -102,7 +103,7 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 	if opts.Name == "" || len(opts.PeerURLs) == 0 {
 		return cli.Usagef("--name and --peer-urls of the new member are required")
 	}
-	opts.PeerURLs = health.CleanURLs(opts.PeerURLs)
+	opts.PeerURLs = cluster.CleanURLs(opts.PeerURLs)
 	if err := app.CheckPeerURLs(opts.PeerURLs); err != nil {
 		return err
 	}
@@ -130,7 +131,7 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		}
 		fmt.Fprintf(a.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n\n", etcd.AddTLS(opts.PeerURLs), command)
 	}
-	opts.ConfirmRemoval = func(old health.Member) error {
+	opts.ConfirmRemoval = func(old cluster.Member) error {
 		if len(report.heldPlan) > 0 && !a.Global.Yes { // the answer depends on it
 			report.print(func(w io.Writer) { writePlan(w, "plan:", report.heldPlan) })
 		}
@@ -150,10 +151,10 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 }
 
 // noteStaleContext says how to update a context that has an endpoint of no member. The replacement is done, so it ignores errors.
-func noteStaleContext(ctx context.Context, a *app.App, doors health.Doors, endpoints []string) {
-	facts, err := health.Gather(ctx, doors, endpoints, health.Options{Timeout: a.Global.CommandTimeout, Reads: 1})
+func noteStaleContext(ctx context.Context, a *app.App, access ask.Access, endpoints []string) {
+	facts, err := ask.Gather(ctx, access, endpoints, cluster.Options{Timeout: a.Global.CommandTimeout, Reads: 1})
 	name := a.Global.ContextInUse()
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return !m.Listed })
+	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return !m.Listed })
 	switch {
 	case err != nil, i < 0, facts.HasBalancer():
 	case facts.Cluster.HasList():

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // writeProblems shows the problems with their next steps. Problems with the same next step are one entry.
-func writeProblems(w io.Writer, problems []health.Problem) {
+func writeProblems(w io.Writer, problems []problem.Problem) {
 	for _, group := range groupByNextStep(problems) {
 		fmt.Fprintln(w)
 		for _, f := range group {
@@ -26,12 +26,12 @@ func writeProblems(w io.Writer, problems []health.Problem) {
 }
 
 // severityLabel returns the first column of a problem.
-func severityLabel(s health.Severity) string { return fmt.Sprintf("%-8s ", s) }
+func severityLabel(s problem.Severity) string { return fmt.Sprintf("%-8s ", s) }
 
 // groupByNextStep returns the findings of each next step, in the order of the worst finding of each.
-func groupByNextStep(problems []health.Problem) (groups [][]*health.Finding) {
-	for _, f := range health.Findings(problems) {
-		i := slices.IndexFunc(groups, func(group []*health.Finding) bool { return group[0].Next == f.Next })
+func groupByNextStep(problems []problem.Problem) (groups [][]*problem.Finding) {
+	for _, f := range problem.Findings(problems) {
+		i := slices.IndexFunc(groups, func(group []*problem.Finding) bool { return group[0].Next == f.Next })
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
 		}
@@ -41,11 +41,11 @@ func groupByNextStep(problems []health.Problem) (groups [][]*health.Finding) {
 }
 
 // writeGaps lists the missing evidence. Members that lack the same have one line.
-func writeGaps(w io.Writer, gaps []health.Gap) {
+func writeGaps(w io.Writer, gaps []problem.Gap) {
 	if len(gaps) > 0 {
 		output.Heading(w, "\nnot checked:")
 	}
-	for _, g := range health.JoinGaps(gaps) {
+	for _, g := range problem.JoinGaps(gaps) {
 		required := ""
 		if g.Required {
 			required = " (needed for a verdict)"

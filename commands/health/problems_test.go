@@ -4,16 +4,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
 )
 
 func TestANextStepIsShownOnce(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	writeProblems(&out, []health.Problem{
-		{Severity: health.Critical, Member: "m1", Check: health.KindAlarms, Evidence: "NOSPACE", Next: "recover"},
-		{Severity: health.Warning, Member: "m1", Check: health.KindReads, Evidence: "slow", Next: "measure"},
-		{Severity: health.Warning, Member: "m2", Check: health.KindQuota, Evidence: "90% used", Next: "recover"},
+	writeProblems(&out, []problem.Problem{
+		{Severity: problem.Critical, Member: "m1", Check: problem.KindAlarms, Evidence: "NOSPACE", Next: "recover"},
+		{Severity: problem.Warning, Member: "m1", Check: problem.KindReads, Evidence: "slow", Next: "measure"},
+		{Severity: problem.Warning, Member: "m2", Check: problem.KindQuota, Evidence: "90% used", Next: "recover"},
 	})
 	const want = "\ncritical m1: NOSPACE\nwarning  m2: 90% used\n  next: recover\n\nwarning  m1: slow\n  next: measure\n"
 	if out.String() != want {

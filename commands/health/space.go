@@ -9,7 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/flagvalue"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -50,7 +50,7 @@ func freeSpace(diskFree, dataDirs []string) (map[string]int64, error) {
 
 // addLocalSpace adds the free disk space of the member that discovery found on this host. It asks
 // the member for its ID, because several members can advertise its URL.
-func addLocalSpace(ctx context.Context, a *app.App, doors health.Doors, free map[string]int64) {
+func addLocalSpace(ctx context.Context, a *app.App, access ask.Access, free map[string]int64) {
 	node := a.Global.Found
 	if node.DataDir == "" || node.LocalURL == "" {
 		return
@@ -61,7 +61,7 @@ func addLocalSpace(ctx context.Context, a *app.App, doors health.Doors, free map
 	}
 	ctx, cancel := a.Timeout(ctx)
 	defer cancel()
-	client, err := doors.Dial(ctx, node.LocalURL)
+	client, err := access.Dial(ctx, node.LocalURL)
 	if err != nil {
 		return // the plan reports the member, and its disk as not checked
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/flagvalue"
-	"github.com/etcdkit/etcdkit/commands/shared/restoring"
+	"github.com/etcdkit/etcdkit/commands/shared/restorecmd"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -55,7 +55,7 @@ const maxBump int64 = 1e18
 // restoreOptions are the flags of the commands that make a new cluster.
 type restoreOptions struct {
 	options
-	from              restoring.Flags
+	from              restorecmd.Flags
 	lost, continues   []string
 	apiServersStopped bool
 	bumpText          string
@@ -63,7 +63,7 @@ type restoreOptions struct {
 
 	access []string // the given flags that open the source
 
-	pinned *restoring.Pinned
+	pinned *restorecmd.Pinned
 	// checked and contents are nil until the source was read.
 	checked  *restore.Restored
 	contents *node.Contents
@@ -170,7 +170,7 @@ func (o *restoreOptions) begin(ctx context.Context, a *app.App, m *node.Machine,
 	}
 	job.Lost, job.Continues = union(job.Lost, o.lost), union(job.Continues, o.continues)
 	if job.Pinned != nil {
-		o.pinned = new(restoring.Pinned)
+		o.pinned = new(restorecmd.Pinned)
 		if err := json.Unmarshal(job.Pinned, o.pinned); err != nil {
 			return nil, hint.With(err, "give up the %s:\n%s", job, hint.Indent+node.AbandonCommand)
 		}
@@ -262,7 +262,7 @@ func (o *restoreOptions) source(a *app.App, m *node.Machine, job *node.Job) node
 
 // wasReadBy reports whether an earlier job had the same source, under whatever name.
 func (o *restoreOptions) wasReadBy(job *node.Job) bool {
-	var earlier restoring.Pinned
+	var earlier restorecmd.Pinned
 	return json.Unmarshal(job.Pinned, &earlier) == nil && o.pinned.IsSame(&earlier)
 }
 

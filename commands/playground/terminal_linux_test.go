@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -84,7 +84,7 @@ func TestAWipedMemberDoesNotStartUnderItsOldID(t *testing.T) {
 
 func logSyncs(t *testing.T, endpoint string) uint64 {
 	t.Helper()
-	page, err := health.Scraper(http.DefaultClient, nil)(t.Context(), endpoint)
+	page, err := ask.Scraper(http.DefaultClient, nil)(t.Context(), endpoint)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/logfiles"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/slowlog"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -29,7 +29,7 @@ type logs struct {
 	analysis   *slowlog.Analysis
 	sources    []source
 	histograms []slowlog.Histogram
-	problems   []diagnosis.LogProblem
+	problems   []thisnode.LogProblem
 	examine    string // the command that explains them
 }
 
@@ -112,9 +112,9 @@ func (l *logs) readNode(ctx context.Context) error {
 	if since.IsZero() {
 		since = l.app.Now().Add(-24 * time.Hour)
 	}
-	var story diagnosis.Story
+	var tracker thisnode.LogTracker
 	label := cmp.Or(node.MemberName, "this node")
-	reader := etcdlog.Reader{Since: since, Visit: l.analysis.Member(label), VisitLine: story.Add}
+	reader := etcdlog.Reader{Since: since, Visit: l.analysis.Member(label), VisitLine: tracker.Add}
 	place, err := reader.ReadNode(ctx, l.app.Machine, node)
 	switch {
 	case errors.Is(err, etcdlog.ErrNoLog):
@@ -132,7 +132,7 @@ func (l *logs) readNode(ctx context.Context) error {
 		l.app.Note("the metrics of this member were not read: %v", err)
 	}
 	l.since, l.examine = since, "etcdkit health"
-	l.problems = slices.DeleteFunc(story.Problems(node.MemberName, label), func(p diagnosis.LogProblem) bool { return !p.Lasts })
+	l.problems = slices.DeleteFunc(tracker.Problems(node.MemberName, label), func(p thisnode.LogProblem) bool { return !p.Lasts })
 	l.sources = append(l.sources, sourceOf(place, reader.Lines))
 	return nil
 }
@@ -176,7 +176,7 @@ func (l *logs) checkUnderstood() error {
 
 // fault returns the worst problem that is not about speed, or nil. A stop and a peer that is down are everyday events.
 func (l *logs) fault() *fault {
-	diagnosis.SortLogProblems(l.problems)
+	thisnode.SortLogProblems(l.problems)
 	for _, p := range l.problems {
 		what := map[problem.Code]string{
 			problem.LogFailure: "a fatal error", problem.LogNoQuorum: "a member without a leader", problem.LogOtherCluster: "another cluster",

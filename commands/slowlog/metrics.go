@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -24,7 +24,7 @@ func readHistograms(ctx context.Context, node distro.Node) ([]slowlog.Histogram,
 		return nil, err
 	}
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true}}
-	scrape := health.Scraper(client, nil)
+	scrape := ask.Scraper(client, nil)
 	page, err := scrape(ctx, node.LocalURL)
 	if err != nil && len(node.MetricsURLs) > 0 {
 		page, err = scrape(ctx, node.MetricsURLs[0])

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/commands/shared/examiner"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/commands/shared/healthcheck"
 	"github.com/etcdkit/etcdkit/health/examine"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/slowlog"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -42,7 +42,7 @@ func createReport(path string) (*htmlreport.File, error) {
 
 // writeReport writes the page, with the present health of the cluster if one answers.
 func writeReport(ctx context.Context, a *app.App, w io.Writer, f findings) error {
-	report, _ := examiner.Once(ctx, a) // the report contains the verdict
+	report, _ := healthcheck.Once(ctx, a) // the report contains the verdict
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -63,7 +63,7 @@ type pageData struct {
 	Histograms        []string
 	HistogramsTitle   string
 	Notes             []string
-	Health            *health.Report
+	Health            *verdict.Report
 	Version           string
 	Now               time.Time
 }
@@ -75,7 +75,7 @@ type table struct {
 
 // headline adds to the summary the slow syncs that only health has seen. It does not call them the cause, because the
 // check is later than the log, and can be of another cluster.
-func headline(f findings, present *health.Report) string {
+func headline(f findings, present *verdict.Report) string {
 	namesDisk := slices.ContainsFunc(f.Explained(), func(p slowlog.Period) bool { return p.Cause == slowlog.CauseDisk })
 	if present == nil || namesDisk {
 		return summary(f)
@@ -92,7 +92,7 @@ func headline(f findings, present *health.Report) string {
 	return summary(f) + " The health check finds slow disk syncs on " + strings.Join(members, ", ") + "."
 }
 
-func writePage(w io.Writer, f findings, present *health.Report, now time.Time) error {
+func writePage(w io.Writer, f findings, present *verdict.Report, now time.Time) error {
 	const maxPeriods = 100
 	data := pageData{
 		Summary: headline(f, present), Coverage: coverage(f), Chart: chartOf(f),
@@ -115,6 +115,6 @@ func writePage(w io.Writer, f findings, present *health.Report, now time.Time) e
 		"shares":    sharesOf,
 		"members":   memberLines,
 		"effect":    effectOf,
-		"upper":     func(v health.Verdict) string { return strings.ToUpper(string(v)) },
+		"upper":     func(v verdict.Verdict) string { return strings.ToUpper(string(v)) },
 	}, data)
 }

@@ -5,23 +5,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/slowlog"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 func TestTheHeadlineNamesSyncsThatOnlyHealthHasSeen(t *testing.T) {
 	t.Parallel()
-	withSyncsOf := func(seconds float64) *health.Report {
-		syncs := &health.Timing{SampleCount: 100, SampleP99Seconds: &seconds, TotalCount: 100, TotalP99Seconds: &seconds}
-		member := health.Member{Name: "m1", Reachable: true, Status: &health.Status{}, Metrics: &health.Metrics{WALFsync: syncs}}
-		report := health.Judge(health.Facts{Members: []health.Member{member}}, health.Options{})
+	withSyncsOf := func(seconds float64) *verdict.Report {
+		syncs := &cluster.Timing{SampleCount: 100, SampleP99Seconds: &seconds, TotalCount: 100, TotalP99Seconds: &seconds}
+		member := cluster.Member{Name: "m1", Reachable: true, Status: &cluster.Status{}, Metrics: &cluster.Metrics{WALFsync: syncs}}
+		report := verdict.Judge(cluster.Facts{Members: []cluster.Member{member}}, cluster.Options{})
 		return &report
 	}
 	now := time.Date(2026, 3, 1, 10, 0, 5, 0, time.UTC)
 	for name, tc := range map[string]struct {
 		logged  etcdlog.Kind
-		present *health.Report
+		present *verdict.Report
 		ending  string
 	}{
 		"slow syncs":     {etcdlog.SlowCall, withSyncsOf(0.2), "The health check finds slow disk syncs on m1."},

@@ -15,9 +15,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/commands/shared/restoring"
+	"github.com/etcdkit/etcdkit/commands/shared/restorecmd"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -121,7 +121,7 @@ func (o *rescueOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command,
 		if into.isGuessed {
 			v.guessedDir = into.dataDir
 		}
-		v.Plan, v.script, err = restoring.PlanOfFile(ctx, a, o.to, into.dataDir, into.walDir)
+		v.Plan, v.script, err = restorecmd.PlanOfFile(ctx, a, o.to, into.dataDir, into.walDir)
 	}
 	v.isReport = o.to == ""
 	return errors.Join(a.Print(output.Result{JSON: v, Simple: v.simple}), err)
@@ -208,7 +208,7 @@ type restoreTarget struct {
 // restoreTarget returns the directory that etcd uses, because the first source is often a copy. That of this node
 // counts only if its member is among the rescued ones: the copy may be from another cluster.
 func (o *rescueOptions) restoreTarget(node distro.Node, first rescue.Source, members []mvccdb.Member) restoreTarget {
-	walDir := strings.TrimSuffix(strings.TrimRight(first.WALDir, "/"), local.CopySuffix)
+	walDir := strings.TrimSuffix(strings.TrimRight(first.WALDir, "/"), ondisk.CopySuffix)
 	isOfNode := slices.ContainsFunc(members, func(m mvccdb.Member) bool {
 		return slices.ContainsFunc(m.PeerURLs, func(url string) bool { return slices.Contains(node.PeerURLs, url) })
 	})
@@ -220,6 +220,6 @@ func (o *rescueOptions) restoreTarget(node distro.Node, first rescue.Source, mem
 	if notFound != nil || err != nil || filepath.Base(member) != dbfile.MemberDir {
 		return restoreTarget{walDir: walDir}
 	}
-	dir := strings.TrimSuffix(filepath.Dir(member), local.CopySuffix)
+	dir := strings.TrimSuffix(filepath.Dir(member), ondisk.CopySuffix)
 	return restoreTarget{dir, walDir, dir != filepath.Clean(node.DataDir)}
 }

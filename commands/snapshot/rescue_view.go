@@ -10,8 +10,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/damage"
-	"github.com/etcdkit/etcdkit/commands/shared/restoring"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/commands/shared/restorecmd"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -22,20 +22,20 @@ import (
 
 // rescueView is the result of a rescue.
 type rescueView struct {
-	Result        rescue.Result        `json:"result"`
-	Revision      int64                `json:"revision"` // of the recovered state
-	Keys          int                  `json:"keys"`
-	File          string               `json:"file"` // the snapshot; "" if nothing was written
-	From          string               `json:"from"` // the state to which the WAL was applied
-	Voters        []rescuedVoter       `json:"voters"`
-	Damage        []rescueFinding      `json:"damage"`
-	Unused        []rescueFinding      `json:"unused"`  // sources that do not belong to the first one
-	Reasons       []string             `json:"reasons"` // why the result is not complete
-	LostRevisions []rescueRange        `json:"lostRevisions"`
-	LostEntries   []rescueRange        `json:"lostEntries"` // entries of the WAL that are not in the result and cannot be read
-	Losses        []rescueLoss         `json:"losses"`      // as far as they can be named
-	Summary       []rescueGroup        `json:"summary"`     // of the losses, the most urgent first
-	Plan          []restoring.PlanStep `json:"plan"`        // the restore of each voter, if the snapshot was written
+	Result        rescue.Result         `json:"result"`
+	Revision      int64                 `json:"revision"` // of the recovered state
+	Keys          int                   `json:"keys"`
+	File          string                `json:"file"` // the snapshot; "" if nothing was written
+	From          string                `json:"from"` // the state to which the WAL was applied
+	Voters        []rescuedVoter        `json:"voters"`
+	Damage        []rescueFinding       `json:"damage"`
+	Unused        []rescueFinding       `json:"unused"`  // sources that do not belong to the first one
+	Reasons       []string              `json:"reasons"` // why the result is not complete
+	LostRevisions []rescueRange         `json:"lostRevisions"`
+	LostEntries   []rescueRange         `json:"lostEntries"` // entries of the WAL that are not in the result and cannot be read
+	Losses        []rescueLoss          `json:"losses"`      // as far as they can be named
+	Summary       []rescueGroup         `json:"summary"`     // of the losses, the most urgent first
+	Plan          []restorecmd.PlanStep `json:"plan"`        // the restore of each voter, if the snapshot was written
 
 	report     rescue.Report
 	replace    string // the advice for a member of a larger cluster
@@ -78,12 +78,12 @@ func rescueViewOf(a *app.App, r rescue.Report, first string) rescueView {
 	v := rescueView{
 		Result: r.Result, Revision: r.Revision, Keys: r.Keys, From: r.From, Reasons: append([]string{}, r.Reasons...), report: r,
 		Damage: findingsOf(r.Damage), Unused: findingsOf(r.Unused), LostRevisions: rangesOf(r.LostRevisions), LostEntries: rangesOf(r.LostEntries),
-		Voters: []rescuedVoter{}, Losses: []rescueLoss{}, Plan: []restoring.PlanStep{},
+		Voters: []rescuedVoter{}, Losses: []rescueLoss{}, Plan: []restorecmd.PlanStep{},
 	}
 	if datadir.Is(first) {
-		v.preserve = local.Preserve(first, a.Global.NodeAt(first).Advice.Stop)
+		v.preserve = ondisk.Preserve(first, a.Global.NodeAt(first).Advice.Stop)
 	}
-	v.replace = local.PreferReplace(a.Global.Node())
+	v.replace = ondisk.PreferReplace(a.Global.Node())
 	for _, m := range r.Members {
 		isRead := !slices.ContainsFunc(r.Unseen, func(other mvccdb.Member) bool { return other.ID == m.ID })
 		if !m.Learner {

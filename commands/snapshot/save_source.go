@@ -25,7 +25,7 @@ func clusterSource(ctx context.Context, a *app.App, allMembers bool, metricsURLs
 		return snapshot.Source{}, err
 	}
 	a.NoteOtherEtcds("snapshot", "save", "REPO")
-	doors, endpoints, err := a.Doors(ctx, metricsURLs)
+	access, endpoints, err := a.Access(ctx, metricsURLs)
 	if err != nil {
 		return snapshot.Source{}, err
 	}
@@ -34,9 +34,9 @@ func clusterSource(ctx context.Context, a *app.App, allMembers bool, metricsURLs
 		Dial: func(ctx context.Context, endpoint string) (snapshot.Client, error) {
 			return a.Dial(ctx, conn.At(endpoint))
 		},
-		Explain: doors.Explain,
+		Explain: access.Explain,
 		Defragmenting: func(ctx context.Context, endpoint string) (bool, error) {
-			page, err := doors.Scrape(ctx, endpoint)
+			page, err := access.Scrape(ctx, endpoint)
 			return page.Defragmenting(), err
 		},
 	}
@@ -44,7 +44,7 @@ func clusterSource(ctx context.Context, a *app.App, allMembers bool, metricsURLs
 		return src, nil
 	}
 	members, err := a.ListMembers(ctx, conn)
-	if err != nil && !doors.Final(err) {
+	if err != nil && !access.Final(err) {
 		if others := peers.Endpoints(ctx, a); len(others) > 0 {
 			a.Warn("the etcd of this node does not answer; asking the other members")
 			conn, endpoints = conn.At(others...), others

@@ -5,7 +5,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/nextstep"
-	"github.com/etcdkit/etcdkit/commands/shared/restoring"
+	"github.com/etcdkit/etcdkit/commands/shared/restorecmd"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/commands/utl"
 )
@@ -39,7 +39,7 @@ creates a repository.
   etcdkit snapshot list
   etcdkit snapshot verify --drill
   etcdkit snapshot restore latest --data-dir /var/lib/etcd --dry-run`
-	cmd.AddCommand(utl.NativeStatus(a), restoring.NewCmd(a))
+	cmd.AddCommand(utl.NativeStatus(a), restorecmd.NewCmd(a))
 	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "delete", "keygen", "list", "prune", "rescue", "show", "verify")
 	return cmd
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/histories"
 	"github.com/etcdkit/etcdkit/commands/top/screen"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -126,7 +126,7 @@ func (f *followedKey) describe(ctx context.Context, record *keyspace.Record) (ob
 	item, _ := f.reader.Item(ctx, record)
 	d, resource := describe.New(f.now()), kubecmd.ResourceNames{}.Resource(item)
 	err := d.ReadRelated(ctx, f.reader, []objects.Selection{{Resource: resource, Namespace: item.Namespace, Name: item.Name}})
-	d.SkipEvents = health.Denied(err)
+	d.SkipEvents = ask.Denied(err)
 	if err != nil && !d.SkipEvents {
 		return nil, err
 	}

@@ -17,14 +17,16 @@ import (
 	configcmd "github.com/etcdkit/etcdkit/commands/config"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/commands/shared/examiner"
 	"github.com/etcdkit/etcdkit/commands/shared/flagvalue"
+	"github.com/etcdkit/etcdkit/commands/shared/healthcheck"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/snapshot"
 	"github.com/etcdkit/etcdkit/commands/top/screen"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/examine/lookback"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
@@ -154,22 +156,22 @@ func noScreen() error {
 
 // monitor returns the measurements of the cluster.
 func (o Options) monitor(ctx context.Context, a *app.App) (*live.Monitor, error) {
-	doors, endpoints, err := a.Doors(ctx, o.MetricsURLs)
+	access, endpoints, err := a.Access(ctx, o.MetricsURLs)
 	if err != nil {
 		return nil, err
 	}
-	x, err := examiner.New(a, nil)
+	x, err := healthcheck.New(a, nil)
 	if err != nil {
 		return nil, err
 	}
 	x.IsLive = true
-	check := func(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (health.Report, error) {
-		report, err := x.Examine(ctx, doors, endpoints, opts)
+	check := func(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options) (verdict.Report, error) {
+		report, err := x.Examine(ctx, access, endpoints, opts)
 		report.Problems = lookback.ForScreen(report)
 		return report, err
 	}
 	const reads = 3 // for each member and measurement: they count as its requests, too
-	return &live.Monitor{Doors: doors, Endpoints: endpoints, Check: check, Patience: live.Patience(a.Global.CommandTimeout), Options: health.Options{
+	return &live.Monitor{Access: access, Endpoints: endpoints, Check: check, Patience: live.Patience(a.Global.CommandTimeout), Options: cluster.Options{
 		Timeout: a.Global.CommandTimeout, Sample: time.Second, Reads: reads, Quota: o.Quota,
 	}}, nil
 }
@@ -289,7 +291,7 @@ func (o Options) source(ctx context.Context, a *app.App) (screen.Source, error) 
 		Context:   a.Global.ContextInUse(),
 		Cluster: func(ctx context.Context, send func(func(*screen.Data))) error {
 			// The history restarts when the user returns to this cluster.
-			m := live.Monitor{Doors: monitor.Doors, Endpoints: monitor.Endpoints, Options: monitor.Options, Patience: monitor.Patience, Check: monitor.Check, Preview: true}
+			m := live.Monitor{Access: monitor.Access, Endpoints: monitor.Endpoints, Options: monitor.Options, Patience: monitor.Patience, Check: monitor.Check, Preview: true}
 			return m.Run(ctx, o.Interval, func(t *live.Tick) error {
 				nextStep := adviseTick(a, t, m.Endpoints)
 				panels.tick.Store(t)

@@ -12,34 +12,36 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // A comparison passes only if all voters agree. Otherwise its error says why.
 func TestTheResultOfAComparison(t *testing.T) {
 	t.Parallel()
-	gaps := []health.Gap{{Member: "b", Reason: "refused"}}
-	hashed, failed := []health.MemberHash{{Member: "a"}}, []health.MemberHash{{Member: "a", Error: "denied"}}
+	gaps := []problem.Gap{{Member: "b", Reason: "refused"}}
+	hashed, failed := []cluster.MemberHash{{Member: "a"}}, []cluster.MemberHash{{Member: "a", Error: "denied"}}
 	for name, tc := range map[string]struct {
 		result     Consistency
 		silent     bool
 		want       error
 		says, next string
 	}{
-		"all agree":                    {Consistency{Hashes: health.Hashes{Result: health.HashesEqual}}, false, nil, "", ""},
-		"a single voter":               {Consistency{Hashes: health.Hashes{Result: health.HashesSingle}}, false, nil, "", ""},
-		"one did not answer":           {Consistency{Hashes: health.Hashes{Result: health.HashesEqual}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the compared members agree"},
-		"they differ":                  {Consistency{Hashes: health.Hashes{Result: health.HashesDiffer, Revision: 9}}, false, ErrDiffers, "at revision 9", ""},
-		"one has more":                 {Consistency{Hashes: health.Hashes{Result: health.HashesDiffer, Ahead: "b is ahead"}}, false, ErrDiffers, "b is ahead", "One member is corrupt"},
-		"none answered":                {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown}, Gaps: gaps}, true, ErrNotCompared, "no endpoint answered", "check the etcd log"},
-		"none returned a hash":         {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: failed}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the role root"},
-		"none was asked for a hash":    {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown}}, false, ErrNotCompared, "no two members", "try again"},
-		"one does not catch up":        {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: hashed, Behind: "b is behind"}, Gaps: gaps}, false, ErrNotCompared, "b is behind", "check that member"},
-		"one is ahead for a moment":    {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: hashed, Ahead: "b is ahead"}, Gaps: gaps}, false, ErrNotCompared, "b is ahead", "try again"},
-		"they were compacted meantime": {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: hashed}, Gaps: gaps}, false, ErrNotCompared, "no two members", "try again"},
+		"all agree":                    {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesEqual}}, false, nil, "", ""},
+		"a single voter":               {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesSingle}}, false, nil, "", ""},
+		"one did not answer":           {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesEqual}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the compared members agree"},
+		"they differ":                  {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesDiffer, Revision: 9}}, false, ErrDiffers, "at revision 9", ""},
+		"one has more":                 {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesDiffer, Ahead: "b is ahead"}}, false, ErrDiffers, "b is ahead", "One member is corrupt"},
+		"none answered":                {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown}, Gaps: gaps}, true, ErrNotCompared, "no endpoint answered", "check the etcd log"},
+		"none returned a hash":         {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown, Members: failed}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the role root"},
+		"none was asked for a hash":    {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown}}, false, ErrNotCompared, "no two members", "try again"},
+		"one does not catch up":        {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown, Members: hashed, Behind: "b is behind"}, Gaps: gaps}, false, ErrNotCompared, "b is behind", "check that member"},
+		"one is ahead for a moment":    {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown, Members: hashed, Ahead: "b is ahead"}, Gaps: gaps}, false, ErrNotCompared, "b is ahead", "try again"},
+		"they were compacted meantime": {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown, Members: hashed}, Gaps: gaps}, false, ErrNotCompared, "no two members", "try again"},
 	} {
-		err := tc.result.err(health.Facts{Members: []health.Member{{Reachable: !tc.silent}}})
+		err := tc.result.err(cluster.Facts{Members: []cluster.Member{{Reachable: !tc.silent}}})
 		if !errors.Is(err, tc.want) || (err != nil && !strings.Contains(err.Error(), tc.says)) || !strings.Contains(hint.Of(err), tc.next) {
 			t.Errorf("%s: got %v (%s), want %v, %q and %q", name, err, hint.Of(err), tc.want, tc.says, tc.next)
 		}
@@ -49,19 +51,19 @@ func TestTheResultOfAComparison(t *testing.T) {
 // Only gaps that concern the data of voters make a comparison incomplete.
 func TestWhichGapsMakeAComparisonIncomplete(t *testing.T) {
 	t.Parallel()
-	facts := health.Facts{Members: []health.Member{
+	facts := cluster.Facts{Members: []cluster.Member{
 		{Name: "a", Reachable: true},
 		{Name: "b", Error: "connection refused"},
-		{Name: "c", Error: health.NotAsked},
+		{Name: "c", Error: cluster.NotAsked},
 		{Name: "learner", Learner: true, Error: "connection refused"},
 	}}
-	facts.Cluster.Hash = &health.Hashes{Result: health.HashesEqual}
-	facts.Gaps = []health.Gap{{Member: "a", Check: health.KindMetrics}, {Member: "a", Check: health.KindHash}, {Member: "a", Check: health.KindMembers}}
+	facts.Cluster.Hash = &cluster.Hashes{Result: cluster.HashesEqual}
+	facts.Gaps = []problem.Gap{{Member: "a", Check: problem.KindMetrics}, {Member: "a", Check: problem.KindHash}, {Member: "a", Check: problem.KindMembers}}
 	var got []string
 	for _, g := range consistencyOf(facts).Gaps {
 		got = append(got, g.Member+" "+string(g.Check))
 	}
-	want := []string{"a " + string(health.KindHash), "a " + string(health.KindMembers), "b " + string(health.KindReach)}
+	want := []string{"a " + string(problem.KindHash), "a " + string(problem.KindMembers), "b " + string(problem.KindReach)}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -69,7 +71,7 @@ func TestWhichGapsMakeAComparisonIncomplete(t *testing.T) {
 
 // paged is a member that returns two keys at a time, and only at one revision.
 type paged struct {
-	health.Client
+	ask.Client
 	id  uint64
 	at  int64
 	kvs []*mvccpb.KeyValue
@@ -110,21 +112,21 @@ func TestWhichKeysDiffer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, clients := Consistency{Hashes: health.Hashes{Revision: 9}, cluster: 1}, map[string]health.Client{}
+			c, clients := Consistency{Hashes: cluster.Hashes{Revision: 9}, cluster: 1}, map[string]ask.Client{}
 			keys := map[string]bool{}
 			for i, words := range tc.keys {
-				member := health.Member{Name: fmt.Sprint("m", i), ID: uint64(i + 1), Endpoint: fmt.Sprint("e", i)}
+				member := cluster.Member{Name: fmt.Sprint("m", i), ID: uint64(i + 1), Endpoint: fmt.Sprint("e", i)}
 				client := paged{id: member.ID, at: 9}
 				for word := range strings.FieldsSeq(words) {
 					keys[word[:1]] = true
 					client.kvs = append(client.kvs, &mvccpb.KeyValue{Key: []byte(word[:1]), Value: []byte(word[1:])})
 				}
 				clients[member.Endpoint] = client
-				c.members, c.Members = append(c.members, member), append(c.Members, health.MemberHash{Member: member.Name})
+				c.members, c.Members = append(c.members, member), append(c.Members, cluster.MemberHash{Member: member.Name})
 			}
-			c.Members = append(c.Members, health.MemberHash{Member: "m3", Error: "denied"}) // is not asked
-			doors := health.Doors{Dial: func(_ context.Context, endpoint string) (health.Client, error) { return clients[endpoint], nil }}
-			if err := c.narrow(t.Context(), doors, ConsistencyOptions{MaxDifferences: tc.most}); err != nil {
+			c.Members = append(c.Members, cluster.MemberHash{Member: "m3", Error: "denied"}) // is not asked
+			access := ask.Access{Dial: func(_ context.Context, endpoint string) (ask.Client, error) { return clients[endpoint], nil }}
+			if err := c.narrow(t.Context(), access, ConsistencyOptions{MaxDifferences: tc.most}); err != nil {
 				t.Fatal(err)
 			}
 			var differ, suspects []string
@@ -208,10 +210,10 @@ func TestWhenKeysAreCompared(t *testing.T) {
 				"http://m1:2379": {paged{id: 1, at: 9, kvs: []*mvccpb.KeyValue{a, b}}, 7},
 				"http://m2:2379": {paged{id: 2, at: tc.readable, kvs: []*mvccpb.KeyValue{a, other}}, tc.hash},
 			}
-			got, err := CheckConsistency(t.Context(), health.Doors{
-				Dial:   func(_ context.Context, endpoint string) (health.Client, error) { return members[endpoint], nil },
-				Scrape: func(context.Context, string) (health.Samples, error) { t.Error("read metrics"); return nil, nil },
-				Handshake: func(context.Context, string) ([]health.Certificate, error) {
+			got, err := CheckConsistency(t.Context(), ask.Access{
+				Dial:   func(_ context.Context, endpoint string) (ask.Client, error) { return members[endpoint], nil },
+				Scrape: func(context.Context, string) (cluster.Samples, error) { t.Error("read metrics"); return nil, nil },
+				Handshake: func(context.Context, string) ([]cluster.Certificate, error) {
 					t.Error("read certificates")
 					return nil, nil
 				},
@@ -251,16 +253,16 @@ func TestKeysAreComparedAtTheNewestRevisions(t *testing.T) {
 		"a member that is out of reach": {10, errDial, false},
 	} {
 		c := Consistency{
-			Hashes:  health.Hashes{Revision: 8, Ahead: "m1 is ahead", Members: []health.MemberHash{{Member: "m0", NewestRevision: 9}, {Member: "m1", NewestRevision: tc.newest}}},
-			members: []health.Member{{Name: "m0", ID: 1, Endpoint: "e0"}, {Name: "m1", ID: 2, Endpoint: "e1"}}, cluster: 1,
+			Hashes:  cluster.Hashes{Revision: 8, Ahead: "m1 is ahead", Members: []cluster.MemberHash{{Member: "m0", NewestRevision: 9}, {Member: "m1", NewestRevision: tc.newest}}},
+			members: []cluster.Member{{Name: "m0", ID: 1, Endpoint: "e0"}, {Name: "m1", ID: 2, Endpoint: "e1"}}, cluster: 1,
 		}
-		doors := health.Doors{Dial: func(_ context.Context, endpoint string) (health.Client, error) {
+		access := ask.Access{Dial: func(_ context.Context, endpoint string) (ask.Client, error) {
 			if endpoint == "e0" {
 				return paged{id: 1, at: 9}, nil
 			}
 			return paged{id: 2, at: 10, kvs: []*mvccpb.KeyValue{{Key: []byte("a")}}}, tc.dial
 		}}
-		err := c.narrow(t.Context(), doors, ConsistencyOptions{})
+		err := c.narrow(t.Context(), access, ConsistencyOptions{})
 		if (err == nil) != tc.works || (tc.works && (len(c.Differences) != 1 || c.ComparedAt != 0)) {
 			t.Errorf("%s: got %v, %+v", name, err, c)
 		}

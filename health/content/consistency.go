@@ -15,7 +15,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -27,8 +29,8 @@ var ErrNotCompared = errors.New("not all members could be compared")
 
 // Consistency is the comparison of all members' data at one revision.
 type Consistency struct {
-	health.Hashes
-	Gaps []health.Gap `json:"gaps"`
+	cluster.Hashes
+	Gaps []problem.Gap `json:"gaps"`
 	// Differences are the live keys that differ, if the hashes differ. If it is empty,
 	// the difference is in old revisions or deleted keys.
 	Differences []Difference `json:"differences"`
@@ -38,18 +40,18 @@ type Consistency struct {
 	// Suspects are the members that disagree with a majority, sorted by the number of keys.
 	Suspects []Suspect `json:"suspects"`
 
-	members []health.Member
+	members []cluster.Member
 	cluster uint64
 }
 
 // member returns the member with this label, or the zero value.
-func (c *Consistency) member(label string) health.Member {
+func (c *Consistency) member(label string) cluster.Member {
 	for _, m := range c.members {
 		if m.Label() == label {
 			return m
 		}
 	}
-	return health.Member{}
+	return cluster.Member{}
 }
 
 // Difference is a live key that is not the same on all members.
@@ -79,7 +81,7 @@ type Suspect struct {
 
 // ConsistencyOptions configures a comparison.
 type ConsistencyOptions struct {
-	health.Options
+	cluster.Options
 	MaxDifferences int // maximum length of Consistency.Differences; 0 means 100
 }
 
@@ -88,12 +90,12 @@ const DefaultMaxDifferences = 100
 
 // Compare compares the hashes of all voters' data at one revision. It returns ErrDiffers,
 // ErrNotCompared or the error that ended the gathering.
-func Compare(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (Consistency, error) {
+func Compare(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options) (Consistency, error) {
 	opts.Hash = true
-	doors.Scrape, doors.Handshake = nil, nil
-	facts, err := health.Gather(ctx, doors, endpoints, opts)
+	access.Scrape, access.Handshake = nil, nil
+	facts, err := ask.Gather(ctx, access, endpoints, opts)
 	if err != nil {
-		return Consistency{Gaps: []health.Gap{}, Differences: []Difference{}, Suspects: []Suspect{}}, err
+		return Consistency{Gaps: []problem.Gap{}, Differences: []Difference{}, Suspects: []Suspect{}}, err
 	}
 	c := consistencyOf(facts)
 	return c, c.err(facts)
@@ -101,43 +103,43 @@ func Compare(ctx context.Context, doors health.Doors, endpoints []string, opts h
 
 // consistencyOf returns the hashes in facts, and the gaps that concern them: voters that did not
 // answer, and hashes that could not be read.
-func consistencyOf(facts health.Facts) Consistency {
+func consistencyOf(facts cluster.Facts) Consistency {
 	c := Consistency{
 		Hashes: *facts.Cluster.Hash, members: facts.Members, cluster: facts.Cluster.ID,
-		Gaps: []health.Gap{}, Differences: []Difference{}, Suspects: []Suspect{},
+		Gaps: []problem.Gap{}, Differences: []Difference{}, Suspects: []Suspect{},
 	}
 	for _, g := range facts.Gaps {
-		if g.Check == health.KindHash || g.Check == health.KindMembers {
+		if g.Check == problem.KindHash || g.Check == problem.KindMembers {
 			c.Gaps = append(c.Gaps, g)
 		}
 	}
 	for _, m := range facts.Members {
 		if !m.Reachable && m.Asked() && !m.Learner {
-			c.Gaps = append(c.Gaps, health.Gap{Member: m.Label(), Check: health.KindReach, Reason: m.Error})
+			c.Gaps = append(c.Gaps, problem.Gap{Member: m.Label(), Check: problem.KindReach, Reason: m.Error})
 		}
 	}
 	return c
 }
 
 // err returns the result of the comparison as an error. A cluster with one voter passes.
-func (c Consistency) err(facts health.Facts) error {
+func (c Consistency) err(facts cluster.Facts) error {
 	switch {
-	case c.Result == health.HashesDiffer:
+	case c.Result == cluster.HashesDiffer:
 		if c.Ahead != "" {
 			return hint.With(fmt.Errorf("%w: %s", ErrDiffers, c.Ahead), "one member applied a change that the others did not; compare again in a minute:\n  etcdkit health --hash\nif they still differ, see \"One member is corrupt\" in:%s",
 				hint.Topic("recovery"))
 		}
 		return fmt.Errorf("%w at revision %d", ErrDiffers, c.Revision)
-	case c.Result == health.HashesEqual && len(c.Gaps) == 0:
+	case c.Result == cluster.HashesEqual && len(c.Gaps) == 0:
 		return nil
-	case c.Result == health.HashesEqual:
+	case c.Result == cluster.HashesEqual:
 		return hint.With(fmt.Errorf("%w: %s", ErrNotCompared, c.Gaps[0].Describe()),
 			"the compared members agree; check the others:\n  etcdkit health")
-	case c.Result == health.HashesSingle:
+	case c.Result == cluster.HashesSingle:
 		return nil
-	case !slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Reachable }):
+	case !slices.ContainsFunc(facts.Members, func(m cluster.Member) bool { return m.Reachable }):
 		return hint.With(fmt.Errorf("%w: no endpoint answered", ErrNotCompared), "%s", facts.Members[0].Next())
-	case slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.LoopbackOnly }):
+	case slices.ContainsFunc(facts.Members, func(m cluster.Member) bool { return m.LoopbackOnly }):
 		var revision int64
 		for _, m := range facts.Members {
 			if m.Status != nil {
@@ -146,7 +148,7 @@ func (c Consistency) err(facts health.Facts) error {
 		}
 		return hint.With(fmt.Errorf("%w: the other members advertise only loopback", ErrNotCompared),
 			"run this on each node before the next compaction, and compare the hashes:%s", hint.Command("etcdkit", "endpoint", "hashkv", fmt.Sprintf("--rev=%d", revision)))
-	case len(c.Gaps) > 0 && !slices.ContainsFunc(c.Members, func(m health.MemberHash) bool { return m.Error == "" }):
+	case len(c.Gaps) > 0 && !slices.ContainsFunc(c.Members, func(m cluster.MemberHash) bool { return m.Error == "" }):
 		return hint.With(fmt.Errorf("%w: %s", ErrNotCompared, c.Gaps[0].Describe()),
 			"if authentication is enabled, a hash requires a user with the role root; find other causes:\n  etcdkit health")
 	case c.Behind != "":
@@ -161,12 +163,12 @@ func (c Consistency) err(facts health.Facts) error {
 
 // CheckConsistency compares all voters. If their data differs, it also finds the live keys that
 // differ.
-func CheckConsistency(ctx context.Context, doors health.Doors, endpoints []string, opts ConsistencyOptions) (Consistency, error) {
-	c, err := Compare(ctx, doors, endpoints, opts.Options)
+func CheckConsistency(ctx context.Context, access ask.Access, endpoints []string, opts ConsistencyOptions) (Consistency, error) {
+	c, err := Compare(ctx, access, endpoints, opts.Options)
 	if !errors.Is(err, ErrDiffers) {
 		return c, err
 	}
-	if narrowErr := c.narrow(ctx, doors, opts); narrowErr != nil {
+	if narrowErr := c.narrow(ctx, access, opts); narrowErr != nil {
 		return c, errors.Join(err, fmt.Errorf("find the keys that differ: %w", narrowErr))
 	}
 	return c, err
@@ -175,7 +177,7 @@ func CheckConsistency(ctx context.Context, doors health.Doors, endpoints []strin
 // narrow compares the live keys of all members at the hashed revision. If the newest revisions
 // differ although the members have applied the same entries, it compares each member's newest
 // revision instead. The reads are serializable, so each member returns its own data.
-func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts ConsistencyOptions) error {
+func (c *Consistency) narrow(ctx context.Context, access ask.Access, opts ConsistencyOptions) error {
 	if opts.MaxDifferences <= 0 {
 		opts.MaxDifferences = DefaultMaxDifferences
 	}
@@ -188,7 +190,7 @@ func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts Consi
 		if (m.Error != "" && c.Ahead == "") || at == 0 {
 			continue
 		}
-		client, err := health.DialMember(ctx, doors, c.member(m.Member), c.cluster)
+		client, err := ask.DialMember(ctx, access, c.member(m.Member), c.cluster)
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.Member, err)
 		}
@@ -198,7 +200,7 @@ func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts Consi
 	if c.Ahead == "" {
 		c.ComparedAt = c.Revision
 	}
-	suspects, quorum := map[string]int64{}, health.VotingOf(c.members).Quorum()
+	suspects, quorum := map[string]int64{}, cluster.VotingOf(c.members).Quorum()
 	for {
 		key, found, err := lowest(ctx, walkers)
 		if err != nil || !found {
@@ -228,7 +230,7 @@ func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts Consi
 func (c *Consistency) rank(suspects map[string]int64) {
 	for _, m := range c.members {
 		if n := suspects[m.Label()]; n > 0 {
-			c.Suspects = append(c.Suspects, Suspect{m.Label(), n, "replace it:" + health.ReplaceCommand(m)})
+			c.Suspects = append(c.Suspects, Suspect{m.Label(), n, "replace it:" + cluster.ReplaceCommand(m)})
 		}
 	}
 	slices.SortStableFunc(c.Suspects, func(a, b Suspect) int { return int(b.Keys - a.Keys) })

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
@@ -48,18 +48,18 @@ func stored(t *testing.T, endpoint string) {
 // One member has an additional revision. At the newest common revision, the data is equal.
 func TestConsistencyFindsAMemberThatIsOneRevisionAhead(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
-	healthtest.Put(t, healthtest.Connect(t, cluster.Endpoints()...), "a", "1")
-	stored(t, cluster.Members[1].Endpoint())
-	cluster.Members[1].Stop()
-	addRevision(t, cluster.Members[1].DataDir(), "forged")
-	if err := cluster.Members[1].Start(t.Context()); err != nil {
+	servers := healthtest.Start(t, 3, nil)
+	healthtest.Put(t, healthtest.Connect(t, servers.Endpoints()...), "a", "1")
+	stored(t, servers.Members[1].Endpoint())
+	servers.Members[1].Stop()
+	addRevision(t, servers.Members[1].DataDir(), "forged")
+	if err := servers.Members[1].Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	healthtest.Leader(t, cluster)
+	healthtest.Leader(t, servers)
 	healthtest.Poll(t, "a difference", func() (bool, any) {
-		got, err := content.CheckConsistency(t.Context(), healthtest.Doors(), cluster.Endpoints(), content.ConsistencyOptions{})
-		if got.Result == health.HashesEqual {
+		got, err := content.CheckConsistency(t.Context(), healthtest.Access(), servers.Endpoints(), content.ConsistencyOptions{})
+		if got.Result == cluster.HashesEqual {
 			t.Fatalf("got equal: %+v", got.Hashes)
 		}
 		if !errors.Is(err, content.ErrDiffers) || !strings.Contains(got.Ahead, "m2") {
@@ -76,16 +76,16 @@ func TestConsistencyFindsAMemberThatIsOneRevisionAhead(t *testing.T) {
 // A different lease or create revision makes a key differ.
 func TestConsistencyComparesWholeKeys(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
-	healthtest.Put(t, healthtest.Connect(t, cluster.Endpoints()...), "leased", "v")
-	stored(t, cluster.Members[2].Endpoint())
-	cluster.Members[2].Stop()
-	edit(t, cluster.Members[2].DataDir(), "leased", func(kv *mvccpb.KeyValue) { kv.Lease = 77 })
-	if err := cluster.Members[2].Start(t.Context()); err != nil {
+	servers := healthtest.Start(t, 3, nil)
+	healthtest.Put(t, healthtest.Connect(t, servers.Endpoints()...), "leased", "v")
+	stored(t, servers.Members[2].Endpoint())
+	servers.Members[2].Stop()
+	edit(t, servers.Members[2].DataDir(), "leased", func(kv *mvccpb.KeyValue) { kv.Lease = 77 })
+	if err := servers.Members[2].Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	healthtest.Leader(t, cluster)
-	got, err := healthtest.Consistency(t, cluster.Endpoints())
+	healthtest.Leader(t, servers)
+	got, err := healthtest.Consistency(t, servers.Endpoints())
 	if !errors.Is(err, content.ErrDiffers) || len(got.Differences) != 1 || got.Differences[0].Key != "leased" ||
 		!slices.ContainsFunc(got.Differences[0].Members, func(v content.Version) bool { return v.Lease == 77 }) {
 		t.Errorf("%v, %+v; want the lease of m3", err, got.Differences)

@@ -14,7 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
@@ -63,35 +65,35 @@ func updateKeys(t *testing.T, dataDir string, change func(revisions *bolt.Bucket
 
 func TestConsistencyFindsTheKeysThatDiffer(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
-	client := healthtest.Connect(t, cluster.Endpoints()...)
+	servers := healthtest.Start(t, 3, nil)
+	client := healthtest.Connect(t, servers.Endpoints()...)
 	for i := range 300 {
 		healthtest.Put(t, client, fmt.Sprintf("key/%03d", i), strings.Repeat("v", 100))
 	}
-	good, err := healthtest.Consistency(t, cluster.Endpoints())
-	if err != nil || good.Result != health.HashesEqual {
+	good, err := healthtest.Consistency(t, servers.Endpoints())
+	if err != nil || good.Result != cluster.HashesEqual {
 		t.Fatalf("before: %s, %v; want equal", good.Result, err)
 	}
 
-	cluster.Members[1].Stop()
-	change(t, cluster.Members[1].DataDir(), "key/123", "forged")
-	if err := cluster.Members[1].Start(t.Context()); err != nil {
+	servers.Members[1].Stop()
+	change(t, servers.Members[1].DataDir(), "key/123", "forged")
+	if err := servers.Members[1].Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	healthtest.Leader(t, cluster)
-	got, err := healthtest.Consistency(t, cluster.Endpoints())
+	healthtest.Leader(t, servers)
+	got, err := healthtest.Consistency(t, servers.Endpoints())
 	if !errors.Is(err, content.ErrDiffers) {
 		t.Fatalf("after: %s, %v; want ErrDiffers", got.Result, err)
 	}
 	if len(got.Differences) != 1 || got.Differences[0].Key != "key/123" || got.Keys != 300 {
 		t.Errorf("differences %+v of %d keys, want key/123 of 300", got.Differences, got.Keys)
 	}
-	next := fmt.Sprintf("replace it:\n  etcdkit member replace %016x --name m2 --peer-urls %s", cluster.Members[1].ID(), cluster.Members[1].PeerURL())
+	next := fmt.Sprintf("replace it:\n  etcdkit member replace %016x --name m2 --peer-urls %s", servers.Members[1].ID(), servers.Members[1].PeerURL())
 	if len(got.Suspects) != 1 || got.Suspects[0] != (content.Suspect{Member: "m2", Keys: 1, Next: next}) {
 		t.Errorf("suspects %+v, want m2 with one key and its replacement", got.Suspects)
 	}
-	report, err := health.Check(t.Context(), healthtest.Doors(), cluster.Endpoints(), health.Options{Hash: true})
-	if !errors.Is(err, health.ErrUnhealthy) {
+	report, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Hash: true})
+	if !errors.Is(err, verdict.ErrUnhealthy) {
 		t.Errorf("health --hash: %s, %v; want unhealthy", report.Verdict, err)
 	}
 }
@@ -100,13 +102,13 @@ func TestConsistencyFindsTheKeysThatDiffer(t *testing.T) {
 // (etcd-io/etcd PR #14510).
 func TestWritesCauseNoFalseAlarm(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, nil)
 	ctx, stop := context.WithCancel(t.Context())
 	var writes atomic.Int64
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		client, err := healthtest.Open(ctx, cluster.Endpoints()...)
+		client, err := healthtest.Open(ctx, servers.Endpoints()...)
 		if err != nil {
 			return
 		}
@@ -123,7 +125,7 @@ func TestWritesCauseNoFalseAlarm(t *testing.T) {
 	}()
 	healthtest.Poll(t, "a write", func() (bool, any) { return writes.Load() > 0, nil })
 	for range 10 {
-		got, err := content.Compare(t.Context(), healthtest.Doors(), cluster.Endpoints(), health.Options{Reads: 1})
+		got, err := content.Compare(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Reads: 1})
 		if errors.Is(err, content.ErrDiffers) {
 			t.Errorf("false alarm: %+v", got.Hashes)
 		}
@@ -134,8 +136,8 @@ func TestWritesCauseNoFalseAlarm(t *testing.T) {
 
 func TestASingleMemberIsConsistent(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 1, nil)
-	if got, err := content.Compare(t.Context(), healthtest.Doors(), cluster.Endpoints(), health.Options{}); err != nil {
+	servers := healthtest.Start(t, 1, nil)
+	if got, err := content.Compare(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{}); err != nil {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
@@ -41,7 +42,7 @@ const (
 
 // Survey reads all live keys at one revision, in small pages, and returns the space that each
 // prefix uses.
-func Survey(ctx context.Context, client health.Client) (Usage, error) {
+func Survey(ctx context.Context, client ask.Client) (Usage, error) {
 	uses := map[string]*PrefixUse{}
 	var c Usage
 	keys := &walker{client: client, limit: firstLimit}
@@ -76,7 +77,7 @@ func Survey(ctx context.Context, client health.Client) (Usage, error) {
 // walker reads one member's live keys in order, a page at a time.
 type walker struct {
 	name     string
-	client   health.Client
+	client   ask.Client
 	revision int64 // if it is 0, the first page sets it
 	pager    etcd.Pager
 	limit    int64
@@ -89,7 +90,7 @@ func (w *walker) fill(ctx context.Context) error {
 		return nil
 	}
 	resp, err := w.pager.Next(w.limit, func(from, end string) (*clientv3.GetResponse, error) {
-		ctx, cancel := context.WithTimeout(ctx, 6*health.DefaultTimeout)
+		ctx, cancel := context.WithTimeout(ctx, 6*cluster.DefaultTimeout)
 		defer cancel()
 		opts := []clientv3.OpOption{clientv3.WithRange(end), clientv3.WithLimit(w.limit)}
 		if w.revision > 0 {

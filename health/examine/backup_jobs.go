@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -23,14 +23,14 @@ type FailedBackup struct {
 
 // isSavedBy reports whether a job saves the examined cluster.
 func (e *evidence) isSavedBy(job FailedBackup) bool {
-	isUsedByJob := func(m health.Member) bool {
-		return health.SharesURL(job.Endpoints, append([]string{m.Endpoint}, m.ClientURLs...))
+	isUsedByJob := func(m cluster.Member) bool {
+		return cluster.SharesURL(job.Endpoints, append([]string{m.Endpoint}, m.ClientURLs...))
 	}
 	return job.IsSelected || (job.IsOfNode && e.own != "") || slices.ContainsFunc(e.members.Members, isUsedByJob)
 }
 
 // failedBackups returns notes, because etcd itself is well. Without quorum, the failure says nothing new.
-func failedBackups(e *evidence) (notes []health.Problem) {
+func failedBackups(e *evidence) (notes []problem.Problem) {
 	if !e.known.HasQuorum {
 		return nil
 	}
@@ -43,7 +43,7 @@ func failedBackups(e *evidence) (notes []health.Problem) {
 			evidence += ": " + failed.Reason
 		}
 		list := hint.Step{Where: hint.On(hint.ThisNode), Why: "show the jobs and their last results", Command: "etcdkit job list"}
-		notes = append(notes, health.NewProblem(health.Info, problem.BackupJobFailed, output.Printable(evidence), "").WithSteps(list))
+		notes = append(notes, problem.New(problem.Info, problem.BackupJobFailed, output.Printable(evidence), "").WithSteps(list))
 	}
 	return notes
 }

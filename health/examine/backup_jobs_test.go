@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
 )
 
 func TestAFailedBackupJobIsANote(t *testing.T) {
@@ -17,7 +17,7 @@ func TestAFailedBackupJobIsANote(t *testing.T) {
 	}
 	e.known.HasQuorum = true
 	found := failedBackups(e)
-	if len(found) != 1 || found[0].Severity != health.Info || !strings.Contains(found[0].Evidence, "nightly") || !strings.HasSuffix(found[0].Evidence, ": no such bucket") {
+	if len(found) != 1 || found[0].Severity != problem.Info || !strings.Contains(found[0].Evidence, "nightly") || !strings.HasSuffix(found[0].Evidence, ": no such bucket") {
 		t.Errorf("got %v", found)
 	}
 	e.own = ""

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -20,9 +20,9 @@ var errNoCredentials = errors.New("this machine has no credentials for the store
 // A backupReader reads the default repository for one examination.
 type backupReader struct {
 	location         string // ends with a slash
-	comparesRevision bool   // see diagnosis.MayHaveStartedEmpty
+	comparesRevision bool   // see thisnode.MayHaveStartedEmpty
 	open             func() (store.Store, error)
-	latest           func(context.Context, diagnosis.Position) (diagnosis.Backup, error) // see readLatest
+	latest           func(context.Context, thisnode.Position) (thisnode.Backup, error) // see readLatest
 
 	needsRole chan struct{} // closed when the metadata service is asked
 	lacksRole atomic.Bool   // that request has not succeeded, or not yet
@@ -31,7 +31,7 @@ type backupReader struct {
 // newBackupReader returns a reader that works until ctx ends. Only a node of etcd asks for its role.
 func (e *evidence) newBackupReader(ctx context.Context) *backupReader {
 	r := &backupReader{location: store.WithSlash(e.Backups.Repository), needsRole: make(chan struct{})}
-	r.comparesRevision = diagnosis.MayHaveStartedEmpty(e.Node, e.Now())
+	r.comparesRevision = thisnode.MayHaveStartedEmpty(e.Node, e.Now())
 	r.latest = r.readLatest
 	open, isNode := e.OpenBackups, e.Node.LocalURL != ""
 	r.open = sync.OnceValues(func() (store.Store, error) {
@@ -49,7 +49,7 @@ func (e *evidence) newBackupReader(ctx context.Context) *backupReader {
 }
 
 // readLatest returns what the backups say about the cluster of a member. It is zero if there is nothing to compare.
-func (r *backupReader) readLatest(ctx context.Context, at diagnosis.Position) (none diagnosis.Backup, err error) {
+func (r *backupReader) readLatest(ctx context.Context, at thisnode.Position) (none thisnode.Backup, err error) {
 	cluster := output.ID(at.ClusterID)
 	listing, lastID, err := r.list(ctx, cluster)
 	if err != nil || len(listing.Manifests) == 0 {
@@ -68,7 +68,7 @@ func (r *backupReader) readLatest(ctx context.Context, at diagnosis.Position) (n
 	if errors.Is(err, repository.ErrAmbiguous) || (err != nil && !isLost) { // with two clusters, the other one may lack the data
 		return none, err
 	}
-	var b diagnosis.Backup
+	var b thisnode.Backup
 	if isLost {
 		b.Loss, b.LossNext = loss.Error(), loss.Advice(r.location)+"\nif the data is back already, the next backup ends this warning"
 	}
@@ -88,7 +88,7 @@ func wasRestored(revision int64, raftIndex uint64) bool {
 }
 
 // mayContinue reports whether a member may have got to its position from a backup, without a restore.
-func mayContinue(at diagnosis.Position, b *repository.Backup) bool {
+func mayContinue(at thisnode.Position, b *repository.Backup) bool {
 	return at.Revision >= b.EarliestRevision() && !timeline.RaftLogIsShorter(b.Facts(), &timeline.Backup{Earliest: at.Revision, RaftIndex: at.RaftIndex})
 }
 

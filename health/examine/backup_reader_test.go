@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -26,7 +26,7 @@ func TestTheRoleOfANodeIsUsedButNeverAwaited(t *testing.T) {
 				return nil, nil
 			}
 			backups := e.newBackupReader(t.Context())
-			pending := compareInBackground(backups, health.Options{}, func() (comparison, error) {
+			pending := compareInBackground(backups, cluster.Options{}, func() (comparison, error) {
 				_, err := backups.open()
 				return comparison{}, err
 			})

@@ -8,15 +8,17 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 )
 
 // A comparison shows whether a cluster has lost its data. Such a cluster works, so only its backups show the loss.
 type comparison struct {
-	latest   diagnosis.Backup // zero if there is nothing to compare
-	revision int64            // of the cluster, or of this member if no leader has confirmed it
+	latest   thisnode.Backup // zero if there is nothing to compare
+	revision int64           // of the cluster, or of this member if no leader has confirmed it
 	// isMemberBehind means that this member is behind the backup, and that the revision of the cluster is unknown. The other
 	// members may have the writes that it lacks.
 	isMemberBehind bool
@@ -35,12 +37,12 @@ type pendingComparison struct {
 var errSlowStore = errors.New("they were not read in time")
 
 // beginComparison starts to read the default repository, until ctx ends.
-func (e *evidence) beginComparison(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *pendingComparison {
+func (e *evidence) beginComparison(ctx context.Context, access ask.Access, endpoint string, opts cluster.Options) *pendingComparison {
 	backups := e.newBackupReader(ctx)
-	return compareInBackground(backups, opts, func() (comparison, error) { return compareCluster(ctx, doors, endpoint, backups) })
+	return compareInBackground(backups, opts, func() (comparison, error) { return compareCluster(ctx, access, endpoint, backups) })
 }
 
-func compareInBackground(backups *backupReader, opts health.Options, compare func() (comparison, error)) *pendingComparison {
+func compareInBackground(backups *backupReader, opts cluster.Options, compare func() (comparison, error)) *pendingComparison {
 	p := &pendingComparison{backups: backups, deadline: time.Now().Add(live.Patience(opts.Timeout)), done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
@@ -50,15 +52,15 @@ func compareInBackground(backups *backupReader, opts health.Options, compare fun
 }
 
 // compareMember compares the position of one member with the latest backup.
-func compareMember(ctx context.Context, at diagnosis.Position, backups *backupReader) (comparison, error) {
+func compareMember(ctx context.Context, at thisnode.Position, backups *backupReader) (comparison, error) {
 	backup, err := backups.latest(ctx, at)
 	return comparison{latest: backup, revision: at.Revision, isMemberBehind: at.Revision < backup.Revision}, err
 }
 
 // compareCluster asks a member that seems behind for the revision of the cluster. It does so after it has found the
 // backup, because otherwise a new backup could look like a loss.
-func compareCluster(ctx context.Context, doors health.Doors, endpoint string, backups *backupReader) (comparison, error) {
-	client, err := doors.Dial(ctx, endpoint)
+func compareCluster(ctx context.Context, access ask.Access, endpoint string, backups *backupReader) (comparison, error) {
+	client, err := access.Dial(ctx, endpoint)
 	if err != nil {
 		return comparison{}, err
 	}
@@ -67,12 +69,12 @@ func compareCluster(ctx context.Context, doors health.Doors, endpoint string, ba
 	if err != nil {
 		return comparison{}, err
 	}
-	at := diagnosis.Position{ClusterID: status.Header.GetClusterId(), Revision: status.Header.GetRevision(), RaftIndex: status.RaftIndex}
+	at := thisnode.Position{ClusterID: status.Header.GetClusterId(), Revision: status.Header.GetRevision(), RaftIndex: status.RaftIndex}
 	found, err := compareMember(ctx, at, backups)
 	if err != nil || !found.isMemberBehind || status.Leader == 0 {
 		return found, err
 	}
-	resp, err := client.Get(ctx, health.ProbeKey, clientv3.WithCountOnly())
+	resp, err := client.Get(ctx, ask.ProbeKey, clientv3.WithCountOnly())
 	if err != nil {
 		return comparison{}, err
 	}
@@ -81,12 +83,12 @@ func compareCluster(ctx context.Context, doors health.Doors, endpoint string, ba
 
 // compareWithBackups ends a comparison. Its revision, and its failure, only count if the member of this node may have started
 // empty, and has shown its position.
-func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison, opts health.Options) {
+func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison, opts cluster.Options) {
 	var err error
 	switch status := e.known.Member.Status; {
 	case !p.backups.comparesRevision, e.own == "", status != nil && wasRestored(status.Revision, status.Index):
 		found, _ := p.await(ctx) // the jobs report a store that cannot be read
-		e.backup.latest = diagnosis.Backup{Loss: found.latest.Loss, LossNext: found.latest.LossNext}
+		e.backup.latest = thisnode.Backup{Loss: found.latest.Loss, LossNext: found.latest.LossNext}
 	case status != nil && (e.known.HasQuorum || status.LeaderID == 0):
 		e.backup, err = p.await(ctx)
 		if errors.Is(err, errSlowStore) {
@@ -99,13 +101,13 @@ func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison,
 		err = errors.New("the cluster had no leader at that moment; check again")
 	}
 	if err != nil && !errors.Is(err, errNoCredentials) {
-		e.gap(e.own, health.KindHistory, "the data was not compared with the backups in "+e.Backups.Repository+": "+err.Error())
+		e.gap(e.own, problem.KindHistory, "the data was not compared with the backups in "+e.Backups.Repository+": "+err.Error())
 	}
 }
 
 // compareFiles is for a member that serves no clients until it has quorum, so that only its files show its position.
-func (e *evidence) compareFiles(ctx context.Context, backups *backupReader, opts health.Options) (comparison, error) {
-	mayHavePeers := !e.Node.Operable() || e.picture.Survey.Elsewhere().Answered() != nil // only an operable node asks them
+func (e *evidence) compareFiles(ctx context.Context, backups *backupReader, opts cluster.Options) (comparison, error) {
+	mayHavePeers := !e.Node.Operable() || e.overview.Survey.Elsewhere().Answered() != nil // only an operable node asks them
 	if mayHavePeers {
 		return comparison{}, errors.New("etcd waits for a quorum, and another member may have newer data")
 	}
@@ -144,14 +146,14 @@ func (p *pendingComparison) await(ctx context.Context) (comparison, error) {
 	}
 }
 
-func lostData(e *evidence) []health.Problem {
+func lostData(e *evidence) []problem.Problem {
 	if e.backup.isMemberBehind {
 		return nil
 	}
 	return e.knownWithBackups().CompareWith(e.backup.revision, e.backup.latest)
 }
 
-func (e *evidence) knownWithBackups() diagnosis.Known {
+func (e *evidence) knownWithBackups() thisnode.Known {
 	known := e.known
 	known.Backups, known.Drift = e.Backups, e.node.Drift
 	return known

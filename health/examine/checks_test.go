@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 )
 
 func TestAnotherNodeThatAnswersAsThisOneIsReported(t *testing.T) {
@@ -18,8 +18,8 @@ func TestAnotherNodeThatAnswersAsThisOneIsReported(t *testing.T) {
 		"at another address of this node": {answersAt: "https://b:2379", servesPeers: true},
 	} {
 		e := &evidence{ownOutage: ownMemberDown{"https://127.0.0.1:2379"}}
-		e.known.Member = health.Member{
-			Reachable: true, Endpoint: tc.answersAt, ClientURLs: []string{"https://a:2379"}, Peers: []health.Peer{{Answers: tc.servesPeers}},
+		e.known.Member = cluster.Member{
+			Reachable: true, Endpoint: tc.answersAt, ClientURLs: []string{"https://a:2379"}, Peers: []cluster.Peer{{Answers: tc.servesPeers}},
 		}
 		found := answersElsewhere(e)
 		if isFound := len(found) == 1 && strings.HasPrefix(found[0].Advice.String(), "on b,"); isFound != tc.isFound {

@@ -5,10 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/peerports"
 	"github.com/etcdkit/etcdkit/health/problem"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -17,10 +18,10 @@ import (
 // This file joins what the connections to the members have shown with the certificates and the settings of this node.
 
 // askOwnPeerPort adds what the member of this node tells only its peers.
-func (e *evidence) askOwnPeerPort(ctx context.Context, doors health.Doors, opts health.Options) {
+func (e *evidence) askOwnPeerPort(ctx context.Context, access ask.Access, opts cluster.Options) {
 	n := e.known.Node
-	if e.known.State == diagnosis.Answers && (n.Operable() || hasPeerCA(n)) && doors.AskPeer != nil && len(n.PeerURLs) > 0 {
-		e.ownPeerPort = e.ports(doors, opts).Ask(ctx, recovery.Peer{Name: e.own, PeerURLs: n.PeerURLs})
+	if e.known.State == thisnode.Answers && (n.Operable() || hasPeerCA(n)) && access.AskPeer != nil && len(n.PeerURLs) > 0 {
+		e.ownPeerPort = e.ports(access, opts).Ask(ctx, peerports.Peer{Name: e.own, PeerURLs: n.PeerURLs})
 	}
 }
 
@@ -34,32 +35,32 @@ func (e *evidence) findRejections() {
 			e.known.Rejections.AtClientPort = append(e.known.Rejections.AtClientPort, m.Label())
 		}
 	}
-	peers := e.picture.Survey
+	peers := e.overview.Survey
 	if e.ownPeerPort != nil && hasPeerCA(e.known.Node) {
 		peers = e.ownPeerPort
 	}
-	e.known.Rejections.AtPeerPort = slices.ContainsFunc(peers, func(seen recovery.Sighting) bool {
+	e.known.Rejections.AtPeerPort = slices.ContainsFunc(peers, func(seen peerports.Observation) bool {
 		return seen.Tie.IsKnown() && etcd.IsTLSAlert(seen.Err)
 	})
 }
 
-// withLocalCause returns a problem of package health. That package cannot read the files of a node, so its steps for
+// withLocalCause returns a problem of package verdict. That package cannot read the files of a node, so its steps for
 // certificates and endpoints give way to those that the files allow.
-func (e *evidence) withLocalCause(p health.Problem) health.Problem {
+func (e *evidence) withLocalCause(p problem.Problem) problem.Problem {
 	isUnreached := !HasAnswer(e.members.Facts)
-	hasShownCerts := func(m health.Member) bool { return m.Label() == p.Member && len(m.Certs) > 0 }
-	isAboutCerts := p.Check == health.KindCerts || (isUnreached && slices.ContainsFunc(e.members.Members, hasShownCerts))
-	isRejected := (p.Check == health.KindReach || p.Code == problem.ServesNoClients) && (isUnreached || slices.Contains(e.node.Rejections.AtClientPort, p.Member))
+	hasShownCerts := func(m cluster.Member) bool { return m.Label() == p.Member && len(m.Certs) > 0 }
+	isAboutCerts := p.Check == problem.KindCerts || (isUnreached && slices.ContainsFunc(e.members.Members, hasShownCerts))
+	isRejected := (p.Check == problem.KindReach || p.Code == problem.ServesNoClients) && (isUnreached || slices.Contains(e.node.Rejections.AtClientPort, p.Member))
 	switch {
 	case isAboutCerts && e.diagnosis.RenewCA != nil:
 		return e.members.DeferRestart(p.WithSteps(e.diagnosis.RenewCA...))
 	case isRejected && e.node.LoadCA() != nil:
 		return p.WithSteps(e.node.LoadCA()...)
-	case p.Code == problem.CertificateExpires && p.Severity == health.Warning:
+	case p.Code == problem.CertificateExpires && p.Severity == problem.Warning:
 		return e.members.DeferRestart(p.WithSteps(e.node.RenewalFor(p.Member)...))
 	case p.Code == problem.CertificateExpires:
 		return p.WithSteps(e.node.RenewalFor(p.Member)...)
-	case p.Check == health.KindReach && isUnreached && e.UnreachedNext != "":
+	case p.Check == problem.KindReach && isUnreached && e.UnreachedNext != "":
 		return p.WithAdvice(hint.Text(e.UnreachedNext))
 	}
 	return p

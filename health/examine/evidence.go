@@ -11,12 +11,16 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/advice"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/examine/lookback"
 	"github.com/etcdkit/etcdkit/health/live"
-	"github.com/etcdkit/etcdkit/health/local"
-	"github.com/etcdkit/etcdkit/health/recovery"
+	"github.com/etcdkit/etcdkit/health/peerports"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/thisnode"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 // evidence is all that a check may read.
@@ -25,9 +29,9 @@ type evidence struct {
 	Given
 	slowEvidence
 
-	members health.Report // what the members have answered, with the problems that health.Judge finds in it
-	own     string        // the label of this node's member, or ""
-	known   diagnosis.Known
+	members verdict.Report // what the members have answered, with the problems that verdict.Judge finds in it
+	own     string         // the label of this node's member, or ""
+	known   thisnode.Known
 	// ownOutage is the failure of an examination that had to ask the other members, whatever they say.
 	ownOutage error
 	// before and after are the process of this node's etcd at both ends of the time that the examination covers.
@@ -39,24 +43,24 @@ type slowEvidence struct {
 	readAt time.Time
 	readIn situation
 
-	node      diagnosis.Facts
-	diagnosis diagnosis.Result
-	wal       []health.Problem // before an upgrade
+	node      thisnode.Facts
+	diagnosis thisnode.Result
+	wal       []problem.Problem // before an upgrade
 	recent    lookback.Recent
 	backup    comparison
-	picture   recovery.Picture // its survey is nil while all members serve
+	overview  advice.Overview // its survey is nil while all members serve
 	looks     failedLooks
 	quota     quotaUse
-	gaps      []health.Gap
+	gaps      []problem.Gap
 
-	ownPeerPort     recovery.Survey // nil unless the member of this node answers
+	ownPeerPort     peerports.Survey // nil unless the member of this node answers
 	isAPIServerHeld bool
-	yetToJoin       []recovery.Peer // after a restore on this node
+	yetToJoin       []peerports.Peer // after a restore on this node
 }
 
 // A situation is what the slow evidence depends on. If it changes, that evidence is read again at once.
 type situation struct {
-	own       diagnosis.State
+	own       thisnode.State
 	hasQuorum bool
 	isFull    bool
 	voters    int
@@ -66,17 +70,17 @@ type situation struct {
 // renewal is how long a live view keeps its slow evidence.
 const renewal = 30 * time.Second
 
-func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options, given Given) (*evidence, error) {
+func (x *Examiner) gather(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options, given Given) (*evidence, error) {
 	e := &evidence{Examiner: x, Given: given, before: x.process}
 	if !x.IsLive || opts.Previous == nil {
 		e.before = lookback.ReadProcess(x.Root, x.Node, x.Now())
 	}
 	var early *earlyEvidence
 	if !x.IsLive || x.Now().Sub(x.slow.readAt).Abs() >= renewal {
-		early = e.beginEarly(ctx, doors, endpoints[0], opts)
+		early = e.beginEarly(ctx, access, endpoints[0], opts)
 	}
 	var timedOut sync.Map
-	if err := e.askMembers(ctx, noteScrapeTimeouts(doors, &timedOut), endpoints, opts); err != nil {
+	if err := e.askMembers(ctx, noteScrapeTimeouts(access, &timedOut), endpoints, opts); err != nil {
 		return e, err
 	}
 	e.findOwnMember(opts)
@@ -86,23 +90,23 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 
 	now := situation{e.known.State, e.known.HasQuorum, slices.ContainsFunc(e.members.Problems, isAboutQuota), e.members.Cluster.Voters, fmt.Sprint(e.silentMembers())}
 	if early == nil && now != x.slow.readIn {
-		early = e.beginEarly(ctx, doors, endpoints[0], opts)
+		early = e.beginEarly(ctx, access, endpoints[0], opts)
 	}
 	e.slowEvidence = x.slow
 	if early != nil {
 		e.slowEvidence = slowEvidence{readAt: x.Now(), readIn: now}
 		if e.after.IsHidden {
-			e.gap(e.own, health.KindResources, "the limits of etcd's cgroup are not visible from here: run health on the host")
+			e.gap(e.own, problem.KindResources, "the limits of etcd's cgroup are not visible from here: run health on the host")
 		}
-		e.takePicture(ctx, doors, opts)
-		e.askOwnPeerPort(ctx, doors, opts)
+		e.takeOverview(ctx, access, opts)
+		e.askOwnPeerPort(ctx, access, opts)
 		e.findRejections()
 		e.readNode(ctx, opts, <-early.drift)
 		e.finishEarly(ctx, early, opts)
 		if !x.IsDeciding {
 			e.yetToJoin = e.readYetToJoin(ctx)
-			timeout := cmp.Or(opts.Timeout, health.DefaultTimeout)
-			e.looks, e.quota = e.lookAgain(ctx, doors, &timedOut, timeout), e.measureQuota(ctx, doors, timeout)
+			timeout := cmp.Or(opts.Timeout, cluster.DefaultTimeout)
+			e.looks, e.quota = e.lookAgain(ctx, access, &timedOut, timeout), e.measureQuota(ctx, access, timeout)
 		}
 	}
 	x.slow, x.process = e.slowEvidence, e.after
@@ -110,30 +114,30 @@ func (x *Examiner) gather(ctx context.Context, doors health.Doors, endpoints []s
 }
 
 // askMembers checks the cluster at the endpoints. If nothing answers there, it tries the peers that the files of this node name.
-func (e *evidence) askMembers(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) error {
-	facts, err := health.Gather(ctx, doors, endpoints, opts)
+func (e *evidence) askMembers(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options) error {
+	facts, err := ask.Gather(ctx, access, endpoints, opts)
 	if err == nil && !opts.Only && !HasAnswer(facts) && len(facts.Listed()) == 0 && e.UsesEtcdOfNode {
-		if others := e.servingPeers(ctx, doors, opts); len(others) > 0 {
+		if others := e.servingPeers(ctx, access, opts); len(others) > 0 {
 			e.ownOutage = ownMemberDown{endpoints[0]}
 			opts.Previous = nil
-			facts, err = health.Gather(ctx, doors, others, opts)
+			facts, err = ask.Gather(ctx, access, others, opts)
 		}
 	}
 	e.members.Facts = facts
 	if err == nil {
-		e.members = health.Judge(facts, opts)
+		e.members = verdict.Judge(facts, opts)
 	}
 	return err
 }
 
-func (e *evidence) servingPeers(ctx context.Context, doors health.Doors, opts health.Options) []string {
+func (e *evidence) servingPeers(ctx context.Context, access ask.Access, opts cluster.Options) []string {
 	return e.files().ServingPeers(ctx, func(endpoint string) ([]*pb.Member, error) {
-		client, err := doors.Dial(ctx, endpoint)
+		client, err := access.Dial(ctx, endpoint)
 		if err != nil {
 			return nil, err
 		}
 		defer client.Close()
-		ctx, cancel := context.WithTimeout(ctx, cmp.Or(opts.Timeout, health.DefaultTimeout))
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(opts.Timeout, cluster.DefaultTimeout))
 		defer cancel()
 		list, err := client.MemberList(ctx, clientv3.WithSerializable()) // it needs no quorum
 		if err != nil {
@@ -143,11 +147,11 @@ func (e *evidence) servingPeers(ctx context.Context, doors health.Doors, opts he
 	})
 }
 
-func (x *Examiner) files() local.Files { return local.Files{Root: x.Root, Node: x.Node} }
+func (x *Examiner) files() ondisk.Files { return ondisk.Files{Root: x.Root, Node: x.Node} }
 
 // HasAnswer reports whether any member has answered.
-func HasAnswer(facts health.Facts) bool {
-	return slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Reachable })
+func HasAnswer(facts cluster.Facts) bool {
+	return slices.ContainsFunc(facts.Members, func(m cluster.Member) bool { return m.Reachable })
 }
 
 // ownMemberDown is a bad verdict, even if the cluster is only degraded.
@@ -157,27 +161,27 @@ func (d ownMemberDown) Error() string {
 	return "the etcd of this node does not answer at " + d.endpoint
 }
 
-func (ownMemberDown) Is(target error) bool { return target == health.ErrUnhealthy }
+func (ownMemberDown) Is(target error) bool { return target == verdict.ErrUnhealthy }
 
 // findOwnMember notes what the answers of the members say about this node.
-func (e *evidence) findOwnMember(opts health.Options) {
-	k := diagnosis.Known{
-		Now: e.Now(), CertExpiry: cmp.Or(opts.Limits.CertExpiry, health.DefaultLimits().CertExpiry),
+func (e *evidence) findOwnMember(opts cluster.Options) {
+	k := thisnode.Known{
+		Now: e.Now(), CertExpiry: cmp.Or(opts.Limits.CertExpiry, cluster.DefaultLimits().CertExpiry),
 		CAFile: e.CAFile, ShowsNodeCertificate: e.ShowsNodeCertificate,
-		HasPeers: len(e.members.Members) > 1, HasQuorum: health.ReadsServed(e.members.Facts),
+		HasPeers: len(e.members.Members) > 1, HasQuorum: cluster.ReadsServed(e.members.Facts),
 	}
 	for _, m := range e.members.Members {
 		for _, c := range m.Certs {
-			k.Presented = append(k.Presented, diagnosis.Certificate{Subject: c.Subject, Issuer: c.Issuer, NotAfter: c.NotAfter})
+			k.Presented = append(k.Presented, thisnode.Certificate{Subject: c.Subject, Issuer: c.Issuer, NotAfter: c.NotAfter})
 		}
-		isOwn := health.WithoutScheme(m.Endpoint) == health.WithoutScheme(e.Node.LocalURL) || health.SharesURL(m.PeerURLs, e.Node.PeerURLs)
-		if e.Node.LocalURL == "" || !isOwn || !m.Asked() || k.State == diagnosis.Answers {
+		isOwn := cluster.WithoutScheme(m.Endpoint) == cluster.WithoutScheme(e.Node.LocalURL) || cluster.SharesURL(m.PeerURLs, e.Node.PeerURLs)
+		if e.Node.LocalURL == "" || !isOwn || !m.Asked() || k.State == thisnode.Answers {
 			continue
 		}
-		e.own, k.State = m.Label(), diagnosis.Silent
+		e.own, k.State = m.Label(), thisnode.Silent
 		k.Member = m
 		if m.Reachable {
-			k.State = diagnosis.Answers
+			k.State = thisnode.Answers
 		}
 		if m.Status != nil {
 			k.InUseBytes = m.Status.InUseBytes
@@ -190,17 +194,17 @@ func (e *evidence) findOwnMember(opts health.Options) {
 }
 
 // readNode reads the files of this node, and the data of its member if that is silent.
-func (e *evidence) readNode(ctx context.Context, opts health.Options, drift diagnosis.Drift) {
+func (e *evidence) readNode(ctx context.Context, opts cluster.Options, drift thisnode.Drift) {
 	known := e.known
 	if known.Node.Name != "" { // otherwise the member of this node does not belong to the cluster
 		known.Drift = drift
 	}
-	if known.State == diagnosis.Silent {
+	if known.State == thisnode.Silent {
 		known.Data, known.Backups = e.readData(ctx, opts), e.Backups
 	}
-	known.Holding, known.IsHeld = e.picture.Own.Holding, e.picture.Own.IsHeld
-	e.node = diagnosis.Gather(ctx, e.Root, known)
-	e.diagnosis = diagnosis.Judge(e.node)
+	known.Holding, known.IsHeld = e.overview.Own.Holding, e.overview.Own.IsHeld
+	e.node = thisnode.Gather(ctx, e.Root, known)
+	e.diagnosis = thisnode.Judge(e.node)
 	e.isAPIServerHeld = e.files().WasStopped(e.Node.APIServer)
 	if e.UpgradeTo != "" {
 		e.readForUpgrade(ctx)
@@ -208,7 +212,7 @@ func (e *evidence) readNode(ctx context.Context, opts health.Options, drift diag
 }
 
 // readData gives up early in a live view, which a large database would otherwise freeze.
-func (e *evidence) readData(ctx context.Context, opts health.Options) diagnosis.Data {
+func (e *evidence) readData(ctx context.Context, opts cluster.Options) thisnode.Data {
 	if !e.IsLive {
 		return e.files().Inspect(ctx)
 	}
@@ -216,43 +220,43 @@ func (e *evidence) readData(ctx context.Context, opts health.Options) diagnosis.
 	defer cancel()
 	data := e.files().Inspect(ctx)
 	if ctx.Err() != nil {
-		e.gap(e.own, diagnosis.KindNode, "its data directory is too large for a live view: run health once")
-		return diagnosis.Data{}
+		e.gap(e.own, thisnode.KindNode, "its data directory is too large for a live view: run health once")
+		return thisnode.Data{}
 	}
 	return data
 }
 
 // earlyEvidence is read while the members are asked, because it does not depend on their answers.
 type earlyEvidence struct {
-	drift  chan diagnosis.Drift
+	drift  chan thisnode.Drift
 	recent func() lookback.Recent // nil if the messages of this node's etcd do not count
 	backup *pendingComparison     // nil if the backups do not count
 }
 
-func (e *evidence) beginEarly(ctx context.Context, doors health.Doors, endpoint string, opts health.Options) *earlyEvidence {
-	early := &earlyEvidence{drift: make(chan diagnosis.Drift, 1)}
-	go func() { early.drift <- diagnosis.ReadDrift(ctx, e.Root, e.Node, e.Now()) }()
+func (e *evidence) beginEarly(ctx context.Context, access ask.Access, endpoint string, opts cluster.Options) *earlyEvidence {
+	early := &earlyEvidence{drift: make(chan thisnode.Drift, 1)}
+	go func() { early.drift <- thisnode.ReadDrift(ctx, e.Root, e.Node, e.Now()) }()
 	if e.Node.LocalURL != "" && !e.IsDeciding {
 		early.recent = lookback.StartRecent(ctx, e.Root, e.Node, e.Now())
 	}
 	if e.OpenBackups != nil {
-		early.backup = e.beginComparison(ctx, doors, endpoint, opts)
+		early.backup = e.beginComparison(ctx, access, endpoint, opts)
 	}
 	return early
 }
 
-func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence, opts health.Options) {
+func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence, opts cluster.Options) {
 	if early.backup != nil {
 		e.compareWithBackups(ctx, early.backup, opts)
 	}
-	if early.recent != nil && e.known.State == diagnosis.Answers { // otherwise the diagnosis explains its silence
+	if early.recent != nil && e.known.State == thisnode.Answers { // otherwise the diagnosis explains its silence
 		e.recent = early.recent()
 		if e.recent.Unread != "" {
-			e.gap(e.own, health.KindHistory, e.recent.Unread)
+			e.gap(e.own, problem.KindHistory, e.recent.Unread)
 		}
 	}
 }
 
-func (e *evidence) gap(member string, check health.Kind, reason string) {
-	e.gaps = append(e.gaps, health.Gap{Member: member, Check: check, Reason: reason})
+func (e *evidence) gap(member string, check problem.Kind, reason string) {
+	e.gaps = append(e.gaps, problem.Gap{Member: member, Check: check, Reason: reason})
 }

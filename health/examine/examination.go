@@ -6,7 +6,7 @@
 // the checks over it. advise decides the advice of each problem. To add a check, give its problem a code in package
 // problem, and list it in checks.go.
 //
-// The guards of maintenance use health.Judge alone, so that the trouble which they repair cannot hold them up.
+// The guards of maintenance use verdict.Judge alone, so that the trouble which they repair cannot hold them up.
 package examine
 
 import (
@@ -16,10 +16,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/examine/lookback"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/thisnode"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -57,8 +60,8 @@ type Examiner struct {
 
 // Given is the evidence of one examination that only the floors above can read.
 type Given struct {
-	Job     local.Unfinished
-	Backups diagnosis.Backups
+	Job     ondisk.Unfinished
+	Backups thisnode.Backups
 	// FailedBackups are the backup jobs of this node whose last run has failed.
 	FailedBackups []FailedBackup
 	// OpenBackups opens their store, which can take as long as any request to it. It is nil without a repository,
@@ -68,13 +71,13 @@ type Given struct {
 
 // Examine is health.Check with all the evidence, but leaves it to the caller to render the advice. The report is complete
 // even with an error, which is the verdict, or the error that has ended the gathering.
-func (x *Examiner) Examine(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options, given Given) (health.Report, error) {
+func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options, given Given) (verdict.Report, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	e, err := x.gather(ctx, doors, endpoints, opts, given)
-	report := health.Report{Verdict: health.Unknown, Problems: []health.Problem{}, Facts: e.members.Facts}
+	e, err := x.gather(ctx, access, endpoints, opts, given)
+	report := verdict.Report{Verdict: verdict.Unknown, Problems: []problem.Problem{}, Facts: e.members.Facts}
 	if err != nil {
 		return report, err
 	}

@@ -4,15 +4,16 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/thisnode"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 // LogReport is the examination of logs, without a cluster.
 type LogReport struct {
-	Verdict  health.Verdict         `json:"verdict"` // never healthy, which no log can prove
-	Problems []diagnosis.LogProblem `json:"problems"`
-	Logs     []Log                  `json:"logs"`
+	Verdict  verdict.Verdict       `json:"verdict"` // never healthy, which no log can prove
+	Problems []thisnode.LogProblem `json:"problems"`
+	Logs     []Log                 `json:"logs"`
 }
 
 // Log is the log of one member.
@@ -25,7 +26,7 @@ type Log struct {
 
 // Doubt returns what the logs show if they name no problem.
 func (r *LogReport) Doubt() string {
-	if slices.ContainsFunc(r.Problems, func(p diagnosis.LogProblem) bool { return p.Lasts }) {
+	if slices.ContainsFunc(r.Problems, func(p thisnode.LogProblem) bool { return p.Lasts }) {
 		return "a log ends with a warning or a signal that may be harmless"
 	}
 	return "no problem lasts to the end of a log"
@@ -33,18 +34,18 @@ func (r *LogReport) Doubt() string {
 
 // Conclude sorts the problems, renders their advice, and derives the verdict from those that last. It returns the verdict as an error.
 func (r *LogReport) Conclude() error {
-	diagnosis.SortLogProblems(r.Problems)
+	thisnode.SortLogProblems(r.Problems)
 	for i, p := range r.Problems {
 		r.Problems[i].Problem = p.Rendered()
 	}
-	r.Verdict = health.Unknown
-	if len(r.Problems) == 0 || r.Problems[0].Severity == health.Info {
-		return fmt.Errorf("%w: %s, but a log cannot prove more", health.ErrUnknown, r.Doubt())
+	r.Verdict = verdict.Unknown
+	if len(r.Problems) == 0 || r.Problems[0].Severity == problem.Info {
+		return fmt.Errorf("%w: %s, but a log cannot prove more", verdict.ErrUnknown, r.Doubt())
 	}
 	worst := r.Problems[0]
-	r.Verdict = health.Unhealthy
-	if worst.Severity == health.Warning {
-		r.Verdict = health.Degraded
+	r.Verdict = verdict.Unhealthy
+	if worst.Severity == problem.Warning {
+		r.Verdict = verdict.Degraded
 	}
-	return fmt.Errorf("%w: the log of %s ends with a problem", health.ErrUnhealthy, worst.Member)
+	return fmt.Errorf("%w: the log of %s ends with a problem", verdict.ErrUnhealthy, worst.Member)
 }

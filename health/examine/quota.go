@@ -11,7 +11,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -22,9 +23,9 @@ import (
 
 // quotaUse is what fills a database that is close to its quota. In the zero value, nothing was measured.
 type quotaUse struct {
-	status       health.Status // of the fullest member
-	liveBytes    int64         // of the keys that were read, or an estimate if that is most of the database
-	secrets      int64         // the number of Secrets, which are never read
+	status       cluster.Status // of the fullest member
+	liveBytes    int64          // of the keys that were read, or an estimate if that is most of the database
+	secrets      int64          // the number of Secrets, which are never read
 	isKubernetes bool
 	estimated    string // the last folder whose rest was counted
 	rest         int64  // the keys in it that were not read yet
@@ -39,12 +40,12 @@ func (u quotaUse) isMostlyHistory() bool {
 	return 2*(u.liveBytes+u.secrets*largestSecret) < u.status.InUseBytes
 }
 
-func isAboutQuota(p health.Problem) bool {
+func isAboutQuota(p problem.Problem) bool {
 	return p.Code == problem.QuotaNearlyFull || p.Code == problem.AlarmNoSpace
 }
 
 // measureQuota reads live keys only while the quota is nearly used up.
-func (e *evidence) measureQuota(ctx context.Context, doors health.Doors, timeout time.Duration) (use quotaUse) {
+func (e *evidence) measureQuota(ctx context.Context, access ask.Access, timeout time.Duration) (use quotaUse) {
 	speaker, hasQuorum := e.members.Speaker(0)
 	if !hasQuorum || !slices.ContainsFunc(e.members.Problems, isAboutQuota) {
 		return use
@@ -62,7 +63,7 @@ func (e *evidence) measureQuota(ctx context.Context, doors health.Doors, timeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	client, err := health.DialMember(ctx, doors, speaker, e.members.Cluster.ID)
+	client, err := ask.DialMember(ctx, access, speaker, e.members.Cluster.ID)
 	if err == nil {
 		defer client.Close()
 		err = use.readLiveKeys(ctx, client)
@@ -71,7 +72,7 @@ func (e *evidence) measureQuota(ctx context.Context, doors health.Doors, timeout
 		err = errors.New("it is old revisions or Secrets, which health does not read")
 	}
 	if err != nil {
-		e.gap("", health.KindSpace, "what fills the quota is unknown: "+etcd.Cause(err).Error())
+		e.gap("", problem.KindSpace, "what fills the quota is unknown: "+etcd.Cause(err).Error())
 		return quotaUse{}
 	}
 	return use
@@ -87,7 +88,7 @@ const (
 )
 
 // readLiveKeys adds up the live keys, and stops as soon as they are known to be most of the database.
-func (u *quotaUse) readLiveKeys(ctx context.Context, client health.Client) error {
+func (u *quotaUse) readLiveKeys(ctx context.Context, client ask.Client) error {
 	get := func(from string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 		return client.Get(ctx, from, append(opts, clientv3.WithSerializable())...)
 	}
@@ -167,27 +168,27 @@ func (u *quotaUse) addPage(page *clientv3.GetResponse, get func(string, ...clien
 }
 
 // liveKeysFillQuota has the severity of the quota, because its steps must come before those that free the history.
-func liveKeysFillQuota(e *evidence) []health.Problem {
+func liveKeysFillQuota(e *evidence) []problem.Problem {
 	if !e.quota.isMostlyLive() || !slices.ContainsFunc(e.members.Problems, isAboutQuota) {
 		return nil
 	}
 	worst := e.members.Problems[slices.IndexFunc(e.members.Problems, isAboutQuota)]
 	evidence := fmt.Sprintf("live keys fill the quota: they use more than half of the %s in use", output.Bytes(e.quota.status.InUseBytes))
-	return []health.Problem{health.NewProblem(worst.Severity, problem.LiveKeysFill, evidence, "").WithSteps(distro.ToDeleteLiveKeys(e.quota.isKubernetes)...)}
+	return []problem.Problem{problem.New(worst.Severity, problem.LiveKeysFill, evidence, "").WithSteps(distro.ToDeleteLiveKeys(e.quota.isKubernetes)...)}
 }
 
 // wasteFillsQuota names the history or the free pages, unless the metrics of the members have already done so.
-func wasteFillsQuota(e *evidence) []health.Problem {
+func wasteFillsQuota(e *evidence) []problem.Problem {
 	at := slices.IndexFunc(e.members.Problems, isAboutQuota)
 	isNamed := func(code problem.Code) bool {
-		return slices.ContainsFunc(e.members.Problems, func(p health.Problem) bool { return p.Code == code })
+		return slices.ContainsFunc(e.members.Problems, func(p problem.Problem) bool { return p.Code == code })
 	}
 	status := e.quota.status
 	switch {
 	case at < 0:
 	case e.quota.isMostlyFree() && !isNamed(problem.FreePages):
 		evidence := fmt.Sprintf("free pages fill the quota: only %s of the file are in use", output.Bytes(status.InUseBytes))
-		return []health.Problem{health.NewProblem(health.Warning, problem.FreePages, evidence, "").WithAdvice(e.members.Problems[at].Advice)}
+		return []problem.Problem{problem.New(problem.Warning, problem.FreePages, evidence, "").WithAdvice(e.members.Problems[at].Advice)}
 	case !e.quota.isMostlyFree() && e.quota.isMostlyHistory() && !isNamed(problem.HistoryFills):
 		next := e.members.BeforeRestart(e.known.Node.ToCompact())
 		if e.quota.isKubernetes {
@@ -197,7 +198,7 @@ func wasteFillsQuota(e *evidence) []health.Problem {
 		if e.quota.secrets > 0 {
 			evidence += ", apart from " + output.Count(int(e.quota.secrets), "Secret")
 		}
-		return []health.Problem{health.NewProblem(health.Warning, problem.HistoryFills, evidence, next)}
+		return []problem.Problem{problem.New(problem.Warning, problem.HistoryFills, evidence, next)}
 	}
 	return nil
 }

@@ -7,14 +7,15 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 // reader notes what a client has received.
 type reader struct {
-	health.Client
+	ask.Client
 	secrets, bytes int
 }
 
@@ -48,7 +49,7 @@ func TestLiveKeysAreMeasuredWithoutSecretsAndWithoutTheWholeFlood(t *testing.T) 
 		"the Secrets may be large": {20 << 20, false, false, (150 + flood) * size},
 		"the history":              {1 << 30, false, true, (150 + flood) * size},
 	} {
-		use, r := quotaUse{status: health.Status{InUseBytes: tc.inUse}}, &reader{Client: client}
+		use, r := quotaUse{status: cluster.Status{InUseBytes: tc.inUse}}, &reader{Client: client}
 		if err := use.readLiveKeys(t.Context(), r); err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +68,7 @@ func TestLiveKeysAreMeasuredInLinearTime(t *testing.T) {
 	client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
 	const keys = 12_000
 	etcdtest.Fill(t, client, "/flat/", keys, 1)
-	use := quotaUse{status: health.Status{InUseBytes: 1 << 30}}
+	use := quotaUse{status: cluster.Status{InUseBytes: 1 << 30}}
 	err := use.readLiveKeys(t.Context(), client)
 	if _, counted := cost.Take(); err != nil || use.liveBytes != int64(keys*(len("/flat/000000a")+keyOverhead)) || counted > 20*keys {
 		t.Errorf("got %d bytes, %v; etcd counted %d keys", use.liveBytes, err, counted)

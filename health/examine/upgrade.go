@@ -3,8 +3,8 @@ package examine
 import (
 	"context"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/health/upgrade"
 )
 
@@ -17,13 +17,13 @@ func (e *evidence) readForUpgrade(ctx context.Context) {
 		}
 	}
 	for _, m := range e.members.Listed() {
-		if !diagnosis.MayHaveOldRequests(m, e.UpgradeTo) {
+		if !thisnode.MayHaveOldRequests(m, e.UpgradeTo) {
 			continue
 		}
 		why := onEachNode
 		if m.ID == e.known.Member.ID {
 			var err error
-			e.wal, err = diagnosis.JudgeWAL(ctx, e.known.Node, m.ID)
+			e.wal, err = thisnode.JudgeWAL(ctx, e.known.Node, m.ID)
 			if err == nil {
 				continue
 			}
@@ -34,9 +34,9 @@ func (e *evidence) readForUpgrade(ctx context.Context) {
 }
 
 // upgradeObstacles returns what the new version would refuse on this node.
-func upgradeObstacles(e *evidence) []health.Problem {
+func upgradeObstacles(e *evidence) []problem.Problem {
 	if e.UpgradeTo == "" {
 		return nil
 	}
-	return e.ofOwnMember(append(diagnosis.JudgeUpgrade(e.known.Node, e.UpgradeTo), e.wal...))
+	return e.ofOwnMember(append(thisnode.JudgeUpgrade(e.known.Node, e.UpgradeTo), e.wal...))
 }

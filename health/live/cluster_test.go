@@ -16,8 +16,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
@@ -30,7 +33,7 @@ func TestLongAnIdleClusterHasNoRequests(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Options: health.Options{
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: cluster.Options{
 		Timeout: time.Minute, Sample: 10 * time.Millisecond, Limits: healthtest.Lenient(),
 	}}
 	measure := func() *live.Tick {
@@ -61,7 +64,7 @@ func TestLongAnIdleClusterHasNoRequests(t *testing.T) {
 				t.Errorf("%s has become %s", before.Members[i].Named(), member.Named())
 			}
 		}
-		if found := health.Findings(silent.Problems); len(found) != 1 || len(found[0].Lines) != 3 {
+		if found := problem.Findings(silent.Problems); len(found) != 1 || len(found[0].Lines) != 3 {
 			t.Errorf("got %+v, want one finding", silent.Problems)
 		}
 	}
@@ -90,7 +93,7 @@ func checkMeasured(t *testing.T, programs ...reference.Program) {
 				t.Fatal(err)
 			}
 			client.Watch(t.Context(), "a")
-			m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints(), Options: health.Options{
+			m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints(), Options: cluster.Options{
 				Timeout: time.Minute, Sample: 10 * time.Millisecond, Limits: healthtest.Lenient(),
 			}}
 			done := errors.New("measured")
@@ -126,7 +129,7 @@ func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Patience: 200 * time.Millisecond, Options: health.Options{
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Patience: 200 * time.Millisecond, Options: cluster.Options{
 		Timeout: time.Hour, Sample: 10 * time.Millisecond, Limits: healthtest.Lenient(),
 	}}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -178,14 +181,14 @@ func TestAMemberBehindASlowLinkIsNotSilent(t *testing.T) {
 	t.Parallel()
 	const patience = 20 * time.Millisecond
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	doors := healthtest.Doors()
-	doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+	access := healthtest.Access()
+	access.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
 		if err := sleep.For(ctx, 25*patience); err != nil {
 			return nil, err
 		}
-		return healthtest.Doors().Dial(ctx, endpoint)
+		return healthtest.Access().Dial(ctx, endpoint)
 	}
-	m := &live.Monitor{Doors: doors, Endpoints: servers.Endpoints(), Patience: patience, Options: health.Options{Timeout: time.Minute}}
+	m := &live.Monitor{Access: access, Endpoints: servers.Endpoints(), Patience: patience, Options: cluster.Options{Timeout: time.Minute}}
 	done, ticks := errors.New("measured"), 0
 	err := m.Run(t.Context(), patience, func(tick *live.Tick) error {
 		if !tick.Answered() {
@@ -204,7 +207,7 @@ func TestAMemberBehindASlowLinkIsNotSilent(t *testing.T) {
 
 // killingClient kills its member just before a read.
 type killingClient struct {
-	health.Client
+	ask.Client
 	kill func()
 }
 
@@ -216,12 +219,12 @@ func (c killingClient) Get(ctx context.Context, key string, opts ...clientv3.OpO
 func TestAMemberThatDiesDuringAMeasurementDoesNotDelayIt(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	doors := healthtest.Doors()
-	doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
-		client, err := healthtest.Doors().Dial(ctx, endpoint)
+	access := healthtest.Access()
+	access.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
+		client, err := healthtest.Access().Dial(ctx, endpoint)
 		return killingClient{client, servers.Members[0].Kill}, err
 	}
-	m := &live.Monitor{Doors: doors, Endpoints: servers.Endpoints(), Patience: time.Second, Options: health.Options{Timeout: time.Hour}}
+	m := &live.Monitor{Access: access, Endpoints: servers.Endpoints(), Patience: time.Second, Options: cluster.Options{Timeout: time.Hour}}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	done := errors.New("measured")
@@ -232,7 +235,7 @@ func TestAMemberThatDiesDuringAMeasurementDoesNotDelayIt(t *testing.T) {
 
 // listKillingClient kills all members between the status and the member list.
 type listKillingClient struct {
-	health.Client
+	ask.Client
 	kill func()
 }
 
@@ -254,7 +257,7 @@ func checkKnown(t *testing.T, m *live.Monitor, members int) {
 // wantKnown checks that a tick has the names of all members, but no good verdict.
 func wantKnown(t *testing.T, tick *live.Tick, members int) {
 	t.Helper()
-	if len(tick.Listed()) != members || len(tick.Members) != members || tick.ClusterID() == 0 || tick.Verdict == health.Healthy || tick.Verdict == health.Degraded {
+	if len(tick.Listed()) != members || len(tick.Members) != members || tick.ClusterID() == 0 || tick.Verdict == verdict.Healthy || tick.Verdict == verdict.Degraded {
 		t.Fatalf("%s with %+v, want a bad verdict and %d known members", tick.Verdict, tick.Members, members)
 	}
 	for _, p := range tick.Problems {
@@ -270,7 +273,7 @@ func awaitAnswers(t *testing.T, m *live.Monitor, members int) {
 	etcdtest.Until(t, "all members", func(ctx context.Context) bool {
 		tick, err := m.Measure(ctx)
 		return err == nil && tick.Cluster.HasList() && len(tick.Listed()) == members &&
-			!slices.ContainsFunc(tick.Members, func(m health.Member) bool { return !m.Reachable })
+			!slices.ContainsFunc(tick.Members, func(m cluster.Member) bool { return !m.Reachable })
 	})
 }
 
@@ -278,15 +281,15 @@ func awaitAnswers(t *testing.T, m *live.Monitor, members int) {
 func TestMembersThatAllDieDuringAMeasurementStayKnown(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Options: health.Options{Timeout: 2 * time.Second}}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: cluster.Options{Timeout: 2 * time.Second}}
 	awaitAnswers(t, m, 3)
 	kill := sync.OnceFunc(func() {
 		for _, member := range servers.Members {
 			member.Kill()
 		}
 	})
-	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
-		client, err := healthtest.Doors().Dial(ctx, endpoint)
+	m.Access.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
+		client, err := healthtest.Access().Dial(ctx, endpoint)
 		return listKillingClient{client, kill}, err
 	}
 	checkKnown(t, m, 3)
@@ -297,9 +300,9 @@ func TestMembersThatAllDieDuringAMeasurementStayKnown(t *testing.T) {
 func TestLongVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	for name, killing := range map[string]func(health.Client, func()) health.Client{
-		"before its reads": func(c health.Client, kill func()) health.Client { return killingClient{c, kill} },
-		"after its reads":  func(c health.Client, kill func()) health.Client { return alarmKillingClient{c, kill} },
+	for name, killing := range map[string]func(ask.Client, func()) ask.Client{
+		"before its reads": func(c ask.Client, kill func()) ask.Client { return killingClient{c, kill} },
+		"after its reads":  func(c ask.Client, kill func()) ask.Client { return alarmKillingClient{c, kill} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -308,17 +311,17 @@ func TestLongVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
 	}
 }
 
-func loseTheVoter(t *testing.T, killing func(health.Client, func()) health.Client) {
+func loseTheVoter(t *testing.T, killing func(ask.Client, func()) ask.Client) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true})
 	voter, learner := servers.Members[0], servers.Join(t)
 	if _, err := etcdtest.Client(t, voter.Endpoint).MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {
 		t.Fatal(err)
 	}
 	learner.Start()
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{voter.Endpoint}, Options: health.Options{Timeout: 2 * time.Second}}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: []string{voter.Endpoint}, Options: cluster.Options{Timeout: 2 * time.Second}}
 	awaitAnswers(t, m, 2)
-	plain := m.Doors.Dial
-	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+	plain := m.Access.Dial
+	m.Access.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
 		client, err := plain(ctx, endpoint)
 		return killing(client, voter.Kill), err
 	}
@@ -334,7 +337,7 @@ func loseTheVoter(t *testing.T, killing func(health.Client, func()) health.Clien
 		wantKnown(t, tick, 2)
 		return true
 	})
-	m.Doors.Dial = plain
+	m.Access.Dial = plain
 	checkKnown(t, m, 2)
 	checkKnown(t, m, 2)
 	voter.Start()
@@ -348,27 +351,27 @@ func TestLongAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
 	servers, other := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	first := servers.Endpoints()[0]
 	alias := strings.Replace(first, "127.0.0.1", "localhost", 1)
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{alias}, Options: health.Options{Timeout: 3 * time.Second}}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: []string{alias}, Options: cluster.Options{Timeout: 3 * time.Second}}
 	awaitAnswers(t, m, 3)
-	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+	m.Access.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
 		if endpoint == first || endpoint == alias {
-			client, err := healthtest.Doors().Dial(ctx, other.Endpoints()[0])
+			client, err := healthtest.Access().Dial(ctx, other.Endpoints()[0])
 			return redirectedClient{client, other.Endpoints()[0]}, err
 		}
-		return healthtest.Doors().Dial(ctx, endpoint)
+		return healthtest.Access().Dial(ctx, endpoint)
 	}
 	for range 2 {
 		tick, err := m.Measure(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(tick.Listed()) != 3 || !slices.ContainsFunc(tick.Problems, func(p health.Problem) bool { return strings.Contains(p.Next, "ANOTHER CLUSTER") }) {
+		if len(tick.Listed()) != 3 || !slices.ContainsFunc(tick.Problems, func(p problem.Problem) bool { return strings.Contains(p.Next, "ANOTHER CLUSTER") }) {
 			t.Errorf("%+v, want 3 members and a problem with another cluster", tick.Problems)
 		}
 	}
 	servers.Members[1].Kill()
 	servers.Members[2].Kill()
-	for _, want := range []health.Verdict{health.Unknown, health.Unhealthy, health.Unhealthy} { // at first, only the dead ones are asked
+	for _, want := range []verdict.Verdict{verdict.Unknown, verdict.Unhealthy, verdict.Unhealthy} { // at first, only the dead ones are asked
 		if tick, err := m.Measure(t.Context()); err != nil || tick.Verdict != want {
 			t.Fatalf("only the other cluster answers: %+v, %v", tick, err)
 		}
@@ -382,7 +385,7 @@ func TestLongAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
 
 // redirectedClient reads the status at another endpoint.
 type redirectedClient struct {
-	health.Client
+	ask.Client
 	endpoint string
 }
 
@@ -399,7 +402,7 @@ func TestAMemberThatWasRemovedIsNoProblem(t *testing.T) {
 		t.Fatal(err)
 	}
 	learner.Start()
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Options: health.Options{Timeout: 2 * time.Second}}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: cluster.Options{Timeout: 2 * time.Second}}
 	awaitAnswers(t, m, 2)
 	learner.Kill()
 	if _, err := client.MemberRemove(t.Context(), added.Member.GetID()); err != nil {
@@ -412,7 +415,7 @@ func TestAMemberThatWasRemovedIsNoProblem(t *testing.T) {
 
 // alarmKillingClient kills its member just before the entry that a learner is to receive.
 type alarmKillingClient struct {
-	health.Client
+	ask.Client
 	kill func()
 }
 
@@ -426,7 +429,7 @@ func (c alarmKillingClient) AlarmList(ctx context.Context) (*clientv3.AlarmRespo
 func TestACheckRemembersThatDataWasLost(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	member, m := servers.Members[0], &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()}
+	member, m := servers.Members[0], &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()}
 	healthtest.Put(t, healthtest.Connect(t, member.Endpoint), "a", "1")
 	awaitAnswers(t, m, 1)
 	member.Kill()
@@ -450,7 +453,7 @@ func TestACheckNoticesARestoreThatBumpsTheRevision(t *testing.T) {
 // checkBump restores a backup after some more writes.
 func checkBump(t *testing.T, writes, bump int) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	member, m := servers.Members[0], &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()}
+	member, m := servers.Members[0], &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()}
 	run := func(p reference.Program, args ...string) {
 		if out, err := exec.CommandContext(t.Context(), reference.Path(t, p), args...).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v", out, err)
@@ -461,7 +464,7 @@ func checkBump(t *testing.T, writes, bump int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return slices.ContainsFunc(tick.Problems, func(p health.Problem) bool {
+		return slices.ContainsFunc(tick.Problems, func(p problem.Problem) bool {
 			return strings.Contains(p.Evidence, fmt.Sprintf("restored from a backup after revision %d:", 1+writes))
 		})
 	}
@@ -498,7 +501,7 @@ func checkProblem(t *testing.T, m *live.Monitor, text string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if tick.Verdict != health.Unhealthy || !slices.ContainsFunc(tick.Problems, func(p health.Problem) bool { return strings.Contains(p.Evidence, text) }) {
+	if tick.Verdict != verdict.Unhealthy || !slices.ContainsFunc(tick.Problems, func(p problem.Problem) bool { return strings.Contains(p.Evidence, text) }) {
 		t.Errorf("%s with %+v, want the problem %q", tick.Verdict, tick.Problems, text)
 	}
 }
@@ -508,9 +511,9 @@ func TestASilentEndpointIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	empty, late := etcdtest.StartServers(t, etcdtest.ServerOptions{}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	late.Members[0].Kill()
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: slices.Concat(empty.Endpoints(), late.Endpoints())}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: slices.Concat(empty.Endpoints(), late.Endpoints())}
 	for range 2 {
-		if tick, err := m.Measure(t.Context()); err != nil || tick.Verdict != health.Degraded {
+		if tick, err := m.Measure(t.Context()); err != nil || tick.Verdict != verdict.Degraded {
 			t.Fatalf("%+v, %v", tick, err)
 		}
 	}
@@ -522,16 +525,16 @@ func TestASilentEndpointIsAskedAgain(t *testing.T) {
 
 func TestAnUnexpectedClusterAtTheURLOfAMemberIsAProblem(t *testing.T) {
 	t.Parallel()
-	servers, doors := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), healthtest.Doors()
-	doors.Final = func(err error) bool { _, ok := errors.AsType[*health.UnexpectedClusterError](err); return ok }
-	doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+	servers, access := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), healthtest.Access()
+	access.Final = func(err error) bool { _, ok := errors.AsType[*ask.UnexpectedClusterError](err); return ok }
+	access.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
 		if endpoint == servers.Endpoints()[0] {
-			return nil, &health.UnexpectedClusterError{Got: 1, Want: 2}
+			return nil, &ask.UnexpectedClusterError{Got: 1, Want: 2}
 		}
-		return healthtest.Doors().Dial(ctx, endpoint)
+		return healthtest.Access().Dial(ctx, endpoint)
 	}
-	checkProblem(t, &live.Monitor{Doors: doors, Endpoints: servers.Endpoints()[1:]}, "one of cluster 0000000000000001")
-	if _, err := (&live.Monitor{Doors: doors, Endpoints: servers.Endpoints()}).Measure(t.Context()); err == nil {
+	checkProblem(t, &live.Monitor{Access: access, Endpoints: servers.Endpoints()[1:]}, "one of cluster 0000000000000001")
+	if _, err := (&live.Monitor{Access: access, Endpoints: servers.Endpoints()}).Measure(t.Context()); err == nil {
 		t.Error("an endpoint of the caller was not refused")
 	}
 }

@@ -8,7 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 // Moment is the whole cluster at one tick. A value that was not measured is NaN.
@@ -24,7 +26,7 @@ type Moment struct {
 // Event is a change that the monitor has seen.
 type Event struct {
 	Time     time.Time
-	Severity health.Severity
+	Severity problem.Severity
 	Text     string
 	Member   string // the label of the member that it is about; "" for the cluster
 }
@@ -60,7 +62,7 @@ func (t *Tick) continueFrom(before *Tick) {
 	}
 	if before == nil {
 		t.Course = []Moment{now}
-		t.note(health.Info, "began to watch; "+t.verdictText())
+		t.note(problem.Info, "began to watch; "+t.verdictText())
 		return
 	}
 	if t.Answered() && before.Answered() {
@@ -72,9 +74,9 @@ func (t *Tick) continueFrom(before *Tick) {
 	if before.clusterID != 0 && t.clusterID != before.clusterID {
 		t.Course = []Moment{now}
 		if t.IsFirstCluster() {
-			t.note(health.Info, "the first cluster answers again")
+			t.note(problem.Info, "the first cluster answers again")
 		} else {
-			t.note(health.Critical, "ANOTHER CLUSTER answers now, as after a restore or an empty disk")
+			t.note(problem.Critical, "ANOTHER CLUSTER answers now, as after a restore or an empty disk")
 		}
 		return
 	}
@@ -109,40 +111,40 @@ func (t *Tick) total() (sum Load) {
 }
 
 // note adds an event of the cluster.
-func (t *Tick) note(severity health.Severity, text string) { t.noteAbout("", severity, text) }
+func (t *Tick) note(severity problem.Severity, text string) { t.noteAbout("", severity, text) }
 
-func (t *Tick) noteAbout(member string, severity health.Severity, text string) {
+func (t *Tick) noteAbout(member string, severity problem.Severity, text string) {
 	t.Events = append(t.Events, Event{Time: t.Time, Severity: severity, Text: text, Member: member})
 }
 
 // noteMembers notes what has happened to each member.
 func (t *Tick) noteMembers(before *Tick) {
-	isListed := func(m health.Member) bool { return m.Listed }
+	isListed := func(m cluster.Member) bool { return m.Listed }
 	haveLists := slices.ContainsFunc(t.Members, isListed) && slices.ContainsFunc(before.Members, isListed)
 	for _, old := range before.Members {
-		if haveLists && old.Listed && !slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.ID == old.ID }) {
-			t.noteAbout(old.Label(), health.Warning, old.Label()+" was removed")
+		if haveLists && old.Listed && !slices.ContainsFunc(t.Members, func(m cluster.Member) bool { return m.ID == old.ID }) {
+			t.noteAbout(old.Label(), problem.Warning, old.Label()+" was removed")
 		}
 	}
 	for _, m := range t.Members {
-		i := slices.IndexFunc(before.Members, func(old health.Member) bool { return old.ID == m.ID })
+		i := slices.IndexFunc(before.Members, func(old cluster.Member) bool { return old.ID == m.ID })
 		if i < 0 && haveLists && m.Listed {
-			t.noteAbout(m.Label(), health.Info, m.Label()+" was added")
+			t.noteAbout(m.Label(), problem.Info, m.Label()+" was added")
 		}
 		if i < 0 || m.ID == 0 {
 			continue
 		}
 		switch old := before.Members[i]; {
 		case old.Reachable && !m.Reachable:
-			t.noteAbout(m.Label(), health.Warning, m.Label()+" stopped answering")
+			t.noteAbout(m.Label(), problem.Warning, m.Label()+" stopped answering")
 		case !old.Reachable && m.Reachable:
-			t.noteAbout(m.Label(), health.Info, m.Label()+" began to answer")
+			t.noteAbout(m.Label(), problem.Info, m.Label()+" began to answer")
 		case old.Learner && !m.Learner:
-			t.noteAbout(m.Label(), health.Info, m.Label()+" was promoted to a voter")
+			t.noteAbout(m.Label(), problem.Info, m.Label()+" was promoted to a voter")
 		case old.Metrics != nil && m.Metrics != nil && restarted(old.Metrics.Last, m.Metrics.Last):
-			t.noteAbout(m.Label(), health.Warning, m.Label()+" restarted")
+			t.noteAbout(m.Label(), problem.Warning, m.Label()+" restarted")
 		case old.Status != nil && m.Status != nil && m.Status.SizeBytes < old.Status.SizeBytes:
-			t.noteAbout(m.Label(), health.Info, "the database file of "+m.Label()+" shrank")
+			t.noteAbout(m.Label(), problem.Info, "the database file of "+m.Label()+" shrank")
 		}
 	}
 }
@@ -154,7 +156,7 @@ func (t *Tick) noteRevisions(before *Tick) {
 		if now, known := t.revisions[m.ID]; !known || (now < old && !m.Life().Alive) { // it may still be applying its log
 			t.revisions[m.ID] = old
 		} else if now < old {
-			t.noteAbout(m.Label(), health.Critical, fmt.Sprintf("the revision of %s went back from %d to %d", m.Label(), old, now))
+			t.noteAbout(m.Label(), problem.Critical, fmt.Sprintf("the revision of %s went back from %d to %d", m.Label(), old, now))
 		}
 	}
 }
@@ -162,25 +164,25 @@ func (t *Tick) noteRevisions(before *Tick) {
 // noteCluster notes changes of the leader, the alarm NOSPACE and the verdict.
 func (t *Tick) noteCluster(before *Tick) {
 	if leader := t.Cluster.Leader; leader != "" && leader != before.Cluster.Leader {
-		t.noteAbout(leader, health.Info, leader+" is the leader")
+		t.noteAbout(leader, problem.Info, leader+" is the leader")
 	}
 	if t.RefusesWrites() && !before.RefusesWrites() {
-		t.note(health.Critical, "the quota is used up; writes are refused")
+		t.note(problem.Critical, "the quota is used up; writes are refused")
 	}
 	if t.Verdict != before.Verdict {
-		severity := health.Critical
+		severity := problem.Critical
 		switch t.Verdict {
-		case health.Healthy:
-			severity = health.Info
-		case health.Degraded:
-			severity = health.Warning
+		case verdict.Healthy:
+			severity = problem.Info
+		case verdict.Degraded:
+			severity = problem.Warning
 		}
 		t.note(severity, t.verdictText())
 	}
 }
 
 func (t *Tick) verdictText() string {
-	if t.Verdict == health.Unknown {
+	if t.Verdict == verdict.Unknown {
 		return "the health of the cluster is unknown"
 	}
 	return "the cluster is " + string(t.Verdict)

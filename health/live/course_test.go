@@ -7,14 +7,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
-func twoMembers(at time.Time) health.Report {
-	r := health.Report{Verdict: health.Healthy, Facts: health.Facts{Time: at, Cluster: health.Cluster{Leader: "m1"}}}
+func twoMembers(at time.Time) verdict.Report {
+	r := verdict.Report{Verdict: verdict.Healthy, Facts: cluster.Facts{Time: at, Cluster: cluster.Cluster{Leader: "m1"}}}
 	for i, name := range []string{"m1", "m2"} {
-		r.Members = append(r.Members, health.Member{
-			Name: name, ID: uint64(i + 1), Listed: true, Reachable: true, Status: &health.Status{Revision: 1, SizeBytes: 100, InUseBytes: int64(50 - i)},
+		r.Members = append(r.Members, cluster.Member{
+			Name: name, ID: uint64(i + 1), Listed: true, Reachable: true, Status: &cluster.Status{Revision: 1, SizeBytes: 100, InUseBytes: int64(50 - i)},
 		})
 	}
 	return r
@@ -22,15 +23,17 @@ func twoMembers(at time.Time) health.Report {
 
 func TestChangesBecomeEvents(t *testing.T) {
 	t.Parallel()
-	for want, change := range map[string]func(*health.Report){
-		"":                                     func(*health.Report) {},
-		"m2 is the leader":                     func(r *health.Report) { r.Cluster.Leader = "m2" },
-		"m2 was removed":                       func(r *health.Report) { r.Members = r.Members[:1] },
-		"m3 was added":                         func(r *health.Report) { r.Members = append(r.Members, health.Member{Name: "m3", ID: 3, Listed: true}) },
-		"the database file of m1 shrank":       func(r *health.Report) { r.Members[0].Status.SizeBytes = 60 },
-		"the health of the cluster is unknown": func(r *health.Report) { r.Verdict, r.Members, r.Cluster = health.Unknown, nil, health.Cluster{} },
-		"m2 stopped answering, the cluster is degraded": func(r *health.Report) {
-			r.Verdict, r.Members[1].Reachable = health.Degraded, false
+	for want, change := range map[string]func(*verdict.Report){
+		"":                 func(*verdict.Report) {},
+		"m2 is the leader": func(r *verdict.Report) { r.Cluster.Leader = "m2" },
+		"m2 was removed":   func(r *verdict.Report) { r.Members = r.Members[:1] },
+		"m3 was added": func(r *verdict.Report) {
+			r.Members = append(r.Members, cluster.Member{Name: "m3", ID: 3, Listed: true})
+		},
+		"the database file of m1 shrank":       func(r *verdict.Report) { r.Members[0].Status.SizeBytes = 60 },
+		"the health of the cluster is unknown": func(r *verdict.Report) { r.Verdict, r.Members, r.Cluster = verdict.Unknown, nil, cluster.Cluster{} },
+		"m2 stopped answering, the cluster is degraded": func(r *verdict.Report) {
+			r.Verdict, r.Members[1].Reachable = verdict.Degraded, false
 		},
 	} {
 		var m Monitor

@@ -12,8 +12,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -27,11 +29,11 @@ func TestLongAUserWhoMayNotReadSeesThatDataWasLost(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35})
-	member, m := servers.Members[0], &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()}
+	member, m := servers.Members[0], &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()}
 	client := healthtest.Connect(t, member.Endpoint)
 	healthtest.Put(t, client, "a", "1")
 	etcdtest.EnableAuth(t, client, "secret", etcdtest.User{Name: "monitor", Password: "secret", Prefix: "other/"})
-	m.Doors.Dial = func(_ context.Context, endpoint string) (health.Client, error) {
+	m.Access.Dial = func(_ context.Context, endpoint string) (ask.Client, error) {
 		return clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Username: "monitor", Password: "secret"})
 	}
 	awaitAnswers(t, m, 1)
@@ -49,7 +51,7 @@ func TestALossIsNoticedAfterAStartWithoutQuorum(t *testing.T) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
 	healthtest.Put(t, healthtest.Connect(t, servers.Members[0].Endpoint), "a", "1")
 	servers.Members[1].Kill()
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Options: health.Options{Timeout: 2 * time.Second}}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: cluster.Options{Timeout: 2 * time.Second}}
 	checkProblem(t, m, "")
 	servers.Members[0].Kill()
 	for _, member := range servers.Members {
@@ -72,15 +74,15 @@ func TestLongALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
 		t.Fatal(err)
 	}
 	learner.Start()
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1]}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1]}
 	awaitAnswers(t, m, 2)
 	etcdtest.EnableAuth(t, client, "secret")
 	var tick *live.Tick
 	etcdtest.Until(t, "the refusals", func(ctx context.Context) bool {
 		tick, _ = m.Measure(ctx) // nil after an error
-		return tick != nil && !slices.ContainsFunc(tick.Members, func(m health.Member) bool { return m.Status != nil })
+		return tick != nil && !slices.ContainsFunc(tick.Members, func(m cluster.Member) bool { return m.Status != nil })
 	})
-	if tick.Verdict != health.Unknown {
+	if tick.Verdict != verdict.Unknown {
 		t.Errorf("%s with %+v", tick.Verdict, tick.Problems)
 	}
 }
@@ -94,8 +96,8 @@ func TestLongAGRPCProxyIsNoMember(t *testing.T) {
 		"grpc-proxy", "start", "--endpoints", servers.Endpoints()[0], "--listen-addr", address, "--advertise-client-url", address, "--data-dir", dir,
 	}})
 	proxy.Await(func(context.Context) bool { return strings.Contains(proxy.Log(), "started gRPC proxy") })
-	tick, err := (&live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{"http://" + address}}).Measure(t.Context())
-	if err != nil || tick.Verdict != health.Unknown || !strings.Contains(fmt.Sprint(tick.Gaps), "this is a gRPC proxy") {
+	tick, err := (&live.Monitor{Access: healthtest.Access(), Endpoints: []string{"http://" + address}}).Measure(t.Context())
+	if err != nil || tick.Verdict != verdict.Unknown || !strings.Contains(fmt.Sprint(tick.Gaps), "this is a gRPC proxy") {
 		t.Errorf("%+v, %v", tick, err)
 	}
 }

@@ -5,16 +5,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 )
 
 // history is the course of one member during the last Window.
 type history struct {
 	points   []point
-	begin    health.Samples     // what the counters had when the monitor started
+	begin    cluster.Samples    // what the counters had when the monitor started
 	grows    time.Time          // since when the growth is measured: the last time that the file shrank or refused writes
 	silent   *time.Time         // when the member stopped answering; nil if it answers
-	status   *health.Status     // the last one; nil if the member has never returned one
+	status   *cluster.Status    // the last one; nil if the member has never returned one
 	trips    map[string]float64 // the last p99 of the round trip to each peer, in seconds
 	deducted tally              // requests of the monitor that were removed from the rates
 }
@@ -26,7 +26,7 @@ type point struct {
 	size          int64   // of the file in bytes; 0 if unknown
 }
 
-func (h *history) add(at time.Time, m health.Member) {
+func (h *history) add(at time.Time, m cluster.Member) {
 	p := point{at: at, fsync: math.NaN(), commit: math.NaN()}
 	if m.Metrics != nil {
 		p.fsync, p.commit = p99(m.Metrics.WALFsync), p99(m.Metrics.BackendCommit)
@@ -35,7 +35,7 @@ func (h *history) add(at time.Time, m health.Member) {
 		case h.begin == nil:
 			h.begin = m.Metrics.First
 		case restarted(h.begin, m.Metrics.Last):
-			h.begin = health.Samples{} // its counters began at 0
+			h.begin = cluster.Samples{} // its counters began at 0
 		}
 	}
 	if m.Status != nil {
@@ -58,7 +58,7 @@ func (h *history) add(at time.Time, m health.Member) {
 }
 
 // addTrips replaces h.trips, which earlier ticks still use. etcd measures a round trip only every 30 seconds.
-func (h *history) addTrips(all []health.Trip) {
+func (h *history) addTrips(all []cluster.Trip) {
 	last := map[string]float64{}
 	for _, t := range all {
 		if t.SampleP99Seconds != nil {
@@ -81,17 +81,17 @@ func (h *history) size() int64 {
 }
 
 // refusesWrites reports whether the member knows of an alarm NOSPACE.
-func refusesWrites(m health.Member) bool {
-	return m.Status != nil && slices.ContainsFunc(m.Status.Alarms, func(a health.Alarm) bool { return a.Kind == health.AlarmNoSpace })
+func refusesWrites(m cluster.Member) bool {
+	return m.Status != nil && slices.ContainsFunc(m.Status.Alarms, func(a cluster.Alarm) bool { return a.Kind == cluster.AlarmNoSpace })
 }
 
 // restarted reports whether another process served the last page than the first one.
-func restarted(first, last health.Samples) bool {
+func restarted(first, last cluster.Samples) bool {
 	const started = "process_start_time_seconds"
 	return first.Value(started) != last.Value(started)
 }
 
-func p99(t *health.Timing) float64 {
+func p99(t *cluster.Timing) float64 {
 	if t == nil || t.SampleP99Seconds == nil {
 		return math.NaN()
 	}

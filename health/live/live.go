@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
@@ -21,27 +24,27 @@ const previewTime = 500 * time.Millisecond
 
 // Monitor measures one cluster. Run must not be called concurrently.
 type Monitor struct {
-	Doors     health.Doors
+	Access    ask.Access
 	Endpoints []string // of the caller
-	Options   health.Options
+	Options   cluster.Options
 	// Patience is the minimum time that Run waits for a member that has become silent. With 0, it waits for the whole timeout.
 	Patience time.Duration
 	// Preview makes Run begin with a measurement that does not wait for a sample of the metrics.
 	Preview bool
 	// Check makes each measurement; nil means health.Check.
-	Check func(context.Context, health.Doors, []string, health.Options) (health.Report, error)
+	Check func(context.Context, ask.Access, []string, cluster.Options) (verdict.Report, error)
 
 	last   *Tick
 	newest int64 // the last known revision
 	own    ownRequests
 
-	sightings []sighting
-	members   map[uint64]*history // by member ID
+	observations []observation
+	members      map[uint64]*history // by member ID
 }
 
 // Tick is one measurement.
 type Tick struct {
-	health.Report
+	verdict.Report
 	Revision     int64   `json:"revision"` // the last known one if no member answers
 	RevisionRate float64 `json:"revisionsPerSecond"`
 	Growth       Growth  `json:"growth"`
@@ -60,7 +63,7 @@ type Tick struct {
 
 // Answered reports whether any member answered.
 func (t *Tick) Answered() bool {
-	return slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.Reachable })
+	return slices.ContainsFunc(t.Members, func(m cluster.Member) bool { return m.Reachable })
 }
 
 // ClusterID returns the ID of the cluster that has returned its member list last, or 0.
@@ -77,7 +80,7 @@ func (t *Tick) FirstServing() (endpoint string) {
 }
 
 // MostRecent returns the voter with the highest revision among those that answer, or nil.
-func (t *Tick) MostRecent() (found *health.Member) {
+func (t *Tick) MostRecent() (found *cluster.Member) {
 	for i, m := range t.Members {
 		if !m.Learner && m.Status != nil && (found == nil || m.Status.Revision > found.Status.Revision) {
 			found = &t.Members[i]
@@ -91,7 +94,7 @@ func (t *Tick) RefusesWrites() bool { return slices.ContainsFunc(t.Members, refu
 
 // measure checks the cluster once. An error means that no further measurement can succeed; a
 // cluster that is unhealthy or does not answer is no error.
-func (m *Monitor) measure(ctx context.Context, doors health.Doors, preview bool) (*Tick, error) {
+func (m *Monitor) measure(ctx context.Context, access ask.Access, preview bool) (*Tick, error) {
 	opts := m.Options
 	if m.last != nil {
 		opts.Previous = &m.last.Facts
@@ -103,11 +106,11 @@ func (m *Monitor) measure(ctx context.Context, doors health.Doors, preview bool)
 	if check == nil {
 		check = health.Check
 	}
-	report, err := check(ctx, doors, m.Endpoints, opts)
+	report, err := check(ctx, access, m.Endpoints, opts)
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
-	case err != nil && !errors.Is(err, health.ErrUnhealthy) && !errors.Is(err, health.ErrUnknown):
+	case err != nil && !errors.Is(err, verdict.ErrUnhealthy) && !errors.Is(err, verdict.ErrUnknown):
 		return nil, err
 	}
 	if m.Options.Shown != "" { // a person watches; programs get each measurement as it is
@@ -125,14 +128,14 @@ func (m *Monitor) measure(ctx context.Context, doors health.Doors, preview bool)
 func (m *Monitor) Run(ctx context.Context, interval time.Duration, fn func(*Tick) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	doors := Supervised(ctx, m.doors(), m.Patience, m.Options.Timeout)
-	var known []health.Member
+	access := Supervised(ctx, m.access(), m.Patience, m.Options.Timeout)
+	var known []cluster.Member
 	for preview := m.Preview; ; preview = false {
 		next, least := time.Now().Add(interval), interval/2 // a very short period has no meaningful rates
 		if preview {
 			next, least = time.Time{}, previewTime
 		}
-		tick, err := m.measure(ctx, doors(known), preview)
+		tick, err := m.measure(ctx, access(known), preview)
 		if err != nil {
 			return err
 		}
@@ -147,7 +150,7 @@ func (m *Monitor) Run(ctx context.Context, interval time.Duration, fn func(*Tick
 }
 
 // add returns the tick of a report, and keeps what the next one is compared with.
-func (m *Monitor) add(report health.Report) *Tick {
+func (m *Monitor) add(report verdict.Report) *Tick {
 	t := &Tick{Report: report, Load: make([]Load, len(report.Members))}
 	known := m.members
 	m.members = make(map[uint64]*history, len(report.Members)) // members that have left are forgotten

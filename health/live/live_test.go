@@ -8,36 +8,38 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 
 // member returns a member with the metrics of two pages that are two seconds apart.
-func member(t *testing.T, id uint64, revision, inUse int64, pages ...string) health.Member {
+func member(t *testing.T, id uint64, revision, inUse int64, pages ...string) cluster.Member {
 	t.Helper()
-	m := health.Member{
+	m := cluster.Member{
 		ID: id, Name: fmt.Sprint("m", id), Endpoint: fmt.Sprint("http://m", id), Listed: true, Reachable: true,
-		Status: &health.Status{Revision: revision, InUseBytes: inUse, SizeBytes: inUse, QuotaBytes: 1000},
+		Status: &cluster.Status{Revision: revision, InUseBytes: inUse, SizeBytes: inUse, QuotaBytes: 1000},
 	}
 	if len(pages) == 0 {
 		return m
 	}
-	m.Metrics = &health.Metrics{SampleSeconds: 2, First: parse(t, pages[0]), Last: parse(t, pages[1])}
+	m.Metrics = &cluster.Metrics{SampleSeconds: 2, First: parse(t, pages[0]), Last: parse(t, pages[1])}
 	return m
 }
 
-func parse(t *testing.T, page string) health.Samples {
+func parse(t *testing.T, page string) cluster.Samples {
 	t.Helper()
-	s, err := health.ParseMetrics(strings.NewReader(page))
+	s, err := cluster.ParseMetrics(strings.NewReader(page))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-func report(seconds int, members ...health.Member) health.Report {
-	return health.Report{Facts: health.Facts{Time: noon.Add(time.Duration(seconds) * time.Second), Members: members, Cluster: health.Cluster{Leader: "m1"}}}
+func report(seconds int, members ...cluster.Member) verdict.Report {
+	return verdict.Report{Facts: cluster.Facts{Time: noon.Add(time.Duration(seconds) * time.Second), Members: members, Cluster: cluster.Cluster{Leader: "m1"}}}
 }
 
 func TestRevisionsAndGrowthAreThoseBetweenReports(t *testing.T) {
@@ -63,15 +65,15 @@ func TestRevisionsAndGrowthAreThoseBetweenReports(t *testing.T) {
 // What grew before the file shrank or refused writes says nothing about the time that is left.
 func TestTheGrowthBeginsAnewAfterARecovery(t *testing.T) {
 	t.Parallel()
-	full := func(id uint64, inUse int64) health.Member {
+	full := func(id uint64, inUse int64) cluster.Member {
 		m := member(t, id, 1, inUse)
-		m.Status.Alarms = []health.Alarm{{MemberID: id, Kind: health.AlarmNoSpace}}
+		m.Status.Alarms = []cluster.Alarm{{MemberID: id, Kind: cluster.AlarmNoSpace}}
 		return m
 	}
 	m := &Monitor{}
 	for _, tc := range []struct {
 		at      int
-		member  health.Member
+		member  cluster.Member
 		want    float64
 		refuses bool
 	}{
@@ -108,32 +110,32 @@ func TestTheSeriesEndWithTheWindow(t *testing.T) {
 // One slow measurement does not change the verdict, and it does not disappear without a trace.
 func TestASlowMomentDoesNotChangeTheVerdict(t *testing.T) {
 	t.Parallel()
-	slow := health.Problem{Severity: health.Warning, Member: "m1", Check: health.KindReads, Evidence: "reads take 200 ms"}
-	silent := health.Problem{Severity: health.Warning, Member: "m2", Check: health.KindReach, Evidence: "no answer"}
+	slow := problem.Problem{Severity: problem.Warning, Member: "m1", Check: problem.KindReads, Evidence: "reads take 200 ms"}
+	silent := problem.Problem{Severity: problem.Warning, Member: "m2", Check: problem.KindReach, Evidence: "no answer"}
 	m := &Monitor{}
 	for i, tc := range []struct {
 		at       int
-		problems []health.Problem
-		verdict  health.Verdict
+		problems []problem.Problem
+		verdict  verdict.Verdict
 		want     string
 	}{
-		{0, []health.Problem{slow}, health.Healthy, "info: reads take 200 ms"},
-		{2, nil, health.Healthy, "info: recently: reads take 200 ms"},
-		{4, []health.Problem{slow}, health.Healthy, "info: reads take 200 ms"},
-		{6, []health.Problem{slow}, health.Healthy, "info: reads take 200 ms"},
-		{8, []health.Problem{slow}, health.Degraded, "warning: reads take 200 ms"},
-		{10, nil, health.Degraded, "warning: recently: reads take 200 ms"},
-		{12, []health.Problem{slow}, health.Degraded, "warning: reads take 200 ms"},
-		{14, nil, health.Degraded, "warning: recently: reads take 200 ms"},
-		{16, nil, health.Degraded, "warning: recently: reads take 200 ms"},
-		{18, nil, health.Healthy, "info: recently: reads take 200 ms"},
-		{20, []health.Problem{silent}, health.Degraded, "warning: no answer, info: recently: reads take 200 ms"},
-		{90, nil, health.Healthy, ""},
+		{0, []problem.Problem{slow}, verdict.Healthy, "info: reads take 200 ms"},
+		{2, nil, verdict.Healthy, "info: recently: reads take 200 ms"},
+		{4, []problem.Problem{slow}, verdict.Healthy, "info: reads take 200 ms"},
+		{6, []problem.Problem{slow}, verdict.Healthy, "info: reads take 200 ms"},
+		{8, []problem.Problem{slow}, verdict.Degraded, "warning: reads take 200 ms"},
+		{10, nil, verdict.Degraded, "warning: recently: reads take 200 ms"},
+		{12, []problem.Problem{slow}, verdict.Degraded, "warning: reads take 200 ms"},
+		{14, nil, verdict.Degraded, "warning: recently: reads take 200 ms"},
+		{16, nil, verdict.Degraded, "warning: recently: reads take 200 ms"},
+		{18, nil, verdict.Healthy, "info: recently: reads take 200 ms"},
+		{20, []problem.Problem{silent}, verdict.Degraded, "warning: no answer, info: recently: reads take 200 ms"},
+		{90, nil, verdict.Healthy, ""},
 	} {
-		r := report(tc.at, health.Member{Reachable: true})
-		r.Problems, r.Verdict = tc.problems, health.Healthy
+		r := report(tc.at, cluster.Member{Reachable: true})
+		r.Problems, r.Verdict = tc.problems, verdict.Healthy
 		if tc.problems != nil {
-			r.Verdict = health.Degraded
+			r.Verdict = verdict.Degraded
 		}
 		m.steady(&r)
 		var got []string
@@ -199,20 +201,20 @@ func TestLoadIsWhatHappenedBetweenTwoPages(t *testing.T) {
 
 func TestStates(t *testing.T) {
 	t.Parallel()
-	change := func(f func(*health.Member)) health.Member {
+	change := func(f func(*cluster.Member)) cluster.Member {
 		m := member(t, 2, 1, 1)
 		f(&m)
 		return m
 	}
 	var got []string
-	for _, m := range []health.Member{
+	for _, m := range []cluster.Member{
 		member(t, 1, 1, 1), member(t, 2, 1, 1),
-		change(func(m *health.Member) { m.Learner = true }),
-		change(func(m *health.Member) { m.Metrics = &health.Metrics{Defragmenting: true} }),
-		change(func(m *health.Member) { m.Learner, m.Reachable = true, false }),
-		change(func(m *health.Member) { m.Status = nil }),
+		change(func(m *cluster.Member) { m.Learner = true }),
+		change(func(m *cluster.Member) { m.Metrics = &cluster.Metrics{Defragmenting: true} }),
+		change(func(m *cluster.Member) { m.Learner, m.Reachable = true, false }),
+		change(func(m *cluster.Member) { m.Status = nil }),
 	} {
-		got = append(got, state(health.Cluster{Leader: "m1"}, m))
+		got = append(got, state(cluster.Cluster{Leader: "m1"}, m))
 	}
 	if want := []string{"leader", "follower", "learner", "defragmenting", "no answer", "unknown"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

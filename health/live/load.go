@@ -6,7 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 // Load is what one member does. Rates are those since the last tick.
@@ -23,7 +24,7 @@ type Load struct {
 	// SilentSince is the time of the first measurement in a row without an answer; null if the member answers.
 	SilentSince *time.Time `json:"silentSince"`
 	// LastStatus is the last status that the member has returned; nil if there was none.
-	LastStatus *health.Status `json:"-"`
+	LastStatus *cluster.Status `json:"-"`
 
 	// Fsync and Commit are the p99 in seconds at each tick of the last Window, NaN without events.
 	Fsync  []float64 `json:"-"`
@@ -77,7 +78,7 @@ const slowSeconds = 0.1024
 
 // ownOf returns how many requests the monitor itself has sent to the process of a member. All
 // members of a playground run in one process, which counts their requests together.
-func (m *Monitor) ownOf(r health.Report, member health.Member) ownLimits {
+func (m *Monitor) ownOf(r verdict.Report, member cluster.Member) ownLimits {
 	var process []string
 	for _, other := range r.Members {
 		if other.Metrics != nil && member.Metrics != nil && !restarted(member.Metrics.Last, other.Metrics.Last) {
@@ -87,9 +88,9 @@ func (m *Monitor) ownOf(r health.Report, member health.Member) ownLimits {
 	return m.own.limits(member.Endpoint, process)
 }
 
-func loadOf(cluster health.Cluster, m health.Member, h *history, own ownLimits) Load {
+func loadOf(whole cluster.Cluster, m cluster.Member, h *history, own ownLimits) Load {
 	l := Load{
-		Member: m.Label(), MemberIDHex: m.IDHex, State: state(cluster, m), Operations: []Operation{}, SilentSince: h.silent, LastStatus: h.status,
+		Member: m.Label(), MemberIDHex: m.IDHex, State: state(whole, m), Operations: []Operation{}, SilentSince: h.silent, LastStatus: h.status,
 		Fsync:      h.series(func(p point) float64 { return p.fsync }),
 		Commit:     h.series(func(p point) float64 { return p.commit }),
 		RoundTrips: h.trips,
@@ -117,7 +118,7 @@ func loadOf(cluster health.Cluster, m health.Member, h *history, own ownLimits) 
 	return l
 }
 
-func state(c health.Cluster, m health.Member) string {
+func state(c cluster.Cluster, m cluster.Member) string {
 	switch {
 	case m.Waiting:
 		return "waiting"
@@ -142,7 +143,7 @@ func state(c health.Cluster, m health.Member) string {
 
 // rates compares two metrics pages.
 type rates struct {
-	first, last health.Samples
+	first, last cluster.Samples
 	seconds     float64
 }
 
@@ -183,7 +184,7 @@ func (r rates) requests() (all Requests) {
 }
 
 // operations returns the work that the member has timed since begin.
-func (r rates) operations(begin health.Samples) []Operation {
+func (r rates) operations(begin cluster.Samples) []Operation {
 	var all []Operation
 	for _, source := range []struct{ metric, by, title string }{
 		{"etcd_server_apply_duration_seconds", "op", "apply "},

@@ -8,7 +8,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 )
 
 // tally is a number of requests.
@@ -37,7 +38,7 @@ func (o *ownRequests) begin(endpoint string, kind tally) (end func()) {
 	if o.begun == nil {
 		o.begun, o.ended, o.pages = map[string]tally{}, map[string]tally{}, map[string][2]ownPage{}
 	}
-	endpoint = health.WithoutScheme(endpoint)
+	endpoint = cluster.WithoutScheme(endpoint)
 	o.begun[endpoint] = o.begun[endpoint].plus(kind)
 	return func() {
 		o.mu.Lock()
@@ -54,7 +55,7 @@ func (o *ownRequests) beginPage(endpoint string) (arrived func()) {
 	return func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		if endpoint := health.WithoutScheme(endpoint); o.pages != nil {
+		if endpoint := cluster.WithoutScheme(endpoint); o.pages != nil {
 			o.pages[endpoint] = [2]ownPage{o.pages[endpoint][1], {least, maps.Clone(o.begun)}}
 		}
 	}
@@ -70,9 +71,9 @@ type ownLimits struct {
 func (o *ownRequests) limits(endpoint string, process []string) (l ownLimits) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	pages := o.pages[health.WithoutScheme(endpoint)]
+	pages := o.pages[cluster.WithoutScheme(endpoint)]
 	for _, e := range process {
-		e = health.WithoutScheme(e)
+		e = cluster.WithoutScheme(e)
 		l = ownLimits{l.leastBefore.plus(pages[0].least[e]), l.mostBefore.plus(pages[0].most[e]), l.most.plus(pages[1].most[e])}
 	}
 	return l
@@ -92,20 +93,20 @@ func (l ownLimits) subtract(r *Requests, seconds float64, deducted *tally) {
 	r.Other = others(r.Other, &deducted.others, l.leastBefore.others, l.mostBefore.others, l.most.others)
 }
 
-// doors returns the doors of the monitor, which count its requests.
-func (m *Monitor) doors() health.Doors {
-	d := m.Doors
-	d.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
-		client, err := m.Doors.Dial(ctx, endpoint)
+// access returns the access of the monitor, which count its requests.
+func (m *Monitor) access() ask.Access {
+	d := m.Access
+	d.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
+		client, err := m.Access.Dial(ctx, endpoint)
 		if err != nil {
 			return nil, err
 		}
 		return countingClient{client, func(kind tally) func() { return m.own.begin(endpoint, kind) }}, nil
 	}
-	if m.Doors.Scrape != nil {
-		d.Scrape = func(ctx context.Context, endpoint string) (health.Samples, error) {
+	if m.Access.Scrape != nil {
+		d.Scrape = func(ctx context.Context, endpoint string) (cluster.Samples, error) {
 			arrived := m.own.beginPage(endpoint)
-			samples, err := m.Doors.Scrape(ctx, endpoint)
+			samples, err := m.Access.Scrape(ctx, endpoint)
 			if err == nil {
 				arrived()
 			}
@@ -117,7 +118,7 @@ func (m *Monitor) doors() health.Doors {
 
 // countingClient counts its requests.
 type countingClient struct {
-	health.Client
+	ask.Client
 	begin func(kind tally) (end func())
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/live"
 )
 
@@ -16,8 +16,8 @@ import (
 func TestASlowMeasurementIsFollowedByAPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		refuse := func(context.Context, string) (health.Client, error) { return nil, errors.New("refused") }
-		m := &live.Monitor{Doors: health.Doors{Dial: refuse}, Endpoints: []string{"a:2379"}}
+		refuse := func(context.Context, string) (ask.Client, error) { return nil, errors.New("refused") }
+		m := &live.Monitor{Access: ask.Access{Dial: refuse}, Endpoints: []string{"a:2379"}}
 		began, enough, got := time.Now(), errors.New("enough"), []time.Duration(nil)
 		err := m.Run(t.Context(), 2*time.Second, func(*live.Tick) error {
 			got = append(got, time.Since(began))

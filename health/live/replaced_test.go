@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 )
 
 func TestAnotherClusterIsReportedAfterAnOutage(t *testing.T) {
@@ -24,9 +24,9 @@ func TestAnotherClusterIsReportedAfterAnOutage(t *testing.T) {
 func TestARevisionThatGoesBackIsReported(t *testing.T) {
 	t.Parallel()
 	var before *Tick
-	for _, status := range []*health.Status{{Revision: 31, LeaderID: 1}, nil, {Revision: 1, LeaderID: 1}} {
+	for _, status := range []*cluster.Status{{Revision: 31, LeaderID: 1}, nil, {Revision: 1, LeaderID: 1}} {
 		tick := &Tick{Load: make([]Load, 1)}
-		tick.Members = []health.Member{{ID: 1, Name: "a", Reachable: true, Status: status, Reads: &health.Reads{Count: 1}}}
+		tick.Members = []cluster.Member{{ID: 1, Name: "a", Reachable: true, Status: status, Reads: &cluster.Reads{Count: 1}}}
 		tick.continueFrom(before)
 		before = tick
 	}

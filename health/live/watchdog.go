@@ -10,7 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -22,7 +23,7 @@ import (
 // answers is only slow, and the request keeps its whole timeout. While a ping is overdue, the member is silent, and
 // all requests to it fail at once.
 type watchdog struct {
-	doors      health.Doors
+	access     ask.Access
 	least      time.Duration               // patience with the fastest member
 	timeout    time.Duration               // of one attempt of a ping
 	background func(func(context.Context)) // starts work that outlives a measurement
@@ -32,18 +33,18 @@ type watchdog struct {
 	latest time.Duration     // how long the last answer of any member took; 0 before the first one
 }
 
-// Supervised returns a function that gives the doors for the next of many checks, from the members of
-// the last one. These doors wait for a member that has become silent for about the patience, not for
+// Supervised returns a function that gives the access for the next of many checks, from the members of
+// the last one. These access wait for a member that has become silent for about the patience, not for
 // the whole timeout. A patience of 0 turns this off. ctx ends the work between the checks.
-func Supervised(ctx context.Context, doors health.Doors, patience, timeout time.Duration) func(known []health.Member) health.Doors {
+func Supervised(ctx context.Context, access ask.Access, patience, timeout time.Duration) func(known []cluster.Member) ask.Access {
 	if patience == 0 {
-		return func([]health.Member) health.Doors { return doors }
+		return func([]cluster.Member) ask.Access { return access }
 	}
 	w := &watchdog{
-		doors: doors, least: patience, timeout: cmp.Or(timeout, health.DefaultTimeout),
+		access: access, least: patience, timeout: cmp.Or(timeout, cluster.DefaultTimeout),
 		background: func(work func(context.Context)) { go work(ctx) }, pulses: map[string]*pulse{},
 	}
-	return w.watchedDoors
+	return w.watchedAccess
 }
 
 // Patience returns how long a live view waits for a silent member if requests have this timeout.
@@ -63,7 +64,7 @@ type pulse struct {
 // answers take, so a slow link is not mistaken for silence. The caller holds the lock.
 func (w *watchdog) pulseOf(endpoint string) (_ *pulse, patience time.Duration) {
 	const margin = 3
-	endpoint = health.WithoutScheme(endpoint)
+	endpoint = cluster.WithoutScheme(endpoint)
 	if w.pulses[endpoint] == nil {
 		w.pulses[endpoint] = &pulse{}
 	}
@@ -119,7 +120,7 @@ func (w *watchdog) ping(ctx context.Context, endpoint string) bool {
 	defer cancel()
 	dialed := time.Now()
 	status, err := w.askStatus(ctx, endpoint)
-	if err == nil || health.Denied(err) {
+	if err == nil || ask.Denied(err) {
 		w.noteStatus(endpoint, dialed, status)
 		return true
 	}
@@ -133,7 +134,7 @@ func (w *watchdog) ping(ctx context.Context, endpoint string) bool {
 // the patience, because the first one can lead to a member that hangs.
 func (w *watchdog) askStatus(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error) {
 	once := func(ctx context.Context) (*clientv3.StatusResponse, error) {
-		client, err := w.doors.Dial(ctx, endpoint)
+		client, err := w.access.Dial(ctx, endpoint)
 		if err != nil {
 			return nil, err
 		}
@@ -141,7 +142,7 @@ func (w *watchdog) askStatus(ctx context.Context, endpoint string) (*clientv3.St
 		return client.Status(ctx, endpoint)
 	}
 	if p, patience, _ := w.state(endpoint); !p.own {
-		return health.Hedge(ctx, patience, once)
+		return ask.Hedge(ctx, patience, once)
 	}
 	return once(ctx)
 }
@@ -187,35 +188,35 @@ func watched[T any](ctx context.Context, w *watchdog, endpoint string, needsLead
 	return result, err
 }
 
-// watchedDoors returns doors whose requests are watched. The known members identify the owner of each URL.
-func (w *watchdog) watchedDoors(known []health.Member) health.Doors {
+// watchedAccess returns access whose requests are watched. The known members identify the owner of each URL.
+func (w *watchdog) watchedAccess(known []cluster.Member) ask.Access {
 	for _, m := range known {
 		if m.Balancer {
 			w.update(m.Endpoint, func(p *pulse) { p.balanced = true })
-		} else if m.Reachable && health.HasURL(m.ClientURLs, m.Endpoint) {
+		} else if m.Reachable && cluster.HasURL(m.ClientURLs, m.Endpoint) {
 			w.update(m.Endpoint, func(p *pulse) { p.own = true })
 		}
 	}
-	d := w.doors
+	d := w.access
 	d.Dial, d.Explain = w.dial, w.explain
 	if d.Scrape != nil {
-		d.Scrape = func(ctx context.Context, endpoint string) (health.Samples, error) {
-			return watched(ctx, w, endpoint, false, func(ctx context.Context) (health.Samples, error) { return w.doors.Scrape(ctx, endpoint) })
+		d.Scrape = func(ctx context.Context, endpoint string) (cluster.Samples, error) {
+			return watched(ctx, w, endpoint, false, func(ctx context.Context) (cluster.Samples, error) { return w.access.Scrape(ctx, endpoint) })
 		}
 	}
 	if d.Handshake != nil {
-		d.Handshake = func(ctx context.Context, url string) ([]health.Certificate, error) {
-			return watchedAt(ctx, w, known, url, func(ctx context.Context) ([]health.Certificate, error) { return w.doors.Handshake(ctx, url) })
+		d.Handshake = func(ctx context.Context, url string) ([]cluster.Certificate, error) {
+			return watchedAt(ctx, w, known, url, func(ctx context.Context) ([]cluster.Certificate, error) { return w.access.Handshake(ctx, url) })
 		}
 	}
 	if d.AskPeer != nil {
 		d.AskPeer = func(ctx context.Context, url string) (etcd.Roster, error) {
-			return watchedAt(ctx, w, known, url, func(ctx context.Context) (etcd.Roster, error) { return w.doors.AskPeer(ctx, url) })
+			return watchedAt(ctx, w, known, url, func(ctx context.Context) (etcd.Roster, error) { return w.access.AskPeer(ctx, url) })
 		}
 	}
-	if d.Knock != nil {
-		d.Knock = func(ctx context.Context, url string) error {
-			_, err := watchedAt(ctx, w, known, url, func(ctx context.Context) (struct{}, error) { return struct{}{}, w.doors.Knock(ctx, url) })
+	if d.Ping != nil {
+		d.Ping = func(ctx context.Context, url string) error {
+			_, err := watchedAt(ctx, w, known, url, func(ctx context.Context) (struct{}, error) { return struct{}{}, w.access.Ping(ctx, url) })
 			return err
 		}
 	}
@@ -223,18 +224,18 @@ func (w *watchdog) watchedDoors(known []health.Member) health.Doors {
 }
 
 // watchedAt watches a request to any URL of a known member.
-func watchedAt[T any](ctx context.Context, w *watchdog, known []health.Member, url string, request func(context.Context) (T, error)) (T, error) {
+func watchedAt[T any](ctx context.Context, w *watchdog, known []cluster.Member, url string, request func(context.Context) (T, error)) (T, error) {
 	for _, m := range known {
-		if m.Endpoint != "" && (m.Endpoint == url || health.HasURL(m.ClientURLs, url) || health.HasURL(m.PeerURLs, url)) {
+		if m.Endpoint != "" && (m.Endpoint == url || cluster.HasURL(m.ClientURLs, url) || cluster.HasURL(m.PeerURLs, url)) {
 			return watched(ctx, w, m.Endpoint, false, request)
 		}
 	}
 	return request(ctx)
 }
 
-func (w *watchdog) dial(ctx context.Context, endpoint string) (health.Client, error) {
+func (w *watchdog) dial(ctx context.Context, endpoint string) (ask.Client, error) {
 	dialed := time.Now()
-	client, err := watched(ctx, w, endpoint, false, func(ctx context.Context) (health.Client, error) { return w.doors.Dial(ctx, endpoint) })
+	client, err := watched(ctx, w, endpoint, false, func(ctx context.Context) (ask.Client, error) { return w.access.Dial(ctx, endpoint) })
 	if err != nil {
 		return nil, err
 	}
@@ -246,15 +247,15 @@ func (w *watchdog) explain(ctx context.Context, endpoint string, err error) erro
 	switch {
 	case errors.Is(err, etcd.ErrFellSilent):
 		return hint.With(err, etcd.HungNext)
-	case w.doors.Explain == nil:
+	case w.access.Explain == nil:
 		return err
 	}
-	return w.doors.Explain(ctx, endpoint, err)
+	return w.access.Explain(ctx, endpoint, err)
 }
 
 // watchedClient is a client whose requests a watchdog can end.
 type watchedClient struct {
-	health.Client
+	ask.Client
 	dog      *watchdog
 	endpoint string
 	dialed   time.Time
@@ -265,7 +266,7 @@ func (c *watchedClient) Status(ctx context.Context, endpoint string) (*clientv3.
 	status, err := watched(ctx, c.dog, c.endpoint, false, func(ctx context.Context) (*clientv3.StatusResponse, error) {
 		return c.Client.Status(ctx, endpoint)
 	})
-	if err == nil || health.Denied(err) {
+	if err == nil || ask.Denied(err) {
 		c.first.Do(func() { c.dog.noteStatus(c.endpoint, c.dialed, status) })
 	}
 	return status, err

@@ -9,12 +9,13 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 )
 
 // pinged is a connection to a member that answers at once, or hangs.
 type pinged struct {
-	health.Client
+	ask.Client
 	hangs bool
 }
 
@@ -35,8 +36,8 @@ func TestOneConnectionThatHangsSilencesOnlyAMember(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var dials atomic.Int32
 			w := &watchdog{least: time.Second, timeout: 5 * time.Second, pulses: map[string]*pulse{}}
-			w.doors.Dial = func(context.Context, string) (health.Client, error) { return pinged{hangs: dials.Add(1) == 1}, nil }
-			w.watchedDoors([]health.Member{{Endpoint: endpoint, ClientURLs: []string{endpoint}, Reachable: own}})
+			w.access.Dial = func(context.Context, string) (ask.Client, error) { return pinged{hangs: dials.Add(1) == 1}, nil }
+			w.watchedAccess([]cluster.Member{{Endpoint: endpoint, ClientURLs: []string{endpoint}, Reachable: own}})
 			if answered := w.ping(t.Context(), endpoint); answered == own {
 				t.Errorf("a member owns the endpoint: %t; the ping was answered: %t", own, answered)
 			}

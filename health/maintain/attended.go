@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -19,7 +19,7 @@ const lifeInterval = time.Second
 // Attended runs a long request, and cancels it if the member stops responding for stall (0 means
 // DefaultStallTimeout). To check this, it keeps listing the members, which needs neither quorum
 // nor the database: a member that defragments answers nothing else.
-func Attended(ctx context.Context, client health.Client, stall time.Duration, request func(context.Context) error) error {
+func Attended(ctx context.Context, client ask.Client, stall time.Duration, request func(context.Context) error) error {
 	if stall <= 0 {
 		stall = DefaultStallTimeout
 	}
@@ -49,9 +49,9 @@ func Attended(ctx context.Context, client health.Client, stall time.Duration, re
 }
 
 // responds reports whether the member responds within half of the given time.
-func responds(ctx context.Context, client health.Client, within time.Duration) bool {
+func responds(ctx context.Context, client ask.Client, within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, within/2)
 	defer cancel()
 	_, err := client.MemberList(ctx, clientv3.WithSerializable())
-	return err == nil || health.Denied(err)
+	return err == nil || ask.Denied(err)
 }

@@ -10,13 +10,13 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/maintain"
 )
 
 // lifeSigns is a member that answers until a given time.
 type lifeSigns struct {
-	health.Client
+	ask.Client
 	until time.Time
 }
 

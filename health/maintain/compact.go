@@ -7,12 +7,12 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-func planCompaction(facts health.Facts, keep int64) Action {
+func planCompaction(facts cluster.Facts, keep int64) Action {
 	if rev := newestRevision(facts); rev <= keep {
 		return Action{Action: actionCompact, Detail: fmt.Sprintf("nothing to compact: the newest revision is %d, and the plan keeps %s", rev, output.Count(int(keep), "revision"))}
 	}
@@ -22,7 +22,7 @@ func planCompaction(facts health.Facts, keep int64) Action {
 	}
 }
 
-func newestRevision(facts health.Facts) (rev int64) {
+func newestRevision(facts cluster.Facts) (rev int64) {
 	for _, m := range facts.Members {
 		if m.Status != nil {
 			rev = max(rev, m.Status.Revision)
@@ -33,7 +33,7 @@ func newestRevision(facts health.Facts) (rev int64) {
 
 // compactFirst compacts, then makes the final plan: the compaction changes which members are
 // worth a defragmentation.
-func (r *maintenance) compactFirst(ctx context.Context, facts health.Facts) (health.Facts, error) {
+func (r *maintenance) compactFirst(ctx context.Context, facts cluster.Facts) (cluster.Facts, error) {
 	if err := r.checkInterrupted(ctx); err != nil {
 		return facts, err
 	}
@@ -57,7 +57,7 @@ func (r *maintenance) compactFirst(ctx context.Context, facts health.Facts) (hea
 }
 
 // compact drops old revisions on all members, and waits until their pages are free.
-func (r *maintenance) compact(ctx context.Context, facts health.Facts) (string, error) {
+func (r *maintenance) compact(ctx context.Context, facts cluster.Facts) (string, error) {
 	rev := newestRevision(facts) - r.opts.Keep
 	if rev <= 0 {
 		return "nothing to compact", nil

@@ -5,22 +5,23 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // refuseIfCorrupt returns ErrRefused while alarm CORRUPT is armed, with the member and the next
 // step.
-func refuseIfCorrupt(facts health.Facts) error {
-	who := facts.Alarmed(health.AlarmCorrupt)
+func refuseIfCorrupt(facts cluster.Facts) error {
+	who := facts.Alarmed(cluster.AlarmCorrupt)
 	if len(who) == 0 {
 		return nil
 	}
 	member := strings.Join(names(facts, who), ", ")
-	if len(health.CorruptGone(facts)) == len(who) {
+	if len(verdict.CorruptGone(facts)) == len(who) {
 		return hint.With(fmt.Errorf("%w: %w for the removed member %s", ErrRefused, ErrCorrupt, member),
-			"%s", health.GoneNext)
+			"%s", verdict.GoneNext)
 	}
 	var replace []string
 	for _, m := range facts.Members {
@@ -34,37 +35,37 @@ func refuseIfCorrupt(facts health.Facts) error {
 }
 
 // replaceSteps returns the lines that follow an instruction to replace a member.
-func replaceSteps(facts health.Facts, m health.Member) string {
-	if node := health.LocalOf(facts).Node; node.ReplacesMembers() {
+func replaceSteps(facts cluster.Facts, m cluster.Member) string {
+	if node := facts.Local.Node; node.ReplacesMembers() {
 		return "\n" + node.ToReplace(m.Label()).String()
 	}
-	return health.ReplaceCommand(m)
+	return cluster.ReplaceCommand(m)
 }
 
 // checkAlarms returns an error if an armed alarm forbids a defragmentation. Waiting does not help.
-func checkAlarms(facts health.Facts, noSpace bool) error {
-	if who := facts.Alarmed(health.AlarmCorrupt); len(who) > 0 {
-		return hint.With(fmt.Errorf("%w: %w on %s", health.ErrUnhealthy, ErrCorrupt, strings.Join(names(facts, who), ", ")),
+func checkAlarms(facts cluster.Facts, noSpace bool) error {
+	if who := facts.Alarmed(cluster.AlarmCorrupt); len(who) > 0 {
+		return hint.With(fmt.Errorf("%w: %w on %s", verdict.ErrUnhealthy, ErrCorrupt, strings.Join(names(facts, who), ", ")),
 			"find the next step:\n  etcdkit health")
 	}
-	if who := facts.Alarmed(health.AlarmNoSpace); len(who) > 0 && !noSpace {
-		return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on %s", health.ErrUnhealthy, strings.Join(names(facts, who), ", ")),
-			"%s", health.RecoverNext)
+	if who := facts.Alarmed(cluster.AlarmNoSpace); len(who) > 0 && !noSpace {
+		return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on %s", verdict.ErrUnhealthy, strings.Join(names(facts, who), ", ")),
+			"%s", verdict.RecoverNext)
 	}
 	return nil
 }
 
 // corruptAlarmNote returns the next step after the removal of a member whose CORRUPT alarm is armed,
 // else "".
-func corruptAlarmNote(facts health.Facts, id uint64) string {
-	if !slices.Contains(facts.Alarmed(health.AlarmCorrupt), id) {
+func corruptAlarmNote(facts cluster.Facts, id uint64) string {
+	if !slices.Contains(facts.Alarmed(cluster.AlarmCorrupt), id) {
 		return ""
 	}
-	return "; alarm CORRUPT of " + output.ID(id) + " stays active, and the cluster refuses writes\n" + health.GoneNext
+	return "; alarm CORRUPT of " + output.ID(id) + " stays active, and the cluster refuses writes\n" + verdict.GoneNext
 }
 
 // names returns the labels of the members with these IDs.
-func names(facts health.Facts, ids []uint64) []string {
+func names(facts cluster.Facts, ids []uint64) []string {
 	out := make([]string, len(ids))
 	for i, id := range ids {
 		out[i] = output.ID(id)

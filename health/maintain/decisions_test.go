@@ -7,41 +7,43 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
+	"github.com/etcdkit/etcdkit/test/support/factstest"
 )
 
 // Between two members, the cluster must be as healthy as before: no member is gone, no problem is
 // critical, and no member lags far behind.
 func TestWhatLetsMaintenanceGoOn(t *testing.T) {
 	t.Parallel()
-	ahead := func(applied uint64) func(*health.Facts) {
-		return func(f *health.Facts) { f.Members[0].Status.Index, f.Members[0].Status.Applied = applied, applied }
+	ahead := func(applied uint64) func(*cluster.Facts) {
+		return func(f *cluster.Facts) { f.Members[0].Status.Index, f.Members[0].Status.Applied = applied, applied }
 	}
-	alarm := func(f *health.Facts) {
-		f.Members[0].Status.Alarms = []health.Alarm{{Kind: health.AlarmNoSpace, MemberID: 2}}
+	alarm := func(f *cluster.Facts) {
+		f.Members[0].Status.Alarms = []cluster.Alarm{{Kind: cluster.AlarmNoSpace, MemberID: 2}}
 	}
 	for name, tc := range map[string]struct {
-		change func(now *health.Facts)
+		change func(now *cluster.Facts)
 		opts   DefragOptions
 		want   error // errAny for one without a name
 	}{
-		"nothing changed":                  {func(*health.Facts) {}, DefragOptions{}, nil},
-		"a member is gone":                 {func(f *health.Facts) { f.Members = f.Members[:2] }, DefragOptions{}, errMemberGone},
-		"a member was removed":             {func(f *health.Facts) { f.Members[1].Listed = false }, DefragOptions{}, errMemberGone},
-		"a member does not answer":         {func(f *health.Facts) { down(&f.Members[1]) }, DefragOptions{}, errAny},
-		"a member does not answer, forced": {func(f *health.Facts) { down(&f.Members[1]) }, DefragOptions{Force: true}, errAny},
-		"the members have two leaders":     {func(f *health.Facts) { f.Members[1].Status.LeaderID = 2 }, DefragOptions{}, health.ErrUnhealthy},
+		"nothing changed":                  {func(*cluster.Facts) {}, DefragOptions{}, nil},
+		"a member is gone":                 {func(f *cluster.Facts) { f.Members = f.Members[:2] }, DefragOptions{}, errMemberGone},
+		"a member was removed":             {func(f *cluster.Facts) { f.Members[1].Listed = false }, DefragOptions{}, errMemberGone},
+		"a member does not answer":         {func(f *cluster.Facts) { factstest.Down(&f.Members[1]) }, DefragOptions{}, errAny},
+		"a member does not answer, forced": {func(f *cluster.Facts) { factstest.Down(&f.Members[1]) }, DefragOptions{Force: true}, errAny},
+		"the members have two leaders":     {func(f *cluster.Facts) { f.Members[1].Status.LeaderID = 2 }, DefragOptions{}, verdict.ErrUnhealthy},
 		"an alarm":                         {alarm, DefragOptions{}, errArmed},
 		"an alarm that is expected":        {alarm, DefragOptions{NoSpace: true}, nil},
-		"a quota that is nearly used":      {func(f *health.Facts) { f.Members[1].Status.QuotaBytes = 20 << 20 }, DefragOptions{}, nil},
+		"a quota that is nearly used":      {func(f *cluster.Facts) { f.Members[1].Status.QuotaBytes = 20 << 20 }, DefragOptions{}, nil},
 		"1,000 entries behind":             {ahead(1100), DefragOptions{}, nil},
 		"1,001 entries behind":             {ahead(1101), DefragOptions{}, errAny},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			now := sound()
+			now := factstest.Sound()
 			tc.change(&now)
-			err := checkNotWorse(sound(), now, tc.opts)
+			err := checkNotWorse(factstest.Sound(), now, tc.opts)
 			if (err != nil) != (tc.want != nil) || (tc.want != errAny && !errors.Is(err, tc.want)) { //nolint:errorlint // the table's own value
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
@@ -49,9 +51,9 @@ func TestWhatLetsMaintenanceGoOn(t *testing.T) {
 	}
 
 	// A member that was dead before does not stop maintenance by itself, but no other may fail then.
-	before, now := sound(), sound()
-	down(&before.Members[1])
-	down(&now.Members[1])
+	before, now := factstest.Sound(), factstest.Sound()
+	factstest.Down(&before.Members[1])
+	factstest.Down(&now.Members[1])
 	if err := checkNotWorse(before, now, DefragOptions{}); !errors.Is(err, ErrRefused) {
 		t.Errorf("a member that was dead before: got %v, want a refusal", err)
 	}
@@ -83,7 +85,7 @@ func TestWhatIsWorthADefragmentation(t *testing.T) {
 		"below the caller's share":    {100, 89, 0, DefragOptions{MinFragmentation: 0.2, MinFree: 11}, false},
 		"by the caller's quota limit": {500, 400, 1000, DefragOptions{MinQuotaUsed: 0.5}, true},
 	} {
-		if _, got := worthDefragmenting(health.Status{SizeBytes: tc.size, InUseBytes: tc.inUse, QuotaBytes: tc.quota}, tc.opts); got != tc.want {
+		if _, got := worthDefragmenting(cluster.Status{SizeBytes: tc.size, InUseBytes: tc.inUse, QuotaBytes: tc.quota}, tc.opts); got != tc.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
@@ -93,19 +95,19 @@ func TestWhatIsWorthADefragmentation(t *testing.T) {
 func TestThePlanExplainsEachMember(t *testing.T) {
 	t.Parallel()
 	for want, tc := range map[string]struct {
-		change func(b *health.Member)
+		change func(b *cluster.Member)
 		opts   DefragOptions
 	}{
 		"not selected":                            {nil, DefragOptions{Members: []string{"a"}}},
-		"does not answer: connection refused":     {down, DefragOptions{}},
-		"does not answer":                         {func(b *health.Member) { b.Status = nil }, DefragOptions{}},
-		"not in the member list":                  {func(b *health.Member) { b.Listed = false }, DefragOptions{}},
-		"a learner":                               {func(b *health.Member) { b.Learner = true }, DefragOptions{}},
-		"the leader, skipped on request":          {func(b *health.Member) { b.ID = 1 }, DefragOptions{SkipLeader: true}},
+		"does not answer: connection refused":     {factstest.Down, DefragOptions{}},
+		"does not answer":                         {func(b *cluster.Member) { b.Status = nil }, DefragOptions{}},
+		"not in the member list":                  {func(b *cluster.Member) { b.Listed = false }, DefragOptions{}},
+		"a learner":                               {func(b *cluster.Member) { b.Learner = true }, DefragOptions{}},
+		"the leader, skipped on request":          {func(b *cluster.Member) { b.ID = 1 }, DefragOptions{SkipLeader: true}},
 		"10 MiB of 20 MiB in use, 50% fragmented": {nil, DefragOptions{}},
-		"10 MiB of 20 MiB in use, 50% fragmented, 80% of the quota used": {func(b *health.Member) { b.Status.QuotaBytes = 25 << 20 }, DefragOptions{}},
+		"10 MiB of 20 MiB in use, 50% fragmented, 80% of the quota used": {func(b *cluster.Member) { b.Status.QuotaBytes = 25 << 20 }, DefragOptions{}},
 	} {
-		facts := sound()
+		facts := factstest.Sound()
 		if tc.change != nil {
 			tc.change(&facts.Members[1])
 		}
@@ -134,10 +136,10 @@ func TestTheDiskMustHaveSpaceForACopy(t *testing.T) {
 	if _, err := planDefrag(fragmented(), free(need-1)); !errors.Is(err, ErrRefused) {
 		t.Errorf("a byte too little: got %v, want a refusal", err)
 	}
-	if _, err := planDefrag(sound(), free(1)); err != nil {
+	if _, err := planDefrag(factstest.Sound(), free(1)); err != nil {
 		t.Errorf("nothing to defragment: %v", err)
 	}
-	if err := fitsAfterCompaction(sound(), free(1)); !errors.Is(err, ErrRefused) {
+	if err := fitsAfterCompaction(factstest.Sound(), free(1)); !errors.Is(err, ErrRefused) {
 		t.Errorf("before a compaction: got %v, want a refusal", err)
 	}
 }
@@ -145,7 +147,7 @@ func TestTheDiskMustHaveSpaceForACopy(t *testing.T) {
 func TestACompactionKeepsRevisions(t *testing.T) {
 	t.Parallel()
 	for keep, want := range map[int64]string{0: "at revision 10,", 9: "at revision 1,", 10: "nothing", 11: "nothing"} {
-		if got := planCompaction(sound(), keep); !strings.HasPrefix(got.Detail, want) { // the newest revision is 10
+		if got := planCompaction(factstest.Sound(), keep); !strings.HasPrefix(got.Detail, want) { // the newest revision is 10
 			t.Errorf("keeping %d: got %s", keep, got.Detail)
 		}
 	}
@@ -154,33 +156,33 @@ func TestACompactionKeepsRevisions(t *testing.T) {
 // A dead member goes before its successor comes, and a living one stays until then.
 func TestTheStepsOfAReplacement(t *testing.T) {
 	t.Parallel()
-	successor := func(learner bool) func(*health.Facts) {
-		return func(f *health.Facts) {
-			d := sound().Members[1]
+	successor := func(learner bool) func(*cluster.Facts) {
+		return func(f *cluster.Facts) {
+			d := factstest.Sound().Members[1]
 			d.Name, d.ID, d.IDHex, d.Learner, d.PeerURLs = "d", 4, "4", learner, []string{"http://d:2380"}
 			d.ClientURLs, d.Endpoint = []string{"http://d:2379"}, "http://d:2379"
 			if learner {
-				d.Status.Learner, d.Reads, d.Replication = true, nil, &health.Replication{Committed: 100, Applied: 100}
+				d.Status.Learner, d.Reads, d.Replication = true, nil, &cluster.Replication{Committed: 100, Applied: 100}
 			}
 			f.Members = append(f.Members, d)
 		}
 	}
 	for name, tc := range map[string]struct {
 		old    int
-		change func(*health.Facts)
+		change func(*cluster.Facts)
 		want   string
 		err    error
 	}{
-		"a living member":                 {1, func(*health.Facts) {}, "add d, promote d, remove b", nil},
-		"the leader":                      {0, func(*health.Facts) {}, "add d, promote d, move-leader a, remove a", nil},
-		"a dead member":                   {1, func(f *health.Facts) { down(&f.Members[1]) }, "remove b, add d, promote d", nil},
-		"a member with the same peer URL": {1, func(f *health.Facts) { f.Members[1].PeerURLs = []string{"http://d:2380"} }, "remove b, add d, promote d", nil},
+		"a living member":                 {1, func(*cluster.Facts) {}, "add d, promote d, remove b", nil},
+		"the leader":                      {0, func(*cluster.Facts) {}, "add d, promote d, move-leader a, remove a", nil},
+		"a dead member":                   {1, func(f *cluster.Facts) { factstest.Down(&f.Members[1]) }, "remove b, add d, promote d", nil},
+		"a member with the same peer URL": {1, func(f *cluster.Facts) { f.Members[1].PeerURLs = []string{"http://d:2380"} }, "remove b, add d, promote d", nil},
 		"the successor is added":          {1, successor(true), "promote d, remove b", nil},
 		"the successor has a vote":        {1, successor(false), "remove b", nil},
-		"another member is dead, too":     {1, func(f *health.Facts) { down(&f.Members[1]); down(&f.Members[2]) }, "remove b, add d, promote d", ErrRefused},
-		"another member is a learner":     {1, func(f *health.Facts) { successor(true)(f); f.Members[3].PeerURLs = []string{"http://e:2380"} }, "add d, promote d, remove b", ErrRefused},
-		"a silent one behind a shared URL": {1, func(f *health.Facts) {
-			down(&f.Members[1])
+		"another member is dead, too":     {1, func(f *cluster.Facts) { factstest.Down(&f.Members[1]); factstest.Down(&f.Members[2]) }, "remove b, add d, promote d", ErrRefused},
+		"another member is a learner":     {1, func(f *cluster.Facts) { successor(true)(f); f.Members[3].PeerURLs = []string{"http://e:2380"} }, "add d, promote d, remove b", ErrRefused},
+		"a silent one behind a shared URL": {1, func(f *cluster.Facts) {
+			factstest.Down(&f.Members[1])
 			for i := range f.Members {
 				f.Members[i].Endpoint = "http://balancer:2379"
 			}
@@ -188,7 +190,7 @@ func TestTheStepsOfAReplacement(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			facts := sound()
+			facts := factstest.Sound()
 			tc.change(&facts)
 			r := &replacement{
 				maintenance: newMaintenance(Tools{}, nil, DefragOptions{}), request: ReplaceOptions{Old: "old", Name: "d", PeerURLs: []string{"http://d:2380"}},

@@ -12,14 +12,17 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // Operator is the part of *clientv3.Client that maintenance uses on one member.
 type Operator interface {
-	health.Client
+	ask.Client
 	Membership
 	Defragment(ctx context.Context, endpoint string) (*clientv3.DefragmentResponse, error)
 	MoveLeader(ctx context.Context, id uint64) (*clientv3.MoveLeaderResponse, error)
@@ -46,7 +49,7 @@ type Tools struct {
 	// lock.
 	LocalLockFree func() error
 	// GuardDefrag, if set, returns ErrRefused for a member that must not be defragmented.
-	GuardDefrag func(health.Member) error
+	GuardDefrag func(cluster.Member) error
 	// Planned, if set, receives the plan before the first change, and the plan for the
 	// rest after a compaction that comes before a defragmentation.
 	Planned func(plan []Action)
@@ -67,7 +70,7 @@ type Outcome struct {
 	// FreedBytes is the space that the defragmentations have freed, on all members together.
 	FreedBytes int64 `json:"freedBytes,omitempty"`
 	// Problems are those that remain, with their next steps.
-	Problems []health.Problem `json:"problems,omitempty"`
+	Problems []problem.Problem `json:"problems,omitempty"`
 }
 
 // Defrag defragments the members that planDefrag selects, one at a time. Before each member, it
@@ -84,7 +87,7 @@ func Defrag(ctx context.Context, tools Tools, endpoints []string, opts DefragOpt
 func DefragInTurn(ctx context.Context, tools Tools, endpoints []string, opts DefragOptions) (*Outcome, error) {
 	r := newMaintenance(tools, endpoints, opts)
 	facts, err := r.gather(ctx)
-	if err == nil && health.VotingOf(facts.Members).Serves() { // otherwise the plan explains why nothing can be done
+	if err == nil && cluster.VotingOf(facts.Members).Serves() { // otherwise the plan explains why nothing can be done
 		err = r.takeLock(ctx, facts)
 	}
 	if err == nil {
@@ -120,7 +123,7 @@ func (r *maintenance) execute(ctx context.Context) error {
 	r.showPlan(err)
 	r.reportOtherNodes(facts, "defrag-all")
 	if err == nil && !hasDefrag(r.out.Plan) && (r.dry || !r.opts.Compact) {
-		r.reportFull(facts, health.RoomNext)
+		r.reportFull(facts, verdict.RoomNext)
 	}
 	if err != nil || !work || r.dry {
 		return err
@@ -134,33 +137,33 @@ func (r *maintenance) execute(ctx context.Context) error {
 			return err
 		}
 		if !hasDefrag(r.out.Plan) {
-			r.reportFull(facts, health.RoomNext)
+			r.reportFull(facts, verdict.RoomNext)
 		}
 	}
 	return r.defragmentAll(ctx, facts, r.out.Plan)
 }
 
-func (r *maintenance) addProblem(m health.Member, p health.Problem) {
+func (r *maintenance) addProblem(m cluster.Member, p problem.Problem) {
 	p.Member = m.Label()
 	r.out.Problems = append(r.out.Problems, p)
 }
 
 // reportFull adds a problem for each member whose quota is still nearly used up.
-func (r *maintenance) reportFull(facts health.Facts, next string) {
+func (r *maintenance) reportFull(facts cluster.Facts, next string) {
 	for _, m := range facts.Members {
-		if s := m.Status; s != nil && m.Listed && s.QuotaUsed() >= health.NearlyFull {
+		if s := m.Status; s != nil && m.Listed && s.QuotaUsed() >= cluster.NearlyFull {
 			evidence := fmt.Sprintf("%.0f%% of the quota is used (%s of %s)", 100*s.QuotaUsed(), output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes))
-			r.addProblem(m, health.NewProblem(health.Warning, problem.QuotaNearlyFull, evidence, next))
+			r.addProblem(m, problem.New(problem.Warning, problem.QuotaNearlyFull, evidence, next))
 		}
 	}
 }
 
 // reportOtherNodes adds a problem for each member that only its own node can work on.
-func (r *maintenance) reportOtherNodes(facts health.Facts, command ...string) {
+func (r *maintenance) reportOtherNodes(facts cluster.Facts, command ...string) {
 	for _, m := range facts.Members {
 		if m.LoopbackOnly && !m.Learner {
 			next := "repeat this on the other nodes, one at a time:" + hint.Command(append([]string{"etcdkit"}, command...)...)
-			r.addProblem(m, health.NewProblem(health.Info, problem.OnlyOnItsNode, "left out: "+m.Error, next))
+			r.addProblem(m, problem.New(problem.Info, problem.OnlyOnItsNode, "left out: "+m.Error, next))
 		}
 	}
 }
@@ -177,7 +180,7 @@ func DefragDryRun(ctx context.Context, tools Tools, endpoints []string, opts Def
 	return r.out, r.execute(ctx)
 }
 
-func (r *maintenance) plan(ctx context.Context) (health.Facts, error) {
+func (r *maintenance) plan(ctx context.Context) (cluster.Facts, error) {
 	facts, err := r.gather(ctx)
 	if err != nil {
 		return facts, err
@@ -201,14 +204,14 @@ func (r *maintenance) plan(ctx context.Context) (health.Facts, error) {
 
 // addEndpoints adds the endpoints of all reachable members, because the given ones can belong to
 // members that will be down or removed. The lock switches to the endpoints that answer.
-func (r *maintenance) addEndpoints(facts health.Facts) {
+func (r *maintenance) addEndpoints(facts cluster.Facts) {
 	var answering []string
 	for _, m := range facts.Members {
 		r.ids[m.Label()] = m.IDHex
 		if m.Listed && m.Reachable {
 			answering = append(answering, m.Endpoint)
 		}
-		if m.Listed && m.Reachable && !slices.ContainsFunc(r.endpoints, func(ep string) bool { return health.WithoutScheme(ep) == health.WithoutScheme(m.Endpoint) }) {
+		if m.Listed && m.Reachable && !slices.ContainsFunc(r.endpoints, func(ep string) bool { return cluster.WithoutScheme(ep) == cluster.WithoutScheme(m.Endpoint) }) {
 			r.endpoints = append(slices.Clip(r.endpoints), m.Endpoint)
 		}
 	}
@@ -238,7 +241,7 @@ func (r *maintenance) runStep(action, member string, fn func() (detail string, e
 
 // defragmentAll defragments the members of the plan. It reads the current leader before each member,
 // because an election can change it at any time.
-func (r *maintenance) defragmentAll(ctx context.Context, facts health.Facts, plan []Action) error {
+func (r *maintenance) defragmentAll(ctx context.Context, facts cluster.Facts, plan []Action) error {
 	var pending []Action
 	for _, a := range plan {
 		if a.Action == actionDefrag {
@@ -256,7 +259,7 @@ func (r *maintenance) defragmentAll(ctx context.Context, facts health.Facts, pla
 		if err != nil {
 			return errors.Join(append(failures, err)...)
 		}
-		next, leads := nextMember(pending, health.LeaderID(facts.Members))
+		next, leads := nextMember(pending, cluster.LeaderID(facts.Members))
 		err = r.defragmentMember(ctx, facts, next, leads)
 		if err == nil || r.opts.ContinueOnError {
 			pending = slices.DeleteFunc(pending, func(a Action) bool { return a.id == next.id })
@@ -271,7 +274,7 @@ func (r *maintenance) defragmentAll(ctx context.Context, facts health.Facts, pla
 	if len(pending) == 0 && len(failures) == 0 {
 		after, err := r.waitUntilHealthy(ctx, facts, true) // wait for the last member too
 		if err == nil && !r.opts.recovers {                // a recovery goes on, and reports at its end
-			r.reportFull(after, health.RoomNext)
+			r.reportFull(after, verdict.RoomNext)
 		}
 		return err
 	}
@@ -290,11 +293,11 @@ func nextMember(pending []Action, leader uint64) (next Action, leads bool) {
 
 // defragmentMember defragments one member. If it is the leader, leadership moves to another member
 // first.
-func (r *maintenance) defragmentMember(ctx context.Context, facts health.Facts, a Action, leads bool) error {
+func (r *maintenance) defragmentMember(ctx context.Context, facts cluster.Facts, a Action, leads bool) error {
 	if err := r.waitForSnapshots(ctx, a); err != nil {
 		return err
 	}
-	if leads && health.VotingOf(facts.Members).Voters > 1 {
+	if leads && cluster.VotingOf(facts.Members).Voters > 1 {
 		err := r.runStep(actionMove, a.Member, func() (string, error) {
 			to, err := MoveLeader(ctx, r.tools, facts, a.id)
 			return "to " + to.Label(), err
@@ -308,8 +311,8 @@ func (r *maintenance) defragmentMember(ctx context.Context, facts health.Facts, 
 
 // defragment defragments one member and waits for the end, even if ctx is cancelled, because the
 // server does not stop either. It returns the change of the file size.
-func (r *maintenance) defragment(ctx context.Context, facts health.Facts, a Action) (string, error) {
-	member := facts.Members[slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == a.id })]
+func (r *maintenance) defragment(ctx context.Context, facts cluster.Facts, a Action) (string, error) {
+	member := facts.Members[slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.ID == a.id })]
 	if err := r.opts.checkGuard(member); err != nil {
 		return "", err
 	}

@@ -10,7 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -18,9 +18,9 @@ import (
 )
 
 // toolsFor returns the tools for a cluster of embedded members.
-func toolsFor(t *testing.T, cluster *embedded.Cluster) maintain.Tools {
+func toolsFor(t *testing.T, servers *embedded.Cluster) maintain.Tools {
 	t.Helper()
-	d := healthtest.Doors()
+	d := healthtest.Access()
 	d.Scrape = nil // embedded members share this process's metrics
 	return maintain.Tools{
 		Doors: d,
@@ -28,7 +28,7 @@ func toolsFor(t *testing.T, cluster *embedded.Cluster) maintain.Tools {
 			return healthtest.Open(t.Context(), endpoint)
 		},
 		Lock: func(ctx context.Context, ttl time.Duration) (maintain.Lock, error) {
-			return maintain.AcquireLock(ctx, healthtest.Connect(t, cluster.Endpoints()...), ttl)
+			return maintain.AcquireLock(ctx, healthtest.Connect(t, servers.Endpoints()...), ttl)
 		},
 	}
 }
@@ -69,18 +69,18 @@ func fragment(t *testing.T, client *clientv3.Client) {
 // after leadership has moved to a finished member (etcd-io/etcd#15477, ahrtr/etcd-defrag#58).
 func TestDefragTakesFollowersFirstAndLeaderLast(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, etcdtest.Calm)
-	client := healthtest.Connect(t, cluster.Endpoints()...)
+	servers := healthtest.Start(t, 3, etcdtest.Calm)
+	client := healthtest.Connect(t, servers.Endpoints()...)
 	fragment(t, client)
-	leads := cluster.Members[healthtest.Leader(t, cluster)]
-	out, err := maintain.Defrag(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), maintain.DefragOptions{MinFree: 1 << 20})
+	leads := servers.Members[healthtest.Leader(t, servers)]
+	out, err := maintain.Defrag(t.Context(), toolsFor(t, servers), servers.Endpoints(), maintain.DefragOptions{MinFree: 1 << 20})
 	if err != nil {
 		t.Fatalf("%v; steps %+v", err, out.Steps)
 	}
 	if len(out.Steps) != 4 || out.Steps[2].Action != "move-leader" || out.Steps[3].Member != leads.Name() || out.Lock != "etcd" {
 		t.Errorf("steps %s with lock %s; want two followers, move-leader, defrag %s, lock etcd", done(out), out.Lock, leads.Name())
 	}
-	for _, m := range cluster.Members {
+	for _, m := range servers.Members {
 		status, err := client.Status(t.Context(), m.Endpoint())
 		if err != nil {
 			t.Fatal(err)
@@ -100,20 +100,20 @@ func TestDefragTakesFollowersFirstAndLeaderLast(t *testing.T) {
 
 func TestOnlyOneMaintenanceAtATime(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 1, nil)
-	tools := toolsFor(t, cluster)
+	servers := healthtest.Start(t, 1, nil)
+	tools := toolsFor(t, servers)
 	held, err := tools.Lock(t.Context(), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := maintain.Defrag(t.Context(), tools, cluster.Endpoints(), maintain.DefragOptions{All: true})
+	out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
 	if !errors.Is(err, maintain.ErrLocked) || len(out.Steps) != 0 {
 		t.Errorf("with the lock held: %v, steps %s; want ErrLocked and no step", err, done(out))
 	}
 	if err := held.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := maintain.Defrag(t.Context(), tools, cluster.Endpoints(), maintain.DefragOptions{All: true}); err != nil {
+	if _, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true}); err != nil {
 		t.Errorf("after the release of the lock: %v", err)
 	}
 }
@@ -122,14 +122,14 @@ func TestOnlyOneMaintenanceAtATime(t *testing.T) {
 // before it.
 func TestARefusalComesBeforeTheCompaction(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 1, nil)
-	client := healthtest.Connect(t, cluster.Endpoints()...)
+	servers := healthtest.Start(t, 1, nil)
+	client := healthtest.Connect(t, servers.Endpoints()...)
 	for range 10 {
 		healthtest.Put(t, client, "a", "1")
 	}
-	tools := toolsFor(t, cluster)
+	tools := toolsFor(t, servers)
 	opts := maintain.DefragOptions{Compact: true, Keep: 1, Members: []string{"m9"}}
-	if out, err := maintain.Defrag(t.Context(), tools, cluster.Endpoints(), opts); !errors.Is(err, health.ErrNoMember) || len(out.Steps) != 0 {
+	if out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), opts); !errors.Is(err, cluster.ErrNoMember) || len(out.Steps) != 0 {
 		t.Errorf("an unknown member: %v, steps %s; want ErrNoMember and no step", err, done(out))
 	}
 	held, err := tools.Lock(t.Context(), time.Minute)
@@ -137,7 +137,7 @@ func TestARefusalComesBeforeTheCompaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	opts = maintain.DefragOptions{Compact: true, Keep: 1, All: true}
-	if out, err := maintain.Defrag(t.Context(), tools, cluster.Endpoints(), opts); !errors.Is(err, maintain.ErrLocked) || len(out.Steps) != 0 {
+	if out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), opts); !errors.Is(err, maintain.ErrLocked) || len(out.Steps) != 0 {
 		t.Errorf("with the lock held: %v, steps %s; want ErrLocked and no step", err, done(out))
 	}
 	if _, err := client.Get(t.Context(), "a", clientv3.WithRev(3)); err != nil {
@@ -146,7 +146,7 @@ func TestARefusalComesBeforeTheCompaction(t *testing.T) {
 	if err := held.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	out, err := maintain.Defrag(t.Context(), tools, cluster.Endpoints(), opts)
+	out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), opts)
 	if err != nil || done(out) != "compact, defrag m1" {
 		t.Errorf("%v, steps %s; want compact, defrag m1", err, done(out))
 	}
@@ -161,16 +161,16 @@ func TestARefusalComesBeforeTheCompaction(t *testing.T) {
 
 func TestASignalStopsBeforeTheNextMemberAndReleasesTheLock(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, nil)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	hangup := errors.New("hung up")
-	tools := toolsFor(t, cluster)
+	tools := toolsFor(t, servers)
 	tools.Starting = func(string, string) { cancel(hangup) } // while the first step runs
-	out, err := maintain.Defrag(ctx, tools, cluster.Endpoints(), maintain.DefragOptions{All: true})
+	out, err := maintain.Defrag(ctx, tools, servers.Endpoints(), maintain.DefragOptions{All: true})
 	if !errors.Is(err, hangup) || len(out.Steps) != 1 || !out.Steps[0].OK || len(out.Leftover) != 2 {
 		t.Errorf("%v, steps %s, left %v; want the first step finished, two members left", err, done(out), out.Leftover)
 	}
-	resp, err := healthtest.Connect(t, cluster.Endpoints()...).Get(t.Context(), maintain.LockKey, clientv3.WithPrefix())
+	resp, err := healthtest.Connect(t, servers.Endpoints()...).Get(t.Context(), maintain.LockKey, clientv3.WithPrefix())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,13 +183,13 @@ func TestASignalStopsBeforeTheNextMemberAndReleasesTheLock(t *testing.T) {
 // blocked member.
 func TestAMemberThatDiesBeforeItsTurnStopsTheRun(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
-	tools := toolsFor(t, cluster)
+	servers := healthtest.Start(t, 3, nil)
+	tools := toolsFor(t, servers)
 	first := true
 	tools.Done = func(s maintain.Step) {
 		if first && s.Action == "defrag" {
 			first = false
-			for _, m := range cluster.Members {
+			for _, m := range servers.Members {
 				if m.Name() != s.Member {
 					m.Stop()
 					return
@@ -197,7 +197,7 @@ func TestAMemberThatDiesBeforeItsTurnStopsTheRun(t *testing.T) {
 			}
 		}
 	}
-	out, err := maintain.Defrag(t.Context(), tools, cluster.Endpoints(),
+	out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(),
 		maintain.DefragOptions{All: true, GateTimeout: time.Second})
 	if err == nil || len(out.Steps) != 1 || len(out.Leftover) != 2 {
 		t.Errorf("%v, steps %s, left %v; want an error after one step", err, done(out), out.Leftover)
@@ -208,9 +208,9 @@ func TestAMemberThatDiesBeforeItsTurnStopsTheRun(t *testing.T) {
 // checks the lock, and defragments no other member.
 func TestASuspendedRunThatLostTheLockChangesNothing(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
-	client := healthtest.Connect(t, cluster.Endpoints()...)
-	tools := toolsFor(t, cluster)
+	servers := healthtest.Start(t, 3, nil)
+	client := healthtest.Connect(t, servers.Endpoints()...)
+	tools := toolsFor(t, servers)
 	steps := 0
 	tools.Starting = func(string, string) {
 		steps++
@@ -229,7 +229,7 @@ func TestASuspendedRunThatLostTheLockChangesNothing(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	out, err := maintain.Defrag(t.Context(), tools, cluster.Endpoints(), maintain.DefragOptions{All: true})
+	out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
 	if !errors.Is(err, maintain.ErrLocked) || len(out.Steps) != 2 || !out.Steps[0].OK || out.Steps[1].OK || len(out.Leftover) != 2 {
 		t.Errorf("%v, steps %s, left %v; want no defragmentation of the second member", err, done(out), out.Leftover)
 	}
@@ -238,17 +238,17 @@ func TestASuspendedRunThatLostTheLockChangesNothing(t *testing.T) {
 // A check that defragments all members leaves the leader as it was.
 func TestKeepLeader(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, etcdtest.Calm)
-	leader := cluster.Members[healthtest.Leader(t, cluster)].ID()
-	tools := toolsFor(t, cluster)
-	err := maintain.KeepLeader(t.Context(), tools, cluster.Endpoints(), func() error {
-		out, err := maintain.Defrag(t.Context(), tools, cluster.Endpoints(), maintain.DefragOptions{All: true})
-		if now := cluster.Members[healthtest.Leader(t, cluster)].ID(); now == leader {
+	servers := healthtest.Start(t, 3, etcdtest.Calm)
+	leader := servers.Members[healthtest.Leader(t, servers)].ID()
+	tools := toolsFor(t, servers)
+	err := maintain.KeepLeader(t.Context(), tools, servers.Endpoints(), func() error {
+		out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
+		if now := servers.Members[healthtest.Leader(t, servers)].ID(); now == leader {
 			t.Errorf("the defragmentation did not move the leader: %s", done(out))
 		}
 		return err
 	})
-	if now := cluster.Members[healthtest.Leader(t, cluster)].ID(); err != nil || now != leader {
+	if now := servers.Members[healthtest.Leader(t, servers)].ID(); err != nil || now != leader {
 		t.Errorf("%v; leader %x, want %x", err, now, leader)
 	}
 }

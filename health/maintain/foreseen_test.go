@@ -12,7 +12,10 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -49,7 +52,7 @@ func TestReplaceRemovesNothingIfEtcdWouldRefuseTheNewMember(t *testing.T) {
 					t.Errorf("%s: the hint %q does not say how to continue", name, hint.Of(err))
 				}
 			}
-			facts, err := health.Gather(t.Context(), w.tools().Doors, endpoints, health.Options{Reads: 1})
+			facts, err := ask.Gather(t.Context(), w.tools().Doors, endpoints, cluster.Options{Reads: 1})
 			if _, refused := GuardAdd(facts, true); err != nil || (tc.want != nil && !errors.Is(refused, tc.want)) {
 				t.Errorf("%s: a learner: %v, %v; want %v", name, err, refused, tc.want)
 			}
@@ -63,7 +66,7 @@ func TestForceOverridesOnlyRefusals(t *testing.T) {
 		w, endpoints := soundWorld(t, 3)
 		w.members[2].dead = true
 		opts := ReplaceOptions{Old: "gone", Name: "m3", PeerURLs: w.members[2].m.PeerURLs, Force: true}
-		if _, err := Replace(t.Context(), w.tools(), endpoints, opts); !errors.Is(err, health.ErrUnhealthy) {
+		if _, err := Replace(t.Context(), w.tools(), endpoints, opts); !errors.Is(err, verdict.ErrUnhealthy) {
 			t.Errorf("got %v; want that m3 is not alive", err)
 		}
 	})
@@ -105,7 +108,7 @@ func TestADryRunNeedsPermissionForTheLock(t *testing.T) {
 
 // etcd refuses an --initial-cluster in which two members share a name.
 func TestTheInitialClusterNamesEachMemberOnce(t *testing.T) {
-	members := []health.Member{
+	members := []cluster.Member{
 		{Name: "m1", IDHex: "01", PeerURLs: []string{"http://a:2380"}},
 		{Name: "m2", IDHex: "02", PeerURLs: []string{"http://b:2380"}},
 		{Name: "m2", IDHex: "03", PeerURLs: []string{"http://c:2380"}},
@@ -129,9 +132,9 @@ func TestAMemberThatIsSilentAtItsOwnURL(t *testing.T) {
 			s.m.ClientURLs = append([]string{"http://service"}, s.m.ClientURLs...)
 		}
 		w.urls["service"], w.members[2].dead = w.members[:1], true
-		facts, err := health.Gather(t.Context(), w.tools().Doors, []string{"http://service"}, health.Options{Reads: 1})
-		p := health.Judge(facts, health.Options{}).Problems[0]
-		if err != nil || p.Member != "m3" || !strings.Contains(p.Evidence, "no answer at http://m3:2379: connection refused") || strings.Contains(p.Advice.String(), "--advertise-client-urls") || p.Severity != health.Warning {
+		facts, err := ask.Gather(t.Context(), w.tools().Doors, []string{"http://service"}, cluster.Options{Reads: 1})
+		p := verdict.Judge(facts, cluster.Options{}).Problems[0]
+		if err != nil || p.Member != "m3" || !strings.Contains(p.Evidence, "no answer at http://m3:2379: connection refused") || strings.Contains(p.Advice.String(), "--advertise-client-urls") || p.Severity != problem.Warning {
 			t.Errorf("%v, %+v; want that m3 does not answer at its own URL", err, p)
 		}
 	})

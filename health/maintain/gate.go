@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -21,7 +23,7 @@ const gateInterval = 500 * time.Millisecond
 
 // waitUntilHealthy waits until the cluster is at least as healthy as in facts, and returns the new
 // facts. It pauses first, except before the first member.
-func (r *maintenance) waitUntilHealthy(ctx context.Context, facts health.Facts, first bool) (health.Facts, error) {
+func (r *maintenance) waitUntilHealthy(ctx context.Context, facts cluster.Facts, first bool) (cluster.Facts, error) {
 	if !first && r.opts.Pause > 0 {
 		if err := sleep.For(ctx, r.opts.Pause); err != nil {
 			return facts, err
@@ -50,12 +52,12 @@ func (r *maintenance) waitUntilHealthy(ctx context.Context, facts health.Facts, 
 // verdictError returns the error of a cluster that did not become healthy in time. Errors without a
 // known verdict become ErrUnhealthy.
 func verdictError(err error) error {
-	for _, known := range []error{ErrRefused, health.ErrUnhealthy, health.ErrUnknown, etcd.ErrTwoClusters} {
+	for _, known := range []error{ErrRefused, verdict.ErrUnhealthy, verdict.ErrUnknown, etcd.ErrTwoClusters} {
 		if errors.Is(err, known) {
 			return fmt.Errorf("waiting for the cluster to be healthy: %w", err)
 		}
 	}
-	return fmt.Errorf("%w: %w", health.ErrUnhealthy, err)
+	return fmt.Errorf("%w: %w", verdict.ErrUnhealthy, err)
 }
 
 // errMemberGone means that a member has left the cluster, so waiting cannot help.
@@ -63,13 +65,13 @@ var errMemberGone = errors.New("cluster membership has changed")
 
 // errArmed means that an alarm is armed. It stays until somebody disarms it, so waiting cannot
 // help.
-var errArmed = fmt.Errorf("%w", health.ErrUnhealthy)
+var errArmed = fmt.Errorf("%w", verdict.ErrUnhealthy)
 
 // checkNotWorse returns an error if the cluster has a critical problem, lacks a member that answered
 // before, could not tolerate the next failure, or has a member that lags.
-func checkNotWorse(before, now health.Facts, opts DefragOptions) error {
+func checkNotWorse(before, now cluster.Facts, opts DefragOptions) error {
 	for _, was := range before.Members {
-		i := slices.IndexFunc(now.Members, func(m health.Member) bool { return m.ID == was.ID })
+		i := slices.IndexFunc(now.Members, func(m cluster.Member) bool { return m.ID == was.ID })
 		switch {
 		case was.LoopbackOnly && was.Life().Alive && i >= 0 && !now.Members[i].Life().Alive:
 			return fmt.Errorf("%s is not alive: %s", was.Label(), now.Members[i].Life().Evidence)
@@ -81,25 +83,25 @@ func checkNotWorse(before, now health.Facts, opts DefragOptions) error {
 			return fmt.Errorf("%s does not answer: %s", was.Label(), now.Members[i].Error)
 		}
 	}
-	report := health.Judge(now, health.Options{NoSpace: opts.NoSpace})
+	report := verdict.Judge(now, cluster.Options{NoSpace: opts.NoSpace})
 	for _, p := range report.Problems {
 		// A used-up quota is a reason to defragment, not to stop. Data that differs does not change by waiting.
-		if p.Severity == health.Critical && p.Check != health.KindQuota && p.Check != health.KindHash {
-			kind := health.ErrUnhealthy
-			if p.Check == health.KindAlarms {
+		if p.Severity == problem.Critical && p.Check != problem.KindQuota && p.Check != problem.KindHash {
+			kind := verdict.ErrUnhealthy
+			if p.Check == problem.KindAlarms {
 				kind = errArmed
 			}
 			return hint.With(fmt.Errorf("%w: %s", kind, strings.TrimPrefix(p.Member+": "+p.Evidence, ": ")), "%s", p.Advice)
 		}
 	}
 	if !opts.mayBlock(now) {
-		return fmt.Errorf("%w: %s", ErrRefused, health.VotingOf(now.Members))
+		return fmt.Errorf("%w: %s", ErrRefused, cluster.VotingOf(now.Members))
 	}
 	return checkCaughtUp(now)
 }
 
 // checkCaughtUp returns an error if a member lags far behind the others.
-func checkCaughtUp(facts health.Facts) error {
+func checkCaughtUp(facts cluster.Facts) error {
 	const near = 1000
 	var highest uint64
 	for _, m := range facts.Members {
@@ -138,7 +140,7 @@ func (r *maintenance) ensureIdle(ctx context.Context, plan []Action) error {
 		if a.Action != actionDefrag {
 			continue
 		}
-		if page := r.scrape(ctx, a.endpoint); page.Value(health.MetricDefrag) > 0 {
+		if page := r.scrape(ctx, a.endpoint); page.Value(cluster.MetricDefrag) > 0 {
 			return fmt.Errorf("%w: %s is already being defragmented", ErrRefused, a.Member)
 		}
 	}
@@ -172,11 +174,11 @@ func (r *maintenance) gateTimeout() time.Duration {
 
 // scrape reads a member's metrics. It returns nil if they cannot be read, because they are only
 // an additional check.
-func (r *maintenance) scrape(ctx context.Context, endpoint string) health.Samples {
+func (r *maintenance) scrape(ctx context.Context, endpoint string) cluster.Samples {
 	if r.tools.Scrape == nil {
 		return nil
 	}
-	ctx, cancel := etcd.Bound(ctx, health.DefaultTimeout)
+	ctx, cancel := etcd.Bound(ctx, cluster.DefaultTimeout)
 	defer cancel()
 	page, err := r.tools.Scrape(ctx, endpoint)
 	if err != nil {
@@ -186,7 +188,7 @@ func (r *maintenance) scrape(ctx context.Context, endpoint string) health.Sample
 }
 
 // checkReady runs all checks before the first change, because a compaction cannot be undone.
-func (r *maintenance) checkReady(ctx context.Context, facts health.Facts) (health.Facts, error) {
+func (r *maintenance) checkReady(ctx context.Context, facts cluster.Facts) (cluster.Facts, error) {
 	if err := r.ensureIdle(ctx, r.out.Plan); err != nil {
 		return facts, err
 	}

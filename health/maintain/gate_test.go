@@ -13,14 +13,15 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 // gateRun is a maintenance of three simulated members, which were healthy when it began.
 type gateRun struct {
 	*maintenance
 	w      *world
-	facts  health.Facts
+	facts  cluster.Facts
 	cancel func()
 }
 
@@ -58,16 +59,16 @@ func checkGate(t *testing.T, step func(context.Context, *gateRun) error, cases m
 // showMetrics makes all members show a page of metrics for some time.
 func (g *gateRun) showMetrics(page string, d time.Duration) {
 	end := time.Now().Add(d)
-	g.tools.Scrape = func(context.Context, string) (health.Samples, error) {
+	g.tools.Scrape = func(context.Context, string) (cluster.Samples, error) {
 		if !time.Now().Before(end) {
 			return nil, errNoConnection
 		}
-		return health.ParseMetrics(strings.NewReader(page))
+		return cluster.ParseMetrics(strings.NewReader(page))
 	}
 }
 
 const (
-	defragmentingPage = "# TYPE " + health.MetricDefrag + " gauge\n" + health.MetricDefrag + " 1\n"
+	defragmentingPage = "# TYPE " + cluster.MetricDefrag + " gauge\n" + cluster.MetricDefrag + " 1\n"
 	snapshotPage      = "# TYPE grpc_server_started_total counter\n" +
 		`grpc_server_started_total{grpc_method="Snapshot",grpc_service="etcdserverpb.Maintenance"} 1` + "\n"
 )
@@ -90,10 +91,10 @@ func TestHowLongTheGateWaits(t *testing.T) {
 	}, map[string]gateCase{
 		"healthy":             {},
 		"a pause":             {func(g *gateRun) { g.opts.Pause = time.Minute }, nil, time.Minute},
-		"a member stays down": {func(g *gateRun) { g.w.members[2].dead = true }, health.ErrUnhealthy, 2*time.Minute + gateInterval},
-		"a shorter timeout":   {func(g *gateRun) { g.w.members[2].dead, g.opts.GateTimeout = true, time.Second }, health.ErrUnhealthy, time.Second + gateInterval},
-		"a dry run":           {func(g *gateRun) { g.w.members[2].dead, g.dry = true, true }, health.ErrUnhealthy, gateInterval},
-		"no member answers":   {func(g *gateRun) { clear(g.w.urls); g.dry = true }, health.ErrUnknown, gateInterval},
+		"a member stays down": {func(g *gateRun) { g.w.members[2].dead = true }, verdict.ErrUnhealthy, 2*time.Minute + gateInterval},
+		"a shorter timeout":   {func(g *gateRun) { g.w.members[2].dead, g.opts.GateTimeout = true, time.Second }, verdict.ErrUnhealthy, time.Second + gateInterval},
+		"a dry run":           {func(g *gateRun) { g.w.members[2].dead, g.dry = true, true }, verdict.ErrUnhealthy, gateInterval},
+		"no member answers":   {func(g *gateRun) { clear(g.w.urls); g.dry = true }, verdict.ErrUnknown, gateInterval},
 		"a member is removed": {func(g *gateRun) { g.w.members, g.w.built = g.w.members[:2], nil }, errMemberGone, 0},
 		"an alarm":            {func(g *gateRun) { g.w.members[1].alarms = []pb.AlarmType{pb.AlarmType_CORRUPT} }, errArmed, 0},
 		"the lock is lost":    {func(g *gateRun) { g.lock = expiredLock{} }, ErrLocked, 0},
@@ -101,7 +102,7 @@ func TestHowLongTheGateWaits(t *testing.T) {
 		"an alarm after a pause": {func(g *gateRun) {
 			g.opts.Pause, g.w.members[1].alarms = time.Minute, []pb.AlarmType{pb.AlarmType_CORRUPT}
 		}, errArmed, time.Minute},
-		"a member lags":       {func(g *gateRun) { g.w.members[1].lags, g.w.commit, g.opts.GateTimeout = true, 10000, time.Second }, health.ErrUnhealthy, time.Second + gateInterval},
+		"a member lags":       {func(g *gateRun) { g.w.members[1].lags, g.w.commit, g.opts.GateTimeout = true, 10000, time.Second }, verdict.ErrUnhealthy, time.Second + gateInterval},
 		"a signal in a pause": {func(g *gateRun) { g.opts.Pause = time.Minute; time.AfterFunc(time.Second, g.cancel) }, context.Canceled, time.Second},
 	})
 }
@@ -120,7 +121,7 @@ func TestWhatTheGateChecksBeforeTheFirstChange(t *testing.T) {
 		}, nil, 0},
 		"the metrics cannot be read":      {func(g *gateRun) { g.showMetrics(defragmentingPage, 0) }, nil, 0},
 		"a dry run reads the lock":        {func(g *gateRun) { g.w.keys[LockKey+"/1"], g.dry = "", true }, ErrLocked, 0},
-		"a dry run checks the health":     {func(g *gateRun) { g.w.members[2].dead, g.dry = true, true }, health.ErrUnhealthy, gateInterval},
+		"a dry run checks the health":     {func(g *gateRun) { g.w.members[2].dead, g.dry = true, true }, verdict.ErrUnhealthy, gateInterval},
 		"a real run takes the lock later": {func(g *gateRun) { g.w.keys[LockKey+"/1"] = "" }, nil, 0},
 	})
 }
@@ -172,11 +173,11 @@ func TestACompactionComesBeforeTheFinalPlan(t *testing.T) {
 		"all 100 revisions are kept": {failing(rpctypes.ErrPermissionDenied, 100), nil, time.Second},
 		"the lock is lost":           {func(g *gateRun) { g.lock = expiredLock{} }, ErrLocked, 0},
 		"no member answers":          {func(g *gateRun) { clear(g.w.urls) }, errNoConnection, 0},
-		"no member is known":         {func(g *gateRun) { g.facts.Members = []health.Member{{Status: g.facts.Members[0].Status}} }, health.ErrUnknown, 0},
+		"no member is known":         {func(g *gateRun) { g.facts.Members = []cluster.Member{{Status: g.facts.Members[0].Status}} }, verdict.ErrUnknown, 0},
 		"a signal before":            {func(g *gateRun) { failing(rpctypes.ErrPermissionDenied, 0)(g); g.cancel() }, context.Canceled, 0},
 		"a member has no status":     {func(g *gateRun) { g.facts.Members[2].Status = nil }, nil, time.Second},
 		"a signal meanwhile":         {func(g *gateRun) { g.onCompaction(func(int64) error { g.cancel(); return nil }) }, context.Canceled, 0},
-		"all members fail meanwhile": {func(g *gateRun) { g.onCompaction(func(int64) error { clear(g.w.urls); return nil }) }, health.ErrUnknown, time.Second},
+		"all members fail meanwhile": {func(g *gateRun) { g.onCompaction(func(int64) error { clear(g.w.urls); return nil }) }, verdict.ErrUnknown, time.Second},
 		"another tool has begun":     {func(g *gateRun) { g.showMetrics(defragmentingPage, time.Hour) }, ErrRefused, time.Second},
 	})
 }
@@ -212,7 +213,7 @@ func TestTheGateRefusesOnlyIfAFailureHasUsedUpTheReserve(t *testing.T) {
 			if err == nil {
 				_, err = r.waitUntilHealthy(t.Context(), facts, true)
 			}
-			if !errors.Is(err, tc.want) || errors.Is(err, health.ErrUnhealthy) { // which has another exit code
+			if !errors.Is(err, tc.want) || errors.Is(err, verdict.ErrUnhealthy) { // which has another exit code
 				t.Errorf("%d of %d are dead: got %v, want %v", tc.dead, tc.voters, err, tc.want)
 			}
 		})

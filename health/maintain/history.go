@@ -8,7 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 
 // keepFewer lowers the number of revisions to keep until they use at most a quarter of the quota,
 // and leave half of it free. If the space is unknown, the number stays.
-func (r *recovery) keepFewer(ctx context.Context, facts health.Facts) {
+func (r *recovery) keepFewer(ctx context.Context, facts cluster.Facts) {
 	room := int64(maxHistory)
 	for _, m := range facts.Members {
 		if m.Listed && m.Status != nil && m.Status.QuotaBytes > 0 {

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -24,15 +25,15 @@ const (
 
 // successors returns the voters that are alive and can replace the leader, the best first: those
 // that have applied the most entries, then those with the fastest reads.
-func successors(facts health.Facts, leader uint64) []health.Member {
-	var out []health.Member
+func successors(facts cluster.Facts, leader uint64) []cluster.Member {
+	var out []cluster.Member
 	for _, m := range facts.Members {
 		if m.ID != leader && m.Listed && !m.Learner && m.Life().Alive {
 			out = append(out, m)
 		}
 	}
 	const near = 100 // a smaller difference in applied entries does not matter
-	slices.SortStableFunc(out, func(a, b health.Member) int {
+	slices.SortStableFunc(out, func(a, b cluster.Member) int {
 		switch { // nothing is known about the progress of a member that advertises only loopback
 		case a.LoopbackOnly && b.LoopbackOnly:
 			return 0
@@ -51,7 +52,7 @@ func successors(facts health.Facts, leader uint64) []health.Member {
 
 // MoveToAny moves leadership to the best of the other members, and returns the old and the new
 // leader.
-func MoveToAny(ctx context.Context, tools Tools, endpoints []string) (from, to health.Member, err error) {
+func MoveToAny(ctx context.Context, tools Tools, endpoints []string) (from, to cluster.Member, err error) {
 	r := newMaintenance(tools, endpoints, DefragOptions{})
 	facts, err := r.gather(ctx)
 	if err != nil {
@@ -60,7 +61,7 @@ func MoveToAny(ctx context.Context, tools Tools, endpoints []string) (from, to h
 	if err := voterWithQuorum(facts); err != nil {
 		return from, to, err
 	}
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == health.LeaderID(facts.Members) })
+	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.ID == cluster.LeaderID(facts.Members) })
 	if i < 0 {
 		return from, to, fmt.Errorf("%w: the leader is unknown", ErrNoSuccessor)
 	}
@@ -84,9 +85,9 @@ func KeepLeader(ctx context.Context, tools Tools, endpoints []string, work func(
 	if err != nil {
 		return err
 	}
-	old, leader := health.LeaderID(before.Members), health.LeaderID(now.Members)
-	i := slices.IndexFunc(now.Members, func(m health.Member) bool { return m.ID == leader })
-	j := slices.IndexFunc(now.Members, func(m health.Member) bool { return m.ID == old && m.Speaks() })
+	old, leader := cluster.LeaderID(before.Members), cluster.LeaderID(now.Members)
+	i := slices.IndexFunc(now.Members, func(m cluster.Member) bool { return m.ID == leader })
+	j := slices.IndexFunc(now.Members, func(m cluster.Member) bool { return m.ID == old && m.Speaks() })
 	if old == leader || i < 0 || j < 0 || now.Members[i].LoopbackOnly {
 		return nil
 	}
@@ -104,21 +105,21 @@ func KeepLeader(ctx context.Context, tools Tools, endpoints []string, work func(
 // MoveLeader moves leadership from a member to the best of its successors, or to the next best
 // if that fails. It waits until the old leader follows a new one that serves reads, and returns
 // the new leader.
-func MoveLeader(ctx context.Context, tools Tools, facts health.Facts, from uint64) (health.Member, error) {
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == from })
+func MoveLeader(ctx context.Context, tools Tools, facts cluster.Facts, from uint64) (cluster.Member, error) {
+	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.ID == from })
 	if i < 0 {
-		return health.Member{}, fmt.Errorf("%w: the leader is unknown", ErrNoSuccessor)
+		return cluster.Member{}, fmt.Errorf("%w: the leader is unknown", ErrNoSuccessor)
 	}
 	old, err := operate(ctx, tools, facts.Members[i], facts.Cluster.ID)
 	if err != nil {
-		return health.Member{}, err
+		return cluster.Member{}, err
 	}
 	defer func() { _ = old.Close() }()
 	var failures []error
 	for _, to := range successors(facts, from) {
 		leader, err := moveTo(ctx, old, facts.Members[i].Endpoint, to)
 		if err == nil {
-			j := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == leader })
+			j := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.ID == leader })
 			return facts.Members[max(j, 0)], nil
 		}
 		failures = append(failures, fmt.Errorf("%s: %w", to.Label(), err))
@@ -127,15 +128,15 @@ func MoveLeader(ctx context.Context, tools Tools, facts health.Facts, from uint6
 		}
 	}
 	if len(failures) == 0 {
-		return health.Member{}, fmt.Errorf("%w: no other voter is alive", ErrNoSuccessor)
+		return cluster.Member{}, fmt.Errorf("%w: no other voter is alive", ErrNoSuccessor)
 	}
-	return health.Member{}, fmt.Errorf("%w: %w", ErrNoSuccessor, errors.Join(failures...))
+	return cluster.Member{}, fmt.Errorf("%w: %w", ErrNoSuccessor, errors.Join(failures...))
 }
 
 // moveTo requests the move, then asks the old leader for the result: the request can fail
 // although leadership moved, and an election can choose another member. It continues after a
 // signal, because the cluster must have a leader when it returns.
-func moveTo(ctx context.Context, old Operator, endpoint string, to health.Member) (leader uint64, err error) {
+func moveTo(ctx context.Context, old Operator, endpoint string, to cluster.Member) (leader uint64, err error) {
 	limit := etcd.GivenTimeout(ctx, moveTimeout)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
@@ -159,11 +160,11 @@ func moveTo(ctx context.Context, old Operator, endpoint string, to health.Member
 // confirmRead runs a linearizable read through the member. It succeeds after the new leader has
 // committed an entry and the member has applied it. By then, all earlier requests to the member
 // have an answer, except those that etcd dropped during the election.
-func confirmRead(ctx context.Context, client health.Client) error {
-	ctx, cancel := etcd.Bound(ctx, health.DefaultTimeout)
+func confirmRead(ctx context.Context, client ask.Client) error {
+	ctx, cancel := etcd.Bound(ctx, cluster.DefaultTimeout)
 	defer cancel()
-	_, err := client.Get(ctx, health.ProbeKey)
-	if err != nil && health.DeniedAfterRead(err) {
+	_, err := client.Get(ctx, ask.ProbeKey)
+	if err != nil && ask.DeniedAfterRead(err) {
 		return nil
 	}
 	return err

@@ -8,7 +8,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -66,7 +68,7 @@ func (l etcdLock) Check(ctx context.Context) error {
 	left, err := l.Left(ctx)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w: check that the lock is still held: %w", health.ErrUnknown, err)
+		return fmt.Errorf("%w: check that the lock is still held: %w", verdict.ErrUnknown, err)
 	case left <= 0:
 		return errLost()
 	}
@@ -82,7 +84,7 @@ const minLockTTL = 20 * time.Second
 // takeLock acquires the maintenance lock in etcd, or the local lock if etcd refuses to grant a
 // lease. The TTL of the maintenance lock is minLockTTL plus three times the longest expected
 // defragmentation.
-func (r *maintenance) takeLock(ctx context.Context, facts health.Facts) error {
+func (r *maintenance) takeLock(ctx context.Context, facts cluster.Facts) error {
 	if r.lock != nil {
 		return nil
 	}
@@ -111,11 +113,11 @@ func (r *maintenance) takeLock(ctx context.Context, facts health.Facts) error {
 
 // ensureLockFree returns ErrLocked if another run holds a lock that this run needs: the one in etcd,
 // and also the local one if an alarm prevents etcd from granting a lease.
-func (r *maintenance) ensureLockFree(ctx context.Context, facts health.Facts) error {
+func (r *maintenance) ensureLockFree(ctx context.Context, facts cluster.Facts) error {
 	if err := r.ensureEtcdLockFree(ctx, facts); err != nil {
 		return err
 	}
-	noLease := len(facts.Alarmed(health.AlarmNoSpace))+len(facts.Alarmed(health.AlarmCorrupt)) > 0
+	noLease := len(facts.Alarmed(cluster.AlarmNoSpace))+len(facts.Alarmed(cluster.AlarmCorrupt)) > 0
 	if noLease && r.tools.LocalLockFree != nil {
 		return r.tools.LocalLockFree()
 	}
@@ -123,14 +125,14 @@ func (r *maintenance) ensureLockFree(ctx context.Context, facts health.Facts) er
 }
 
 // ensureEtcdLockFree returns ErrLocked if another run holds the lock in etcd.
-func (r *maintenance) ensureEtcdLockFree(ctx context.Context, facts health.Facts) error {
+func (r *maintenance) ensureEtcdLockFree(ctx context.Context, facts cluster.Facts) error {
 	return r.through(ctx, facts, func(ctx context.Context, client Operator) error {
 		resp, err := client.Get(ctx, LockKey+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		switch {
-		case err != nil && health.Denied(err):
+		case err != nil && ask.Denied(err):
 			return fmt.Errorf("read the maintenance lock: %w", err) // a user who may not read it cannot acquire it either
 		case err != nil:
-			return fmt.Errorf("%w: read the maintenance lock: %w", health.ErrUnknown, err)
+			return fmt.Errorf("%w: read the maintenance lock: %w", verdict.ErrUnknown, err)
 		case resp.Count > 0:
 			return hint.With(fmt.Errorf("%w, under the key %s/", ErrLocked, LockKey), "wait until it finishes")
 		}

@@ -3,7 +3,8 @@ package maintain
 import (
 	"context"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
@@ -29,10 +30,10 @@ func newMaintenance(tools Tools, endpoints []string, opts DefragOptions) *mainte
 }
 
 // gather returns the current facts, without metrics and certificates. It fails if they lack the member list.
-func (r *maintenance) gather(ctx context.Context) (health.Facts, error) {
-	doors := r.tools.Doors
-	doors.Handshake = nil
-	facts, err := health.Gather(ctx, doors, r.endpoints, health.Options{Reads: 1, Timeout: etcd.GivenTimeout(ctx, 0)})
+func (r *maintenance) gather(ctx context.Context) (cluster.Facts, error) {
+	access := r.tools.Doors
+	access.Handshake = nil
+	facts, err := ask.Gather(ctx, access, r.endpoints, cluster.Options{Reads: 1, Timeout: etcd.GivenTimeout(ctx, 0)})
 	if err == nil {
 		err = membersKnown(facts)
 	}

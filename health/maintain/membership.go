@@ -12,7 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -28,8 +29,8 @@ type Membership interface {
 
 // Change is the effect of a membership change on quorum.
 type Change struct {
-	Before health.Voting `json:"before"`
-	After  health.Voting `json:"after"`
+	Before cluster.Voting `json:"before"`
+	After  cluster.Voting `json:"after"`
 }
 
 func (c Change) String() string {
@@ -39,8 +40,8 @@ func (c Change) String() string {
 // GuardAdd returns the effect of adding a member on quorum, and ErrRefused if the cluster would
 // lose quorum. A learner changes nothing. A voter counts at once but is not alive until it
 // starts, so a second voter stops a single-member cluster (etcd-io/etcd#11633).
-func GuardAdd(facts health.Facts, learner bool) (Change, error) {
-	c := Change{Before: health.VotingOf(facts.Members)}
+func GuardAdd(facts cluster.Facts, learner bool) (Change, error) {
+	c := Change{Before: cluster.VotingOf(facts.Members)}
 	c.After = c.Before
 	if !learner {
 		c.After = c.Before.With(false)
@@ -53,8 +54,8 @@ func GuardAdd(facts health.Facts, learner bool) (Change, error) {
 
 // GuardRemove returns the effect of removing the member on quorum, and ErrRefused if the cluster
 // would lose quorum.
-func GuardRemove(facts health.Facts, id uint64) (Change, error) {
-	c := Change{Before: health.VotingOf(facts.Members)}
+func GuardRemove(facts cluster.Facts, id uint64) (Change, error) {
+	c := Change{Before: cluster.VotingOf(facts.Members)}
 	c.After = c.Before
 	m, err := listedMember(facts, id)
 	if err != nil {
@@ -63,22 +64,22 @@ func GuardRemove(facts health.Facts, id uint64) (Change, error) {
 	if !m.Learner {
 		c.After = c.Before.Without(m.Life())
 	}
-	return c, c.guard(facts, "remove "+m.Named(), health.AliveFirst(facts))
+	return c, c.guard(facts, "remove "+m.Named(), cluster.AliveFirst(facts))
 }
 
 // listedMember returns the member of the cluster that has an ID.
-func listedMember(facts health.Facts, id uint64) (health.Member, error) {
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == id && m.Listed })
+func listedMember(facts cluster.Facts, id uint64) (cluster.Member, error) {
+	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.ID == id && m.Listed })
 	if i < 0 {
-		return health.Member{}, cmp.Or(membersKnown(facts), fmt.Errorf("%w with the ID %s in the cluster", health.ErrNoMember, output.ID(id)))
+		return cluster.Member{}, cmp.Or(membersKnown(facts), fmt.Errorf("%w with the ID %s in the cluster", cluster.ErrNoMember, output.ID(id)))
 	}
 	return facts.Members[i], nil
 }
 
 // GuardPromote returns the effect of promoting the learner on quorum. The error is ErrRefused if
 // the cluster would lose quorum, or if the learner is not alive, because its vote counts at once.
-func GuardPromote(facts health.Facts, id uint64) (Change, error) {
-	c := Change{Before: health.VotingOf(facts.Members)}
+func GuardPromote(facts cluster.Facts, id uint64) (Change, error) {
+	c := Change{Before: cluster.VotingOf(facts.Members)}
 	c.After = c.Before
 	m, err := listedMember(facts, id)
 	if err != nil {
@@ -90,7 +91,7 @@ func GuardPromote(facts health.Facts, id uint64) (Change, error) {
 	life := m.Life()
 	c.After = c.Before.With(life.Alive)
 	what := "promote " + m.Named()
-	if err := c.guard(facts, what, health.AliveFirst(facts)); err != nil {
+	if err := c.guard(facts, what, cluster.AliveFirst(facts)); err != nil {
 		return c, err
 	}
 	if !life.Alive {
@@ -103,14 +104,14 @@ func GuardPromote(facts health.Facts, id uint64) (Change, error) {
 // GuardUpdate returns the effect of new peer URLs of a member on quorum. The other members
 // connect to a voter at these URLs. If all of them are new, the voter counts as not alive, and
 // the error is ErrRefused if the cluster would lose quorum without it.
-func GuardUpdate(facts health.Facts, id uint64, peerURLs []string) (Change, error) {
-	c := Change{Before: health.VotingOf(facts.Members)}
+func GuardUpdate(facts cluster.Facts, id uint64, peerURLs []string) (Change, error) {
+	c := Change{Before: cluster.VotingOf(facts.Members)}
 	c.After = c.Before
 	m, err := listedMember(facts, id)
 	if err != nil {
 		return c, err
 	}
-	keeps := slices.ContainsFunc(peerURLs, func(u string) bool { return health.HasURL(m.PeerURLs, u) })
+	keeps := slices.ContainsFunc(peerURLs, func(u string) bool { return cluster.HasURL(m.PeerURLs, u) })
 	if m.Learner || keeps || c.Before.Voters == 1 { // the only voter has no peers
 		return c, nil
 	}
@@ -124,14 +125,14 @@ var errNotAlive = errors.New("the member is not alive")
 
 // guard returns ErrRefused if the cluster has no quorum, or would lose it. what describes the
 // change, next is the next step.
-func (c Change) guard(facts health.Facts, what, next string) error {
+func (c Change) guard(facts cluster.Facts, what, next string) error {
 	if err := membersKnown(facts); err != nil {
 		return err
 	}
 	switch {
-	case !c.Before.Serves() && health.ReadsServed(facts):
+	case !c.Before.Serves() && cluster.ReadsServed(facts):
 		return hint.With(fmt.Errorf("%w: %s: this host cannot see enough voters (%s)", ErrRefused, what, c.Before),
-			"%s; --force overrides this check", health.ElsewhereNext)
+			"%s; --force overrides this check", verdict.ElsewhereNext)
 	case !c.Before.Serves():
 		return noQuorum(facts, what+": ")
 	case !c.After.Serves():
@@ -150,7 +151,7 @@ const unhealthyRetry = 10 * time.Second
 func Patiently(ctx context.Context, change func(context.Context) error) error {
 	deadline := time.Now().Add(unhealthyRetry)
 	for {
-		once, cancel := etcd.Bound(ctx, 2*health.DefaultTimeout)
+		once, cancel := etcd.Bound(ctx, 2*cluster.DefaultTimeout)
 		err := change(once)
 		cancel()
 		if !etcd.Is(err, rpctypes.ErrUnhealthy) || time.Now().After(deadline) {
@@ -165,14 +166,14 @@ func Patiently(ctx context.Context, change func(context.Context) error) error {
 // InitialCluster returns the value of --initial-cluster for a member that was just added
 // to members. etcd takes one name for one member, so members that share a name, or have
 // none yet, appear under their IDs: etcd recognizes them by their peer URLs.
-func InitialCluster(name string, peerURLs []string, members []health.Member) string {
+func InitialCluster(name string, peerURLs []string, members []cluster.Member) string {
 	var initial []string
 	names := map[string]int{name: 1}
 	for _, m := range members {
 		names[m.Name]++
 	}
 	for _, m := range members {
-		if health.SharesURL(m.PeerURLs, peerURLs) {
+		if cluster.SharesURL(m.PeerURLs, peerURLs) {
 			continue // the new one itself
 		}
 		label := m.Name
@@ -190,6 +191,6 @@ func InitialCluster(name string, peerURLs []string, members []health.Member) str
 }
 
 // StartCommand returns the command that starts a member that was just added to members.
-func StartCommand(name string, peerURLs []string, members []health.Member) string {
+func StartCommand(name string, peerURLs []string, members []cluster.Member) string {
 	return etcd.Start{Name: name, DataDir: name + ".etcd", InitialCluster: InitialCluster(name, peerURLs, members), PeerURLs: peerURLs}.String()
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -31,14 +32,14 @@ func TestFiveMembersOfTwoVersions(t *testing.T) {
 			tools := serverTools(t, endpoints)
 			healthtest.Put(t, healthtest.Connect(t, endpoints...), "a", "1")
 			healthtest.Poll(t, "a cluster that tolerates two failures", func() (bool, any) {
-				report, err := health.Check(t.Context(), tools.Doors, endpoints[:1], health.Options{Hash: true, Limits: healthtest.Lenient()})
-				return err == nil && report.Cluster.CanLose == 2 && report.Cluster.Hash.Result == health.HashesEqual, report.Problems
+				report, err := health.Check(t.Context(), tools.Doors, endpoints[:1], cluster.Options{Hash: true, Limits: healthtest.Lenient()})
+				return err == nil && report.Cluster.CanLose == 2 && report.Cluster.Hash.Result == cluster.HashesEqual, report.Problems
 			})
 			out, err := maintain.Defrag(t.Context(), tools, endpoints, maintain.DefragOptions{All: true, Compact: true})
 			if err != nil || len(out.Leftover) > 0 {
 				t.Errorf("defragment: %v, steps %s", err, done(out))
 			}
-			if got, err := content.CheckConsistency(t.Context(), tools.Doors, endpoints, content.ConsistencyOptions{}); err != nil || got.Result != health.HashesEqual {
+			if got, err := content.CheckConsistency(t.Context(), tools.Doors, endpoints, content.ConsistencyOptions{}); err != nil || got.Result != cluster.HashesEqual {
 				t.Errorf("consistency: %s, %v, %+v", got.Result, err, got.Gaps)
 			}
 			m6 := servers.Join(t)

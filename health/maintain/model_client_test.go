@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 )
 
 // fakeClient is a connection to one URL. If several processes are behind the URL, each request can
@@ -67,7 +67,7 @@ func (c *fakeClient) Get(ctx context.Context, key string, opts ...clientv3.OpOpt
 	if err := c.agree(ctx); err != nil {
 		return nil, err
 	}
-	if c.s.norights && key == health.ProbeKey {
+	if c.s.norights && key == ask.ProbeKey {
 		return nil, rpctypes.ErrPermissionDenied
 	}
 	resp := &clientv3.GetResponse{Header: c.header()}
@@ -82,11 +82,11 @@ func (c *fakeClient) Get(ctx context.Context, key string, opts ...clientv3.OpOpt
 }
 
 func (c *fakeClient) MemberList(ctx context.Context, opts ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
-	ask := c.agree
+	request := c.agree
 	if op := clientv3.OpGet("", opts...); op.IsSerializable() {
-		ask = c.reach
+		request = c.reach
 	}
-	if err := ask(ctx); err != nil {
+	if err := request(ctx); err != nil {
 		return nil, err
 	}
 	if c.s.m.IsLearner {

@@ -17,7 +17,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -209,7 +210,7 @@ func (w *serverWorld) waitForFreedSpace() {
 		w.must(fmt.Sprintf("%s serves reads: %t", s.m.Name, serves), func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
-			_, err := client.Get(ctx, health.ProbeKey)
+			_, err := client.Get(ctx, ask.ProbeKey)
 			if (err == nil) != serves {
 				return fmt.Errorf("a read ends with %w", err)
 			}
@@ -245,11 +246,11 @@ func (w *serverWorld) tools() Tools {
 		return etcd.Dial(ctx, etcd.Config{Endpoints: endpoints, DialTimeout: time.Minute, FailFast: true})
 	}
 	return Tools{
-		Doors: health.Doors{
-			Dial:      func(ctx context.Context, url string) (health.Client, error) { return open(ctx, url) },
-			Scrape:    health.Scraper(http.DefaultClient, nil),
-			Handshake: health.Handshaker(nil, new(net.Dialer).DialContext),
-			Knock:     health.Knocker(nil, new(net.Dialer).DialContext),
+		Doors: ask.Access{
+			Dial:      func(ctx context.Context, url string) (ask.Client, error) { return open(ctx, url) },
+			Scrape:    ask.Scraper(http.DefaultClient, nil),
+			Handshake: ask.Handshaker(nil, new(net.Dialer).DialContext),
+			Ping:      ask.Pinger(nil, new(net.Dialer).DialContext),
 			AskPeer: func(ctx context.Context, url string) (etcd.Roster, error) {
 				return etcd.AskPeer(ctx, &http.Transport{DisableKeepAlives: true}, url)
 			},
@@ -273,7 +274,7 @@ func (w *serverWorld) tools() Tools {
 
 func (w *serverWorld) check() {
 	ctx, seen := w.t.Context(), map[string]int{}
-	facts, err := health.Gather(ctx, w.tools().Doors, w.endpoints, health.Options{Reads: 1, Sample: time.Millisecond})
+	facts, err := ask.Gather(ctx, w.tools().Doors, w.endpoints, cluster.Options{Reads: 1, Sample: time.Millisecond})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -295,7 +296,7 @@ func (w *serverWorld) check() {
 }
 
 // checkQuotas checks that the facts of each member contain its own quota.
-func (w *serverWorld) checkQuotas(facts health.Facts) {
+func (w *serverWorld) checkQuotas(facts cluster.Facts) {
 	for _, m := range facts.Members {
 		if s := w.server(m.ID); s != nil && m.Status != nil && m.Status.QuotaBytes != 0 && m.Status.QuotaBytes != s.quota {
 			w.hurt("%s has the quota %d, but really %d", m.Named(), m.Status.QuotaBytes, s.quota)
@@ -305,7 +306,7 @@ func (w *serverWorld) checkQuotas(facts health.Facts) {
 
 // changeMembers runs the changes that the guards accept.
 func (w *serverWorld) changeMembers(ctx context.Context) {
-	facts, err := health.Gather(ctx, w.tools().Doors, w.endpoints, health.Options{Reads: 1})
+	facts, err := ask.Gather(ctx, w.tools().Doors, w.endpoints, cluster.Options{Reads: 1})
 	target := w.members[w.IntN(len(w.members))]
 	speaker, ok := facts.Speaker(target.m.ID)
 	if err != nil || !ok || speaker.ID == target.m.ID {
@@ -341,7 +342,7 @@ func (w *serverWorld) stillServes() {
 	}
 	client := w.client(left...)
 	w.must("the cluster serves after the changes", func(ctx context.Context) error {
-		_, err := client.Get(ctx, health.ProbeKey)
+		_, err := client.Get(ctx, ask.ProbeKey)
 		return err
 	})
 }

@@ -14,7 +14,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
@@ -31,7 +34,7 @@ func newWorld(t *testing.T, seed uint64) (w *world, endpoints []string) {
 	w.layout()
 	for _, s := range w.members {
 		if own := fmt.Sprintf("http://tunnel-%x", s.m.ID); r.IntN(3) == 0 {
-			w.urls[health.WithoutScheme(own)] = []*fakeServer{s}
+			w.urls[cluster.WithoutScheme(own)] = []*fakeServer{s}
 			endpoints = append(endpoints, own)
 		}
 		if len(s.m.ClientURLs) > 0 && r.IntN(2) == 0 {
@@ -105,7 +108,7 @@ func (w *world) layout() {
 		}
 		own := s.m.ClientURLs[0]
 		if w.IntN(12) > 0 { // otherwise this host cannot reach the member
-			w.urls[health.WithoutScheme(own)] = []*fakeServer{s}
+			w.urls[cluster.WithoutScheme(own)] = []*fakeServer{s}
 		}
 		switch shape {
 		case 0: // all members advertise the same URL
@@ -137,7 +140,7 @@ func TestLongModelOfBrokenClusters(t *testing.T) {
 		seen := map[string]int{}
 		for seed := range uint64(modelClusters) {
 			w, endpoints := newWorld(t, seed)
-			facts, err := health.Gather(t.Context(), w.tools().Doors, endpoints, health.Options{Reads: 1})
+			facts, err := ask.Gather(t.Context(), w.tools().Doors, endpoints, cluster.Options{Reads: 1})
 			may, must := w.mixed(endpoints)
 			if (errors.Is(err, etcd.ErrTwoClusters) && !may) || (err != nil && !errors.Is(err, etcd.ErrTwoClusters)) || (err == nil && must) {
 				t.Fatalf("seed %d: %v with the endpoints %v", seed, err, endpoints)
@@ -170,7 +173,7 @@ func TestLongModelOfBrokenClusters(t *testing.T) {
 // mixed reports whether endpoints of both clusters may answer, and whether they always do.
 func (w *world) mixed(endpoints []string) (may, must bool) {
 	for _, ep := range endpoints {
-		behind := w.urls[health.WithoutScheme(ep)]
+		behind := w.urls[cluster.WithoutScheme(ep)]
 		answers := func(s *fakeServer) bool { return s.cluster == w.id && !s.dead && !s.stopped }
 		may = may || (len(w.others) > 0 && slices.ContainsFunc(behind, answers))
 		must = must || (len(w.others) > 0 && len(behind) == 1 && answers(behind[0]))
@@ -187,11 +190,11 @@ func (w *world) String() string {
 }
 
 // checkSight compares the gathered facts with the real state.
-func (w *world) checkSight(seen map[string]int, facts health.Facts) {
-	report := health.Judge(facts, health.Options{SlowSyncs: health.Warning})
+func (w *world) checkSight(seen map[string]int, facts cluster.Facts) {
+	report := verdict.Judge(facts, cluster.Options{SlowSyncs: problem.Warning})
 	seen[string(report.Verdict)]++
 	for _, p := range report.Problems { // no world has these faults
-		hasImpossibleCheck := slices.Contains([]health.Kind{health.KindHash, "resources", "network"}, p.Check)
+		hasImpossibleCheck := slices.Contains([]problem.Kind{problem.KindHash, "resources", "network"}, p.Check)
 		blamesDisk := strings.Contains(p.Evidence, "since the start, because") || strings.Contains(p.Evidence, "the disk is slow")
 		if hasImpossibleCheck || blamesDisk || strings.Contains(p.Evidence, "ANOTHER CLUSTER") {
 			w.hurt("false alarm: %+v", p)
@@ -209,22 +212,22 @@ func (w *world) checkSight(seen map[string]int, facts health.Facts) {
 			w.hurt("%s has the facts of another member", m.Named())
 		}
 	}
-	if (report.Verdict == health.Healthy || report.Verdict == health.Degraded) && !w.serves(cfg) {
+	if (report.Verdict == verdict.Healthy || report.Verdict == verdict.Degraded) && !w.serves(cfg) {
 		w.hurt("verdict %s without quorum", report.Verdict)
 	}
 	for _, s := range w.members {
-		if report.Verdict == health.Healthy && ((!s.m.IsLearner && !w.alive(s.m.ID)) || len(s.alarms) > 0) {
+		if report.Verdict == verdict.Healthy && ((!s.m.IsLearner && !w.alive(s.m.ID)) || len(s.alarms) > 0) {
 			w.hurt("healthy, but %x is not", s.m.ID)
 		}
-		if m, err := health.Resolve(facts.Listed(), fmt.Sprintf("%016x", s.m.ID)); len(facts.Listed()) > 0 && (err != nil || m.ID != s.m.ID) {
+		if m, err := cluster.Resolve(facts.Listed(), fmt.Sprintf("%016x", s.m.ID)); len(facts.Listed()) > 0 && (err != nil || m.ID != s.m.ID) {
 			w.hurt("%x is not found by its ID: %v", s.m.ID, err)
 		}
 		same := slices.DeleteFunc(slices.Clone(w.members), func(o *fakeServer) bool { return o.m.Name != s.m.Name })
-		if _, err := health.Resolve(facts.Listed(), s.m.Name); len(facts.Listed()) > 0 && s.m.Name != "" && (len(same) > 1) != errors.Is(err, health.ErrAmbiguous) {
+		if _, err := cluster.Resolve(facts.Listed(), s.m.Name); len(facts.Listed()) > 0 && s.m.Name != "" && (len(same) > 1) != errors.Is(err, cluster.ErrAmbiguous) {
 			w.hurt("name %s of %d members: %v", s.m.Name, len(same), err)
 		}
 	}
-	for _, m := range successors(facts, health.LeaderID(facts.Members)) {
+	for _, m := range successors(facts, cluster.LeaderID(facts.Members)) {
 		if !w.alive(m.ID) || w.server(m.ID).m.IsLearner {
 			w.hurt("%s cannot lead", m.Named())
 		}
@@ -232,7 +235,7 @@ func (w *world) checkSight(seen map[string]int, facts health.Facts) {
 }
 
 // checkGuards applies each change that a guard accepts to the configuration of raft.
-func (w *world) checkGuards(seen map[string]int, facts health.Facts) {
+func (w *world) checkGuards(seen map[string]int, facts cluster.Facts) {
 	check := func(name string, c Change, err error, kind raftpb.ConfChangeType, id uint64) {
 		if err != nil {
 			seen[name+" refused"]++
@@ -319,7 +322,7 @@ func (w *world) checkCommand(ctx context.Context, seen map[string]int, c command
 	default:
 		seen[name+" ok"]++
 	}
-	judged := errors.Is(err, ErrRefused) || errors.Is(err, health.ErrUnhealthy) || errors.Is(err, health.ErrUnknown)
+	judged := errors.Is(err, ErrRefused) || errors.Is(err, verdict.ErrUnhealthy) || errors.Is(err, verdict.ErrUnknown)
 	switch {
 	case err != nil && w.changes > 0 && judged && steady:
 		w.hurt("%s refuses after its first change: %v", name, err)
@@ -337,7 +340,7 @@ func soundWorld(t *testing.T, voters int) (w *world, endpoints []string) {
 		s := w.newServer(i, false, 0)
 		s.alarms = nil
 		w.members = append(w.members, s)
-		w.urls[health.WithoutScheme(s.m.ClientURLs[0])] = []*fakeServer{s}
+		w.urls[cluster.WithoutScheme(s.m.ClientURLs[0])] = []*fakeServer{s}
 		endpoints = append(endpoints, s.m.ClientURLs[0])
 	}
 	return w, endpoints
@@ -354,7 +357,7 @@ func TestRecoverCompactsNothingThatItCannotFinish(t *testing.T) {
 		w.members[4].cut = true
 		for _, dry := range []bool{true, false} {
 			_, err := Recover(t.Context(), w.tools(), endpoints, RecoverOptions{DryRun: dry, Keep: 10, Defrag: DefragOptions{GateTimeout: time.Second}})
-			if !errors.Is(err, health.ErrUnhealthy) || w.history || len(w.harm) > 0 {
+			if !errors.Is(err, verdict.ErrUnhealthy) || w.history || len(w.harm) > 0 {
 				t.Errorf("dry run %v: %v, compacted %v, %v; want a verdict and nothing changed", dry, err, w.history, w.harm)
 			}
 		}

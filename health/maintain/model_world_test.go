@@ -17,7 +17,8 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 )
 
 // world is the real state of a simulated cluster. The code under test sees it only through the
@@ -154,7 +155,7 @@ func (w *world) hurt(format string, args ...any) {
 
 // dial connects to one of the processes behind a URL.
 func (w *world) dial(url string) *fakeClient {
-	behind := w.urls[health.WithoutScheme(url)]
+	behind := w.urls[cluster.WithoutScheme(url)]
 	if len(behind) == 0 {
 		return &fakeClient{}
 	}
@@ -170,7 +171,7 @@ func (w *world) pick(from []*fakeServer) *fakeServer {
 
 func (w *world) tools() Tools {
 	return Tools{
-		Doors:   health.Doors{Dial: func(_ context.Context, url string) (health.Client, error) { return w.dial(url), nil }},
+		Doors:   ask.Access{Dial: func(_ context.Context, url string) (ask.Client, error) { return w.dial(url), nil }},
 		Operate: func(_ context.Context, url string) (Operator, error) { return w.dial(url), nil },
 		Lock: func(context.Context, time.Duration) (Lock, error) {
 			return freeLock{}, nil

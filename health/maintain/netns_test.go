@@ -17,7 +17,8 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 	"github.com/etcdkit/etcdkit/test/support/netns"
@@ -86,7 +87,7 @@ func (f *farAway) open(endpoints ...string) (*clientv3.Client, error) {
 
 func (f *farAway) tools() maintain.Tools {
 	return maintain.Tools{
-		Doors:   health.Doors{Dial: func(_ context.Context, ep string) (health.Client, error) { return f.open(ep) }},
+		Doors:   ask.Access{Dial: func(_ context.Context, ep string) (ask.Client, error) { return f.open(ep) }},
 		Operate: func(_ context.Context, ep string) (maintain.Operator, error) { return f.open(ep) },
 		Lock: func(ctx context.Context, ttl time.Duration) (maintain.Lock, error) {
 			client, err := f.open(f.endpoints()...)
@@ -104,8 +105,8 @@ func (f *farAway) tools() maintain.Tools {
 func (f *farAway) leader(without ...int) (leads int) {
 	f.t.Helper()
 	healthtest.Poll(f.t, "a leader", func() (bool, any) {
-		facts, err := health.Gather(f.t.Context(), f.tools().Doors, f.endpoints(without...), health.Options{Timeout: 5 * time.Second, Reads: 1, Only: true})
-		leads = slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.Name != "" && m.Name == facts.Cluster.Leader })
+		facts, err := ask.Gather(f.t.Context(), f.tools().Doors, f.endpoints(without...), cluster.Options{Timeout: 5 * time.Second, Reads: 1, Only: true})
+		leads = slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.Name != "" && m.Name == facts.Cluster.Leader })
 		if leads >= 0 {
 			_, err = fmt.Sscanf(facts.Members[leads].Name, "m%d", &leads)
 			leads--

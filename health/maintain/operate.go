@@ -7,7 +7,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -17,7 +18,7 @@ import (
 // suspended.
 type identifiedOperator struct {
 	Operator
-	reads health.Client
+	reads ask.Client
 	held  func(context.Context) error // nil without a lock
 }
 
@@ -76,7 +77,7 @@ func (o *identifiedOperator) Status(ctx context.Context, endpoint string) (*clie
 
 // operate opens a client for changes through a member. It first checks that this member answers
 // at the endpoint, because the answers to changes contain no member ID.
-func operate(ctx context.Context, tools Tools, m health.Member, cluster uint64) (Operator, error) {
+func operate(ctx context.Context, tools Tools, m cluster.Member, clusterID uint64) (Operator, error) {
 	if m.LoopbackOnly {
 		return nil, hint.With(fmt.Errorf("%w: %s advertises only loopback", ErrRefused, m.Named()), "run this command on its node")
 	}
@@ -84,10 +85,10 @@ func operate(ctx context.Context, tools Tools, m health.Member, cluster uint64) 
 	if err != nil {
 		return nil, err
 	}
-	reads := health.Identified(client, m, cluster)
+	reads := ask.Identified(client, m, clusterID)
 	// Changes continue after a signal, so this check does too.
 	ctx = context.WithoutCancel(ctx)
-	if _, err := statusWithin(ctx, reads, m.Endpoint); err != nil && !health.Denied(err) {
+	if _, err := statusWithin(ctx, reads, m.Endpoint); err != nil && !ask.Denied(err) {
 		if tools.Explain != nil { // the caller does not know the endpoint of the error
 			err = tools.Explain(ctx, m.Endpoint, err)
 		}
@@ -97,8 +98,8 @@ func operate(ctx context.Context, tools Tools, m health.Member, cluster uint64) 
 }
 
 // statusWithin reads a member's status within the time of one request.
-func statusWithin(ctx context.Context, client health.Client, endpoint string) (*clientv3.StatusResponse, error) {
-	ctx, cancel := etcd.Bound(ctx, health.DefaultTimeout)
+func statusWithin(ctx context.Context, client ask.Client, endpoint string) (*clientv3.StatusResponse, error) {
+	ctx, cancel := etcd.Bound(ctx, cluster.DefaultTimeout)
 	defer cancel()
 	return client.Status(ctx, endpoint)
 }

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -40,12 +41,12 @@ type DefragOptions struct {
 	Compact         bool // compact first, at the newest revision minus Keep
 	Keep            int64
 
-	recovers bool                      // the defragmentation is a step of Recover
-	guard    func(health.Member) error // Tools.GuardDefrag
+	recovers bool                       // the defragmentation is a step of Recover
+	guard    func(cluster.Member) error // Tools.GuardDefrag
 }
 
 // checkGuard returns the refusal of Tools.GuardDefrag, if there is one.
-func (o DefragOptions) checkGuard(m health.Member) error {
+func (o DefragOptions) checkGuard(m cluster.Member) error {
 	if o.guard == nil {
 		return nil
 	}
@@ -53,13 +54,13 @@ func (o DefragOptions) checkGuard(m health.Member) error {
 }
 
 // needsAll reports whether a voter is missing, and the quorum needs all the others.
-func needsAll(v health.Voting) bool { return v.Alive < v.Voters && v.CanLose() == 0 }
+func needsAll(v cluster.Voting) bool { return v.Alive < v.Voters && v.CanLose() == 0 }
 
 // mayBlock reports whether a member may be taken out of service. While NOSPACE is armed, writes fail anyway,
 // and only a recovery ends that.
-func (o DefragOptions) mayBlock(facts health.Facts) bool {
-	voting := health.VotingOf(facts.Members)
-	endsOutage := o.recovers && voting.Serves() && len(facts.Alarmed(health.AlarmNoSpace)) > 0
+func (o DefragOptions) mayBlock(facts cluster.Facts) bool {
+	voting := cluster.VotingOf(facts.Members)
+	endsOutage := o.recovers && voting.Serves() && len(facts.Alarmed(cluster.AlarmNoSpace)) > 0
 	return !needsAll(voting) || endsOutage || o.Force
 }
 
@@ -67,7 +68,7 @@ func (o DefragOptions) mayBlock(facts health.Facts) bool {
 const (
 	DefaultMinFragmentation = 0.45
 	DefaultMinFree          = 100 << 20
-	DefaultMinQuotaUsed     = health.NearlyFull
+	DefaultMinQuotaUsed     = cluster.NearlyFull
 )
 
 // worthOfQuota is the unused share of the file that is enough if the quota is nearly used up.
@@ -119,12 +120,12 @@ type Step struct {
 // the leader. Learners are skipped, because they serve no clients. The error is ErrRefused if the
 // cluster could lose quorum or a disk could fill up, ErrUnhealthy if an alarm is armed, and
 // ErrUnknown if too few members answer. The plan is complete even with an error.
-func planDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
+func planDefrag(facts cluster.Facts, opts DefragOptions) ([]Action, error) {
 	choice, err := choose(facts.Members, opts)
 	if err != nil {
 		return nil, err
 	}
-	leader := health.LeaderID(facts.Members)
+	leader := cluster.LeaderID(facts.Members)
 	var skipped, followers, last []Action
 	var refusals []error
 	for _, m := range facts.Members {
@@ -150,7 +151,7 @@ func planDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
 	if err := checkAlarms(facts, opts.NoSpace); err != nil {
 		refusals = append(refusals, err)
 	}
-	voting := health.VotingOf(facts.Members)
+	voting := cluster.VotingOf(facts.Members)
 	if len(last) > 0 && voting.Voters > 1 {
 		last = slices.Insert(last, 0, Action{
 			Action: actionMove, Member: last[0].Member, MemberIDHex: last[0].MemberIDHex, id: last[0].id,
@@ -160,7 +161,7 @@ func planDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
 	plan := slices.Concat(skipped, followers, last)
 	work := len(followers) + len(last)
 	if work == 0 && !voting.Serves() {
-		refusals = append(refusals, hint.With(fmt.Errorf("%w: %s", health.ErrUnknown, voting), "find the cause:\n  etcdkit health"))
+		refusals = append(refusals, hint.With(fmt.Errorf("%w: %s", verdict.ErrUnknown, voting), "find the cause:\n  etcdkit health"))
 	}
 	if work > 0 && !opts.mayBlock(facts) {
 		refusals = append(refusals, hint.With(fmt.Errorf("%w: %s: no member can be taken out of service", ErrRefused, voting),
@@ -170,29 +171,31 @@ func planDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
 }
 
 // isDead reports whether a member is not alive, and not only hidden from this host.
-func isDead(facts health.Facts, m health.Member) bool { return m.Listed && !health.MayLive(facts, m) }
+func isDead(facts cluster.Facts, m cluster.Member) bool {
+	return m.Listed && !cluster.MayLive(facts, m)
+}
 
 // hasDead reports whether any member is dead. If reads succeed although too few voters are seen,
 // some of the others are alive, and it is unknown which.
-func hasDead(facts health.Facts) bool {
-	return health.Hidden(facts) == "" && slices.ContainsFunc(facts.Members, func(m health.Member) bool { return isDead(facts, m) })
+func hasDead(facts cluster.Facts) bool {
+	return verdict.Hidden(facts) == "" && slices.ContainsFunc(facts.Members, func(m cluster.Member) bool { return isDead(facts, m) })
 }
 
 // isDown reports whether a member is dead and does not answer at all.
-func isDown(facts health.Facts, m health.Member) bool {
+func isDown(facts cluster.Facts, m cluster.Member) bool {
 	return !m.Life().Seen && !m.Reachable && isDead(facts, m)
 }
 
 // aliveFirst returns the next step if too few voters are seen alive.
-func aliveFirst(facts health.Facts) string {
-	if health.Hidden(facts) != "" {
-		return health.ElsewhereNext
+func aliveFirst(facts cluster.Facts) string {
+	if verdict.Hidden(facts) != "" {
+		return verdict.ElsewhereNext
 	}
-	return health.AliveFirst(facts)
+	return cluster.AliveFirst(facts)
 }
 
 // removeDead returns more lines for a next step if a member is dead.
-func removeDead(facts health.Facts) string {
+func removeDead(facts cluster.Facts) string {
 	if !hasDead(facts) {
 		return ""
 	}
@@ -202,7 +205,7 @@ func removeDead(facts health.Facts) string {
 // fitsAfterCompaction returns the refusal that would follow a compaction if it makes any
 // of the members worth a defragmentation. Old revisions cannot be restored, so the
 // refusal has to come first.
-func fitsAfterCompaction(facts health.Facts, opts DefragOptions) error {
+func fitsAfterCompaction(facts cluster.Facts, opts DefragOptions) error {
 	opts.All = true
 	_, err := planDefrag(facts, opts)
 	return err
@@ -216,10 +219,10 @@ type chosen struct {
 
 // choose finds the members that the options name. It returns an error for a name that matches no
 // member or several.
-func choose(members []health.Member, opts DefragOptions) (chosen, error) {
+func choose(members []cluster.Member, opts DefragOptions) (chosen, error) {
 	var c chosen
 	for _, name := range opts.Members {
-		m, err := health.Resolve(members, name)
+		m, err := cluster.Resolve(members, name)
 		if err != nil {
 			return c, err
 		}
@@ -229,13 +232,13 @@ func choose(members []health.Member, opts DefragOptions) (chosen, error) {
 		c.members[m.ID] = true
 	}
 	for _, name := range opts.MustExist {
-		if _, err := health.Resolve(members, name); err != nil {
+		if _, err := cluster.Resolve(members, name); err != nil {
 			return c, err
 		}
 	}
 	c.free = map[uint64]int64{}
 	for name, free := range opts.DiskFree {
-		if m, err := health.Resolve(members, name); err == nil { // names that this host added by itself may match no member
+		if m, err := cluster.Resolve(members, name); err == nil { // names that this host added by itself may match no member
 			c.free[m.ID] = free
 		}
 	}
@@ -243,7 +246,7 @@ func choose(members []health.Member, opts DefragOptions) (chosen, error) {
 }
 
 // judgeWorth returns the action for one member, and whether it is a defragmentation.
-func judgeWorth(m health.Member, leads bool, opts DefragOptions, choice chosen) (Action, bool) {
+func judgeWorth(m cluster.Member, leads bool, opts DefragOptions, choice chosen) (Action, bool) {
 	a := Action{Action: actionSkip, Member: m.Label(), MemberIDHex: m.IDHex, id: m.ID, endpoint: m.Endpoint}
 	isUnseen := opts.recovers && m.Status == nil // a recovery selects the members by their status
 	switch {
@@ -288,7 +291,7 @@ func judgeWorth(m health.Member, leads bool, opts DefragOptions, choice chosen) 
 
 // worthDefragmenting describes the unused space of a member, and reports whether it is enough for a
 // defragmentation.
-func worthDefragmenting(s health.Status, opts DefragOptions) (string, bool) {
+func worthDefragmenting(s cluster.Status, opts DefragOptions) (string, bool) {
 	minFragmentation := cmp.Or(opts.MinFragmentation, DefaultMinFragmentation)
 	minFree := cmp.Or(opts.MinFree, DefaultMinFree)
 	minQuota := cmp.Or(opts.MinQuotaUsed, DefaultMinQuotaUsed)
@@ -309,7 +312,7 @@ const (
 
 // diskRoom reports whether the disk has space for the copy that a defragmentation writes
 // (etcd-io/etcd#15001).
-func (c chosen) diskRoom(m health.Member, need int64) string {
+func (c chosen) diskRoom(m cluster.Member, need int64) string {
 	switch have, known := c.free[m.ID]; {
 	case !known:
 		return diskNotChecked

@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
+	"github.com/etcdkit/etcdkit/test/support/factstest"
 )
 
 // fragmented returns a healthy cluster with much unused space on every member. The leader is a.
-func fragmented() health.Facts {
-	f := sound()
+func fragmented() cluster.Facts {
+	f := factstest.Sound()
 	for i := range f.Members {
 		f.Members[i].Status.SizeBytes, f.Members[i].Status.InUseBytes = 1000<<20, 100<<20
 	}
@@ -20,7 +22,7 @@ func fragmented() health.Facts {
 
 // planCase is a plan for three members with much unused space.
 type planCase struct {
-	change func(*health.Facts)
+	change func(*cluster.Facts)
 	opts   DefragOptions
 	want   string // "action member" in order
 	err    error
@@ -48,26 +50,26 @@ func TestWhichMembersAreDefragmented(t *testing.T) {
 			want: "defrag b, defrag c, move-leader a, defrag a",
 		},
 		"members with little unused space are skipped": {
-			change: func(f *health.Facts) { f.Members[1].Status.InUseBytes = 900 << 20 },
+			change: func(f *cluster.Facts) { f.Members[1].Status.InUseBytes = 900 << 20 },
 			want:   "skip b, defrag c, move-leader a, defrag a",
 		},
 		"a large unused share of a small file is not enough": {
-			change: func(f *health.Facts) { f.Members[1].Status.SizeBytes, f.Members[1].Status.InUseBytes = 10<<20, 1<<20 },
+			change: func(f *cluster.Facts) { f.Members[1].Status.SizeBytes, f.Members[1].Status.InUseBytes = 10<<20, 1<<20 },
 			want:   "skip b, defrag c, move-leader a, defrag a",
 		},
 		"if the quota is nearly used up, less unused space is enough": {
-			change: func(f *health.Facts) {
+			change: func(f *cluster.Facts) {
 				f.Members[1].Status.InUseBytes, f.Members[1].Status.QuotaBytes = 800<<20, 1100<<20
 			},
 			want: "defrag b, defrag c, move-leader a, defrag a",
 		},
 		"All selects every member": {
-			change: func(f *health.Facts) { *f = sound() },
+			change: func(f *cluster.Facts) { *f = factstest.Sound() },
 			opts:   DefragOptions{All: true},
 			want:   "defrag b, defrag c, move-leader a, defrag a",
 		},
 		"named members are defragmented even with little unused space": {
-			change: func(f *health.Facts) { *f = sound() },
+			change: func(f *cluster.Facts) { *f = factstest.Sound() },
 			opts:   DefragOptions{Members: []string{"c", "http://b:2379"}},
 			want:   "skip a, defrag b, defrag c",
 		},
@@ -80,11 +82,11 @@ func TestWhichMembersAreDefragmented(t *testing.T) {
 			want: "skip a, defrag b, defrag c",
 		},
 		"learners are skipped": {
-			change: func(f *health.Facts) { f.Members[1].Learner = true },
+			change: func(f *cluster.Facts) { f.Members[1].Learner = true },
 			want:   "skip b, defrag c, move-leader a, defrag a",
 		},
 		"a single member cannot move leadership": {
-			change: func(f *health.Facts) { f.Members = f.Members[:1] },
+			change: func(f *cluster.Facts) { f.Members = f.Members[:1] },
 			want:   "defrag a",
 		},
 	} {
@@ -96,44 +98,48 @@ func TestWhichMembersAreDefragmented(t *testing.T) {
 func TestWhenADefragmentationIsRefused(t *testing.T) {
 	for name, tc := range map[string]planCase{
 		"without quorum, the other members are unknown": {
-			change: func(f *health.Facts) { *f = sound(); down(&f.Members[1]); down(&f.Members[2]) },
-			want:   "skip a, skip b, skip c", err: health.ErrUnknown,
+			change: func(f *cluster.Facts) {
+				*f = factstest.Sound()
+				factstest.Down(&f.Members[1])
+				factstest.Down(&f.Members[2])
+			},
+			want: "skip a, skip b, skip c", err: verdict.ErrUnknown,
 		},
-		"an unknown name is an error": {opts: DefragOptions{Members: []string{"x"}}, err: health.ErrNoMember},
+		"an unknown name is an error": {opts: DefragOptions{Members: []string{"x"}}, err: cluster.ErrNoMember},
 		"with one member dead, no other may be blocked": {
-			change: func(f *health.Facts) { down(&f.Members[2]) },
+			change: func(f *cluster.Facts) { factstest.Down(&f.Members[2]) },
 			want:   "skip c, defrag b, move-leader a, defrag a", err: ErrRefused,
 		},
 		"an active NOSPACE is refused": {
-			change: func(f *health.Facts) {
-				f.Members[0].Status.Alarms = []health.Alarm{{Kind: health.AlarmNoSpace, MemberID: 2}}
+			change: func(f *cluster.Facts) {
+				f.Members[0].Status.Alarms = []cluster.Alarm{{Kind: cluster.AlarmNoSpace, MemberID: 2}}
 			},
-			want: "defrag b, defrag c, move-leader a, defrag a", err: health.ErrUnhealthy,
+			want: "defrag b, defrag c, move-leader a, defrag a", err: verdict.ErrUnhealthy,
 		},
 		"an active NOSPACE is accepted during a recovery": {
-			change: func(f *health.Facts) {
-				f.Members[0].Status.Alarms = []health.Alarm{{Kind: health.AlarmNoSpace, MemberID: 2}}
+			change: func(f *cluster.Facts) {
+				f.Members[0].Status.Alarms = []cluster.Alarm{{Kind: cluster.AlarmNoSpace, MemberID: 2}}
 			},
 			opts: DefragOptions{NoSpace: true},
 			want: "defrag b, defrag c, move-leader a, defrag a",
 		},
 		"an active CORRUPT is always refused": {
-			change: func(f *health.Facts) {
-				f.Members[0].Status.Alarms = []health.Alarm{{Kind: health.AlarmCorrupt, MemberID: 2}}
+			change: func(f *cluster.Facts) {
+				f.Members[0].Status.Alarms = []cluster.Alarm{{Kind: cluster.AlarmCorrupt, MemberID: 2}}
 			},
 			opts: DefragOptions{NoSpace: true},
-			want: "defrag b, defrag c, move-leader a, defrag a", err: health.ErrUnhealthy,
+			want: "defrag b, defrag c, move-leader a, defrag a", err: verdict.ErrUnhealthy,
 		},
 		"with one member dead, Force continues": {
-			change: func(f *health.Facts) { down(&f.Members[2]) },
+			change: func(f *cluster.Facts) { factstest.Down(&f.Members[2]) },
 			opts:   DefragOptions{Force: true},
 			want:   "skip c, defrag b, move-leader a, defrag a",
 		},
 		"with one member dead and nothing to do, the plan is accepted": {
-			change: func(f *health.Facts) { *f = sound(); down(&f.Members[2]) },
+			change: func(f *cluster.Facts) { *f = factstest.Sound(); factstest.Down(&f.Members[2]) },
 			want:   "skip a, skip b, skip c",
 		},
-		"free space of an unknown name is an error": {opts: DefragOptions{MustExist: []string{"x"}}, err: health.ErrNoMember},
+		"free space of an unknown name is an error": {opts: DefragOptions{MustExist: []string{"x"}}, err: cluster.ErrNoMember},
 		"a disk too small for the copy is refused (etcd-io/etcd#15001)": {
 			opts: DefragOptions{DiskFree: map[string]int64{"b": 99 << 20, "c": 100 << 20}},
 			want: "defrag b, defrag c, move-leader a, defrag a", err: ErrRefused,
@@ -157,18 +163,18 @@ func TestPlanEstimates(t *testing.T) {
 
 func TestSuccessors(t *testing.T) {
 	for name, tc := range map[string]struct {
-		change func(*health.Facts)
+		change func(*cluster.Facts)
 		want   []string
 	}{
 		"all other voters":                   {want: []string{"b", "c"}},
-		"the most applied entries first":     {func(f *health.Facts) { f.Members[2].Status.Applied = 900 }, []string{"c", "b"}},
-		"then the fastest reads":             {func(f *health.Facts) { f.Members[2].Reads.MedianSeconds = 0.0001 }, []string{"c", "b"}},
-		"learners are excluded":              {func(f *health.Facts) { f.Members[1].Learner = true }, []string{"c"}},
-		"silent members are excluded":        {func(f *health.Facts) { down(&f.Members[1]) }, []string{"c"}},
-		"members without reads are excluded": {func(f *health.Facts) { f.Members[1].Reads.Error = "timeout" }, []string{"c"}},
+		"the most applied entries first":     {func(f *cluster.Facts) { f.Members[2].Status.Applied = 900 }, []string{"c", "b"}},
+		"then the fastest reads":             {func(f *cluster.Facts) { f.Members[2].Reads.MedianSeconds = 0.0001 }, []string{"c", "b"}},
+		"learners are excluded":              {func(f *cluster.Facts) { f.Members[1].Learner = true }, []string{"c"}},
+		"silent members are excluded":        {func(f *cluster.Facts) { factstest.Down(&f.Members[1]) }, []string{"c"}},
+		"members without reads are excluded": {func(f *cluster.Facts) { f.Members[1].Reads.Error = "timeout" }, []string{"c"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			facts := sound()
+			facts := factstest.Sound()
 			if tc.change != nil {
 				tc.change(&facts)
 			}

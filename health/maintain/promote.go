@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -67,9 +67,9 @@ func (r *maintenance) promoteOnce(ctx context.Context, id uint64, progress func(
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == id && m.Listed })
+	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.ID == id && m.Listed })
 	if i < 0 {
-		return fmt.Errorf("%w with the ID %s in the cluster", health.ErrNoMember, output.ID(id))
+		return fmt.Errorf("%w with the ID %s in the cluster", cluster.ErrNoMember, output.ID(id))
 	}
 	learner := facts.Members[i]
 	if !learner.Learner {
@@ -104,7 +104,7 @@ func (r *maintenance) promoteOnce(ctx context.Context, id uint64, progress func(
 }
 
 // entriesBehind returns the number of entries that other members have and the member has not applied.
-func entriesBehind(facts health.Facts, m health.Member) uint64 {
+func entriesBehind(facts cluster.Facts, m cluster.Member) uint64 {
 	var highest uint64
 	for _, o := range facts.Members {
 		if o.Status != nil {

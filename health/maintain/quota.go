@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -16,7 +16,7 @@ const (
 )
 
 // GuardLoad returns ErrRefused if a test load of this size could use up the quota of a member.
-func GuardLoad(facts health.Facts, loadBytes int64) error {
+func GuardLoad(facts cluster.Facts, loadBytes int64) error {
 	for _, m := range facts.Members {
 		if m.Status == nil {
 			continue

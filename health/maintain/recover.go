@@ -12,9 +12,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -110,7 +111,7 @@ func (r *recovery) execute(ctx context.Context) error {
 			r.result.QuotaUsed = max(r.result.QuotaUsed, m.Status.QuotaUsed())
 		}
 	}
-	if len(armed)+len(elsewhere) == 0 && r.result.QuotaUsed < health.NearlyFull {
+	if len(armed)+len(elsewhere) == 0 && r.result.QuotaUsed < cluster.NearlyFull {
 		return nil
 	}
 	facts, err = r.prepare(ctx, facts, armed)
@@ -128,17 +129,17 @@ func (r *recovery) execute(ctx context.Context) error {
 }
 
 // reportDown adds a problem for each member that keeps its large file, because it is down.
-func (r *recovery) reportDown(facts health.Facts) {
+func (r *recovery) reportDown(facts cluster.Facts) {
 	for _, m := range facts.Members {
 		if isDown(facts, m) && len(m.ClientURLs) > 0 {
 			next := "replace it; or start it, and then repeat this:" + hint.Command("etcdkit", "alarm", "recover")
-			r.addProblem(m, health.NewProblem(health.Warning, problem.NoAnswer, "it is down, so it is not defragmented, and can arm NOSPACE when it returns", next))
+			r.addProblem(m, problem.New(problem.Warning, problem.NoAnswer, "it is down, so it is not defragmented, and can arm NOSPACE when it returns", next))
 		}
 	}
 }
 
 // reportUncompacted names the cause if the history has filled the quota, because it would do so again.
-func (r *recovery) reportUncompacted(ctx context.Context, facts health.Facts) {
+func (r *recovery) reportUncompacted(ctx context.Context, facts cluster.Facts) {
 	p, isCause := r.uncompacted(ctx, facts)
 	if !isCause {
 		return
@@ -146,19 +147,19 @@ func (r *recovery) reportUncompacted(ctx context.Context, facts health.Facts) {
 	if !r.dry { // the problem is shown after the compaction of this run
 		p.Evidence = "nothing compacts the history regularly, so it will fill the database again"
 	}
-	p.Advice = hint.Text(facts.BeforeRestart(health.LocalOf(facts).Node.ToCompact()))
+	p.Advice = hint.Text(facts.BeforeRestart(facts.Local.Node.ToCompact()))
 	r.out.Problems = append(r.out.Problems, p)
 }
 
 // uncompacted also asks the survey, because the metrics take the compaction of an earlier recovery for a regular one.
 // Kubernetes compacts by itself.
-func (r *recovery) uncompacted(ctx context.Context, facts health.Facts) (health.Problem, bool) {
+func (r *recovery) uncompacted(ctx context.Context, facts cluster.Facts) (problem.Problem, bool) {
 	for _, m := range facts.Members {
 		if !m.Speaks() || (m.Status != nil && m.Status.QuotaAssumed) { // its metrics are hidden
 			continue
 		}
 		page := r.scrape(ctx, m.Endpoint)
-		if p, ok := health.Uncompacted(page, facts.Time); ok {
+		if p, ok := verdict.Uncompacted(page, facts.Time); ok {
 			return p, true
 		}
 		if page != nil {
@@ -167,18 +168,18 @@ func (r *recovery) uncompacted(ctx context.Context, facts health.Facts) (health.
 	}
 	use := r.result.Content
 	if use == nil || r.isKubernetes() {
-		return health.Problem{}, false
+		return problem.Problem{}, false
 	}
-	isInUse := func(m health.Member) bool { return m.Status != nil && m.Status.Fragmented() < 0.5 }
+	isInUse := func(m cluster.Member) bool { return m.Status != nil && m.Status.Fragmented() < 0.5 }
 	evidence := fmt.Sprintf("the history fills the quota: live keys use only %s of the %s in use", output.Bytes(r.liveBytes()), output.Bytes(use.InUseBytes))
-	return health.NewProblem(health.Warning, problem.HistoryFills, evidence, ""), 2*r.liveBytes() < use.InUseBytes && slices.ContainsFunc(facts.Members, isInUse)
+	return problem.New(problem.Warning, problem.HistoryFills, evidence, ""), 2*r.liveBytes() < use.InUseBytes && slices.ContainsFunc(facts.Members, isInUse)
 }
 
 // splitAlarms returns the members with alarm NOSPACE that this host can work on, and those that
 // only their own node can.
-func splitAlarms(facts health.Facts) (here, elsewhere []uint64) {
-	for _, id := range facts.Alarmed(health.AlarmNoSpace) {
-		if slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.ID == id && m.LoopbackOnly && !isDead(facts, m) }) {
+func splitAlarms(facts cluster.Facts) (here, elsewhere []uint64) {
+	for _, id := range facts.Alarmed(cluster.AlarmNoSpace) {
+		if slices.ContainsFunc(facts.Members, func(m cluster.Member) bool { return m.ID == id && m.LoopbackOnly && !isDead(facts, m) }) {
 			elsewhere = append(elsewhere, id)
 		} else {
 			here = append(here, id)
@@ -189,7 +190,7 @@ func splitAlarms(facts health.Facts) (here, elsewhere []uint64) {
 
 // prepare makes the plan. It returns the error that would stop one of its steps, because a
 // compaction cannot be undone.
-func (r *recovery) prepare(ctx context.Context, facts health.Facts, armed []uint64) (health.Facts, error) {
+func (r *recovery) prepare(ctx context.Context, facts cluster.Facts, armed []uint64) (cluster.Facts, error) {
 	var err error
 	r.out.Plan, err = r.describe(facts, armed)
 	if err != nil {
@@ -216,7 +217,7 @@ func (r *recovery) prepare(ctx context.Context, facts health.Facts, armed []uint
 
 // checkClearable returns an error if the plan cannot clear an alarm. It runs before the compaction,
 // which cannot be undone.
-func (r *recovery) checkClearable(facts health.Facts, armed []uint64) error {
+func (r *recovery) checkClearable(facts cluster.Facts, armed []uint64) error {
 	for _, m := range facts.Members {
 		switch {
 		case !m.Listed || !slices.Contains(armed, m.ID) || r.room(m) || isDown(facts, m):
@@ -225,7 +226,7 @@ func (r *recovery) checkClearable(facts health.Facts, armed []uint64) error {
 			if m.Status != nil {
 				next = "make its metrics readable with --metrics-urls (etcd 3.5 reports its quota there)"
 			}
-			return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on %s, whose size and quota are unknown, so the alarm could not be disarmed", health.ErrUnknown, m.Named()), "%s", next)
+			return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on %s, whose size and quota are unknown, so the alarm could not be disarmed", verdict.ErrUnknown, m.Named()), "%s", next)
 		case m.Learner:
 			return hint.With(fmt.Errorf("%w: alarm NOSPACE is active on the learner %s, because its own quota is used up (%s of %s); etcd does not defragment learners, so this command cannot disarm the alarm",
 				ErrRefused, m.Named(), output.Bytes(m.Status.SizeBytes), output.Bytes(m.Status.QuotaBytes)),
@@ -239,7 +240,7 @@ func (r *recovery) checkClearable(facts health.Facts, armed []uint64) error {
 const recoverElsewhereNext = "a member that advertises only loopback must be defragmented on its own node; run there:\n  etcdkit alarm recover"
 
 // act runs the recovery.
-func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) error {
+func (r *recovery) act(ctx context.Context, facts cluster.Facts, armed []uint64) error {
 	if err := r.takeLock(ctx, facts); err != nil {
 		return err
 	}
@@ -264,13 +265,13 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 		return err
 	}
 	if _, elsewhere := splitAlarms(facts); len(elsewhere) > 0 {
-		return hint.With(fmt.Errorf("%w: alarm NOSPACE is still active on %s, so the cluster refuses writes", health.ErrUnhealthy, strings.Join(names(facts, elsewhere), ", ")),
+		return hint.With(fmt.Errorf("%w: alarm NOSPACE is still active on %s, so the cluster refuses writes", verdict.ErrUnhealthy, strings.Join(names(facts, elsewhere), ", ")),
 			recoverElsewhereNext)
 	}
 	err = r.runStep(actionProve, "", func() (string, error) { return r.prove(ctx, facts) })
-	hasHidden := slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.LoopbackOnly })
+	hasHidden := slices.ContainsFunc(facts.Members, func(m cluster.Member) bool { return m.LoopbackOnly })
 	if hasHidden && etcd.Is(err, rpctypes.ErrNoSpace) { // a full member arms the alarm only when it applies a write
-		return hint.With(fmt.Errorf("%w: another member is full too, and has raised alarm NOSPACE again", health.ErrUnhealthy), recoverElsewhereNext)
+		return hint.With(fmt.Errorf("%w: another member is full too, and has raised alarm NOSPACE again", verdict.ErrUnhealthy), recoverElsewhereNext)
 	}
 	if err != nil {
 		return err
@@ -285,7 +286,7 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 
 // disarmAll disarms alarm NOSPACE until no member has it armed. A member that lagged can arm it
 // late.
-func (r *recovery) disarmAll(ctx context.Context) (health.Facts, error) {
+func (r *recovery) disarmAll(ctx context.Context) (cluster.Facts, error) {
 	const rounds = 5
 	var armed []uint64
 	for range rounds {
@@ -307,16 +308,16 @@ func (r *recovery) disarmAll(ctx context.Context) (health.Facts, error) {
 			}
 		}
 	}
-	return health.Facts{}, fmt.Errorf("%w: the alarm was raised again %d times: a client writes faster than this command frees space", ErrNoRoom, rounds)
+	return cluster.Facts{}, fmt.Errorf("%w: the alarm was raised again %d times: a client writes faster than this command frees space", ErrNoRoom, rounds)
 }
 
 // armed returns the current facts. If an alarm that was just disarmed is still listed, it checks
 // again for settleTime, because a member may not have applied the change yet.
-func (r *recovery) armed(ctx context.Context, disarmed []uint64) (health.Facts, error) {
+func (r *recovery) armed(ctx context.Context, disarmed []uint64) (cluster.Facts, error) {
 	deadline := time.Now().Add(settleTime)
 	for {
 		facts, err := r.gather(ctx)
-		stale := slices.ContainsFunc(facts.Alarmed(health.AlarmNoSpace), func(id uint64) bool { return slices.Contains(disarmed, id) })
+		stale := slices.ContainsFunc(facts.Alarmed(cluster.AlarmNoSpace), func(id uint64) bool { return slices.Contains(disarmed, id) })
 		if err != nil || !stale || time.Now().After(deadline) {
 			return facts, err
 		}
@@ -328,7 +329,7 @@ func (r *recovery) armed(ctx context.Context, disarmed []uint64) (health.Facts, 
 
 // defragOptions selects the members by the used share of their quota. The bytes in use are
 // outdated, because a server updates them with its next write, which the alarm forbids.
-func (r *recovery) defragOptions(facts health.Facts, armed []uint64) DefragOptions {
+func (r *recovery) defragOptions(facts cluster.Facts, armed []uint64) DefragOptions {
 	opts := r.opts
 	for _, m := range facts.Members {
 		if m.Status != nil && !m.Learner && (m.Status.QuotaUsed() >= fullEnough || (slices.Contains(armed, m.ID) && !r.room(m))) {
@@ -342,12 +343,12 @@ func (r *recovery) defragOptions(facts health.Facts, armed []uint64) DefragOptio
 }
 
 // room reports whether the member's alarm may be disarmed.
-func (r *recovery) room(m health.Member) bool {
+func (r *recovery) room(m cluster.Member) bool {
 	return m.Status != nil && m.Status.QuotaBytes != 0 && m.Status.QuotaUsed() < r.request.DisarmBelow
 }
 
 // describe returns the plan with the reason for each step, and the error that would refuse it.
-func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error) {
+func (r *recovery) describe(facts cluster.Facts, armed []uint64) ([]Action, error) {
 	c := planCompaction(facts, r.request.Keep)
 	if newestRevision(facts) > r.request.Keep {
 		c.Detail += r.fitted
@@ -357,7 +358,7 @@ func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error
 	for i, a := range defrag {
 		if a.Action == actionDefrag {
 			defrag[i].ReclaimBytes = 0 // not known before the compaction
-			if needsAll(health.VotingOf(facts.Members)) {
+			if needsAll(cluster.VotingOf(facts.Members)) {
 				defrag[i].StopsCluster = true
 				defrag[i].Detail += "; the quorum needs this member, so all reads and deletes can stop meanwhile"
 			}
@@ -374,12 +375,12 @@ func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error
 // through runs fn, which must be safe to repeat, through a voter. If the voter does not answer,
 // it tries the next one, each with its own timeout. fn continues after a signal, so that it is
 // not interrupted halfway.
-func (r *maintenance) through(ctx context.Context, facts health.Facts, fn func(context.Context, Operator) error) error {
-	return firstVoter(facts, func(m health.Member) (silent bool, err error) { return r.throughOne(ctx, facts, m, fn) })
+func (r *maintenance) through(ctx context.Context, facts cluster.Facts, fn func(context.Context, Operator) error) error {
+	return firstVoter(facts, func(m cluster.Member) (silent bool, err error) { return r.throughOne(ctx, facts, m, fn) })
 }
 
 // firstVoter calls try for each voter that is alive, until one answers.
-func firstVoter(facts health.Facts, try func(m health.Member) (silent bool, err error)) error {
+func firstVoter(facts cluster.Facts, try func(m cluster.Member) (silent bool, err error)) error {
 	if _, err := voter(facts); err != nil {
 		return err
 	}
@@ -398,13 +399,13 @@ func firstVoter(facts health.Facts, try func(m health.Member) (silent bool, err 
 }
 
 // throughOne runs fn through one voter, and reports whether the voter did not answer.
-func (r *maintenance) throughOne(ctx context.Context, facts health.Facts, m health.Member, fn func(context.Context, Operator) error) (silent bool, err error) {
+func (r *maintenance) throughOne(ctx context.Context, facts cluster.Facts, m cluster.Member, fn func(context.Context, Operator) error) (silent bool, err error) {
 	client, err := operate(ctx, r.tools, m, facts.Cluster.ID)
 	if err != nil {
 		return true, err
 	}
 	defer func() { _ = client.Close() }()
-	ctx, cancel := etcd.Bound(context.WithoutCancel(ctx), 2*health.DefaultTimeout)
+	ctx, cancel := etcd.Bound(context.WithoutCancel(ctx), 2*cluster.DefaultTimeout)
 	defer cancel()
 	err = fn(ctx, client)
 	return ctx.Err() != nil || unavailable(err), err
@@ -420,8 +421,8 @@ func unavailable(err error) bool {
 }
 
 // openVoter opens a client for the first voter that answers.
-func (r *maintenance) openVoter(ctx context.Context, facts health.Facts) (client Operator, err error) {
-	err = firstVoter(facts, func(m health.Member) (silent bool, err error) {
+func (r *maintenance) openVoter(ctx context.Context, facts cluster.Facts) (client Operator, err error) {
+	err = firstVoter(facts, func(m cluster.Member) (silent bool, err error) {
 		client, err = operate(ctx, r.tools, m, facts.Cluster.ID)
 		return true, err
 	})
@@ -429,34 +430,34 @@ func (r *maintenance) openVoter(ctx context.Context, facts health.Facts) (client
 }
 
 // voter returns a voter that is alive.
-func voter(facts health.Facts) (health.Member, error) {
+func voter(facts cluster.Facts) (cluster.Member, error) {
 	m, ok := facts.Speaker(0)
 	if !ok {
-		return m, fmt.Errorf("%w: no voter is alive", health.ErrUnknown)
+		return m, fmt.Errorf("%w: no voter is alive", verdict.ErrUnknown)
 	}
 	return m, nil
 }
 
 // voterWithQuorum returns ErrRefused if the cluster has no quorum.
-func voterWithQuorum(facts health.Facts) error {
+func voterWithQuorum(facts cluster.Facts) error {
 	if err := membersKnown(facts); err != nil {
 		return err
 	}
-	voting := health.VotingOf(facts.Members)
+	voting := cluster.VotingOf(facts.Members)
 	switch {
-	case voting.Serves() && health.LeaderID(facts.Members) != 0:
+	case voting.Serves() && cluster.LeaderID(facts.Members) != 0:
 		return nil
-	case health.ReadsServed(facts):
-		return hint.With(fmt.Errorf("%w: not enough voters can be seen from here (%s)", ErrRefused, voting), "%s", health.ElsewhereNext)
+	case cluster.ReadsServed(facts):
+		return hint.With(fmt.Errorf("%w: not enough voters can be seen from here (%s)", ErrRefused, voting), "%s", verdict.ElsewhereNext)
 	}
 	return noQuorum(facts, "")
 }
 
 // noQuorum returns ErrRefused for a cluster without quorum. what describes the refused change.
-func noQuorum(facts health.Facts, what string) error {
-	why, next := health.LostQuorum(facts)
+func noQuorum(facts cluster.Facts, what string) error {
+	why, next := verdict.LostQuorum(facts)
 	if why == "" {
-		why, next = "the cluster has no quorum ("+health.VotingOf(facts.Members).String()+")", "find the cause:\n  etcdkit health"
+		why, next = "the cluster has no quorum ("+cluster.VotingOf(facts.Members).String()+")", "find the cause:\n  etcdkit health"
 	}
 	return hint.With(fmt.Errorf("%w: %s%s", ErrRefused, what, why), "%s", next)
 }

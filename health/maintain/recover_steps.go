@@ -10,8 +10,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/content"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -20,13 +22,13 @@ import (
 
 // survey finds out what fills the database. It returns ErrNoRoom if the live keys alone fill the
 // quota, because compaction does not free them.
-func (r *recovery) survey(ctx context.Context, facts health.Facts, armed []uint64) error {
+func (r *recovery) survey(ctx context.Context, facts cluster.Facts, armed []uint64) error {
 	m, err := voter(facts)
 	if err != nil {
 		return err
 	}
 	err = r.runStep(actionSurvey, "", func() (string, error) {
-		client, err := health.DialMember(ctx, r.tools.Doors, m, facts.Cluster.ID)
+		client, err := ask.DialMember(ctx, r.tools.Doors, m, facts.Cluster.ID)
 		if err != nil {
 			return "", err
 		}
@@ -52,7 +54,7 @@ func (r *recovery) survey(ctx context.Context, facts health.Facts, armed []uint6
 	}
 	limit := r.request.DisarmBelow
 	if len(armed) == 0 {
-		limit = health.NearlyFull
+		limit = cluster.NearlyFull
 	}
 	for _, m := range facts.Members {
 		concerned := m.Listed && (len(armed) == 0 || slices.ContainsFunc(armed, func(id uint64) bool { return decides(facts, m, id) }))
@@ -66,20 +68,20 @@ func (r *recovery) survey(ctx context.Context, facts health.Facts, armed []uint6
 
 // decides reports whether a member needs room before the alarm with this ID is disarmed. For a member that is
 // down, the voters that run decide: it arms its alarm again if it returns full. Nobody does for a removed member.
-func decides(facts health.Facts, m health.Member, alarm uint64) bool {
-	if slices.ContainsFunc(facts.Members, func(o health.Member) bool { return o.ID == alarm && isDown(facts, o) }) {
+func decides(facts cluster.Facts, m cluster.Member, alarm uint64) bool {
+	if slices.ContainsFunc(facts.Members, func(o cluster.Member) bool { return o.ID == alarm && isDown(facts, o) }) {
 		return m.Speaks() && m.Status != nil && m.Status.QuotaBytes != 0
 	}
 	return m.Listed && m.ID == alarm
 }
 
 // disarm disarms the member's NOSPACE alarm if enough space is free.
-func (r *recovery) disarm(ctx context.Context, facts health.Facts, id uint64) (string, error) {
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == id })
-	if full := slices.IndexFunc(facts.Members, func(m health.Member) bool { return decides(facts, m, id) && !r.room(m) }); full >= 0 {
+func (r *recovery) disarm(ctx context.Context, facts cluster.Facts, id uint64) (string, error) {
+	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.ID == id })
+	if full := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return decides(facts, m, id) && !r.room(m) }); full >= 0 {
 		s := facts.Members[full].Status
 		if s == nil || s.QuotaBytes == 0 {
-			return "", fmt.Errorf("%w: its size and quota are unknown", health.ErrUnknown)
+			return "", fmt.Errorf("%w: its size and quota are unknown", verdict.ErrUnknown)
 		}
 		return "", r.noRoom(facts, *s)
 	}
@@ -103,7 +105,7 @@ func (r *recovery) disarm(ctx context.Context, facts health.Facts, id uint64) (s
 
 // noRoom returns ErrNoRoom with what still fills the quota: the kept revisions, or live keys
 // alone.
-func (r *recovery) noRoom(facts health.Facts, s health.Status) error {
+func (r *recovery) noRoom(facts cluster.Facts, s cluster.Status) error {
 	const what = "%w: %.0f%% of the quota is used (%s of %s), by live data%s"
 	full := func(more string) error {
 		return fmt.Errorf(what, ErrNoRoom, 100*s.QuotaUsed(), output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes), more)
@@ -119,9 +121,9 @@ func (r *recovery) noRoom(facts health.Facts, s health.Status) error {
 const dropNext = "delete all old revisions; the newest version of each key stays:\n  etcdkit alarm recover --keep 0"
 
 // makeRoomNext returns the next step if live keys fill the quota.
-func (r *recovery) makeRoomNext(facts health.Facts) string {
+func (r *recovery) makeRoomNext(facts cluster.Facts) string {
 	return distro.ToDeleteLiveKeys(r.isKubernetes()).String() + "\nthen rerun this command\nor raise the quota: " +
-		facts.BeforeRestart("restart the members with a larger --quota-backend-bytes, one at a time"+health.LocalOf(facts).Node.WhereToSet())
+		facts.BeforeRestart("restart the members with a larger --quota-backend-bytes, one at a time"+facts.Local.Node.WhereToSet())
 }
 
 // isKubernetes reports whether the survey has found keys of an API server.
@@ -131,7 +133,7 @@ func (r *recovery) isKubernetes() bool {
 }
 
 // prove writes a key and deletes it, to show that the cluster accepts writes again.
-func (r *recovery) prove(ctx context.Context, facts health.Facts) (string, error) {
+func (r *recovery) prove(ctx context.Context, facts cluster.Facts) (string, error) {
 	var took time.Duration
 	err := r.through(ctx, facts, func(ctx context.Context, client Operator) error {
 		// The lease deletes the key even if this process is killed.

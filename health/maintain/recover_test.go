@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/problem"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -15,7 +16,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
@@ -161,7 +161,7 @@ func TestRecoverNeverDisarmsCorrupt(t *testing.T) {
 	cluster := healthtest.Start(t, 1, nil)
 	client := healthtest.Connect(t, cluster.Endpoints()...)
 	tools := recoverTools(t, cluster)
-	tools.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+	tools.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
 		c, err := healthtest.Open(ctx, endpoint)
 		return corrupt{c, cluster.Members[0].ID()}, err
 	}

@@ -11,7 +11,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -29,7 +30,7 @@ type ReplaceOptions struct {
 
 	// ConfirmRemoval, if set, is called before the first change if the old member is a voter that is
 	// alive, and must be removed before the new one is added. An error ends the replacement.
-	ConfirmRemoval func(old health.Member) error
+	ConfirmRemoval func(old cluster.Member) error
 	// Added, if set, receives the command that starts the new member.
 	Added func(command string)
 	// Progress, if set, receives the progress of the new member.
@@ -49,8 +50,8 @@ const (
 type replacement struct {
 	*maintenance
 	request ReplaceOptions
-	old     *health.Member // nil after it was removed
-	new     *health.Member // nil before it was added
+	old     *cluster.Member // nil after it was removed
+	new     *cluster.Member // nil before it was added
 	note    note
 	// noted is false if the note could not be written because of an alarm.
 	noted    bool
@@ -102,7 +103,7 @@ func (r *replacement) execute(ctx context.Context) error {
 		return hint.Keep(err, "rerun the same command to resume")
 	}
 	for i, a := range r.out.Plan {
-		if err := r.despiteStall(ctx, func(now health.Facts) error { return r.step(ctx, now, a.Action) }); err != nil {
+		if err := r.despiteStall(ctx, func(now cluster.Facts) error { return r.step(ctx, now, a.Action) }); err != nil {
 			return r.stopped(i, err)
 		}
 	}
@@ -113,15 +114,15 @@ func (r *replacement) execute(ctx context.Context) error {
 }
 
 // changeNote writes or deletes the note, and waits if the cluster stalls.
-func (r *replacement) changeNote(ctx context.Context, facts health.Facts, change func(context.Context, health.Facts) error) error {
+func (r *replacement) changeNote(ctx context.Context, facts cluster.Facts, change func(context.Context, cluster.Facts) error) error {
 	if err := change(ctx, facts); !isStall(err) {
 		return err
 	}
-	return r.despiteStall(ctx, func(now health.Facts) error { return change(ctx, now) })
+	return r.despiteStall(ctx, func(now cluster.Facts) error { return change(ctx, now) })
 }
 
 // despiteStall runs a step with the current facts. It tries again for a while if the cluster does not answer, or has no quorum.
-func (r *replacement) despiteStall(ctx context.Context, step func(health.Facts) error) error {
+func (r *replacement) despiteStall(ctx context.Context, step func(cluster.Facts) error) error {
 	deadline := time.Now().Add(min(DefaultGateTimeout, r.request.Deadline))
 	for {
 		if err := r.checkInterrupted(ctx); err != nil {
@@ -140,7 +141,7 @@ func (r *replacement) despiteStall(ctx context.Context, step func(health.Facts) 
 }
 
 // makePlan puts the remaining steps into the outcome, and returns the facts on which they are based.
-func (r *replacement) makePlan(ctx context.Context) (health.Facts, error) {
+func (r *replacement) makePlan(ctx context.Context) (cluster.Facts, error) {
 	facts, err := r.find(ctx)
 	if err != nil {
 		return facts, err
@@ -157,7 +158,7 @@ func (r *replacement) removesOldFirst() bool {
 	if r.old == nil {
 		return false
 	}
-	return !r.old.Life().Alive || health.SharesURL(r.old.PeerURLs, r.request.PeerURLs)
+	return !r.old.Life().Alive || cluster.SharesURL(r.old.PeerURLs, r.request.PeerURLs)
 }
 
 // removesLivingVoterFirst reports whether the cluster loses a working voter before it has the new one.
@@ -183,7 +184,7 @@ func (r *replacement) stopped(from int, err error) error {
 }
 
 // find gathers the current facts, and finds the old and the new member in them.
-func (r *replacement) find(ctx context.Context) (health.Facts, error) {
+func (r *replacement) find(ctx context.Context) (cluster.Facts, error) {
 	facts, err := r.gather(ctx)
 	if err != nil {
 		return facts, err
@@ -201,14 +202,14 @@ func (r *replacement) find(ctx context.Context) (health.Facts, error) {
 }
 
 // place finds the old member by its ID, and the new one by its peer URL.
-func (r *replacement) place(facts health.Facts) {
+func (r *replacement) place(facts cluster.Facts) {
 	r.old, r.new = nil, nil
 	for i, m := range facts.Members {
 		switch {
 		case !m.Listed:
 		case m.IDHex == r.note.OldID:
 			r.old = &facts.Members[i]
-		case health.SharesURL(m.PeerURLs, r.request.PeerURLs):
+		case cluster.SharesURL(m.PeerURLs, r.request.PeerURLs):
 			r.new = &facts.Members[i]
 		}
 	}
@@ -216,7 +217,7 @@ func (r *replacement) place(facts health.Facts) {
 
 // begin finds the old member: from the note of a replacement in progress, or else by its name, ID
 // or URL.
-func (r *replacement) begin(ctx context.Context, facts health.Facts) error {
+func (r *replacement) begin(ctx context.Context, facts cluster.Facts) error {
 	begun, err := r.begun(ctx, facts)
 	switch {
 	case err != nil:
@@ -228,9 +229,9 @@ func (r *replacement) begin(ctx context.Context, facts health.Facts) error {
 		r.note, r.noted = *begun, true
 		return nil
 	}
-	old, err := health.Resolve(facts.Listed(), r.request.Old)
+	old, err := cluster.Resolve(facts.Listed(), r.request.Old)
 	switch {
-	case errors.Is(err, health.ErrNoMember):
+	case errors.Is(err, cluster.ErrNoMember):
 		return r.withoutOld(facts, err)
 	case err != nil:
 		return err
@@ -244,12 +245,12 @@ func (r *replacement) begin(ctx context.Context, facts health.Facts) error {
 
 // withoutOld continues without an old member in two cases: an earlier run finished the
 // replacement, or an earlier run removed the old member but could not write a note.
-func (r *replacement) withoutOld(facts health.Facts, missing error) error {
+func (r *replacement) withoutOld(facts cluster.Facts, missing error) error {
 	r.place(facts)
 	switch {
 	case r.done():
 		return nil
-	case slices.ContainsFunc(health.CorruptGone(facts), func(id uint64) bool { return sameID(output.ID(id), r.request.Old) }):
+	case slices.ContainsFunc(verdict.CorruptGone(facts), func(id uint64) bool { return sameID(output.ID(id), r.request.Old) }):
 		r.note = note{Old: r.request.Old, OldID: r.request.Old, Name: r.request.Name, PeerURLs: r.request.PeerURLs}
 		return nil
 	}
@@ -263,9 +264,9 @@ func (r *replacement) done() bool {
 
 // unclaimed returns ErrRefused if the new peer URLs belong to a third member. Otherwise that
 // member would count as the new one, and the cluster would lose a member.
-func (r *replacement) unclaimed(facts health.Facts, old health.Member) error {
+func (r *replacement) unclaimed(facts cluster.Facts, old cluster.Member) error {
 	for _, m := range facts.Members {
-		if !m.Listed || m.ID == old.ID || !health.SharesURL(m.PeerURLs, r.request.PeerURLs) {
+		if !m.Listed || m.ID == old.ID || !cluster.SharesURL(m.PeerURLs, r.request.PeerURLs) {
 			continue
 		}
 		if !m.Learner || (m.Name != "" && m.Name != r.request.Name) {
@@ -277,10 +278,10 @@ func (r *replacement) unclaimed(facts health.Facts, old health.Member) error {
 }
 
 // planned returns the remaining steps, and the error that would refuse one of them.
-func (r *replacement) planned(facts health.Facts) ([]Action, error) {
+func (r *replacement) planned(facts cluster.Facts) ([]Action, error) {
 	plan := []Action{}
 	if r.old == nil && r.new != nil && !r.new.Learner && !r.new.Life().Alive {
-		return plan, hint.With(fmt.Errorf("%w: %s has already replaced %s, but is not alive: %s", health.ErrUnhealthy, r.new.Named(), r.request.Old, r.new.Life().Evidence),
+		return plan, hint.With(fmt.Errorf("%w: %s has already replaced %s, but is not alive: %s", verdict.ErrUnhealthy, r.new.Named(), r.request.Old, r.new.Life().Evidence),
 			"start it, or replace it:%s", replaceSteps(facts, *r.new))
 	}
 	if r.note.OldID == "" && r.done() {
@@ -307,9 +308,9 @@ func (r *replacement) planned(facts health.Facts) ([]Action, error) {
 }
 
 // leaving returns the steps that remove the old member.
-func (r *replacement) leaving(facts health.Facts, why string) []Action {
+func (r *replacement) leaving(facts cluster.Facts, why string) []Action {
 	var plan []Action
-	if r.old.Life().Alive && r.old.ID == health.LeaderID(facts.Members) {
+	if r.old.Life().Alive && r.old.ID == cluster.LeaderID(facts.Members) {
 		plan = append(plan, Action{Action: actionMove, Member: r.old.Label(), MemberIDHex: r.old.IDHex, Detail: "the leader moves leadership to another member before it is removed"})
 	}
 	return append(plan, Action{Action: actionRemove, Member: r.old.Label(), MemberIDHex: r.old.IDHex, Detail: why})
@@ -317,15 +318,15 @@ func (r *replacement) leaving(facts health.Facts, why string) []Action {
 
 // checkSteps returns an error if a step of the plan would fail: the cluster needs quorum after every
 // change, a successor for a leader, and room for a learner.
-func (r *replacement) checkSteps(facts health.Facts, plan []Action) error {
-	if r.old != nil && !r.old.Life().Alive && health.MayLive(facts, *r.old) {
+func (r *replacement) checkSteps(facts cluster.Facts, plan []Action) error {
+	if r.old != nil && !r.old.Life().Alive && cluster.MayLive(facts, *r.old) {
 		return hint.With(fmt.Errorf("%w: this host cannot see %s, which may be alive: %s", ErrRefused, r.old.Named(), r.old.Life().Evidence),
 			"run this command on a host that can reach the advertised URLs of the members, or map these URLs to other addresses with --resolve; if the member is certainly dead, use --force")
 	}
 	if err := r.checkLoopback(facts); err != nil {
 		return err
 	}
-	voting, promoted := health.VotingOf(facts.Members), false
+	voting, promoted := cluster.VotingOf(facts.Members), false
 	for _, a := range plan {
 		before := voting
 		switch a.Action {
@@ -336,19 +337,19 @@ func (r *replacement) checkSteps(facts health.Facts, plan []Action) error {
 		case actionAdd:
 			left := facts.Members
 			if plan[0].Action == actionRemove { // the old member is removed first
-				left = slices.DeleteFunc(slices.Clone(left), func(m health.Member) bool { return m.ID == r.old.ID })
+				left = slices.DeleteFunc(slices.Clone(left), func(m cluster.Member) bool { return m.ID == r.old.ID })
 			}
-			if err := cmp.Or(roomForLearner(left), roomForMember(health.Facts{Members: left})); err != nil {
+			if err := cmp.Or(roomForLearner(left), roomForMember(cluster.Facts{Members: left})); err != nil {
 				return err
 			}
 		case actionMove:
 			if !promoted && len(successors(facts, r.old.ID)) == 0 { // after the promotion, the new member can lead
-				return hint.With(fmt.Errorf("%w: %w: no other voter is alive", ErrRefused, ErrNoSuccessor), "%s", health.AliveFirst(facts))
+				return hint.With(fmt.Errorf("%w: %w: no other voter is alive", ErrRefused, ErrNoSuccessor), "%s", cluster.AliveFirst(facts))
 			}
 		}
 		if voting != before {
 			c := Change{before, voting}
-			if err := c.guard(facts, strings.TrimSpace(a.Action+" "+a.Member), health.AliveFirst(facts)); err != nil {
+			if err := c.guard(facts, strings.TrimSpace(a.Action+" "+a.Member), cluster.AliveFirst(facts)); err != nil {
 				return err
 			}
 		}
@@ -357,19 +358,21 @@ func (r *replacement) checkSteps(facts health.Facts, plan []Action) error {
 }
 
 // checkLoopback returns an error if this host could not finish the replacement, because members advertise only loopback.
-func (r *replacement) checkLoopback(facts health.Facts) error {
+func (r *replacement) checkLoopback(facts cluster.Facts) error {
 	if r.old == nil || !r.old.Life().Alive {
 		return nil
 	}
 	moveLeader := hint.Command("etcdkit", "move-leader", "--to-any")
 	if r.old.LoopbackOnly {
-		if r.old.ID != health.LeaderID(facts.Members) {
+		if r.old.ID != cluster.LeaderID(facts.Members) {
 			return nil
 		}
 		return hint.With(fmt.Errorf("%w: %s is the leader, and advertises only loopback", ErrRefused, r.old.Named()),
 			"run this on its node, and then repeat the replacement here:%s", moveLeader)
 	}
-	isHiddenByOld := func(m health.Member) bool { return m.LoopbackOnly && health.SharesURL(m.ClientURLs, r.old.ClientURLs) }
+	isHiddenByOld := func(m cluster.Member) bool {
+		return m.LoopbackOnly && cluster.SharesURL(m.ClientURLs, r.old.ClientURLs)
+	}
 	if r.removesOldFirst() && slices.ContainsFunc(facts.Members, isHiddenByOld) {
 		return hint.With(fmt.Errorf("%w: the other members advertise only loopback, so this host loses them when %s is removed", ErrRefused, r.old.Named()),
 			"run this command on the node of another member")
@@ -378,7 +381,7 @@ func (r *replacement) checkLoopback(facts health.Facts) error {
 }
 
 // whyRemovedFirst returns the reason for which the old member is removed first.
-func whyRemovedFirst(old health.Member) string {
+func whyRemovedFirst(old cluster.Member) string {
 	if life := old.Life(); !life.Alive {
 		return "it is not alive: " + life.Evidence
 	}
@@ -386,10 +389,10 @@ func whyRemovedFirst(old health.Member) string {
 }
 
 // step runs one step of the plan, if the current state still needs it.
-func (r *replacement) step(ctx context.Context, facts health.Facts, action string) error {
+func (r *replacement) step(ctx context.Context, facts cluster.Facts, action string) error {
 	switch action {
 	case actionMove:
-		if r.old == nil || r.old.ID != health.LeaderID(facts.Members) {
+		if r.old == nil || r.old.ID != cluster.LeaderID(facts.Members) {
 			return nil
 		}
 		return r.runStep(action, r.old.Label(), func() (string, error) {
@@ -416,21 +419,21 @@ func (r *replacement) step(ctx context.Context, facts health.Facts, action strin
 }
 
 // promote waits until the user has started the new member and it has caught up, then promotes it.
-func (r *replacement) promote(ctx context.Context, facts health.Facts) (string, error) {
+func (r *replacement) promote(ctx context.Context, facts cluster.Facts) (string, error) {
 	if r.new == nil {
-		return "", fmt.Errorf("%w at %s", health.ErrNoMember, strings.Join(r.request.PeerURLs, ","))
+		return "", fmt.Errorf("%w at %s", cluster.ErrNoMember, strings.Join(r.request.PeerURLs, ","))
 	}
 	if len(r.new.ClientURLs) == 0 && r.request.Added != nil {
 		r.request.Added(StartCommand(r.request.Name, r.request.PeerURLs, facts.Members))
 	}
 	err := Promote(ctx, r.tools, r.endpoints, r.new.ID, PromoteOptions{Deadline: r.request.Deadline, Progress: r.request.Progress})
-	if gone := health.CorruptGone(facts); len(gone) > 0 {
+	if gone := verdict.CorruptGone(facts); len(gone) > 0 {
 		return "has a vote" + corruptAlarmNote(facts, gone[0]), err
 	}
 	return "has a vote", err
 }
 
-func (r *replacement) remove(ctx context.Context, facts health.Facts) (string, error) {
+func (r *replacement) remove(ctx context.Context, facts cluster.Facts) (string, error) {
 	c, err := GuardRemove(facts, r.old.ID)
 	if err != nil && !r.request.Force {
 		return "", err
@@ -445,7 +448,7 @@ func (r *replacement) remove(ctx context.Context, facts health.Facts) (string, e
 	return c.After.String() + corruptAlarmNote(facts, r.old.ID), err
 }
 
-func (r *replacement) add(ctx context.Context, facts health.Facts) (string, error) {
+func (r *replacement) add(ctx context.Context, facts cluster.Facts) (string, error) {
 	id := uint64(0)
 	err := r.change(ctx, facts, func(ctx context.Context, client Operator) error {
 		resp, err := client.MemberAddAsLearner(ctx, r.request.PeerURLs)
@@ -463,10 +466,10 @@ func (r *replacement) add(ctx context.Context, facts health.Facts) (string, erro
 
 // change runs a change through a member that stays, or through the old member if that is the only
 // voter. It continues after a signal.
-func (r *replacement) change(ctx context.Context, facts health.Facts, fn func(context.Context, Operator) error) error {
+func (r *replacement) change(ctx context.Context, facts cluster.Facts, fn func(context.Context, Operator) error) error {
 	if r.old != nil {
 		stay := facts
-		stay.Members = slices.DeleteFunc(slices.Clone(facts.Members), func(m health.Member) bool { return m.ID == r.old.ID })
+		stay.Members = slices.DeleteFunc(slices.Clone(facts.Members), func(m cluster.Member) bool { return m.ID == r.old.ID })
 		if _, err := voter(stay); err == nil {
 			facts = stay
 		}

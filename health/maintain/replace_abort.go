@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -90,7 +90,7 @@ func (r *replacement) undoing() []Action {
 	return append(plan, Action{Action: actionForget, Detail: "the replacement of " + r.note.OldID + " by " + r.note.Name + " at " + strings.Join(r.note.PeerURLs, ",") + "; " + left})
 }
 
-func (r *replacement) undo(ctx context.Context, facts health.Facts, a Action) error {
+func (r *replacement) undo(ctx context.Context, facts cluster.Facts, a Action) error {
 	return r.runStep(a.Action, a.Member, func() (string, error) {
 		if a.Action == actionForget {
 			return replacePrefix + r.note.OldID, r.forget(ctx, facts)
@@ -107,13 +107,13 @@ func (r *replacement) undo(ctx context.Context, facts health.Facts, a Action) er
 }
 
 // notes reads the notes of all replacements in progress.
-func (r *replacement) notes(ctx context.Context, facts health.Facts) ([]note, error) {
+func (r *replacement) notes(ctx context.Context, facts cluster.Facts) ([]note, error) {
 	client, err := r.openVoter(ctx, facts)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = client.Close() }()
-	ctx, cancel := etcd.Bound(ctx, health.DefaultTimeout)
+	ctx, cancel := etcd.Bound(ctx, cluster.DefaultTimeout)
 	defer cancel()
 	resp, err := client.Get(ctx, replacePrefix, clientv3.WithPrefix())
 	if err != nil {
@@ -145,9 +145,9 @@ func onlyNote(notes []note, old string) (note, error) {
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
-		return note{}, hint.With(fmt.Errorf("%w: %q matches several replacements: %s", health.ErrAmbiguous, old, strings.Join(known, "; ")), "use the ID of the old member")
+		return note{}, hint.With(fmt.Errorf("%w: %q matches several replacements: %s", cluster.ErrAmbiguous, old, strings.Join(known, "; ")), "use the ID of the old member")
 	case len(notes) == 0:
-		return note{}, fmt.Errorf("%w %q is being replaced: no replacement is in progress", health.ErrNoMember, old)
+		return note{}, fmt.Errorf("%w %q is being replaced: no replacement is in progress", cluster.ErrNoMember, old)
 	}
-	return note{}, fmt.Errorf("%w %q is being replaced; in progress: %s", health.ErrNoMember, old, strings.Join(known, "; "))
+	return note{}, fmt.Errorf("%w %q is being replaced; in progress: %s", cluster.ErrNoMember, old, strings.Join(known, "; "))
 }

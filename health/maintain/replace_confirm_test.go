@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 )
 
 // After a finished replacement, the same command line selects the new member, which is healthy.
@@ -31,7 +31,7 @@ func TestReplaceAsksBeforeItBeginsByRemovingALivingVoter(t *testing.T) {
 			}
 			opts.Added = func(command string) { w.join(opts, command) }
 			asked := false
-			opts.ConfirmRemoval = func(old health.Member) error {
+			opts.ConfirmRemoval = func(old cluster.Member) error {
 				asked = old.Name == "m3"
 				return tc.answer
 			}
@@ -50,7 +50,7 @@ func TestReplaceChecksItsPlanAgainAfterTheQuestion(t *testing.T) {
 		w.version = strictVersion // it accepts no new member while a voter is down
 		opts := ReplaceOptions{Old: "m5", Name: "m5", PeerURLs: w.members[4].m.PeerURLs}
 		opts.Added = func(command string) { w.join(opts, command) }
-		opts.ConfirmRemoval = func(health.Member) error {
+		opts.ConfirmRemoval = func(cluster.Member) error {
 			w.members[3].dead = true
 			return nil
 		}

@@ -7,22 +7,23 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // replacePrefix is the prefix of the notes about replacements in progress. Without a note, a
 // replacement could not be resumed after the old member was removed.
-const replacePrefix = health.ReplacePrefix
+const replacePrefix = cluster.ReplacePrefix
 
 // note describes a replacement in progress.
-type note health.Replacement
+type note cluster.Replacement
 
 // begun returns the note about the old member, or nil. It returns ErrRefused if the new member is
 // already replacing another one. It ignores the notes of finished replacements, and remembers
 // them for deletion.
-func (r *replacement) begun(ctx context.Context, facts health.Facts) (*note, error) {
+func (r *replacement) begun(ctx context.Context, facts cluster.Facts) (*note, error) {
 	notes, err := r.notes(ctx, facts)
 	if err != nil {
 		return nil, err
@@ -36,7 +37,7 @@ func (r *replacement) begun(ctx context.Context, facts health.Facts) (*note, err
 		if n.matches(r.request.Old) {
 			return &n, n.onlyOne(facts, r.request.Old)
 		}
-		if health.SharesURL(n.PeerURLs, r.request.PeerURLs) {
+		if cluster.SharesURL(n.PeerURLs, r.request.PeerURLs) {
 			other = &n
 		}
 	}
@@ -49,14 +50,14 @@ func (r *replacement) begun(ctx context.Context, facts health.Facts) (*note, err
 
 // successor returns the new member if the replacement is finished: the old member was removed and
 // the new one has a vote. The note remains if the run was interrupted at its end.
-func (n note) successor(facts health.Facts) *health.Member {
-	var found *health.Member
+func (n note) successor(facts cluster.Facts) *cluster.Member {
+	var found *cluster.Member
 	for i, m := range facts.Members {
 		switch {
 		case !m.Listed:
 		case sameID(m.IDHex, n.OldID):
 			return nil
-		case !m.Learner && health.SharesURL(m.PeerURLs, n.PeerURLs):
+		case !m.Learner && cluster.SharesURL(m.PeerURLs, n.PeerURLs):
 			found = &facts.Members[i]
 		}
 	}
@@ -65,7 +66,7 @@ func (n note) successor(facts health.Facts) *health.Member {
 
 // isRepeated reports whether the user repeats the command of a finished replacement. If only the
 // name matches and the new member is not alive, the user wants to replace the new member.
-func (r *replacement) isRepeated(n note, successor health.Member) bool {
+func (r *replacement) isRepeated(n note, successor cluster.Member) bool {
 	same := n.matches(r.request.Old) && n.Name == r.request.Name && sameURLs(n.PeerURLs, r.request.PeerURLs)
 	return same && (sameID(n.OldID, r.request.Old) || successor.Life().Alive)
 }
@@ -77,26 +78,26 @@ func (n note) matches(old string) bool {
 
 // onlyOne returns ErrAmbiguous if the name also matches a member that is not part of the
 // replacement.
-func (n note) onlyOne(facts health.Facts, old string) error {
+func (n note) onlyOne(facts cluster.Facts, old string) error {
 	if sameID(n.OldID, old) {
 		return nil
 	}
-	var others []health.Member
+	var others []cluster.Member
 	for _, m := range facts.Members {
-		if m.Listed && health.Matches(m, old) && m.IDHex != n.OldID && !health.SharesURL(m.PeerURLs, n.PeerURLs) {
+		if m.Listed && cluster.Matches(m, old) && m.IDHex != n.OldID && !cluster.SharesURL(m.PeerURLs, n.PeerURLs) {
 			others = append(others, m)
 		}
 	}
 	if len(others) == 0 {
 		return nil
 	}
-	return hint.With(fmt.Errorf("%w: %q matches %s, which is being replaced, and %s", health.ErrAmbiguous, old, n.OldID, health.Names(others)), "use the ID of the member")
+	return hint.With(fmt.Errorf("%w: %q matches %s, which is being replaced, and %s", cluster.ErrAmbiguous, old, n.OldID, verdict.Names(others)), "use the ID of the member")
 }
 
 // nextSteps returns the commands that resume and abort the replacement.
 func (n note) nextSteps() string {
 	return fmt.Sprintf("resume the replacement:%s\nor abort it:%s",
-		health.Replacement(n).ResumeCommand(), abortCommand(n.OldID))
+		cluster.Replacement(n).ResumeCommand(), abortCommand(n.OldID))
 }
 
 func abortCommand(oldID string) string {
@@ -110,12 +111,12 @@ func sameID(a, b string) bool {
 
 // sameURLs reports whether two lists contain the same URLs.
 func sameURLs(a, b []string) bool {
-	return len(a) == len(b) && !slices.ContainsFunc(a, func(u string) bool { return !health.HasURL(b, u) })
+	return len(a) == len(b) && !slices.ContainsFunc(a, func(u string) bool { return !cluster.HasURL(b, u) })
 }
 
 // write writes the note and deletes those of finished replacements. If an alarm blocks writes, it
 // continues without a note, because the replacement can be the way to clear the alarm.
-func (r *replacement) write(ctx context.Context, facts health.Facts) error {
+func (r *replacement) write(ctx context.Context, facts cluster.Facts) error {
 	text, err := json.Marshal(r.note)
 	if err != nil {
 		return fmt.Errorf("note the replacement: %w", err)
@@ -136,7 +137,7 @@ func (r *replacement) write(ctx context.Context, facts health.Facts) error {
 }
 
 // forget deletes the note.
-func (r *replacement) forget(ctx context.Context, facts health.Facts) error {
+func (r *replacement) forget(ctx context.Context, facts cluster.Facts) error {
 	if !r.noted {
 		return nil
 	}

@@ -15,8 +15,9 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -75,17 +76,17 @@ type replaceCase struct {
 
 func (tc replaceCase) check(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
-	oldID := fmt.Sprintf("%016x", cluster.Members[0].ID())
+	servers := healthtest.Start(t, 3, nil)
+	oldID := fmt.Sprintf("%016x", servers.Members[0].ID())
 	if tc.prepare != nil {
-		tc.prepare(cluster)
-		healthtest.Leader(t, cluster)
+		tc.prepare(servers)
+		healthtest.Leader(t, servers)
 	}
-	peer := cluster.Members[0].PeerURL()
+	peer := servers.Members[0].PeerURL()
 	if !tc.sameURL {
 		peer = "http://" + porttest.Reserve(t)
 	}
-	out, err := maintain.Replace(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), maintain.ReplaceOptions{
+	out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), maintain.ReplaceOptions{
 		Old: "m1", Name: tc.newName, PeerURLs: []string{peer}, Deadline: time.Minute,
 		Added: func(command string) { join(t, tc.newName, peer, command) },
 	})
@@ -99,7 +100,7 @@ func (tc replaceCase) check(t *testing.T) {
 			t.Errorf("%s has the ID %q; the old member has %s", step.Action, step.MemberIDHex, oldID)
 		}
 	}
-	client := healthtest.Connect(t, cluster.Endpoints()[1:]...)
+	client := healthtest.Connect(t, servers.Endpoints()[1:]...)
 	if got := voters(t, client); got != tc.voters {
 		t.Errorf("voters %s, want %s", got, tc.voters)
 	}
@@ -150,11 +151,11 @@ func noteFinished(t *testing.T, c *embedded.Cluster) {
 // the new member is alive.
 func TestAFinishedReplacementDoesNotAffectAnother(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
-	noteFinished(t, cluster)
+	servers := healthtest.Start(t, 3, nil)
+	noteFinished(t, servers)
 	dryRun := func(old string) (string, error) {
-		out, err := maintain.Replace(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), maintain.ReplaceOptions{
-			Old: old, Name: "m1", PeerURLs: []string{cluster.Members[0].PeerURL()}, DryRun: true,
+		out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), maintain.ReplaceOptions{
+			Old: old, Name: "m1", PeerURLs: []string{servers.Members[0].PeerURL()}, DryRun: true,
 		})
 		var plan []string
 		for _, a := range out.Plan {
@@ -165,12 +166,12 @@ func TestAFinishedReplacementDoesNotAffectAnother(t *testing.T) {
 	if plan, err := dryRun("m1"); plan != "" || err != nil {
 		t.Errorf("repeated, with the new member alive: %s, %v; want nothing to do", plan, err)
 	}
-	cluster.Members[0].Stop()
-	healthtest.Leader(t, cluster)
+	servers.Members[0].Stop()
+	healthtest.Leader(t, servers)
 	if plan, err := dryRun("m1"); plan != "remove,add,promote" || err != nil {
 		t.Errorf("with the new member dead: %s, %v; want that it is replaced", plan, err)
 	}
-	if plan, err := dryRun("abc"); plan != "" || !errors.Is(err, health.ErrUnhealthy) {
+	if plan, err := dryRun("abc"); plan != "" || !errors.Is(err, verdict.ErrUnhealthy) {
 		t.Errorf("the old member by its ID, with the new one dead: %s, %v; want ErrUnhealthy", plan, err)
 	}
 }
@@ -179,18 +180,18 @@ func TestAFinishedReplacementDoesNotAffectAnother(t *testing.T) {
 func TestLongReplaceResumesAfterAnInterruption(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	cluster := healthtest.Start(t, 3, nil)
-	cluster.Members[0].Stop()
-	healthtest.Leader(t, cluster)
+	servers := healthtest.Start(t, 3, nil)
+	servers.Members[0].Stop()
+	healthtest.Leader(t, servers)
 	peer := "http://" + porttest.Reserve(t)
 	hangup := errors.New("hung up")
 	started := false
 	var all []string
 	for runs := 0; ; runs++ {
 		ctx, cancel := context.WithCancelCause(t.Context())
-		tools := toolsFor(t, cluster)
+		tools := toolsFor(t, servers)
 		tools.Done = func(maintain.Step) { cancel(hangup) }
-		out, err := maintain.Replace(ctx, tools, cluster.Endpoints(), maintain.ReplaceOptions{
+		out, err := maintain.Replace(ctx, tools, servers.Endpoints(), maintain.ReplaceOptions{
 			Old: "m1", Name: "m4", PeerURLs: []string{peer}, Deadline: time.Minute,
 			Added: func(command string) {
 				if !started {
@@ -203,7 +204,7 @@ func TestLongReplaceResumesAfterAnInterruption(t *testing.T) {
 		all = append(all, done(out))
 		if err != nil {
 			other := maintain.ReplaceOptions{Old: "m2", Name: "m4", PeerURLs: []string{peer}, DryRun: true}
-			if _, err := maintain.Replace(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), other); !errors.Is(err, maintain.ErrRefused) {
+			if _, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), other); !errors.Is(err, maintain.ErrRefused) {
 				t.Errorf("a new member that is already replacing another one: %v, want a refusal", err)
 			}
 		}
@@ -217,11 +218,11 @@ func TestLongReplaceResumesAfterAnInterruption(t *testing.T) {
 	if got, want := strings.Join(all, " | "), "remove m1 | add m4 | promote m4"; got != want {
 		t.Errorf("steps %s, want %s", got, want)
 	}
-	if got := voters(t, healthtest.Connect(t, cluster.Endpoints()[1:]...)); got != "m2,m3,m4" {
+	if got := voters(t, healthtest.Connect(t, servers.Endpoints()[1:]...)); got != "m2,m3,m4" {
 		t.Errorf("voters %s", got)
 	}
 	// The finished command can be rerun.
-	out, err := maintain.Replace(t.Context(), toolsFor(t, cluster), cluster.Endpoints()[1:], maintain.ReplaceOptions{Old: "m1", Name: "m4", PeerURLs: []string{peer}})
+	out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints()[1:], maintain.ReplaceOptions{Old: "m1", Name: "m4", PeerURLs: []string{peer}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,30 +233,30 @@ func TestLongReplaceResumesAfterAnInterruption(t *testing.T) {
 
 func TestReplaceRefuses(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, nil)
 	opts := maintain.ReplaceOptions{Old: "m9", Name: "m4", PeerURLs: []string{"http://127.0.0.1:1"}}
-	if _, err := maintain.Replace(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), opts); !errors.Is(err, health.ErrNoMember) {
+	if _, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), opts); !errors.Is(err, cluster.ErrNoMember) {
 		t.Errorf("an unknown member: %v, want ErrNoMember", err)
 	}
-	opts.Old, opts.PeerURLs = "m1", []string{cluster.Members[1].PeerURL()}
-	out, err := maintain.Replace(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), opts)
+	opts.Old, opts.PeerURLs = "m1", []string{servers.Members[1].PeerURL()}
+	out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), opts)
 	if !errors.Is(err, maintain.ErrRefused) || !strings.Contains(err.Error(), "belongs to member m2") || len(out.Plan)+len(out.Steps) != 0 {
 		t.Errorf("the peer URL of another member: %v, plan %v; want a refusal with the name of that member", err, out.Plan)
 	}
-	cluster.Members[0].Stop()
-	healthtest.Leader(t, cluster)
-	opts.Old, opts.PeerURLs = "m2", []string{cluster.Members[1].PeerURL()}
-	if out, err := maintain.Replace(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), opts); !errors.Is(err, maintain.ErrRefused) || len(out.Steps) != 0 {
+	servers.Members[0].Stop()
+	healthtest.Leader(t, servers)
+	opts.Old, opts.PeerURLs = "m2", []string{servers.Members[1].PeerURL()}
+	if out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), opts); !errors.Is(err, maintain.ErrRefused) || len(out.Steps) != 0 {
 		t.Errorf("a member that is alive, with another one of three dead: %v, steps %s; want a refusal", err, done(out))
 	}
-	cluster.Members[1].Stop()
+	servers.Members[1].Stop()
 	opts.Old = "m1"
 	healthtest.Poll(t, "a refusal without quorum", func() (bool, any) {
-		out, err := maintain.Replace(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), opts)
+		out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), opts)
 		return errors.Is(err, maintain.ErrRefused) && len(out.Steps) == 0, err
 	})
 	// Without quorum, the list of alarms can be incomplete.
-	if _, err := maintain.Recover(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), maintain.RecoverOptions{}); !errors.Is(err, maintain.ErrRefused) {
+	if _, err := maintain.Recover(t.Context(), toolsFor(t, servers), servers.Endpoints(), maintain.RecoverOptions{}); !errors.Is(err, maintain.ErrRefused) {
 		t.Errorf("recover without quorum: %v, want a refusal", err)
 	}
 }
@@ -263,14 +264,14 @@ func TestReplaceRefuses(t *testing.T) {
 // Promote waits for a learner that does not start until the deadline (etcd-io/etcd#15107).
 func TestPromoteGivesUpAtItsDeadline(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 1, nil)
-	client := healthtest.Connect(t, cluster.Endpoints()...)
+	servers := healthtest.Start(t, 1, nil)
+	client := healthtest.Connect(t, servers.Endpoints()...)
 	added, err := client.MemberAddAsLearner(t.Context(), []string{"http://" + porttest.Reserve(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	told := 0
-	err = maintain.Promote(t.Context(), toolsFor(t, cluster), cluster.Endpoints(), added.Member.ID,
+	err = maintain.Promote(t.Context(), toolsFor(t, servers), servers.Endpoints(), added.Member.ID,
 		maintain.PromoteOptions{Deadline: time.Second, Progress: func(maintain.Promotion) { told++ }})
 	if err == nil || !strings.Contains(err.Error(), "not been started") || told == 0 {
 		t.Errorf("%v, %d progress reports; want an error that the learner has not started", err, told)
@@ -279,8 +280,8 @@ func TestPromoteGivesUpAtItsDeadline(t *testing.T) {
 
 func TestPromoteWaitsThroughAnOutage(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 1, nil)
-	client := healthtest.Connect(t, cluster.Endpoints()...)
+	servers := healthtest.Start(t, 1, nil)
+	client := healthtest.Connect(t, servers.Endpoints()...)
 	added, err := client.MemberAddAsLearner(t.Context(), []string{"http://" + porttest.Reserve(t)})
 	if err != nil {
 		t.Fatal(err)
@@ -288,14 +289,14 @@ func TestPromoteWaitsThroughAnOutage(t *testing.T) {
 	over := errors.New("waited through the outage")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	down := false
-	err = maintain.Promote(ctx, toolsFor(t, cluster), cluster.Endpoints(), added.Member.ID,
+	err = maintain.Promote(ctx, toolsFor(t, servers), servers.Endpoints(), added.Member.ID,
 		maintain.PromoteOptions{Deadline: time.Minute, Progress: func(maintain.Promotion) {
 			if down {
 				cancel(over)
 				return
 			}
 			down = true
-			member := cluster.Members[0]
+			member := servers.Members[0]
 			member.Stop()
 			time.AfterFunc(2*time.Second, func() {
 				if err := member.Start(t.Context()); err != nil {

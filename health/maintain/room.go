@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -14,8 +15,8 @@ const maxLearners = 1
 
 // roomForLearner returns ErrRefused if etcd would refuse another learner. It has to run before
 // the old member is removed.
-func roomForLearner(members []health.Member) error {
-	var learners []health.Member
+func roomForLearner(members []cluster.Member) error {
+	var learners []cluster.Member
 	for _, m := range members {
 		if m.Listed && m.Learner {
 			learners = append(learners, m)
@@ -24,14 +25,14 @@ func roomForLearner(members []health.Member) error {
 	if len(learners) < maxLearners {
 		return nil
 	}
-	return hint.With(fmt.Errorf("%w: the new member is added as a learner, but etcd allows only %d at a time, and the cluster already has %s", ErrRefused, maxLearners, health.Names(learners)),
+	return hint.With(fmt.Errorf("%w: the new member is added as a learner, but etcd allows only %d at a time, and the cluster already has %s", ErrRefused, maxLearners, verdict.Names(learners)),
 		"promote it first:%s\nor remove it:%s\n--force continues, for servers that run with a higher --max-learners",
 		hint.Command("etcdkit", "member", "promote", learners[0].IDHex, "--wait"), hint.Command("etcdkit", "member", "remove", learners[0].IDHex))
 }
 
 // roomForMember returns ErrRefused if etcd would refuse another member, learner or not.
-func roomForMember(facts health.Facts) error {
-	voting := health.VotingOf(facts.Members)
+func roomForMember(facts cluster.Facts) error {
+	voting := cluster.VotingOf(facts.Members)
 	var versions []string
 	for _, m := range facts.Members {
 		if m.Status != nil {
@@ -41,9 +42,9 @@ func roomForMember(facts health.Facts) error {
 	if etcd.HasRoom(voting.Alive, voting.Voters, versions...) {
 		return nil
 	}
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.Listed && !m.Learner && !m.Life().Alive })
+	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.Listed && !m.Learner && !m.Life().Alive })
 	down := facts.Members[i]
-	if health.MayLive(facts, down) {
+	if cluster.MayLive(facts, down) {
 		return hint.With(fmt.Errorf("%w: etcd accepts no new member while a voter is down, and this host cannot see %s: %s", ErrRefused, down.Named(), down.Life().Evidence),
 			"run this command on a host that can reach the advertised URLs of the members; if the member runs, --force continues")
 	}

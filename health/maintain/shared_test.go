@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -19,8 +22,8 @@ func TestAHealthyClusterBehindALoadBalancer(t *testing.T) {
 		w, _ := soundWorld(t, 3)
 		w.urls["balancer"] = slices.Clone(w.members)
 		for range 200 {
-			facts, err := health.Gather(t.Context(), w.tools().Doors, []string{"http://balancer"}, health.Options{Reads: 3})
-			if report := health.Judge(facts, health.Options{}); err != nil || report.Verdict != health.Healthy || facts.Cluster.Alive != 3 {
+			facts, err := ask.Gather(t.Context(), w.tools().Doors, []string{"http://balancer"}, cluster.Options{Reads: 3})
+			if report := verdict.Judge(facts, cluster.Options{}); err != nil || report.Verdict != verdict.Healthy || facts.Cluster.Alive != 3 {
 				t.Fatalf("%v, %s, %d alive: %+v", err, report.Verdict, facts.Cluster.Alive, report.Problems)
 			}
 		}
@@ -34,7 +37,7 @@ func TestCommandsWithoutTheMemberListReturnErrUnknown(t *testing.T) {
 		w, _ := soundWorld(t, 3)
 		w.members[2].m.IsLearner = true
 		endpoints := []string{w.members[2].m.ClientURLs[0]}
-		facts, gathered := health.Gather(t.Context(), w.tools().Doors, endpoints, health.Options{Reads: 1})
+		facts, gathered := ask.Gather(t.Context(), w.tools().Doors, endpoints, cluster.Options{Reads: 1})
 		_, added := GuardAdd(facts, true)
 		_, removed := GuardRemove(facts, 1)
 		_, recovered := Recover(t.Context(), w.tools(), endpoints, RecoverOptions{Defrag: DefragOptions{GateTimeout: time.Second}})
@@ -44,7 +47,7 @@ func TestCommandsWithoutTheMemberListReturnErrUnknown(t *testing.T) {
 			t.Fatal(gathered)
 		}
 		for what, err := range map[string]error{"add": added, "remove": removed, "recover": recovered, "replace": replaced, "move-leader": moved} {
-			if !errors.Is(err, health.ErrUnknown) || strings.Contains(hint.Of(err), "restore") {
+			if !errors.Is(err, verdict.ErrUnknown) || strings.Contains(hint.Of(err), "restore") {
 				t.Errorf("%s: %v, hint %q; want ErrUnknown, and no hint about a restore", what, err, hint.Of(err))
 			}
 		}
@@ -68,7 +71,7 @@ func TestNewPeerURLsMustNotCostQuorum(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, endpoints := soundWorld(t, tc.members)
 			w.members[tc.members-1].dead = tc.dead
-			facts, err := health.Gather(t.Context(), w.tools().Doors, endpoints, health.Options{Reads: 1})
+			facts, err := ask.Gather(t.Context(), w.tools().Doors, endpoints, cluster.Options{Reads: 1})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -112,14 +115,14 @@ func TestAClusterThatIsOnlyReachedThroughALoadBalancer(t *testing.T) {
 					s.m.ClientURLs = []string{"http://balancer"}
 				}
 			}
-			opts := health.Options{Reads: 3}
+			opts := cluster.Options{Reads: 3}
 			for i := range 200 {
 				report, err := health.Check(t.Context(), w.tools().Doors, []string{"http://balancer"}, opts)
-				if err != nil || report.Verdict != health.Degraded || len(report.Members) != 4 || health.Hidden(report.Facts) == "" {
+				if err != nil || report.Verdict != verdict.Degraded || len(report.Members) != 4 || verdict.Hidden(report.Facts) == "" {
 					t.Fatalf("%v, %s: %+v", err, report.Verdict, report.Problems)
 				}
 				for _, m := range report.Listed() {
-					if _, err := GuardRemove(report.Facts, m.ID); m.Reachable || !health.MayLive(report.Facts, m) || err == nil {
+					if _, err := GuardRemove(report.Facts, m.ID); m.Reachable || !cluster.MayLive(report.Facts, m) || err == nil {
 						t.Fatalf("%s is seen, counts as dead, or may be removed: %+v", m.Name, m)
 					}
 				}
@@ -140,8 +143,8 @@ func TestAMemberIsNotAddressedThroughAURLThatOthersAdvertise(t *testing.T) {
 		for _, s := range w.members {
 			s.m.ClientURLs = append(s.m.ClientURLs, "http://balancer")
 		}
-		facts, err := health.Gather(t.Context(), w.tools().Doors, []string{"http://balancer", w.members[0].m.ClientURLs[0]}, health.Options{Reads: 1})
-		if err != nil || facts.Cluster.Alive != 3 || slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Endpoint == "http://balancer" }) {
+		facts, err := ask.Gather(t.Context(), w.tools().Doors, []string{"http://balancer", w.members[0].m.ClientURLs[0]}, cluster.Options{Reads: 1})
+		if err != nil || facts.Cluster.Alive != 3 || slices.ContainsFunc(facts.Members, func(m cluster.Member) bool { return m.Endpoint == "http://balancer" }) {
 			t.Errorf("%v: %+v", err, facts.Members)
 		}
 	})
@@ -149,9 +152,9 @@ func TestAMemberIsNotAddressedThroughAURLThatOthersAdvertise(t *testing.T) {
 
 // Only the first member answers at a URL of its own. The others may be behind the load balancer.
 func TestAMemberBehindALoadBalancerDoesNotCountAsDead(t *testing.T) {
-	own, hidden := []string{"http://a"}, health.Member{ID: 2, Listed: true, ClientURLs: []string{"http://b"}, Error: "timeout"}
-	facts := health.Facts{Members: []health.Member{{ID: 1, Listed: true, Reachable: true, Endpoint: own[0], ClientURLs: own}, hidden, {Balancer: true, Reachable: true}}}
-	if !health.MayLive(facts, hidden) {
+	own, hidden := []string{"http://a"}, cluster.Member{ID: 2, Listed: true, ClientURLs: []string{"http://b"}, Error: "timeout"}
+	facts := cluster.Facts{Members: []cluster.Member{{ID: 1, Listed: true, Reachable: true, Endpoint: own[0], ClientURLs: own}, hidden, {Balancer: true, Reachable: true}}}
+	if !cluster.MayLive(facts, hidden) {
 		t.Error("it counts as dead")
 	}
 }

@@ -9,8 +9,10 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
@@ -20,30 +22,30 @@ import (
 func TestMembersThatAdvertiseOneURL(t *testing.T) {
 	t.Parallel()
 	var listen []string
-	cluster := healthtest.Start(t, 3, func(i int, cfg *embed.Config) {
+	servers := healthtest.Start(t, 3, func(i int, cfg *embed.Config) {
 		listen = append(listen, cfg.ListenClientUrls[0].String())
 		if i > 0 {
 			cfg.AdvertiseClientUrls[0].Host = strings.TrimPrefix(listen[0], "http://")
 		}
 	})
 	// The page of metrics covers all servers of this process, and can be slow under the race detector.
-	opts := health.Options{Hash: true, Timeout: 10 * time.Second, Limits: healthtest.Lenient()}
+	opts := cluster.Options{Hash: true, Timeout: 10 * time.Second, Limits: healthtest.Lenient()}
 	healthtest.Poll(t, "three members at their own addresses", func() (bool, any) {
-		got, err := health.Check(t.Context(), healthtest.Doors(), listen, opts)
-		return err == nil && got.Cluster.Alive == 3 && got.Cluster.Hash.Result == health.HashesEqual && got.Verdict == health.Degraded, got
+		got, err := health.Check(t.Context(), healthtest.Access(), listen, opts)
+		return err == nil && got.Cluster.Alive == 3 && got.Cluster.Hash.Result == cluster.HashesEqual && got.Verdict == verdict.Degraded, got
 	})
 
-	cluster.Members[2].Stop()
-	var got health.Report
+	servers.Members[2].Stop()
+	var got verdict.Report
 	healthtest.Poll(t, "the stopped member, by the connections of the first", func() (bool, any) { // the stopped one may have led
 		var err error
-		got, err = health.Check(t.Context(), healthtest.Doors(), listen[:1], opts)
-		return err == nil && got.Verdict == health.Degraded && got.Cluster.Alive == 2 && got.Cluster.CanLose == 0 &&
+		got, err = health.Check(t.Context(), healthtest.Access(), listen[:1], opts)
+		return err == nil && got.Verdict == verdict.Degraded && got.Cluster.Alive == 2 && got.Cluster.CanLose == 0 &&
 			got.Problems[0].Member == "m3" && got.Problems[0].Evidence == "m1 has no connection to it", got
 	})
-	blind := healthtest.Doors()
+	blind := healthtest.Access()
 	blind.Scrape = nil
-	if got, _ := health.Check(t.Context(), blind, listen[:1], opts); got.Cluster.Alive > 1 || got.Verdict == health.Healthy {
+	if got, _ := health.Check(t.Context(), blind, listen[:1], opts); got.Cluster.Alive > 1 || got.Verdict == verdict.Healthy {
 		t.Errorf("without metrics: %s, %d alive; want no member alive without evidence", got.Verdict, got.Cluster.Alive)
 	}
 	for _, p := range got.Problems {
@@ -51,10 +53,10 @@ func TestMembersThatAdvertiseOneURL(t *testing.T) {
 			t.Errorf("the next step is a restore although reads succeed: %+v", p)
 		}
 	}
-	if c, err := content.Compare(t.Context(), healthtest.Doors(), listen[:1], opts); !errors.Is(err, content.ErrNotCompared) {
+	if c, err := content.Compare(t.Context(), healthtest.Access(), listen[:1], opts); !errors.Is(err, content.ErrNotCompared) {
 		t.Errorf("compare: %v, %+v; want ErrNotCompared", err, c.Hashes)
 	}
-	out, err := maintain.Defrag(t.Context(), toolsFor(t, cluster), listen[:1], maintain.DefragOptions{All: true})
+	out, err := maintain.Defrag(t.Context(), toolsFor(t, servers), listen[:1], maintain.DefragOptions{All: true})
 	if !errors.Is(err, maintain.ErrRefused) || len(out.Steps) > 0 {
 		t.Errorf("defragment: %v, steps %s; want a refusal", err, done(out))
 	}
@@ -65,8 +67,8 @@ func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
 	one, two := healthtest.Start(t, 1, nil), healthtest.Start(t, 1, nil)
 	both := []string{one.Endpoints()[0], two.Endpoints()[0]}
 	tools := toolsFor(t, one)
-	_, checked := health.Check(t.Context(), healthtest.Doors(), both, health.Options{})
-	_, compared := content.CheckConsistency(t.Context(), healthtest.Doors(), both, content.ConsistencyOptions{})
+	_, checked := health.Check(t.Context(), healthtest.Access(), both, cluster.Options{})
+	_, compared := content.CheckConsistency(t.Context(), healthtest.Access(), both, content.ConsistencyOptions{})
 	_, defragmented := maintain.Defrag(t.Context(), tools, both, maintain.DefragOptions{All: true})
 	_, recovered := maintain.Recover(t.Context(), tools, both, maintain.RecoverOptions{})
 	_, replaced := maintain.Replace(t.Context(), tools, both, maintain.ReplaceOptions{Old: "m1", Name: "m2", PeerURLs: []string{"http://127.0.0.1:1"}})

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -21,7 +22,7 @@ var errQuiet = errors.New("no client writes")
 // refreshSizes makes the size in use of the servers include the pages that a compaction has freed. A server counts them
 // when it commits its next write, or up to two commits later if a read still held them. A lease is a write that adds no revision.
 // The error is that of ctx. The result of the writes is in r.staleCause.
-func (r *maintenance) refreshSizes(ctx context.Context, facts health.Facts) error {
+func (r *maintenance) refreshSizes(ctx context.Context, facts cluster.Facts) error {
 	r.hasRefreshed = true
 	if r.dry {
 		return r.observeWrites(ctx, facts)
@@ -44,7 +45,7 @@ func (r *maintenance) refreshSizes(ctx context.Context, facts health.Facts) erro
 }
 
 // observeWrites is the refresh of a dry run, which depends on the writes of other clients.
-func (r *maintenance) observeWrites(ctx context.Context, before health.Facts) error {
+func (r *maintenance) observeWrites(ctx context.Context, before cluster.Facts) error {
 	if err := sleep.For(ctx, settleTime/2); err != nil {
 		return err
 	}
@@ -56,8 +57,8 @@ func (r *maintenance) observeWrites(ctx context.Context, before health.Facts) er
 }
 
 // needsRefresh reports whether a smaller size in use would change a plan, and the cluster can take a write.
-func (r *maintenance) needsRefresh(facts health.Facts, plan []Action) bool {
-	takesWrites := health.VotingOf(facts.Members).Serves() && checkAlarms(facts, false) == nil
+func (r *maintenance) needsRefresh(facts cluster.Facts, plan []Action) bool {
+	takesWrites := cluster.VotingOf(facts.Members).Serves() && checkAlarms(facts, false) == nil
 	return !r.hasRefreshed && takesWrites && slices.ContainsFunc(plan, func(a Action) bool { return a.dependsOnUse })
 }
 
@@ -70,7 +71,7 @@ func (r *maintenance) markOutdated(plan []Action) (err error) {
 		plan[i].MayBeOutdated = true
 		plan[i].Detail += "; the size in use may be outdated, because etcd updates it only with a write"
 		if !r.dry {
-			err = hint.With(fmt.Errorf("%w: update the size in use with a write: %w", health.ErrUnknown, r.staleCause),
+			err = hint.With(fmt.Errorf("%w: update the size in use with a write: %w", verdict.ErrUnknown, r.staleCause),
 				"find the cause:%s", hint.Command("etcdkit", "health"))
 		}
 	}

@@ -5,18 +5,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 )
 
 // Users paste printed commands into a shell, often as root. The names in them come from other
 // people, so they must be quoted.
 func TestPrintedCommandsCanBePasted(t *testing.T) {
 	const name = "m4; touch 'owned' $(id)"
-	others := []health.Member{{Name: name, IDHex: "01", PeerURLs: []string{"http://10.0.0.1:2380"}}}
+	others := []cluster.Member{{Name: name, IDHex: "01", PeerURLs: []string{"http://10.0.0.1:2380"}}}
 	n := note{OldID: "01", Name: name, PeerURLs: []string{"http://10.0.0.4:2380"}}
 	resume := strings.Split(n.nextSteps(), "\n")[1]
 	for what, command := range map[string]string{
-		"start a member": StartCommand(name, n.PeerURLs, others), "replace a member": health.ReplaceCommand(others[0]), "resume a replacement": resume,
+		"start a member": StartCommand(name, n.PeerURLs, others), "replace a member": cluster.ReplaceCommand(others[0]), "resume a replacement": resume,
 	} {
 		program, rest, _ := strings.Cut(strings.TrimSpace(command), " ")
 		out, err := exec.Command("sh", "-c", "printf '%s\\n' "+rest).CombinedOutput()

@@ -10,13 +10,14 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 )
 
 // endpointOperator answers for one member, or never.
 type endpointOperator struct {
 	Operator
-	member health.Member
+	member cluster.Member
 	silent bool
 }
 
@@ -60,7 +61,7 @@ func TestARequestSkipsAStoppedVoter(t *testing.T) {
 				err := r.through(t.Context(), facts, func(ctx context.Context, client Operator) error {
 					m := client.(*identifiedOperator).Operator.(*endpointOperator).member
 					asked += m.Name
-					if left, ok := ctx.Deadline(); !ok || time.Until(left) < 2*health.DefaultTimeout {
+					if left, ok := ctx.Deadline(); !ok || time.Until(left) < 2*cluster.DefaultTimeout {
 						t.Errorf("%s has %s left, want a new timeout", m.Name, time.Until(left))
 					}
 					if m.ID == facts.Members[0].ID && tc.silentRequest {
@@ -87,12 +88,12 @@ func TestARequestSkipsAStoppedVoter(t *testing.T) {
 func TestAFailureToOperateIsExplainedAtItsEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tools := Tools{
-			Doors: health.Doors{Explain: func(_ context.Context, endpoint string, _ error) error { return errors.New(endpoint + ": expired") }},
+			Doors: ask.Access{Explain: func(_ context.Context, endpoint string, _ error) error { return errors.New(endpoint + ": expired") }},
 			Operate: func(context.Context, string) (Operator, error) {
 				return &endpointOperator{silent: true}, nil
 			},
 		}
-		_, err := operate(t.Context(), tools, health.Member{ID: 3, Endpoint: "https://m3"}, 1)
+		_, err := operate(t.Context(), tools, cluster.Member{ID: 3, Endpoint: "https://m3"}, 1)
 		if err == nil || err.Error() != "https://m3: expired" {
 			t.Errorf("got %v, want the cause at m3", err)
 		}

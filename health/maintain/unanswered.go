@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -19,12 +21,12 @@ const (
 
 // membersKnown returns ErrUnknown with the cause at each endpoint, if none of them returned the member list. Without it, nothing is
 // known about quorum.
-func membersKnown(facts health.Facts) error {
+func membersKnown(facts cluster.Facts) error {
 	if len(facts.Listed()) > 0 {
 		return nil
 	}
 	if len(facts.Members) == 0 {
-		return hint.With(fmt.Errorf("%w: %s", health.ErrUnknown, noList), askVoterNext)
+		return hint.With(fmt.Errorf("%w: %s", verdict.ErrUnknown, noList), askVoterNext)
 	}
 	what := "no endpoint answered"
 	var causes, steps []string
@@ -38,13 +40,13 @@ func membersKnown(facts health.Facts) error {
 			steps = append(steps, next)
 		}
 	}
-	return hint.With(fmt.Errorf("%w: %s: %s", health.ErrUnknown, what, strings.Join(causes, "\n")), "%s", strings.Join(steps, "\n"))
+	return hint.With(fmt.Errorf("%w: %s: %s", verdict.ErrUnknown, what, strings.Join(causes, "\n")), "%s", strings.Join(steps, "\n"))
 }
 
 // whyNoList returns why an endpoint has not returned the member list, and the next step.
-func whyNoList(facts health.Facts, m health.Member) (cause, next string) {
+func whyNoList(facts cluster.Facts, m cluster.Member) (cause, next string) {
 	cause = m.Error
-	if i := slices.IndexFunc(facts.Gaps, func(g health.Gap) bool { return g.Check == health.KindMembers && g.Member == m.Label() }); i >= 0 {
+	if i := slices.IndexFunc(facts.Gaps, func(g problem.Gap) bool { return g.Check == problem.KindMembers && g.Member == m.Label() }); i >= 0 {
 		cause = cmp.Or(cause, facts.Gaps[i].Reason)
 	}
 	switch {
@@ -66,5 +68,5 @@ func isTimeout(text string) bool {
 
 // isStall reports whether a request has failed only because the cluster did not answer.
 func isStall(err error) bool {
-	return err != nil && (errors.Is(err, health.ErrUnknown) || isTimeout(err.Error()))
+	return err != nil && (errors.Is(err, verdict.ErrUnknown) || isTimeout(err.Error()))
 }

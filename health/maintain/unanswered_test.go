@@ -8,7 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -19,7 +21,7 @@ func TestEachEndpointHasItsOwnCause(t *testing.T) {
 		w.members[0].dead, w.members[1].stopped, w.members[2].stopped = true, true, true
 		start := time.Now()
 		_, err := DefragDryRun(etcd.WithGivenTimeout(t.Context(), time.Minute), w.tools(), endpoints, DefragOptions{})
-		if took := time.Since(start); !errors.Is(err, health.ErrUnknown) || took < time.Minute {
+		if took := time.Since(start); !errors.Is(err, verdict.ErrUnknown) || took < time.Minute {
 			t.Fatalf("%v after %s; want ErrUnknown after the given minute", err, took)
 		}
 		for _, want := range []string{endpoints[0] + ": " + errNoConnection.Error(), endpoints[1] + ": timed out", endpoints[2] + ": timed out", "--command-timeout"} {
@@ -66,11 +68,11 @@ func stalling(tools Tools, until *time.Time) Tools {
 		if time.Now().After(*until) {
 			return nil
 		}
-		time.Sleep(health.DefaultTimeout)
+		time.Sleep(cluster.DefaultTimeout)
 		return hint.With(context.DeadlineExceeded, "check the network")
 	}
 	dial, operate := tools.Dial, tools.Operate
-	tools.Dial = func(ctx context.Context, url string) (health.Client, error) {
+	tools.Dial = func(ctx context.Context, url string) (ask.Client, error) {
 		if err := wait(); err != nil {
 			return nil, err
 		}

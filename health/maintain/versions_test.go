@@ -10,7 +10,10 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -21,11 +24,11 @@ import (
 func serverTools(t *testing.T, endpoints []string) maintain.Tools {
 	t.Helper()
 	return maintain.Tools{
-		Doors: health.Doors{
-			Dial: func(ctx context.Context, endpoint string) (health.Client, error) {
+		Doors: ask.Access{
+			Dial: func(ctx context.Context, endpoint string) (ask.Client, error) {
 				return healthtest.Open(ctx, endpoint)
 			},
-			Scrape: health.Scraper(http.DefaultClient, nil),
+			Scrape: ask.Scraper(http.DefaultClient, nil),
 		},
 		Operate: func(_ context.Context, endpoint string) (maintain.Operator, error) {
 			return healthtest.Open(t.Context(), endpoint)
@@ -59,7 +62,7 @@ func checkJudgedAndRecovered(t *testing.T, programs ...reference.Program) {
 			})
 			endpoints := servers.Endpoints()
 			tools := serverTools(t, endpoints)
-			report := healthtest.Healthy(t, tools.Doors, endpoints[:1], health.Options{Hash: true, Sample: 50 * time.Millisecond, Limits: healthtest.Lenient()})
+			report := healthtest.Healthy(t, tools.Doors, endpoints[:1], cluster.Options{Hash: true, Sample: 50 * time.Millisecond, Limits: healthtest.Lenient()})
 			if len(report.Members) != 3 {
 				t.Fatalf("%d members, want three: %+v", len(report.Members), report.Members)
 			}
@@ -72,8 +75,8 @@ func checkJudgedAndRecovered(t *testing.T, programs ...reference.Program) {
 			client := healthtest.Connect(t, endpoints...)
 			fillUp(t, client, func(int) string { return "/registry/pods/a" })
 			healthtest.Poll(t, "unhealthy for the alarm", func() (bool, any) {
-				report, err := health.Check(t.Context(), tools.Doors, endpoints, health.Options{Limits: healthtest.Lenient()})
-				return errors.Is(err, health.ErrUnhealthy), report.Problems
+				report, err := health.Check(t.Context(), tools.Doors, endpoints, cluster.Options{Limits: healthtest.Lenient()})
+				return errors.Is(err, verdict.ErrUnhealthy), report.Problems
 			})
 			got, err := maintain.Recover(t.Context(), tools, endpoints, maintain.RecoverOptions{Keep: 1, Survey: true})
 			if err != nil {

@@ -3,7 +3,7 @@ package problem
 // Row describes a code.
 type Row struct {
 	Code    Code
-	Check   string // the value of a health.Kind
+	Check   string // the value of a Kind
 	Meaning string
 }
 

@@ -12,7 +12,7 @@ import (
 
 func TestEachCodeHasOneRow(t *testing.T) {
 	t.Parallel()
-	source, err := os.ReadFile("problem.go")
+	source, err := os.ReadFile("code.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 package slowlog
 
-import "github.com/etcdkit/etcdkit/health"
+import "github.com/etcdkit/etcdkit/health/cluster"
 
 // Histogram counts the slow operations of a member since its start. It can support a cause, but does not date it.
 type Histogram struct {
@@ -13,7 +13,7 @@ type Histogram struct {
 
 // HistogramsOf reads the metrics of a member. Each limit is the first bucket above what etcd recommends for the 99th
 // percentile.
-func HistogramsOf(page health.Samples) (all []Histogram) {
+func HistogramsOf(page cluster.Samples) (all []Histogram) {
 	for _, kind := range []struct {
 		name, metric string
 		limit        float64

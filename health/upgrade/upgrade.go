@@ -9,14 +9,15 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // Kind is the check for reasons against an upgrade. It runs only on request.
-const Kind health.Kind = "upgrade"
+const Kind problem.Kind = "upgrade"
 
 // maxBackupAge is the maximum age of the newest backup before an upgrade.
 const maxBackupAge = 24 * time.Hour
@@ -84,7 +85,7 @@ type BackupAge struct {
 
 // Judge adds the reasons against an upgrade to the report, each with its next step. The
 // target version must be one of Targets.
-func Judge(report *health.Report, to string, evidence Evidence) error {
+func Judge(report *verdict.Report, to string, evidence Evidence) error {
 	step, ok := stepTo(to)
 	if !ok {
 		return fmt.Errorf("cannot judge an upgrade to %q; supported: %s", to, strings.Join(Targets(), ", "))
@@ -95,24 +96,24 @@ func Judge(report *health.Report, to string, evidence Evidence) error {
 	u.stored(evidence)
 	u.v2(evidence.V2)
 	u.backup(evidence.Backup)
-	health.SortProblems(report.Problems)
+	problem.Sort(report.Problems)
 	if u.blocked {
 		report.Conclude()
 	}
 
-	ready := report.Verdict != health.Unhealthy && report.Verdict != health.Unknown
-	report.Upgrade = &health.Upgrade{To: to, Ready: ready}
+	ready := report.Verdict != verdict.Unhealthy && report.Verdict != verdict.Unknown
+	report.Upgrade = &verdict.Upgrade{To: to, Ready: ready}
 	if ready {
 		return nil
 	}
-	if report.Verdict == health.Unknown {
-		return fmt.Errorf("%w: cannot decide whether the cluster is ready for %s", health.ErrUnknown, to)
+	if report.Verdict == verdict.Unknown {
+		return fmt.Errorf("%w: cannot decide whether the cluster is ready for %s", verdict.ErrUnknown, to)
 	}
-	return fmt.Errorf("%w: not ready for %s", health.ErrUnhealthy, to)
+	return fmt.Errorf("%w: not ready for %s", verdict.ErrUnhealthy, to)
 }
 
 type judge struct {
-	report  *health.Report
+	report  *verdict.Report
 	to      string
 	step    requirements
 	blocked bool
@@ -120,11 +121,11 @@ type judge struct {
 
 func (u *judge) block(code problem.Code, member, next, format string, args ...any) {
 	u.blocked = true
-	u.find(health.Critical, code, member, next, format, args...)
+	u.find(problem.Critical, code, member, next, format, args...)
 }
 
-func (u *judge) find(severity health.Severity, code problem.Code, member, next, format string, args ...any) {
-	found := health.NewProblem(severity, code, fmt.Sprintf(format, args...), next)
+func (u *judge) find(severity problem.Severity, code problem.Code, member, next, format string, args ...any) {
+	found := problem.New(severity, code, fmt.Sprintf(format, args...), next)
 	found.Member = member
 	u.report.Problems = append(u.report.Problems, found)
 }
@@ -149,7 +150,7 @@ func (u *judge) versions() {
 		next := fmt.Sprintf("upgrade it to the newest patch of %s first, at least %s", u.step.from, u.step.patch)
 		switch {
 		case v.Major == target.Major && v.Minor == target.Minor:
-			u.find(health.Info, problem.UpgradeVersion, m.Label(), "upgrade the others", "already runs %s", v)
+			u.find(problem.Info, problem.UpgradeVersion, m.Label(), "upgrade the others", "already runs %s", v)
 		case target.LessThan(plain):
 			u.block(problem.UpgradeVersion, m.Label(), "choose a newer version to upgrade to", "it runs %s, which is newer", v)
 		case v.Major != patch.Major || v.Minor != patch.Minor:
@@ -164,7 +165,7 @@ func (u *judge) versions() {
 
 // storage requires that the previous upgrade is complete. Since 3.6, the storage version shows
 // this.
-func (u *judge) storage(m health.Member) {
+func (u *judge) storage(m cluster.Member) {
 	if u.step.from == "3.5" || strings.HasPrefix(m.Status.StorageVersion, u.step.from+".") || strings.HasPrefix(m.Status.StorageVersion, u.to+".") {
 		return
 	}
@@ -193,11 +194,11 @@ func (u *judge) members() {
 func (u *judge) stored(evidence Evidence) {
 	s := evidence.Stored
 	if s == nil {
-		u.report.Gaps = append(u.report.Gaps, health.Gap{Check: Kind, Reason: evidence.Skipped})
+		u.report.Gaps = append(u.report.Gaps, problem.Gap{Check: Kind, Reason: evidence.Skipped})
 		return
 	}
 	listed := func(m StoredMember) bool {
-		return slices.ContainsFunc(u.report.Members, func(l health.Member) bool { return l.Listed && l.ID == m.ID })
+		return slices.ContainsFunc(u.report.Members, func(l cluster.Member) bool { return l.Listed && l.ID == m.ID })
 	}
 	if !slices.ContainsFunc(s.Members, listed) {
 		u.block(problem.UpgradeStoredMembers, "", "save a snapshot of this cluster:\n  etcdkit snapshot save now.db", "%s contains no member of this cluster", s.Source)
@@ -206,7 +207,7 @@ func (u *judge) stored(evidence Evidence) {
 	var stored []uint64
 	for _, m := range s.Members {
 		stored = append(stored, m.ID)
-		i := slices.IndexFunc(u.report.Members, func(l health.Member) bool { return l.Listed && l.ID == m.ID })
+		i := slices.IndexFunc(u.report.Members, func(l cluster.Member) bool { return l.Listed && l.ID == m.ID })
 		switch {
 		case i < 0:
 			u.block(problem.UpgradeStoredMembers, m.Name, u.syncNext(), "%s contains member %s, which is not in the member list: it would come back after the upgrade to %s", s.Source, output.ID(m.ID), u.to)
@@ -230,7 +231,7 @@ func (u *judge) v2(keys V2Keys) {
 		u.block(problem.UpgradeV2Keys, "", "move their clients to the v3 API, delete the keys, and restart the members without --enable-v2",
 			"the cluster has keys of the v2 API: etcd 3.6 refuses to start with them")
 	case V2Unknown:
-		u.report.Gaps = append(u.report.Gaps, health.Gap{
+		u.report.Gaps = append(u.report.Gaps, problem.Gap{
 			Check:  Kind,
 			Reason: "keys of the v2 API were not checked, because no member serves it; if the cluster ever did, run `etcdutl check v2store` of etcd 3.5 on a stopped member",
 		})
@@ -245,7 +246,7 @@ func (u *judge) syncNext() string {
 // backup requires a recent good backup.
 func (u *judge) backup(b *BackupAge) {
 	if b == nil {
-		u.report.Gaps = append(u.report.Gaps, health.Gap{Check: Kind, Reason: "backups were not checked: pass a repository with --repository"})
+		u.report.Gaps = append(u.report.Gaps, problem.Gap{Check: Kind, Reason: "backups were not checked: pass a repository with --repository"})
 		return
 	}
 	next := "save a backup:" + hint.Command("etcdkit", "snapshot", "save", b.Where)

@@ -6,7 +6,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
-// Past is what a node has known of its clusters, also of those that it has left. Package local collects it.
+// Past is what a node has known of its clusters, also of those that it has left. Package ondisk collects it.
 type Past struct {
 	Peers      []etcd.RosterMember // the other members
 	Names      []string            // of all members

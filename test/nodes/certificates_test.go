@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 )
 
 // expired returns PEM data whose first certificate ended an hour ago. ca is the path of its issuer, without the ending.
@@ -132,7 +132,7 @@ func TestExpiredCertificatesOfAnOwnCA(t *testing.T) {
 		m.expire("/root/ca", "/etc/etcd/*"+m.name+".crt")
 	}
 	members[2].reboot() // the other two keep their connections
-	o.values["CA_KEY"], o.facts[diagnosis.HasOtherMembers] = "/root/ca.key", true
+	o.values["CA_KEY"], o.facts[thisnode.HasOtherMembers] = "/root/ca.key", true
 	o.follow()
 	t.Run("new address", func(t *testing.T) {
 		var all []*machine

@@ -17,10 +17,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/content"
-	"github.com/etcdkit/etcdkit/health/local"
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
@@ -28,20 +30,20 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// Doors returns functions that inspect the selected cluster, and its endpoints.
-func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []string, error) {
+// Access returns functions that inspect the selected cluster, and its endpoints.
+func (a *App) Access(ctx context.Context, metricsURLs []string) (ask.Access, []string, error) {
 	conn, err := a.Connection()
 	if err != nil {
-		return health.Doors{}, nil, err
+		return ask.Access{}, nil, err
 	}
 	cfg, err := conn.Client()
 	if err != nil {
-		return health.Doors{}, nil, etcd.Diagnose(ctx, conn, err)
+		return ask.Access{}, nil, etcd.Diagnose(ctx, conn, err)
 	}
 	found := a.Global.Found
-	past := sync.OnceValue(func() distro.Past { return local.Files{Root: a.Machine, Node: found}.Past(ctx) }) // few checks need it
-	return health.Doors{
-		Dial: func(ctx context.Context, endpoint string) (health.Client, error) {
+	past := sync.OnceValue(func() distro.Past { return ondisk.Files{Root: a.Machine, Node: found}.Past(ctx) }) // few checks need it
+	return ask.Access{
+		Dial: func(ctx context.Context, endpoint string) (ask.Client, error) {
 			return a.dialMember(ctx, conn, endpoint)
 		},
 		LogsIn:       conn.Auth.User != "",
@@ -51,16 +53,16 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 			return etcd.Diagnose(ctx, conn.At(endpoint), err)
 		},
 		Scrape:    scraper(HTTPClient(conn, cfg.TLS), metricsURLs, found),
-		Handshake: health.Handshaker(cfg.TLS, conn.DialContext),
-		Knock:     health.Knocker(cfg.TLS, conn.DialContext),
+		Handshake: ask.Handshaker(cfg.TLS, conn.DialContext),
+		Ping:      ask.Pinger(cfg.TLS, conn.DialContext),
 		AskPeer:   peerAsker(conn, cfg.TLS, found.PeerTLS),
 		Addresses: conn.Addresses,
 		Now:       a.Now,
-		Local:     health.Local{Endpoint: found.LocalURL, PeerURLs: found.PeerURLs, Node: found, Past: past},
+		Local:     cluster.Local{Endpoint: found.LocalURL, PeerURLs: found.PeerURLs, Node: found, Past: past},
 	}, conn.Endpoints, nil
 }
 
-// peerAsker returns a Doors.AskPeer. It shows the peer certificate of this node if it can read it, and else that of the client.
+// peerAsker returns an Access.AskPeer. It shows the peer certificate of this node if it can read it, and else that of the client.
 func peerAsker(conn etcd.Config, asClient *tls.Config, peer etcd.TLS) func(context.Context, string) (etcd.Roster, error) {
 	return func(ctx context.Context, peerURL string) (etcd.Roster, error) {
 		cfg := asClient.Clone()
@@ -115,8 +117,8 @@ func (a *App) dialMember(ctx context.Context, conn etcd.Config, endpoint string)
 	logInAtNext := func(ctx context.Context) (string, error) {
 		return a.logIn(ctx, conn.At(conn.Endpoints[int(logins.Add(1)-1)%len(conn.Endpoints)]))
 	}
-	for int(logins.Load()) < max(len(conn.Endpoints), health.BalancerTries) { // a load balancer can lead to a learner, too
-		token, err := health.Hedge(ctx, a.Global.CommandTimeout, logInAtNext)
+	for int(logins.Load()) < max(len(conn.Endpoints), ask.BalancerTries) { // a load balancer can lead to a learner, too
+		token, err := ask.Hedge(ctx, a.Global.CommandTimeout, logInAtNext)
 		if etcd.Is(err, rpctypes.ErrAuthFailed) {
 			break
 		}
@@ -149,7 +151,7 @@ func (a *App) logIn(ctx context.Context, conn etcd.Config) (string, error) {
 // Tools returns functions that change the selected cluster, and its endpoints. Their
 // clients outlive a signal, to wait for work that a server has already started.
 func (a *App) Tools(ctx context.Context, metricsURLs []string) (maintain.Tools, []string, error) {
-	doors, endpoints, err := a.Doors(ctx, metricsURLs)
+	access, endpoints, err := a.Access(ctx, metricsURLs)
 	if err != nil {
 		return maintain.Tools{}, nil, err
 	}
@@ -159,7 +161,7 @@ func (a *App) Tools(ctx context.Context, metricsURLs []string) (maintain.Tools, 
 	}
 	lasting := context.WithoutCancel(ctx)
 	return maintain.Tools{
-		Doors: doors,
+		Doors: access,
 		Operate: func(_ context.Context, endpoint string) (maintain.Operator, error) {
 			client, err := a.Dial(lasting, conn.At(endpoint))
 			if err != nil {
@@ -181,7 +183,7 @@ func (a *App) Tools(ctx context.Context, metricsURLs []string) (maintain.Tools, 
 			}
 			return clientLock{lock, client}, nil
 		},
-		GuardDefrag: func(m health.Member) error { // it looks again each time
+		GuardDefrag: func(m cluster.Member) error { // it looks again each time
 			if guard := a.DefragGuard(); guard != nil {
 				return guard(m)
 			}
@@ -243,14 +245,14 @@ func TellPromotion(tell func(text string)) func(maintain.Promotion) {
 	}
 }
 
-// Judged maps the errors of package health to exit codes.
+// Judged maps the errors of package verdict to exit codes.
 func Judged(err error) error {
 	switch {
-	case errors.Is(err, health.ErrNoMember), errors.Is(err, health.ErrAmbiguous), errors.Is(err, etcd.ErrTwoClusters):
+	case errors.Is(err, cluster.ErrNoMember), errors.Is(err, cluster.ErrAmbiguous), errors.Is(err, etcd.ErrTwoClusters):
 		return cli.Usage(err)
-	case errors.Is(err, health.ErrUnhealthy), errors.Is(err, content.ErrDiffers):
+	case errors.Is(err, verdict.ErrUnhealthy), errors.Is(err, content.ErrDiffers):
 		return cli.Verdict(err)
-	case errors.Is(err, health.ErrUnknown), errors.Is(err, content.ErrNotCompared):
+	case errors.Is(err, verdict.ErrUnknown), errors.Is(err, content.ErrNotCompared):
 		return cli.CannotTell(err)
 	case errors.Is(err, maintain.ErrRefused), errors.Is(err, maintain.ErrLocked):
 		return cli.Guard(err)

@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -80,7 +80,7 @@ func (a *App) checkClusterID(ctx context.Context, client *clientv3.Client) error
 		return err
 	}
 	if got != id {
-		return cli.Guard(hint.With(&health.UnexpectedClusterError{Got: got, Want: id},
+		return cli.Guard(hint.With(&ask.UnexpectedClusterError{Got: got, Want: id},
 			"check --endpoints, the environment variables and the context"))
 	}
 	return nil

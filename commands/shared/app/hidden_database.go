@@ -3,9 +3,9 @@ package app
 import (
 	"fmt"
 
-	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -21,17 +21,17 @@ func (a *App) Node() distro.Node {
 
 // DefragGuard returns a maintain.Tools.GuardDefrag for the member of this node, or nil if there is nothing to refuse.
 // etcd writes the defragmented copy into its data directory, so it replaces whichever database is there now.
-func (a *App) DefragGuard() func(health.Member) error {
+func (a *App) DefragGuard() func(cluster.Member) error {
 	if a.Global.Force {
 		return nil
 	}
 	node := a.Node()
-	hidden := diagnosis.FindHiddenDatabase(a.Machine, node, a.Now())
+	hidden := thisnode.FindHiddenDatabase(a.Machine, node, a.Now())
 	if hidden == nil {
 		return nil
 	}
-	return func(m health.Member) error {
-		if !health.HasURL([]string{node.LocalURL}, m.Endpoint) && !health.HasURL(m.ClientURLs, node.LocalURL) && !health.SharesURL(m.PeerURLs, node.PeerURLs) {
+	return func(m cluster.Member) error {
+		if !cluster.HasURL([]string{node.LocalURL}, m.Endpoint) && !cluster.HasURL(m.ClientURLs, node.LocalURL) && !cluster.SharesURL(m.PeerURLs, node.PeerURLs) {
 			return nil
 		}
 		err := fmt.Errorf("%w: a defragmentation of %s can overwrite data: %s", maintain.ErrRefused, m.Label(), hidden.Evidence)

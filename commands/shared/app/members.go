@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -110,7 +110,7 @@ func (a *App) leadsToMember(ctx context.Context, c etcd.Config, endpoint string,
 	ctx, cancel := a.Timeout(ctx)
 	defer cancel()
 	addresses := c.Addresses(ctx, endpoint)
-	leadsThere := func(url string) bool { return health.SharesURL(c.Addresses(ctx, url), addresses) }
+	leadsThere := func(url string) bool { return cluster.SharesURL(c.Addresses(ctx, url), addresses) }
 	return slices.ContainsFunc(members, func(m *pb.Member) bool { return slices.ContainsFunc(m.GetClientURLs(), leadsThere) })
 }
 

@@ -7,8 +7,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/nextstep"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -19,11 +20,11 @@ func (a *App) NextStep(text string) string { return a.nextStepVia(text, nil) }
 
 // AdviseNext applies Advise to the problems of a report. If the member at the given
 // endpoints has stopped, is cut off or was removed, the commands name the members that still serve. The function that it returns does the same for other texts.
-func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(string) string) {
+func (a *App) AdviseNext(r *verdict.Report, endpoints []string) (nextStep func(string) string) {
 	var serving, answering []string
 	lost, reached, alive := slices.ContainsFunc(endpoints, r.HasLeft), false, false
 	for _, m := range r.Members {
-		given := slices.ContainsFunc(endpoints, func(e string) bool { return health.WithoutScheme(e) == health.WithoutScheme(m.Endpoint) })
+		given := slices.ContainsFunc(endpoints, func(e string) bool { return cluster.WithoutScheme(e) == cluster.WithoutScheme(m.Endpoint) })
 		lost, reached, alive = lost || !m.Reachable, reached || (given && m.Reachable), alive || (given && m.Life().Alive)
 		if !m.Learner && m.Reachable && m.Life().Alive {
 			serving = append(serving, m.Endpoint)
@@ -51,7 +52,7 @@ func (a *App) ListsEndpointsInContext() bool {
 }
 
 // ContextUpdate returns the command that sets the endpoints of the context in use to those of the voters, like hint.Command.
-func (a *App) ContextUpdate(members []health.Member) string {
+func (a *App) ContextUpdate(members []cluster.Member) string {
 	var endpoints []string
 	for _, m := range members {
 		if m.Listed && !m.Learner && m.Endpoint != "" {
@@ -63,9 +64,9 @@ func (a *App) ContextUpdate(members []health.Member) string {
 }
 
 // Advise renders the advice of a problem with the flags of NextStep.
-func (a *App) Advise(p health.Problem) health.Problem { return a.problemVia(p, nil) }
+func (a *App) Advise(p problem.Problem) problem.Problem { return a.problemVia(p, nil) }
 
-func (a *App) problemVia(p health.Problem, endpoints []string) health.Problem {
+func (a *App) problemVia(p problem.Problem, endpoints []string) problem.Problem {
 	p.Advice = p.Advice.WithCommands(func(s hint.Step) string {
 		if s.Where.Scope == hint.NamedNodes && a.Global.Found.LocalURL == "" { // the files of this host are not there, and a node finds its own
 			return s.Command

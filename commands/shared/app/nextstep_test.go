@@ -12,18 +12,19 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Without quorum no member is alive, but one that answers can still be checked and saved.
 func TestNextStepsNameAMemberThatAnswersWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	report := &health.Report{}
-	report.Members = []health.Member{
+	report := &verdict.Report{}
+	report.Members = []cluster.Member{
 		{Endpoint: "http://dead:2379", Error: "connection refused"},
-		{Endpoint: "http://learner:2379", Reachable: true, Learner: true, Status: &health.Status{}},
-		{Endpoint: "http://left:2379", Reachable: true, Status: &health.Status{}},
+		{Endpoint: "http://learner:2379", Reachable: true, Learner: true, Status: &cluster.Status{}},
+		{Endpoint: "http://left:2379", Reachable: true, Status: &cluster.Status{}},
 	}
 	nextStep := app.New("etcdkit", cli.Native, &cli.Env{}).AdviseNext(report, []string{"dead:2379"})
 	if got, want := nextStep("  etcdkit health"), "  etcdkit --endpoints=http://left:2379 health"; got != want {
@@ -55,14 +56,14 @@ func TestEveryPrefixOfABucketKeepsItsService(t *testing.T) {
 
 func TestNextStepsAvoidAMemberThatIsCutOff(t *testing.T) {
 	t.Parallel()
-	cutOff := health.Member{Name: "m1\n  etcdkit db du", IDHex: "1", Endpoint: "cut:2379", Listed: true, Reachable: true, Status: &health.Status{}, Reads: &health.Reads{Error: "timeout"}}
-	alive := health.Member{Endpoint: "alive:2379", Listed: true, Reachable: true, Status: &health.Status{LeaderID: 2}, Reads: &health.Reads{Count: 1}}
-	for want, members := range map[string][]health.Member{"  etcdkit --endpoints=alive:2379 health": {cutOff, alive}, "  etcdkit health": {cutOff}} {
-		report := &health.Report{Facts: health.Facts{Members: members}}
+	cutOff := cluster.Member{Name: "m1\n  etcdkit db du", IDHex: "1", Endpoint: "cut:2379", Listed: true, Reachable: true, Status: &cluster.Status{}, Reads: &cluster.Reads{Error: "timeout"}}
+	alive := cluster.Member{Endpoint: "alive:2379", Listed: true, Reachable: true, Status: &cluster.Status{LeaderID: 2}, Reads: &cluster.Reads{Count: 1}}
+	for want, members := range map[string][]cluster.Member{"  etcdkit --endpoints=alive:2379 health": {cutOff, alive}, "  etcdkit health": {cutOff}} {
+		report := &verdict.Report{Facts: cluster.Facts{Members: members}}
 		if got := app.New("etcdkit", cli.Native, &cli.Env{}).AdviseNext(report, []string{"cut:2379"})("  etcdkit health"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if next := health.AliveFirst(report.Facts); strings.Contains(next, "\n") {
+		if next := cluster.AliveFirst(report.Facts); strings.Contains(next, "\n") {
 			t.Errorf("a name has added a command: %q", next)
 		}
 	}

@@ -9,7 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -17,15 +18,15 @@ import (
 // otherPortTimeout limits the first request to a port for metrics, which a firewall may hide.
 const otherPortTimeout = time.Second
 
-// scraper returns a Doors.Scrape that also tries the ports at which the distribution serves
+// scraper returns an Access.Scrape that also tries the ports at which the distribution serves
 // metrics, unless the user has named the pages.
-func scraper(client *http.Client, metricsURLs []string, node distro.Node) func(context.Context, string) (health.Samples, error) {
-	usual := health.Scraper(client, metricsURLs)
+func scraper(client *http.Client, metricsURLs []string, node distro.Node) func(context.Context, string) (cluster.Samples, error) {
+	usual := ask.Scraper(client, metricsURLs)
 	if len(metricsURLs) > 0 {
 		return usual
 	}
 	var found sync.Map // the page of each client URL that does not serve it
-	return func(ctx context.Context, clientURL string) (health.Samples, error) {
+	return func(ctx context.Context, clientURL string) (cluster.Samples, error) {
 		if page, ok := found.Load(clientURL); ok {
 			return usual(ctx, page.(string))
 		}

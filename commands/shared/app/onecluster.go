@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -90,7 +90,7 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 	for ep, answer := range found {
 		l.cluster, l.hasLeader, ids[ep] = answer.ClusterID, l.hasLeader || answer.HasLeader, answer.ClusterID
 	}
-	if err := health.CheckOneCluster(ids); err != nil {
+	if err := ask.CheckOneCluster(ids); err != nil {
 		return nil, cli.Usage(err)
 	}
 	if err := a.twinsAt(ctx, c.At(answers.SharingIDs()...)).Err(); err != nil {

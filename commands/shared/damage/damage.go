@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -23,7 +23,7 @@ import (
 
 // Advice returns the next steps for damaged sources of one cluster, with the commands of this node.
 func Advice(ctx context.Context, a *app.App, sources ...rescue.Source) string {
-	return local.ToRepair(ctx, a.Global.Node(), a.Global.NodeAt(sources[0].Path).Advice.Stop, sources...)
+	return ondisk.ToRepair(ctx, a.Global.Node(), a.Global.NodeAt(sources[0].Path).Advice.Stop, sources...)
 }
 
 // Causes reports whether err means that a local source is damaged, so that a rescue may help.
@@ -60,7 +60,7 @@ func Explain(ctx context.Context, a *app.App, err error, source rescue.Source) e
 		return err
 	}
 	if !datadir.Is(source.Path) && hint.Of(err) != "" { // such as to copy the file again
-		return hint.Append(err, "if there is no other copy, recover what is intact:"+local.RescueCommand(source))
+		return hint.Append(err, "if there is no other copy, recover what is intact:"+ondisk.RescueCommand(source))
 	}
 	return hint.Replace(err, "%s", Advice(ctx, a, source))
 }

@@ -11,28 +11,28 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health/diagnosis"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// ErrSeveralMembers means that a log was read to its end, but tells the story of no single member.
+// ErrSeveralMembers means that a log was read to its end, but is not that of a single member.
 var ErrSeveralMembers = errors.New("the messages of several members")
 
 // Read passes the files of a log to a reader, and returns what they show about starts, quorum and other clusters.
-func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]diagnosis.LogProblem, error) {
-	var story diagnosis.Story
-	reader.VisitLine = story.Add
+func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]thisnode.LogProblem, error) {
+	var tracker thisnode.LogTracker
+	reader.VisitLine = tracker.Add
 	for _, file := range l.Files {
-		story.File = nameOf(file)
+		tracker.File = nameOf(file)
 		reader.SkipRepeats()
 		err := readFile(ctx, a, reader, file)
 		switch {
 		case errors.Is(err, etcdlog.ErrArchive):
 			return nil, cli.CannotTell(hint.With(err, "unpack it, and pass the directory"))
 		case errors.Is(err, io.ErrUnexpectedEOF):
-			a.Warn("%s is cut off; only its beginning was read", filepath.Base(story.File))
+			a.Warn("%s is cut off; only its beginning was read", filepath.Base(tracker.File))
 		case err != nil:
 			return nil, err
 		}
@@ -40,10 +40,10 @@ func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]di
 	if reader.IsReversed() {
 		return nil, cli.Usage(hint.With(fmt.Errorf("%s has its newest messages first", l.Label), "run journalctl without -r or logcli with --forward, or reverse the lines with tac"))
 	}
-	if story.IsOfSeveralMembers() {
-		return nil, cli.Usage(hint.With(fmt.Errorf("%s has %w", story.File, ErrSeveralMembers), "pass a file for each member, or a directory with them"))
+	if tracker.IsOfSeveralMembers() {
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s has %w", tracker.File, ErrSeveralMembers), "pass a file for each member, or a directory with them"))
 	}
-	return story.Problems(l.Member, l.Label), nil
+	return tracker.Problems(l.Member, l.Label), nil
 }
 
 func readFile(ctx context.Context, a *app.App, reader *etcdlog.Reader, name string) error {

@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 )
 
 // Endpoints returns the client URLs of the other members that answer. It returns nil unless discovery has selected the member of this node.
@@ -16,7 +16,7 @@ func Endpoints(ctx context.Context, a *app.App) []string {
 	if err != nil || !a.UsesEtcdOfNode() {
 		return nil
 	}
-	return local.Files{Root: a.Machine, Node: a.Global.Found}.ServingPeers(ctx, func(endpoint string) ([]*pb.Member, error) {
+	return ondisk.Files{Root: a.Machine, Node: a.Global.Found}.ServingPeers(ctx, func(endpoint string) ([]*pb.Member, error) {
 		return a.ListMembers(ctx, conn.At(endpoint))
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/health/local"
+	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -36,7 +36,7 @@ func Judged(err error) error {
 func WarnOfGaps(a *app.App, name string, r *mvccdb.Report) {
 	if len(r.Warnings) > 0 {
 		a.Warn("%s may have lost records, although etcd can use it: %v; to recover them from the WAL or a backup, run:%s",
-			name, r.Warnings[0], local.RescueCommand(rescue.Source{Path: name}))
+			name, r.Warnings[0], ondisk.RescueCommand(rescue.Source{Path: name}))
 	}
 }
 

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -52,7 +53,7 @@ func clipboard(text string) string {
 
 // memberIndex returns the index of the member with this label, or -1.
 func (d Data) memberIndex(label string) int {
-	return slices.IndexFunc(d.Tick.Members, func(m health.Member) bool { return label != "" && m.Label() == label })
+	return slices.IndexFunc(d.Tick.Members, func(m cluster.Member) bool { return label != "" && m.Label() == label })
 }
 
 // actionPage returns the next steps of a problem and the commands for a row, and the view with one command selected. A
@@ -82,9 +83,9 @@ func (d Data) actionPage(selected item, v viewState, width int) (fixed []line, i
 	}
 	subject, others := d.actionsFor(selected)
 	if selected.next != "" {
-		_, cluster := d.actionsFor(item{})
-		if !slices.Contains(others, cluster[0]) { // the selection begins at a command that changes nothing
-			others = append(cluster[:1], others...)
+		_, ofCluster := d.actionsFor(item{})
+		if !slices.Contains(others, ofCluster[0]) { // the selection begins at a command that changes nothing
+			others = append(ofCluster[:1], others...)
 		}
 		items = slices.Concat([]item{{lines: []line{{{"NEXT STEPS", strong}}}}}, items, []item{{lines: []line{nil}}})
 	}
@@ -153,8 +154,8 @@ const shortcutKeys = "DLPBHUR"
 // shortcutsFor returns the commands that a key runs for a row: those of its member, and then those of the cluster.
 func (d Data) shortcutsFor(selected item) (all []action) {
 	_, own := d.actionsFor(item{member: selected.member})
-	_, cluster := d.actionsFor(item{})
-	own = append(own, cluster...)
+	_, ofCluster := d.actionsFor(item{})
+	own = append(own, ofCluster...)
 	for _, key := range shortcutKeys {
 		if i := slices.IndexFunc(own, func(a action) bool { return a.key == string(key) }); i >= 0 {
 			all = append(all, own[i])
@@ -227,7 +228,7 @@ func objectActions(o *objects.Rate, hasQuorum bool) []action {
 // hasQuorum reports whether etcd can accept a change.
 func (d Data) hasQuorum() bool {
 	c := d.Tick.Cluster
-	return (c.Alive > 0 && c.Alive >= c.Quorum) || health.Hidden(d.Tick.Facts) != ""
+	return (c.Alive > 0 && c.Alive >= c.Quorum) || verdict.Hidden(d.Tick.Facts) != ""
 }
 
 func (d Data) clusterActions() []action {
@@ -273,7 +274,7 @@ func (d Data) memberActions(i int) (all []action) {
 		}
 	}
 	all = append(all, d.saveAction(), usageAction())
-	switch node := health.LocalOf(d.Tick.Facts).Node; {
+	switch node := d.Tick.Facts.Local.Node; {
 	case m.Name == "": // it has never started
 		return all
 	case node.Operable():
@@ -281,5 +282,5 @@ func (d Data) memberActions(i int) (all []action) {
 	case node.ReplacesMembers(): // with several steps, which the problem of the member lists
 		return all
 	}
-	return append(all, action{"R", "replace (plan)", health.ReplaceCommand(m) + " --dry-run"})
+	return append(all, action{"R", "replace (plan)", cluster.ReplaceCommand(m) + " --dry-run"})
 }

@@ -5,30 +5,30 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
 func TestTheCommandsFitTheSelectedRow(t *testing.T) {
 	t.Parallel()
-	onNode := cluster()
+	onNode := threeMembers()
 	onNode.Tick.Facts = healthtest.OnNode(t, onNode.Tick.Facts)
 	for name, tc := range map[string]struct {
 		data       Data
 		keys       string
 		want, omit string
 	}{
-		"the leader":          {cluster(), up + up + up + "a", "etcdkit --context=prod move-leader --to-any", "promote"},
-		"a follower":          {cluster(), up + "a", "etcdkit --context=prod defrag-all --members 00000000000000a3", "--to-any"},
-		"from its details":    {cluster(), up + "\ra", "etcdkit --context=prod move-leader 00000000000000a3", "raft index"},
-		"a member is down":    {cluster(), "a", "member replace 00000000000000a2 --name control-2 --peer-urls https://10.0.0.2:2380 --dry-run", "defrag"},
+		"the leader":          {threeMembers(), up + up + up + "a", "etcdkit --context=prod move-leader --to-any", "promote"},
+		"a follower":          {threeMembers(), up + "a", "etcdkit --context=prod defrag-all --members 00000000000000a3", "--to-any"},
+		"from its details":    {threeMembers(), up + "\ra", "etcdkit --context=prod move-leader 00000000000000a3", "raft index"},
+		"a member is down":    {threeMembers(), "a", "member replace 00000000000000a2 --name control-2 --peer-urls https://10.0.0.2:2380 --dry-run", "defrag"},
 		"on a node":           {onNode, up + "a", "node rejoin --dry-run", "member replace"},
-		"the whole cluster":   {cluster(), down + "a", "etcdkit --context=prod defrag-all --dry-run", "move-leader"},
-		"a row of a panel":    {cluster(), "2a", "COMMANDS FOR control-1", "RANGE/S"},
+		"the whole cluster":   {threeMembers(), down + "a", "etcdkit --context=prod defrag-all --dry-run", "move-leader"},
+		"a row of a panel":    {threeMembers(), "2a", "COMMANDS FOR control-1", "RANGE/S"},
 		"no quorum":           {lost(), up + "a", "etcdkit --context=prod snapshot save", "replace"},
 		"no member is left":   {silent(), "a", "etcdkit --context=prod health", "replace"},
-		"Esc closes the page": {cluster(), "a\x1b", "1 Overview", "Enter runs"},
+		"Esc closes the page": {threeMembers(), "a\x1b", "1 Overview", "Enter runs"},
 	} {
 		tc.data.NextStep = func(text string) string { return strings.ReplaceAll(text, "etcdkit ", "etcdkit --context=prod ") }
 		lines, _ := drawScreen(tc.data, pressed(t, tc.keys), Screen{Columns: 160, Rows: 24})
@@ -41,7 +41,7 @@ func TestTheCommandsFitTheSelectedRow(t *testing.T) {
 // Enter must not open a member while the rows of a panel are on their way.
 func TestAnEmptyPanelSelectsNothing(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	d.Writers = nil
 	if _, v := drawScreen(d, pressed(t, "3\r"), Screen{Columns: 80, Rows: 24}); v.opened || v.cursor.key != "" {
 		t.Errorf("selected %q", v.cursor.key)
@@ -50,8 +50,8 @@ func TestAnEmptyPanelSelectsNothing(t *testing.T) {
 
 func TestTheOverviewFillsTheScreenWithoutProblems(t *testing.T) {
 	t.Parallel()
-	d := cluster()
-	d.Tick.Verdict, d.Tick.Problems, d.Tick.Gaps = health.Healthy, nil, nil
+	d := threeMembers()
+	d.Tick.Verdict, d.Tick.Problems, d.Tick.Gaps = verdict.Healthy, nil, nil
 	for size, s := range map[string]Screen{"80x24": {Columns: 80, Rows: 24}, "140x40": {Columns: 140, Rows: 40}} {
 		lines, _ := drawScreen(d, viewState{}, s)
 		compare(t, filepath.Join("testdata", "overview-"+size+".txt"), strings.Join(onScreen(t, lines, s.Columns), "\n")+"\n")
@@ -66,7 +66,7 @@ func TestTheOverviewFillsTheScreenWithoutProblems(t *testing.T) {
 // The user gets the command that was highlighted, even if the list has changed in the meantime.
 func TestTheSelectionFollowsItsCommand(t *testing.T) {
 	t.Parallel()
-	d, s := cluster(), Screen{Columns: 80, Rows: 24}
+	d, s := threeMembers(), Screen{Columns: 80, Rows: 24}
 	_, v := drawScreen(d, pressed(t, up+"a"+down+down), s)
 	d.Tick.Members[0].Learner = true // one command replaces the first two
 	_, v = drawScreen(d, v, s)
@@ -93,7 +93,7 @@ func TestAKeyThatCannotBeShownHasNoCommands(t *testing.T) {
 func TestANextStepKeepsItsCondition(t *testing.T) {
 	t.Parallel()
 	const replace = "etcdkit '--config=config (1).yaml' member replace a2"
-	d, s := cluster(), Screen{Columns: 80, Rows: 24}
+	d, s := threeMembers(), Screen{Columns: 80, Rows: 24}
 	d.Tick.Problems[0].Next = "start etcd\nif it cannot be recovered:\n  " + replace
 	lines, v := drawScreen(d, pressed(t, "a"), s)
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "start etcd\nif it cannot be recovered:\n  "+replace) || strings.Contains(v.offer.command, "replace") {
@@ -114,7 +114,7 @@ func TestANextStepKeepsItsCondition(t *testing.T) {
 func TestAnObjectCanBeReadWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	pod := item{object: &objects.Rate{Name: "pods shop/web", Object: &objects.Written{Key: "/registry/pods/shop/web"}}}
-	for want, d := range map[bool]Data{false: cluster(), true: lost()} {
+	for want, d := range map[bool]Data{false: threeMembers(), true: lost()} {
 		_, all := d.actionsFor(pod)
 		for _, a := range all {
 			if strings.HasSuffix(a.command, " --consistency s") != want {

@@ -18,7 +18,7 @@ func TestNothingOfAClusterRemainsAfterASwitch(t *testing.T) {
 	s.source.Panels = map[Panel]Feed{s.view.Panel: feed}
 	s.startFeed(t.Context())
 	panel := <-started
-	s.fresh = cluster()
+	s.fresh = threeMembers()
 	s.show(t.Context(), Source{Cluster: feed})
 	if measuring.Err() == nil || panel.Err() == nil || s.fresh.Tick != nil {
 		t.Errorf("measurement: %v, panel: %v, values kept: %t", measuring.Err(), panel.Err(), s.fresh.Tick != nil)

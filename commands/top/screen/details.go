@@ -7,8 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -58,7 +59,7 @@ func (d Data) memberFacts(i int) []fact {
 
 // electionsText returns how often a member has seen a new leader, or "" if it has seen none. etcd also counts the
 // leader that the member finds at its start.
-func electionsText(m *health.Metrics) string {
+func electionsText(m *cluster.Metrics) string {
 	if m.LeaderChanges.Total == 0 {
 		return ""
 	}
@@ -66,7 +67,7 @@ func electionsText(m *health.Metrics) string {
 }
 
 // processText returns what the process of a member uses, or "" if its system does not tell.
-func processText(m *health.Metrics) string {
+func processText(m *cluster.Metrics) string {
 	if m.MemoryBytes == 0 {
 		return ""
 	}
@@ -91,8 +92,8 @@ func (d Data) memberDetail(i int) detail {
 	m := d.Tick.Members[i]
 	return func(width int) []line {
 		all := factLines(append(d.memberFacts(i), d.operationFacts(i)...), factWidth, width)
-		others := func(p health.Problem) bool { return p.Member != m.Label() }
-		for _, f := range health.Findings(slices.DeleteFunc(slices.Clone(d.Tick.Problems), others)) {
+		others := func(p problem.Problem) bool { return p.Member != m.Label() }
+		for _, f := range problem.Findings(slices.DeleteFunc(slices.Clone(d.Tick.Problems), others)) {
 			all = append(append(all, nil), findingLines(f, width)...)
 		}
 		events := slices.DeleteFunc(slices.Clone(d.Tick.Events), func(e live.Event) bool { return e.Member != m.Label() })

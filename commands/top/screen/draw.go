@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/browse"
@@ -281,7 +281,7 @@ func (s Screen) fill(lines []line, last line) []string {
 // members returns the table of members, which only the overview has. On a low screen, it gives its rows to critical problems.
 func (d Data) members(v viewState, s Screen) (titles line, members []item) {
 	const low = 18
-	isCritical := func(p health.Problem) bool { return p.Severity == health.Critical }
+	isCritical := func(p problem.Problem) bool { return p.Severity == problem.Critical }
 	if d.Tick == nil || v.Panel != Overview || (s.Rows < low && slices.ContainsFunc(d.Tick.Problems, isCritical)) {
 		return nil, nil
 	}

@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
@@ -22,37 +24,37 @@ var update = flag.Bool("update", false, "write the screens in testdata again")
 
 func ptr(f float64) *float64 { return &f }
 
-// cluster is a cluster of three members, of which one does not answer.
-func cluster() Data {
-	trips := func(to ...string) (all []health.Trip) {
+// threeMembers is a cluster of three members, of which one does not answer.
+func threeMembers() Data {
+	trips := func(to ...string) (all []cluster.Trip) {
 		for _, id := range to {
-			all = append(all, health.Trip{To: id, Timing: health.Timing{TotalP99Seconds: ptr(0.0008)}})
+			all = append(all, cluster.Trip{To: id, Timing: cluster.Timing{TotalP99Seconds: ptr(0.0008)}})
 		}
 		return all
 	}
-	member := func(name, id string, number, applied uint64, peers ...string) health.Member {
-		return health.Member{
+	member := func(name, id string, number, applied uint64, peers ...string) cluster.Member {
+		return cluster.Member{
 			Name: name, ID: number, IDHex: id, Endpoint: "https://10.0.0." + id[15:] + ":2379", Listed: true, Reachable: true,
-			PeerURLs: []string{"https://10.0.0." + id[15:] + ":2380"}, Reads: &health.Reads{Count: 3},
-			Status: &health.Status{Version: "3.6.16", LeaderID: 0xa1, Index: 90210, Applied: applied, Revision: 48123, SizeBytes: 220 << 20, InUseBytes: 96 << 20, QuotaBytes: 2 << 30},
-			Metrics: &health.Metrics{
+			PeerURLs: []string{"https://10.0.0." + id[15:] + ":2380"}, Reads: &cluster.Reads{Count: 3},
+			Status: &cluster.Status{Version: "3.6.16", LeaderID: 0xa1, Index: 90210, Applied: applied, Revision: 48123, SizeBytes: 220 << 20, InUseBytes: 96 << 20, QuotaBytes: 2 << 30},
+			Metrics: &cluster.Metrics{
 				SampleSeconds: 2, PeerRoundTrips: trips(peers...),
-				LeaderChanges: health.Count{Total: 3}, MemoryBytes: 310 << 20, OpenFiles: 58, OpenFilesLimit: 65536,
+				LeaderChanges: cluster.Count{Total: 3}, MemoryBytes: 310 << 20, OpenFiles: 58, OpenFilesLimit: 65536,
 			},
 		}
 	}
-	down := health.Member{Name: "control-2", ID: 0xa2, IDHex: "00000000000000a2", Endpoint: "https://10.0.0.2:2379", PeerURLs: []string{"https://10.0.0.2:2380"}, Listed: true, Error: "connection refused"}
-	report := health.Report{
-		Verdict: health.Degraded,
-		Problems: []health.Problem{
-			{Severity: health.Warning, Member: "control-2", Check: health.KindReach, Evidence: "no answer at https://10.0.0.2:2379: connection refused", Next: "check the etcd log on that host; if the host is lost, replace the member:\n  etcdkit member replace control-2 --dry-run"},
-			{Severity: health.Warning, Check: health.KindQuorum, Evidence: "no further voter may fail: 2 of 3 voters are alive", Next: "bring back the member that does not answer"},
+	down := cluster.Member{Name: "control-2", ID: 0xa2, IDHex: "00000000000000a2", Endpoint: "https://10.0.0.2:2379", PeerURLs: []string{"https://10.0.0.2:2380"}, Listed: true, Error: "connection refused"}
+	report := verdict.Report{
+		Verdict: verdict.Degraded,
+		Problems: []problem.Problem{
+			{Severity: problem.Warning, Member: "control-2", Check: problem.KindReach, Evidence: "no answer at https://10.0.0.2:2379: connection refused", Next: "check the etcd log on that host; if the host is lost, replace the member:\n  etcdkit member replace control-2 --dry-run"},
+			{Severity: problem.Warning, Check: problem.KindQuorum, Evidence: "no further voter may fail: 2 of 3 voters are alive", Next: "bring back the member that does not answer"},
 		},
-		Facts: health.Facts{
+		Facts: cluster.Facts{
 			Time:    time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local),
-			Cluster: health.Cluster{IDHex: "205599e4597a96bb", Leader: "control-1", Voters: 3, Alive: 2, Quorum: 2},
-			Members: []health.Member{member("control-3", "00000000000000a3", 0xa3, 90208, "a1", "a2"), down, member("control-1", "00000000000000a1", 0xa1, 90210, "a2", "a3")},
-			Gaps:    []health.Gap{{Member: "control-2", Check: health.KindCerts, Reason: "connection refused"}},
+			Cluster: cluster.Cluster{IDHex: "205599e4597a96bb", Leader: "control-1", Voters: 3, Alive: 2, Quorum: 2},
+			Members: []cluster.Member{member("control-3", "00000000000000a3", 0xa3, 90208, "a1", "a2"), down, member("control-1", "00000000000000a1", 0xa1, 90210, "a2", "a3")},
+			Gaps:    []problem.Gap{{Member: "control-2", Check: problem.KindCerts, Reason: "connection refused"}},
 		},
 	}
 	course := []float64{0.001, 0.002, 0.0015, 0.009, math.NaN(), 0.002, 0.0019}
@@ -75,7 +77,7 @@ func cluster() Data {
 			Load:   []live.Load{load, {State: "no answer"}, leader},
 			Total:  load,
 			Course: []live.Moment{{Time: report.Time.Add(-4 * time.Second), Revisions: math.NaN(), Reads: 60, InUseBytes: 90 << 20}, {Revisions: 80, Reads: 240, ReadSeconds: 0.004, InUseBytes: 93 << 20}, {Time: report.Time, Revisions: 31.5, Reads: 120, ReadSeconds: 0.001, InUseBytes: 96 << 20}},
-			Events: []live.Event{{Time: report.Time, Text: "control-1 is the leader", Member: "control-1"}, {Time: report.Time, Severity: health.Warning, Text: "control-2 stopped answering", Member: "control-2"}},
+			Events: []live.Event{{Time: report.Time, Text: "control-1 is the leader", Member: "control-1"}, {Time: report.Time, Severity: problem.Warning, Text: "control-2 stopped answering", Member: "control-2"}},
 		},
 		Writers: &objects.Rates{
 			Period:     10 * time.Second,
@@ -101,15 +103,15 @@ func cluster() Data {
 
 // silent is the cluster after all members have stopped.
 func silent() Data {
-	d := cluster()
+	d := threeMembers()
 	now := *d.Tick
-	now.Verdict, now.Problems, now.Members = health.Unknown, nil, slices.Clone(now.Members)
+	now.Verdict, now.Problems, now.Members = verdict.Unknown, nil, slices.Clone(now.Members)
 	now.Load, now.Total, now.Cluster.Alive = make([]live.Load, len(now.Members)), live.Load{}, 0
 	for i := range now.Members {
 		m := &now.Members[i]
 		m.Reachable, m.Status, m.Metrics, m.Error = false, nil, nil, "connection refused"
 		now.Load[i] = live.Load{State: "no answer", SilentSince: new(now.Time.Add(-10 * time.Second)), LastStatus: d.Tick.Members[i].Status}
-		now.Problems = append(now.Problems, health.Problem{Severity: health.Critical, Member: m.Name, Check: health.KindReach, Evidence: "no answer at " + m.Endpoint + ": connection refused", Next: "start etcd there"})
+		now.Problems = append(now.Problems, problem.Problem{Severity: problem.Critical, Member: m.Name, Check: problem.KindReach, Evidence: "no answer at " + m.Endpoint + ": connection refused", Next: "start etcd there"})
 	}
 	d.Last, d.Tick = d.Tick, &now
 	return d
@@ -132,13 +134,13 @@ func TestAnOutageKeepsTheLastValues(t *testing.T) {
 
 // lost is the cluster after two of three voters have stopped. The last one still takes itself for a follower.
 func lost() Data {
-	d := cluster()
-	d.Tick.Verdict, d.Tick.Cluster.Alive, d.Tick.Cluster.Leader = health.Unhealthy, 0, "control-1"
-	d.Tick.Members[0].Reads = &health.Reads{Error: "timeout"}
+	d := threeMembers()
+	d.Tick.Verdict, d.Tick.Cluster.Alive, d.Tick.Cluster.Leader = verdict.Unhealthy, 0, "control-1"
+	d.Tick.Members[0].Reads = &cluster.Reads{Error: "timeout"}
 	d.Tick.Members[2].Reachable, d.Tick.Members[2].Status, d.Tick.Members[2].Error = false, nil, "connection refused"
 	d.Tick.Members[2].Reads, d.Tick.Load[2].State = nil, "no answer"
-	why, next := health.LostQuorum(d.Tick.Facts)
-	d.Tick.Problems = []health.Problem{{Severity: health.Critical, Check: health.KindQuorum, Evidence: why, Next: next}}
+	why, next := verdict.LostQuorum(d.Tick.Facts)
+	d.Tick.Problems = []problem.Problem{{Severity: problem.Critical, Check: problem.KindQuorum, Evidence: why, Next: next}}
 	return d
 }
 
@@ -177,9 +179,9 @@ func TestLostQuorumIsTheHeadline(t *testing.T) {
 
 func TestTheHeadlineHasNoDeadLeaderAndNoForecastWithoutSpace(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	d.Tick.Cluster.Leader = "control-2"
-	d.Tick.Members[0].Status.Alarms = []health.Alarm{{MemberID: 0xa3, Kind: health.AlarmNoSpace}}
+	d.Tick.Members[0].Status.Alarms = []cluster.Alarm{{MemberID: 0xa3, Kind: cluster.AlarmNoSpace}}
 	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 24})
 	screen := strings.Join(lines, "\n")
 	for text, want := range map[string]bool{
@@ -194,9 +196,9 @@ func TestTheHeadlineHasNoDeadLeaderAndNoForecastWithoutSpace(t *testing.T) {
 // Problems that have ended take one line, and what has no room is counted.
 func TestEndedProblemsTakeOneLine(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	for _, member := range []string{"control-1", "control-3", "control-1"} {
-		d.Tick.Problems = append(d.Tick.Problems, health.Problem{Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk", Ended: true})
+		d.Tick.Problems = append(d.Tick.Problems, problem.Problem{Severity: problem.Info, Member: member, Check: problem.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk", Ended: true})
 	}
 	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 50})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      control-1, control-3  slow reads (earlier) ") || strings.Count(screen, "slow reads") != 1 {
@@ -212,7 +214,7 @@ func TestEndedProblemsTakeOneLine(t *testing.T) {
 // Without a selected row, Enter opens the first one, whichever it is at that time.
 func TestTheFirstRowIsSelectedFromTheStart(t *testing.T) {
 	t.Parallel()
-	d, s := cluster(), Screen{Columns: 80, Rows: 24}
+	d, s := threeMembers(), Screen{Columns: 80, Rows: 24}
 	_, v := drawScreen(d, pressed(t, "3"), s)
 	slices.Reverse(d.Writers.Resources)
 	_, v = drawScreen(d, v, s)
@@ -232,13 +234,13 @@ func TestSortingComesBackToTheFirstOrder(t *testing.T) {
 		"s": "Members  sorted by MEMBER", "sss": "Members  sorted by LAG", "sS": "", "S": "Members  sorted by VERSION", "ss\x1b": "",
 		"2s": "sorted by MEMBER", "2sS": "", "2ss\x1b": "", strings.Repeat("s", 13): "",
 	} {
-		lines, _ := drawScreen(cluster(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
+		lines, _ := drawScreen(threeMembers(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		screen := strings.Join(lines, "\n")
 		if (want == "" && strings.Contains(screen, "sorted by")) || !strings.Contains(screen, want) {
 			t.Errorf("%q: want %q in\n%s", keys, want, screen)
 		}
 	}
-	lines, _ := drawScreen(cluster(), pressed(t, "sss"), Screen{Columns: 80, Rows: 24})
+	lines, _ := drawScreen(threeMembers(), pressed(t, "sss"), Screen{Columns: 80, Rows: 24})
 	if all := strings.Join(lines, "\n"); strings.Index(all, "│ control-3") > strings.Index(all, "│ control-1") {
 		t.Errorf("the member that lags is not the first one:\n%s", all)
 	}
@@ -254,7 +256,7 @@ func TestScreens(t *testing.T) {
 		for size, s := range map[string]Screen{"60x20": {Columns: 60, Rows: 20}, "80x24": {Columns: 80, Rows: 24}, "140x40": {Columns: 140, Rows: 40}} {
 			t.Run(name+"-"+size, func(t *testing.T) {
 				t.Parallel()
-				lines, _ := drawScreen(cluster(), pressed(t, keys), s)
+				lines, _ := drawScreen(threeMembers(), pressed(t, keys), s)
 				if len(lines) != s.Rows {
 					t.Errorf("%d lines, want %d", len(lines), s.Rows)
 				}
@@ -286,7 +288,7 @@ func onScreen(t *testing.T, lines []string, columns int) (shown []string) {
 func TestACommandIsBrokenBetweenWords(t *testing.T) {
 	t.Parallel()
 	command := "etcdkit --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379 member replace control-2 --dry-run"
-	d := cluster()
+	d := threeMembers()
 	d.Tick.Problems[0].Next = "if the host is lost:\n  " + command
 	for _, keys := range []string{"", "\r"} {
 		lines, _ := drawScreen(d, pressed(t, keys), Screen{Columns: 90, Rows: 24})
@@ -303,7 +305,7 @@ func TestACommandIsBrokenBetweenWords(t *testing.T) {
 // The selected row stays selected when others appear before it, and is always visible.
 func TestTheSelectionFollowsItsRow(t *testing.T) {
 	t.Parallel()
-	d, s := cluster(), Screen{Columns: 80, Rows: 24}
+	d, s := threeMembers(), Screen{Columns: 80, Rows: 24}
 	_, v := drawScreen(d, pressed(t, "3"+down+down), s)
 	d.Writers.Resources = append([]objects.Rate{{Name: "pods", Writes: 1000}}, d.Writers.Resources...)
 	for range 30 {
@@ -322,7 +324,7 @@ func TestTheSelectionFollowsItsRow(t *testing.T) {
 
 func TestAPauseStopsEveryPanel(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	d.Writers, d.Leases = nil, nil
 	for _, panel := range []string{"3", "4"} {
 		lines, _ := drawScreen(d, pressed(t, " "+panel), Screen{Columns: 80, Rows: 24})
@@ -334,15 +336,15 @@ func TestAPauseStopsEveryPanel(t *testing.T) {
 
 func TestAnEmptyPanelSaysWhy(t *testing.T) {
 	t.Parallel()
-	other := cluster()
+	other := threeMembers()
 	other.Writers.Resources, other.Writers.Namespaces = []objects.Rate{{Name: objects.OtherKeys, Writes: 320}}, nil
-	idle := cluster()
+	idle := threeMembers()
 	idle.Writers = &objects.Rates{}
 	for keys, tc := range map[string]struct {
 		data Data
 		want string
 	}{
-		"3g": {other, "Only keys outside Kubernetes were written."}, "3": {idle, "Nothing was written."}, "3/nope\r": {cluster(), `No row matches "nope".`},
+		"3g": {other, "Only keys outside Kubernetes were written."}, "3": {idle, "Nothing was written."}, "3/nope\r": {threeMembers(), `No row matches "nope".`},
 	} {
 		lines, _ := drawScreen(tc.data, pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		if !strings.Contains(strings.Join(lines, "\n"), tc.want) {
@@ -380,14 +382,14 @@ func compare(t *testing.T, file, got string) {
 
 func TestEveryScreenSizeIsDrawn(t *testing.T) {
 	t.Parallel()
-	many := cluster()
+	many := threeMembers()
 	for range 30 {
 		many.Tick.Members = append(many.Tick.Members, many.Tick.Members[0])
 		many.Tick.Load = append(many.Tick.Load, many.Tick.Load[0])
 	}
-	failed := cluster()
+	failed := threeMembers()
 	failed.Failed[Writers] = errors.New("permission denied")
-	for _, d := range []Data{{}, {Tick: &live.Tick{}}, cluster(), many, failed} {
+	for _, d := range []Data{{}, {Tick: &live.Tick{}}, threeMembers(), many, failed} {
 		for panel := range panels {
 			for _, size := range []Screen{{}, {Columns: 1, Rows: 1}, {Columns: 20, Rows: 5, Colour: true}, {Columns: 500, Rows: 200}} {
 				lines, v := drawScreen(d, viewState{Panel: panel, offset: 1000}, size)
@@ -406,7 +408,7 @@ func TestEveryScreenSizeIsDrawn(t *testing.T) {
 // Names of keys and members come from outside.
 func TestNothingFromOutsideControlsTheTerminal(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	d.Tick.Members[0].Name = "m\x1b[2J\x07"
 	d.Tick.Problems[0].Evidence, d.Tick.Problems[0].Next = "e\x1b]0;x\x07", "n\u202e"
 	d.Tick.Events[0].Text = "m\x1b[2J is the leader"

@@ -23,7 +23,7 @@ type driver struct {
 }
 
 func drive(t *testing.T, command func(ctx context.Context, terminal cli.Terminal) int) *driver {
-	d := &driver{t: t, rows: 24, pause: readingTime, session: &session{Program: &Program{}, display: newDisplay(nil, nil, 0), stop: func() {}, fresh: cluster()}}
+	d := &driver{t: t, rows: 24, pause: readingTime, session: &session{Program: &Program{}, display: newDisplay(nil, nil, 0), stop: func() {}, fresh: threeMembers()}}
 	d.display.ctx, d.fresh.Tick.Cluster.ID = t.Context(), 0xc1
 	d.source.Run = func(ctx context.Context, args []string, clusterID string, terminal cli.Terminal, _ int) int {
 		d.ran = append(d.ran, clusterID+" "+strings.Join(args, " "))
@@ -276,7 +276,7 @@ func TestANoticeEndsWhenTheVerdictChanges(t *testing.T) {
 		d.send("")
 		d.shows("U", "U needs a cluster with quorum")
 		d.unfollow = func() {}
-		d.receive(func(data *Data) { data.Tick = cluster().Tick })
+		d.receive(func(data *Data) { data.Tick = threeMembers().Tick })
 		d.shows("", "q quit")
 	})
 }

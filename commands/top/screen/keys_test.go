@@ -82,7 +82,7 @@ func TestKeysAfterAColon(t *testing.T) {
 			t.Errorf("%q: got %q, want %q; typing: %v", typed, key, want, v.typing)
 		}
 	}
-	_, v := drawScreen(cluster(), pressed(t, ":po"), Screen{Columns: 80, Rows: 24})
+	_, v := drawScreen(threeMembers(), pressed(t, ":po"), Screen{Columns: 80, Rows: 24})
 	v, _ = v.pressKey("tab")
 	if v.filter != "pods" {
 		t.Errorf("Tab completes to %q", v.filter)
@@ -92,7 +92,7 @@ func TestKeysAfterAColon(t *testing.T) {
 func TestAKeyWithoutEffectSaysSo(t *testing.T) {
 	t.Parallel()
 	for keys, want := range map[string]bool{"e": true, "\re": true, "e" + down: false, "s": false, "/e": false} {
-		lines, v := drawScreen(cluster(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
+		lines, v := drawScreen(threeMembers(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		if strings.Contains(lines[23], `The key "e" does nothing here.`) != want || v.opened != (keys[0] == '\r') {
 			t.Errorf("%q: %s; a page is open: %v", keys, lines[23], v.opened)
 		}

@@ -6,8 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -44,8 +46,8 @@ func (d Data) memberPane(v viewState, s Screen, titles line, members []item) pan
 }
 
 // sharesMetrics reports whether a member runs in one process with others, as in a playground: it has a round trip to itself.
-func sharesMetrics(m health.Member) bool {
-	return m.Metrics != nil && slices.ContainsFunc(m.Metrics.PeerRoundTrips, func(t health.Trip) bool { return t.To == peerID(m) })
+func sharesMetrics(m cluster.Member) bool {
+	return m.Metrics != nil && slices.ContainsFunc(m.Metrics.PeerRoundTrips, func(t cluster.Trip) bool { return t.To == peerID(m) })
 }
 
 // memberRows returns the table of members. The bars use the room that the columns leave. A filter that matches no member is meant for the problems.
@@ -107,7 +109,7 @@ func (d Data) memberTable(s Screen, bars int) table {
 	return t
 }
 
-func memoryCell(m health.Member) cell {
+func memoryCell(m cluster.Member) cell {
 	if m.Metrics == nil || m.Metrics.MemoryBytes == 0 {
 		return textCell("-")
 	}
@@ -184,9 +186,9 @@ func (d Data) byName() []int {
 }
 
 // state returns what the member is, in the colour of its worst problem.
-func (d Data) state(m health.Member, load live.Load) piece {
+func (d Data) state(m cluster.Member, load live.Load) piece {
 	cutOff := m.Status != nil && m.Status.LeaderID == 0
-	if lost, _ := health.LostQuorum(d.Tick.Facts); (lost != "" || cutOff) && m.Reachable && !m.Learner {
+	if lost, _ := verdict.LostQuorum(d.Tick.Facts); (lost != "" || cutOff) && m.Reachable && !m.Learner {
 		return piece{"no leader", bad} // it may still take itself for the leader
 	}
 	if m.LoginFailed {
@@ -198,7 +200,7 @@ func (d Data) state(m health.Member, load live.Load) piece {
 	}
 	l := good
 	for _, p := range d.Tick.Problems { // the most severe first
-		if p.Member == m.Label() && p.Severity != health.Info {
+		if p.Member == m.Label() && p.Severity != problem.Info {
 			l = lookOfSeverity(p.Severity)
 			break
 		}
@@ -206,8 +208,8 @@ func (d Data) state(m health.Member, load live.Load) piece {
 	return piece{word, l}
 }
 
-func lookOfSeverity(s health.Severity) look {
-	return map[health.Severity]look{health.Critical: bad, health.Warning: warning}[s]
+func lookOfSeverity(s problem.Severity) look {
+	return map[problem.Severity]look{problem.Critical: bad, problem.Warning: warning}[s]
 }
 
 // timingCell shows the newest value of a series and its trend. A value from before the last update is dimmed.

@@ -9,7 +9,7 @@ import (
 
 func TestAKeySelectsTheNextNamespace(t *testing.T) {
 	t.Parallel()
-	d, s := cluster(), Screen{Columns: 40, Rows: 24}
+	d, s := threeMembers(), Screen{Columns: 40, Rows: 24}
 	d.List = &browse.List{Query: browse.Query{Group: "pods"}, Title: "pods", Columns: []browse.Column{{Title: "namespace"}}}
 	for _, name := range []string{"shop", "kube-system", "monitoring", "shop"} {
 		d.List.Rows = append(d.List.Rows, browse.Row{Key: name, Cells: []browse.Cell{{Text: name}}})
@@ -27,7 +27,7 @@ func TestAKeySelectsTheNextNamespace(t *testing.T) {
 
 func TestAListKeepsItsPlaceWhileItIsReadAgain(t *testing.T) {
 	t.Parallel()
-	d, s := cluster(), Screen{Columns: 80, Rows: 24}
+	d, s := threeMembers(), Screen{Columns: 80, Rows: 24}
 	_, v := drawScreen(d, pressed(t, "7"+down), s)
 	d.List = nil
 	if _, after := drawScreen(d, v, s); after.cursor != v.cursor {

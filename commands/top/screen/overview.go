@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -33,7 +33,7 @@ func (d Data) overview(s Screen, room int, member string) []line {
 	}
 	events := d.events(pane{}.inner(s))
 	needed := min(len(events.rows), max(2, s.Rows/8)) + borderRows
-	if d.Tick.Verdict != health.Healthy && len(d.Tick.Events) > 1 { // what has happened matters more than the charts
+	if d.Tick.Verdict != verdict.Healthy && len(d.Tick.Events) > 1 { // what has happened matters more than the charts
 		needed = min(len(events.rows)+borderRows, room)
 	} else if room-needed < lowest && room >= lowest+1+borderRows {
 		needed = room - lowest

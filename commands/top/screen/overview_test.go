@@ -9,8 +9,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
@@ -48,7 +49,7 @@ func TestAScaleEndsAtARoundValue(t *testing.T) {
 
 func TestAProblemIsShownWholeBeforeTheCharts(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	d.Tick.Problems[1].Evidence = strings.Repeat("many words ", 20) + "end"
 	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 24})
 	if screen := strings.Join(lines, "\n"); strings.Count(screen, "words") != 20 || !strings.Contains(screen, " end ") {
@@ -58,7 +59,7 @@ func TestAProblemIsShownWholeBeforeTheCharts(t *testing.T) {
 
 func TestADeadPeerHasNoRoundTrip(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	if got := strings.Join(d.trips(0), ", "); got != "800 µs to control-1" {
 		t.Error(got)
 	}
@@ -67,7 +68,7 @@ func TestADeadPeerHasNoRoundTrip(t *testing.T) {
 // Who wrote last is what an operator wants to know after a crash.
 func TestAPanelKeepsItsRowsAfterAFailure(t *testing.T) {
 	t.Parallel()
-	for why, d := range map[string]Data{"No member answers.": silent(), "without quorum.": lost(), "permission denied.": cluster()} {
+	for why, d := range map[string]Data{"No member answers.": silent(), "without quorum.": lost(), "permission denied.": threeMembers()} {
 		d.Failed[Writers] = errors.New("permission denied")
 		lines, _ := drawScreen(d, viewState{Panel: Writers}, Screen{Columns: 80, Rows: 24})
 		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, why+" These are the last values.") || !strings.Contains(screen, "leases.coordination") {
@@ -85,7 +86,7 @@ func TestANarrowHeadlineEndsWithAWholeStatement(t *testing.T) {
 
 func TestALongNameLeavesRoomForTheOtherColumns(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	d.List.Rows[1].Cells[0].Text = strings.Repeat("long-", 30) + "abcde"
 	lines, _ := drawScreen(d, viewState{Panel: Objects}, Screen{Columns: 44, Rows: 24})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "long-long-long-lo…g-long-long-abcde    2") {
@@ -95,7 +96,7 @@ func TestALongNameLeavesRoomForTheOtherColumns(t *testing.T) {
 
 func TestAListDoesNotDenyAMatchWhileItIsSearched(t *testing.T) {
 	t.Parallel()
-	d, v := cluster(), viewState{Panel: Objects, scope: &scope{name: "pods"}, filter: "late"}
+	d, v := threeMembers(), viewState{Panel: Objects, scope: &scope{name: "pods"}, filter: "late"}
 	for filter, want := range map[string]string{"": "Searching.", "late": "No row matches"} {
 		d.List = &browse.List{Query: browse.Query{Group: "pods", Filter: filter}, Columns: d.List.Columns}
 		if lines, _ := drawScreen(d, v, Screen{Columns: 80, Rows: 24}); !strings.Contains(strings.Join(lines, "\n"), want) {
@@ -106,7 +107,7 @@ func TestAListDoesNotDenyAMatchWhileItIsSearched(t *testing.T) {
 
 func TestSlowOperationsComeFirstAndIdleOnesAreOmitted(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	d.Tick.Load[0].Operations = []live.Operation{{Name: "apply Put", Slow: 9}, {Name: "apply unknown"}}
 	_, rows := d.loads(Slow)
 	if len(rows) != 3 || rows[0].cells[1].plain() != "apply Put" {
@@ -116,7 +117,7 @@ func TestSlowOperationsComeFirstAndIdleOnesAreOmitted(t *testing.T) {
 
 func TestAMissingPermissionIsExplained(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	d.Failed[Objects] = fmt.Errorf("read the keys: %w", rpctypes.ErrPermissionDenied)
 	if got := d.outdated(Objects); got != "This panel needs a user who may read all keys." {
 		t.Error(got)
@@ -132,9 +133,9 @@ func TestThePresentValueOfAChartIsNotClipped(t *testing.T) {
 
 func TestThePageOfASilentMemberHasItsLastValuesAndEvents(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	d.Tick.Load[1].SilentSince = &d.Tick.Time
-	for status, wants := range map[*health.Status][]string{
+	for status, wants := range map[*cluster.Status][]string{
 		nil:               {"no answer since top first asked at 03:04:05", "control-2 stopped answering"},
 		{Revision: 12345}: {"no answer since 03:04:05", "from its last answer", "12345"},
 	} {
@@ -160,7 +161,7 @@ func TestADiskTimeIsNotMorePreciseThanItsMetric(t *testing.T) {
 
 func TestAShortListShowsTheSelectedObjectAndTheMembers(t *testing.T) {
 	t.Parallel()
-	d, large := cluster(), Screen{Columns: 120, Rows: 40}
+	d, large := threeMembers(), Screen{Columns: 120, Rows: 40}
 	d.List = &browse.List{Query: browse.Query{Group: "configmaps"}, Columns: []browse.Column{{Title: "name"}}, Rows: []browse.Row{
 		{Name: "a", Key: "/a", Cells: []browse.Cell{{Text: "a"}}}, {Name: "b", Key: "/b", Cells: []browse.Cell{{Text: "b"}}},
 	}}
@@ -185,9 +186,9 @@ func TestAShortListShowsTheSelectedObjectAndTheMembers(t *testing.T) {
 
 func TestOnlyAnUrgentProblemTakesTheSelection(t *testing.T) {
 	t.Parallel()
-	for severity, want := range map[health.Severity]string{health.Info: memberKey, health.Warning: problemKey} {
-		d := cluster()
-		d.Tick.Problems = []health.Problem{{Severity: severity, Member: "control-3", Evidence: "slow"}}
+	for severity, want := range map[problem.Severity]string{problem.Info: memberKey, problem.Warning: problemKey} {
+		d := threeMembers()
+		d.Tick.Problems = []problem.Problem{{Severity: severity, Member: "control-3", Evidence: "slow"}}
 		if _, v := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 24}); !strings.HasPrefix(v.cursor.key, want) {
 			t.Errorf("%s: selected %q", severity, v.cursor.key)
 		}
@@ -196,7 +197,7 @@ func TestOnlyAnUrgentProblemTakesTheSelection(t *testing.T) {
 
 func TestWideNamesThatDifferInTheirMiddleStayApart(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	for i := range d.Tick.Members {
 		d.Tick.Members[i].Name = fmt.Sprintf("production-cluster-master-%d-pool-default-eu", i+1)
 	}
@@ -218,7 +219,7 @@ func TestAFailingObjectIsCountedAndRed(t *testing.T) {
 
 func TestAFilterSelectsMembersIfItMatchesOne(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	for filter, want := range map[string]int{d.Tick.Members[1].Label(): 1, "no such member": len(d.Tick.Members)} {
 		if _, rows := d.members(viewState{filter: filter}, Screen{Columns: 80, Rows: 40}); len(rows) != want {
 			t.Errorf("%q: %d members, want %d", filter, len(rows), want)

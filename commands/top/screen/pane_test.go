@@ -6,12 +6,12 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 )
 
 func TestFramesAndChartsNeedNoUnicode(t *testing.T) {
 	t.Parallel()
-	lines, _ := drawScreen(cluster(), viewState{}, Screen{Columns: 100, Rows: 50, ASCII: true})
+	lines, _ := drawScreen(threeMembers(), viewState{}, Screen{Columns: 100, Rows: 50, ASCII: true})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "+- Read time") || strings.ContainsFunc(screen, func(r rune) bool { return r > unicode.MaxASCII }) {
 		t.Error(screen)
 	}
@@ -19,9 +19,9 @@ func TestFramesAndChartsNeedNoUnicode(t *testing.T) {
 
 func TestTheMembersSayHowToReadTheirRates(t *testing.T) {
 	t.Parallel()
-	shared := cluster()
-	shared.Tick.Members[0].Metrics.PeerRoundTrips = []health.Trip{{To: "a3"}}
-	for want, d := range map[string]Data{"bars: ": cluster(), "share one process": shared, "requests that fail": lost()} {
+	shared := threeMembers()
+	shared.Tick.Members[0].Metrics.PeerRoundTrips = []cluster.Trip{{To: "a3"}}
+	for want, d := range map[string]Data{"bars: ": threeMembers(), "share one process": shared, "requests that fail": lost()} {
 		if got := d.memberPane(viewState{}, Screen{Columns: 80}, nil, nil).left.plain(); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -38,7 +38,7 @@ func TestOneCharacterCannotBlockASlowLink(t *testing.T) {
 func TestWideNamesLeaveRoomForTheProblem(t *testing.T) {
 	t.Parallel()
 	const domain = ".c.my-company-production-4711.eu-central-1.compute.internal"
-	d := cluster()
+	d := threeMembers()
 	for i := range d.Tick.Members {
 		d.Tick.Members[i].Name += domain
 	}
@@ -53,7 +53,7 @@ func TestWideNamesLeaveRoomForTheProblem(t *testing.T) {
 
 func TestShortNamesStayDistinct(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	for i, region := range []string{"1", "2", "3"} {
 		d.Tick.Members[i].Name = "etcd.eu-west-" + region + ".prod.example.com"
 	}

@@ -9,8 +9,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects/browse"
@@ -168,7 +169,7 @@ func (d Data) outdated(p Panel) string {
 	switch needsQuorum := p == Writers || p == Leases; {
 	case d.silent():
 		return "No member answers."
-	case needsQuorum && d.hasStatus() && d.Tick.Verdict == health.Unhealthy && !d.hasQuorum():
+	case needsQuorum && d.hasStatus() && d.Tick.Verdict == verdict.Unhealthy && !d.hasQuorum():
 		return "This panel cannot read keys without quorum."
 	case d.Failed[p] != nil && etcd.Is(d.Failed[p], rpctypes.ErrPermissionDenied):
 		return "This panel needs a user who may read all keys."
@@ -290,7 +291,7 @@ type trip struct {
 func (d Data) peerTrips(i int) (all []trip) {
 	m := d.Tick.Members[i]
 	for _, t := range m.Metrics.PeerRoundTrips {
-		at := slices.IndexFunc(d.Tick.Members, func(peer health.Member) bool { return peer.Reachable && peer.ID != m.ID && peerID(peer) == t.To })
+		at := slices.IndexFunc(d.Tick.Members, func(peer cluster.Member) bool { return peer.Reachable && peer.ID != m.ID && peerID(peer) == t.To })
 		if at < 0 {
 			continue
 		}
@@ -306,7 +307,7 @@ func (d Data) peerTrips(i int) (all []trip) {
 }
 
 // peerID returns the ID of a member as the metrics have it.
-func peerID(m health.Member) string { return strconv.FormatUint(m.ID, 16) }
+func peerID(m cluster.Member) string { return strconv.FormatUint(m.ID, 16) }
 
 func orZero(p *float64) float64 {
 	if p == nil {

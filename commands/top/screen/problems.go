@@ -7,8 +7,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects/browse"
@@ -18,7 +19,7 @@ import (
 // one row. The worst problem also shows its first step, unless it is an info.
 func (d Data) problems(filter string, width int) (all []item) {
 	f := browse.NewFilter(filter)
-	var now, ended []health.Problem
+	var now, ended []problem.Problem
 	for _, p := range d.Tick.Problems {
 		switch {
 		case !f.Selects(append(briefWords(p), string(p.Severity), cmp.Or(p.Member, "cluster"))...):
@@ -36,29 +37,29 @@ func (d Data) problems(filter string, width int) (all []item) {
 	for i, g := range groups {
 		lead := append(line{severityPiece(g[0].Severity)}, d.subject(g).pad(names, false)...)
 		lines := []line{slices.Concat(lead, text(d.shortened(g.text()))).cut(width)}
-		if g[0].Severity != health.Info {
+		if g[0].Severity != problem.Info {
 			lines = linesBeside(lead, d.shortened(g.text()), width)
 		}
 		var brief []line
-		if next := g[0].Next; i == 0 && g[0].Severity != health.Info {
+		if next := g[0].Next; i == 0 && g[0].Severity != problem.Info {
 			// A command with dots fails if it is pasted, so it cannot reach another cluster.
 			brief = slices.Concat(lines, g.firstStep(connectionFlags().ReplaceAllString(next, "etcdkit ... "), width))
 			lines = append(lines, g.firstStep(next, width)...)
 		}
 		all = append(all, item{
 			key: problemKey + kindOf(g[0]), lines: lines, brief: brief, detail: problemDetail(g), member: g[0].Member, next: g[0].Next,
-			urgent: g[0].Severity != health.Info,
+			urgent: g[0].Severity != problem.Info,
 		})
 	}
 	if len(ended) > 0 {
-		if len(now) == 0 && filter == "" && d.Tick.Verdict == health.Healthy {
+		if len(now) == 0 && filter == "" && d.Tick.Verdict == verdict.Healthy {
 			all = append(all, item{lines: []line{{{"No problems now.", good}}}})
 		}
 		first := earlier[0]
-		row := line{severityPiece(health.Info), styled(d.subject(first).pad(names, false).plain()+d.shortened(first.text())+" (earlier)", faint)}
+		row := line{severityPiece(problem.Info), styled(d.subject(first).pad(names, false).plain()+d.shortened(first.text())+" (earlier)", faint)}
 		all = append(all, item{key: "ended problems", lines: []line{withMore(row, len(ended)-len(first), width)}, detail: problemDetail(ended)})
 	}
-	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {
+	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != verdict.Unknown {
 		row := line{{"No problems found.", good}}
 		if high := d.highP99(); high != "" {
 			row = append(row, styled(" Too few writes to judge the high "+high+".", faint))
@@ -91,7 +92,7 @@ func (d Data) highP99() string {
 // gaps lists what could not be checked. Below problems, it takes one row.
 func (d Data) gaps(f browse.Filter, width int) []item {
 	var texts []string
-	for _, g := range health.JoinGaps(d.Tick.Gaps) {
+	for _, g := range problem.JoinGaps(d.Tick.Gaps) {
 		if words := strings.TrimPrefix(g.Member+": "+string(g.Check), ": ") + ": " + g.Reason; f.Selects(words) {
 			texts = append(texts, "not checked: "+words)
 		}
@@ -118,10 +119,10 @@ func withMore(row line, more, width int) line {
 }
 
 // problemGroup is the same problem on one or more members, sorted by their names.
-type problemGroup []health.Problem
+type problemGroup []problem.Problem
 
 // groupProblems joins the problems of the same kind, and keeps the order of the kinds.
-func groupProblems(problems []health.Problem) (all []problemGroup) {
+func groupProblems(problems []problem.Problem) (all []problemGroup) {
 	places := map[string]int{}
 	for _, p := range problems {
 		kind := kindOf(p)
@@ -131,7 +132,7 @@ func groupProblems(problems []health.Problem) (all []problemGroup) {
 		all[places[kind]] = append(all[places[kind]], p)
 	}
 	for _, g := range all {
-		slices.SortStableFunc(g, func(a, b health.Problem) int { return strings.Compare(a.Member, b.Member) })
+		slices.SortStableFunc(g, func(a, b problem.Problem) int { return strings.Compare(a.Member, b.Member) })
 	}
 	return all
 }
@@ -149,12 +150,12 @@ var (
 )
 
 // briefWords returns the words of a problem for its row.
-func briefWords(p health.Problem) []string {
+func briefWords(p problem.Problem) []string {
 	return strings.Fields(asides().ReplaceAllString(leadingURL().ReplaceAllString(p.Evidence, "the endpoint"), "$1"))
 }
 
 // kindOf returns a text that is equal for problems whose rows differ only in the member and in measured numbers.
-func kindOf(p health.Problem) string {
+func kindOf(p problem.Problem) string {
 	words := briefWords(p)
 	for i, word := range words {
 		words[i] = measurement().ReplaceAllString(word, "#")
@@ -203,7 +204,7 @@ func (g problemGroup) firstStep(next string, width int) []line {
 		n++
 	}
 	all := nextLines(strings.Join(steps[:n], "\n"), width)
-	if n == len(steps) && !slices.ContainsFunc(g, func(p health.Problem) bool { return p.Next != next }) {
+	if n == len(steps) && !slices.ContainsFunc(g, func(p problem.Problem) bool { return p.Next != next }) {
 		return all
 	}
 	const note = "(Enter shows more)"
@@ -217,7 +218,7 @@ func (g problemGroup) firstStep(next string, width int) []line {
 // indent is the width of the column with the severities.
 const indent = 10
 
-func severityPiece(s health.Severity) piece {
+func severityPiece(s problem.Severity) piece {
 	return piece{fmt.Sprintf("%-*s", indent, s), lookOfSeverity(s)}
 }
 
@@ -231,9 +232,9 @@ func linesBeside(lead line, words string, width int) (all []line) {
 }
 
 // problemDetail returns the whole text of problems, with their next steps.
-func problemDetail(problems []health.Problem) detail {
+func problemDetail(problems []problem.Problem) detail {
 	return func(width int) (all []line) {
-		for i, f := range health.Findings(problems) {
+		for i, f := range problem.Findings(problems) {
 			if i > 0 {
 				all = append(all, nil)
 			}
@@ -244,7 +245,7 @@ func problemDetail(problems []health.Problem) detail {
 }
 
 // findingLines returns what was found and the next step.
-func findingLines(f *health.Finding, width int) (all []line) {
+func findingLines(f *problem.Finding, width int) (all []line) {
 	first := severityPiece(f.Severity)
 	for _, e := range f.Lines {
 		all, first = append(all, linesBeside(line{first}, e.String(), width)...), piece{text: strings.Repeat(" ", indent)}

@@ -4,19 +4,20 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 func TestProblemsAreAListThatLeavesRoomForEvents(t *testing.T) {
 	t.Parallel()
-	d := cluster()
-	d.Tick.Problems = []health.Problem{{
-		Severity: health.Warning, Member: "m4", Check: health.KindReach, Evidence: "no answer at https://m4:2379: connection refused",
+	d := threeMembers()
+	d.Tick.Problems = []problem.Problem{{
+		Severity: problem.Warning, Member: "m4", Check: problem.KindReach, Evidence: "no answer at https://m4:2379: connection refused",
 		Next: "start etcd on m4\nif it is lost, replace it:\n  etcdkit member replace m4",
 	}}
 	for member, took := range map[string]string{"m1": "147 ms", "m2": "1.2 s", "m3": "99.5 ms"} {
-		d.Tick.Problems = append(d.Tick.Problems, health.Problem{
-			Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "reads take " + took + " (median of 3), above the limit of 50 ms", Next: "check its disk",
+		d.Tick.Problems = append(d.Tick.Problems, problem.Problem{
+			Severity: problem.Info, Member: member, Check: problem.KindReads, Evidence: "reads take " + took + " (median of 3), above the limit of 50 ms", Next: "check its disk",
 		})
 	}
 	for _, tc := range []struct{ keys, want, omit string }{
@@ -46,8 +47,8 @@ func TestAProblemRowEndsWithAWord(t *testing.T) {
 
 func TestAHighP99WithoutAProblemIsExplained(t *testing.T) {
 	t.Parallel()
-	d := cluster()
-	d.Tick.Verdict, d.Tick.Problems = health.Healthy, nil
+	d := threeMembers()
+	d.Tick.Verdict, d.Tick.Problems = verdict.Healthy, nil
 	for p99, want := range map[float64]bool{0.002: false, 0.055: true} {
 		d.Tick.Load[0].Fsync = []float64{p99}
 		if got := d.problems("", 80)[0].lines[0]; strings.Contains(got.plain(), "high fsync p99 of control-3") != want || got.width() > 80 {
@@ -58,7 +59,7 @@ func TestAHighP99WithoutAProblemIsExplained(t *testing.T) {
 
 func TestASmallScreenShowsTheNameOfALongCommand(t *testing.T) {
 	t.Parallel()
-	d := cluster()
+	d := threeMembers()
 	flags := strings.Repeat("--cacert=/etc/kubernetes/pki/etcd/ca.crt '--key=/my keys/etcd/client.key' ", 5)
 	d.Tick.Problems[0].Next = "replace the member:\n  etcdkit " + flags + "member replace control-2 --dry-run"
 	for keys, want := range map[string]string{"": "etcdkit ... member replace control-2 --dry-run", "\r": "'--key=/my keys/etcd/client.key'"} {
@@ -71,7 +72,7 @@ func TestASmallScreenShowsTheNameOfALongCommand(t *testing.T) {
 
 func TestMembersThatHangShareARow(t *testing.T) {
 	t.Parallel()
-	all := groupProblems([]health.Problem{{Member: "a", Evidence: "https://a:2379 does not respond"}, {Member: "b", Evidence: "https://b:2379 does not respond"}})
+	all := groupProblems([]problem.Problem{{Member: "a", Evidence: "https://a:2379 does not respond"}, {Member: "b", Evidence: "https://b:2379 does not respond"}})
 	if len(all) != 1 || all[0].text() != "the endpoint does not respond" {
 		t.Errorf("got %+v", all)
 	}

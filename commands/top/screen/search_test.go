@@ -11,7 +11,7 @@ import (
 // openedPod returns the screen after the page of a pod was opened and these keys were pressed.
 func openedPod(t *testing.T, typed string) string {
 	t.Helper()
-	d, s := cluster(), Screen{Columns: 80, Rows: 24}
+	d, s := threeMembers(), Screen{Columns: 80, Rows: 24}
 	d.Object = &Object{Key: "k", Header: []string{"REVISION"}, Changes: [][]string{{"7"}}, Description: "Name: web\n"}
 	for i := range 100 {
 		d.Object.YAML += fmt.Sprintf("field%d: value\n", i)

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -29,15 +31,15 @@ func (d Data) summary(width int) []line {
 func (d Data) withEndpoint(l line, width int) line {
 	all := strings.Split(d.Endpoints, ", ")
 	at := slices.IndexFunc(all, func(endpoint string) bool {
-		return slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool {
-			return m.Reachable && health.WithoutScheme(m.Endpoint) == health.WithoutScheme(endpoint)
+		return slices.ContainsFunc(d.Tick.Members, func(m cluster.Member) bool {
+			return m.Reachable && cluster.WithoutScheme(m.Endpoint) == cluster.WithoutScheme(endpoint)
 		})
 	})
 	endpoint := all[max(0, at)]
-	if i := slices.IndexFunc(d.Tick.Members, func(m health.Member) bool { return m.Listed && m.Reachable }); at < 0 && i >= 0 && d.Tick.HasLeft(endpoint) {
+	if i := slices.IndexFunc(d.Tick.Members, func(m cluster.Member) bool { return m.Listed && m.Reachable }); at < 0 && i >= 0 && d.Tick.HasLeft(endpoint) {
 		endpoint = d.Tick.Members[i].Endpoint
 	}
-	name := line{styled(health.WithoutScheme(endpoint), faint)}
+	name := line{styled(cluster.WithoutScheme(endpoint), faint)}
 	if d.Context != "" || l.width()+gap+name.width() > width {
 		return l
 	}
@@ -51,12 +53,12 @@ func (d Data) headline(width int) line {
 	if d.Context != "" {
 		l = append(l, piece{"context ", faint}, styled(output.Abridge(d.Context, width/4), strong), piece{text: "   "})
 	}
-	lost, _ := health.LostQuorum(t.Facts)
-	hidden := health.Hidden(t.Facts)
-	switch failure := cmp.Or(lost, health.Stalled(t.Facts)); {
-	case !t.Answered() && slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.MayAwaitLogin }):
+	lost, _ := verdict.LostQuorum(t.Facts)
+	hidden := verdict.Hidden(t.Facts)
+	switch failure := cmp.Or(lost, verdict.Stalled(t.Facts)); {
+	case !t.Answered() && slices.ContainsFunc(t.Members, func(m cluster.Member) bool { return m.MayAwaitLogin }):
 		return append(l, piece{"no member answers the login, which needs quorum", bad})
-	case !t.Answered() && slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.LoginFailed }):
+	case !t.Answered() && slices.ContainsFunc(t.Members, func(m cluster.Member) bool { return m.LoginFailed }):
 		return append(l, piece{"etcd refuses the user name or password", bad})
 	case d.silent():
 		return append(l, styled("no member answers; last values of "+d.Last.Time.Local().Format(time.TimeOnly), bad))
@@ -71,7 +73,7 @@ func (d Data) headline(width int) line {
 			failure = failure[:end] // the problem below has the whole text
 		}
 		return append(l, styled(failure, bad))
-	case hidden != "" && t.Verdict != health.Unhealthy: // a critical problem matters more
+	case hidden != "" && t.Verdict != verdict.Unhealthy: // a critical problem matters more
 		return append(l, styled(hidden, warning))
 	case c.Voters == 0:
 		return append(l, piece{text: "unknown quorum"})
@@ -98,7 +100,7 @@ func (d Data) headline(width int) line {
 // cause returns the beginning of the worst problem, or nil if there is only information.
 func (d Data) cause() line {
 	groups := groupProblems(d.Tick.Problems)
-	if len(groups) == 0 || groups[0][0].Severity == health.Info {
+	if len(groups) == 0 || groups[0][0].Severity == problem.Info {
 		return nil
 	}
 	worst := groups[0]
@@ -112,7 +114,7 @@ func (d Data) cause() line {
 
 // hasStatus reports whether any member has returned its status.
 func (d Data) hasStatus() bool {
-	return slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool { return m.Status != nil })
+	return slices.ContainsFunc(d.Tick.Members, func(m cluster.Member) bool { return m.Status != nil })
 }
 
 // fields returns the labelled values below the headline. A value that is unknown or would mislead is a dash.
@@ -128,7 +130,7 @@ func (d Data) fields(width int) (leader, revision, database, change line) {
 		if t.Preview {
 			revision = text(fmt.Sprint(t.Revision))
 		}
-		if lost, _ := health.LostQuorum(t.Facts); lost == "" {
+		if lost, _ := verdict.LostQuorum(t.Facts); lost == "" {
 			leader, change = d.leader(width-indent), growth(t)
 		}
 	}
@@ -146,17 +148,17 @@ func (d Data) leader(width int) line {
 	switch {
 	case name == "":
 		return line{styled("not elected", bad)}
-	case !d.Tick.HasBalancer() && slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool { return m.Label() == name && !m.Reachable && !m.Life().Alive }):
+	case !d.Tick.HasBalancer() && slices.ContainsFunc(d.Tick.Members, func(m cluster.Member) bool { return m.Label() == name && !m.Reachable && !m.Life().Alive }):
 		return line{styled("does not answer", bad)}
 	}
 	return text(output.Abridge(d.shortened(name), width)) // names often differ only at their end
 }
 
-func lookOf(v health.Verdict) look {
+func lookOf(v verdict.Verdict) look {
 	switch v {
-	case health.Healthy:
+	case verdict.Healthy:
 		return good
-	case health.Degraded:
+	case verdict.Degraded:
 		return warning
 	}
 	return bad
@@ -164,7 +166,7 @@ func lookOf(v health.Verdict) look {
 
 // database describes the largest database of the members.
 func (d Data) database() line {
-	var largest health.Status
+	var largest cluster.Status
 	for _, m := range d.Tick.Members {
 		if m.Status != nil && m.Status.SizeBytes > largest.SizeBytes {
 			largest = *m.Status

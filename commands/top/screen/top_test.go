@@ -60,7 +60,7 @@ func TestASignalEndsTheViewOnATerminalThatHangs(t *testing.T) {
 func TestALateMeasurementIsReported(t *testing.T) {
 	t.Parallel()
 	s, start := &session{Program: &Program{Interval: 2 * time.Second}}, time.Unix(0, 0)
-	measure := func(d *Data) { d.Tick = cluster().Tick }
+	measure := func(d *Data) { d.Tick = threeMembers().Tick }
 	s.change(measure, start)
 	for _, step := range []struct {
 		after time.Duration

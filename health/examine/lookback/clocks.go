@@ -4,7 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -25,7 +24,7 @@ func (c *clocks) add(e etcdlog.Event) {
 }
 
 // note reports a difference that lasts. etcd also logs one if a single probe was slow.
-func (c clocks) note(member string, now time.Time) []health.Problem {
+func (c clocks) note(member string, now time.Time) []problem.Problem {
 	if c.count < often || now.Sub(c.last) > time.Minute {
 		return nil
 	}
@@ -34,5 +33,5 @@ func (c clocks) note(member string, now time.Time) []health.Problem {
 		by = output.Roughly(c.drift)
 	}
 	const next = "raft does not need equal clocks, but certificates and logs do; check the time service on both nodes:\n  timedatectl"
-	return find(health.Info, member, problem.ClocksDiffer, next, "its clock is %s ahead of the clock of member %s", by, output.Printable(c.peer))
+	return find(problem.Info, member, problem.ClocksDiffer, next, "its clock is %s ahead of the clock of member %s", by, output.Printable(c.peer))
 }

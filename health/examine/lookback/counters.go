@@ -3,8 +3,9 @@ package lookback
 import (
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -18,7 +19,7 @@ const countersNext = "on the node of that member, find out when and why:\n  etcd
 
 // Counters returns notes on what the members have counted since their start. A counter has no times, so it gives no
 // warning. Each note names the member with the highest count.
-func Counters(report health.Report) (notes []health.Problem) {
+func Counters(report verdict.Report) (notes []problem.Problem) {
 	// A rolling restart can move the leadership once for each voter, and a counter includes such transfers.
 	planned := max(often-1, report.Cluster.Voters)
 	if c := highest(report, leaderChanges); c.count > planned {
@@ -34,9 +35,9 @@ func Counters(report health.Report) (notes []health.Problem) {
 }
 
 // leaderChanges omits the leader that a member finds at its start.
-func leaderChanges(m *health.Metrics) float64  { return m.LeaderChanges.Total - 1 }
-func lateHeartbeats(m *health.Metrics) float64 { return m.Last.Value(metricLateHeartbeats) }
-func slowApplies(m *health.Metrics) float64    { return m.SlowApplies.Total }
+func leaderChanges(m *cluster.Metrics) float64  { return m.LeaderChanges.Total - 1 }
+func lateHeartbeats(m *cluster.Metrics) float64 { return m.Last.Value(metricLateHeartbeats) }
+func slowApplies(m *cluster.Metrics) float64    { return m.SlowApplies.Total }
 
 // counter is how often something has happened to a member.
 type counter struct {
@@ -45,7 +46,7 @@ type counter struct {
 	uptime time.Duration // 0 if unknown
 }
 
-func highest(report health.Report, value func(*health.Metrics) float64) (found counter) {
+func highest(report verdict.Report, value func(*cluster.Metrics) float64) (found counter) {
 	for _, m := range report.Members {
 		if m.Metrics == nil || sharesProcess(m.Metrics) {
 			continue
@@ -58,11 +59,11 @@ func highest(report health.Report, value func(*health.Metrics) float64) (found c
 }
 
 // sharesProcess reports whether the counters are those of several members, as in a playground.
-func sharesProcess(m *health.Metrics) bool {
+func sharesProcess(m *cluster.Metrics) bool {
 	return len(m.Last.ByLabel(metricServerID, "server_id")) > 1
 }
 
-func uptime(m *health.Metrics, now time.Time) time.Duration {
+func uptime(m *cluster.Metrics, now time.Time) time.Duration {
 	start := m.Last.Value(metricStart)
 	if start == 0 {
 		return 0
@@ -77,10 +78,10 @@ func (c counter) isFrequent() bool {
 	return c.count >= fewest && float64(c.count) >= perHour*c.uptime.Hours()
 }
 
-func (c counter) note(what string) []health.Problem {
+func (c counter) note(what string) []problem.Problem {
 	since := "since its start"
 	if c.uptime >= time.Second {
 		since += " " + output.Roughly(c.uptime) + " ago"
 	}
-	return find(health.Info, c.member, problem.CountedTrouble, countersNext, "%s, %s", since, what)
+	return find(problem.Info, c.member, problem.CountedTrouble, countersNext, "%s, %s", since, what)
 }

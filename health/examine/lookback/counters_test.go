@@ -6,13 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 var noon = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 
 // wantProblems compares the problems with lines "SEVERITY MEMBER: EVIDENCE".
-func wantProblems(t *testing.T, problems []health.Problem, want string) {
+func wantProblems(t *testing.T, problems []problem.Problem, want string) {
 	t.Helper()
 	var lines []string
 	for _, p := range problems {
@@ -51,13 +53,13 @@ func TestCounters(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			page, err := health.ParseMetrics(strings.NewReader(fmt.Sprintf("%s%s %d\n", tc.page, metricStart, noon.Add(-tc.uptime).Unix())))
+			page, err := cluster.ParseMetrics(strings.NewReader(fmt.Sprintf("%s%s %d\n", tc.page, metricStart, noon.Add(-tc.uptime).Unix())))
 			if err != nil {
 				t.Fatal(err)
 			}
-			report := health.Report{Facts: health.Facts{Time: noon, Cluster: health.Cluster{Voters: tc.voters}, Members: []health.Member{
-				{Name: "m1", Metrics: &health.Metrics{LeaderChanges: health.Count{Total: 2}}},
-				{Name: "m2", Metrics: &health.Metrics{LeaderChanges: health.Count{Total: tc.leaders}, SlowApplies: health.Count{Total: tc.slowApplies}, Last: page}},
+			report := verdict.Report{Facts: cluster.Facts{Time: noon, Cluster: cluster.Cluster{Voters: tc.voters}, Members: []cluster.Member{
+				{Name: "m1", Metrics: &cluster.Metrics{LeaderChanges: cluster.Count{Total: 2}}},
+				{Name: "m2", Metrics: &cluster.Metrics{LeaderChanges: cluster.Count{Total: tc.leaders}, SlowApplies: cluster.Count{Total: tc.slowApplies}, Last: page}},
 				{Name: "m3"},
 			}}}
 			wantProblems(t, Counters(report), tc.want)

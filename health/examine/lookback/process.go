@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/machine"
@@ -60,7 +59,7 @@ func readCgroup(root fs.FS, pid int, now time.Time) Process {
 const nearlyAll = 0.9
 
 // MemoryLimit warns of a limit at which the kernel kills etcd.
-func MemoryLimit(member string, p Process, log RaftLog) []health.Problem {
+func MemoryLimit(member string, p Process, log RaftLog) []problem.Problem {
 	if p.memoryLimit <= 0 || float64(p.memory) < nearlyAll*float64(p.memoryLimit) {
 		return nil
 	}
@@ -72,5 +71,5 @@ func MemoryLimit(member string, p Process, log RaftLog) []health.Problem {
 		evidence += fmt.Sprintf("; the raft log keeps the latest writes in memory, which are up to %s", output.Bytes(log.bytes))
 		next = "to keep fewer of them, restart the members one at a time with " + log.remedy + "; a follower that lags then needs a snapshot sooner"
 	}
-	return find(health.Warning, member, problem.MemoryLimit, raise+next, "%s", evidence)
+	return find(problem.Warning, member, problem.MemoryLimit, raise+next, "%s", evidence)
 }

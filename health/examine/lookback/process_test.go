@@ -8,7 +8,7 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/machine"
 )
@@ -142,7 +142,7 @@ func TestThrottled(t *testing.T) {
 
 func TestTheRaftLogIsBlamedOnlyIfItIsLarge(t *testing.T) {
 	t.Parallel()
-	page, err := health.ParseMetrics(strings.NewReader("etcd_debugging_mvcc_total_put_size_in_bytes 1e9\netcd_mvcc_put_total 1e5\n"))
+	page, err := cluster.ParseMetrics(strings.NewReader("etcd_debugging_mvcc_total_put_size_in_bytes 1e9\netcd_mvcc_put_total 1e5\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func TestTheRaftLogIsBlamedOnlyIfItIsLarge(t *testing.T) {
 		"a bounded log":  {"3.6.4", distro.Settings{"snapshot-catchup-entries": "100"}, "watchers"},
 		"bounded in 3.5": {"3.5.21", distro.Settings{"snapshot-count": "100", "experimental-snapshot-catchup-entries": "100"}, "watchers"},
 	} {
-		log := RaftLogOf(health.Member{Status: &health.Status{Version: tc.version}, Metrics: &health.Metrics{Last: page}}, tc.flags)
+		log := RaftLogOf(cluster.Member{Status: &cluster.Status{Version: tc.version}, Metrics: &cluster.Metrics{Last: page}}, tc.flags)
 		if next := MemoryLimit("m1", Process{memory: 95 << 20, memoryLimit: 100 << 20}, log)[0].Advice.String(); !strings.Contains(next, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, next, tc.want)
 		}

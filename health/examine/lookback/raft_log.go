@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
@@ -19,7 +19,7 @@ type RaftLog struct {
 //
 // etcd keeps the entries since its last raft snapshot, and 5,000 before it for followers that lag. Since 3.6, it takes a
 // snapshot in memory every 100 entries, whatever --snapshot-count is. Source: etcdserver/server.go.
-func RaftLogOf(m health.Member, flags distro.Settings) RaftLog {
+func RaftLogOf(m cluster.Member, flags distro.Settings) RaftLog {
 	if m.Metrics == nil || m.Status == nil {
 		return RaftLog{}
 	}

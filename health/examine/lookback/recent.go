@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -93,14 +92,14 @@ func (r *Recent) add(e etcdlog.Event) {
 }
 
 // Problems returns a note for each kind of trouble, or a warning if it has happened often.
-func (r Recent) Problems(member string, now time.Time) (all []health.Problem) {
+func (r Recent) Problems(member string, now time.Time) (all []problem.Problem) {
 	report := func(code problem.Code, times []time.Time, what, more, next string) {
 		if len(times) == 0 {
 			return
 		}
-		severity := health.Info
+		severity := problem.Info
 		if len(times) >= often {
-			severity = health.Warning
+			severity = problem.Warning
 		}
 		last := "just now"
 		if age := now.Sub(slices.MaxFunc(times, time.Time.Compare)); age >= time.Second {

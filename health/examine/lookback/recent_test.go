@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
@@ -174,7 +174,7 @@ func TestARestartByTheNodeCommandsIsPlanned(t *testing.T) {
 func TestClocksThatDifferAreANote(t *testing.T) {
 	t.Parallel()
 	const line = `{"level":"warn","ts":%q,"msg":"prober found high clock drift","remote-peer-id":"b","clock-drift":"7.2s"}` + "\n"
-	note := func(count int, age time.Duration) []health.Problem {
+	note := func(count int, age time.Duration) []problem.Problem {
 		var r Recent
 		log := strings.Repeat(fmt.Sprintf(line, noon.Add(-age).Format(time.RFC3339)), count)
 		if err := (&etcdlog.Reader{Visit: r.add}).Read(t.Context(), strings.NewReader(log)); err != nil {

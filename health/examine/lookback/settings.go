@@ -5,19 +5,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
 // NoFsync returns a note if the settings of a member turn off its syncs.
-func NoFsync(member string, flags distro.Settings) []health.Problem {
+func NoFsync(member string, flags distro.Settings) []problem.Problem {
 	const name = "unsafe-no-fsync"
 	if !flags.IsOn(name) {
 		return nil
 	}
-	return find(health.Info, member, problem.NoFsync, "unless the data is disposable, remove that setting and restart etcd",
+	return find(problem.Info, member, problem.NoFsync, "unless the data is disposable, remove that setting and restart etcd",
 		"etcd runs with %s: a power failure can destroy its data", flags.Spelling(name, name))
 }
 
@@ -25,7 +26,7 @@ func NoFsync(member string, flags distro.Settings) []health.Problem {
 // come from a caller without credentials, whose reads then prove that authentication is off.
 //
 // own is the member of this node, whose flags also show the addresses that it does not advertise.
-func OpenAccess(report health.Report, own string, flags distro.Settings) (notes []health.Problem) {
+func OpenAccess(report verdict.Report, own string, flags distro.Settings) (notes []problem.Problem) {
 	for _, m := range report.Members {
 		if !hasServedKeys(m) {
 			continue
@@ -35,7 +36,7 @@ func OpenAccess(report health.Report, own string, flags distro.Settings) (notes 
 			urls = strings.Split(listen, ",")
 		}
 		if slices.ContainsFunc(urls, isPlainOnNetwork) {
-			notes = append(notes, find(health.Info, m.Label(), problem.OpenAccess,
+			notes = append(notes, find(problem.Info, m.Label(), problem.OpenAccess,
 				"unless a firewall protects the client port, require client certificates (--client-cert-auth)",
 				"clients on the network can read and write all keys without TLS or a login")...)
 		}
@@ -43,7 +44,7 @@ func OpenAccess(report health.Report, own string, flags distro.Settings) (notes 
 	return notes
 }
 
-func hasServedKeys(m health.Member) bool {
+func hasServedKeys(m cluster.Member) bool {
 	if m.Reads == nil {
 		return false
 	}

@@ -3,31 +3,32 @@ package lookback
 import (
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
 func TestOpenAccess(t *testing.T) {
 	t.Parallel()
 	const open = "info m1: clients on the network can read and write all keys without TLS or a login"
-	served := &health.Reads{Count: 5}
+	served := &cluster.Reads{Count: 5}
 	for name, tc := range map[string]struct {
 		advertised, listen string
-		reads              *health.Reads
+		reads              *cluster.Reads
 		want               string
 	}{
 		"an address of the network":     {"http://10.0.0.1:2379", "", served, open},
 		"loopback":                      {"http://localhost:2379", "", served, ""},
 		"a socket":                      {"unix://etcd:2379", "", served, ""},
 		"TLS":                           {"https://10.0.0.1:2379", "", served, ""},
-		"a login is required":           {"http://10.0.0.1:2379", "", &health.Reads{Count: 5, Denied: true}, ""},
+		"a login is required":           {"http://10.0.0.1:2379", "", &cluster.Reads{Count: 5, Denied: true}, ""},
 		"no read shows a missing login": {"http://10.0.0.1:2379", "", nil, ""},
 		"it listens on all addresses":   {"http://127.0.0.1:2379", "http://[::1]:2379, http://0.0.0.0:2379", served, open},
 		"a proxy has the address":       {"http://10.0.0.1:2379", "http://127.0.0.1:2379", served, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			report := health.Report{Facts: health.Facts{Members: []health.Member{{Name: "m1", ClientURLs: []string{tc.advertised}, Reads: tc.reads}}}}
+			report := verdict.Report{Facts: cluster.Facts{Members: []cluster.Member{{Name: "m1", ClientURLs: []string{tc.advertised}, Reads: tc.reads}}}}
 			wantProblems(t, OpenAccess(report, "m1", distro.Settings{"listen-client-urls": tc.listen}), tc.want)
 		})
 	}

@@ -3,15 +3,16 @@ package lookback
 import (
 	"slices"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 // ForScreen returns the problems of a report. In an outage, whose steps have to fit on a screen, it omits all notes of
 // this package.
-func ForScreen(r health.Report) []health.Problem {
-	isDown := func(m health.Member) bool { return m.Asked() && !m.Life().Alive }
-	if r.Verdict == health.Unhealthy || r.Verdict == health.Unknown || slices.ContainsFunc(r.Members, isDown) {
+func ForScreen(r verdict.Report) []problem.Problem {
+	isDown := func(m cluster.Member) bool { return m.Asked() && !m.Life().Alive }
+	if r.Verdict == verdict.Unhealthy || r.Verdict == verdict.Unknown || slices.ContainsFunc(r.Members, isDown) {
 		return slices.DeleteFunc(slices.Clone(r.Problems), IsNote)
 	}
 	return r.Problems
@@ -19,25 +20,25 @@ func ForScreen(r health.Report) []health.Problem {
 
 // WithoutDistractions returns the problems without those notes on the past that would distract from a warning, and the
 // number of these notes. A note stays if it can explain a warning.
-func WithoutDistractions(problems []health.Problem) (kept []health.Problem, omitted int) {
-	serious := slices.DeleteFunc(slices.Clone(problems), func(p health.Problem) bool { return p.Severity == health.Info })
-	kept = slices.DeleteFunc(slices.Clone(problems), func(note health.Problem) bool {
-		return len(serious) > 0 && isPast(note) && !slices.ContainsFunc(serious, func(p health.Problem) bool { return canExplain(note, p) })
+func WithoutDistractions(problems []problem.Problem) (kept []problem.Problem, omitted int) {
+	serious := slices.DeleteFunc(slices.Clone(problems), func(p problem.Problem) bool { return p.Severity == problem.Info })
+	kept = slices.DeleteFunc(slices.Clone(problems), func(note problem.Problem) bool {
+		return len(serious) > 0 && isPast(note) && !slices.ContainsFunc(serious, func(p problem.Problem) bool { return canExplain(note, p) })
 	})
 	return kept, len(problems) - len(kept)
 }
 
 // isPast reports whether a problem is a note on trouble that is over.
-func isPast(p health.Problem) bool {
-	return p.Severity == health.Info && slices.Contains([]problem.Code{
+func isPast(p problem.Problem) bool {
+	return p.Severity == problem.Info && slices.Contains([]problem.Code{
 		problem.RecentElections, problem.RecentStalls, problem.RecentRestarts, problem.CountedTrouble,
 		problem.CPULimitSinceStart, problem.MemoryHighSinceStart,
 	}, p.Code)
 }
 
 // canExplain reports whether p says that the member of a note, or the whole cluster, is slow or unstable.
-func canExplain(note, p health.Problem) bool {
-	return (p.Member == note.Member || p.Member == "") && slices.Contains([]health.Kind{
-		health.KindLeader, health.KindReads, health.KindLag, health.KindMetrics, health.KindResources, health.KindHistory,
+func canExplain(note, p problem.Problem) bool {
+	return (p.Member == note.Member || p.Member == "") && slices.Contains([]problem.Kind{
+		problem.KindLeader, problem.KindReads, problem.KindLag, problem.KindMetrics, problem.KindResources, problem.KindHistory,
 	}, p.Check)
 }

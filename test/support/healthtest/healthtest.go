@@ -15,7 +15,10 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/content"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -43,12 +46,12 @@ func Open(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
 	return etcd.Dial(ctx, etcd.Config{Endpoints: endpoints, DialTimeout: time.Minute, FailFast: true})
 }
 
-// Doors are the ways to look at the clusters of tests.
-func Doors() health.Doors {
-	return health.Doors{
-		Dial:   func(ctx context.Context, endpoint string) (health.Client, error) { return Open(ctx, endpoint) },
-		Knock:  health.Knocker(nil, new(net.Dialer).DialContext),
-		Scrape: health.Scraper(http.DefaultClient, nil),
+// Access returns the access to the clusters of tests.
+func Access() ask.Access {
+	return ask.Access{
+		Dial:   func(ctx context.Context, endpoint string) (ask.Client, error) { return Open(ctx, endpoint) },
+		Ping:   ask.Pinger(nil, new(net.Dialer).DialContext),
+		Scrape: ask.Scraper(http.DefaultClient, nil),
 	}
 }
 
@@ -63,13 +66,13 @@ func Put(t *testing.T, c *clientv3.Client, key, value string) {
 
 // Healthy repeats the check until the cluster is healthy, and returns the report. A loaded machine can
 // cause an election at any time.
-func Healthy(t *testing.T, d health.Doors, endpoints []string, opts health.Options) health.Report {
+func Healthy(t *testing.T, d ask.Access, endpoints []string, opts cluster.Options) verdict.Report {
 	t.Helper()
-	var got health.Report
+	var got verdict.Report
 	Poll(t, "a healthy cluster", func() (bool, any) {
 		var err error
 		got, err = health.Check(t.Context(), d, endpoints, opts)
-		return err == nil && got.Verdict == health.Healthy, fmt.Sprintf("%s, %v: %+v %+v", got.Verdict, err, got.Problems, got.Gaps)
+		return err == nil && got.Verdict == verdict.Healthy, fmt.Sprintf("%s, %v: %+v %+v", got.Verdict, err, got.Problems, got.Gaps)
 	})
 	return got
 }
@@ -79,7 +82,7 @@ func Healthy(t *testing.T, d health.Doors, endpoints []string, opts health.Optio
 func Consistency(t *testing.T, endpoints []string) (got content.Consistency, err error) {
 	t.Helper()
 	Poll(t, "a comparison of all members", func() (bool, any) {
-		got, err = content.CheckConsistency(t.Context(), Doors(), endpoints, content.ConsistencyOptions{})
+		got, err = content.CheckConsistency(t.Context(), Access(), endpoints, content.ConsistencyOptions{})
 		return err == nil || errors.Is(err, content.ErrDiffers), fmt.Sprintf("%v: %+v", err, got.Gaps)
 	})
 	return got, err
@@ -106,10 +109,10 @@ func Poll(t *testing.T, what string, check func() (bool, any)) {
 }
 
 // Leader returns the index of the leading member.
-func Leader(t *testing.T, cluster *embedded.Cluster) (index int) {
+func Leader(t *testing.T, servers *embedded.Cluster) (index int) {
 	t.Helper()
 	Poll(t, "a leader", func() (bool, any) {
-		for _, m := range cluster.Members {
+		for _, m := range servers.Members {
 			if m.ID() == 0 {
 				continue
 			}
@@ -117,7 +120,7 @@ func Leader(t *testing.T, cluster *embedded.Cluster) (index int) {
 			if err != nil || status.Leader == 0 {
 				return false, err
 			}
-			index = slices.IndexFunc(cluster.Members, func(o *embedded.Member) bool { return o.ID() == status.Leader })
+			index = slices.IndexFunc(servers.Members, func(o *embedded.Member) bool { return o.ID() == status.Leader })
 			return index >= 0, status
 		}
 		return false, "no member runs"
@@ -126,6 +129,6 @@ func Leader(t *testing.T, cluster *embedded.Cluster) (index int) {
 }
 
 // Lenient are limits that a loaded machine keeps.
-func Lenient() health.Limits {
-	return health.Limits{Latency: time.Minute, Fsync: time.Minute, Commit: time.Minute}
+func Lenient() cluster.Limits {
+	return cluster.Limits{Latency: time.Minute, Fsync: time.Minute, Commit: time.Minute}
 }

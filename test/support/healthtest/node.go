@@ -5,17 +5,18 @@ import (
 	"net"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/distro"
 )
 
 // OnNode returns the cluster and the members of facts, as gathered on a node whose etcd is a static pod.
-func OnNode(t *testing.T, facts health.Facts) health.Facts {
+func OnNode(t *testing.T, facts cluster.Facts) cluster.Facts {
 	t.Helper()
-	doors := health.Doors{Dial: func(context.Context, string) (health.Client, error) { return nil, net.ErrClosed }}
-	node := &doors.Local.Node
+	access := ask.Access{Dial: func(context.Context, string) (ask.Client, error) { return nil, net.ErrClosed }}
+	node := &access.Local.Node
 	node.Etcd.Manager, node.DataDir, node.PeerURLs = distro.Kubelet, "/var/lib/etcd", []string{"https://127.0.0.1:2380"}
-	gathered, err := health.Gather(t.Context(), doors, []string{"127.0.0.1:2379"}, health.Options{})
+	gathered, err := ask.Gather(t.Context(), access, []string{"127.0.0.1:2379"}, cluster.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

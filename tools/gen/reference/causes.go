@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/health/diagnosis"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 )
 
 // errorsFile is a hand-written page with one generated table.
@@ -25,7 +25,7 @@ func causesTable(dir string) error {
 	}
 	_, after, _ := strings.Cut(rest, "\n\n")
 	table := "| message | cause | what to do |\n|---|---|---|\n"
-	for _, c := range diagnosis.Causes() {
+	for _, c := range thisnode.Causes() {
 		table += fmt.Sprintf("| `%s` | %s | %s |\n", strings.Join(c.Messages, "`, `"), cell(c.What), cell(c.Next))
 	}
 	return os.WriteFile(filepath.Join(dir, errorsFile), []byte(before+marker+table+"\n"+after), 0o644)

@@ -237,7 +237,7 @@ func wordsOf(t types.Type) (words []string) {
 			words = append(words, "`"+constant.StringVal(c.Val())+"`")
 		}
 	}
-	if named.Obj().Pkg().Name() == "health" && named.Obj().Name() == "Kind" { // the checks of other packages have no constant there
+	if named.Obj().Pkg().Name() == "problem" && named.Obj().Name() == "Kind" { // the checks of other packages have no constant there
 		for _, row := range problem.Table() {
 			words = append(words, "`"+row.Check+"`")
 		}

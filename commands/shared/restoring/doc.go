@@ -1,2 +1,0 @@
-// Package restoring is snapshot restore, and the steps of it that other commands take: see [Flags.Pin].
-package restoring

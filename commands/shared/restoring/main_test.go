@@ -1,9 +1,0 @@
-package restoring_test
-
-import (
-	"testing"
-
-	"github.com/etcdkit/etcdkit/test/support/clitest"
-)
-
-func TestMain(m *testing.M) { clitest.Main(m) }

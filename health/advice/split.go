@@ -1,0 +1,183 @@
+package advice
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/health/peerports"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// This file has the rows for several clusters. Their data cannot be merged, so one is kept, and the others join it.
+
+// restoredSide returns the index of the side that runs, and that a restore has put in the place of all others, or -1.
+func (p Overview) restoredSide() int {
+	sides := p.sides()
+	return slices.IndexFunc(sides, func(side peerports.Side) bool {
+		wasMadeHere := side.HasThisNode() && side.Cluster() == p.Past.Restored
+		replaced := 0
+		for _, other := range sides {
+			if side.HasReplaced(other) || (wasMadeHere && other.Cluster() != side.Cluster() && other.Status().Replaces == nil) {
+				replaced++
+			}
+		}
+		return replaced == len(sides)-1 && side.Nodes[0].State == peerports.Runs
+	})
+}
+
+// keepRestored offers no choice, because a restore was meant to replace the other clusters.
+func (f fault) keepRestored() hint.Ways {
+	return hint.Ways{
+		Usual: hint.Way{If: distro.RestoreWasMeant, Steps: f.keep(f.sides(), f.restoredSide())},
+		Other: hint.Way{If: distro.RestoreWasMistake, Steps: hint.Steps{{Why: `see "There are two clusters" in`, Command: guideCommand}}},
+	}
+}
+
+func (f fault) chooseSide() hint.Ways {
+	found := f.sides()
+	sides := slices.SortedStableFunc(slices.Values(found), func(a, b peerports.Side) int { return slices.Compare(merits(b, found), merits(a, found)) })
+	// Of three clusters, two come from the same snapshot.
+	second := max(1, slices.IndexFunc(sides, func(side peerports.Side) bool { return side.WasRestored() != sides[0].WasRestored() }))
+	way := func(i int) hint.Way {
+		return hint.Way{If: distro.HasRightData(sides[i].String()), Steps: f.keep(sides, i)}
+	}
+	return hint.Ways{Usual: way(0), Other: way(second), IsChoice: true}
+}
+
+// merits returns what makes one of some sides the likelier one to keep, beginning with what counts most.
+func merits(side peerports.Side, all []peerports.Side) []int {
+	count := func(holds bool) int {
+		if holds {
+			return 1
+		}
+		return 0
+	}
+	hasKeys := side.Revision() != 1
+	return []int{count(hasKeys), count(slices.ContainsFunc(all, side.HasReplaced)), count(side.HasQuorum()), len(side.Members()), count(side.HasThisNode())}
+}
+
+// isPlainSplit reports whether there are several clusters, and each node is the member that its own cluster takes it for.
+func (f fault) isPlainSplit() bool {
+	return f.IsSplit() && f.Own.Holding.Owner == nil && !f.Survey.MayHaveCopy()
+}
+
+func (f fault) hasRestoredSide() bool { return f.isPlainSplit() && f.restoredSide() >= 0 }
+
+// hasTwoHistories reports two clusters, or three after a restore on two nodes.
+func (f fault) hasTwoHistories() bool {
+	restored := slices.DeleteFunc(f.sides(), func(s peerports.Side) bool { return !s.WasRestored() })
+	wasRemoved := len(f.Own.Data.Members) > 0 && !f.Own.Data.HasMember(f.Own.Data.Member) // then its data cannot be started
+	return f.isPlainSplit() && !wasRemoved && (len(f.sides()) == 2 || (len(f.sides()) == 3 && len(restored) == 2))
+}
+
+// keep stops all other sides before the first node joins, because a rejoin refuses while it sees two clusters.
+func (p Overview) keep(sides []peerports.Side, index int) (steps hint.Steps) {
+	kept, givenUp := sides[index], slices.Delete(slices.Clone(sides), index, index+1)
+	nodes, stop := nodesOf(givenUp), "stop etcd; "
+	for _, side := range givenUp {
+		switch {
+		case p.Node.Operable():
+		case side.Serving() != nil || side.HasQuorum():
+			steps = append(steps, p.toSave(side))
+		default: // it cannot send a snapshot
+			stop = "stop etcd, and keep a copy of its data directory; "
+		}
+	}
+	if running := nodes.In(peerports.Runs); running != nil {
+		steps = append(steps, hint.Step{Where: p.placeOf(running), Why: stop + lossOf(nodes), Command: p.Node.Advice.Stop})
+	}
+	switch {
+	case kept.Nodes[0].State != peerports.Runs:
+		return slices.Concat(steps, p.Own.Start, hint.Steps{checkAgain()})
+	case !kept.Admits(nodes):
+		return append(steps, toRepair(kept))
+	}
+	join := p.join(kept, givenUp...)
+	if steps == nil {
+		join[len(join)-1].Why += "; " + lossOf(nodes)
+	}
+	return append(steps, join...)
+}
+
+func nodesOf(sides []peerports.Side) (nodes peerports.Survey) {
+	for _, side := range sides {
+		nodes = append(nodes, side.Nodes...)
+	}
+	return nodes
+}
+
+func lossOf(nodes peerports.Survey) string {
+	return "the writes that are only on " + nodes.Place().String() + " are lost"
+}
+
+// isRestoredAlone reports a restore without flags on this node, while its former peers do not answer.
+func (f fault) isRestoredAlone() bool {
+	here := f.here()
+	return len(f.sides()) == 1 && here.ListsDefaultURL() && !peerports.IsLoopback(here.URL) && f.visitOthers() != nil
+}
+
+func (f fault) visitOrKeepRestore() hint.Ways {
+	keep := toListURL(f.here())
+	keep.Why += "; the writes that are only on the other nodes are lost"
+	return hint.Ways{
+		Usual: hint.Way{If: distro.OthersHaveNewerData, Steps: f.visitOthers()},
+		Other: hint.Way{If: distro.RestoredHere, Steps: hint.Steps{keep}},
+	}
+}
+
+// keepOneOfDefaults is for a package that has started etcd on each node before it had any settings. Those clusters have the
+// same IDs, so the survey cannot tell them apart.
+func (f fault) keepOneOfDefaults() hint.Ways {
+	keep := hint.Steps{{Where: hint.On(hint.OtherNodes), Why: "save a snapshot, and stop etcd; the writes that are only there are lost", Command: f.Node.Advice.Stop}}
+	if here := f.here(); here.ListsDefaultURL() && here.URL != etcd.DefaultPeerURL {
+		keep = append(keep, toListURL(here))
+	}
+	add := hint.Step{Why: "add the other nodes to this one with empty data directories; see", Command: "etcdkit help troubleshooting"}
+	return hint.Ways{
+		Usual:    hint.Way{If: distro.HasRightData("this node"), Steps: append(keep, add)},
+		Other:    hint.Way{If: distro.HasRightData("another node"), Steps: hint.Steps{{Why: "follow the advice there", Command: healthCommand}}},
+		IsChoice: true,
+	}
+}
+
+// describe is the advice for a state that has no plan.
+func (f fault) describe() hint.Ways {
+	lines := []string{"change nothing, because there is no safe plan for this state:"}
+	nodes := f.Survey.Where(func(seen peerports.Observation) bool { return seen.Tie != peerports.Caller || seen.Err == nil })
+	slices.SortFunc(nodes, func(a, b peerports.Observation) int { return cmp.Compare(a.Name, b.Name) })
+	for _, seen := range nodes {
+		line := "- " + peerports.OneLine(seen.Name) + ": " + summaryOf(seen)
+		if seen.Tie == peerports.Own && !f.Own.Holding.IsOwn() {
+			line += "; " + f.Own.Holding.Evidence
+		}
+		lines = append(lines, line)
+	}
+	return hint.Only(
+		hint.Step{Why: strings.Join(lines, "\n")},
+		hint.Step{Why: `copy the data directory of each node to a safe place, and then see "When health has no plan" in`, Command: guideCommand, Chore: distro.CopyData},
+	)
+}
+
+func summaryOf(s peerports.Observation) string {
+	switch {
+	case s.State == peerports.Stopped:
+		return "etcd is stopped"
+	case s.State == peerports.Off:
+		return "its machine does not answer"
+	case s.Err != nil:
+		return "etcd cannot be asked"
+	}
+	text := fmt.Sprintf("runs cluster %s with %s", output.ID(s.Cluster), output.Count(len(s.Members), "member"))
+	if s.Status != nil {
+		text += fmt.Sprintf(", at revision %d", s.Status.Revision)
+	}
+	if s.IsWaiting || (s.Status != nil && !s.Status.HasLeader) {
+		text += ", without quorum"
+	}
+	return text
+}

@@ -1,0 +1,180 @@
+package thisnode
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// Drift is where a node differs from what should run on it. Reading it needs no answer of etcd, so it can run beside a check.
+type Drift struct {
+	copies         []string // further manifests of etcd
+	unappliedFlags []string
+	kubelet        kubelet
+	missingDisk    MissingDisk
+	movedAPIServer hint.Steps // put its manifest back
+	configFile     string
+	unknownKeys    []distro.UnknownKey // in that file
+
+	undecryptable string    // what the API server has just failed to decrypt, or ""
+	restored      time.Time // when the data of this node was restored, if the API server is older than that
+}
+
+// ReadDrift reads the node whose files are below root.
+func ReadDrift(ctx context.Context, root machine.Root, n distro.Node, now time.Time) Drift {
+	d := Drift{undecryptable: undecryptable(ctx, root, n.APIServer, now), restored: restoreSinceAPIServer(root, n)}
+	d.missingDisk, d.movedAPIServer = FindMissingDisk(root, n), n.MovedAPIServer(root)
+	d.configFile, d.unknownKeys = n.UnknownKeys(root)
+	if n.Etcd.Manager == distro.Kubelet {
+		d.copies, d.unappliedFlags, d.kubelet = n.Etcd.Copies(root), n.UnappliedFlags(root, now), readKubelet(ctx, root, now)
+	}
+	return d
+}
+
+// undecryptable reads the end of the API server's messages. While one object cannot be decrypted, the API server tries
+// to list its resource about once a second. The texts are those of k8s.io/apiserver/pkg/storage/value.
+func undecryptable(ctx context.Context, root machine.Root, api distro.Service, now time.Time) (what string) {
+	const window = 30 * time.Second
+	if api.Manager == distro.Unmanaged {
+		return ""
+	}
+	runs := kubernetesRuns(ctx, root, api, now.Add(-window))
+	if len(runs) == 0 {
+		return ""
+	}
+	for _, l := range runs[len(runs)-1] {
+		lacksKey := containsAny(l.Text, []string{"no matching key was found", "no matching prefix found", "identity transformer tried to read encrypted data"})
+		if now.Sub(l.Time) > window || (!lacksKey && !strings.Contains(l.Text, "unable to transform key")) {
+			continue
+		}
+		if strings.Contains(strings.ToLower(l.Text), "secret") {
+			return "Secrets"
+		}
+		what = "some objects"
+	}
+	return what
+}
+
+// restoreSinceAPIServer returns when the data of a node was restored, if its API server has run since before then.
+//
+// New files prove nothing, because a member that joins again has them, too. But a restore begins a new history: it alone
+// writes a raft snapshot in term 1, which ends before a cluster has its first leader. Source: saveWALAndSnap in etcdutl.
+func restoreSinceAPIServer(root fs.FS, n distro.Node) (restored time.Time) {
+	if n.DataDir == "" {
+		return restored
+	}
+	const firstTerm = "0000000000000001-"
+	snapshots, _ := regular.WithEnding(datadir.At(n.DataDir).Snap(), ".snap") // without them, nothing is known
+	at := slices.IndexFunc(snapshots, func(file string) bool { return strings.HasPrefix(filepath.Base(file), firstTerm) })
+	if at < 0 {
+		return restored
+	}
+	info, err := os.Stat(snapshots[at])
+	api, runs := n.ObservedProcess(root, distro.Service{Program: "kube-apiserver"})
+	if err != nil || !runs {
+		return restored
+	}
+	if started, isKnown := api.Start(); !isKnown || !started.Before(info.ModTime()) {
+		return restored
+	}
+	return info.ModTime()
+}
+
+// isBlockedByDrift reports whether the drift can be the reason why etcd is down. A member without data must not be started.
+func (f Facts) isBlockedByDrift() bool { return f.isDown() && !f.Data.IsEmpty }
+
+// driftOfEtcd returns what keeps the kubelet from running the manifest of etcd.
+func (f Facts) driftOfEtcd() []problem.Problem {
+	return slices.Concat(f.kubeletFault(), f.secondManifest())
+}
+
+// JudgeDrift returns the differences between what should run on a node and what runs, except those with which Judge
+// explains that etcd is down.
+func JudgeDrift(f Facts) (all []problem.Problem) {
+	if !f.isBlockedByDrift() {
+		all = f.driftOfEtcd()
+	}
+	return slices.Concat(f.forcedCluster(), all, f.stoppedKubelet(), f.unappliedManifest(), f.unknownSettings(), f.movedAPIServer(), f.apiCrashes(), f.undecryptableObjects(), f.outdatedAPIServer())
+}
+
+// forcedCluster reports a flag that is meant for one start.
+func (f Facts) forcedCluster() []problem.Problem {
+	if !f.Node.ForcesNewCluster || f.Node.Advice.OwnsMembers { // such a distribution sets it for its own restore
+		return nil
+	}
+	remove := hint.Step{Why: "remove it" + inSettings(f.Node)}
+	if f.Node.Etcd.Manager == distro.Kubelet && len(f.Node.SettingsFiles) > 0 {
+		remove.Command = hint.ShellLine("sed", "-i", "/^ *- --force-new-cluster/d", f.Node.SettingsFiles[0])
+	}
+	return advise(problem.Warning, problem.ForcesNewCluster, hint.Steps{remove}, "etcd still has the setting force-new-cluster, so each start of it drops all other members")
+}
+
+func (f Facts) secondManifest() []problem.Problem {
+	copies := f.Drift.copies
+	if len(copies) == 0 {
+		return nil
+	}
+	steps := hint.Steps{distro.MoveCopies(copies)}
+	if f.isBlockedByDrift() {
+		steps = append(steps, f.start("then ")...)
+	}
+	return advise(problem.Warning, problem.SecondManifest, steps, "%s also defines the pod of etcd, so the kubelet may ignore %s",
+		shown(strings.Join(copies, ", ")), f.Node.Etcd.Manifest())
+}
+
+// unappliedManifest leaves the advice to the problem that explains it, if there is one.
+func (f Facts) unappliedManifest() []problem.Problem {
+	flags := f.Drift.unappliedFlags
+	if len(flags) == 0 {
+		return nil
+	}
+	steps := hint.Steps{{Why: "make the kubelet load the manifest again", Command: restartKubelet}}
+	if causes := f.driftOfEtcd(); len(causes) > 0 {
+		steps = causes[0].Advice.Usual.Steps
+	}
+	return advise(problem.Warning, problem.ManifestNotApplied, steps, "etcd does not run as %s says; these flags differ: %s",
+		f.Node.Etcd.Manifest(), shown(strings.Join(flags, ", ")))
+}
+
+// movedAPIServer waits until etcd answers, because the steps that start etcd also deal with that manifest.
+func (f Facts) movedAPIServer() []problem.Problem {
+	if f.Drift.movedAPIServer == nil || f.State != Answers {
+		return nil
+	}
+	return advise(problem.Warning, problem.APIServerMoved, f.Drift.movedAPIServer, "the manifest of kube-apiserver was moved away, so the kubelet does not start it")
+}
+
+func (f Facts) undecryptableObjects() []problem.Problem {
+	if f.Drift.undecryptable == "" {
+		return nil
+	}
+	steps := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "find the key that it lacks; all API servers need all keys", Command: "etcdkit secrets scan"}}
+	if f.Node.EncryptionConfig != "" { // a key can have the right name and another value
+		steps[0].Command += " --decrypt-check"
+	}
+	return advise(problem.Warning, problem.APIServerCannotDecrypt, steps, "the API server of this node logs that it cannot decrypt %s", f.Drift.undecryptable)
+}
+
+func (f Facts) outdatedAPIServer() []problem.Problem {
+	if f.Drift.restored.IsZero() || f.State != Answers {
+		return nil
+	}
+	restart := hint.Step{Where: hint.On(hint.ThisNode), Why: "restart the API server"}
+	if f.Node.Operable() && f.Node.APIServer.Manager != distro.Unmanaged {
+		restart.Why, restart.Command = "restart etcd and the API server", distro.RestartCommand
+	}
+	return advise(problem.Warning, problem.APIServerOlderThanRestore, hint.Steps{restart},
+		"the API server has run since before the restore of %s, so its cache can still have the objects from before", output.Time(f.Drift.restored))
+}
