@@ -72,12 +72,15 @@ linters:
           allow: [*support, *internal, *snapshot, *objects, *secrets, *disk, *health, *node, *jobs, *packaging,
             *completions, github.com/etcdkit/etcdkit/commands]
 
-        # The judging asks nobody. Each request needs a context; forbidigo has the rest of this rule.
+        # The judging asks nobody: it gets no context, network or files. forbidigo has the rest of this rule.
         judging:
           files: ["${base-path}/health/{verdict,advice}/**", "!$test"]
           list-mode: strict
-          allow:
-ALLOW
+          allow: [cmp$, errors$, fmt$, maps$, math$, slices$, strconv$, strings$, time$, github.com/coreos/go-semver/semver$,
+            github.com/etcdkit/etcdkit/health/cluster$, github.com/etcdkit/etcdkit/health/peerports$,
+            github.com/etcdkit/etcdkit/health/problem$, github.com/etcdkit/etcdkit/internal/distro$,
+            github.com/etcdkit/etcdkit/internal/etcd$, github.com/etcdkit/etcdkit/internal/hint$,
+            github.com/etcdkit/etcdkit/internal/output$]
 
         domains:
           files: ["${base-path}/{internal,snapshot,objects,secrets,disk,health,node,jobs}/**"]
@@ -111,7 +114,7 @@ ALLOW
         - { pattern: '^yaml\.Marshal$', msg: "it changes or refuses some characters of a text: use output.MarshalYAML" }
         - pattern: '^fileutil\.(TryLockFile|LockFile)$'
           msg: "it follows links and waits at a pipe: use internal/files/scratch"
-        - pattern: '^(peerports\.Ports\b.*|time\.(Now|Since|Until))$'
+        - pattern: '^(peerports\.Ports\b.*|cluster\.Local\.Past|time\.(Now|Since|Until))$'
           msg: "the judging asks nobody, and reads no clock: add what it needs to the facts"
     nolintlint:
       require-explanation: true

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/healthtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/porttest"
 )
@@ -81,7 +82,7 @@ func TestLongTheFirstStepWorksForMembersThatThisHostCannotReach(t *testing.T) {
 	need.SecondTier(t)
 	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"}})
 	p.finds("", "DEGRADED", "this host sees only", "pass the endpoints of the other members", "!member replace")
-	p.finds("--endpoints "+startBalancer(t, p.Endpoints()), "DEGRADED", "is a load balancer", "pass the address of each member", "!member replace")
+	p.finds("--endpoints "+healthtest.StartBalancer(t, p.Endpoints()), "DEGRADED", "is a load balancer", "pass the address of each member", "!member replace")
 	all := "--endpoints " + strings.Join(p.Endpoints(), ",")
 	p.finds(all+","+porttest.Reserve(t), "HEALTHY: ", "!UNHEALTHY", "belongs to no member")
 	p.finds(all, "HEALTHY: ", "!UNHEALTHY", "3 of 3")

@@ -9,7 +9,7 @@ import (
 // FirstCluster is the cluster that a repeated check has seen first. A member that has lost its disk can look like a
 // healthy cluster, so later checks are compared with this one.
 type FirstCluster struct {
-	Id            uint64
+	ID            uint64
 	members       []Member          // the last known ones
 	Strangers     []string          // silent endpoints of the caller that belonged to no member; they may have the data
 	SplitOff      []string          // endpoints of voters that have left the list together, and may still run
@@ -30,7 +30,7 @@ func (f *Facts) KeepFirst(previous *Facts) {
 	if !f.Cluster.HasList() || f.Displaced() != nil {
 		return
 	}
-	first, revision, applied := FirstCluster{Id: f.Cluster.ID}, int64(0), int64(0)
+	first, revision, applied := FirstCluster{ID: f.Cluster.ID}, int64(0), int64(0)
 	for _, m := range f.Members {
 		if !m.Listed && !m.Reachable {
 			first.Strangers = append(first.Strangers, m.Endpoint)
@@ -91,7 +91,7 @@ func (first *FirstCluster) findRestore(members []Member) {
 	first.slowest = cmp.Or(slowest, first.slowest)
 }
 
-// SplitOff returns the endpoints of the voters that a list no longer has, if they were a quorum. etcd's
+// splitOff returns the endpoints of the voters that a list no longer has, if they were a quorum. etcd's
 // --force-new-cluster does that, and the others can then go on as a second cluster with the same ID.
 func splitOff(before, now []Member) (endpoints []string) {
 	voters := slices.DeleteFunc(slices.Clone(before), func(m Member) bool { return m.Learner })
@@ -117,12 +117,12 @@ func (f *Facts) HasLeft(endpoint string) bool {
 
 // IsFirstCluster reports whether the member list comes from the cluster that a repeated check has seen first.
 func (f *Facts) IsFirstCluster() bool {
-	return f.FirstCluster != nil && f.FirstCluster.Id == f.Cluster.ID
+	return f.FirstCluster != nil && f.FirstCluster.ID == f.Cluster.ID
 }
 
 // Displaced returns the members of the first cluster, unless it has returned the member list in this check.
 func (f *Facts) Displaced() []Member {
-	if f.FirstCluster == nil || f.FirstCluster.Id == f.Cluster.ID {
+	if f.FirstCluster == nil || f.FirstCluster.ID == f.Cluster.ID {
 		return nil
 	}
 	return f.FirstCluster.members

@@ -50,7 +50,7 @@ type Member struct {
 	IsLeaderless  bool `json:"-"` // it has not answered the login, and has said without one that it has no leader
 
 	UniqueLabel string `json:"-"` // replaces a name that several members share
-	Alias       string `json:"-"` // an endpoint of the caller that leads to the address of a client URL; see joinAliases
+	Alias       string `json:"-"` // an endpoint of the caller that leads to the address of a client URL
 	Hint        string `json:"-"` // next step for Error, "" if unknown
 	Cause       Cause  `json:"-"` // of Error
 

@@ -6,7 +6,8 @@
 // the checks over it. advise decides the advice of each problem. To add a check, give its problem a code in package
 // problem, and list it in checks.go.
 //
-// The guards of maintenance use verdict.Judge alone, so that the trouble which they repair cannot hold them up.
+// A problem that the answers of the members prove, and that should hold up maintenance, belongs in verdict.Judge instead.
+// The guards of maintenance use that alone, so that the trouble which they repair cannot hold them up.
 package examine
 
 import (

@@ -19,7 +19,7 @@ func (j *judge) sameCluster() {
 	if members := j.facts.Displaced(); members != nil && j.facts.Cluster.HasList() {
 		members = slices.SortedStableFunc(slices.Values(members), func(a, b cluster.Member) int { return strings.Compare(a.Label(), b.Label()) })
 		j.find(problem.Critical, "", problem.AnotherCluster, next,
-			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(first.Id), Names(members))
+			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(first.ID), Names(members))
 	} else if first != nil && first.FellTo > 0 {
 		j.lostRevisions(first)
 	} else if first != nil && first.RestoredAfter > 0 {

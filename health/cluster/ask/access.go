@@ -21,7 +21,7 @@ type Client interface {
 	Close() error
 }
 
-// Access are the functions that reach a cluster. Only Dial is required. Evidence that needs one
+// Access has the functions that reach a cluster. Only Dial is required. Evidence that needs one
 // of the others becomes a gap without it.
 type Access struct {
 	// Dial opens a client for exactly one endpoint. It may return before it is connected.
@@ -53,19 +53,19 @@ type Access struct {
 	Local cluster.Local
 }
 
-func (d Access) now() time.Time {
-	if d.Now != nil {
-		return d.Now()
+func (a Access) now() time.Time {
+	if a.Now != nil {
+		return a.Now()
 	}
 	return time.Now()
 }
 
 // asksPeers reports whether a check uses the peer URLs.
-func (d Access) asksPeers() bool { return d.AskPeer != nil && d.Handshake != nil && d.Ping != nil }
+func (a Access) asksPeers() bool { return a.AskPeer != nil && a.Handshake != nil && a.Ping != nil }
 
 // ports give a peer that accepts the connection until the timeout to answer. A machine that is off, or behind a
 // firewall, delays the check only by pingTimeout.
-func (d Access) ports(timeout time.Duration) peerports.Ports {
-	dial := func(ctx context.Context, endpoint string) (peerports.Client, error) { return d.Dial(ctx, endpoint) }
-	return peerports.Ports{AskPeer: d.AskPeer, Ping: d.Ping, Dial: dial, LogsIn: d.LogsIn, Timeout: timeout, Patience: pingTimeout}
+func (a Access) ports(timeout time.Duration) peerports.Ports {
+	dial := func(ctx context.Context, endpoint string) (peerports.Client, error) { return a.Dial(ctx, endpoint) }
+	return peerports.Ports{AskPeer: a.AskPeer, Ping: a.Ping, Dial: dial, LogsIn: a.LogsIn, Timeout: timeout, Patience: pingTimeout}
 }

@@ -22,7 +22,7 @@ func withoutOtherClusters(f *cluster.Facts, probes []*probe) (_ []*probe, others
 			weights[p.who.cluster]++
 		}
 	}
-	stays, isListed := f.FirstCluster.Id, weights[f.FirstCluster.Id] >= len(probes)
+	stays, isListed := f.FirstCluster.ID, weights[f.FirstCluster.ID] >= len(probes)
 	for _, p := range probes {
 		if !isListed && weights[p.who.cluster] > weights[stays] {
 			stays = p.who.cluster
