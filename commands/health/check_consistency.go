@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // NewCheckConsistencyCmd returns the command "check consistency".
@@ -82,7 +83,7 @@ func consistencyView(c content.Consistency, ok bool) output.Result {
 				}
 				rows = append(rows, []string{m.Member, m.Endpoint, fmt.Sprintf("%08x", m.Hash), fmt.Sprint(m.Revision), compacted, m.Error})
 			}
-			slices.SortStableFunc(rows, slices.Compare)
+			sorting.Stable(rows, slices.Compare)
 			return []string{"member", "endpoint", "hash", "revision", "compact revision", "error"}, rows
 		},
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // findings is the result of slowlog.
@@ -186,7 +187,7 @@ func selectPeriods(periods []slowlog.Period, number int) []slowlog.Period {
 	}
 	room := max(0, number-len(selected))
 	selected = append(selected, others[:min(room, len(others))]...)
-	slices.SortStableFunc(selected, func(a, b slowlog.Period) int { return a.From.Compare(b.From) })
+	sorting.Stable(selected, func(a, b slowlog.Period) int { return a.From.Compare(b.From) })
 	return selected
 }
 

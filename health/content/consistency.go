@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // ErrDiffers means that members hold different data.
@@ -233,7 +234,7 @@ func (c *Consistency) rank(suspects map[string]int64) {
 			c.Suspects = append(c.Suspects, Suspect{m.Label(), n, "replace it:" + cluster.ReplaceCommand(m)})
 		}
 	}
-	slices.SortStableFunc(c.Suspects, func(a, b Suspect) int { return int(b.Keys - a.Keys) })
+	sorting.Stable(c.Suspects, func(a, b Suspect) int { return int(b.Keys - a.Keys) })
 }
 
 // lowest returns the lowest of the next keys of all walkers.

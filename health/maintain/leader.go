@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // ErrNoSuccessor means that no member can take leadership.
@@ -33,7 +34,7 @@ func successors(facts cluster.Facts, leader uint64) []cluster.Member {
 		}
 	}
 	const near = 100 // a smaller difference in applied entries does not matter
-	slices.SortStableFunc(out, func(a, b cluster.Member) int {
+	sorting.Stable(out, func(a, b cluster.Member) int {
 		switch { // nothing is known about the progress of a member that advertises only loopback
 		case a.LoopbackOnly && b.LoopbackOnly:
 			return 0

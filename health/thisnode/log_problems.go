@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // LogProblem is a problem that the log of a member shows.
@@ -104,7 +105,7 @@ func (s *LogTracker) Problems(member, label string) (all []LogProblem) {
 // SortLogProblems puts the worst problems first.
 func SortLogProblems(problems []LogProblem) {
 	order := []problem.Severity{problem.Critical, problem.Warning, problem.Info}
-	slices.SortStableFunc(problems, func(a, b LogProblem) int { return slices.Index(order, a.Severity) - slices.Index(order, b.Severity) })
+	sorting.Stable(problems, func(a, b LogProblem) int { return slices.Index(order, a.Severity) - slices.Index(order, b.Severity) })
 }
 
 func (q Quote) String() string {

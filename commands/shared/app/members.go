@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Visit is a member and the endpoint through which this run connects to it.
@@ -129,7 +130,7 @@ func ownFirst(m *pb.Member, members []*pb.Member, endpoints []string) []string {
 		}
 	}
 	all := slices.Concat(given, urls)
-	slices.SortStableFunc(all, func(a, b string) int {
+	sorting.Stable(all, func(a, b string) int {
 		return min(advertisers(members, a), 2) - min(advertisers(members, b), 2)
 	})
 	return all

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 const (
@@ -129,8 +130,8 @@ func (d Data) shortened(words string) string {
 			names = append(names, m.Name)
 		}
 	}
-	slices.SortStableFunc(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
-	const mostLabels = 4                                                           // of a domain name
+	sorting.Stable(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
+	const mostLabels = 4                                                    // of a domain name
 	for labels := 1; labels <= mostLabels; labels++ {
 		if r := shortNames(names, func(name string) string { return firstLabels(name, labels) }); r != nil {
 			return r.Replace(words)
@@ -179,7 +180,7 @@ func (d Data) byName() []int {
 	for i := range all {
 		all[i] = i
 	}
-	slices.SortStableFunc(all, func(a, b int) int {
+	sorting.Stable(all, func(a, b int) int {
 		return strings.Compare(d.Tick.Members[a].Label(), d.Tick.Members[b].Label())
 	})
 	return all
