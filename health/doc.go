@@ -10,7 +10,8 @@
 // gap, and a gap in required evidence makes the verdict unknown.
 //
 // [Check] takes the first two steps for the members alone. Package examine takes all three, with all the evidence, for
-// the command health. Package live repeats a check, and package maintain changes the cluster.
+// the command health. Package live repeats a check, and package maintain changes the cluster. Package content compares
+// the data of the members, upgrade judges an upgrade, etcdlog reads etcd's log, and slowlog finds its slow periods.
 //
 // Other programs can rely on what the example of [Check] uses.
 // All else may change in any release.

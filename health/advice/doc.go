@@ -8,8 +8,8 @@
 //
 //   - It gives only the next step, because the next check gives the one after it. A procedure that must not be left
 //     halfway is printed whole.
-//   - What a node can find out is no condition: if a machine is up, the operator is sent there. A condition is what only a
-//     person knows, such as that a machine is gone, or which data to keep.
+//   - A step has a condition only for what a person alone knows, such as that a machine is gone, or which data to keep.
+//     If a machine is up, the operator is sent there instead.
 //   - The way that loses least comes first, and there is at most one other.
 //   - A rare state gets no plan, but a line for each node. Do not add a row for it.
 package advice

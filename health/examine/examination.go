@@ -2,12 +2,11 @@
 // program runs, that node's log, and the backups. The commands health and top, the health job and the report of slowlog
 // all get their verdict here.
 //
-// Examine has three steps. gather reads the evidence, and is the only one that reads files or sends requests. find runs
-// the checks over it. advise decides the advice of each problem. To add a check, give its problem a code in package
-// problem, and list it in checks.go.
+// Examine calls three functions: gather reads the evidence, find runs the checks of checks.go over it, and advise decides
+// the advice of each problem. Only the first one reads files or sends requests.
 //
 // A problem that the answers of the members prove, and that should hold up maintenance, belongs in verdict.Judge instead.
-// The guards of maintenance use that alone, so that the trouble which they repair cannot hold them up.
+// The safety checks of maintenance use that alone, so that the trouble which they repair cannot hold them up.
 package examine
 
 import (

@@ -1,5 +1,5 @@
 // Package live measures a cluster again and again. Each measurement is a health report, with the
-// rates since the measurement before and the course of the last minutes.
+// rates since the measurement before and the trend of the last minutes.
 package live
 
 import (

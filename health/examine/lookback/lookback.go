@@ -1,8 +1,8 @@
-// Package lookback adds to a health report what the one second of a check cannot show: what has happened before it,
+// Package lookback adds to a health report what a short check cannot show: what has happened before it,
 // how close the etcd of this node is to the limits of its cgroup, and which settings etcd's guides warn of.
 //
 // Each part reads its evidence in one function, and judges it in a pure one. No finding is critical. They are kept out
-// of verdict.Judge, so that the guards of maintenance cannot be held up by the trouble that they repair.
+// of verdict.Judge, so that the safety checks of maintenance cannot be held up by the trouble that they repair.
 package lookback
 
 import (

@@ -1,6 +1,6 @@
 // Package ondisk reads the files of the node on which the program runs: the data of its member, the peers that it has known,
-// and the records of its node commands. It changes nothing, and needs no running etcd. The examination and the node
-// commands both read them here.
+// and the records that the "etcdkit node" commands leave. It changes nothing, and needs no running etcd. Package examine
+// and those commands both read them here.
 package ondisk
 
 import (
