@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 var (
@@ -153,7 +154,7 @@ func (c *Catalog) category(name string) (all []Resource) {
 			all = append(all, r)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Resource) int {
+	sorting.Stable(all, func(a, b Resource) int {
 		custom := cmp.Compare(strconv.FormatBool(a.Custom), strconv.FormatBool(b.Custom))
 		return cmp.Or(custom, cmp.Compare(a.Group, b.Group), cmp.Compare(a.GroupResource.Resource, b.GroupResource.Resource))
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -108,7 +109,7 @@ func (s Source) candidates(ctx context.Context) (usable, failed []*candidate, er
 		return nil, nil, errors.Join(hint.With(err, "set --endpoints to members of one cluster"), closeAll(usable))
 	}
 	awaitQuorum(ctx, usable)
-	slices.SortStableFunc(usable, compareCandidates)
+	sorting.Stable(usable, compareCandidates)
 	return usable, failed, nil
 }
 

@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Getter is the part of *clientv3.Client that Discover uses.
@@ -195,7 +197,7 @@ func (s *search) hasEnoughSamples(c clue) bool {
 
 // takeListings removes and returns up to n listings, those of the outer directories first.
 func (s *search) takeListings(n, recounts int) (taken []listing) {
-	slices.SortStableFunc(s.listings, func(a, b listing) int { return strings.Count(a.dir, "/") - strings.Count(b.dir, "/") })
+	sorting.Stable(s.listings, func(a, b listing) int { return strings.Count(a.dir, "/") - strings.Count(b.dir, "/") })
 	s.listings = slices.DeleteFunc(s.listings, func(l listing) bool {
 		if len(taken) >= n || l.recounts >= recounts {
 			return false

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -133,7 +134,7 @@ func (c *cleaner) find(ctx context.Context) error {
 			c.consider(ctx, name, Leftover{Key: lone.Key, Since: lone.Modified})
 		}
 	}
-	slices.SortStableFunc(c.found, func(a, b Leftover) int { return strings.Compare(a.Key, b.Key) })
+	sorting.Stable(c.found, func(a, b Leftover) int { return strings.Compare(a.Key, b.Key) })
 	return nil
 }
 

@@ -3,6 +3,8 @@ package timeline
 import (
 	"slices"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // SecondTry is how long after a restore the backups stay from which it could be repeated.
@@ -133,7 +135,7 @@ func (s Succession) At(id string, at time.Time) string {
 		return id
 	}
 	claims, continued := s.chain(id), s.Continued(id)
-	slices.SortStableFunc(claims, func(a, b Claim) int { return a.Since.Compare(b.Since) })
+	sorting.Stable(claims, func(a, b Claim) int { return a.Since.Compare(b.Since) })
 	for _, c := range claims {
 		if at.Before(c.Since) && slices.Contains(continued, c.ClusterID) {
 			return c.ClusterID
