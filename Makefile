@@ -125,7 +125,8 @@ SHARING = ./commands/shared/app ./commands/ctl ./commands/job ./commands/shared/
 	./snapshot/repository ./snapshot/restore ./snapshot/verify ./commands/shared/cli ./snapshot/codec ./health/examine \
 	./health/examine/lookback ./health/thisnode/ondisk ./internal/etcd ./internal/etcd/embedded ./internal/etcd/etcdlock ./commands/ctl/internal/load \
 	./internal/etcd/mirror ./internal/keyspace ./internal/kube ./objects/sample ./internal/mvccdb ./node \
-	./internal/output/progress ./health/peerports ./snapshot/store ./objects ./completions
+	./internal/output/progress ./health/peerports ./snapshot/store ./objects ./completions \
+	./health/cluster ./health/verdict ./health/problem ./health/advice
 
 # The check of unsafe pointers finds no races, but slows down bbolt.
 NO_CHECKPTR = -gcflags=all=-d=checkptr=0
