@@ -4,19 +4,19 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/health/peerports"
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Advice is the one list of steps for a fault.
 type Advice struct {
-	Row  string // of the table
-	Ways hint.Ways
+	Row   string // of the table
+	Fault problem.Fault
+	Ways  hint.Ways
 	// Members are the IDs of the members on other nodes whose absence the steps deal with.
 	Members []string
 	// CoversThisNode means that the steps replace those of this node's own diagnosis.
 	CoversThisNode bool
-	// CoversAll means that whatever else is wrong between the members follows from this fault.
-	CoversAll bool
 }
 
 // A fault is what one row has to end. With quorum, each absent member is a fault of its own, because it can be repaired
@@ -72,8 +72,8 @@ func Advise(p Overview) (all []Advice) {
 		if at < 0 {
 			continue
 		}
-		advice := Advice{Row: rows[at].name, Ways: rows[at].ways(f), CoversAll: f.isConfused() || f.isRestoredAlone()}
-		advice.CoversThisNode = f.needsData() || (f.Own.Restart != nil && (!f.HasQuorum || advice.CoversAll))
+		advice := Advice{Row: rows[at].name, Fault: f.kind(), Ways: rows[at].ways(f)}
+		advice.CoversThisNode = f.needsData() || (f.Own.Restart != nil && (!f.HasQuorum || advice.Fault == problem.Split))
 		for _, m := range f.absent.elsewhere() {
 			advice.Members = append(advice.Members, m.id)
 		}
@@ -91,6 +91,21 @@ func faultsIn(p Overview) (all []fault) {
 		all = append(all, fault{p, members{m}})
 	}
 	return all
+}
+
+// kind returns the fault as problem.Table knows it.
+func (f fault) kind() problem.Fault {
+	switch {
+	case f.isConfused() || f.isRestoredAlone():
+		return problem.Split
+	case !f.HasQuorum:
+		return problem.NoQuorum
+	case len(f.absent.elsewhere()) > 0:
+		return problem.MemberAbsent
+	case f.needsData():
+		return problem.NodeIsOut
+	}
+	return problem.VoterLacking
 }
 
 // isConfused reports whether there are several clusters, or a copy of a member's data. The member list of one cluster is

@@ -13,7 +13,7 @@ import (
 
 // This file decides the advice of each problem. A check knows only its own problem, and proposes what ends that. If several
 // problems have one fault, such as a row in the table of package advice, they all get the advice for that fault, and are
-// shown as one.
+// shown as one. problem.Table says what each problem can follow from.
 
 // advise returns the problems with their final advice.
 func advise(e *evidence, problems []problem.Problem) []problem.Problem {
@@ -35,11 +35,20 @@ type adviser struct {
 
 // adviceFor returns the advice of whoever knows most about a problem.
 func (a adviser) adviceFor(p problem.Problem) hint.Ways {
-	if i := slices.IndexFunc(a.problems, func(cause problem.Problem) bool { return a.explains(cause, p) }); i >= 0 {
-		return a.adviceFor(a.problems[i])
+	at := slices.IndexFunc(a.problems, func(other problem.Problem) bool {
+		return a.follows(p, problem.Cause{Code: other.Code}, []string{other.Member})
+	})
+	if at >= 0 {
+		return a.adviceFor(a.problems[at])
 	}
-	if i := slices.IndexFunc(a.table, func(row advice.Advice) bool { return a.isEndedBy(p, row) }); i >= 0 {
-		return a.table[i].Ways
+	at = slices.IndexFunc(a.table, func(row advice.Advice) bool {
+		if a.isOwnSilence(p) {
+			return row.CoversThisNode
+		}
+		return a.follows(p, problem.Cause{Fault: row.Fault}, a.labelsOf(row.Members))
+	})
+	if at >= 0 {
+		return a.table[at].Ways
 	}
 	if a.isOwnSilence(p) {
 		return a.diagnosis.Advice
@@ -53,24 +62,28 @@ func (a adviser) adviceFor(p problem.Problem) hint.Ways {
 	return p.Advice
 }
 
-// explains reports whether a problem only follows from another one.
-func (e *evidence) explains(cause, effect problem.Problem) bool {
-	switch {
-	case effect.Code == problem.QuorumNeedsAll:
+// follows reports whether the row of a problem names a cause that was found on some members, and its condition holds.
+func (e *evidence) follows(p problem.Problem, found problem.Cause, members []string) bool {
+	return slices.ContainsFunc(p.Code.Causes(), func(c problem.Cause) bool {
+		return c.Code == found.Code && c.Fault == found.Fault && e.holds(c.If, p, members)
+	})
+}
+
+func (e *evidence) holds(condition problem.Condition, p problem.Problem, membersOfCause []string) bool {
+	switch condition {
+	case problem.SameMember:
+		return slices.Contains(membersOfCause, p.Member)
+	case problem.SameRunningMember:
+		return slices.Contains(membersOfCause, p.Member) && !e.isOwnSilence(p)
+	case problem.OnlyVoterDown:
 		down := slices.DeleteFunc(e.members.Listed(), func(m cluster.Member) bool { return m.Learner || m.Life().Alive })
-		isWhyItIsDown := isAbsence(cause) || cause.Code == problem.PeerPortClosed || cause.Code == problem.ServesNoClients
-		return len(down) == 1 && cause.Member == down[0].Label() && isWhyItIsDown
-	case cause.Code == problem.YetToJoin:
-		return effect.Code == problem.TwoVoters || effect.Code == problem.EvenVoters
-	case cause.Code == problem.PeerPortClosed:
-		isCutOff := effect.Member == cause.Member && (effect.Check == problem.KindReads || effect.Code == problem.NoLeader)
-		return isCutOff || effect.Code == problem.NeverStarted // a new member begins with a request to the peer ports
-	case cause.Code == problem.MemoryHigh, cause.Code == problem.CPULimit, cause.Code == problem.IOLimit:
-		slowness := []problem.Code{problem.SlowSyncs, problem.SlowCommits, problem.SlowApplies, problem.SlowReads, problem.RecentStalls, problem.CountedTrouble}
-		hangs := effect.Code == problem.NoAnswer && e.diagnosis.Why == "" // its process runs, and its files show no fault
-		return effect.Member == e.own && (hangs || slices.Contains(slowness, effect.Code))
+		return len(down) == 1 && slices.Contains(membersOfCause, down[0].Label())
+	case problem.AtLeastWarning:
+		return p.Severity != problem.Info
+	case problem.OnlyCritical:
+		return p.Severity == problem.Critical
 	}
-	return false
+	return true
 }
 
 // isOwnSilence reports whether a problem is the one that the diagnosis of this node explains.
@@ -78,26 +91,14 @@ func (e *evidence) isOwnSilence(p problem.Problem) bool {
 	return e.diagnosis.Why != "" && p.Check == problem.KindReach && p.Member == e.own
 }
 
-// isEndedBy reports whether a problem belongs to the fault that an advice is for.
-func (a adviser) isEndedBy(p problem.Problem, row advice.Advice) bool {
-	isBetweenMembers := slices.Contains([]problem.Kind{problem.KindReach, problem.KindQuorum, problem.KindMembers, problem.KindLeader, problem.KindReads}, p.Check)
-	switch {
-	case p.Code == problem.PeerPortClosed: // no repair of a member works without the port
-		return false
-	case p.Code == problem.CopiedData, p.Code == problem.YetToJoin:
-		return row.CoversAll
-	case a.isOwnSilence(p):
-		return row.CoversThisNode
-	case row.CoversAll:
-		return isBetweenMembers && p.Severity != problem.Info
-	case p.Code == problem.QuorumLost, p.Code == problem.ServesNoClients:
-		return !a.known.HasQuorum
-	case p.Code == problem.TwoVoters, p.Code == problem.EvenVoters:
-		return a.known.HasQuorum && row.Members == nil && !row.CoversThisNode
+// labelsOf returns the names by which the problems know the members with some IDs.
+func (a adviser) labelsOf(ids []string) (labels []string) {
+	for _, m := range a.members.Members {
+		if slices.Contains(ids, output.ID(a.idOf(m))) {
+			labels = append(labels, m.Label())
+		}
 	}
-	return isAbsence(p) && slices.ContainsFunc(a.members.Members, func(m cluster.Member) bool {
-		return m.Label() == p.Member && slices.Contains(row.Members, output.ID(a.idOf(m)))
-	})
+	return labels
 }
 
 // idOf also finds the ID of an endpoint if only a peer port has returned the member list.
@@ -106,8 +107,4 @@ func (a adviser) idOf(m cluster.Member) uint64 {
 		return a.listed[i].ID
 	}
 	return m.ID
-}
-
-func isAbsence(p problem.Problem) bool {
-	return p.Code == problem.NoAnswer || p.Code == problem.NeverStarted
 }

@@ -30,3 +30,22 @@ func TestEachCodeHasOneRow(t *testing.T) {
 		t.Errorf("the constants and the table differ:\n%s\n%s", strings.Join(declared, " "), strings.Join(described, " "))
 	}
 }
+
+// The advice of a problem is that of its cause, so a circle would have none.
+func TestNoProblemCausesItself(t *testing.T) {
+	t.Parallel()
+	var visit func(path []problem.Code)
+	visit = func(path []problem.Code) {
+		for _, cause := range path[len(path)-1].Causes() {
+			if slices.Contains(path, cause.Code) {
+				t.Fatalf("%s follows from itself: %v", cause.Code, path)
+			}
+			if cause.Code != "" {
+				visit(append(slices.Clip(path), cause.Code))
+			}
+		}
+	}
+	for _, row := range problem.Table() {
+		visit([]problem.Code{row.Code})
+	}
+}
