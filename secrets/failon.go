@@ -95,6 +95,44 @@ func (f FailOn) Hits(r *Report) int {
 	return hits
 }
 
+// HitsInWords describes the hits, or returns "". One object can have copies in several places, so those are counted apart.
+func (f FailOn) HitsInWords(r *Report) string {
+	var parts, places []string
+	credentials := f.Hits(&Report{Credentials: r.Credentials})
+	copies := 0
+	for _, place := range Places() {
+		switch n := f.hitsIn(r, place); {
+		case n == 0:
+		case place == Live:
+			parts = append(parts, output.Count(n, "stored object"))
+		default:
+			copies, places = copies+n, append(places, string(place))
+		}
+	}
+	if copies > 0 {
+		parts = append(parts, output.Count(copies, "copy")+" ("+strings.Join(places, ", ")+")")
+	}
+	if credentials > 0 {
+		parts = append(parts, output.Count(credentials, "possible credential"))
+	}
+	return strings.Join(parts, " and ")
+}
+
+func (f FailOn) hitsIn(r *Report, place Place) (hits int) {
+	for _, c := range r.Summary {
+		if c.Place == place && f.matches(c.State, place) {
+			hits += c.Count
+		}
+	}
+	return hits
+}
+
+// OnlyWaitsForWAL reports whether a concluded report has no step left, and fails only until etcd has replaced its WAL.
+func (f FailOn) OnlyWaitsForWAL(r *Report) bool {
+	hits := f.Hits(r)
+	return r.Done != "" && hits > 0 && hits == f.hitsIn(r, WAL)
+}
+
 // Weaknesses returns those of a report that f lists.
 func (f FailOn) Weaknesses(r *Report) []Weakness {
 	return slices.DeleteFunc(slices.Clone(r.Weaknesses), func(w Weakness) bool { return !f.matches(w.Condition, Live) })
@@ -104,8 +142,8 @@ func (f FailOn) Weaknesses(r *Report) []Weakness {
 // ErrIncomplete if it found none but could not read everything.
 func (r *Report) Verdict(f FailOn) error {
 	var bad []error
-	if hits := f.Hits(r); hits > 0 {
-		bad = append(bad, fmt.Errorf("%w: %d found", ErrHit, hits))
+	if hits := f.HitsInWords(r); hits != "" {
+		bad = append(bad, fmt.Errorf("%w: found %s", ErrHit, hits))
 	}
 	for _, w := range f.Weaknesses(r) {
 		bad = append(bad, fmt.Errorf("%w: %s: %s", ErrHit, w.Condition, w.Text))

@@ -14,6 +14,10 @@ const scanWithConfig = "etcdkit secrets scan --encryption-config FILE"
 
 const scanDataDir = "etcdkit secrets scan DATADIR"
 
+// rewriteAll sends an empty patch, for which an API server rewrites an outdated object. Unlike a replacement, it cannot
+// conflict with another writer. %s is replaced with the resources.
+const rewriteAll = "kubectl get %s --all-namespaces -o json | kubectl patch -f - --type merge -p '{}'"
+
 const changeCredentials = "change every credential that was in clear text, unless you already have. Then "
 
 const encryptGoal = "enable encryption at rest"
@@ -229,7 +233,7 @@ func rewriteSteps(r *Report, opts Options) []Step {
 	}
 	step := Step{Why: "only then rewrite all " + joinWithCommas(resources) + " to store them with the current provider and key; check first that kubectl uses this cluster"}
 	if names := slices.DeleteFunc(resources, func(s string) bool { return !isResourceName(s) }); len(names) > 0 {
-		step.Command = fmt.Sprintf("kubectl get %s --all-namespaces -o json | kubectl replace -f -", strings.Join(names, ","))
+		step.Command = fmt.Sprintf(rewriteAll, strings.Join(names, ","))
 	}
 	return append(replaceKeySteps(r, config), checkStep("encrypts with the same key", opts.installedFile()), step)
 }
@@ -243,7 +247,7 @@ func removalSteps(r *Report) []Step {
 	history := found(Live) || found(History)
 	switch {
 	case history:
-		steps = append(steps, Step{Why: "compact and defragment, to delete older revisions and unused pages", Command: "etcdkit defrag-all --all --compact --keep 0"})
+		steps = append(steps, compactStep())
 	case found(Free):
 		steps = append(steps, Step{Why: "defragment every member to delete the unused pages", Command: "etcdkit defrag-all --all"})
 	}
@@ -254,8 +258,32 @@ func removalSteps(r *Report) []Step {
 		return steps
 	}
 	steps[0].Why = changeCredentials + steps[0].Why
-	steps = append(steps, Step{Why: "check which copies are left, on every member; those in the WAL only have to age out", Command: scanDataDir})
-	return append(steps, backupSteps()...)
+	return slices.Concat(steps, []Step{checkCopiesStep()}, backupSteps())
+}
+
+func compactStep() Step {
+	return Step{Why: "compact and defragment, to delete older revisions and unused pages", Command: "etcdkit defrag-all --all --compact --keep 0"}
+}
+
+func checkCopiesStep() Step {
+	return Step{Why: "check which copies are left, on every member; those in the WAL only have to age out", Command: scanDataDir}
+}
+
+// StepsAfterEncryption remove the copies that remain when all objects have been rewritten. A running cluster does not show them.
+func StepsAfterEncryption() []Step {
+	steps := append([]Step{compactStep(), checkCopiesStep()}, backupSteps()...)
+	steps[0].Why = changeCredentials + steps[0].Why
+	return steps
+}
+
+// StepsAfterRotation remove the copies that an old key decrypts. Those do harm only if that key has leaked.
+func StepsAfterRotation() []Step {
+	backup := backupSteps()
+	backup[0].Why = "take a backup with the new key, verify it, and scan it"
+	compact, prune := compactStep(), backup[1]
+	compact.Why = "if the old key has leaked, change the credentials in the Secrets. Then " + compact.Why
+	prune.Why = "if the old key has leaked, delete the older backups of this cluster: take a new one on each node that has a backup job, run this, and then again without --dry-run"
+	return []Step{compact, backup[0], prune}
 }
 
 // backupSteps replace the backups that have clear text.

@@ -35,12 +35,12 @@ func printBrief(w io.Writer, r *secrets.Report, verdict string, limit int) {
 	fmt.Fprintln(w)
 	output.Text(w, 2, verdict)
 	printFirstStep(w, r.Next)
-	printDone(w, r)
+	printDone(w, r, verdict)
 }
 
-// printDone takes the place of the steps if no step is left.
-func printDone(w io.Writer, r *secrets.Report) {
-	if r.Done != "" {
+// printDone takes the place of the steps if no step is left, unless --fail-on demands more than the steps do.
+func printDone(w io.Writer, r *secrets.Report, verdict string) {
+	if r.Done != "" && !strings.HasPrefix(verdict, "BAD") {
 		output.Advice(w, "done: ", r.Done)
 	}
 }

@@ -22,7 +22,7 @@ func TestAScanFitsOneScreen(t *testing.T) {
 	if strings.Count(got, "\n") > 23 || !strings.Contains(got, "shop/s0") || strings.Count(end, "next: ") != 1 || strings.Contains(got, "error:") {
 		t.Errorf("want one screen with names, one verdict and one next step:%s", got)
 	}
-	for flags, want := range map[string]string{" --limit 0": "shop/s29", " -o wide": "kubectl replace"} {
+	for flags, want := range map[string]string{" --limit 0": "shop/s29", " -o wide": "kubectl patch"} {
 		if got := show(flags); !strings.Contains(got, want) {
 			t.Errorf("%s: no %q in%s", flags, want, got)
 		}

@@ -45,7 +45,7 @@ func TestSecretsScanDetectsCredentials(t *testing.T) {
 		"as SARIF":                   {[]string{"--detect", "-w", "sarif"}, 0, `"ruleId":"credentials"`, "ns/none", ""},
 		"with debug output":          {[]string{"--detect", "--debug"}, 0, "configmaps ns/app  gitlab-token", "ns/none", ""},
 		"as metrics":                 {[]string{"--detect", "--metrics-file", metrics}, 0, "gitlab-token", "ns/none", ""},
-		"not wanted":                 {[]string{"--detect", "--fail-on", "credentials@live"}, 3, "gitlab-token", "ns/none", "2 found"},
+		"not wanted":                 {[]string{"--detect", "--fail-on", "credentials@live"}, 3, "gitlab-token", "ns/none", "found 2 possible credentials"},
 		"not wanted, not looked for": {[]string{"--fail-on", "credentials"}, 2, "", "gitlab", "requires --detect"},
 	} {
 		t.Run(name, func(t *testing.T) {

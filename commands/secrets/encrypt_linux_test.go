@@ -195,6 +195,15 @@ func TestTheStepsThatEncryptHaveABeginningAndAnEnd(t *testing.T) {
 	s.Put("/registry/secrets/shop/db", "k8s:enc:secretbox:v1:key1:"+strings.Repeat("\x01", 64))
 	scanFiles := wantCommands(t, one.sh(0, scan), scan+" /", "scp ", "grep ")[0]
 	one.sh(0, "etcdkit snapshot save @main", config) // also commits the database
+	const before, after = "/etc/kubernetes/tmp/kubeadm-backup-etcd-2026-01-02-03-04-05", "/etc/kubernetes/tmp/kubeadm-backup-etcd-2026-02-02-03-04-05"
+	one.must(os.CopyFS(one.root.Path(before+"/etcd"), os.DirFS(c.Members[0].DataDir())))
+	one.must(os.MkdirAll(one.root.Path(after), 0o700))
+	one.must(os.Symlink(c.Members[0].DataDir(), one.root.Path(after+"/etcd"))) // the copy of a link is a link
+	withCopy := wantCommands(t, one.sh(3, scanFiles), "etcdkit defrag-all", scanFiles, "etcdkit snapshot save", "etcdkit snapshot prune", "scp ", "grep ", "rm -r "+before)
+	one.sh(0, withCopy[6])
+	if one.read(before+"/etcd/member/snap/db") != "" || strings.Contains(withCopy[6], after) {
+		t.Errorf("%s leaves the copy, or deletes more", withCopy[6])
+	}
 	one.sh(0, wantCommands(t, one.sh(3, scanFiles), "etcdkit defrag-all", scanFiles, "etcdkit snapshot save", "etcdkit snapshot prune", "scp ", "grep ")[0]+" --yes")
 	out = one.sh(3, scanFiles, config)
 	if strings.Contains(out, "done: ") || !strings.Contains(out, "the WAL only has to age out") {
@@ -219,6 +228,10 @@ func TestTheStepsThatEncryptHaveABeginningAndAnEnd(t *testing.T) {
 		if out := one.sh(0, command); !strings.Contains(out, want) || strings.Contains(out, "next steps") {
 			t.Errorf("want %q and no steps:\n%s", want, out)
 		}
+	}
+	out = one.sh(3, scanFiles)
+	if !strings.Contains(out, "PENDING: only the WAL still has 1 copy") || !strings.Contains(out, "done: ") || strings.Contains(out, "BAD") || strings.Contains(out, "error:") {
+		t.Errorf("the last scan contradicts itself:\n%s", out)
 	}
 	if strings.Contains(one.output+two.output, key) {
 		t.Error("a command has shown the key")

@@ -104,7 +104,7 @@ func (f *secretsFlags) bind(cmd *cobra.Command) {
 	fs.StringVar(&f.metrics, "metrics-file", "", "write the counts to this file, for the Prometheus textfile collector")
 	fs.StringVar(&f.walDir, "wal-dir", "", "directory of the write-ahead log if it is outside the data directory")
 	fs.Var(&f.rate, "rate-limit", "maximum number of bytes to read from a live cluster per second, such as 10MiB")
-	fs.IntVar(&f.limit, "limit", 20, "maximum number of objects to list for each state, by default fewer on a terminal; 0 lists all")
+	fs.IntVar(&f.limit, "limit", defaultLimit, "maximum number of objects to list for each state, by default fewer on a terminal; 0 lists all")
 	fs.BoolVar(&f.decrypt, "decrypt-check", false, "check that the keys in the encryption configuration decrypt every value")
 	fs.BoolVar(&f.detect, "detect", false, "also look for credentials in other objects in clear text and in Helm releases")
 }
@@ -115,6 +115,9 @@ func defaultFailOn() (conditions []string) {
 	}
 	return conditions
 }
+
+// defaultLimit is the number of objects that a report lists for each state.
+const defaultLimit = 20
 
 // formatSARIF is the format of code scanners.
 const formatSARIF output.Format = "sarif"
@@ -147,14 +150,14 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	for _, note := range report.Notes {
 		a.Note("%s", note)
 	}
-	for i, step := range report.Next {
-		report.Next[i].Command = f.commandOf(a, step)
+	if from.Kind == sources.DataDir && len(report.NotLookedAt) == 0 && a.Global.NodeAt(source).DataDir != "" {
+		report.AddUpgradeCopies(ctx, a.Machine, opts)
 	}
 	f.fitSteps(ctx, a, report, from)
-	verdict, limit := errors.Join(apiErr, judgeSecrets(report, failOn)), f.limit
 	if apiErr == nil {
 		report.Conclude(opts, source == "")
 	}
+	verdict, limit := errors.Join(apiErr, judgeSecrets(report, failOn)), f.limit
 	if a.Brief() && !f.changed("limit") {
 		limit = min(limit, namesOnScreen(report))
 	}
@@ -214,6 +217,9 @@ func secretsView(result scanResult, failOn secrets.FailOn, apiErr error, limit i
 
 // judgeSecrets turns the verdict on a report into an exit code.
 func judgeSecrets(r *secrets.Report, failOn secrets.FailOn) error {
+	if failOn.OnlyWaitsForWAL(r) {
+		return cli.Verdict(&cli.Pending{Summary: waitsForWAL(r, failOn)})
+	}
 	err := r.Verdict(failOn)
 	if errors.Is(err, secrets.ErrIncomplete) {
 		return cli.CannotTell(err)

@@ -70,16 +70,16 @@ func TestSecretsScanJudges(t *testing.T) {
 	db, config := clitest.KubeData+"mixed.db", clitest.KubeData+"encryption-config.yaml"
 	identity := fileWith(t, clearConfig+"  providers: [{identity: {}}]\n")
 	for name, tc := range map[string]scanCase{
-		"in clear":                              {[]string{db}, 3, "team-a/plain-3", "14 found"},
-		"against a configuration":               {[]string{db, "--encryption-config", config, "--decrypt-check"}, 3, "decrypted 20 values, 0 failed", "17 found"},
+		"in clear":                              {[]string{db}, 3, "team-a/plain-3", "found 11 stored objects and 3 copies (history)"},
+		"against a configuration":               {[]string{db, "--encryption-config", config, "--decrypt-check"}, 3, "decrypted 20 values, 0 failed", "found 14 stored objects and 3 copies (history)"},
 		"the next scan checks as much":          {[]string{db, "--encryption-config", config}, 3, "etcdkit secrets scan DATADIR --encryption-config=", ""},
 		"the next scan has the same prefix":     {[]string{db, "--etcd-prefix", "/registry"}, 3, "--etcd-prefix=/registry", ""},
-		"in clear as configured":                {[]string{db, "--encryption-config", identity}, 3, "plain-as-configured", "14 found"},
+		"in clear as configured":                {[]string{db, "--encryption-config", identity}, 3, "plain-as-configured", "found 11 stored objects and 3 copies (history)"},
 		"in clear as configured, and wanted":    {[]string{db, "--encryption-config", identity, "--fail-on", "plain,unknown"}, 0, "plain-as-configured", ""},
 		"as SARIF, in clear as configured":      {[]string{db, "--encryption-config", identity, "-w", "sarif"}, 3, `"level":"error"`, ""},
-		"in clear as configured, not wanted":    {[]string{db, "--encryption-config", identity, "--fail-on", "plain-as-configured@live"}, 3, "", "11 found"},
+		"in clear as configured, not wanted":    {[]string{db, "--encryption-config", identity, "--fail-on", "plain-as-configured@live"}, 3, "", "found 11 stored objects"},
 		"nothing of what is not wanted":         {[]string{db, "--fail-on", "unknown"}, 0, "plain", ""},
-		"only one place":                        {[]string{db, "--place", "history"}, 3, "team-a/plain-12", "3 found"},
+		"only one place":                        {[]string{db, "--place", "history"}, 3, "team-a/plain-12", "found 3 copies (history)"},
 		"free pages have none":                  {[]string{db, "--place", "free"}, 0, "lower bound", ""},
 		"in JSON":                               {[]string{db, "-w", "json"}, 3, `"etcdKey":"/registry/secrets/team-a/plain-3"`, ""},
 		"with debug output":                     {[]string{db, "--debug"}, 3, "", ""},

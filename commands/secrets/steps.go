@@ -15,8 +15,11 @@ import (
 	"github.com/etcdkit/etcdkit/secrets"
 )
 
-// fitSteps fills in the placeholders of the next steps that this machine knows.
+// fitSteps gives the next steps the flags of this scan, and fills in the placeholders that this machine knows.
 func (f *secretsFlags) fitSteps(ctx context.Context, a *app.App, r *secrets.Report, from *sources.Source) {
+	for i, step := range r.Next {
+		r.Next[i].Command = f.commandOf(a, step)
+	}
 	isLive := from.Kind == sources.Live
 	if first := slices.IndexFunc(r.Next, isForEtcdsFiles); first >= 0 && isLive && isKine(a) {
 		change := secrets.Step{Why: "change every credential that was in clear text. The database behind kine, and its backups, " +

@@ -14,11 +14,13 @@ import (
 // verdictLine answers the question of a scan in one sentence. It agrees with the exit code.
 func verdictLine(r *secrets.Report, failOn secrets.FailOn, apiErr error) string {
 	err, hits := r.Verdict(failOn), failOn.Hits(r)
-	unreadable := "the configured keys do not decrypt " + output.Count(r.NotOpened, "stored object")
-	unencrypted := "found " + output.Count(hits, "stored object") + " without the required encryption"
+	unreadable := "the configured keys do not decrypt " + output.Count(r.NotOpened, "stored value")
+	unencrypted := "found " + failOn.HitsInWords(r) + " without the required encryption"
 	switch {
 	case apiErr != nil:
 		return "BAD: the API server of this node has no --encryption-provider-config, so it cannot read the encrypted objects"
+	case failOn.OnlyWaitsForWAL(r):
+		return "PENDING: " + waitsForWAL(r, failOn)
 	case r.NotOpened > 0 && hits > 0:
 		return "BAD: " + unreadable + "; also " + unencrypted
 	case r.NotOpened > 0:
@@ -32,14 +34,18 @@ func verdictLine(r *secrets.Report, failOn secrets.FailOn, apiErr error) string 
 	case len(r.Warnings) > 0:
 		return "WARNING: " + strings.Join(r.Warnings, "; ")
 	}
-	if tolerated := secrets.DefaultFailOn().Hits(r); tolerated > 0 {
-		return "OK: --fail-on accepts " + output.Count(tolerated, "stored object") + " in clear text or in an unknown format"
+	if tolerated := secrets.DefaultFailOn().HitsInWords(r); tolerated != "" {
+		return "OK: --fail-on accepts " + tolerated + " in clear text or in an unknown format"
 	}
 	var places []string
 	for _, p := range r.Places {
 		places = append(places, string(p.Place))
 	}
 	return "OK: found no object without the required encryption (scanned: " + strings.Join(places, ", ") + ")" + uncheckedKeys(r)
+}
+
+func waitsForWAL(r *secrets.Report, failOn secrets.FailOn) string {
+	return "only the WAL still has " + output.Count(failOn.Hits(r), "copy") + " without the required encryption, until etcd replaces its files"
 }
 
 // uncheckedKeys ends a good verdict with what it does not show about the keys that are in use.
@@ -70,11 +76,17 @@ func printSecrets(w io.Writer, r *secrets.Report, verdict string, limit int) {
 	printUnopened(w, r, limit)
 	printKeys(w, r)
 	printPlaces(w, r)
-	if len(r.Next) > 0 {
-		output.Heading(w, "\nnext steps:")
+	printSteps(w, r.Next)
+	printDone(w, r, verdict)
+}
+
+// printSteps gives the steps no numbers: each scan lists only those that are left, so a number would soon mean another step.
+func printSteps(w io.Writer, steps []secrets.Step) {
+	if len(steps) > 0 {
+		output.Heading(w, fmt.Sprintf("\nnext steps (%d left):", len(steps)))
 	}
-	for i, step := range r.Next {
-		output.Text(w, 5, fmt.Sprintf("  %d. %s", i+1, printable(step.Why)))
+	for _, step := range steps {
+		output.Text(w, 4, "  - "+printable(step.Why))
 		if step.Command != "" {
 			output.Command(w, "       "+printable(step.Command))
 		}
@@ -82,7 +94,6 @@ func printSecrets(w io.Writer, r *secrets.Report, verdict string, limit int) {
 			fmt.Fprintf(w, "\n%s\n\n", step.Paste)
 		}
 	}
-	printDone(w, r)
 }
 
 // printSummary shows the source and the counts.

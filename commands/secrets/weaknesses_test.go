@@ -33,7 +33,7 @@ func rule(resources string, providers ...string) string {
 
 func TestNoRewriteIsAdvisedThatWouldDecrypt(t *testing.T) {
 	t.Parallel()
-	const identity, rewrite, clearWrites = "identity: {}", "kubectl replace", "new writes are stored in clear text"
+	const identity, rewrite, clearWrites = "identity: {}", "kubectl patch", "new writes are stored in clear text"
 	newKey := strings.Replace(ownKey, "name: k,", "name: new,", 1)
 	s := clitest.NewSession(t)
 	s.Put("/registry/secrets/shop/db", encryptedWith("k"))
@@ -88,7 +88,7 @@ func TestWeaknessesOfTheConfigurationFailOnlyOnRequest(t *testing.T) {
 	if got := s.Run("secrets", "scan", "--fail-on", "stale"); got.Code != 4 || !strings.Contains(got.Out+got.Err, "--fail-on stale checked nothing") {
 		t.Errorf("a condition that cannot be checked does not exit 4 with the reason: %+v", got)
 	}
-	wantScan(t, s, rule("secrets", weak, ownKey), "", 0, "1. replace the example key", "3. only then rewrite all secrets")
+	wantScan(t, s, rule("secrets", weak, ownKey), "", 0, "(4 left): - replace the example key", "- only then rewrite all secrets")
 }
 
 func TestTheResourcesOfOpenShiftsOwnAPIServersAreChecked(t *testing.T) {

@@ -113,6 +113,8 @@ func (a *App) printError(err error, next string, code int) {
 		if a.Live {
 			label = ""
 		}
+	case *cli.Pending:
+		label = "pending: "
 	case *cli.SignalError:
 		if a.Live && core.Signal == syscall.SIGINT {
 			fmt.Fprintln(a.Err) // after the ^C

@@ -46,6 +46,11 @@ type Difference struct{ Summary string }
 
 func (d *Difference) Error() string { return d.Summary }
 
+// Pending is a bad verdict that ends without any action, so it is not labelled as an error.
+type Pending struct{ Summary string }
+
+func (p *Pending) Error() string { return p.Summary }
+
 // CannotTell marks err as a judging command's lack of data.
 func CannotTell(err error) error { return withKind(err, ErrCannotTell) }
 
