@@ -3,14 +3,16 @@ package ctl
 import (
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 const electHelp = `Takes part in an election. Once elected, it prints the proposal and leads until
@@ -64,30 +66,43 @@ func runElect(ctx context.Context, t *tree, args []string, listen bool) error {
 	return t.inSession(ctx, electTTL, func(ctx context.Context, client *clientv3.Client, s *concurrency.Session) error {
 		e := concurrency.NewElection(s, args[0])
 		if listen {
-			return t.observe(ctx, e)
+			return t.observe(ctx, client, e, args[0])
 		}
 		return t.campaign(ctx, client, s, e, args[1])
 	})
 }
 
-func (t *tree) observe(ctx context.Context, e *concurrency.Election) error {
-	for resp := range e.Observe(ctx) {
-		if err := t.printHolder(resp); err != nil {
-			return err
+// observe prints each leader. Observe ends without a reason, also when its member restarts after a compaction, so a read
+// decides whether to go on.
+func (t *tree) observe(ctx context.Context, client *clientv3.Client, e *concurrency.Election, name string) error {
+	var last int64 // the revision of the proposal that was printed last
+	for {
+		for resp := range e.Observe(ctx) {
+			if resp.Kvs[0].ModRevision == last {
+				continue
+			}
+			last = resp.Kvs[0].ModRevision
+			if err := t.printHolder(resp); err != nil {
+				return err
+			}
+		}
+		_, err := client.Get(ctx, name+"/", clientv3.WithFirstCreate()...)
+		if err != nil && ctx.Err() == nil {
+			if t.upstream() {
+				return errors.New("elect: observer lost")
+			}
+			return fmt.Errorf("observe the election: %w", err)
+		}
+		if sleep.For(ctx, time.Second) != nil {
+			return t.ended(ctx)
 		}
 	}
-	if ctx.Err() == nil {
-		if t.upstream() {
-			return errors.New("elect: observer lost")
-		}
-		return hint.With(errors.New("the election can no longer be observed"),
-			"check that the user may read the keys of the election, and that the cluster is healthy")
-	}
-	return t.ended(ctx)
 }
 
 func (t *tree) campaign(ctx context.Context, client *clientv3.Client, s *concurrency.Session, e *concurrency.Election, proposal string) error {
-	err := t.await(ctx, client, "the current leader to resign", func(ctx context.Context) error { return e.Campaign(ctx, proposal) })
+	err := t.await(ctx, client, "the current leader to resign", func(ctx context.Context) error {
+		return despiteCompaction(ctx, func(ctx context.Context) error { return e.Campaign(ctx, proposal) })
+	})
 	if err != nil {
 		return t.awaitError(ctx, err)
 	}

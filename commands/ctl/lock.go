@@ -75,7 +75,7 @@ func runLock(ctx context.Context, t *tree, args []string, opts lockOptions) erro
 	}
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	lock := (*concurrency.Mutex).Lock
+	lock := func(m *concurrency.Mutex, ctx context.Context) error { return despiteCompaction(ctx, m.Lock) }
 	if t.cmd.Flags().Changed("wait") {
 		silence := time.AfterFunc(opts.wait+t.Global.CommandTimeout, func() { giveUp(errNoAnswerToLock) })
 		defer silence.Stop()
@@ -118,7 +118,7 @@ func lockUntil(ctx context.Context, m *concurrency.Mutex, name string, deadline 
 	}
 	queued, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	err := m.Lock(queued)
+	err := despiteCompaction(queued, m.Lock)
 	if err != nil && !time.Now().Before(deadline) && ctx.Err() == nil {
 		return cli.Guard(hint.With(fmt.Errorf("another client holds the lock %q", name), "try again later, or raise --wait"))
 	}

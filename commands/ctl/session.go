@@ -7,10 +7,12 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -94,6 +96,16 @@ func (t *tree) await(ctx context.Context, client *clientv3.Client, what string, 
 		}
 	})()
 	return take(ctx)
+}
+
+// despiteCompaction repeats a wait whose watch has ended at a compacted revision, as happens when the member restarts.
+func despiteCompaction(ctx context.Context, wait func(context.Context) error) error {
+	for {
+		err := wait(ctx)
+		if !etcd.Is(err, rpctypes.ErrCompacted) {
+			return err
+		}
+	}
 }
 
 // release releases a lock or leadership, even after ctx is done. Natively, the end of

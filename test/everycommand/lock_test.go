@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -120,4 +122,60 @@ func TestLongTheLongestWaitOfALockDoesNotLimitItsCommand(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	clitest.NewSession(t).Want(0, "", "lock", "l", "--wait", "0", "--command-timeout", "10s", "--", "sleep", "11")
+}
+
+// After a restart, the client repeats its watch from a revision that may be compacted by then.
+func TestLocksAndElectionsOutlastARestartAfterACompaction(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	s := &clitest.Session{T: t, Endpoint: servers.Endpoints()[0], Client: etcdtest.Client(t, servers.Endpoints()...)}
+	s.Put("l/holder", "")
+	s.Put("e/leader", "first")
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	wants := map[string]string{
+		"lock l --ttl 600 -- echo locked":           "locked\n",
+		"lock l --ttl 600 --wait 1h -- echo waited": "waited\n",
+		"elect e second":                            "\nsecond\n",
+		"elect e --listen":                          "\nsecond\n",
+	}
+	outputs := map[string]*clitest.LockedBuffer{}
+	for line := range wants {
+		out := &clitest.LockedBuffer{}
+		outputs[line] = out
+		running.Go(func() {
+			got := s.RunIn(ctx, out, strings.Fields(line)...)
+			if got.Code != 0 && ctx.Err() == nil {
+				t.Errorf("%s: %+v", line, got)
+			}
+		})
+	}
+	awaitWatchers := func() {
+		etcdtest.Until(t, "all four watch", func(ctx context.Context) bool {
+			page, _ := servers.Members[0].Get(ctx, "/metrics")
+			return t.Failed() || strings.Contains(page, "\netcd_debugging_mvcc_watcher_total 4\n") && strings.Contains(page, "\netcd_debugging_mvcc_slow_watcher_total 0\n")
+		})
+	}
+	awaitWatchers()
+	s.Put("other", "1")
+	last, err := s.Client.Put(ctx, "other", "2")
+	if err == nil {
+		_, err = s.Client.Compact(ctx, last.Header.Revision, clientv3.WithCompactPhysical())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	servers.Members[0].Kill()
+	servers.Start()
+	awaitWatchers()
+	s.Want(0, "1\n", "del", "l/holder")
+	s.Want(0, "1\n", "del", "e/leader")
+	for line, want := range wants {
+		etcdtest.Until(t, line+" goes on", func(context.Context) bool { return t.Failed() || strings.HasSuffix(outputs[line].String(), want) })
+	}
+	if got := outputs["elect e --listen"].String(); strings.Count(got, "first") != 1 {
+		t.Errorf("the listener printed %q, want each leader once", got)
+	}
 }

@@ -253,7 +253,7 @@ func cleanEnv() []string {
 func (m *Server) await(path string) {
 	m.t.Helper()
 	m.process.Await(func(ctx context.Context) bool {
-		_, ok := m.get(ctx, path)
+		_, ok := m.Get(ctx, path)
 		return ok
 	})
 }
@@ -263,13 +263,13 @@ func (m *Server) await(path string) {
 func (m *Server) awaitClusterVersion() {
 	m.t.Helper()
 	m.process.Await(func(ctx context.Context) bool {
-		versions, _ := m.get(ctx, "/version")
+		versions, _ := m.Get(ctx, "/version")
 		return strings.Contains(versions, `"etcdcluster":"3.`)
 	})
 }
 
-// get returns the body of a response, and whether its status is 200.
-func (m *Server) get(ctx context.Context, path string) (body string, ok bool) {
+// Get returns the body of a response, and whether its status is 200.
+func (m *Server) Get(ctx context.Context, path string) (body string, ok bool) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.Endpoint+path, nil)
 	if err != nil {
 		m.t.Fatal(err)
