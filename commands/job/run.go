@@ -33,7 +33,8 @@ repeated, even if the run fails because the cluster is in trouble.
 
 A health job also fails if two runs in a row find that the same voter does not
 answer, a certificate expires within 14 days, the quota or the disk is nearly
-full, or data was lost.
+full, data was lost, or a learner has caught up whose vote would let the cluster
+tolerate more failures.
 
 Exit codes: 0 passed; 1 failed, or the time limit has passed; 2 wrong usage or
 settings; 3 the job has found a problem; 4 no result, or a backup without

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"net"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -55,6 +56,30 @@ func TestTheHealthJobFailsIfAVoterIsAwayTwice(t *testing.T) {
 	m.run(0, runHealth)
 	c.want("works again")
 	wantPings("ok ok fail fail ok")
+}
+
+func TestTheHealthJobFailsIfALearnerIsLeftWithoutItsVote(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	m, learner := newMachine(t, "cron", servers.Endpoints()[0]), servers.Join(t)
+	m.run(0, "etcdkit job set health -- --sample 0")
+	await := func(line, text string) {
+		etcdtest.Until(t, line, func(context.Context) bool {
+			code, out := m.sh.Sh(t, line)
+			return code == 0 && strings.Contains(out, text)
+		})
+	}
+	await("etcdkit member add m3 --learner --context main --peer-urls "+learner.PeerURL, "")
+	learner.Start()
+	await("etcdkit health --context main --sample 0", "the member is a learner and has no vote")
+	var report string
+	etcdtest.Until(t, "the job fails", func(context.Context) bool {
+		var code int
+		code, report = m.sh.Sh(t, "etcdkit job run health")
+		return code == 3 && strings.Contains(report, "two runs in a row: m3: the member is a learner")
+	})
+	m.run(0, regexp.MustCompile(`etcdkit member promote .*`).FindString(report)+" --context main", "promoted")
+	await(runHealth, "")
 }
 
 func TestTheHealthJobFailsIfACertificateExpiresWithin14Days(t *testing.T) {

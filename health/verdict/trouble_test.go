@@ -42,3 +42,24 @@ func TestWhichProblemsAreTroubles(t *testing.T) {
 		}
 	}
 }
+
+func TestALearnerIsATroubleIfItsVoteAddsTolerance(t *testing.T) {
+	t.Parallel()
+	served := &cluster.Reads{Count: 1}
+	for voters, want := range map[int]bool{1: false, 2: true, 3: false, 4: true} {
+		for _, applied := range []uint64{8, 9} {
+			learner := cluster.Member{Name: "new", Listed: true, Reachable: true, Learner: true, Status: &cluster.Status{Learner: true, LeaderID: 1}}
+			learner.Replication = &cluster.Replication{Committed: 9, Applied: applied}
+			members := []cluster.Member{learner}
+			for range voters {
+				members = append(members, cluster.Member{Listed: true, Reachable: true, Status: &cluster.Status{LeaderID: 1}, Reads: served})
+			}
+			found := problem.New(problem.Info, problem.Learner, "", "")
+			found.Member = "new"
+			report := Report{Problems: []problem.Problem{found}, Facts: cluster.Facts{Members: members}}
+			if got := len(report.Troubles()) > 0; got != (want && applied == 9) {
+				t.Errorf("%d voters, and a learner at entry %d of 9: got %t", voters, applied, got)
+			}
+		}
+	}
+}
