@@ -1,0 +1,135 @@
+package encryption
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	keyBytes = 32
+
+	// fileHead and the lines of the providers are also what the steps of "secrets scan" write.
+	fileHead     = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources: [secrets]\n  providers:\n"
+	identityLine = "  - identity: {}\n"
+)
+
+// errOtherForm quotes nothing, because any part of the file can be a key.
+var errOtherForm = errors.New("it is incomplete, or does not have the form that etcdkit writes")
+
+// key is a key of the provider secretbox.
+type key struct {
+	name   string
+	secret string // in base64
+}
+
+// newKey returns a random key. Its name comes from its hash, so two keys never share one.
+func newKey() key {
+	secret := make([]byte, keyBytes)
+	_, _ = rand.Read(secret) // it never fails
+	return key{name: "key-" + hashOf(secret)[:10], secret: base64.StdEncoding.EncodeToString(secret)}
+}
+
+func (k key) line() string {
+	return "  - secretbox: {keys: [{name: " + k.name + ", secret: " + k.secret + "}]}\n"
+}
+
+// ring is the content of an encryption configuration. The zero value stands for none. Each ring has exactly one text, so
+// the hash that an API server reports tells which keys it has, and with which one it encrypts.
+type ring struct {
+	keys []key // the oldest first
+	// isActive means that the newest key encrypts. Otherwise that key is staged: it comes last, and only decrypts.
+	isActive bool
+}
+
+func (r ring) isEmpty() bool { return len(r.keys) == 0 }
+func (r ring) staged() ring  { return ring{keys: r.keys} }
+func (r ring) active() ring  { return ring{keys: r.keys, isActive: true} }
+
+// with returns the ring with a further key, which is staged.
+func (r ring) with(k key) ring { return ring{keys: append(slices.Clone(r.keys), k)} }
+
+// name returns the name of the newest key, or "".
+func (r ring) name() string {
+	if r.isEmpty() {
+		return ""
+	}
+	return r.keys[len(r.keys)-1].name
+}
+
+// writer returns the number of the key that encrypts, from 1, or 0 if Secrets are written in clear text.
+func (r ring) writer() int {
+	if r.isActive || r.isEmpty() {
+		return len(r.keys)
+	}
+	return len(r.keys) - 1
+}
+
+// covers reports whether r is another ring, or has come from it by rotations.
+func (r ring) covers(other ring) bool {
+	return len(other.keys) <= len(r.keys) && slices.Equal(r.keys[:len(other.keys)], other.keys)
+}
+
+func (r ring) text() []byte {
+	text := fileHead
+	for _, k := range slices.Backward(r.keys[:r.writer()]) {
+		text += k.line()
+	}
+	text += identityLine
+	for _, k := range r.keys[r.writer():] {
+		text += k.line()
+	}
+	return []byte(text)
+}
+
+// hash returns what an API server reports that has loaded the ring.
+func (r ring) hash() string {
+	if r.isEmpty() {
+		return ""
+	}
+	return hashOf(r.text())
+}
+
+func hashOf(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:])
+}
+
+// recognize returns the ring with a hash, if that is r in one of its two forms, or an earlier stage of it.
+func (r ring) recognize(hash string) (found ring, isKnown bool) {
+	for n := range len(r.keys) + 1 {
+		earlier := ring{keys: r.keys[:n]}
+		for _, form := range []ring{earlier, earlier.active()} {
+			if form.hash() == hash {
+				return form, true
+			}
+		}
+	}
+	return ring{}, false
+}
+
+// parseRing accepts the text of a ring, also with the line ends that a copy through Windows or a terminal leaves.
+func parseRing(raw []byte) (ring, error) {
+	text := strings.TrimRight(strings.ReplaceAll(string(raw), "\r\n", "\n"), "\n") + "\n"
+	// A name is printed, so it is too short to be a key.
+	keyLine := regexp.MustCompile(`\{name: ([\w-]{1,24}), secret: ([A-Za-z0-9+/]{43}=)\}`)
+	keysIn := func(part string) (keys []key) {
+		for _, found := range keyLine.FindAllStringSubmatch(part, -1) {
+			keys = append(keys, key{name: found[1], secret: found[2]})
+		}
+		return keys
+	}
+	before, after, _ := strings.Cut(text, identityLine)
+	older := keysIn(before)
+	slices.Reverse(older)
+	r := ring{keys: slices.Concat(older, keysIn(after)), isActive: after == ""}
+	if r.isEmpty() || string(r.text()) != text {
+		return ring{}, errOtherForm
+	}
+	return r, nil
+}
