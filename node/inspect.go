@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -29,6 +30,18 @@ func (m *Machine) Inspect(ctx context.Context, procedure Procedure) (warnings []
 			strings.Join(m.PeerURLs, ","), strings.Join(configured, ",")))
 	}
 	return warnings
+}
+
+// AdviseMount corrects the next step of a failed start that would give up data, if that data is on a disk that is not mounted.
+func (m *Machine) AdviseMount(procedure Procedure, err error) error {
+	if procedure != Start || !strings.Contains(hint.Of(err), distro.RejoinCommand) {
+		return err
+	}
+	missing := thisnode.FindMissingDisk(m.Root, m.Node)
+	if missing.Point == "" {
+		return err
+	}
+	return hint.Replace(fmt.Errorf("%s: %w", missing.Unmounted, err), "%s", missing.ToMount(m.Node))
 }
 
 // storedPeerURLs returns the peer URLs of this node according to its data, or nil. It goes by the name, because the

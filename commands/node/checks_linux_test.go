@@ -190,6 +190,10 @@ func TestTheCommandsWarnOfADiskThatIsNotMounted(t *testing.T) {
 		}
 	}
 	m.want(3, lenientHealth, warning, "mount /var/lib/etcd")
+
+	m.want(0, stop)
+	must(t, os.RemoveAll(m.root+ownData+"/member"))
+	m.refuses("node start --yes", "error: /etc/fstab "+warning, "mount /var/lib/etcd", "!node rejoin", "!restore it")
 }
 
 func TestADatabaseThatEtcdDoesNotHaveOpenIsNotHealthy(t *testing.T) {

@@ -112,7 +112,7 @@ func (o *options) onMachine(ctx context.Context, a *app.App, found distro.Node, 
 		}
 		m.LocalLock = a.LocalLock
 		m.Warn = func(text string) { a.Warn("%s", text) }
-		err = errors.Join(work(m), unlock())
+		err = errors.Join(m.AdviseMount(procedure, work(m)), unlock())
 	}
 	switch {
 	case errors.Is(err, node.ErrRefused), errors.Is(err, distro.ErrSettings):

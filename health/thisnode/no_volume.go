@@ -49,7 +49,7 @@ func (k Known) toStorage() (ways hint.Ways, isNeeded bool) {
 	case k.Node.NoVolume.Dir != "":
 		return k.toVolume(), true
 	case k.lacksDisk():
-		return k.toMount(), true
+		return k.Drift.missingDisk.ToMount(k.Node), true
 	}
 	return ways, false
 }

@@ -53,7 +53,7 @@ func (f Facts) missingDisk() []problem.Problem {
 	if f.lacksDisk() && (!f.HasPeers || !f.HasQuorum) {
 		severity = problem.Critical
 	}
-	return []problem.Problem{problem.New(severity, problem.DiskNotMounted, f.Drift.missingDisk.Evidence, "").WithAdvice(f.toMount())}
+	return []problem.Problem{problem.New(severity, problem.DiskNotMounted, f.Drift.missingDisk.Evidence, "").WithAdvice(f.Drift.missingDisk.ToMount(f.Node))}
 }
 
 // hasOtherDatabaseOpen reports whether the database of a running etcd was covered by a mount, or moved away, and another one
@@ -107,13 +107,13 @@ func (f Facts) hiddenDatabase() []problem.Problem {
 	return []problem.Problem{p}
 }
 
-func (k Known) toMount() hint.Ways {
-	missing := k.Drift.missingDisk
+// ToMount returns the advice for a node that lacks the disk.
+func (d MissingDisk) ToMount(n distro.Node) hint.Ways {
 	mount := hint.Steps{
-		{Where: hint.On(hint.ThisNode), Why: "stop etcd", Command: k.Node.Advice.Stop},
-		{Why: "mount the disk, which deletes nothing", Command: missing.Mount},
-		{Why: "start etcd", Command: k.Node.Advice.Start},
+		{Where: hint.On(hint.ThisNode), Why: "stop etcd", Command: n.Advice.Stop},
+		{Why: "mount the disk, which deletes nothing", Command: d.Mount},
+		{Why: "start etcd", Command: n.Advice.Start},
 	}
-	forget := hint.Steps{{Why: "remove its entry", Command: missing.Forget()}, checkAgain()}
+	forget := hint.Steps{{Why: "remove its entry", Command: d.Forget()}, checkAgain()}
 	return hint.Ways{Usual: hint.Way{If: distro.DiskExists, Steps: mount}, Other: hint.Way{If: distro.DiskIsGone, Steps: forget}}
 }
