@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/health/peerports"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -39,7 +41,7 @@ func (f fault) mayBeCutOff() bool {
 }
 
 func (f fault) visitHanging() hint.Ways {
-	why := "find out whether etcd hangs, or works and is only cut off from " + f.members().in(peerports.Runs).place().String()
+	why := "find out whether etcd hangs, or works and is only cut off from " + f.members().in(peerports.Runs).place().String() + ", as by a wrong MTU"
 	return hint.Only(hint.Step{Where: f.absent.elsewhere().in(peerports.Hangs).place(), Why: why, Command: healthCommand})
 }
 
@@ -86,12 +88,23 @@ func (f fault) visitOrForget() hint.Ways {
 }
 
 func (f fault) turnOnOrForget() hint.Ways {
-	turnOn := hint.Step{Why: "start or reconnect the machine of " + f.absent[0].node, Chore: distro.StartMachines}
+	turnOn := toReach("the machine of "+f.absent[0].node, *f.absent[0].listed)
 	visit := hint.Step{Where: f.absent.place(), Why: "check that etcd runs", Command: healthCommand}
 	return hint.Ways{
 		Usual: hint.Way{If: distro.MachinesCanReturn, Steps: hint.Steps{turnOn, visit}},
 		Other: hint.Way{If: distro.MachineIsGone, Steps: f.forget()},
 	}
+}
+
+// toReach returns the step for machines that answer at no port. A firewall that drops the packets looks the same.
+func toReach(machines string, example peerports.Peer) hint.Step {
+	var ports []string
+	for _, url := range slices.Concat(example.ClientURLs, example.PeerURLs) {
+		address := etcd.HostPort(url)
+		ports = append(ports, address[strings.LastIndex(address, ":")+1:])
+	}
+	why := "start or reconnect " + machines + ", or allow TCP " + peerports.OneLine(strings.Join(slices.Compact(ports), " and ")) + " in the firewall"
+	return hint.Step{Why: why, Chore: distro.StartMachines}
 }
 
 // forget comes before a node is added, because "kubeadm join" waits until every member answers.
@@ -114,7 +127,7 @@ func (f fault) startOthersOrRestore() hint.Ways {
 	off, up := missing.in(peerports.Off), missing.in(peerports.Stopped, peerports.Hangs)
 	var steps hint.Steps
 	if len(off) > 0 {
-		steps = hint.Steps{{Why: "start or reconnect " + off.place().String(), Chore: distro.StartMachines}}
+		steps = hint.Steps{toReach(off.place().String(), *off[0].listed)}
 	}
 	if len(up) > 0 {
 		steps = append(steps, f.toStart(up.place(), "find out why etcd is down"))

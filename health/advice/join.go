@@ -98,7 +98,7 @@ func (p Overview) visitOthers() (steps hint.Steps) {
 		steps = hint.Steps{p.toStart(up.Place(), "find out why etcd is down")}
 	}
 	if off := others.In(peerports.Off); off != nil {
-		steps = slices.Insert(steps, 0, hint.Step{Why: "start or reconnect " + off.Place().String(), Chore: distro.StartMachines})
+		steps = slices.Insert(steps, 0, toReach(off.Place().String(), off[0].Peer))
 	}
 	return steps
 }

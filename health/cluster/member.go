@@ -119,10 +119,13 @@ func (m Member) MarshalJSON() ([]byte, error) {
 
 // Next returns the next step for a member that does not answer.
 func (m Member) Next() string {
-	if m.Listed && m.Hangs() { // the member list confirms the port
-		return etcd.HungNext
+	switch {
+	case !m.Listed || !m.Hangs(): // only the member list confirms the port
+		return m.HintOrDefault()
+	case strings.HasSuffix(m.Hint, etcd.StalledNext):
+		return etcd.StalledNext
 	}
-	return m.HintOrDefault()
+	return etcd.HungNext
 }
 
 // HintOrDefault returns the hint for the error of the member, or a general one.

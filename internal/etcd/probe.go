@@ -154,7 +154,7 @@ func (c Config) explainTLS(err error) error {
 	)
 	switch {
 	case os.IsTimeout(err):
-		return hungServer()
+		return hungServer(StalledNext)
 	case errors.As(err, &record):
 		return plainServer()
 	case errors.As(err, &unknown) && c.emptyCA():
@@ -219,8 +219,11 @@ var (
 // HungNext is the next step for a member that does not respond.
 const HungNext = "check its host and etcd log; resume etcd if it is paused, or restart it"
 
-func hungServer() error {
-	return hint.With(ErrHung, "check that this is etcd's client port; %s", HungNext)
+// StalledNext is HungNext for a TLS handshake, whose certificates are the first large packets of a connection.
+const StalledNext = "a wrong MTU can stall the TLS handshake; otherwise, " + HungNext
+
+func hungServer(next string) error {
+	return hint.With(ErrHung, "check that this is etcd's client port; %s", next)
 }
 
 // probePlain sends a request without TLS. An etcd that requires TLS responds with
@@ -233,7 +236,7 @@ func probePlain(conn net.Conn) error {
 	n, err := conn.Read(answer)
 	if err != nil && n == 0 {
 		if os.IsTimeout(err) {
-			return hungServer()
+			return hungServer(HungNext)
 		}
 		return hint.With(errClosed, "if the server requires TLS, use https:// in --endpoints and set --cacert; %s", listenNext)
 	}
