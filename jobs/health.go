@@ -10,12 +10,44 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
+// healthReport is the result of a health job.
+type healthReport interface {
+	Troubles() []problem.Problem
+	Cause() (p problem.Problem, isNamed bool)
+}
+
 // troubles returns those of the report of a health job.
 func (t attempt) troubles() []problem.Problem {
-	if report, isHealth := t.Result.(interface{ Troubles() []problem.Problem }); isHealth {
+	if report, isHealth := t.Result.(healthReport); isHealth {
 		return report.Troubles()
 	}
 	return nil
+}
+
+// namedProblem returns the problem that the error of health is about, if there is one.
+func (t attempt) namedProblem() (p problem.Problem, isNamed bool) {
+	if report, isHealth := t.Result.(healthReport); isHealth {
+		p, isNamed = report.Cause()
+	}
+	if isNamed && strings.Contains(t.Message, p.Evidence) {
+		return p, true
+	}
+	silent := slices.DeleteFunc(t.troubles(), func(p problem.Problem) bool { return p.Check != problem.KindReach })
+	if t.Code != exitVerdict || len(silent) != 1 {
+		return p, false
+	}
+	return silent[0], true // the member of this node
+}
+
+// briefAdvice returns the next step of a problem in one line. A part of a procedure could mislead, so for a long one, or
+// for a choice, it returns the command that prints the report.
+func (d Directory) briefAdvice(s jobSettings, p problem.Problem) string {
+	const longest = 300
+	next := p.Advice.Usual.Steps.String()
+	if next == "" || len(next) > longest || p.Advice.IsChoice {
+		next = "print the steps:" + d.Command("run", s.name)
+	}
+	return strings.NewReplacer("\n"+hint.Indent, " ", "\n", "; ").Replace(next)
 }
 
 // troubleKey identifies a trouble from one run to the next. The member is part of it, so that a rolling restart fails no run.
@@ -29,7 +61,7 @@ func troubleKey(p problem.Problem) string {
 func describeTroubles(troubles []problem.Problem) string {
 	var lines []string
 	for _, p := range troubles {
-		lines = append(lines, strings.TrimPrefix(p.Member+": "+p.Evidence, ": "))
+		lines = append(lines, p.Line())
 	}
 	return strings.Join(lines, "; ")
 }
@@ -52,9 +84,21 @@ func (d Directory) concludeHealth(s jobSettings, t attempt, run *record) error {
 			run.Troubles = append(run.Troubles, key)
 		}
 	}
-	if reasons == nil || t.isOverdue {
+	named, isNamed := t.namedProblem()
+	switch {
+	case t.isOverdue, reasons == nil && !isNamed:
 		return d.conclude(s, t)
+	case reasons == nil:
+		// The words of the error change while a member keeps crashing. A refused login is another cause than its silence.
+		run.cause, run.next = []string{troubleKey(named), fmt.Sprint(t.Code)}, d.briefAdvice(s, named)
+		if named.Code == problem.LoginRefused {
+			run.cause = []string{string(named.Code)}
+		}
+		return d.conclude(s, t)
+	case !isNamed:
+		named = reasons[0]
 	}
+	run.next = d.briefAdvice(s, named)
 	if t.Code == exitOK {
 		run.cause = causes
 		t.release(true)

@@ -32,6 +32,7 @@ type record struct {
 	Retries
 
 	cause []string // identifies the failure better than Error; may be nil
+	next  string   // the next step after the failure, which Error ends with; may be empty
 }
 
 type pingRecord struct {
@@ -44,6 +45,9 @@ func (r *record) finish(now time.Time, err error) {
 	r.End = now.UTC()
 	if err != nil {
 		r.Error = err.Error()
+	}
+	if err != nil && r.next != "" { // a chat and job list show nothing else
+		r.Error += "; next: " + r.next
 	}
 }
 

@@ -29,15 +29,18 @@ func TestTheFlagsDecideAboutAFewSlowSyncs(t *testing.T) {
 	defer metrics.Close()
 	for flags, texts := range map[string][]string{
 		"":                               {"DEGRADED", "took 200 ms on average", "disk check", "254.7 ms (of 5)", "ROUND TRIP"},
-		"--sample 1ms --max-latency 1ns": {"DEGRADED", "the slow disk of"},
+		"--sample 1ms --max-latency 1ns": {"DEGRADED", "linearizable reads take", "the disk is slow or the CPU is busy"},
 		"--sample 1ms --min-events 50":   {"HEALTHY"},
-		"--sample 1ms --wait 1m":         {"HEALTHY", "the disk is slow"},
+		"--sample 1ms --wait 1m":         {"HEALTHY", "syncs are slow"},
 	} {
 		got := s.Run(strings.Fields("health -o wide --max-latency 1m --metrics-urls " + metrics.URL + " " + flags)...)
 		for _, want := range texts {
 			if got.Code != 0 || !strings.Contains(got.Out, want) {
 				t.Errorf("%q: want %q in %+v", flags, want, got)
 			}
+		}
+		if strings.Count(got.Out, "disk check") > 1 {
+			t.Errorf("%q: the step is repeated in %+v", flags, got)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func TestTheHealthJobFailsIfAVoterIsAwayTwice(t *testing.T) {
 	c.want()
 
 	m.run(3, runHealth, "two runs in a row", "m3: ")
-	c.want("has FAILED", "m3: ")
+	c.want("has FAILED", "m3: ", "; next: on m3, start etcd")
 	m.run(3, runHealth)
 	c.want()
 	m.run(0, "etcdkit health --context main --sample 0", "DEGRADED")
@@ -114,6 +114,22 @@ func TestTheHealthJobFailsIfACertificateExpiresWithin14Days(t *testing.T) {
 	m.run(4, runHealth)
 	must(t, cluster.Members[0].Start(t.Context()))
 	m.run(3, runHealth, "expires in")
+}
+
+func TestTheChatHearsOfARefusedLoginAndOfItsPassword(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.Start(t, embedded.Options{})
+	etcdtest.EnableAuth(t, etcdtest.Client(t, cluster.Endpoints()[0]), "new-secret")
+	m, c := newMachine(t, "cron", startEtcd(t)), newChat(t)
+	m.run(0, "echo new-secret >password; etcdkit job set health --endpoints "+cluster.Endpoints()[0]+
+		" --user root --password-file $PWD/password --chat-url '"+c.url+"' -- --sample 0")
+	m.run(4, "echo old-secret >password; "+runHealth)
+	c.want("has FAILED", "unknown: login refused", "; next: if the password has changed", "/password; write the new one there")
+	m.run(0, "etcdkit job list", "login refused", "/password;")
+
+	cluster.Members[0].Stop()
+	m.run(4, runHealth)
+	c.want("another reason", "no endpoint answered: ", "connection refused", "; next: ")
 }
 
 func TestTheChatHearsOfEachNewCause(t *testing.T) {

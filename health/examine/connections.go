@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/peerports"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/thisnode"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -45,13 +46,18 @@ func (e *evidence) findRejections() {
 }
 
 // withLocalCause returns a problem of package verdict. That package cannot read the files of a node, so its steps for
-// certificates and endpoints give way to those that the files allow.
+// certificates, endpoints and slow syncs give way to those that the files allow.
 func (e *evidence) withLocalCause(p problem.Problem) problem.Problem {
 	isUnreached := !HasAnswer(e.members.Facts)
 	hasShownCerts := func(m cluster.Member) bool { return m.Label() == p.Member && len(m.Certs) > 0 }
 	isAboutCerts := p.Check == problem.KindCerts || (isUnreached && slices.ContainsFunc(e.members.Members, hasShownCerts))
 	isRejected := (p.Check == problem.KindReach || p.Code == problem.ServesNoClients) && (isUnreached || slices.Contains(e.node.Rejections.AtClientPort, p.Member))
+	inFiles := slices.IndexFunc(e.diagnosis.Findings, func(found problem.Problem) bool { return found.Code == p.Code })
 	switch {
+	case p.Code == problem.WrongPeerCertificate && p.Member == e.own && inFiles >= 0:
+		return p.WithAdvice(e.diagnosis.Findings[inFiles].Advice)
+	case verdict.BlamesDiskOrCPU(p) && e.diskOrCPU() != nil:
+		return p.WithSteps(e.diskOrCPU()...)
 	case isAboutCerts && e.diagnosis.RenewCA != nil:
 		return e.members.DeferRestart(p.WithSteps(e.diagnosis.RenewCA...))
 	case isRejected && e.node.LoadCA() != nil:

@@ -36,6 +36,7 @@ type evidence struct {
 	ownOutage error
 	// before and after are the process of this node's etcd at both ends of the time that the examination covers.
 	before, after lookback.Process
+	pressure      pressure
 }
 
 // slowEvidence takes programs, large files or a store to read.
@@ -85,7 +86,7 @@ func (x *Examiner) gather(ctx context.Context, access ask.Access, endpoints []st
 	}
 	e.findOwnMember(opts)
 	if e.own != "" {
-		e.after = lookback.ReadProcess(x.Root, x.Node, x.Now())
+		e.after, e.pressure = lookback.ReadProcess(x.Root, x.Node, x.Now()), readPressure(x.Root)
 	}
 
 	now := situation{e.known.State, e.known.HasQuorum, slices.ContainsFunc(e.members.Problems, isAboutQuota), e.members.Cluster.Voters, fmt.Sprint(e.silentMembers())}
@@ -163,6 +164,14 @@ func (d ownMemberDown) Error() string {
 
 func (ownMemberDown) Is(target error) bool { return target == verdict.ErrUnhealthy }
 
+// explainedOutage returns ownOutage with what the files of this node show.
+func (e *evidence) explainedOutage() error {
+	if e.ownOutage == nil || e.diagnosis.Why == "" {
+		return e.ownOutage
+	}
+	return fmt.Errorf("%w: %s", e.ownOutage, e.diagnosis.Why)
+}
+
 // findOwnMember notes what the answers of the members say about this node.
 func (e *evidence) findOwnMember(opts cluster.Options) {
 	k := thisnode.Known{
@@ -203,6 +212,7 @@ func (e *evidence) readNode(ctx context.Context, opts cluster.Options, drift thi
 		known.Data, known.Backups = e.readData(ctx, opts), e.Backups
 	}
 	known.Holding, known.IsHeld = e.overview.Own.Holding, e.overview.Own.IsHeld
+	known.WasStopped = e.files().WasStopped(e.Node.Etcd)
 	e.node = thisnode.Gather(ctx, e.Root, known)
 	e.diagnosis = thisnode.Judge(e.node)
 	e.isAPIServerHeld = e.files().WasStopped(e.Node.APIServer)

@@ -83,5 +83,5 @@ func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []s
 	}
 	report.Problems, report.Gaps = advise(e, find(e)), append(report.Gaps, e.gaps...)
 	report.Conclude()
-	return report, cmp.Or(report.Err(opts.Strict), e.ownOutage)
+	return report, cmp.Or(report.Err(opts.Strict), e.explainedOutage())
 }

@@ -195,7 +195,7 @@ func (w *world) checkSight(seen map[string]int, facts cluster.Facts) {
 	seen[string(report.Verdict)]++
 	for _, p := range report.Problems { // no world has these faults
 		hasImpossibleCheck := slices.Contains([]problem.Kind{problem.KindHash, "resources", "network"}, p.Check)
-		blamesDisk := strings.Contains(p.Evidence, "since the start, because") || strings.Contains(p.Evidence, "the disk is slow")
+		blamesDisk := strings.Contains(p.Evidence, "since the start, because") || strings.Contains(p.Evidence, "syncs are slow")
 		if hasImpossibleCheck || blamesDisk || strings.Contains(p.Evidence, "ANOTHER CLUSTER") {
 			w.hurt("false alarm: %+v", p)
 		}

@@ -49,6 +49,7 @@ const (
 
 	CertificateExpires          Code = "certificate-expires"
 	CertificateFileExpires      Code = "certificate-file-expires"
+	CertificateNotYetValid      Code = "certificate-not-yet-valid"
 	AutomaticCertificateExpired Code = "automatic-certificate-expired"
 	WrongPeerCertificate        Code = "wrong-peer-certificate"
 	WrongClientCertificate      Code = "wrong-client-certificate"

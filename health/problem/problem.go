@@ -2,6 +2,7 @@ package problem
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -42,6 +43,9 @@ type Problem struct {
 func New(s Severity, code Code, evidence, next string) Problem {
 	return Problem{Severity: s, Check: Kind(code.Check()), Code: code, Evidence: evidence, Advice: hint.Text(next)}
 }
+
+// Line returns the evidence after the member, if the problem has one.
+func (p Problem) Line() string { return strings.TrimPrefix(p.Member+": "+p.Evidence, ": ") }
 
 // WithSteps returns the problem with these steps as its advice.
 func (p Problem) WithSteps(steps ...hint.Step) Problem { return p.WithAdvice(hint.Only(steps...)) }

@@ -31,9 +31,9 @@ func Table() []Row {
 	cutOff := slices.Concat(split, from(SameMember, PeerPortClosed))
 	braked := from(SameMember, MemoryHigh, CPULimit, IOLimit)
 	return []Row{
-		{NoAnswer, "reach", "a member does not answer; on its node, the evidence says why", slices.Concat(absent, from(SameRunningMember, MemoryHigh, CPULimit, IOLimit))},
+		{NoAnswer, "reach", "a member does not answer; on its node, the evidence says why", slices.Concat(absent, from(SameRunningMember, MemoryHigh, CPULimit, IOLimit, CertificateNotYetValid))},
 		{NeverStarted, "reach", "a member was added, but has never started", slices.Concat(absent, from(Always, PeerPortClosed))},
-		{ServesNoClients, "reach", "a member runs, but serves no clients, usually because it waits for its peers", noQuorum},
+		{ServesNoClients, "reach", "a member runs, but serves no clients, usually because it waits for its peers", slices.Concat(noQuorum, from(SameRunningMember, CertificateNotYetValid, WrongPeerCertificate))},
 		{WaitsBesideOtherCluster, "reach", "a member waits for its peers, and another cluster answers at the address of one", split},
 		{OtherMemberAnswers, "reach", "another member answers in place of the one that was asked", split},
 		{SharedURL, "reach", "a member answers at its own URL, and another one at a further URL that it advertises", split},
@@ -75,8 +75,9 @@ func Table() []Row {
 
 		{CertificateExpires, "certs", "a certificate that a connection has shown has expired, or expires soon", nil},
 		{CertificateFileExpires, "certs", "a certificate or a CA in the files of the node has expired, or expires soon", nil},
+		{CertificateNotYetValid, "certs", "a certificate in the files of the node begins in the future, as with a wrong clock", nil},
 		{AutomaticCertificateExpired, "certs", "a certificate of --peer-auto-tls has expired, which etcd ignores", nil},
-		{WrongPeerCertificate, "certs", "a peer certificate has the wrong host, CA or usages", nil},
+		{WrongPeerCertificate, "certs", "a peer certificate has the wrong host, CA or usages; under kubeadm, also a server certificate for another host", nil},
 		{WrongClientCertificate, "certs", "etcd cannot accept the certificate of the API server", nil},
 		{OldCA, "certs", "the CA in the files of the node has been replaced, but etcd still has the old one", nil},
 

@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded/issuer"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
@@ -118,5 +120,43 @@ func TestTheAdvisedCertificateKeepsItsNamesAndUsages(t *testing.T) {
 				t.Error("the old certificate was not kept")
 			}
 		})
+	}
+}
+
+func TestAllCopiedCertificatesAreNamedAndRepaired(t *testing.T) {
+	t.Parallel()
+	need.Program(t, "openssl")
+	root := os.DirFS("/")
+	n, server := nodeWithPeerCertificate(t, dropAddress), nodeWithPeerCertificate(t, dropAddress).EtcdFlags
+	n.EtcdFlags["cert-file"], n.EtcdFlags["key-file"], n.EtcdFlags["trusted-ca-file"] = server["peer-cert-file"], server["peer-key-file"], server["peer-trusted-ca-file"]
+	n.Name, n.LocalURL, n.EtcdFlags["advertise-client-urls"] = distro.Kubeadm, "https://[::1]:2379", "https://127.0.0.2:2379"
+	judge := func(n distro.Node) []problem.Problem {
+		return Facts{Known: Known{Node: n, State: Answers, HasPeers: true}, leaves: readLeaves(root, n)}.foreignCertificates()
+	}
+	follow := func(steps hint.Steps) {
+		if out, err := exec.Command("sh", "-ec", steps.Script()).CombinedOutput(); err != nil {
+			t.Fatalf("%s\n%v\n%s", steps, err, out)
+		}
+	}
+	found := judge(n)
+	if len(found) != 1 || strings.Count(found[0].Evidence, "is not valid for 127.0.0.2") != 2 {
+		t.Fatalf("want both certificates in %+v", found)
+	}
+	steps := found[0].Advice.Usual.Steps
+	follow(steps[2:])
+	if found := judge(n); len(found) != 1 || strings.Contains(found[0].Evidence, "peer certificate") {
+		t.Errorf("want only the server certificate in %+v", found)
+	}
+	if faults, _ := UnusableCertificates(t.Context(), root, n, time.Now()); faults != nil {
+		t.Errorf("a start does not need the advertised address: %q", faults)
+	}
+	other := n
+	other.Name = "systemd"
+	if found := judge(other); found != nil {
+		t.Errorf("without kubeadm, all clients may be on this node: %+v", found)
+	}
+	follow(steps[:2])
+	if found := judge(n); found != nil {
+		t.Errorf("after the repair: %+v", found)
 	}
 }

@@ -44,6 +44,7 @@ type Known struct {
 	Data       Data
 	Holding    peerports.Holding
 	IsHeld     bool // etcd is kept from starting, as by "node stop"
+	WasStopped bool // by "node stop", and not by a manifest that was moved
 	Backups    Backups
 	Drift      Drift
 	HasPeers   bool           // the check has found other members

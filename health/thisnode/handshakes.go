@@ -103,7 +103,8 @@ func containsAny(text string, parts []string) bool {
 // peerConnections reports why a member that runs has not joined its cluster.
 func (f Facts) peerConnections() []problem.Problem {
 	h := f.handshakes
-	if h.count == 0 || f.isDown() || f.unloadedCA() != "" || f.trust.peerFault != "" { // those explain the handshakes
+	isExplained := f.unloadedCA() != "" || f.trust.peerFault != "" || f.earlyCertificates() != nil || f.foreignCertificates() != nil
+	if h.count == 0 || f.isDown() || isExplained {
 		return nil
 	}
 	return find(problem.Warning, problem.PeerHandshakes, h.next, "%s: in the last minute, etcd has logged %s with its peers: %s",

@@ -61,7 +61,8 @@ func Judge(f Facts) (r Result) {
 		r.Silence = Silence{Why: r.Why, Advice: ways}
 	}
 	r.Findings, r.RenewCA = f.expiry()
-	r.Findings = slices.Concat(f.noVolume(), f.missingDisk(), f.hiddenDatabase(), f.copiedData(), r.Findings, f.oldCA(), f.unusablePeerCertificate(), f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.littleSpace(), f.restart())
+	r.Findings = slices.Concat(f.noVolume(), f.missingDisk(), f.hiddenDatabase(), f.copiedData(), f.earlyCertificates(), r.Findings,
+		f.oldCA(), f.foreignCertificates(), f.unusablePeerCertificate(), f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.littleSpace(), f.restart())
 	return r
 }
 
@@ -116,7 +117,11 @@ func (f Facts) findCause(obstacles []problem.Problem) Silence {
 	if repair := f.adviseOnEnding(); repair != nil {
 		return Silence{Why: stopped, Advice: hint.Only(f.start("then ")...).After(repair...)}
 	}
-	return Silence{Why: stopped, Advice: hint.Only(f.start("on this node, ")...)}
+	why := stopped
+	if f.WasStopped {
+		why += ` on purpose, by "node stop"`
+	}
+	return Silence{Why: why, Advice: hint.Only(f.start("on this node, ")...)}
 }
 
 // endedBy returns what follows from the cause of etcd's last message.

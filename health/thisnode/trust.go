@@ -25,7 +25,7 @@ type Rejections struct {
 
 // trust is what the files of a node say about its next handshakes.
 type trust struct {
-	// peerFault is why the other members will reject this one, or "".
+	// peerFault is why the other members will reject this one, apart from dates and hosts, or "".
 	peerFault string
 	// The files pass for this node as a client of etcd, and as a peer. That includes their dates.
 	passesAsClient, passesAsPeer bool
@@ -44,7 +44,7 @@ func (f Facts) readTrust(root fs.FS) (t trust) {
 		}
 	}
 	peers := f.selectLeaves(func(l leaf) bool { return l.role == rolePeer || l.role == rolePeerClient })
-	t.passesAsPeer = peers != nil && t.peerFault == "" && !slices.ContainsFunc(peers, func(l leaf) bool { return !isValidNow(l) })
+	t.passesAsPeer = peers != nil && t.peerFault == "" && !slices.ContainsFunc(peers, func(l leaf) bool { return !isValidNow(l) || f.lacksHost(l) })
 	return t
 }
 
@@ -54,9 +54,6 @@ func (f Facts) faultOfPeer(root fs.FS, l leaf) string {
 	ca := flags["peer-trusted-ca-file"]
 	if l.role == rolePeerClient {
 		return l.faultAs(root, ca, x509.ExtKeyUsageClientAuth)
-	}
-	if host := f.missingHost(l); host != "" {
-		return l.path + " is not valid for " + shown(host)
 	}
 	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	if flags["peer-client-cert-file"] == "" && f.isVerified(leaf{role: rolePeerClient}) {
@@ -85,10 +82,12 @@ func (l leaf) faultAs(root fs.FS, caFile string, usages ...x509.ExtKeyUsage) str
 	return ""
 }
 
+// expectsPeers reports whether other members connect to this one. A node that has moved has its own steps.
+func (f Facts) expectsPeers() bool { return f.State != NotAsked && f.HasPeers && !f.move.isInSettings }
+
 // unusablePeerCertificate warns while the member still works. Afterwards, its peers and its log show the fault.
 func (f Facts) unusablePeerCertificate() []problem.Problem {
-	hasMoved := f.move.isInSettings // that has its own steps
-	if f.trust.peerFault == "" || f.State == NotAsked || !f.HasPeers || hasMoved {
+	if f.trust.peerFault == "" || !f.expectsPeers() {
 		return nil
 	}
 	steps := hint.Prose("do not restart a member yet; first give this node a peer certificate for the host of its peer URL, from the CA of the other members, " +

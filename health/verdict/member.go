@@ -58,8 +58,8 @@ func (j *judge) reads(m cluster.Member) {
 const (
 	cutOffNext = "check the network between this member and the others (peer URLs), and its etcd log"
 	slowNext   = "find out whether a disk or the network is slow (FSYNC P99, and ROUND TRIPS P99 in panel 2):\n  etcdkit top"
-	diskNext   = "on the host of the member, check the disk of the data directory:\n  etcdkit disk check --gentle"
-	busyNext   = `look for expensive requests in its etcd log ("apply request took too long"), and stop their client` + "\notherwise, "
+	diskNext   = "the disk is slow or the CPU is busy: on the host of each slow member, check the load, and the disk of the data directory:\n  etcdkit disk check --gentle"
+	busyNext   = `look for expensive requests in its etcd log ("apply request took too long"), and stop their client`
 )
 
 // slowNext returns the next step for a slow member.
@@ -67,14 +67,14 @@ func (j *judge) slowNext() string {
 	if j.opts.Shown == "top" {
 		return "if its FSYNC P99 is high, check its disk, otherwise the network: panel 2 shows the round trips"
 	}
-	if i := slices.IndexFunc(j.facts.Members, j.hasSlowSyncs); i >= 0 {
-		return "the slow disk of " + cluster.OneLine(j.facts.Members[i].Label()) + " may be the cause; check it on its host:" + hint.Command("etcdkit", "disk", "check", "--gentle")
+	if j.hasSlowDisk() { // the problems then share one paragraph
+		return diskNext
 	}
 	return slowNext
 }
 
 // backlogNext returns the next step for a member that has received entries, but is slow to apply them.
-func (j *judge) backlogNext() string { return busyNext + j.slowNext() }
+func (j *judge) backlogNext() string { return busyNext + "\notherwise, " + j.slowNext() }
 
 // lag judges how many committed entries the member has not applied, and how far it is behind
 // the other members.
@@ -147,7 +147,11 @@ func (j *judge) metrics(m cluster.Member) {
 			"%s failed within %s", output.Count(int(n), "proposal"), output.Seconds(m.Metrics.SampleSeconds))
 	}
 	if n := m.Metrics.SlowApplies.Sample; n > 0 && n*slowApply.Seconds() >= slowShare*m.Metrics.SampleSeconds {
-		j.find(problem.Info, m.Label(), problem.SlowApplies, busyNext+diskNext, "%.0f requests took longer than %s each to apply, within %s", n, output.Duration(slowApply), output.Seconds(m.Metrics.SampleSeconds))
+		next := busyNext
+		if !j.hasSlowDisk() { // otherwise the report has that step already
+			next += "\notherwise, " + diskNext
+		}
+		j.find(problem.Info, m.Label(), problem.SlowApplies, next, "%.0f requests took longer than %s each to apply, within %s", n, output.Duration(slowApply), output.Seconds(m.Metrics.SampleSeconds))
 	}
 }
 
@@ -155,12 +159,15 @@ func (j *judge) timing(m cluster.Member, code problem.Code, what string, t *clus
 	switch {
 	case t == nil:
 		j.gap(m.Label(), problem.KindMetrics, "the metrics contain no value for "+what)
-	case t.SampleCount < j.limits.SampleCount:
-		// Too few events for a meaningful percentile.
-	case *t.SampleP99Seconds > limit.Seconds():
+	case j.exceeds(t, limit):
 		j.find(problem.Warning, m.Label(), code, diskNext, "%s p99 is %s for %d events in the sample, above the limit of %s (since the start: %s for %d events)",
 			what, output.Seconds(*t.SampleP99Seconds), t.SampleCount, output.Duration(limit), output.Seconds(*t.TotalP99Seconds), t.TotalCount)
 	}
+}
+
+// exceeds reports whether the sample has enough events for a percentile, and that is above a limit. t can be nil.
+func (j *judge) exceeds(t *cluster.Timing, limit time.Duration) bool {
+	return t != nil && t.SampleCount >= j.limits.SampleCount && *t.SampleP99Seconds > limit.Seconds()
 }
 
 // fewSyncs judges the disk of a member whose sample has too few syncs for a percentile. Of the syncs since the start it uses

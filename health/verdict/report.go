@@ -61,13 +61,34 @@ func (r Report) worst() string {
 	if len(r.Problems) == 0 {
 		return string(r.Verdict)
 	}
-	p := r.Problems[0]
-	return strings.TrimPrefix(p.Member+": "+p.Evidence, ": ")
+	return r.Problems[0].Line()
 }
 
-// missing describes the first gap in required evidence.
+// Cause returns the problem that Err names, if it names one.
+func (r Report) Cause() (p problem.Problem, isNamed bool) {
+	switch {
+	case len(r.Problems) == 0, r.Problems[0].Severity == problem.Info:
+		return p, false
+	case r.Verdict != Unknown:
+		return r.Problems[0], true
+	}
+	// A member that refuses the login has answered, so it knows more than a silent one.
+	at := slices.IndexFunc(r.Problems, func(p problem.Problem) bool { return p.Code == problem.LoginRefused })
+	return r.Problems[max(at, 0)], r.isSilent()
+}
+
+func (r Report) isSilent() bool {
+	return r.Cluster.Answering == 0 && !slices.ContainsFunc(r.Members, func(m cluster.Member) bool { return m.Reachable })
+}
+
+// missing says why no member could be checked, or describes the first gap in required evidence.
 func (r Report) missing() string {
-	if r.Cluster.Answering == 0 && !slices.ContainsFunc(r.Members, func(m cluster.Member) bool { return m.Reachable }) {
+	switch cause, isNamed := r.Cause(); {
+	case isNamed && cause.Code == problem.LoginRefused:
+		return cause.Evidence
+	case isNamed:
+		return "no endpoint answered: " + cause.Line()
+	case r.isSilent():
 		return "no endpoint answered"
 	}
 	for _, g := range r.Gaps {

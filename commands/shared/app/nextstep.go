@@ -41,6 +41,9 @@ func (a *App) AdviseNext(r *verdict.Report, endpoints []string) (nextStep func(s
 		if p.Code == problem.StaleEndpoint && a.ListsEndpointsInContext() {
 			p.Advice = hint.Text("if its member was removed or replaced, update the context:" + a.ContextUpdate(r.Members))
 		}
+		if source := a.Global.PasswordSource(); source != "" && p.Code == problem.LoginRefused && p.Member != "" {
+			p.Advice = hint.Text("if the password has changed: " + source + "\n" + p.Advice.String())
+		}
 		r.Problems[i] = a.problemVia(p, serving)
 	}
 	return func(text string) string { return a.nextStepVia(text, serving) }

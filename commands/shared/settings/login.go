@@ -127,6 +127,19 @@ func SplitLogin(a etcd.Auth) (_ etcd.Auth, ok bool) {
 	return a, ok || a.Password != ""
 }
 
+// PasswordSource is StoredPassword for any file or variable. It returns "" for a password that was typed.
+func (f *Flags) PasswordSource() string {
+	switch variable := cmp.Or(f.origins["password"], f.origins["user"]).Variable; {
+	case f.StoredPassword() != "":
+		return f.StoredPassword()
+	case f.PasswordFile != "" && !isStream(f.PasswordFile):
+		return "it is read from " + f.PasswordFile + "; write the new one there"
+	case f.PasswordFile == "" && variable != "":
+		return "the login comes from the variable " + variable + "; set the new password there"
+	}
+	return ""
+}
+
 // StoredPassword returns a sentence that says where the context of this run keeps the password of its login, and how to
 // change it. It returns "" if the password has another source.
 func (f *Flags) StoredPassword() string {

@@ -1,0 +1,45 @@
+package node_test
+
+import (
+	"net"
+	"testing"
+	"time"
+)
+
+func TestHealthNamesCertificatesFromTheFutureOrFromAnotherNode(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := newCluster(t, 2, false)[0]
+	issue := func(name, address string, begins time.Duration) {
+		cert := certificate("cp9")
+		cert.NotBefore, cert.IPAddresses = time.Now().Add(begins), []net.IP{net.ParseIP(address)}
+		must(t, m.ca.Issue(cert, m.root+pki+name+".crt", m.root+pki+name+".key"))
+	}
+	m.whileStopped(func() {
+		m.write(pki+"peer.crt", m.read(pki+"server.crt"))
+		m.write(pki+"peer.key", m.read(pki+"server.key"))
+		m.setFlag("peer-cert-file", pki+"peer.crt")
+		m.setFlag("peer-key-file", pki+"peer.key")
+	})
+	issue("peer", m.address, 7*time.Hour)
+	early := []string{"peer.crt is not valid before", "check the clock", "if the clock was right, issue the peer certificate again"}
+	m.awaitWarning("", early...)
+	m.refuses("node start --yes", early...)
+
+	issue("peer", "10.0.0.9", -time.Hour)
+	m.awaitWarning("", "peer.crt is not valid for "+m.address, "subjectAltName=IP:10.0.0.9,IP:"+m.address, "!give the member its own")
+}
+
+func TestTheLastLineSaysThatANodeWasStoppedOnPurpose(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	const why = `etcd is stopped on purpose, by "node stop"`
+	all := newCluster(t, 3, false)
+	all[0].want(0, stop)
+	all[0].awaitWarning("", "error: the etcd of this node does not answer at https://"+all[0].address+":2379: "+why)
+	all[1].want(0, stop)
+	all[2].want(0, stop)
+	all[0].awaitWarning("", "no endpoint answered: https://"+all[0].address+":2379: no answer: connection refused; "+why)
+}
