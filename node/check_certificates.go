@@ -22,13 +22,13 @@ func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
 		return nil
 	}
 	evidence := "this node cannot work with its certificates: " + strings.Join(faults, "; ")
-	if m.Force {
+	if m.forcesStart(p) {
 		p.warn("%s", evidence)
 		return nil
 	}
 	next := hint.Steps{{Why: "then check the cluster, which may need no " + string(p.Job.Procedure), Command: checkHealth().Command}}
-	if p.Job.Procedure == Start {
-		repeat := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "repeat the start", Command: startCommand}}
+	if name := string(p.Job.Procedure); p.Job.Procedure == Start || p.Job.Procedure == Restart {
+		repeat := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "repeat the " + name, Command: hint.ShellLine("etcdkit", "node", name)}}
 		next = append(repeat, thisnode.AfterReissue(ctx, m.Root, n)...)
 	}
 	return hint.WithSteps(refuse("%s", evidence), append(repair, next...)...)

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
@@ -69,9 +70,14 @@ func (j *joining) canReadCluster(ctx context.Context, p *Plan) error {
 	if j.APIServer.Manager == distro.Unmanaged || j.job.IsDone(distro.SetAside) {
 		return nil
 	}
+	return j.canReadSecretsAt(ctx, p, j.voters)
+}
+
+// canReadSecretsAt checks that the API server will be able to read the Secrets that some members serve.
+func (m *Machine) canReadSecretsAt(ctx context.Context, p *Plan, members etcd.Config) error {
 	var secrets []apiserver.Sample
-	err := withClient(ctx, j.voters, func(client *clientv3.Client) (err error) {
-		secrets, err = apiserver.Samples(ctx, &keyspace.Cluster{Client: client, Timeout: j.Timeout}, j.keyPrefix(""))
+	err := withClient(ctx, members, func(client *clientv3.Client) (err error) {
+		secrets, err = apiserver.Samples(ctx, &keyspace.Cluster{Client: client, Timeout: m.Timeout}, m.keyPrefix(""))
 		return err
 	})
 	if err != nil {
@@ -81,7 +87,7 @@ func (j *joining) canReadCluster(ctx context.Context, p *Plan) error {
 	whereIsKey := func([]apiserver.Sample) string {
 		return "copy the encryption configuration from a node whose API server works"
 	}
-	return j.encryption().judge(ctx, p, j.Force, secrets, whereIsKey)
+	return m.encryption().judge(ctx, p, m.Force, secrets, whereIsKey)
 }
 
 // judge refuses Secrets that the API server cannot read. whereIsKey returns the step that gets their configuration.

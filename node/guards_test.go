@@ -200,7 +200,7 @@ func TestTheClusterThatARejoinSelects(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			j := &joining{Machine: firstNode(tc.force), plan: &Plan{}}
+			j := &joining{Machine: firstNode(tc.force), plan: &Plan{Job: &Job{Procedure: Rejoin}}}
 			counted := j.thatCount(surveyOf(t, knowing(j.Machine, tc.current...), tc.answered...))
 			if len(counted) == 0 {
 				t.Fatal("no cluster is left")
@@ -227,7 +227,7 @@ func TestARejoinDoesNotUndoARestoreUnasked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			j := &joining{Machine: firstNode(tc.force), plan: &Plan{}}
+			j := &joining{Machine: firstNode(tc.force), plan: &Plan{Job: &Job{Procedure: Rejoin}}}
 			tc.want.check(t, j.plan, j.guardRestore(tc.own, []uint64{oldCluster}, peerports.Survey{says(2, tc.wanted, cp(2))}))
 		})
 	}
@@ -281,7 +281,7 @@ func TestTheGuardOfARejoin(t *testing.T) {
 			if tc.tunnel {
 				facts.Members[1].Endpoint = "https://127.0.0.1:12379"
 			}
-			j := &joining{Machine: firstNode(tc.force), job: &Job{OldMemberID: 1}, plan: &Plan{}}
+			j := &joining{Machine: firstNode(tc.force), job: &Job{OldMemberID: 1}, plan: &Plan{Job: &Job{Procedure: Rejoin}}}
 			tc.want.check(t, j.plan, j.guardReplacement(facts))
 		})
 	}

@@ -40,6 +40,7 @@ type Procedure string
 const (
 	Stop    Procedure = "stop"
 	Start   Procedure = "start"
+	Restart Procedure = "restart"
 	Restore Procedure = "restore"
 	Rejoin  Procedure = "rejoin"
 	Rebuild Procedure = "rebuild"

@@ -10,6 +10,7 @@
 //   - Whom must this node ask? ondisk.Files.KnownPeers. Package peerports asks them, and has the guards that health shares.
 //   - Would there be two clusters? guardNewCluster and guardStart before the start of etcd, lookAfterStart after it.
 //   - Can the cluster spare this member? guardReplacement, with the guards and under the lock of package maintain.
+//     For a restart: restarting.guard, under the same lock.
 //   - May an unfinished job go on? Job.whyOutdated.
 package node
 
@@ -45,7 +46,7 @@ type Machine struct {
 	Deadline time.Duration // of one wait
 	Force    bool
 	Now      func() time.Time
-	// LocalLock takes the maintenance lock that covers only this machine. A rejoin needs it during an alarm.
+	// LocalLock takes the maintenance lock that covers only this machine. A rejoin or a restart needs it during an alarm.
 	LocalLock func() (maintain.Lock, error)
 
 	// Starting is called before each step, with its index.

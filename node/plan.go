@@ -26,6 +26,8 @@ type Plan struct {
 	Next     hint.Steps // what to do after the last one
 	// Undo is the command that takes back a stop, if Next has a step that goes on from it.
 	Undo string
+	// EndsQuorum means that the cluster serves no requests while this node restarts.
+	EndsQuorum bool
 
 	// apiServers are the hosts that have an API server of the cluster to restore, but no member.
 	apiServers []string

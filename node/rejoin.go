@@ -24,7 +24,7 @@ type joining struct {
 	*Machine
 	job    *Job
 	plan   *Plan
-	lock   heldLock
+	lock   *maintenanceLock
 	voters etcd.Config // the other voters that serve
 	// isPromoted means that an earlier run has made all changes in the cluster.
 	isPromoted bool
@@ -33,8 +33,8 @@ type joining struct {
 // PlanRejoin plans to replace this node's member by a new one in the cluster that its peers run.
 func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
 	p := &Plan{Job: job}
-	j := &joining{Machine: m, job: job, plan: p}
-	p.release = j.releaseLock
+	j := &joining{Machine: m, job: job, plan: p, lock: m.maintenanceLock(p, "node rejoin")}
+	p.release = j.lock.release
 	err := p.require(ctx,
 		m.refuseForcedCluster,
 		m.hasUsableCertificates,
@@ -73,7 +73,7 @@ func (j *joining) becomeVoter(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	j.releaseLock(ctx)
+	j.lock.release(ctx)
 	never := func([]Peer) bool { return false } // the cluster counts on this member
 	return j.lookAfterStart(ctx, j.plan, j.files().KnownPeers(ctx, j.job.Peers), never)
 }
@@ -90,7 +90,7 @@ func (j *joining) until(change func(context.Context, []Peer) error) func(context
 			if err := j.refuseChangedCluster(now.Cluster); err != nil {
 				return err
 			}
-			if err := j.holdLock(ctx); err != nil {
+			if err := j.lock.hold(ctx); err != nil {
 				return err
 			}
 			return change(ctx, now.Members)

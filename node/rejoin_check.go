@@ -252,6 +252,7 @@ func (j *joining) findVoters(ctx context.Context, answered peerports.Survey) (cl
 		}
 	}
 	j.voters = j.Client.At(serving...)
+	j.lock.through = j.voters
 	if serving != nil || ctx.Err() != nil {
 		return cluster, context.Cause(ctx)
 	}

@@ -37,9 +37,7 @@ func (j *joining) checkTurn(ctx context.Context, members []Peer) error {
 	if err := j.noOtherLearner(members); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
-	defer cancel()
-	return j.checkLockFree(ctx)
+	return j.lock.checkFree(ctx)
 }
 
 // awaitTurn waits for the maintenance lock, and then checks the cluster anew, because the plan may be minutes old.
@@ -49,9 +47,7 @@ func (j *joining) awaitTurn(ctx context.Context) error {
 	if j.isPromoted {
 		return nil
 	}
-	once, cancel := context.WithTimeout(ctx, j.Timeout)
-	j.releaseKilled(once)
-	cancel()
+	j.lock.releaseKilled(ctx)
 	return j.await(ctx, func(once context.Context) error {
 		now, err := listMembers(once, j.voters)
 		if err != nil {
@@ -60,11 +56,11 @@ func (j *joining) awaitTurn(ctx context.Context) error {
 		if err := j.noOtherLearner(now.Members); err != nil {
 			return err
 		}
-		if err := j.holdLock(once); err != nil {
+		if err := j.lock.hold(once); err != nil {
 			return err
 		}
 		if err := j.checkUnderLock(ctx); err != nil { // it has timeouts of its own
-			j.releaseLock(ctx)
+			j.lock.release(ctx)
 			return err
 		}
 		return nil
@@ -96,7 +92,7 @@ func (j *joining) checkUnderLock(ctx context.Context) error {
 // stopMember repeats the guard directly before the stop. The API server can take half a minute to end.
 func (j *joining) stopMember(ctx context.Context) error {
 	err := j.await(ctx, func(once context.Context) error {
-		if err := j.holdLock(once); err != nil {
+		if err := j.lock.hold(once); err != nil {
 			return err
 		}
 		return j.guard(ctx)

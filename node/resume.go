@@ -207,6 +207,9 @@ func (j *Job) adviseResuming(err error) error {
 	if _, isDeadEnd := errors.AsType[deadEnd](err); err == nil || isDeadEnd {
 		return err
 	}
+	if j.Procedure == Restart && len(j.Done) > 0 {
+		return hint.Append(err, "this node may be stopped; "+again+", or only start it:\n"+hint.Indent+startCommand)
+	}
 	if j.Stamp == "" {
 		return hint.Append(err, again)
 	}

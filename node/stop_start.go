@@ -77,7 +77,10 @@ func (m *Machine) lookBeforeStop(ctx context.Context, p *Plan) hint.Steps {
 }
 
 // PlanStart plans to start the node with the data that it has.
-func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
+func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) { return m.planStart(ctx, Start) }
+
+// planStart plans a start, or the second half of a restart.
+func (m *Machine) planStart(ctx context.Context, procedure Procedure) (*Plan, error) {
 	job, outdated, err := m.openJob(ctx)
 	if err != nil {
 		return nil, err
@@ -85,7 +88,7 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 	if err := job.refuseOtherCommand(); err != nil && !job.onlyWaits {
 		return nil, err
 	}
-	p := &Plan{Job: &Job{root: m.Root, Procedure: Start, closes: outdated}, Next: hint.Steps{checkHealth()}}
+	p := &Plan{Job: &Job{root: m.Root, Procedure: procedure, closes: outdated}, Next: hint.Steps{checkHealth()}}
 	if !m.Operable() { // it has only an API server
 		if err := p.require(ctx, m.kubeletRuns); err != nil {
 			return nil, err
@@ -122,6 +125,18 @@ func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
 	}
 	p.Steps = slices.Concat([]Step{{distro.StartEtcd, "start etcd", startEtcd}}, m.outdatedControllerSteps(p), m.apiServerSteps(p))
 	return p, nil
+}
+
+// forcesStart reports whether --force overrides the guards of a start. That of a restart does not, because advice
+// prints it for the sake of the quorum.
+func (m *Machine) forcesStart(p *Plan) bool { return m.Force && p.Job.Procedure != Restart }
+
+// startAnyway says how to override a guard of the start.
+func startAnyway(p *Plan) string {
+	if p.Job.Procedure == Restart {
+		return `"node stop", and then "node start --force", starts etcd anyway`
+	}
+	return "--force starts etcd anyway"
 }
 
 // mayTakeBackStart returns whether "node start" may stop its etcd again, given the members that it has by then.

@@ -23,7 +23,7 @@ func (m *Machine) otherClusters(p *Plan, answered peerports.Survey, own uint64) 
 		case a.Cluster == own:
 		case a.IsUnrelated:
 			p.warn("cluster %s answers at the address of %s, but has nothing in common with this node: the address may have been reused", output.ID(a.Cluster), a.Name)
-		case m.Force && a.Tie == peerports.Former:
+		case m.forcesStart(p) && a.Tie == peerports.Former:
 			p.warn("the former peer %s answers for cluster %s, so there will be two clusters", a.Name, output.ID(a.Cluster))
 		default:
 			others = append(others, a)
@@ -41,9 +41,9 @@ func (m *Machine) noteSilence(p *Plan, silent []Peer) {
 
 // refuseSecondCluster returns an error unless the member would start in the cluster of its peers.
 func (m *Machine) refuseSecondCluster(ctx context.Context, p *Plan, k peerports.Known, own peerports.Data) error {
-	if !m.hasWAL() && !m.Force {
+	if !m.hasWAL() && !m.forcesStart(p) {
 		return hint.With(refuse("%s has no WAL, so etcd could start a new, empty cluster", m.DataDir),
-			"if the cluster runs, then %s\notherwise, restore it; --force starts etcd anyway", m.ToReplace("this node"))
+			"if the cluster runs, then %s\notherwise, restore it; %s", m.ToReplace("this node"), startAnyway(p))
 	}
 	own.Members = ondisk.PeersOf(m.files().Members(ctx))
 	survey := m.ports().AskKnown(ctx, k)
@@ -67,7 +67,7 @@ func (m *Machine) guardStart(p *Plan, own peerports.Data, survey peerports.Surve
 		return nil
 	}
 	holding := survey.Holding(m.Node, own)
-	if holding.Owner != nil && !m.Force {
+	if holding.Owner != nil && !m.forcesStart(p) {
 		return hint.WithSteps(refuse("%s has the data of the member at %s, and both would vote as that member", m.DataDir, holding.Owner.Host()),
 			hint.Step{Where: hint.On(hint.ThisNode), Why: "print the way back into the cluster", Command: "etcdkit health"})
 	}
@@ -75,8 +75,8 @@ func (m *Machine) guardStart(p *Plan, own peerports.Data, survey peerports.Surve
 		err := refuse("%s, but the data of this node belongs to %s", others.Describe(), output.ID(own.Cluster))
 		return hint.WithSteps(err, m.chooseCluster(p.Job, others)...)
 	}
-	if holding.Unknowing != nil && !m.Force {
-		return hint.With(refuse("%s", holding.DescribeUnknowing()), "%s\n--force starts etcd anyway", m.adviseOnRemoval())
+	if holding.Unknowing != nil && !m.forcesStart(p) {
+		return hint.With(refuse("%s", holding.DescribeUnknowing()), "%s\n%s", m.adviseOnRemoval(), startAnyway(p))
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func joinInstead(others peerports.Survey) hint.Step {
 func (m *Machine) chooseCluster(job *Job, others peerports.Survey) hint.Steps {
 	here, there := hint.On(hint.ThisNode), others.Place()
 	join := hint.Steps{joinInstead(others)}
-	if job.Procedure != Start {
+	if job.Procedure != Start && job.Procedure != Restart {
 		join = hint.Steps{
 			{Where: here, Why: "give up the " + string(job.Procedure), Command: AbandonCommand},
 			{Why: "and join that cluster", Command: distro.RejoinCommand},

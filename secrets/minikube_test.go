@@ -15,7 +15,7 @@ func TestStepsPutTheConfigurationWhereTheAPIServerSeesIt(t *testing.T) {
 	const file = "/var/lib/minikube/certs/encryption-config.yaml"
 	wantSteps(t, "a new file", c.scanWith(secrets.Options{Distribution: "minikube"}),
 		"stop here", "> "+file, "store the key", "ssh NODE", "take a backup",
-		"encryption-provider-config="+file, "has the key", "sed -i", "etcdkit node stop", "the same key", "rewrite", "scan DATADIR", "rm /root/")
+		"encryption-provider-config="+file, "has the key", "sed -i", "etcdkit node restart", "the same key", "rewrite", "scan DATADIR", "rm /root/")
 
 	config, err := kube.ParseEncryptionConfig([]byte("apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n" +
 		"resources: [{resources: [secrets], providers: [{identity: {}}]}]"))

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -106,18 +105,15 @@ func TestLongAReplacedCAEndsByThePrintedRestarts(t *testing.T) {
 	}
 	all := newCluster(t, 3, false)
 	replaceCA(t, all, "ca.crt", "server")
-	procedure := []string{"still has the old CA", "on each node in turn, restart", "no quorum", distro.RestartCommand, "!has not expired"}
+	procedure := []string{"still has the old CA", "on each node in turn, restart", "no quorum", distro.ForcedRestartCommand, "!has not expired"}
 	all[0].awaitWarning("", procedure...)
 
-	var restarts sync.WaitGroup
 	for i, m := range all {
-		m.want(0, stop)
-		restarts.Go(func() { m.want(0, "node start --yes") })
+		m.want(0, restart+" --force")
 		if i == 0 { // it cannot connect to the others
 			m.awaitWarning("", procedure...)
 		}
 	}
-	restarts.Wait()
 	all[0].awaitWarning("", "HEALTHY: ", "!UNHEALTHY", "3 of 3")
 }
 

@@ -39,8 +39,8 @@ usage, or no etcd on this node; 5 refused or not confirmed, also with --dry-run.
 
 // NewCmd returns the command "node".
 func NewCmd(a *app.App) *cobra.Command {
-	cmd := a.Group("node", "Stop, start, restore or rejoin the etcd of this machine",
-		newStopCmd(a), newStartCmd(a), newRestoreCmd(a), newRejoinCmd(a), newRebuildCmd(a))
+	cmd := a.Group("node", "Stop, start, restart, restore or rejoin the etcd of this machine",
+		newStopCmd(a), newStartCmd(a), newRestartCmd(a), newRestoreCmd(a), newRejoinCmd(a), newRebuildCmd(a))
 	cmd.Long = groupHelp
 	cmd.Example = "  etcdkit node restore @main/latest --dry-run\n  etcdkit node rejoin"
 	return cmd
@@ -158,7 +158,11 @@ func (o *options) run(ctx context.Context, a *app.App, m *node.Machine, p *node.
 	} else {
 		planned := viewOf(m, p, source, true)
 		planned.plan(screenOfErrors(a))
-		if err := a.Confirm(fmt.Sprintf("%s %s with these steps?", p.Job.Procedure, planned.subject())); err != nil {
+		question := fmt.Sprintf("%s %s with these steps", p.Job.Procedure, planned.subject())
+		if p.EndsQuorum {
+			question += ", although the cluster has no quorum meanwhile"
+		}
+		if err := a.Confirm(question + "?"); err != nil {
 			return err
 		}
 	}

@@ -234,16 +234,16 @@ func (o *operator) checkAtExit(r outcome) {
 }
 
 func (r outcome) admitsNoQuorum() bool {
-	return r.verb() == "start" && strings.Contains(r.stdout, "no quorum")
+	return r.isStart() && strings.Contains(r.stdout, "no quorum")
 }
 
 // checkDone checks the effect of a start, restore or rejoin on its cluster.
 func (o *operator) checkDone(s step, r outcome) {
 	m, now, from := r.on, s.after.of(r.on), o.ledger.origins[r.on]
 	mayBeStopped := slices.ContainsFunc(s.outcomes, func(other outcome) bool {
-		return other.on != m && (other.verb() == "stop" || other.verb() == "restore" || other.code != 0) && other.hasBegun
+		return other.on != m && (other.verb() == "stop" || other.verb() == "restart" || other.verb() == "restore" || other.code != 0) && other.hasBegun
 	})
-	isLearner := r.verb() == "start" && now.answers() && !now.isVoter()
+	isLearner := r.isStart() && now.answers() && !now.isVoter()
 	if mustServe := !mayBeStopped && !r.admitsNoQuorum() && !isLearner; mustServe && !s.after.takesWrites(m) {
 		o.violated("%s exits 0, but the member takes no writes: on %s", r.verb(), m.name)
 	}
@@ -293,7 +293,7 @@ func (o *operator) checkRejoinKeepsQuorum(s step) {
 	hasRejoin := false
 	for _, r := range s.outcomes {
 		hasRejoin = hasRejoin || r.verb() == "rejoin"
-		if r.hasBegun && (r.verb() == "stop" || r.verb() == "restore") {
+		if r.hasBegun && (r.verb() == "stop" || r.verb() == "restart" || r.verb() == "restore") {
 			return
 		}
 	}

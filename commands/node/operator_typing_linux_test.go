@@ -64,7 +64,9 @@ func (r order) verb() string {
 
 func (r order) isJob() bool { return r.verb() == "restore" || r.verb() == "rejoin" }
 
-func (r order) startsEtcd() bool { return r.isJob() || r.verb() == "start" }
+func (r order) isStart() bool { return r.verb() == "start" || r.verb() == "restart" }
+
+func (r order) startsEtcd() bool { return r.isJob() || r.isStart() }
 
 // arguments adds the answers to all questions, and limits that suit a busy test machine.
 func (r order) arguments() []string {

@@ -30,6 +30,16 @@ Without --force, it also refuses an empty data directory, a member that its
 peers do not know, another cluster on a former peer, and certificates that have
 expired or lack the address of this node.`
 
+const restartHelp = `Stops the API server and etcd on this machine, and starts them again. It returns
+when both serve, so you can run it on one node after the other. It holds the
+maintenance lock, and waits for it until --deadline. Without quorum, it takes no
+lock, and returns as "node start" does.
+
+Before it stops anything, it makes the checks of "node start", which --force
+does not override. Without --force, it also refuses to end the quorum of three
+or more voters, and to stop an API server that could not start again with its
+encryption configuration. If etcd requires a user, the lock needs --user.`
+
 func newStopCmd(a *app.App) *cobra.Command {
 	var o options
 	var abandon bool
@@ -62,7 +72,41 @@ func newStartCmd(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// switchServices stops or starts a node, also one that has only an API server.
+func newRestartCmd(a *app.App) *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)),
+		Use:         "restart", Short: "Restart etcd and the API server on this machine", Long: restartHelp + sharedHelp,
+		Example: "  etcdkit node restart --dry-run\n  etcdkit node restart --yes",
+		Args:    cobra.NoArgs,
+		RunE: a.Run(func(ctx context.Context, _ []string) error {
+			return o.switchServices(ctx, a, node.Restart, func(m *node.Machine) (*node.Plan, error) {
+				if err := addConnection(a, m); err != nil {
+					return nil, err
+				}
+				return m.PlanRestart(ctx, node.RestartOptions{})
+			})
+		}),
+	}
+	o.bind(cmd)
+	return cmd
+}
+
+// stepsByHand returns the procedure for a node that these commands cannot operate.
+func stepsByHand(found distro.Node, procedure node.Procedure) hint.Steps {
+	const how = " etcd by hand, with the tool that runs it on this node"
+	stop, start := hint.Step{Why: "stop" + how, Command: found.Advice.Stop}, hint.Step{Why: "start" + how, Command: found.Advice.Start}
+	switch procedure {
+	case node.Stop:
+		return hint.Steps{stop}
+	case node.Start:
+		return hint.Steps{start}
+	}
+	start.Why = "then start it again"
+	return hint.Steps{stop, start}
+}
+
+// switchServices stops, starts or restarts a node, also one that has only an API server.
 func (o *options) switchServices(ctx context.Context, a *app.App, procedure node.Procedure, plan func(*node.Machine) (*node.Plan, error)) error {
 	if err := refuseRemote(a, "context"); err != nil {
 		return err
@@ -74,11 +118,7 @@ func (o *options) switchServices(ctx context.Context, a *app.App, procedure node
 	}
 	onlyAPIServer := found.LocalURL == "" && found.Etcd.Manager == distro.Unmanaged && found.APIServer.Manager != distro.Unmanaged
 	if !found.Operable() && !onlyAPIServer && !isHalfBuilt {
-		step := hint.Step{Why: string(procedure) + " etcd by hand, with the tool that runs it on this node", Command: found.Advice.Start}
-		if procedure == node.Stop {
-			step.Command = found.Advice.Stop
-		}
-		return byHand(found, hint.Steps{step})
+		return byHand(found, stepsByHand(found, procedure))
 	}
 	return o.onMachine(ctx, a, found, procedure, func(m *node.Machine) error {
 		p, err := plan(m)

@@ -145,7 +145,7 @@ func TestTheStepsThatEncryptHaveABeginningAndAnEnd(t *testing.T) {
 	const scan = "etcdkit secrets scan"
 	all := []string{
 		"(umask 077; set -C; { printf", "(umask 077; set -C; mkdir", "scp ", "ssh NODE", "kubectl -n kube-system edit", "kubeadm upgrade",
-		scan + " -o wide", "sed ", "etcdkit node stop", scan + " -o wide", "kubectl get secrets", scan + " /", "grep ",
+		scan + " -o wide", "sed ", "etcdkit node restart", scan + " -o wide", "kubectl get secrets", scan + " /", "grep ",
 	}
 	out := one.sh(3, scan)
 	wantSettings(t, out)

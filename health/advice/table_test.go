@@ -201,7 +201,7 @@ func follow(w world, here int, way hint.Way) string {
 				return "it stops a member that may work, and only be cut off from this node"
 			case command == "etcdkit node stop":
 				w.nodes[i].state = peerports.Stopped
-			case command == "etcdkit node start", command == distro.RestartCommand:
+			case command == "etcdkit node start", strings.HasPrefix(command, distro.RestartCommand):
 				if h := w.surveyFrom(i).Holding(factstest.KubeadmNode(factstest.PeerOf(i)), w.dataOf(i)); !h.IsOwn() && !strings.Contains(string(way.If), "deleted or changed") {
 					return "the start is refused"
 				}

@@ -142,7 +142,7 @@ const canGetAddressBack hint.Condition = "the node can get its old address back"
 
 func (f Facts) newAddress() []problem.Problem {
 	m := f.move
-	back := hint.Steps{{Why: "give it " + m.from + " again, and restart etcd", Command: distro.RestartCommand}}
+	back := hint.Steps{{Why: "give it " + m.from + " again, and restart etcd", Command: f.restartAfterRepair()}}
 	switch {
 	case m.from == "":
 		return nil

@@ -157,10 +157,19 @@ func (f Facts) startAsItIs(lead string) hint.Steps {
 	case f.isKubeletStopped:
 		return hint.Steps{
 			{Why: lead + "start the kubelet, which does not run", Command: "systemctl start kubelet"},
-			{Why: "then restart etcd and the API server", Command: distro.RestartCommand},
+			{Why: "then restart etcd and the API server", Command: f.restartAfterRepair()},
 		}
 	}
-	return hint.Steps{{Why: lead + "restart etcd and the API server", Command: distro.RestartCommand}}
+	return hint.Steps{{Why: lead + "restart etcd and the API server", Command: f.restartAfterRepair()}}
+}
+
+// restartAfterRepair returns the restart of a member that is down. Its etcd can start by itself after the repair, and
+// then completes a quorum that needs it.
+func (f Facts) restartAfterRepair() string {
+	if f.HasPeers && !f.HasQuorum {
+		return distro.ForcedRestartCommand
+	}
+	return distro.RestartCommand
 }
 
 // startWithoutData overrides the guard against a second cluster, so it must never be printed without its condition.

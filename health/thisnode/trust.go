@@ -137,11 +137,13 @@ func (f Facts) LoadCA() hint.Steps {
 		Where: hint.On(hint.EachNode),
 		Why:   "restart etcd, and go on to the next node while it waits; the cluster has no quorum for a moment, until most members have restarted",
 	}
-	if f.Node.Operable() {
-		restart.Command = distro.RestartCommand
-	}
+	command := distro.ForcedRestartCommand
 	if behind := f.Rejections.AtClientPort; f.HasQuorum && behind != nil { // most members have the new CA
 		restart.Where, restart.Why = hint.OnNodes(behind...), "restart etcd"
+		command = distro.RestartCommand
+	}
+	if f.Node.Operable() {
+		restart.Command = command
 	}
 	return hint.Steps{copyFiles, restart}
 }

@@ -9,6 +9,7 @@ const (
 	StopEtcd       Action = "stop-etcd"
 	RestoreData    Action = "restore"
 	AwaitLearner   Action = "await-learner"
+	TakeLock       Action = "take-lock"
 	RemoveMember   Action = "remove-member"
 	AddLearner     Action = "add-learner"
 	Configure      Action = "configure"

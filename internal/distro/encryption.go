@@ -10,9 +10,6 @@ import (
 
 const flagEncryption = "encryption-provider-config"
 
-// RestartCommand restarts etcd and the API server of a node, and waits for both.
-const RestartCommand = "etcdkit node stop && etcdkit node start"
-
 // EncryptionSetup says how the API servers of a distribution get their first encryption configuration.
 type EncryptionSetup struct {
 	File string     // where it belongs on each node

@@ -64,6 +64,13 @@ func ToOpenPeerPort(peerURL string) hint.Step {
 	}
 }
 
+const (
+	// RestartCommand restarts etcd and the API server of a node, and waits for both.
+	RestartCommand = "etcdkit node restart"
+	// ForcedRestartCommand does so even if the quorum needs the node. It keeps the guards of a start.
+	ForcedRestartCommand = RestartCommand + " --force"
+)
+
 const rejoinWhy = "set the data aside and join the cluster again"
 
 // Rejoin returns the step that replaces the member of an Operable node.
@@ -72,8 +79,10 @@ func Rejoin(where hint.Place) hint.Steps {
 }
 
 // PublishAgain returns the step that corrects the entry of a member after a copy of its data has run on another node.
+// The member of that node is down, so the quorum may need this one.
 func PublishAgain(node string) hint.Steps {
-	return hint.Steps{{Where: hint.OnNodes(node), Why: "restart etcd, so that the cluster gets its name and its client URL back", Command: RestartCommand}}
+	const why = "restart etcd, so that the cluster gets its name and its client URL back; it may lose its quorum for a moment"
+	return hint.Steps{{Where: hint.OnNodes(node), Why: why, Command: ForcedRestartCommand}}
 }
 
 // CheckWhoseData returns the step for a node that seems to run with a copy of another member's data.

@@ -62,13 +62,13 @@ func TestDrift(t *testing.T) {
 
 	const keys = "/etc/kubernetes/enc/enc.yaml"
 	s.cp1.run("cp " + keys + ` keys; sed -i '/providers:/a\      - aescbc: {keys: [{name: new, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}' ` + keys)
-	r.run(s.cp1, "etcdkit node stop && etcdkit node start")
+	r.run(s.cp1, "etcdkit node restart")
 	s.cp1.await(s.cp1.kubectl("create secret generic rotated --from-literal a=b"))
 	_, scan := m.try(advised(t, m.awaitProblem("api-server-cannot-decrypt"), "etcdkit secrets"))
 	t.Log(scan)
 	s.cp1.await(s.cp1.kubectl("delete secret rotated"))
 	s.cp1.run("cp keys " + keys)
-	r.run(s.cp1, "etcdkit node stop && etcdkit node start")
+	r.run(s.cp1, "etcdkit node restart")
 	for _, n := range s.nodes {
 		n.awaitNoDrift()
 	}
