@@ -30,11 +30,13 @@ const (
 func checks() []check {
 	return []check{
 		{advises, closedPeerPorts},
+		{advises, resetDataDir},
 		{blocks, nodeFaults},
 		{blocks, answersElsewhere},
 		{blocks, upgradeObstacles},
 		{blocks, brakes},
 		{advises, nodeDrift},
+		{advises, unkeptEdits},
 		{advises, lostPackets},
 		{advises, liveKeysFillQuota},
 		{blocks, memberProblems},

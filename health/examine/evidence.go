@@ -52,6 +52,7 @@ type slowEvidence struct {
 	overview  advice.Overview // its survey is nil while all members serve
 	looks     failedLooks
 	quota     quotaUse
+	edits     manifestEdits
 	gaps      []problem.Gap
 
 	ownPeerPort     peerports.Survey // nil unless the member of this node answers
@@ -108,6 +109,7 @@ func (x *Examiner) gather(ctx context.Context, access ask.Access, endpoints []st
 			e.yetToJoin = e.readYetToJoin(ctx)
 			timeout := cmp.Or(opts.Timeout, cluster.DefaultTimeout)
 			e.looks, e.quota = e.lookAgain(ctx, access, &timedOut, timeout), e.measureQuota(ctx, access, timeout)
+			e.edits = e.readManifestEdits(ctx, access, timeout)
 		}
 	}
 	x.slow, x.process = e.slowEvidence, e.after

@@ -101,6 +101,8 @@ const (
 
 	DataDamaged               Code = "data-damaged"
 	DiskNotMounted            Code = "disk-not-mounted"
+	DataDirReset              Code = "data-dir-reset"
+	KubeadmConfigLacks        Code = "kubeadm-config-lacks"
 	DatabaseHidden            Code = "database-hidden"
 	NoVolume                  Code = "data-on-no-volume"
 	DiskFull                  Code = "disk-full"

@@ -24,7 +24,7 @@ func (c Code) row() Row {
 
 // Table returns all codes. "make gen" writes the reference from it.
 func Table() []Row {
-	split := during(AtLeastWarning, Split) // whatever is wrong between the members follows from it
+	split := slices.Concat(during(AtLeastWarning, Split), from(AtLeastWarning, DataDirReset)) // whatever is wrong between the members follows from these
 	absent := slices.Concat(split, during(SameMember, MemberAbsent, NoQuorum))
 	noQuorum := slices.Concat(split, during(Always, NoQuorum))
 	voterLacking := slices.Concat(split, during(Always, VoterLacking), from(Always, YetToJoin))
@@ -108,7 +108,7 @@ func Table() []Row {
 		{NoFsync, "settings", "etcd runs with --unsafe-no-fsync", nil},
 		{OpenAccess, "settings", "clients on the network need neither TLS nor a login", nil},
 
-		{DataLost, "members", "the cluster is at a lower revision than it has been, or has lost most of its keys. If only its backups show that, it is a warning, and its check is `node`", during(OnlyCritical, Split)},
+		{DataLost, "members", "the cluster is at a lower revision than it has been, or has lost most of its keys. If only its backups show that, it is a warning, and its check is `node`", slices.Concat(during(OnlyCritical, Split), from(Always, DataDirReset))},
 		{ClusterRestored, "members", "the cluster was restored while this command was watching it", split},
 		{YetToJoin, "members", "this node has restored the cluster, and other nodes have yet to join it", split},
 		{AnotherCluster, "members", "a second cluster runs, or has taken the place of this one", split},
@@ -127,6 +127,8 @@ func Table() []Row {
 
 		{DataDamaged, "node", "the data directory is damaged", nil},
 		{DiskNotMounted, "node", "the filesystem for the data directory is not mounted", nil},
+		{DataDirReset, "node", "kubeadm upgrade has reset the data directory, and the data is still in the former one", nil},
+		{KubeadmConfigLacks, "node", "a manifest has a data directory or encryption flags that kubeadm-config lacks, so an upgrade drops them", nil},
 		{DatabaseHidden, "node", "etcd runs with another database than the one in its data directory", nil},
 		{NoVolume, "node", "the data directory is inside the container of etcd, so the next restart deletes it", nil},
 		{DiskFull, "node", "the disk has no room for the next WAL file, or no free inodes", nil},
