@@ -33,14 +33,11 @@ func (p Ports) WaitAt(ctx context.Context, peerURL string) *Wait {
 	if len(urls) == 0 {
 		return nil
 	}
-	both := slices.Clone(urls)
-	for _, url := range urls {
-		both = append(both, WithOtherScheme(url))
-	}
-	answers := p.askURLs(ctx, both...)
-	for i, seen := range answers[:len(urls)] {
+	answers := p.askURLs(ctx, urls...)
+	others := p.askWithOtherScheme(ctx, answers)
+	for i, seen := range answers {
 		switch {
-		case seen.State != Runs && answers[len(urls)+i].State == Runs:
+		case others[i].URL != "" && others[i].State == Runs:
 			w.OtherScheme = append(w.OtherScheme, seen.URL)
 		case seen.State != Runs:
 			w.Silent = append(w.Silent, seen.URL)
@@ -68,7 +65,7 @@ func (p Ports) PeerURLBeside(ctx context.Context, endpoint string) (peerURL stri
 	peerPort := strconv.Itoa(number + 1)
 	var urls []string
 	for _, h := range addressesOf(host) {
-		urls = append(urls, "https://"+net.JoinHostPort(h, peerPort), "http://"+net.JoinHostPort(h, peerPort))
+		urls = append(urls, "https://"+net.JoinHostPort(h, peerPort))
 	}
 	hasPort := func(urls []string, port string) bool {
 		return slices.ContainsFunc(urls, func(u string) bool { return strings.HasSuffix(etcd.HostPort(u), ":"+port) })
@@ -76,13 +73,26 @@ func (p Ports) PeerURLBeside(ctx context.Context, endpoint string) (peerURL stri
 	fits := func(m Peer) bool {
 		return hasPort(m.PeerURLs, peerPort) && (len(m.ClientURLs) == 0 || hasPort(m.ClientURLs, port))
 	}
-	for _, seen := range p.askURLs(ctx, urls...) {
+	answers := p.askURLs(ctx, urls...)
+	for _, seen := range slices.Concat(answers, p.askWithOtherScheme(ctx, answers)) {
 		hasMoved := len(seen.Members) > 0 && !hasPort(networkURLs(seen.Members), peerPort)
 		if hasMoved || slices.ContainsFunc(seen.Members, fits) {
 			return seen.URL, true
 		}
 	}
 	return "", false
+}
+
+// askWithOtherScheme asks again where a port has not understood the request. The other observations stay empty, because
+// etcd logs clear text at a TLS port like the fault of a peer.
+func (p Ports) askWithOtherScheme(ctx context.Context, answers Survey) Survey {
+	peers := make([]Peer, len(answers))
+	for i, seen := range answers {
+		if seen.State == Unclear {
+			peers[i].PeerURLs = []string{WithOtherScheme(seen.URL)}
+		}
+	}
+	return p.Ask(ctx, peers...)
 }
 
 func (p Ports) askURLs(ctx context.Context, urls ...string) Survey {

@@ -65,10 +65,15 @@ func (a *App) Access(ctx context.Context, metricsURLs []string) (ask.Access, []s
 // peerAsker returns an Access.AskPeer. It shows the peer certificate of this node if it can read it, and else that of the client.
 func peerAsker(conn etcd.Config, asClient *tls.Config, peer etcd.TLS) func(context.Context, string) (etcd.Roster, error) {
 	return func(ctx context.Context, peerURL string) (etcd.Roster, error) {
-		cfg := asClient.Clone()
+		cfg, isPeer := asClient.Clone(), false
 		if peer.Cert != "" {
 			if asPeer, err := (etcd.Config{Endpoints: []string{peerURL}, TLS: peer}).Client(); err == nil {
-				cfg = asPeer.TLS
+				cfg, isPeer = asPeer.TLS, true
+			}
+		}
+		if !isPeer {
+			if err := ask.CheckPeerAccess(ctx, cfg, conn.DialContext, peerURL); err != nil {
+				return etcd.Roster{}, err
 			}
 		}
 		if cfg != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -89,30 +88,15 @@ func Handshaker(cfg *tls.Config, dial func(ctx context.Context, network, addr st
 		if err != nil {
 			return nil, fmt.Errorf("read certificate: %w", err)
 		}
-		var chain []*x509.Certificate
-		conf := &tls.Config{MinVersion: tls.VersionTLS12}
-		if cfg != nil {
-			conf = cfg.Clone()
+		g, err := greet(ctx, cfg, dial, u)
+		if err != nil {
+			return nil, fmt.Errorf("read certificate of %s: %w", target, err)
 		}
-		conf.InsecureSkipVerify = true
-		conf.VerifyConnection = nil
-		conf.VerifyPeerCertificate = func(raw [][]byte, _ [][]*x509.Certificate) error {
-			chain, err = parseChain(raw)
-			return err
+		found := serverCertificate(target, u.Hostname(), g.chain)
+		if pair := clientPair(cfg); pair != nil {
+			found = append(found, certificate(target, cluster.CertClient, pair.Leaf))
 		}
-		if conf.ServerName == "" {
-			conf.ServerName = u.Hostname()
-		}
-		conn, dialErr := dial(ctx, "tcp", u.Host)
-		if dialErr == nil {
-			dialErr = errors.Join(tls.Client(conn, conf).HandshakeContext(ctx), conn.Close())
-		}
-		// A server can refuse the connection after it sent its certificate: peer URLs refuse
-		// client certificates.
-		if len(chain) == 0 {
-			return nil, fmt.Errorf("read certificate of %s: %w", target, dialErr)
-		}
-		return append(serverCertificate(target, u.Hostname(), chain), clientCertificates(target, conf)...), nil
+		return found, nil
 	}
 }
 
@@ -155,26 +139,6 @@ func serverCertificate(target, host string, chain []*x509.Certificate) []cluster
 		}
 	}
 	return []cluster.Certificate{c}
-}
-
-// clientCertificates returns the certificates that the caller would send.
-func clientCertificates(target string, cfg *tls.Config) []cluster.Certificate {
-	pairs := cfg.Certificates
-	if cfg.GetClientCertificate != nil {
-		if pair, err := cfg.GetClientCertificate(&tls.CertificateRequestInfo{}); err == nil && pair != nil {
-			pairs = []tls.Certificate{*pair}
-		}
-	}
-	var out []cluster.Certificate
-	for _, pair := range pairs {
-		if len(pair.Certificate) == 0 {
-			continue
-		}
-		if c, err := x509.ParseCertificate(pair.Certificate[0]); err == nil {
-			out = append(out, certificate(target, cluster.CertClient, c))
-		}
-	}
-	return out
 }
 
 func certificate(target, use string, c *x509.Certificate) cluster.Certificate {
