@@ -100,9 +100,9 @@ func syslogTime(line string) time.Time {
 
 // Logrus returns the level and the message of a line of k3s, RKE2, k0s or containerd. Both are "" for other lines.
 func Logrus(line string) (level, text string) {
-	if strings.HasPrefix(line, "FATA[") { // on a terminal
+	if strings.HasPrefix(line, "FATA[") || strings.HasPrefix(line, "ERRO[") { // on a terminal
 		_, text, _ = strings.Cut(line, "] ")
-		return "fatal", text
+		return map[byte]string{'F': "fatal", 'E': "error"}[line[0]], strings.TrimSpace(text)
 	}
 	_, rest, _ := strings.Cut(line, `" level=`)
 	level, quoted, ok := strings.Cut(rest, " msg=")
@@ -110,4 +110,18 @@ func Logrus(line string) (level, text string) {
 		return "", ""
 	}
 	return level, strings.TrimSpace(unquote(quoted))
+}
+
+// HostFailure returns the error with which k3s or RKE2 ends, or "". Older releases have the level fatal, and also use it
+// for an orderly stop. Source: pkg/signals/signals.go in k3s.
+func HostFailure(line string) string {
+	level, text := Logrus(line)
+	text, isRequest := strings.CutPrefix(text, "Shutdown request received: ")
+	if inner, err := strconv.Unquote(text); err == nil {
+		text = inner
+	}
+	if (level != "fatal" && !isRequest) || strings.HasSuffix(text, "context canceled") {
+		return ""
+	}
+	return text
 }

@@ -52,45 +52,15 @@ func kubernetesRuns(ctx context.Context, root machine.Root, s distro.Service, si
 	return runs
 }
 
-// kubernetesFailure returns the message after which a program of Kubernetes has ended, or "". Of a file that cannot be parsed, it
-// keeps only the cause, because the details can quote the keys of an encryption configuration.
+// kubernetesFailure returns the message after which a program of Kubernetes has ended, or "".
 func kubernetesFailure(r etcdlog.Run) string {
 	fatal := regexp.MustCompile(`^(?:Error: |panic: |F\d{4} [^\]]*\] |E\d{4} [^\]]*\] "command failed" err=)(.+)`)
-	details := regexp.MustCompile(`(error while parsing file|error decoding|is missing in)(.*)`)
 	for _, l := range r {
 		if found := fatal.FindStringSubmatch(l.Text); found != nil {
-			return shown(details.ReplaceAllStringFunc(found[1], func(text string) string {
-				return details.ReplaceAllString(text, "$1") + parseCause(text)
-			}))
+			return shown(found[1])
 		}
 	}
-	return ""
-}
-
-// parseCause returns the places and the fixed texts in the error of a parser, and leaves out all else.
-func parseCause(text string) string {
-	text, _, quotesFile := strings.Cut(text, "is missing in") // the whole file follows
-	if quotesFile && text == "" {
-		return " ..."
-	}
-	parts := regexp.MustCompile(strings.Join([]string{
-		`\bresources\[\d+\](?:\.[a-zA-Z]{1,15}(?:\[\d+\])?)*[:"\\]`, // a key is longer than any name of a field
-		`\bline \d+: [a-z][a-z ]*[a-z]\b`,
-		`(?:unknown|duplicate) field|Required value|(?:Invalid|Unsupported|Duplicate) value|cannot unmarshal \w+|illegal base64 data`,
-		`Object '\w+'|no kind|is registered for version|secrets must be base64 encoded|secret is not of the expected length[\w ,]*\[[\d ]+\]`,
-		`more than one provider specified|provider does not contain any of the expected providers|at least one \w+ is required`,
-	}, "|")).FindAllString(text, -1)
-	for i, part := range parts {
-		parts[i] = strings.TrimRight(part, `:"\`)
-	}
-	switch cause := strings.Join(parts, ": "); {
-	case cause == "":
-		return " ..."
-	case quotesFile:
-		return ": " + cause + " is missing"
-	default:
-		return ": " + cause
-	}
+	return shown(submatch(`^E\d{4} [^\]]*\] (.+)`, lastWordsOf(r).Text))
 }
 
 // apiCrash is how the last run of an API server has ended. In the zero value, it has not failed.

@@ -67,6 +67,8 @@ func TestAnInvalidEncryptionConfigurationShowsItsCauseAndNoKey(t *testing.T) {
 		decoding + `strict decoding error: unknown field "resources[0].` + key + `"`:              "unknown field",
 		decoding + "Object 'Kind' is missing in 'line 1: abc secret: " + key + "'":                "Object 'Kind' is missing",
 		"secret: " + key: "file ...",
+		`error opening encryption provider configuration file "/enc.yaml": open /enc.yaml: no such file or directory`: "open /enc.yaml: no such file or directory",
+		decoding + "Object 'Kind' is missing in 'open /" + key + ": abc'":                                             "Object 'Kind' is missing",
 	} {
 		got := kubernetesFailure(etcdlog.Run{{Text: commandFailed("error while parsing file: " + details)}})
 		if !strings.HasSuffix(got, want) || strings.Contains(got, key[:6]) {

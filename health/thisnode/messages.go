@@ -4,17 +4,12 @@ import (
 	"cmp"
 	"context"
 	"io/fs"
-	"regexp"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/machine"
-	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // recently is how long a failure is worth a note after etcd has started again.
@@ -61,10 +56,14 @@ func lastFailure(runs []etcdlog.Run) failure {
 
 // failureOf returns the first failure of a run, because later ones follow from it.
 func failureOf(run etcdlog.Run) failure {
+	last := lastWordsOf(run)
 	for i, l := range run {
 		text := cmp.Or(etcdlog.FatalText(l.Text), unitFailure(l.Text))
-		isLast := i+1 < len(run) && strings.Contains(run[i+1].Text, ".service: Main process exited, code=exited, status=1/")
-		if text == "" && isLast && etcdlog.Parse(l.Text).Text == "" && isKnown(l.Text) { // etcd 3.4 writes no level into the journal
+		level, _ := etcdlog.Logrus(l.Text)
+		switch ofHost := etcdlog.HostFailure(l.Text); {
+		case ofHost != "" && namesEtcd(ofHost) && isKnown(ofHost):
+			text = ofHost
+		case text == "" && level == "" && l == last && isKnown(l.Text): // etcd 3.4 writes no level into the journal
 			text = l.Text
 		}
 		if text == "" {
@@ -89,20 +88,6 @@ func (printed failure) withFile(filed failure) failure {
 		return printed
 	}
 	return filed
-}
-
-// shown returns a message as a short line, without passwords, the values of requests, and keys that are tokens.
-func shown(text string) string {
-	const half = 200 // the cause is often at the end
-	text = regexp.MustCompile(`://[^/\s]*@`).ReplaceAllString(text, "://")
-	text = regexp.MustCompile(`\b(value|password|Value|Password): ?\\*["\[].*`).ReplaceAllString(text, "$1: ...")
-	text = regexp.MustCompile(`["'].*["'] is not a valid flag`).ReplaceAllString(text, "a word without a dash is not a valid flag") // it can be half of a password
-	text = regexp.MustCompile(`/[^\s"\\]+`).ReplaceAllStringFunc(text, func(key string) string { return kube.ShownKey([]byte(key)) })
-	runes := []rune(text)
-	if len(runes) > 2*half {
-		runes = slices.Concat(runes[:half], []rune(" ... "), runes[len(runes)-half:])
-	}
-	return output.Printable(string(runes))
 }
 
 // readMessages returns the step that shows all messages of etcd.

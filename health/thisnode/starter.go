@@ -23,7 +23,7 @@ import (
 
 // This file asks the kubelet and the container runtime why the pod of etcd does not run. ending.go asks systemd.
 
-// podError is an error that a program has logged about the pod of etcd. Its text is "" if there is none.
+// podError is an error that a program has logged about etcd or its pod. Its text is "" if there is none.
 type podError struct {
 	program string
 	time    time.Time
@@ -48,6 +48,9 @@ func (f *Facts) readEnding(ctx context.Context, root machine.Root, printed []etc
 	n, booted := f.Node, machine.Booted(root)
 	f.ending = endingOf(printed, podRestarts(root, f.Known))
 	f.ending.memoryLimit = shown(n.MemoryLimit(root))
+	if f.isStopped && !f.hasFailed() {
+		f.ending.lastWords = f.readLastWords(ctx, root, printed)
+	}
 	if (n.Etcd.Manager != distro.Kubelet && n.KubeletLog == "") || len(n.SettingsFiles) == 0 || !f.isStopped {
 		return
 	}

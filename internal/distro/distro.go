@@ -53,6 +53,8 @@ type Node struct {
 	SettingsFiles []string
 	// Journal is the unit whose journal has the messages of etcd, or "".
 	Journal string
+	// Host is the service of k3s or RKE2, which runs etcd and the API server.
+	Host Service
 	// KubeletLog has the messages of the kubelet that runs etcd for a distribution, or is "".
 	KubeletLog string
 	// APIAddress is the host and port of this node's API server, or the usual ones.

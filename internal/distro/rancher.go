@@ -76,6 +76,7 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 		apiServer: []string{home + "/agent/pod-manifests/kube-apiserver.yaml"},
 		defaults: Node{
 			LocalURL: localEndpoint, MetricsURLs: []string{usualMetrics}, DataDir: server + "/db/etcd",
+			Host:             Service{Manager: Systemd, Program: service},
 			EncryptionConfig: server + "/cred/encryption-config.json",
 			Files:            append([]string{server + "/token", config, config + ".d", h.passedEncryption(u, configs...)}, u.allFiles()...),
 			Advice: Advice{
