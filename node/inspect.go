@@ -34,7 +34,7 @@ func (m *Machine) Inspect(ctx context.Context, procedure Procedure) (warnings []
 
 // AdviseMount corrects the next step of a failed start that would give up data, if that data is on a disk that is not mounted.
 func (m *Machine) AdviseMount(procedure Procedure, err error) error {
-	if procedure != Start || !strings.Contains(hint.Of(err), distro.RejoinCommand) {
+	if (procedure != Start && procedure != Restart) || !strings.Contains(hint.Of(err), distro.RejoinCommand) {
 		return err
 	}
 	missing := thisnode.FindMissingDisk(m.Root, m.Node)

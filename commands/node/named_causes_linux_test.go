@@ -23,7 +23,7 @@ func TestHealthNamesCertificatesFromTheFutureOrFromAnotherNode(t *testing.T) {
 		m.setFlag("peer-key-file", pki+"peer.key")
 	})
 	issue("peer", m.address, 7*time.Hour)
-	early := []string{"peer.crt is not valid before", "check the clock", "if the clock was right, issue the peer certificate again"}
+	early := []string{"peer.crt is not valid before", "check the clock", "if the clock needs no correction, issue the peer certificate again"}
 	m.awaitWarning("", early...)
 	m.refuses("node start --yes", early...)
 

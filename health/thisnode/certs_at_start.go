@@ -148,7 +148,7 @@ func (f Facts) notYetValid() (faults []string, repair hint.Steps) {
 	for _, l := range early {
 		faults = append(faults, string(l.role)+" "+l.path+" is not valid before "+l.NotBefore.UTC().Format(time.DateTime)+" UTC")
 		step := f.issueAgain(l, "issue "+string(l.role)+" again")
-		step.If = "the clock was right"
+		step.If = "the clock needs no correction"
 		repair = append(repair, step)
 	}
 	return faults, repair
