@@ -41,7 +41,8 @@ type secretsFlags struct {
 
 // NewCmd returns the group of secrets commands.
 func NewCmd(a *app.App) *cobra.Command {
-	return a.Group("secrets", "Check that Kubernetes Secrets are encrypted in etcd", nextstep.DeclareWithoutSource(nextstep.Cluster, newSecretsScanCmd(a)))
+	return a.Group("secrets", "Encrypt the Kubernetes Secrets in etcd, and check that they are",
+		nextstep.DeclareWithoutSource(nextstep.Cluster, newSecretsScanCmd(a)), nextstep.Declare(nextstep.Cluster, newEncryptCmd(a)))
 }
 
 func newSecretsScanCmd(a *app.App) *cobra.Command {

@@ -234,7 +234,7 @@ func unmeasured() map[string]string {
 		`check (perf|datascale)|disk check`: "it is a benchmark itself",
 		`playground`:                        "its input is fixed",
 		`job .*`:                            "it schedules or runs commands that have their own rows",
-		`node .*`:                           "it needs a node; make test-nodes times the recoveries",
+		`node .*|secrets encrypt`:           "it needs a node; make test-nodes times the recoveries",
 	}
 }
 

@@ -62,6 +62,7 @@ func resultTitles() map[string][]string {
 		"kube/resources.go":            {"kube api-resources"},
 		"node/view.go":                 {"node"},
 		"kube/writers.go":              {"kube writers"},
+		"secrets/encrypt_view.go":      {"secrets encrypt"},
 		"secrets/scan.go":              {"secrets scan", undocumented},
 		"slowlog/view.go":              {"slowlog"},
 		"top/top.go":                   {"top"},
