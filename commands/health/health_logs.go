@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/health/verdict"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -51,8 +52,8 @@ func runHealthOfLogs(ctx context.Context, a *app.App, paths []string) error {
 	var unread []string
 	var unknownLines int64
 	for _, log := range logs {
-		reader := etcdlog.Reader{Visit: analysis.Member(log.Label)}
-		problems, err := log.Read(ctx, a, &reader)
+		reader := etcdlog.Reader{Visit: analysis.Member(log.Label), HasTextEvents: true}
+		problems, err := log.Read(ctx, a, &reader, true)
 		if err != nil {
 			return err
 		}
@@ -64,7 +65,8 @@ func runHealthOfLogs(ctx context.Context, a *app.App, paths []string) error {
 		report.Logs = append(report.Logs, examine.Log{Name: log.Label, Files: log.Files, Understood: understood, Unknown: unknown})
 	}
 	if len(unread) == len(logs) {
-		return logfiles.NotUnderstood(unknownLines, strings.Join(unread, ", "))
+		return hint.Replace(logfiles.NotUnderstood(unknownLines, strings.Join(unread, ", ")),
+			"the text has no known error of another program either; on a node of the cluster, run:%s", hint.Command("etcdkit", "health"))
 	}
 	for _, label := range unread {
 		a.Warn("%s has no message of etcd", label)

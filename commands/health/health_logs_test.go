@@ -91,7 +91,7 @@ func TestWhatALogShows(t *testing.T) {
 		"a program":               {"\x7fELF\x00\nbad flag syntax: %s\n", 4, []string{"no message of etcd"}},
 		"two members in one file": {start(0) + as(9, "a") + start(1) + as(9, "b"), 2, []string{"several members"}},
 		"a member that rejoins":   {start(0) + as(9, "a") + start(20) + as(29, "b"), 4, []string{"UNKNOWN"}},
-		"no log of etcd":          {"one\ntwo\n", 4, []string{"no message of etcd in 2 lines", "!UNKNOWN"}},
+		"no log of etcd":          {"one\ntwo\n", 4, []string{"no message of etcd in 2 lines", "on a node of the cluster, run: etcdkit health", "!UNKNOWN"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -157,17 +157,24 @@ func TestALogIsReadByItsKindOfEnding(t *testing.T) {
 		"the bbolt of containerd": {journal("etcd", ready) + journal("containerd", fault), 4, []string{quiet}},
 
 		"a fatal line of k3s":    {k3s("fatal", "Failed to reconcile with temporary etcd: walpb: crc mismatch"), 3, []string{"is damaged"}},
-		"another one of k3s":     {journal("k3s", ready) + k3s("fatal", "flannel: permission denied"), 4, []string{quiet}},
+		"another one of k3s":     {journal("k3s", ready) + k3s("fatal", "flannel: permission denied"), 3, []string{"has ended with: flannel", "!etcd's user"}},
+		"a shutdown of k3s":      {k3s("error", `Shutdown request received: "bad K10ab::server:hunter2"`), 3, []string{"has ended with: bad K10", "!hunter2"}},
+		"k3s, from a web page":   {strings.ReplaceAll(k3s("fatal", "a wrong token"), " ", "\u00a0"), 3, []string{"has ended with: a wrong token"}},
+		"a stop of k3s":          {journal("k3s", ready) + k3s("fatal", "context canceled"), 4, []string{quiet}},
+		"k3s runs again":         {k3s("fatal", "a wrong token") + k3s("info", "k3s is up and running"), 4, []string{isOver}},
 		"the temporary etcd":     {journal("k3s", temporary+unopened("checksum error")), 3, []string{isDamaged}},
 		"a crash of etcd in k3s": {k3s("info", "Starting") + journal("k3s", fault), 3, []string{isDamaged}},
 		"a crash of k3s itself":  {journal("k3s", ready) + k3s("info", "x") + journal("k3s", crash("panic: x", "k8s.io/kubelet.Run")), 4, []string{quiet}},
 		"a new address of k3s":   {k3s("info", "Failed to test etcd connection: this server is not a member of the etcd cluster"), 3, []string{"another address"}},
 
-		"text: a fatal line":      {old("C | etcdmain: mkdir /d: permission denied"), 3, []string{"cannot open a file", "!UTC"}},
-		"text: it is repaired":    {old("C | etcdmain: permission denied\nI | etcdmain: etcd Version: 3.4.1\nI | embed: ready to serve client requests"), 4, []string{isOver}},
-		"text: a downgrade":       {old("C | membership: cluster cannot be downgraded"), 3, []string{"a newer etcd"}},
-		"k3s: an alarm":           {`time="2026-01-31T18:00:00Z" level=warning msg="Errors present on etcd cluster: memberID:1 alarm:NOSPACE "`, 3, []string{"reached its quota"}},
-		"text: another program":   {old("C | rookcmd: permission denied"), 4, []string{"no message of etcd"}},
+		"text: a fatal line":    {old("C | etcdmain: mkdir /d: permission denied"), 3, []string{"cannot open a file", "!UTC"}},
+		"text: it is repaired":  {old("C | etcdmain: permission denied\nI | etcdmain: etcd Version: 3.4.1\nI | embed: ready to serve client requests"), 4, []string{isOver}},
+		"text: a downgrade":     {old("C | membership: cluster cannot be downgraded"), 3, []string{"a newer etcd"}},
+		"k3s: an alarm":         {`time="2026-01-31T18:00:00Z" level=warning msg="Errors present on etcd cluster: memberID:1 alarm:NOSPACE "`, 3, []string{"reached its quota"}},
+		"text: another program": {old("C | rookcmd: permission denied"), 4, []string{"possible cause", "!has ended"}},
+		"text: slow syncs": {
+			strings.Repeat(old("W | wal: sync duration of 4.1s, expected less than 1s"), 5), 3, []string{"likely cause: disk", "5 slow syncs", "!slowlog", "!UTC"},
+		},
 		"text: a removed member":  {old("E | etcdserver: the member has been permanently removed from the cluster\nI | rafthttp: stopped peer b"), 3, []string{"was removed"}},
 		"text: another cluster":   {old("E | rafthttp: request cluster ID mismatch (got c1 want c2)"), 3, []string{"ANOTHER CLUSTER, c1"}},
 		"text: a password":        {strings.Repeat(old(`W | etcdserver: request "header:<ID:1 > authenticate:<simple_token:hunter2`), 3), 4, []string{"slow", "!hunter2"}},
@@ -177,7 +184,7 @@ func TestALogIsReadByItsKindOfEnding(t *testing.T) {
 		"journal: unknown ending": {journal("etcd", "something is odd") + unit(exited), 3, []string{"status=1/FAILURE, after: something is odd"}},
 		"journal: a handshake":    {journal("etcd", "could not get cluster response: remote error: tls: bad certificate"), 4, []string{"!has ended"}},
 		"text: a wrong list":      {old("I | etcdmain: --initial-cluster must include a=http://a:2380"), 3, []string{"does not fit"}},
-		"text: a slow disk":       {old("W | wal: sync duration of 3s\nW | etcdserver: failed to send out heartbeat on time\nW | etcdserver: server is likely overloaded"), 4, []string{"etcd is slow", "3s"}},
+		"text: a slow disk":       {old("W | wal: sync duration of 3s\nW | etcdserver: failed to send out heartbeat on time\nW | etcdserver: server is likely overloaded"), 4, []string{"etcd is slow; likely cause: disk", "3 s"}},
 		"a start that has failed": {warned(1, "failed to start etcd", `,"error":"no space left on device"`), 3, []string{"the disk is full"}},
 		"text: no quorum": {
 			"raft2026/03/01 12:00:00 INFO: a is starting a new election at term 2\n" + old("W | rafthttp: health check for peer b could not connect: connection refused"),
@@ -213,6 +220,54 @@ func TestALogIsReadByItsKindOfEnding(t *testing.T) {
 			t.Parallel()
 			wantOfLogs(t, tc.code, []string{"health", "--logs", filepath.Join(writeLogs(t, map[string]string{"a.log": tc.log}), "a.log")}, tc.texts...)
 		})
+	}
+}
+
+func TestKnownMessagesAreFoundInAnyText(t *testing.T) {
+	t.Parallel()
+	const (
+		klog    = "W0302 08:00:01.000000       1 logging.go:55] "
+		quota   = `{"level":"warn","ts":"2026-03-02T08:00:01.000Z","logger":"etcd-client","msg":"retrying of unary invoker failed","error":"mvcc: database space exceeded"}`
+		expired = klog + `grpc: failed to connect to {Addr: "127.0.0.1:2379"} as hunter2. Err: x509: certificate has expired or is not yet valid`
+		refused = klog + "dial tcp 127.0.0.1:2379: connect: connection refused\n"
+	)
+	ready := logged(0, "info", "ready to serve client requests", "")
+	for name, tc := range map[string]struct {
+		log   string
+		code  int
+		texts []string
+	}{
+		"a client":             {quota, 3, []string{"NOSPACE", "alarm recover", "UNHEALTHY"}},
+		"the API server":       {expired, 3, []string{"a certificate has expired", "line 1 of", "!possible", "!hunter2"}},
+		"kubeadm":              {"[etcd] Creating\nerror: listen tcp :6443: bind: address already in use", 4, []string{"possible cause: another program uses", "etcdkit health"}},
+		"a port of etcd":       {"error: listen tcp :2380: bind: address already in use", 3, []string{"another program uses", "!possible"}},
+		"a file of a client":   {"Error: open /pki/etcd/ca.crt: permission denied", 4, []string{"possible cause"}},
+		"a common error":       {refused, 4, []string{"etcd is not running"}},
+		"beside a cause":       {quota + "\n" + refused, 3, []string{"NOSPACE", "!not running"}},
+		"long before the end":  {expired + strings.Repeat("\n"+klog+"fine", 60), 4, []string{"a certificate has expired", "does not show it"}},
+		"among etcd's":         {ready + quota, 3, []string{"NOSPACE"}},
+		"before etcd is ready": {refused + ready, 4, []string{"no problem lasts", "!next:"}},
+		"a neighbor of etcd":   {ready + klog + "open /x: no such file or directory", 4, []string{"no problem lasts", "!next:"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wantOfLogs(t, tc.code, []string{"health", "--logs", filepath.Join(writeLogs(t, map[string]string{"a.log": tc.log}), "a.log")}, tc.texts...)
+		})
+	}
+	full := strings.TrimSpace(logged(1, "fatal", "failed to save Raft hard state and entries", `,"error":"no space left on device"`))
+	for line, want := range map[string]string{quota: "NOSPACE", expired: "a certificate has expired", full: "the disk is full"} {
+		for width := 20; width < len(line); width += 7 {
+			for _, lineBreak := range []string{"\n", "\r\n>   "} {
+				var wrapped string
+				for part := range slices.Chunk([]byte(line), width) {
+					wrapped += string(part) + lineBreak
+				}
+				_, out, _ := clitest.Kit(t, "health", "--logs", filepath.Join(writeLogs(t, map[string]string{"a.log": wrapped}), "a.log"))
+				if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
+					t.Errorf("%q is not found in\n%s\n%s", want, wrapped, out)
+				}
+			}
+		}
 	}
 }
 

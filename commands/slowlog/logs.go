@@ -144,7 +144,7 @@ func (l *logs) readFiles(ctx context.Context, paths []string) error {
 	}
 	for _, log := range found {
 		reader := etcdlog.Reader{Since: l.since, Visit: l.analysis.Member(log.Label)}
-		problems, err := log.Read(ctx, l.app, &reader)
+		problems, err := log.Read(ctx, l.app, &reader, false)
 		if errors.Is(err, logfiles.ErrSeveralMembers) {
 			l.app.Warn("%v, which count as one; %s", err, hint.Of(err))
 		} else if err != nil {

@@ -20,6 +20,11 @@ import (
 // maxLineBytes is how much of a line is read. The fields that matter are at its beginning.
 const maxLineBytes = 256 << 10
 
+// ErrNotText means that a file is no log, or has a gap that would take long to read.
+var ErrNotText = errors.New("it has 256 MiB without the end of a line")
+
+const maxGapBytes = 256 << 20
+
 // decoded returns the text of a log in UTF-8, with at most one message in each line.
 func decoded(log io.Reader) (io.Reader, error) {
 	in := bufio.NewReader(log)
@@ -105,10 +110,18 @@ func eachLine(ctx context.Context, in io.Reader, visit func(string)) error {
 	lineEnds := strings.NewReplacer("\r\n", "\n", "\r", "\n")
 	buffer := make([]byte, 0, maxLineBytes)
 	isTooLong := false // the buffer begins with the rest of a line whose beginning was visited
+	gap := 0           // bytes since the last end of a line
 	for ctx.Err() == nil {
 		n, err := in.Read(buffer[len(buffer):min(len(buffer)+blockBytes, cap(buffer))])
 		buffer = buffer[:len(buffer)+n]
 		end := wholeLines(buffer)
+		gap += n
+		if end > 0 {
+			gap = 0
+		}
+		if gap > maxGapBytes {
+			return ErrNotText
+		}
 		isCut := end == 0 && len(buffer) == cap(buffer)
 		if isCut || err != nil {
 			end = len(buffer)
@@ -117,6 +130,7 @@ func eachLine(ctx context.Context, in io.Reader, visit func(string)) error {
 		if strings.Contains(block, "\r") {
 			block = lineEnds.Replace(block)
 		}
+		block = strings.ReplaceAll(block, "\u00a0", " ") // a copy from a web page
 		if strings.Contains(block, "\x1b") {
 			block = colors.ReplaceAllString(block, "")
 		}

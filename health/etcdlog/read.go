@@ -12,7 +12,7 @@ import (
 type Lines struct {
 	Understood int64 // messages of an etcd server, also those before Since
 	Unknown    int64
-	Text       int64 // those of Unknown that are in the text format of etcd 3.4; they give no events
+	Text       int64 // those of Unknown that are in the text format of etcd 3.4
 }
 
 // A Reader turns the log of one member into events. Give it the files of that member, the oldest first.
@@ -23,7 +23,11 @@ type Reader struct {
 	VisitEarlier func(Event)
 	// VisitLine, if set, is called for each line since then, before Visit.
 	VisitLine func(*Line)
-	Lines     Lines
+	// VisitText, if set, is called for each line as it is, whatever its time. isOfEtcd means that a message of etcd begins in it.
+	VisitText func(number int64, line string, isOfEtcd bool)
+	// HasTextEvents makes the text format of etcd 3.4 give events for its slow syncs. Their times have an unknown zone.
+	HasTextEvents bool
+	Lines         Lines
 
 	parser    parser
 	samplers  [Trace + 1]sampler
@@ -76,15 +80,10 @@ func (r *Reader) readLine(line string) {
 	m := r.parser.find(line)
 	if m.Time.IsZero() || m.isOfClient() {
 		r.Lines.Unknown++
-		if r.VisitLine != nil && m.Time.IsZero() {
-			l := r.parser.plainLine(line, record.Time, r.Lines.Understood > 0)
-			if l.IsText {
-				r.Lines.Text++
-			}
-			r.visitLine(l)
-		}
+		r.visitText(line, r.VisitLine != nil && m.Time.IsZero() && r.readPlain(line, record.Time))
 		return
 	}
+	r.visitText(line, true)
 	if r.isRepeated(m.Time) {
 		return
 	}
@@ -116,6 +115,31 @@ func (r *Reader) readLine(line string) {
 		r.Visit(e)
 	} else if r.VisitEarlier != nil {
 		r.VisitEarlier(e)
+	}
+}
+
+// readPlain visits a line that is neither in JSON nor in the console format, and reports whether it is in the text format.
+func (r *Reader) readPlain(line string, at time.Time) bool {
+	l := r.parser.plainLine(line, at, r.Lines.Understood > 0)
+	r.visitLine(l)
+	if !l.IsText {
+		return false
+	}
+	r.Lines.Text++
+	if r.HasTextEvents && !l.Time.IsZero() {
+		e := Event{Time: l.Time}
+		if took, isSync := strings.CutPrefix(l.Field("error"), "sync duration of "); isSync {
+			took, _, _ = strings.Cut(took, ",")
+			e.Kind, e.Took = SlowSync, parseDuration(took)
+		}
+		r.Visit(e)
+	}
+	return true
+}
+
+func (r *Reader) visitText(line string, isOfEtcd bool) {
+	if r.VisitText != nil {
+		r.VisitText(r.line.Number, line, isOfEtcd)
 	}
 }
 

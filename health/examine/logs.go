@@ -26,6 +26,9 @@ type Log struct {
 
 // Doubt returns what the logs show if they name no problem.
 func (r *LogReport) Doubt() string {
+	if slices.ContainsFunc(r.Problems, thisnode.LogProblem.IsMention) {
+		return "a log has a known error that may be over or harmless"
+	}
 	if slices.ContainsFunc(r.Problems, func(p thisnode.LogProblem) bool { return p.Lasts }) {
 		return "a log ends with a warning or a signal that may be harmless"
 	}

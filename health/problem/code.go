@@ -153,6 +153,7 @@ const (
 	LogLocked          Code = "log-locked"
 	LogNotAMember      Code = "log-not-a-member"
 	LogSlow            Code = "log-slow"
+	LogMessage         Code = "log-message"
 	LogWarning         Code = "log-warning"
 	LogStopped         Code = "log-stopped"
 )

@@ -179,6 +179,7 @@ func Table() []Row {
 		{LogLocked, "log", "the log shows that etcd waits for the lock of its database", nil},
 		{LogNotAMember, "log", "the log shows that k3s or RKE2 does not find its server in the member list", nil},
 		{LogSlow, "log", "the log ends while etcd is slow", nil},
+		{LogMessage, "log", "the text has a known error, which any program may have logged", nil},
 		{LogWarning, "log", "the log ends with a warning", nil},
 		{LogStopped, "log", "the log ends with a signal that has stopped etcd", nil},
 	}

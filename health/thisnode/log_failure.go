@@ -20,15 +20,20 @@ func (s *LogTracker) addPlain(l *etcdlog.Line) {
 	s.followsMessage = false
 	isHost := etcdlog.IsHost(l.Program)
 	s.isHosted = s.isHosted || isHost || containsAny(l.Plain, []string{"k3s", "rke2"})
-	level, message := etcdlog.Logrus(l.Plain)
+	_, message := etcdlog.Logrus(l.Plain)
+	ending := etcdlog.HostFailure(l.Plain)
 	switch {
 	case l.Program == "systemd", strings.HasPrefix(l.Plain, "Process: "):
 		s.addSystemd(l)
 	case strings.Contains(l.Plain, "Killed process ") && strings.Contains(l.Plain, " (etcd)"):
 		s.addKillForMemory(l, "the kernel's OOM killer has killed the process")
 	case l.Program != "" && !strings.Contains(l.Program, "etcd") && !isHost:
-	case level == "fatal" && strings.Contains(message, "etcd"):
-		s.addFailure(s.episodeAt(l, message))
+	case ending != "" && (isHost || (s.isHosted && l.Program == "") || namesEtcd(ending)):
+		e := s.episodeAt(l, ending)
+		e.isOfHost = s.isHosted
+		s.addFailure(e)
+	case s.failure.isOfHost && strings.HasSuffix(message, " is up and running"):
+		s.failure.isOver, s.isCrashing = true, false
 	case isOfOtherProgram(l.Plain):
 		s.followsOtherProgram = true
 		if kind := troubleIn(message); kind != noTrouble && strings.Contains(message, "etcd cluster") { // as k3s and RKE2 call it

@@ -18,7 +18,8 @@ type LogProblem struct {
 	Quote
 	Lasts bool `json:"lasts"` // the log ends in this state
 
-	isWeak bool // it is worth showing only if the logs show nothing else
+	isWeak    bool // it is worth showing only if the logs show nothing else
+	isMention bool // the search of the text has found it
 }
 
 // Problems returns what the log has shown. member is the name of the member, or "" if it is unknown.
@@ -44,7 +45,10 @@ func (s *LogTracker) Problems(member, label string) (all []LogProblem) {
 	hasFailed := s.failure.count > 0 && !s.failure.isOver
 	if s.failure.count > 0 {
 		what, steps := "etcd has ended with: "+shown(s.failure.text), []hint.Step{commands}
-		if cause, isKnown := causeOf(s.failure.text); isKnown {
+		if s.failure.isOfHost {
+			what = "k3s or RKE2 has ended with: " + shown(s.failure.text)
+		}
+		if cause, isKnown := causeOf(s.failure.text); isKnown && (!s.failure.isOfHost || namesEtcd(s.failure.text)) {
 			what, steps = cause.What+": "+what, []hint.Step{{Why: cause.Next}, commands}
 		}
 		report(problem.Critical, problem.LogFailure, s.failure, what, steps...)
@@ -69,10 +73,10 @@ func (s *LogTracker) Problems(member, label string) (all []LogProblem) {
 	}
 	for kind, e := range s.troubles {
 		t := troubleKind(kind).describe()
-		isNamed := slices.ContainsFunc(all, func(p LogProblem) bool { return p.Lasts && strings.Contains(p.Evidence, t.what) })
+		isNamed := slices.ContainsFunc(all, func(p LogProblem) bool { return p.Lasts && strings.Contains(p.Evidence, t.What) })
 		if e.count > 0 && !isNamed {
 			e.isOver = e.isOver || (!e.isStanding && s.untilEnd(e).isOver)
-			report(t.severity, t.code, e, t.what+": "+shown(e.text), hint.Step{Why: t.next}, commands)
+			report(t.severity, t.code, e, t.What+": "+shown(e.text), hint.Step{Why: t.Next}, commands)
 		}
 	}
 	warned := func(e episode) string {
@@ -85,8 +89,11 @@ func (s *LogTracker) Problems(member, label string) (all []LogProblem) {
 		all[len(all)-1].isWeak = e.count < repeated
 	}
 	if e := s.untilEnd(s.slowness); e.count > 0 && !e.isOver {
-		report(problem.Info, problem.LogSlow, e, "etcd is slow: "+warned(e),
-			hint.Step{Why: "find out why, from a log in JSON or the console format", Command: "etcdkit slowlog FILE"}, commands)
+		steps := []hint.Step{{Why: "find out why", Command: "etcdkit slowlog FILE"}, commands}
+		if e.Time.IsZero() { // slowlog does not read the text format
+			steps = steps[1:]
+		}
+		report(problem.Info, problem.LogSlow, e, "etcd is slow: "+warned(e), steps...)
 	}
 	if s.pastLeaderless.count > 0 {
 		what := "the member found no leader for a while"
@@ -99,8 +106,12 @@ func (s *LogTracker) Problems(member, label string) (all []LogProblem) {
 		const kubelet = "the kubelet does that if the liveness probe fails, or if its cgroup driver differs from that of the container runtime"
 		report(problem.Info, problem.LogStopped, s.signal, "a signal has stopped etcd: "+shown(s.signal.text), hint.Step{If: "you have not stopped it", Why: kubelet}, commands)
 	}
-	return all
+	onNode := hint.Step{Why: "on a node of the cluster, print the cause with its commands", Command: "etcdkit health"}
+	return append(all, s.search.problems(all, label, onNode)...)
 }
+
+// IsMention reports whether the problem is only a known message in the text, which etcd may not have written.
+func (p LogProblem) IsMention() bool { return p.isMention }
 
 // SortLogProblems puts the worst problems first.
 func SortLogProblems(problems []LogProblem) {
@@ -152,9 +163,8 @@ func (s *LogTracker) explainLostQuorum(peers []episode) (what string, steps []hi
 
 // explainPeerError returns what the error of a connection to a peer means, and what to do.
 func explainPeerError(failure string) (what, next string) {
-	if troubleIn(failure) == expiredCertificate {
-		t := expiredCertificate.describe()
-		return t.what, t.next
+	if troubleIn(failure) == expired {
+		return expiredCertificate().What, expiredCertificate().Next
 	}
 	if fault, ok := handshakeFaultOf(failure); ok {
 		return fault.what, fault.next

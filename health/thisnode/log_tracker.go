@@ -39,6 +39,8 @@ type LogTracker struct {
 	otherCluster   episode
 	peers          map[string]*episode // by the ID of the peer
 	rejections     episode             // of peers' certificates
+
+	search textSearch
 }
 
 // Quote says where a log shows something.
@@ -57,6 +59,7 @@ type episode struct {
 	isOver bool
 
 	hasOwnTime bool // the first line has a time
+	isOfHost   bool // k3s or RKE2 has written it
 	isStanding bool // etcd reports it only once, so it lasts until a message ends it
 }
 
@@ -102,6 +105,7 @@ func (s *LogTracker) Add(l *etcdlog.Line) {
 		s.extend(&s.signal, l, l.Field("signal"))
 	case "ready to serve client requests":
 		s.addLeader()
+		s.search.forget()
 		s.failure.isOver = s.failure.isOver || !s.isCrashing
 	case "failed to publish local member to cluster through raft": // after seven seconds without a leader
 		s.addAttempt(l, fewestElections)

@@ -13,61 +13,45 @@ import (
 
 // This file finds the outages during which etcd keeps running.
 
+const stopOtherEtcd = "stop the other etcd that uses this data directory, such as that of an old container; delete no file"
+
+func lockedDatabase() Symptom {
+	return Symptom{
+		What: "etcd waits for its database, which another process has locked, or which is slow to open", Next: stopOtherEtcd,
+		severity: problem.Critical, code: problem.LogLocked,
+	}
+}
+
 type troubleKind int
 
 const (
 	noTrouble troubleKind = iota
-	expiredCertificate
+	expired
 	noSpaceAlarm
 	corruptAlarm
-	lockedDatabase
+	locked
 	notAMember
 	troubleKinds
 )
 
-type trouble struct {
-	severity   problem.Severity
-	code       problem.Code
-	what, next string
-}
-
-const stopOtherEtcd = "stop the other etcd that uses this data directory, such as that of an old container; delete no file"
-
-func (k troubleKind) describe() trouble {
-	return [troubleKinds]trouble{
-		expiredCertificate: {
-			problem.Warning, problem.LogCertificate, "a certificate has expired, or a clock is wrong",
-			"check the clocks; renew the certificates of etcd and of its clients, as with kubeadm certs renew, and restart those programs",
-		},
-		noSpaceAlarm: {
-			problem.Critical, problem.LogAlarm, "the database has reached its quota, so the alarm NOSPACE refuses writes",
-			"compact and defragment the database, or raise --quota-backend-bytes; then disarm the alarm",
-		},
-		corruptAlarm: {
-			problem.Critical, problem.LogAlarm, "the data of the members differs, so the alarm CORRUPT refuses requests",
-			"find the member that differs with health --hash, and replace it",
-		},
-		lockedDatabase: {
-			problem.Critical, problem.LogLocked, "etcd waits for its database, which another process has locked, or which is slow to open", stopOtherEtcd,
-		},
-		notAMember: {
-			problem.Critical, problem.LogNotAMember, "the member list has another address or name for this server",
-			"give the node its old address and name again; otherwise, remove the node and join it again, or run --cluster-reset if it is the only server",
-		},
-	}[k]
+func (k troubleKind) describe() Symptom {
+	describe := [troubleKinds]func() Symptom{expired: expiredCertificate, noSpaceAlarm: fullDatabase, corruptAlarm: corruptData, locked: lockedDatabase, notAMember: unlistedServer}[k]
+	if describe == nil {
+		return Symptom{}
+	}
+	return describe()
 }
 
 // troubleIn returns what a message or its error is a sign of.
 func troubleIn(text string) troubleKind {
-	has := func(signs ...string) bool { return containsAny(text, signs) }
 	switch {
-	case has("certificate has expired", "tls: expired certificate"):
-		return expiredCertificate
-	case has(": NOSPACE", "alarm:NOSPACE", "exceeded backend quota", "database space exceeded", "etcdserver: no space"):
+	case containsAny(text, expiredCertificate().Messages):
+		return expired
+	case strings.Contains(text, ": NOSPACE"), containsAny(text, fullDatabase().Messages): // the first is the field of an alarm
 		return noSpaceAlarm
-	case has(": CORRUPT", "alarm:CORRUPT", "etcdserver: corrupt cluster"):
+	case strings.Contains(text, ": CORRUPT"), containsAny(text, corruptData().Messages):
 		return corruptAlarm
-	case has("not a member of the etcd cluster"):
+	case containsAny(text, unlistedServer().Messages):
 		return notAMember
 	}
 	return noTrouble
@@ -86,10 +70,10 @@ func withError(l *etcdlog.Line) string {
 func (s *LogTracker) addTrouble(l *etcdlog.Line) {
 	switch {
 	case l.Text == etcdlog.DatabaseLocked:
-		s.extend(&s.troubles[lockedDatabase], l, l.Text)
-		s.troubles[lockedDatabase].isStanding = true
-	case s.troubles[lockedDatabase].count > 0 && containsAny(l.Text, []string{"opened backend db", " became follower ", "ready to serve"}):
-		s.troubles[lockedDatabase] = episode{}
+		s.extend(&s.troubles[locked], l, l.Text)
+		s.troubles[locked].isStanding = true
+	case s.troubles[locked].count > 0 && containsAny(l.Text, []string{"opened backend db", " became follower ", "ready to serve"}):
+		s.troubles[locked] = episode{}
 	case isWarning(l):
 		text := withError(l)
 		kind := troubleIn(text)

@@ -9,7 +9,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 )
 
 // Wreck is a database file that may have any damage, also in both meta pages.
@@ -95,10 +98,17 @@ func (db *DB) Root() uint64 { return db.meta.root }
 func (w *Wreck) eachPage(ctx context.Context, skip *PageSet, visit func(*page)) (err error) {
 	size := uint64(w.pages.meta.pageSize)
 	var buf []byte
-	var open *page // a page whose overflow pages follow
+	var data uint64 // the offset behind the last hole of a sparse file
+	var open *page  // a page whose overflow pages follow
 	for run := range w.pages.Unreachable(skip) {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
+		}
+		if file, ok := w.pages.r.(*os.File); ok && open == nil && data <= run.First*size {
+			data = uint64(regular.NextData(file, int64(run.First*size)))
+		}
+		if open == nil && (run.First+run.Count)*size <= data { // no page begins in a hole
+			continue
 		}
 		buf, err = w.pages.readPages(run, buf)
 		if err != nil {

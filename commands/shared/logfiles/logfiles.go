@@ -105,6 +105,7 @@ func identify(ctx context.Context, path string) (c candidate, _ error) {
 		return c, err
 	}
 	defer file.Close()
+	skipHole(file)
 	c.Identity, err = etcdlog.Identify(ctx, file)
 	if isRunOfContainer(filepath.Base(path)) && filepath.Dir(path) != "." {
 		c.Keys = append(c.Keys, filepath.Dir(path))

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/thisnode"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -21,9 +22,13 @@ import (
 var ErrSeveralMembers = errors.New("the messages of several members")
 
 // Read passes the files of a log to a reader, and returns what they show about starts, quorum and other clusters.
-func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]thisnode.LogProblem, error) {
+// With searches, it also looks for known messages in the lines of other programs.
+func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader, searches bool) ([]thisnode.LogProblem, error) {
 	var tracker thisnode.LogTracker
 	reader.VisitLine = tracker.Add
+	if searches {
+		reader.VisitText = tracker.Search
+	}
 	for _, file := range l.Files {
 		tracker.File = nameOf(file)
 		reader.SkipRepeats()
@@ -31,6 +36,8 @@ func (l Log) Read(ctx context.Context, a *app.App, reader *etcdlog.Reader) ([]th
 		switch {
 		case errors.Is(err, etcdlog.ErrArchive):
 			return nil, cli.CannotTell(hint.With(err, "unpack it, and pass the directory"))
+		case errors.Is(err, etcdlog.ErrNotText):
+			return nil, cli.CannotTell(hint.With(err, "pass a log; if a rotation has left zeros in it, remove them with tr -d '\\0'"))
 		case errors.Is(err, io.ErrUnexpectedEOF):
 			a.Warn("%s is cut off; only its beginning was read", filepath.Base(tracker.File))
 		case err != nil:
@@ -55,6 +62,7 @@ func readFile(ctx context.Context, a *app.App, reader *etcdlog.Reader, name stri
 		}
 		defer file.Close()
 		defer context.AfterFunc(ctx, func() { _ = file.Close() })() // this ends a read from a pipe
+		skipHole(file)
 		in = file
 	}
 	err := reader.Read(ctx, in)
@@ -62,6 +70,13 @@ func readFile(ctx context.Context, a *app.App, reader *etcdlog.Reader, name stri
 		return fmt.Errorf("read %s: %w", nameOf(name), err)
 	}
 	return err
+}
+
+// skipHole skips the zeros with which a log begins after logrotate has truncated it below a running program.
+func skipHole(file *os.File) {
+	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+		_, _ = file.Seek(regular.NextData(file, 0), io.SeekStart) // otherwise they are read
+	}
 }
 
 // NotUnderstood returns the failure for logs without a message of etcd.
