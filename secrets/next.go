@@ -48,6 +48,10 @@ func nextSteps(r *Report, opts Options) []Step {
 	}
 	steps = append(steps, readSteps(r)...)
 	plain := len(inState(r, Live, Plain, PlainAsConfigured)) > 0
+	step, applies := commandStep(r, opts)
+	if applies && len(steps) == 0 { // it prints the later steps itself
+		return append([]Step{step}, inquirySteps(r)...)
+	}
 	switch {
 	case slices.ContainsFunc(r.Prefixes, kube.IsOpenShift):
 		if plain { // its operator does the rest
@@ -64,12 +68,7 @@ func nextSteps(r *Report, opts Options) []Step {
 			withGoal(encryptGoal, orOwn(encryptSteps(r, opts), own.Encrypt)),
 			withGoal("check that all API servers use the same key, and only then rewrite the objects", orOwn(rewriteSteps(r, opts), own.Rewrite)))
 	}
-	if unknown := inState(r, Live, Unknown); len(unknown) > 0 {
-		steps = append(steps, Step{Why: "find out which program wrote the " + joinWithCommas(unknown) + " in an unknown format"})
-	}
-	if len(r.Credentials) > 0 {
-		steps = append(steps, Step{Why: "check the possible credentials outside of Secrets: move each real one to a Secret, and change it"})
-	}
+	steps = append(steps, inquirySteps(r)...)
 	if decryptedByRewrite(r, config) != nil {
 		return append(steps, Step{Why: "scan again; do not rewrite the objects before that, because a rewrite would decrypt them", Command: "etcdkit secrets scan"})
 	}
@@ -89,6 +88,41 @@ func nextSteps(r *Report, opts Options) []Step {
 		return lastSteps(r, opts)
 	}
 	return endWithWorkingCopy(opts, steps)
+}
+
+// EncryptCommand does the work of the steps that encrypt and rewrite.
+const EncryptCommand = "etcdkit secrets encrypt"
+
+// commandStep returns EncryptCommand as a step, if it has work to do and applies to the cluster.
+func commandStep(r *Report, opts Options) (step Step, applies bool) {
+	const then = "; it prints what to run on the other control-plane nodes"
+	switch {
+	case opts.CanEncrypt == nil, len(r.Prefixes) != 1: // each control plane has its own keys
+		return step, false
+	case opts.Config == nil && len(inState(r, Live, Encrypted)) > 0: // a new key cannot read them
+		return step, false
+	case usesExampleKey(opts.Config, "secrets"):
+		step = Step{Why: "replace the example key, as root on this node" + then, Command: EncryptCommand + " --rotate"}
+	case len(inState(r, Live, Plain, PlainAsConfigured))+len(writtenInClearText(r, opts.Config)) > 0:
+		step = Step{Why: "encrypt the Secrets, as root on this node" + then, Command: EncryptCommand}
+	case len(inState(r, Live, Stale)) > 0:
+		step = Step{Why: "finish the rotation of the key, as root on this node" + then, Command: EncryptCommand}
+	default:
+		return step, false
+	}
+	step.Verbatim = true
+	return step, opts.CanEncrypt()
+}
+
+// inquirySteps are about findings that no encryption ends.
+func inquirySteps(r *Report) (steps []Step) {
+	if unknown := inState(r, Live, Unknown); len(unknown) > 0 {
+		steps = append(steps, Step{Why: "find out which program wrote the " + joinWithCommas(unknown) + " in an unknown format"})
+	}
+	if len(r.Credentials) > 0 {
+		steps = append(steps, Step{Why: "check the possible credentials outside of Secrets: move each real one to a Secret, and change it"})
+	}
+	return steps
 }
 
 // lastSteps finish the work that a working copy shows to be unfinished. A scan cannot see whether the backups have been replaced.

@@ -83,6 +83,8 @@ type Options struct {
 	Distribution string
 	// KeyFiles are the files with keys on this node. The next steps begin where they show that the work has stopped.
 	KeyFiles KeyFiles
+	// CanEncrypt, if set, reports whether "etcdkit secrets encrypt" applies to the cluster. It is asked only if that would be a step.
+	CanEncrypt func() bool
 	// Prefixes are the etcd prefixes of Kubernetes, such as "/registry". If it is
 	// nil, the scan detects them.
 	Prefixes []string
@@ -266,7 +268,7 @@ type Step struct {
 	Command string `json:"command,omitempty"`
 	// Paste has the lines to paste into the editor that Command opens.
 	Paste string `json:"paste,omitempty"`
-	// Verbatim means that Command handles a file with keys. It gets neither the flags of the scan, nor its connection.
+	// Verbatim means that Command works on the keys of a node. It gets neither the flags of the scan, nor its connection.
 	Verbatim bool `json:"-"`
 	// Goal is set on the first of several steps whose progress a scan cannot see. It says what they achieve together.
 	Goal string `json:"-"`

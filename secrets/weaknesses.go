@@ -81,16 +81,21 @@ func weaknesses(config *kube.EncryptionConfig) (all []Weakness) {
 // replaceKeySteps come before a rewrite that would store the objects under a key that everybody has.
 func replaceKeySteps(r *Report, config *kube.EncryptionConfig) []Step {
 	for _, resource := range inState(r, Live, Plain, PlainAsConfigured, Stale) {
-		if !encrypts(config, resource) {
-			continue
-		}
-		providers, _ := config.Providers(kube.ParseGroupResource(resource))
-		if keys := providers[0].Keys; len(keys) > 0 && keys[0].IsPublished() {
+		if usesExampleKey(config, resource) {
 			return []Step{{Why: "replace the example key: add a random key after it for every API server, and restart them one at a time; " +
 				"only then move the new key to the first place, and restart them again"}}
 		}
 	}
 	return nil
+}
+
+// usesExampleKey reports whether new writes of a resource get a key that everybody has.
+func usesExampleKey(config *kube.EncryptionConfig, resource string) bool {
+	if !encrypts(config, resource) {
+		return false
+	}
+	providers, _ := config.Providers(kube.ParseGroupResource(resource))
+	return len(providers[0].Keys) > 0 && providers[0].Keys[0].IsPublished()
 }
 
 // hasOtherAPIServer reports whether an API server of OpenShift stores a resource, with keys that the configuration lacks.

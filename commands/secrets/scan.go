@@ -22,6 +22,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/output/progress"
+	"github.com/etcdkit/etcdkit/node/encryption"
 	"github.com/etcdkit/etcdkit/secrets"
 )
 
@@ -125,7 +126,7 @@ const formatSARIF output.Format = "sarif"
 
 func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []string) error {
 	source := slices.Concat(args, []string{""})[0]
-	opts, failOn, err := f.options(a, source)
+	opts, failOn, err := f.options(ctx, a, source)
 	if err != nil {
 		return cli.Usage(err)
 	}
@@ -139,7 +140,7 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	err = errors.Join(err, closePlugins())
 	var apiErr, metricsErr error
 	if err == nil && source == "" {
-		apiErr = judgeAPIServer(a, report)
+		apiErr = judgeAPIServer(ctx, a, report)
 	}
 	if f.metrics != "" {
 		metricsErr = metricsfile.Write(f.metrics, secrets.Metrics(forMetrics(report, apiErr), failOn, a.Now()), secrets.MetricLastSuccess)
@@ -229,7 +230,7 @@ func judgeSecrets(r *secrets.Report, failOn secrets.FailOn) error {
 }
 
 // options returns the options that the flags select for a source.
-func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options, failOn secrets.FailOn, err error) {
+func (f *secretsFlags) options(ctx context.Context, a *app.App, source string) (opts secrets.Options, failOn secrets.FailOn, err error) {
 	if err := f.ensureNotEmpty(); err != nil {
 		return opts, nil, err
 	}
@@ -261,6 +262,10 @@ func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options,
 	}
 	if !a.Global.Typed("endpoints") && found.APIFlags != nil {
 		opts.KeyFiles = secrets.FindKeyFiles(a.Machine, found)
+		opts.CanEncrypt = func() bool {
+			isOwn := f.prefixes == nil && (f.config == "" || f.config == found.EncryptionConfig)
+			return isOwn && encryption.Applies(ctx, a.Machine, found, a.Global.CommandTimeout) == nil
+		}
 	}
 	opts.Config, err = f.encryptionConfig(a, found)
 	if err != nil || opts.Config != nil {

@@ -54,7 +54,7 @@ func TestTheConfigurationOfThisNodeIsTaken(t *testing.T) {
 			a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard, Machine: machinetest.New(t, tc.root)})
 			a.Global.Bind(pflag.NewFlagSet("scan", pflag.ContinueOnError), cli.Native)
 			a.Global.Discover = tc.discover
-			opts, _, err := (&secretsFlags{failOn: []string{"plain"}}).options(a, a.Machine.Path(tc.source))
+			opts, _, err := (&secretsFlags{failOn: []string{"plain"}}).options(t.Context(), a, a.Machine.Path(tc.source))
 			if (opts.Config != nil) != tc.found || (err != nil) != tc.bad {
 				t.Errorf("got %v, %v; want found %v, bad %v", opts.Config, err, tc.found, tc.bad)
 			}
@@ -72,7 +72,7 @@ func TestTheScanKnowsThatItRunsOnMinikube(t *testing.T) {
 	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard, Machine: root})
 	a.Global.Bind(pflag.NewFlagSet("scan", pflag.ContinueOnError), cli.Native)
 	a.Global.Discover = "auto"
-	opts, _, err := (&secretsFlags{failOn: []string{"plain"}}).options(a, "")
+	opts, _, err := (&secretsFlags{failOn: []string{"plain"}}).options(t.Context(), a, "")
 	if err != nil || opts.Distribution != "minikube" {
 		t.Errorf("the steps are those of %q: %v", opts.Distribution, err)
 	}
