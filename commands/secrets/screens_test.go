@@ -37,6 +37,19 @@ func TestTheFirstLineAgreesWithTheExitCode(t *testing.T) {
 	}
 }
 
+func TestABadVerdictIsNeverDone(t *testing.T) {
+	t.Parallel()
+	r := &secrets.Report{Summary: []secrets.Count{{Place: secrets.History, State: secrets.Stale, Count: 1}}}
+	r.Conclude(secrets.Options{}, false)
+	for state, isDone := range map[secrets.State]bool{secrets.Plain: true, secrets.Stale: false} {
+		var out strings.Builder
+		secretsView(scanResult{Report: r}, secrets.FailOn{{State: state}}, nil, 0).Simple(&out)
+		if strings.Contains(out.String(), "done: ") != isDone || strings.Contains(out.String(), "BAD") == isDone {
+			t.Errorf("--fail-on %s:\n%s", state, &out)
+		}
+	}
+}
+
 func TestAGoodVerdictSaysHowFarTheKeysWereChecked(t *testing.T) {
 	t.Parallel()
 	live := []secrets.Coverage{{Place: secrets.Live, Read: true}}
