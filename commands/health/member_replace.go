@@ -98,7 +98,7 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		a.Note("if the member keeps its machine, one command does everything; %s", node.ToReplace("that node"))
 	}
 	if node.Advice.Replace != nil {
-		a.Note("this command replaces only the member; %s can replace the whole node:\n%s", node.Name, node.Advice.Replace)
+		a.Note("this command replaces only the member; %s can replace the whole node:\n%s", node.Name, node.ToReplaceMachine())
 	}
 	if opts.Name == "" || len(opts.PeerURLs) == 0 {
 		return cli.Usagef("--name and --peer-urls of the new member are required")
@@ -119,14 +119,16 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		return fmt.Sprintf("OK: the new member %s has replaced %s", opts.Name, opts.Old)
 	})
 	report.follow(&tools)
+	pod := distro.PodOf(opts.PeerURLs, a.Getenv)
+	opts.JoinTakesLock = pod == nil && node.Operable()
 	opts.Added = func(command string) {
 		report.clear()
-		if pod := distro.PodOf(opts.PeerURLs, a.Getenv); pod != nil {
+		if pod != nil {
 			fmt.Fprintf(a.Err, "\n%s\n\n", pod.ToJoin())
 			return
 		}
 		if node.Name != "" {
-			fmt.Fprintf(a.Err, "\n%s\n\n", node.ToJoin())
+			fmt.Fprintf(a.Err, "\n%s\n\n", node.OnNewMachine(node.ToJoin()))
 			return
 		}
 		fmt.Fprintf(a.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n\n", etcd.AddTLS(opts.PeerURLs), command)

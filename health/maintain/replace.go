@@ -28,6 +28,10 @@ type ReplaceOptions struct {
 	Force    bool
 	DryRun   bool
 
+	// JoinTakesLock means that the command that starts the new member takes the maintenance lock, as "node rejoin"
+	// does. The replacement then does without the lock until that member runs.
+	JoinTakesLock bool
+
 	// ConfirmRemoval, if set, is called before the first change if the old member is a voter that is
 	// alive, and must be removed before the new one is added. An error ends the replacement.
 	ConfirmRemoval func(old cluster.Member) error
@@ -70,10 +74,7 @@ func Replace(ctx context.Context, tools Tools, endpoints []string, opts ReplaceO
 	}
 	r := &replacement{maintenance: newMaintenance(tools, endpoints, DefragOptions{Force: opts.Force}), request: opts}
 	err := r.execute(ctx)
-	if r.lock != nil {
-		err = errors.Join(err, r.lock.Release(ctx))
-	}
-	return r.out, err
+	return r.out, errors.Join(err, r.releaseLock(ctx))
 }
 
 func (r *replacement) execute(ctx context.Context) error {
@@ -423,8 +424,18 @@ func (r *replacement) promote(ctx context.Context, facts cluster.Facts) (string,
 	if r.new == nil {
 		return "", fmt.Errorf("%w at %s", cluster.ErrNoMember, strings.Join(r.request.PeerURLs, ","))
 	}
+	if r.request.JoinTakesLock && r.new.Learner && !r.new.Life().Alive {
+		if err := r.releaseLock(ctx); err != nil {
+			return "", err
+		}
+	}
 	if len(r.new.ClientURLs) == 0 && r.request.Added != nil {
 		r.request.Added(StartCommand(r.request.Name, r.request.PeerURLs, facts.Members))
+	}
+	if r.lock == nil {
+		if err := r.awaitJoin(ctx, r.new.ID); err != nil {
+			return "", err
+		}
 	}
 	err := Promote(ctx, r.tools, r.endpoints, r.new.ID, PromoteOptions{Deadline: r.request.Deadline, Progress: r.request.Progress})
 	if gone := verdict.CorruptGone(facts); len(gone) > 0 {

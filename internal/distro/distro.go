@@ -91,7 +91,7 @@ type Advice struct {
 	Renew hint.Steps
 	// RenewStopped is Renew without the restart of the members, if the distribution can leave that out.
 	RenewStopped hint.Steps
-	// Replace replaces a member. With OwnsMembers, a member that somebody else adds cannot be started.
+	// Replace replaces a member, or precedes Join. With OwnsMembers, a member that somebody else adds cannot be started.
 	Replace     hint.Steps
 	OwnsMembers bool
 	// Join adds a new control-plane node, if Kubernetes knows each member's machine by the name of the member.

@@ -34,10 +34,10 @@ func kubeadm(h *host) description {
 		},
 		{Where: hint.On(hint.NewNode), Why: "run that command; add --patches for what you have changed in the static pod manifests by hand, such as encryption", Chore: PasteCommand},
 	}
-	d.defaults.Advice.Replace = append(hint.Steps{
+	d.defaults.Advice.Replace = hint.Steps{ // Join follows
 		{Why: "remove the old member, and reset its node if that still runs", Command: "etcdkit member remove OLD"},
 		deleteNode("OLD"),
-	}, d.defaults.Advice.Join...)
+	}
 	return d
 }
 
