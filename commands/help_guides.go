@@ -25,8 +25,8 @@ func guidesSection() string {
 // guideNames returns the guides that "help" knows without ".md". The others have the name of a command.
 func guideNames() []string {
 	return []string{
-		"backups", "connect", "inspect", "install", "jobs", "kubernetes", "limits", "maintenance", "migrating", "monitoring", "outage",
-		"point-in-time-recovery", "retention", "scripting", "stores", "tutorial", "upgrade",
+		"backups", "connect", "inspect", "install", "jobs", "kubernetes", "limits", "maintenance", "migrating", "monitoring", "move",
+		"outage", "point-in-time-recovery", "retention", "scripting", "stores", "tutorial", "upgrade",
 	}
 }
 

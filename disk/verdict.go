@@ -209,7 +209,7 @@ func (r *Report) slowNext() string {
 	if r.LeastElectionTimeout > defaultElection {
 		next += fmt.Sprintf("\nuntil then, give all members at least --election-timeout=%.0f", 1000*min(r.LeastElectionTimeout, maxElection))
 	}
-	return next
+	return next + "\nto move its data, see:" + hint.Command("etcdkit", "help", "move.md")
 }
 
 // classify finds the class. It goes up step by step, and stops at the first
