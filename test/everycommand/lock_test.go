@@ -155,7 +155,8 @@ func TestLocksAndElectionsOutlastARestartAfterACompaction(t *testing.T) {
 	awaitWatchers := func() {
 		etcdtest.Until(t, "all four watch", func(ctx context.Context) bool {
 			page, _ := servers.Members[0].Get(ctx, "/metrics")
-			return t.Failed() || strings.Contains(page, "\netcd_debugging_mvcc_watcher_total 4\n") && strings.Contains(page, "\netcd_debugging_mvcc_slow_watcher_total 0\n")
+			watch := strings.Contains(page, "\netcd_debugging_mvcc_watcher_total 4\n") && strings.Contains(page, "\netcd_debugging_mvcc_slow_watcher_total 0\n")
+			return watch || t.Failed()
 		})
 	}
 	awaitWatchers()
