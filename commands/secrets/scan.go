@@ -42,7 +42,7 @@ type secretsFlags struct {
 
 // NewCmd returns the group of secrets commands.
 func NewCmd(a *app.App) *cobra.Command {
-	return a.Group("secrets", "Encrypt the Kubernetes Secrets in etcd, and check that they are",
+	return a.Group("secrets", "Check and enable the encryption of Kubernetes Secrets",
 		nextstep.DeclareWithoutSource(nextstep.Cluster, newSecretsScanCmd(a)), nextstep.Declare(nextstep.Cluster, newEncryptCmd(a)))
 }
 

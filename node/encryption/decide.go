@@ -165,8 +165,11 @@ func (s state) othersWhere(matches func(server) bool) (found []server) {
 
 // lacksClaimedKey reports whether the claim names a key that File does not have.
 func (s state) lacksClaimedKey() bool {
-	_, isKnown := s.own.recognize(s.claim.hash)
-	return !isKnown
+	if _, isKnown := s.own.recognize(s.claim.hash); isKnown {
+		return false
+	}
+	// If the operator has removed an old key from all files, a finished claim fits none of them.
+	return !s.claim.isDone || s.own.isEmpty() || slices.ContainsFunc(s.servers, func(one server) bool { return one.err == nil && one.hash != s.own.hash() })
 }
 
 // target returns the ring that this node is to have. It is empty if there is none yet, or if it has yet to be copied here.

@@ -58,14 +58,21 @@ func (p *Plan) Run(ctx context.Context) (Outcome, error) {
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
-		if errors.Is(err, maintain.ErrRefused) {
-			return r.outcome, err
-		}
 		if err != nil {
-			return r.outcome, hint.Keep(err, "it is safe to continue at any time, on this node:\n%s", hint.Indent+Command)
+			return r.outcome, r.adviseResuming(err)
 		}
 	}
 	return r.outcome, nil
+}
+
+func (r *run) adviseResuming(err error) error {
+	if l, _ := readLocal(r.root, r.node); l.isStopped { // the error has been seen, or does not matter here
+		return hint.Keep(err, "the API server of this node is stopped; this starts it, and continues:\n%s", hint.Indent+Command)
+	}
+	if errors.Is(err, maintain.ErrRefused) {
+		return err
+	}
+	return hint.Keep(err, "it is safe to continue at any time, on this node:\n%s", hint.Indent+Command)
 }
 
 // advance takes one step, or returns what it must wait for.

@@ -139,7 +139,7 @@ func TestKilledAtEachPoint(t *testing.T) {
 	c := newCluster(t, 2)
 	visit := func(n *mockNode, rotate bool) {
 		for events := 1; ; events++ {
-			before := c.fingerprint()
+			before, wasRunning := c.fingerprint(), !n.isDown
 			ctx, kill := context.WithCancel(t.Context())
 			left := events
 			c.Lock()
@@ -157,6 +157,9 @@ func TestKilledAtEachPoint(t *testing.T) {
 			if !errors.Is(err, context.Canceled) {
 				must(t, err)
 				return
+			}
+			if wasRunning && n.isDown && !strings.Contains(hint.Of(err), "is stopped") {
+				t.Errorf("it does not say that it has left the API server stopped: %s", hint.Of(err))
 			}
 			if c.fingerprint() != before && !n.isDown {
 				events = 0
@@ -408,4 +411,19 @@ func TestRefusalsBeforeAnyChange(t *testing.T) {
 	if err := Applies(t.Context(), n.root, minikube, time.Minute); !errors.Is(err, errUnsupported) {
 		t.Errorf("minikube: %v", err)
 	}
+}
+
+// The claim then has the hash of a file that no node has any more.
+func TestRotateAfterAnOldKeyWasRemovedByHand(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.encrypt()
+	c.encrypt()
+	both, _ := parseRing([]byte(c.nodes[0].read(File)))
+	for _, n := range c.nodes {
+		n.loaded = ring{keys: both.keys[1:]}.active().text()
+		n.write(File, string(n.loaded))
+	}
+	c.encrypt()
+	c.wantEncrypted(2)
 }

@@ -54,7 +54,7 @@ var checkRuns = []checkRun{
 // Exit code 3 means that a check has failed, so a command that has it is a check, unless it is listed here.
 func TestAllChecksAreListed(t *testing.T) {
 	t.Parallel()
-	others := regexp.MustCompile(`^((db|kube) .*|alarm recover|auth enable|defrag-all|get|hashkv|job run|playground|snapshot (init|rescue|save)|check perf)$`)
+	others := regexp.MustCompile(`^((db|kube) .*|alarm recover|auth enable|defrag-all|get|hashkv|job run|playground|secrets encrypt|snapshot (init|rescue|save)|check perf)$`)
 	for _, cmd := range commandsBelow(commands.Tree("etcdkit", &cli.Env{})) {
 		path := app.PathOf(cmd)
 		isCheck := regexp.MustCompile(`(?s)Exit codes:.*\s3\s`).MatchString(cmd.Long) && !others.MatchString(path)

@@ -107,7 +107,7 @@ func TestEncryptionToTheLastBackup(t *testing.T) {
 	s := plainSite(t)
 	r := beginRecovery(t)
 	s.cp1.job("backup")
-	s.cp1.begin(encrypt)
+	s.cp1.begin(advised(t, r.wantExit(badVerdict, s.cp1, "etcdkit secrets scan"), encryption.Command) + " --yes")
 	out := s.cp1.screen("Ctrl-C")
 	r.run(s.cp1, strings.Replace(advised(t, out, "scp "), "HOST", s.vault.name, 1))
 	r.run(s.cp1, advised(t, out, "ssh 10.99.0.12 "))
