@@ -46,7 +46,9 @@ func rke2(h *host) description {
 }
 
 // rancher is what k3s and RKE2 share. Port 2379 serves only gRPC. A server without a log and
-// without the setting "server" starts a new cluster, so the order of the steps matters.
+// without the setting "server" starts a new cluster, so the order of the steps matters. One that joins
+// ends if its credentials are newer than those in the datastore, and fetches them if they are missing.
+// Source: ReconcileBootstrapData in pkg/cluster/bootstrap.go.
 func rancher(h *host, program, service string, stopIn func(home string) string) (d description, enableEncryption string) {
 	u, usual := h.readUnit(service), "/var/lib/rancher/"+program
 	settings := h.readRancherSettings(program, u)
@@ -65,8 +67,10 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 	places := strings.Join(slices.Concat(settings.filesWith("server"), u.files, u.variableFiles), " or ")
 	server, start, stop := home+"/server", "systemctl start "+service, stopIn(home)
 	join := hint.Step{Why: "make sure that " + places + " there has the token and `server:` with the URL of a running server, and no `cluster-init`: otherwise it starts a second, empty cluster"}
-	moveAway := hint.ShellLine("mv", "-T", server+"/db", server+"/db.old-") + "$(date +%FT%H%M%S)"
-	rejoin := hint.Step{Why: "then move the old data away, and start it; it joins by itself", Command: moveAway + " && " + start}
+	moveAway := func(dir string) string {
+		return hint.ShellLine("mv", "-T", server+"/"+dir, server+"/"+dir+".old-") + "$(date +%FT%H%M%S)"
+	}
+	rejoin := hint.Step{Why: "then move the old data away, and start it; it joins by itself", Command: moveAway("db") + " && " + start}
 	return description{
 		cas:       []string{server + "/tls/etcd/server-ca.crt"},
 		clients:   pairs(server + "/tls/etcd/client"),
@@ -86,18 +90,24 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 				Replace: hint.Steps{
 					{Why: "on the server to replace, stop " + program, Command: stop},
 					{Why: "on another server, delete its node, which removes the member", Command: "kubectl delete node NODE"},
+					{Why: "if \"etcdkit member list\" still has the member, remove it, or its name cannot join again", Command: "etcdkit member remove MEMBER"},
 					{Why: "go back to the server to replace, or to a new one"},
 					join, rejoin,
 				},
 				Restore: hint.Steps{
 					{Why: "on every server, stop " + program, Command: stop},
-					{Why: "on one server, remove `server:` from " + strings.Join(settings.filesWith("server"), " and ") + ", or the restore is refused; a new server also needs the old token there"},
+					{Why: "on one server, remove `server:` from " + strings.Join(settings.filesWith("server"), " and ") + ", or the restore is refused"},
+					{Why: "on every server, set the token that was valid when the backup was taken, if it differs"},
 					{
 						Why:     "restore the snapshot on that server",
 						Command: reset + " --cluster-reset --etcd-s3=false --cluster-reset-restore-path=SNAPSHOT",
 					},
 					{Why: "start that server", Command: start},
 					{Why: "go to each other server in turn"},
+					{
+						Why:     "if the token or the encryption keys have changed since the backup, move its credentials away, or it refuses to start",
+						Command: moveAway("cred"),
+					},
 					join, rejoin,
 					{Why: "unless --files-to has bumped the revision of the snapshot, restart " + program + " on the agents, and every controller that watches"},
 				},

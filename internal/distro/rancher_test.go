@@ -33,6 +33,9 @@ func TestTheDataDirectoryOfK3sInItsUnit(t *testing.T) {
 		}
 		node, err := distro.Discover(root, "k3s")
 		steps := slices.Concat(node.Advice.Encrypt, node.Advice.Rewrite, node.Advice.Restore).String()
+		if !strings.Contains(steps, "mv -T /data/k3s/server/cred ") || !strings.Contains(node.Advice.Replace.String(), "member remove") {
+			t.Errorf("%s: the steps leave newer credentials, or the old member:\n%s\n%s", unit, steps, node.Advice.Replace)
+		}
 		for _, command := range []string{"enable", "status", "rotate-keys", "k3s server"} {
 			if !strings.Contains(strings.ReplaceAll(steps, "=", " "), command+" --data-dir /data/k3s") {
 				t.Errorf("%s: %s lacks the directory (%v):\n%s", unit, command, err, steps)
