@@ -291,6 +291,9 @@ func (j *joining) refuseOtherHistory(ctx context.Context, client *clientv3.Clien
 		return err
 	case j.Force:
 		p.warn("%s", lack)
+	case j.files().HasOnlyNewKeys(ctx):
+		return hint.With(refuse("%s, which has started empty, and has only the keys of a new control plane", lack),
+			"%sto join the cluster at %s, add --force; those keys stay in member.old", j.doubtEndpoints(), strings.Join(j.voters.Endpoints, ", "))
 	default:
 		return hint.With(refuse("%s, so one of them may have started empty", lack),
 			"%sif this node has the right data, stop the other nodes, and restore from it:%s\nif the cluster at %s has it, add --force",

@@ -243,7 +243,7 @@ func (f *follower) applies(from *machine, step hint.Step) bool {
 	canReturn := f.seen.machines(func(s sight) bool { return s.isOff && !f.isGone[s.machine] }) != nil
 	othersHaveData := f.seen.machines(func(s sight) bool { return s.machine != from && f.hasData(s.machine) }) != nil
 	switch step.If {
-	case "", distro.NoCommandRuns, distro.RestoreWasMeant:
+	case "", distro.NoCommandRuns, distro.RestoreWasMeant, distro.ClusterHadData:
 		return true
 	case distro.MachinesCanReturn:
 		return canReturn

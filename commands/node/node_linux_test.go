@@ -192,6 +192,27 @@ func TestNobodyJoinsAClusterThatStartedEmpty(t *testing.T) {
 	wantVoters(t, "first", all...)
 }
 
+func TestTheKeysOfANewControlPlaneAreNotTheRightData(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	cp1, cp2 := all[0], all[1]
+	cp1.powerOff()
+	must(t, os.RemoveAll(cp1.root+"/var/lib/etcd"))
+	const manifest = "/etc/kubernetes/manifests/etcd.yaml"
+	cp1.write(manifest, regexp.MustCompile(`(--initial-cluster=[^,]*).*`).ReplaceAllString(cp1.read(manifest), "$1"))
+	cp1.reboot()
+	cp1.await("put --yes " + strings.Replace(namespace, "8f0a", "1234", 1))
+	const oneWay, join = "cp1 started empty, and any writes since then stay in member.old", " --endpoints https://10.0.0.2:2379 --force"
+	cp2.want(3, lenientHealth, oneWay, "etcdkit node rejoin"+join, "!right data")
+
+	cp1.want(0, stop)
+	cp1.refuses(rejoin+" --endpoints https://10.0.0.2:2379", "has started empty", "add --force", "!node restore")
+	cp1.want(0, rejoin+join)
+	wantVoters(t, "first", all...)
+}
+
 func TestStopAndStartOfAllNodes(t *testing.T) {
 	if !isolated(t) {
 		return

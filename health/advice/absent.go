@@ -15,10 +15,10 @@ import (
 
 // This file has the rows for the members of one cluster that do not serve.
 
-// lacksAVoter reports an even number of voters, as after a removal. A learner is about to change it.
+// lacksAVoter reports two voters, as after a removal. A learner is about to change that. Four may as well have one too many.
 func (f fault) lacksAVoter() bool {
 	voters := len(f.members().voters())
-	return f.HasQuorum && len(f.absent) == 0 && voters == len(f.Listed) && voters%2 == 0
+	return f.HasQuorum && len(f.absent) == 0 && voters == len(f.Listed) && voters == 2
 }
 
 // isOther reports whether the cluster has quorum without a member on another node that is in one of these states. The
@@ -110,11 +110,12 @@ func toReach(machines string, example peerports.Peer) hint.Step {
 // forget comes before a node is added, because "kubeadm join" waits until every member answers.
 func (f fault) forget() hint.Steps {
 	m := f.absent[0]
-	if !f.Node.Operable() {
+	isSurplus := !m.isLearner && len(f.members().voters())%2 == 0 // as when its replacement has joined already
+	if !f.Node.Operable() && !isSurplus {
 		return f.toReplace(*m.listed, f.Listed)
 	}
 	step := f.Node.ToForget(m.id, m.node)
-	if remaining := len(f.members().voters()) - len(f.absent.voters()); remaining%2 == 0 { // see lacksAVoter
+	if remaining := len(f.members().voters()) - len(f.absent.voters()); remaining == 2 { // see lacksAVoter
 		step.Why += "; health then says how to add a node"
 	}
 	return hint.Steps{step}
@@ -142,9 +143,9 @@ func (f fault) startOthersOrRestore() hint.Ways {
 	return f.orRestore(steps)
 }
 
-// orRestore adds the way for a quorum that does not return, unless it would stop a member that may work.
+// orRestore adds the way for a quorum that does not return, unless it would stop a member that may work, or has no data.
 func (f fault) orRestore(start hint.Steps) hint.Ways {
-	if f.mayBeCutOff() {
+	if f.mayBeCutOff() || f.hasNeverHadData() {
 		return hint.Only(start...)
 	}
 	ways := hint.Ways{
@@ -155,6 +156,13 @@ func (f fault) orRestore(start hint.Steps) hint.Ways {
 		ways.Other.If = distro.MachinesAreOff
 	}
 	return ways
+}
+
+// hasNeverHadData reports a first start without quorum: no member has published a client URL, and this one has no revision
+// from a restore.
+func (f fault) hasNeverHadData() bool {
+	hasServed := func(m peerports.Peer) bool { return len(m.ClientURLs) > 0 }
+	return f.stored().Revision() == 1 && !slices.ContainsFunc(f.Listed, hasServed) && f.NewerBackup == nil
 }
 
 // restore returns the steps that stop all nodes but one, and make a new cluster there.

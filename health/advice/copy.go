@@ -21,7 +21,8 @@ func (f fault) canEndCopy() bool {
 		return false
 	}
 	side := f.running()[0]
-	if side.Cluster() != f.Own.Data.Cluster || side.Nodes.MayHaveCopy() {
+	hasMoreData := side.IsEmpty() && !f.stored().IsEmpty() // a first node that starts empty has the same ID
+	if side.Cluster() != f.Own.Data.Cluster || side.Nodes.MayHaveCopy() || hasMoreData {
 		return false
 	}
 	voters, running := side.Voting(nil)

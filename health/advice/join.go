@@ -61,6 +61,13 @@ func (f fault) joinOrRestore() hint.Ways {
 		look := hint.Step{Why: `a node that is down may still have the data; to use that, see "Quorum is lost" in`, Command: guideCommand}
 		restore = slices.Concat(hint.Steps{look}, restore)
 	}
+	if f.running()[0].IsEmpty() {
+		return hint.Ways{
+			Usual:    hint.Way{If: distro.ClusterHadData, Steps: restore},
+			Other:    hint.Way{If: distro.ClusterIsNew, Steps: f.joinOnly().Usual.Steps},
+			IsChoice: true,
+		}
+	}
 	return hint.Ways{
 		Usual: hint.Way{If: distro.StartedWithData(single), Steps: f.joinOnly().Usual.Steps},
 		Other: hint.Way{If: distro.StartedEmpty(single), Steps: restore},
@@ -132,10 +139,6 @@ func (p Overview) placeOf(nodes peerports.Survey) hint.Place {
 }
 
 // rejoinCommand names a member if the joining nodes may know none.
-//
-// A rejoin refuses a cluster that lacks the keys of its node, because it cannot know which of the two has started empty.
-// If the operator chooses the cluster that has come further, the command overrides that. A restore raises the revision,
-// so the comparison says nothing about a restored cluster.
 func (p Overview) rejoinCommand(kept, joining peerports.Side) string {
 	known := joining.Members()
 	if len(joining.Nodes.Elsewhere()) == 0 {
@@ -145,10 +148,21 @@ func (p Overview) rejoinCommand(kept, joining peerports.Side) string {
 	if !slices.ContainsFunc(kept.Nodes, func(seen peerports.Observation) bool { return seen.IsAmong(known) }) {
 		command = append(command, "--endpoints", endpointOf(kept))
 	}
-	if revision := joining.Revision(); joining.MayHaveStartedEmpty() && 1 < revision && revision < kept.Revision() && !kept.HasReplaced(joining) {
+	if p.needsForce(kept, joining) {
 		command = append(command, "--force")
 	}
 	return hint.ShellLine(command...)
+}
+
+// needsForce reports whether a rejoin must override its refusal of a cluster that lacks the keys of its node.
+//
+// It does for the keys of a new control plane, which an empty member that runs can get at any moment, and if the operator
+// chooses the cluster that has come further. A restore raises the revision, so that says nothing about a restored cluster.
+func (p Overview) needsForce(kept, joining peerports.Side) bool {
+	runs, revision := joining.Nodes[0].State == peerports.Runs, joining.Revision()
+	hasNewKeys := joining.HasThisNode() && p.stored().IsEmpty() && p.stored().Revision() > 1
+	isBehind := joining.MayHaveStartedEmpty() && 1 < revision && revision < kept.Revision() && !kept.HasReplaced(joining)
+	return (runs && joining.IsEmpty()) || hasNewKeys || isBehind
 }
 
 // endpointOf returns a client URL at which other nodes reach the cluster, or a placeholder.

@@ -148,11 +148,27 @@ func (p Overview) sides() []peerports.Side {
 	sides, own := p.running(), p.Own
 	isKept := func(s peerports.Side) bool { return s.Cluster() == own.Data.Cluster }
 	isApart := own.Holding.HasOwnHistory || (own.Holding.Foreign != nil && !slices.ContainsFunc(sides, isKept))
-	if !own.NeedsData || own.IsEmpty || own.Holding.Owner != nil || !isApart {
+	hasOnlyData := sides != nil && withData(sides) == nil && p.stored().Revision() > 1 && !p.stored().IsEmpty()
+	if !own.NeedsData || own.IsEmpty || own.Holding.Owner != nil || (!isApart && !hasOnlyData) {
 		return sides
 	}
+	return append(sides, p.stored())
+}
+
+// stored returns the cluster that the files of this node show.
+func (p Overview) stored() peerports.Side {
 	stored := p.here()
-	stored.Roster, stored.Status, stored.Err = own.Data.Roster, own.Data.Status, nil
+	stored.Roster, stored.Status, stored.Err = p.Own.Data.Roster, p.Own.Data.Status, nil
 	stored.IsWaiting = true
-	return append(sides, peerports.Side{Nodes: peerports.Survey{stored}})
+	return peerports.Side{Nodes: peerports.Survey{stored}}
+}
+
+// withData returns the indexes of the sides that are not known to be empty.
+func withData(sides []peerports.Side) (indexes []int) {
+	for i, side := range sides {
+		if !side.IsEmpty() {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
 }

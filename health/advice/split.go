@@ -26,9 +26,15 @@ func (p Overview) restoredSide() int {
 				replaced++
 			}
 		}
-		return replaced == len(sides)-1 && side.Nodes[0].State == peerports.Runs
+		return replaced == len(sides)-1 && side.Nodes[0].State == peerports.Runs && !side.IsEmpty()
 	})
 }
+
+// hasOneSideWithData reports whether all other sides are empty.
+func (f fault) hasOneSideWithData() bool { return f.canKeepAnySide() && len(withData(f.sides())) == 1 }
+
+// keepData offers no choice, because an empty cluster is never the right one.
+func (f fault) keepData() hint.Ways { return hint.Only(f.keep(f.sides(), withData(f.sides())[0])...) }
 
 // keepRestored offers no choice, because a restore was meant to replace the other clusters.
 func (f fault) keepRestored() hint.Ways {
@@ -42,7 +48,7 @@ func (f fault) chooseSide() hint.Ways {
 	found := f.sides()
 	sides := slices.SortedStableFunc(slices.Values(found), func(a, b peerports.Side) int { return slices.Compare(merits(b, found), merits(a, found)) })
 	// Of three clusters, two come from the same snapshot.
-	second := max(1, slices.IndexFunc(sides, func(side peerports.Side) bool { return side.WasRestored() != sides[0].WasRestored() }))
+	second := max(1, slices.IndexFunc(sides, func(side peerports.Side) bool { return side.WasRestored() != sides[0].WasRestored() && !side.IsEmpty() }))
 	way := func(i int) hint.Way {
 		return hint.Way{If: distro.HasRightData(sides[i].String()), Steps: f.keep(sides, i)}
 	}
@@ -57,7 +63,7 @@ func merits(side peerports.Side, all []peerports.Side) []int {
 		}
 		return 0
 	}
-	hasKeys := side.Revision() != 1
+	hasKeys := side.Revision() != 1 && !side.IsEmpty()
 	return []int{count(hasKeys), count(slices.ContainsFunc(all, side.HasReplaced)), count(side.HasQuorum()), len(side.Members()), count(side.HasThisNode())}
 }
 
@@ -71,8 +77,12 @@ func (f fault) hasRestoredSide() bool { return f.isPlainSplit() && f.restoredSid
 // hasTwoHistories reports two clusters, or three after a restore on two nodes.
 func (f fault) hasTwoHistories() bool {
 	restored := slices.DeleteFunc(f.sides(), func(s peerports.Side) bool { return !s.WasRestored() })
+	return f.canKeepAnySide() && (len(f.sides()) == 2 || (len(f.sides()) == 3 && len(restored) == 2))
+}
+
+func (f fault) canKeepAnySide() bool {
 	wasRemoved := len(f.Own.Data.Members) > 0 && !f.Own.Data.HasMember(f.Own.Data.Member) // then its data cannot be started
-	return f.isPlainSplit() && !wasRemoved && (len(f.sides()) == 2 || (len(f.sides()) == 3 && len(restored) == 2))
+	return f.isPlainSplit() && !wasRemoved
 }
 
 // keep stops all other sides before the first node joins, because a rejoin refuses while it sees two clusters.
@@ -89,7 +99,7 @@ func (p Overview) keep(sides []peerports.Side, index int) (steps hint.Steps) {
 		}
 	}
 	if running := nodes.In(peerports.Runs); running != nil {
-		steps = append(steps, hint.Step{Where: p.placeOf(running), Why: stop + lossOf(nodes), Command: p.Node.Advice.Stop})
+		steps = append(steps, hint.Step{Where: p.placeOf(running), Why: stop + p.lossOf(givenUp), Command: p.Node.Advice.Stop})
 	}
 	switch {
 	case kept.Nodes[0].State != peerports.Runs:
@@ -99,7 +109,7 @@ func (p Overview) keep(sides []peerports.Side, index int) (steps hint.Steps) {
 	}
 	join := p.join(kept, givenUp...)
 	if steps == nil {
-		join[len(join)-1].Why += "; " + lossOf(nodes)
+		join[len(join)-1].Why += "; " + p.lossOf(givenUp)
 	}
 	return append(steps, join...)
 }
@@ -111,8 +121,15 @@ func nodesOf(sides []peerports.Side) (nodes peerports.Survey) {
 	return nodes
 }
 
-func lossOf(nodes peerports.Survey) string {
-	return "the writes that are only on " + nodes.Place().String() + " are lost"
+func (p Overview) lossOf(sides []peerports.Side) string {
+	nodes := nodesOf(sides).Place().String()
+	switch {
+	case withData(sides) != nil:
+		return "the writes that are only on " + nodes + " are lost"
+	case p.Node.Operable():
+		return nodes + " started empty, and any writes since then stay in member.old"
+	}
+	return nodes + " started empty, and any writes since then are only in that copy"
 }
 
 // isRestoredAlone reports a restore without flags on this node, while its former peers do not answer.

@@ -41,6 +41,7 @@ func table() []row {
 		{"etcd has started with its defaults", func(f fault) bool { return f.HasDefaults }, fault.keepOneOfDefaults},
 		{"this node has a copy", fault.canEndCopy, fault.endCopy},
 		{"another node has run a copy", fault.canVisitCopy, fault.visitCopy},
+		{"only one cluster has data", fault.hasOneSideWithData, fault.keepData},
 		{"a restore has replaced a cluster", fault.hasRestoredSide, fault.keepRestored},
 		{"there are two clusters", fault.hasTwoHistories, fault.chooseSide},
 		{"this node was restored alone", fault.isRestoredAlone, fault.visitOrKeepRestore},

@@ -74,6 +74,8 @@ func parseWorld(t *testing.T, text string) (w world) {
 			w.host = host(line)
 		case line == "the peer ports are closed":
 			w.hasClosedPorts = true
+		case line == "the cluster has never had quorum":
+			w.isFirstStart = true
 		case line == "a backup is newer":
 			w.hasNewerBackup = true
 		case isNode:
@@ -96,6 +98,8 @@ func parseNode(t *testing.T, facts string) node {
 			n.data = dataKind(fact)
 		case fact == "its kubelet is stopped":
 			n.isUnprepared = true
+		case fact == "clients have written to it":
+			n.hasWrites = true
 		default:
 			t.Fatalf("unknown fact %q", fact)
 		}
@@ -114,6 +118,9 @@ func eachWorld(check func(world)) {
 	}
 	nodes = append(nodes, node{state: peerports.Off, data: oldData}, node{state: peerports.Hangs, data: oldData}, node{state: peerports.Stopped, data: oldData, isUnprepared: true})
 	check(world{nodes: slices.Repeat([]node{{state: peerports.Runs, data: defaultRestore}}, 3), host: packaged})
+	for _, state := range []peerports.State{peerports.Off, peerports.Stopped} {
+		check(world{nodes: []node{{state: peerports.Runs, data: oldData}, {state: state, data: oldData}, {state: peerports.Off, data: oldData}}, isFirstStart: true})
+	}
 	for _, first := range nodes {
 		for _, second := range nodes {
 			for _, third := range nodes {
@@ -188,6 +195,13 @@ func brokenRule(w world, here int, ways hint.Ways) string {
 // node where that runs, and returns what is wrong, or "".
 func follow(w world, here int, way hint.Way) string {
 	w.nodes = slices.Clone(w.nodes)
+	empty := w.with(startedEmpty)
+	for _, p := range empty {
+		isCalledRight := way.If == distro.HasRightData("the cluster of "+p.Name) && len(withData(w.overviewOn(here).sides())) > 0
+		if isCalledRight || (way.If == distro.StartedWithData(p.Name)) {
+			return "it takes an empty member for the right data"
+		}
+	}
 	isAnnounced := regexp.MustCompile(`writes .* are lost`).MatchString(way.Steps.String())
 	mayHaveQuorum := peerports.IsMajority(len(w.surveyFrom(here).In(peerports.Hangs, peerports.Off)), len(slices.DeleteFunc(w.oldMembers(), func(m peerports.Peer) bool { return m.Learner })))
 	for _, step := range way.Steps {
@@ -207,7 +221,7 @@ func follow(w world, here int, way hint.Way) string {
 				}
 				w.nodes[i].state = peerports.Runs
 			case strings.HasPrefix(command, distro.RejoinCommand) && step.Where.Scope != "" && way.If != distro.ClusterRunsElsewhere:
-				return brokenRuleOfRejoin(w, i, isAnnounced)
+				return brokenRuleOfRejoin(w, i, command, isAnnounced)
 			case strings.HasPrefix(command, "etcdkit node restore"):
 				return brokenRuleOfRestore(w, i, way, step, isAnnounced)
 			case strings.Contains(command, "member remove") && !w.overviewOn(i).HasQuorum:
@@ -218,7 +232,7 @@ func follow(w world, here int, way hint.Way) string {
 	return ""
 }
 
-func brokenRuleOfRejoin(w world, joining int, isAnnounced bool) string {
+func brokenRuleOfRejoin(w world, joining int, command string, isAnnounced bool) string {
 	others := w.surveyFrom(joining).Elsewhere()
 	if _, _, areTwo := others.TwoClusters(); areTwo || len(others.Sides()) != 1 {
 		return "the rejoin does not find one cluster"
@@ -227,7 +241,14 @@ func brokenRuleOfRejoin(w world, joining int, isAnnounced bool) string {
 	if !kept.Admits(peerports.Survey{{Peer: factstest.PeerOf(joining)}}) {
 		return "the cluster does not admit the node"
 	}
-	if hasOwnWrites := data.Cluster != 0 && data.Cluster != kept.Cluster(); hasOwnWrites && !isAnnounced {
+	isEmpty := w.nodes[joining].data == startedEmpty
+	joinsEmpty := kept.Nodes[0].IsAmong(w.with(startedEmpty))
+	switch hasData := data.Cluster != 0 && !isEmpty; {
+	case hasData && joinsEmpty:
+		return "it gives up data for the sake of an empty member"
+	case isEmpty && !strings.HasSuffix(command, " --force"):
+		return "the rejoin refuses a cluster that lacks the keys of its node"
+	case hasData && data.Cluster != kept.Cluster() && !isAnnounced:
 		return "the loss is not announced"
 	}
 	return ""
@@ -239,6 +260,8 @@ func brokenRuleOfRestore(w world, target int, way hint.Way, restore hint.Step, i
 	switch {
 	case running != nil, unreachable != nil:
 		return "the restore is refused"
+	case (w.nodes[target].data == startedEmpty || w.isFirstStart) && !w.hasNewerBackup:
+		return "it restores from an empty member"
 	case lost != "" && way.If != distro.MachinesAreOff:
 		return "nothing asks whether the lost machines are really off"
 	case !isAnnounced:

@@ -25,6 +25,7 @@ type world struct {
 	host           host
 	// hasClosedPorts means that the members keep their connections, but a node that is down cannot open one.
 	hasClosedPorts bool
+	isFirstStart   bool // the members have never had quorum
 }
 
 // A host is what operates the etcd of the nodes. "" is kubeadm.
@@ -47,6 +48,7 @@ type node struct {
 	state        peerports.State
 	data         dataKind
 	isUnprepared bool
+	hasWrites    bool // of clients, after it has started empty
 }
 
 type dataKind string
@@ -89,6 +91,11 @@ func (w world) oldMembers() []peerports.Peer {
 	if copies := w.with(copyOfFirstNode); copies != nil && members[0].ID == 1 {
 		members[0].Name, members[0].ClientURLs = copies[0].Name, copies[0].ClientURLs
 	}
+	for i := range members {
+		if w.isFirstStart {
+			members[i].ClientURLs = nil
+		}
+	}
 	if w.extra != "" {
 		members = append(members, w.extraPeer())
 	}
@@ -107,7 +114,7 @@ func (w world) dataOf(i int) peerports.Data {
 	case copyOfFirstNode:
 		d.Member, d.Members = 1, w.oldMembers()
 	case startedEmpty:
-		d.Status.Revision = 20
+		d.Status.Revision, d.Status.IsNew = 20, !w.nodes[i].hasWrites
 	case forcedData:
 	case defaultRestore:
 		d.Members[0].ID, d.Members[0].PeerURLs = etcd.DefaultMemberID, []string{etcd.DefaultPeerURL}
@@ -116,6 +123,9 @@ func (w world) dataOf(i int) peerports.Data {
 		d.Cluster, d.Members, d.Status = 0xf, w.with(flaggedRestore), &peerports.Status{Revision: 800, RaftIndex: 5}
 	case ownRestore:
 		d.Cluster, d.Status = 0x100+self.ID, &peerports.Status{Revision: 10_000_000, RaftIndex: 5, Replaces: []string{output.ID(factstest.OldCluster)}}
+	}
+	if w.isFirstStart {
+		d.Status = &peerports.Status{Revision: 1}
 	}
 	d.Status.Member = d.Member
 	return d
@@ -225,7 +235,7 @@ func (w world) diagnose(p Overview, here int) (own ThisNode) {
 	if n.isUnprepared {
 		own.Preparation = hint.Only(hint.Step{Why: "start the kubelet, which does not run", Command: "systemctl start kubelet"}, checkAgain())
 	}
-	if n.state == peerports.Runs && n.data != copyOfFirstNode {
+	if n.state == peerports.Runs && n.data != copyOfFirstNode && !w.isFirstStart { // a member that waits is silent
 		return own
 	}
 	own.Data, own.IsEmpty, own.IsHeld = w.dataOf(here), n.data == noData, n.state != peerports.Runs

@@ -49,7 +49,9 @@ func (f Facts) observation(m Member, own []string) peerports.Observation {
 		seen.State = peerports.Hangs
 	}
 	if s := m.Status; s != nil {
-		seen.Status = &peerports.Status{Member: m.ID, Version: s.Version, Revision: s.Revision, RaftIndex: s.Index, HasLeader: s.LeaderID != 0, Replaces: f.Replaces}
+		seen.Status = &peerports.Status{
+			Member: m.ID, Version: s.Version, Revision: s.Revision, RaftIndex: s.Index, HasLeader: s.LeaderID != 0, Replaces: f.Replaces, IsNew: f.IsNew,
+		}
 	}
 	return seen
 }

@@ -191,6 +191,9 @@ func wasteFillsQuota(e *evidence) []problem.Problem {
 		return []problem.Problem{problem.New(problem.Warning, problem.FreePages, evidence, "").WithAdvice(e.members.Problems[at].Advice)}
 	case !e.quota.isMostlyFree() && e.quota.isMostlyHistory() && !isNamed(problem.HistoryFills):
 		next := e.members.BeforeRestart(e.known.Node.ToCompact())
+		if e.known.Node.CompactsItself() {
+			next = "etcd compacts by itself, so something has written a lot; while etcd takes writes, watch the rate:" + hint.Command("etcdkit", "top")
+		}
 		if e.quota.isKubernetes {
 			next = "Kubernetes compacts every five minutes, so something writes a lot; while etcd takes writes, find it:" + hint.Command("etcdkit", "kube", "writers")
 		}

@@ -141,7 +141,7 @@ func (r *recovery) reportDown(facts cluster.Facts) {
 // reportUncompacted names the cause if the history has filled the quota, because it would do so again.
 func (r *recovery) reportUncompacted(ctx context.Context, facts cluster.Facts) {
 	p, isCause := r.uncompacted(ctx, facts)
-	if !isCause {
+	if !isCause || facts.Local.Node.CompactsItself() {
 		return
 	}
 	if !r.dry { // the problem is shown after the compaction of this run

@@ -34,6 +34,8 @@ type Status struct {
 	HasLeader bool
 	// Replaces are the IDs of the clusters that a restore has replaced with this one, as they are printed.
 	Replaces []string
+	// IsNew means that it has only what a new control plane writes. It is read only for a member that is alone.
+	IsNew bool
 }
 
 // pingTime limits the first contact with a client port. A client would keep trying.
@@ -73,10 +75,13 @@ func (p Ports) statusOf(ctx context.Context, seen Observation) (_ *Status, isWai
 	if err != nil || resp.Header.GetClusterId() != seen.Cluster {
 		return nil, false
 	}
-	return &Status{
+	status := &Status{
 		Member: resp.Header.GetMemberId(), Version: resp.Version, Revision: resp.Header.GetRevision(), RaftIndex: resp.RaftIndex,
 		HasLeader: resp.Leader != 0, Replaces: ReplacedBy(ctx, client, seen.Cluster),
-	}, false
+	}
+	seen.Status = status
+	status.IsNew = status.Revision > 1 && Side{Survey{seen}}.MayHaveStartedEmpty() && HasOnlyNewKeys(ctx, client)
+	return status, false
 }
 
 // ReplacedBy returns the IDs of the clusters that a restore has replaced with the one of a client.

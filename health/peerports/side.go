@@ -95,6 +95,10 @@ func (s Side) WasRestored() bool {
 	return s.Newest().ListsDefaultURL() || etcd.WasRestored(s.Revision(), s.Status().RaftIndex)
 }
 
+// IsEmpty reports whether the cluster is known to have no data: it is at revision 1, or has only what a new control plane
+// writes, and no restore has made it.
+func (s Side) IsEmpty() bool { return (s.Revision() == 1 || s.Status().IsNew) && !s.WasRestored() }
+
 // MayHaveStartedEmpty reports whether the cluster looks like a first node that has lost its data. One that has started
 // with --force-new-cluster looks the same.
 func (s Side) MayHaveStartedEmpty() bool {

@@ -95,6 +95,14 @@ func restoreSinceAPIServer(root fs.FS, n distro.Node) (restored time.Time) {
 // isBlockedByDrift reports whether the drift can be the reason why etcd is down. A member without data must not be started.
 func (f Facts) isBlockedByDrift() bool { return f.isDown() && !f.Data.IsEmpty }
 
+// bootTime is how long after a boot the kubelet may need to start its first pod.
+const bootTime = time.Minute
+
+// isAboutToStart reports whether the kubelet of a machine that has just booted has yet to start etcd.
+func (f Facts) isAboutToStart() bool {
+	return f.manifest != "" && !f.isKubeletStopped && f.Now.Sub(f.Drift.kubelet.booted) < bootTime
+}
+
 // driftOfEtcd returns what keeps the kubelet from running the manifest of etcd.
 func (f Facts) driftOfEtcd() []problem.Problem {
 	return slices.Concat(f.kubeletFault(), f.secondManifest())

@@ -117,6 +117,11 @@ func (f Facts) findCause(obstacles []problem.Problem) Silence {
 	if repair := f.adviseOnEnding(); repair != nil {
 		return Silence{Why: stopped, Advice: hint.Only(f.start("then ")...).After(repair...)}
 	}
+	if f.isAboutToStart() {
+		wait := checkAgain()
+		wait.Why = "wait a minute for the kubelet to start it, and check again"
+		return Silence{Why: stopped + ", and this machine has just booted", Advice: hint.Only(wait)}
+	}
 	why := stopped
 	if f.WasStopped {
 		why += ` on purpose, by "node stop"`

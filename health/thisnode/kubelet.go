@@ -18,6 +18,7 @@ import (
 
 // kubelet is why the kubelet of a node starts no pod. In the zero value, it works, or nothing is known.
 type kubelet struct {
+	booted     time.Time // its machine
 	isInactive bool
 	failure    string // the message with which it has just ended
 	deadSocket string // of its container runtime, if nothing listens there
@@ -31,7 +32,7 @@ func readKubelet(ctx context.Context, root machine.Root, now time.Time) (k kubel
 	if socket := distro.RuntimeSocket(root); socket != "" && isDeadSocket(ctx, root.Path(socket)) {
 		k.deadSocket = socket
 	}
-	k.isInactive = IsKubeletInactive(ctx, root)
+	k.booted, k.isInactive = machine.Booted(root), IsKubeletInactive(ctx, root)
 	if !k.isInactive {
 		return k
 	}

@@ -89,8 +89,7 @@ func FindHiddenDatabase(root machine.Root, n distro.Node, now time.Time) *proble
 	}
 	steps := hint.Steps{
 		{Why: "do not defragment, which can overwrite that database; save what etcd serves now", Command: distro.SaveBeforeRestart().Command},
-		{Where: hint.On(hint.ThisNode), Why: "stop etcd", Command: n.Advice.Stop},
-		{Why: "start etcd; it then has the data of the directory, without those writes", Command: n.Advice.Start},
+		checkAgain(), // the next steps depend on the other members
 	}
 	return &advise(problem.Warning, problem.DatabaseHidden, steps, "etcd runs with another database than the one that is now in %s, as after a mount without a stop", n.DataDir)[0]
 }
@@ -101,10 +100,19 @@ func (f Facts) hiddenDatabase() []problem.Problem {
 		return nil
 	}
 	p := *f.hidden
-	if !f.HasPeers {
-		p.Severity = problem.Critical
+	then := hint.Steps{
+		{Where: hint.On(hint.ThisNode), Why: "stop etcd", Command: f.Node.Advice.Stop},
+		{Why: "start etcd; it then has the data of the directory, without those writes", Command: f.Node.Advice.Start},
 	}
-	return []problem.Problem{p}
+	switch {
+	case !f.HasPeers:
+		p.Severity = problem.Critical
+	case f.HasQuorum: // the directory lacks entries that this member has confirmed, so etcd would end at its start
+		then = f.toJoin()
+	default:
+		then = hint.Steps{{Why: "keep this etcd running, and restore the quorum first"}, checkAgain()}
+	}
+	return []problem.Problem{p.WithSteps(slices.Concat(p.Advice.Usual.Steps[:1], then)...)}
 }
 
 // ToMount returns the advice for a node that lacks the disk.

@@ -59,7 +59,7 @@ func Uncompacted(page cluster.Samples, now time.Time) (problem.Problem, bool) {
 // compaction names the cause of a quota that is nearly used up, if nobody compacts.
 func (j *judge) compaction() {
 	isFull := func(m cluster.Member) bool { return m.Status != nil && m.Status.QuotaUsed() >= j.limits.QuotaWarning }
-	if j.opts.NoSpace || !slices.ContainsFunc(j.facts.Members, isFull) {
+	if j.opts.NoSpace || j.facts.Local.Node.CompactsItself() || !slices.ContainsFunc(j.facts.Members, isFull) {
 		return
 	}
 	if p, ok := firstUncompacted(j.facts); ok {

@@ -12,6 +12,9 @@ import (
 // loginNext is the next step for a silent member if no login has succeeded. It may be the last member that runs.
 const loginNext = "a login needs quorum, so this member may only be waiting for the others: start those first"
 
+// notJoinedNext is the next step for an endpoint of no member at which nothing listens.
+const notJoinedNext = "if its node has yet to join this cluster, as after a restore, run health there, which prints how; otherwise, check --endpoints"
+
 const startNext = "start etcd there"
 
 // startingNext is the next step for a silent member while others are stopped.
@@ -104,6 +107,9 @@ func (j *judge) reach() {
 			j.find(problem.Info, m.Label(), problem.StaleEndpoint, "if its member was removed or replaced, omit it from --endpoints",
 				"this endpoint belongs to no member, and does not answer: %s", m.Error)
 		default:
+			if m.Refused() { // how its etcd listens does not matter until it is a member
+				m.Hint = notJoinedNext
+			}
 			j.find(problem.Warning, m.Label(), problem.NoAnswer, cmp.Or(m.Hint, "check --endpoints"),
 				"no answer, and the endpoint belongs to no known member: %s", m.Error)
 		}

@@ -30,6 +30,10 @@ func TestAnEndpointIsStaleOnlyBesideACompleteCluster(t *testing.T) {
 		if isStale != tc.want || (report.Verdict == Healthy) != tc.want {
 			t.Errorf("%s: %s with %+v", name, report.Verdict, report.Problems)
 		}
+		asksToJoin := slices.ContainsFunc(report.Problems, func(p problem.Problem) bool { return p.Advice.String() == notJoinedNext })
+		if asksToJoin != (!isStale && facts.Members[len(facts.Members)-1].Refused()) {
+			t.Errorf("%s: the advice is that of %+v", name, report.Problems)
+		}
 	}
 }
 

@@ -21,6 +21,8 @@ const (
 	MemberIsLost         hint.Condition = "the member cannot be recovered"
 	RestoredHere         hint.Condition = "this node has the right data, as after a restore"
 	ClusterRunsElsewhere hint.Condition = "the cluster runs on other nodes"
+	ClusterHadData       hint.Condition = "the cluster has had data"
+	ClusterIsNew         hint.Condition = "the cluster is new"
 	InitialPeerRuns      hint.Condition = "etcd runs on another node of --initial-cluster"
 	NodeWasStopped       hint.Condition = "you have stopped the node"
 	NodeIsOnlyStopped    hint.Condition = "you have only stopped the node"

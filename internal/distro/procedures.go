@@ -132,6 +132,11 @@ func (n Node) ToAddMachine() hint.Steps {
 	return steps
 }
 
+// CompactsItself reports whether the settings of etcd have a retention that is not zero.
+func (n Node) CompactsItself() bool {
+	return strings.ContainsAny(n.EtcdFlags["auto-compaction-retention"], "123456789")
+}
+
 // ToCompact returns how to make etcd compact its history by itself.
 func (n Node) ToCompact() string {
 	return "restart the members one at a time with --auto-compaction-retention, such as 1h; otherwise the quota fills again" + n.WhereToSet()

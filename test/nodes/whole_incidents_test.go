@@ -66,7 +66,7 @@ func loseAllData(t *testing.T, state, message string) {
 	s.cp1.await("grep -q '" + message + "' /var/log/pods/*_etcd-*/etcd/*.log")
 
 	o.backedUp = backedUp
-	o.facts[distro.AllDataIsLost] = true
+	o.facts[distro.AllDataIsLost], o.facts[distro.ClusterHadData] = true, true
 	o.chores[distro.FetchKey] = func(m *machine) { m.run("scp -p vault:/etc/etcdkit/backup.key /etc/etcdkit/") }
 	o.follow()
 	s.cp1.run("rm /etc/etcdkit/backup.key")

@@ -62,5 +62,6 @@ func addOtherClusters(ctx context.Context, f *cluster.Facts, access Access, prob
 		ctx, cancel := context.WithTimeout(ctx, opts.RequestTimeout())
 		defer cancel()
 		f.Replaces = peerports.ReplacedBy(ctx, probes[i].client, own.Cluster)
+		f.IsNew = len(own.Members) == 1 && peerports.HasOnlyNewKeys(ctx, probes[i].client)
 	}
 }

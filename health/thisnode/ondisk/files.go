@@ -139,6 +139,7 @@ func (f Files) Stored(ctx context.Context) advice.ThisNode {
 	d.Status = &peerports.Status{Member: d.Member}
 	if at, err := f.positionIn(ctx, d.Cluster); err == nil {
 		d.Status.Revision, d.Status.RaftIndex = at.Revision, at.RaftIndex
+		d.Status.IsNew = len(d.Members) == 1 && f.HasOnlyNewKeys(ctx)
 	}
 	for _, id := range f.ReplacedClusters() {
 		d.Status.Replaces = append(d.Status.Replaces, output.ID(id))
