@@ -107,9 +107,9 @@ func TestScanSeesWhatTheAPIServerCannotRead(t *testing.T) {
 		n.want(3, "secrets scan", "extraVolumes", "!cannot read", "only Secrets were checked")
 		const provider = `{"aescbc":{"keys":[{"name":"k","secret":"MDEyMzQ1Njc4OWFiY2RlZg=="}]}}`
 		n.write("/enc.json", strings.Replace(identityFirst, `{"identity":{}}`, provider, 1))
-		n.want(3, "secrets scan --encryption-config /enc.json", "1. add `identity: {}`")
+		n.want(3, "secrets scan --encryption-config /enc.json", "left): - add `identity: {}`")
 		n.write("/enc.json", strings.Replace(identityFirst, `{"identity"`, provider+`,{"identity"`, 1))
-		n.want(3, "secrets scan --encryption-config /enc.json", "1. check that every API server", "2. only then rewrite")
+		n.want(3, "secrets scan --encryption-config /enc.json", "left): - check that every API server", "- only then rewrite")
 		n.want(0, "put /registry/secrets/shop/a k8s:enc:aescbc:v1:k:"+strings.Repeat("x", 32))
 		n.want(3, "secrets scan", "has no --encryption-provider-config")
 		n.write("/etc/kubernetes/manifests/kube-apiserver.yaml", pod("kube-apiserver", "--etcd-servers=https://127.0.0.1:2379 --encryption-provider-config=/enc.json"))
