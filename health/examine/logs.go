@@ -50,5 +50,5 @@ func (r *LogReport) Conclude() error {
 	if worst.Severity == problem.Warning {
 		r.Verdict = verdict.Degraded
 	}
-	return fmt.Errorf("%w: the log of %s ends with a problem", verdict.ErrUnhealthy, worst.Member)
+	return fmt.Errorf("%w: the log of %s ends with a problem: %s", verdict.ErrUnhealthy, worst.Member, worst.Evidence)
 }
