@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs"
@@ -71,7 +70,8 @@ func writeNoJobs(w io.Writer, d jobs.Directory) {
 	output.Text(w, 2, "No job is installed for "+d.Path(""))
 	next := "to set up backups:" + hint.Command("etcdkit", "snapshot", "init", "/var/backups/etcd/", "--schedule", "hourly")
 	if d.Machine.IsRoot {
-		next = "if another node of the cluster has jobs, copy them:\n" + hint.Indent + distro.CopyJobsCommand + "\notherwise, " + next
+		next = "if another node of the cluster has jobs, copy them:" + hint.Command("scp", "-rp", "root@OTHER_NODE:/etc/etcdkit", "/etc/") +
+			hint.Command("etcdkit", "job", "apply") + "\notherwise, " + next
 	} else {
 		next = "to see the jobs of root, use sudo; " + next
 	}

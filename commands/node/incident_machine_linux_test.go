@@ -29,6 +29,7 @@ const answeringEtcdkit = `#!/bin/sh
 export ` + asProgram + `=1 ETCDKIT_REPOSITORY=%s
 case " $* " in
 *" node "*) exec %s "$@" --command-timeout 5s --yes --deadline 40s -o json >/run/node.json ;;
+*" job "*) exec %[2]s "$@" --yes ;;
 *) exec %[2]s "$@" --command-timeout 5s --yes ;;
 esac
 `

@@ -6,14 +6,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// CopyJobsCommand gives a node the jobs of another one, with their keys and credentials.
-const CopyJobsCommand = "scp -rp root@OTHER_NODE:/etc/etcdkit /etc/ && etcdkit job apply"
-
-const (
-	hasJobs          hint.Condition = "the other nodes have jobs, such as backups"
-	clientsListNodes hint.Condition = "a load balancer or clients list the nodes"
-)
-
 // OnNewMachine returns the steps of a join, with what a new machine needs before and after them. Without the encryption
 // configuration, a join adds a voter, and then leaves an API server that crashes.
 func (n Node) OnNewMachine(join hint.Steps) hint.Steps {
@@ -24,10 +16,11 @@ func (n Node) OnNewMachine(join hint.Steps) hint.Steps {
 			Command: hint.ShellLine("tar", "-chPf", "-", n.EncryptionConfig) + " | ssh root@NEW_NODE tar -xPf -",
 		}}
 	}
-	return slices.Concat(before, join, hint.Steps{
-		{If: hasJobs, Where: hint.On(hint.NewNode), Why: "install etcdkit, and copy them", Command: CopyJobsCommand},
-		{If: clientsListNodes, Why: "update their endpoints"},
-	})
+	return slices.Concat(before, join, hint.Steps{{
+		Where:   hint.On(hint.NewNode),
+		Why:     "install etcdkit, copy /etc/etcdkit from a node with jobs, and apply them; then update the endpoints of clients",
+		Command: "etcdkit job apply",
+	}})
 }
 
 // ToReplaceMachine returns how the distribution replaces a whole node.

@@ -116,20 +116,15 @@ func (n Node) ToAddMachine() hint.Steps {
 	case !n.Operable():
 		return hint.Steps{{Why: "add a member", Command: "etcdkit member add NAME --peer-urls URL"}}
 	}
-	steps := hint.Steps{{Why: "set up a machine with the same software", Chore: ProvideMachine}}
-	if n.Advice.Join == nil {
-		return append(steps, hint.Step{
+	join := slices.Clone(n.Advice.Join)
+	if join == nil {
+		join = hint.Steps{{
 			Where: hint.On(hint.NewNode), Why: "with the settings of its etcd in place, join through a member that runs", Command: RejoinCommand + " --endpoints URL",
-		})
+		}}
+	} else {
+		join[len(join)-1].Why += "; after a join that has failed, run kubeadm reset there first"
 	}
-	if n.EncryptionConfig != "" {
-		steps = append(steps, hint.Step{
-			Why: "copy the encryption configuration to it", Command: hint.ShellLine("tar", "-chPf", "-", n.EncryptionConfig) + " | ssh root@NEW_NODE tar -xPf -",
-		})
-	}
-	steps = append(steps, n.Advice.Join...)
-	steps[len(steps)-1].Why += "; after a join that has failed, run kubeadm reset there first"
-	return steps
+	return append(hint.Steps{{Why: "set up a machine with the same software", Chore: ProvideMachine}}, n.OnNewMachine(join)...)
 }
 
 // CompactsItself reports whether the settings of etcd have a retention that is not zero.
