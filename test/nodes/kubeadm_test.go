@@ -148,7 +148,14 @@ func TestStopHoldsAcrossAReboot(t *testing.T) {
 	s.cp3.await("pgrep -f 'app [w]itness'")
 	s.cp3.wantExit(1, "pidof etcd kube-apiserver")
 	s.cp3.run("rm " + witness)
-	beginRecovery(t).run(s.cp3, "etcdkit node start")
+	s.cp1.wantExit(refused, "etcdkit node restart --yes", "would lose its quorum")
+	r := beginRecovery(t)
+	r.run(s.cp3, "etcdkit node start")
+	for _, n := range s.nodes { // without a pause, each restart must find the previous node in service
+		before := n.run("pidof etcd kube-apiserver")
+		r.run(n, "etcdkit node restart", "the API server is ready, and reads Secrets")
+		n.run("for pid in " + strings.TrimSpace(before) + "; do [ ! -e /proc/$pid ]; done")
+	}
 	s.wantOneCluster(mark)
 }
 
