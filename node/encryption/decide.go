@@ -209,7 +209,7 @@ func (s state) awaitFile() decision {
 	d := decision{action: Wait, wait: Waiting{
 		Reason: fmt.Sprintf("this node lacks the key %s, which %s has created", s.claim.key, from), Nodes: []string{from},
 		Next: hint.Steps{
-			{Where: hint.OnNodes(from), Why: "copy its file to this node; if it has none, first run " + Command + " there", Command: copyCommand(s.servers[0])},
+			{Where: hint.OnNodes(from), Why: "copy its file to this node; if that lacks the key, first run " + Command + " there", Command: copyCommand(s.servers[0])},
 		},
 	}}
 	if !slices.ContainsFunc(s.servers[1:], func(other server) bool { return other.name == from && other.err == nil }) {
