@@ -34,7 +34,8 @@ func plainSite(t *testing.T) *site {
 	s := useSite(t)
 	s.cp1.run("etcdkit del --prefix /registry/secrets/ --yes --force")
 	for _, n := range s.nodes {
-		n.run("sed -i /encryption-provider-config/d " + apiManifest + killAPIServer)
+		// A kubelet that has reached no API server since its start would keep the old pod.
+		n.run("sed -i /encryption-provider-config/d " + apiManifest + "; systemctl restart kubelet" + killAPIServer)
 	}
 	for _, n := range s.nodes {
 		n.await("pgrep -a kube-apiserver | grep -v encryption-provider-config; " + n.kubectl("get --raw /readyz"))
