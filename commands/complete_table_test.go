@@ -20,7 +20,7 @@ import (
 func TestEveryArgumentAndFlagIsCompleted(t *testing.T) {
 	t.Parallel()
 	freeFlags := strings.Fields(`auth-jwt-token azure-endpoint chat-url dest-password dest-prefix dest-user discovery-srv discovery-srv-name expect-cluster-id
-		initial-advertise-peer-urls initial-cluster initial-cluster-token label lock-until metrics-urls min-free name new-user-password
+		initial-advertise-peer-urls initial-cluster initial-cluster-token key-stored label lock-until metrics-urls min-free name new-user-password
 		owner password peer-urls ping-fail-url ping-url prefix quota resolve s3-endpoint s3-profile s3-proxy s3-region user`)
 	eachCommand(Tree("etcdkit", &cli.Env{}), func(cmd *cobra.Command) {
 		path := app.PathOf(cmd)

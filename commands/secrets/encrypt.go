@@ -41,8 +41,8 @@ It refuses Kubernetes before 1.34, KMS, a configuration that etcdkit has not
 written, minikube, kubespray and Cluster API. There, follow "secrets scan".
 
 Exit codes: 0 done, or ended by --no-wait; 1 failed, or a wait has exceeded
---deadline; 2 wrong usage; 3 or 4 as in the scan; 5 refused or not confirmed,
-also with --dry-run.`
+--deadline; 2 wrong usage; 3 the scan found a Secret without the key; 4 the scan
+was incomplete; 5 refused or not confirmed, also with --dry-run.`
 
 // encryptInterval is the pause between two looks at the API servers, each of which makes them print all their metrics.
 const encryptInterval = 2 * time.Second
