@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -73,6 +75,13 @@ type Report struct {
 	SkipsPruning bool         `json:"skipsPruning,omitempty"` // another job has other retention rules for its repository
 
 	clusterName string
+	nodeFiles   bool
+	included    []string
+}
+
+// Stores reports whether the backups of a job are known to contain a file that a restore of this node needs.
+func (r Report) Stores(nodeFile string) bool {
+	return r.nodeFiles || slices.ContainsFunc(r.included, func(dir string) bool { return machine.IsWithin(nodeFile, filepath.Clean(dir)) })
 }
 
 // ClusterName is Cluster for a table: the context or the endpoints alone.
@@ -253,6 +262,11 @@ func (d Directory) addSettings(r *Report, file *jobfile.File, status scheduler.S
 		r.note("it does not prune, because "+conflict.Error(), hint.Of(conflict))
 	}
 	r.ClearText = s.storesClearText()
+	r.nodeFiles, _ = strconv.ParseBool(cmp.Or(s.effective("node-files"), s.variables["ETCDKIT_NODE_FILES"])) // without a value, it is off
+	r.included = s.values["include"]
+	if r.included == nil {
+		r.included = s.configured().Settings["include"]
+	}
 	r.Repository, r.Cluster, r.clusterName = s.repository(), s.cluster(), s.selector().shownValue()
 	if s.kind.Traits().UsesCluster && r.Cluster == "" {
 		r.Cluster, r.clusterName = localCluster, "local"

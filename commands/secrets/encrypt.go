@@ -15,7 +15,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/node"
 	"github.com/etcdkit/etcdkit/node/encryption"
@@ -187,11 +186,7 @@ func jobsWithoutKey(ctx context.Context, a *app.App) (warnings []string) {
 	}
 	reports, _ := d.List(ctx, nil) // "job list" reports a broken file
 	for _, r := range reports {
-		hasFile := r.Settings["node-files"] == "true"
-		for path := range strings.SplitSeq(r.Settings["include"], ",") {
-			hasFile = hasFile || (path != "" && machine.IsWithin(encryption.File, strings.TrimSuffix(path, "/")))
-		}
-		if r.Kind != scheduler.Backup || r.Scheduler == "" || hasFile {
+		if r.Kind != scheduler.Backup || r.Scheduler == "" || r.Stores(encryption.File) {
 			continue
 		}
 		next := "add that setting, which needs encrypted backups:" + hint.Command("etcdkit", "job", "set", r.Name, "--node-files")

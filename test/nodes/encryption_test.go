@@ -232,19 +232,21 @@ func TestEncryptionIsKilledRotatedUpgradedAndRestored(t *testing.T) {
 	s.wantKeys("2")
 }
 
-// The operator has begun by hand, sits at a terminal, and has a backup job without the files of the node.
+// The operator has begun by hand, sits at a terminal, and has a backup job.
 func TestEncryptionOfOneNodeWithAPassword(t *testing.T) {
 	beforeARelease(t)
 	m, _ := singleNode(t)
 	r := beginRecovery(t)
-	m.run("etcdkit snapshot init /var/backups/etcd/ --node-files=false")
+	const dryRun, noWarning = encryption.Command + " --dry-run", "out=$(" + encryption.Command + " --dry-run 2>&1); ! grep -e --node-files <<<$out"
+	m.run("etcdkit snapshot init /var/backups/etcd/ --schedule daily; " + noWarning)
+	m.run("etcdkit job set backup --node-files=false")
+	r.run(m, advised(t, r.run(m, dryRun, "the job backup lacks --node-files"), "etcdkit job set")+"; "+noWarning)
 	m.run(`mkdir /etc/kubernetes/encryption; printf 'apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources: [secrets]\n` +
 		`  providers:\n  - identity: {}\n  - secretbox: {keys: [{name: key1, secret: %s}]}\n' $(head -c 32 /dev/urandom | base64) >` + encryption.File)
 	m.run(`etcdkit role add root; etcdkit user add root:made-up; etcdkit user add kube-apiserver-etcd-client --no-password
 		for user in root kube-apiserver-etcd-client; do etcdkit user grant-role $user root --yes; done; etcdkit auth enable --yes`)
 	r.wantExit(refused, m, encrypt, "add --user")
 	m.session = "export ETCDKIT_USER=root:made-up; "
-	r.run(m, encryption.Command+" --dry-run", "the job backup lacks --node-files")
 	r.run(m, `printf 'y\ny\n' | script -qec '`+encryption.Command+`' /dev/null`, "Is the key key1 stored", "Done")
 	m.run("[ $(stat -c %a " + encryption.File + ") = 600 ]; kubectl -n shop get secret db")
 	rig(t, "wipe", "cp4")
@@ -256,8 +258,8 @@ func TestEncryptionWithAnExternalEtcd(t *testing.T) {
 	rig(t, "boot", "cp4", "m1", "m2", "m3")
 	startDebiansEtcd(t)
 	m := &machine{t: t, name: "cp4"}
-	m.write("/root/init.yaml", `{apiVersion: kubeadm.k8s.io/v1beta4, kind: ClusterConfiguration, kubernetesVersion: `+m.run("kubeadm version -o short")+`,
-		etcd: {external: {endpoints: ["http://10.99.0.21:2379", "http://10.99.0.22:2379", "http://10.99.0.23:2379"]}}}`)
+	m.write("/root/init.yaml", "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: "+m.run("kubeadm version -o short")+
+		"\netcd: {external: {endpoints: ['http://10.99.0.21:2379', 'http://10.99.0.22:2379', 'http://10.99.0.23:2379']}}\n")
 	m.run("kubeadm init --config init.yaml --skip-token-print --skip-phases addon; kubectl create secret generic early --from-literal a=b")
 	r := beginRecovery(t)
 	r.run(m, encrypt+" --key-stored "+r.turn(m, "").Key, "Done", "secretbox")
