@@ -94,8 +94,12 @@ func (m *Machine) refuseAPIServers(ctx context.Context, p *Plan, hosts []string)
 		p.warn("an API server answers on %s; if it uses this etcd, restart it after the restore", names)
 		return nil
 	}
+	next := "on " + names
+	if len(p.Job.Lost) > 0 {
+		next = "that machine is up: if a firewall blocks the ports of its etcd, open them instead of a restore\notherwise, " + next
+	}
 	return hint.With(refuse("an API server answers on %s, and would go on with the old state", names),
-		"on %s, stop it:%s\nif that address now belongs to another cluster, add --force", names, hint.Command("etcdkit", "node", "stop"))
+		"%s, stop it:%s\nif that address now belongs to another cluster, add --force", next, hint.Command("etcdkit", "node", "stop"))
 }
 
 // isFormerPeer reports whether a host without a member has had one. Its API server has lost its etcd with the removal,

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"net"
+	"strings"
 	"testing"
 	"time"
 )
@@ -29,6 +30,23 @@ func TestHealthNamesCertificatesFromTheFutureOrFromAnotherNode(t *testing.T) {
 
 	issue("peer", "10.0.0.9", -time.Hour)
 	m.awaitWarning("", "peer.crt is not valid for "+m.address, "subjectAltName=IP:10.0.0.9,IP:"+m.address, "!give the member its own")
+}
+
+func TestDamagedNodesWithoutQuorumAreSentToTheIntactOne(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	const db = "/var/lib/etcd/member/snap/db"
+	for _, m := range all[:2] {
+		m.want(0, stop)
+		m.write(db, strings.Repeat("\x00", 8192)+m.read(db)[8192:])
+	}
+	all[0].awaitReport("", func(report string) bool { return strings.Contains(report, "on cp3, make a new cluster from its data") })
+	all[0].want(3, lenientHealth, "its data directory is damaged", "etcdkit node restore /var/lib/etcd", "!node rejoin", "!snapshot rescue")
+	all[2].want(0, "node restore /var/lib/etcd --yes")
+	all[0].want(0, rejoin+" --endpoints https://"+all[2].address+":2379")
+	wantVoters(t, "first", all[0], all[2])
 }
 
 func TestTheLastLineSaysThatANodeWasStoppedOnPurpose(t *testing.T) {

@@ -33,6 +33,11 @@ func (f fault) isTooFew() bool {
 	return !f.HasQuorum && f.neededForQuorum() > 0 && len(voters.in(peerports.Runs)) > 0 && len(voters.in(peerports.Unclear)) == 0
 }
 
+// isDamagedWithoutQuorum reports that this node can join nothing, and needs no rescue while another voter runs with its data.
+func (f fault) isDamagedWithoutQuorum() bool {
+	return f.Own.IsDamaged && f.isTooFew() && !f.isConfused() && withData(f.running()) != nil
+}
+
 // mayBeCutOff reports whether enough other voters for a quorum may work, of which some accept a connection and stay
 // silent. That is how they look to a node that is cut off from them, as when large packets are lost.
 func (f fault) mayBeCutOff() bool {
@@ -132,6 +137,9 @@ func (f fault) startOthersOrRestore() hint.Ways {
 	}
 	if len(up) > 0 {
 		steps = append(steps, f.toStart(up.place(), "find out why etcd is down"))
+	}
+	if steps == nil && f.isDamagedWithoutQuorum() {
+		return hint.Only(f.restore()...)
 	}
 	if steps == nil && f.needsData() {
 		steps = hint.Steps{{Why: "bring the data of this node back, as by mounting its disk"}}

@@ -38,6 +38,8 @@ type ThisNode struct {
 	Holding peerports.Holding
 	IsEmpty bool
 	IsHeld  bool // etcd is kept from starting, as by "node stop"
+	// IsDamaged means that etcd cannot start with its files. Its diagnosis advises a rejoin or a rescue.
+	IsDamaged bool
 
 	// NeedsData means that no repair on this node lets it serve with the data that it has.
 	NeedsData bool

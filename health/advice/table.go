@@ -74,7 +74,7 @@ func Advise(p Overview) (all []Advice) {
 			continue
 		}
 		advice := Advice{Row: rows[at].name, Fault: f.kind(), Ways: rows[at].ways(f)}
-		advice.CoversThisNode = f.needsData() || (f.Own.Restart != nil && (!f.HasQuorum || advice.Fault == problem.Split))
+		advice.CoversThisNode = f.needsData() || f.isDamagedWithoutQuorum() || (f.Own.Restart != nil && (!f.HasQuorum || advice.Fault == problem.Split))
 		for _, m := range f.absent.elsewhere() {
 			advice.Members = append(advice.Members, m.id)
 		}

@@ -41,7 +41,7 @@ func (e *evidence) readManifestEdits(ctx context.Context, access ask.Access, tim
 	case k.Member.Status != nil && len(e.members.Listed()) == 1: // a member with peers has their data
 		edits.left = e.files().FindLeftBehind(ctx, k.Member.Status.Revision)
 	}
-	if k.Node.Name == distro.Kubeadm { // the other tools write the manifests themselves
+	if k.Node.Name == distro.Kubeadm && k.HasQuorum { // the other tools write the manifests themselves, and the advice needs kubectl
 		edits.unkept = k.Node.UnkeptByUpgrade(e.Root, e.readClusterConfiguration(ctx, access, timeout))
 	}
 	return edits

@@ -209,7 +209,7 @@ func (f Facts) updateMember() (step hint.Step, isNeeded bool) {
 // redirectClients returns the steps for those who connect to the node. Without a control-plane endpoint, kubeadm has
 // written its address into the cluster, too.
 func (m move) redirectClients() hint.Steps {
-	others := hint.Step{If: "a load balancer, a DNS name or a client still uses " + hint.Condition(m.from), Why: "change it there too"}
+	others := hint.Step{If: "/etc/hosts, a DNS name, a load balancer or a client still has " + hint.Condition(m.from), Why: "change it there too"}
 	if !slices.Contains(m.files, distro.AdminKubeconfig) {
 		return hint.Steps{others}
 	}

@@ -114,7 +114,7 @@ func Causes() []Cause {
 			"make --name and --initial-advertise-peer-urls agree with --initial-cluster, in which no two members may share a name", Facts.edit,
 		},
 		{
-			[]string{"crc mismatch", "max entry size", "wal: file not found", "freepages", "invalid database", "failed to find database snapshot file"},
+			[]string{"crc mismatch", "max entry size", "wal: file not found", "freepages", "invalid database", "failed to find database snapshot file", "[SNAPSHOT-INDEX].snap.db"},
 			"the WAL or the database is damaged", checkDirectory, Facts.inspect,
 		},
 		{[]string{"tls: "}, "a certificate or its key is invalid", "put a certificate and the key that belongs to it in place", Facts.thenStart},

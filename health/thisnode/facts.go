@@ -63,6 +63,8 @@ type Data struct {
 	IsEmpty        bool   // the member has stored nothing
 	Version        string // the oldest etcd that can open it, such as 3.6
 	Damage, Repair string // a fault, and its next step
+	// MayLackOnlyRoom means that a full disk explains the damage, so etcd may still start.
+	MayLackOnlyRoom bool
 }
 
 // Facts is the evidence on a node.

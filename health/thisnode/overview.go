@@ -16,6 +16,7 @@ func (f Facts) ForOverview(own advice.ThisNode, r Result) advice.ThisNode {
 		return own
 	}
 	own.NeedsData, own.BeforeJoin = r.NeedsData, r.BeforeJoin
+	own.IsDamaged = f.Data.Damage != "" && !f.Data.MayLackOnlyRoom
 	if !r.NeedsData && f.isStopped && f.Holding.IsOwn() && r.Advice.IsPlain() {
 		own.Restart = r.Advice.Usual.Steps
 	}
