@@ -189,7 +189,7 @@ func jobsWithoutKey(ctx context.Context, a *app.App) (warnings []string) {
 		if r.Kind != scheduler.Backup || r.Scheduler == "" || r.Stores(encryption.File) {
 			continue
 		}
-		next := "add that setting, which needs encrypted backups:" + hint.Command("etcdkit", "job", "set", r.Name, "--node-files")
+		next := "add that setting, which needs encrypted backups:" + hint.Command("etcdkit", "job", "set", r.Name, "--", "--node-files")
 		lacks := "lacks"
 		if r.Settings == nil {
 			lacks, next = "may lack", "check its settings:"+hint.Command("etcdkit", "job", "list", r.Name)

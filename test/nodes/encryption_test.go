@@ -239,7 +239,7 @@ func TestEncryptionOfOneNodeWithAPassword(t *testing.T) {
 	r := beginRecovery(t)
 	const dryRun, noWarning = encryption.Command + " --dry-run", "out=$(" + encryption.Command + " --dry-run 2>&1); ! grep -e --node-files <<<$out"
 	m.run("etcdkit snapshot init /var/backups/etcd/ --schedule daily; " + noWarning)
-	m.run("etcdkit job set backup --node-files=false")
+	m.run("etcdkit job set backup -- --node-files=false")
 	r.run(m, advised(t, r.run(m, dryRun, "the job backup lacks --node-files"), "etcdkit job set")+"; "+noWarning)
 	m.run(`mkdir /etc/kubernetes/encryption; printf 'apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources: [secrets]\n` +
 		`  providers:\n  - identity: {}\n  - secretbox: {keys: [{name: key1, secret: %s}]}\n' $(head -c 32 /dev/urandom | base64) >` + encryption.File)
