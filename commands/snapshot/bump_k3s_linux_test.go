@@ -43,7 +43,7 @@ func TestASecondSnapshotForK3sPassesTheDataOfItsNode(t *testing.T) {
 		t.Errorf("the revision goes back from %d to %d", seen, revision)
 	}
 
-	move := strings.ReplaceAll(regexp.MustCompile(`mv -T [^&]*`).FindString(writeSnapshot()), " /"+server, " "+root.Path("/"+server)+"/")
+	move := strings.ReplaceAll(regexp.MustCompile(`mv -T \S+/db [^&]*`).FindString(writeSnapshot()), " /"+server, " "+root.Path("/"+server)+"/")
 	for range 2 {
 		awaitNextSecond(t)
 		if out, err := exec.CommandContext(t.Context(), "sh", "-ec", move+`; mkdir "$0" "$0/etcd"`, root.Path("/"+server+"db")).CombinedOutput(); err != nil {

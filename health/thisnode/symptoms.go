@@ -1,6 +1,9 @@
 package thisnode
 
-import "github.com/etcdkit/etcdkit/health/problem"
+import (
+	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
 
 // Symptom is trouble that the clients of etcd log, too.
 type Symptom struct {
@@ -18,7 +21,8 @@ const writes, silence = "Writes fail", "Members do not answer"
 
 // Symptoms returns the known symptoms. The first one that matches a message applies.
 func Symptoms() []Symptom {
-	const slow, findSlow = "../health.md#find-out-why-etcd-is-slow", "find the cause with etcdkit slowlog"
+	const slow = "../health.md#find-out-why-etcd-is-slow"
+	findSlow := "find the cause:" + hint.Command("etcdkit", "slowlog")
 	note := func(section, what, next, guide string, messages ...string) Symptom {
 		return Symptom{messages, what, next, section, guide, problem.Info, problem.LogMessage}
 	}
@@ -31,8 +35,8 @@ func Symptoms() []Symptom {
 		note(writes, "the quorum is lost, or an election is running", "find the members that are down", "#members-do-not-answer",
 			"etcdserver: no leader", "etcdserver: request timed out"),
 		note(writes, "a member has restarted, or a disk or the network is slow", findSlow, slow, "etcdserver: leader changed"),
-		note(writes, "a request exceeds etcd's limit, by default 1.5 MiB", "find large objects with etcdkit kube du", "", "request is too large"),
-		warning(writes, "writes arrive faster than the members apply them", "find the writer with etcdkit slowlog", slow, "etcdserver: too many requests"),
+		note(writes, "a request exceeds etcd's limit, by default 1.5 MiB", "find large objects:"+hint.Command("etcdkit", "kube", "du"), "", "request is too large"),
+		warning(writes, "writes arrive faster than the members apply them", "find the writer:"+hint.Command("etcdkit", "slowlog"), slow, "etcdserver: too many requests"),
 		expiredCertificate(),
 		warning(silence, "another CA has signed the certificate of the other side", "give the client etcd's CA, as with --cacert", "",
 			"certificate signed by unknown authority", "server's certificate is not trusted"),
@@ -50,7 +54,7 @@ func Symptoms() []Symptom {
 		unlistedServer(),
 		note(silence, "etcd is not running on that host", "find out why it has ended", "#etcd-does-not-start", "connection refused"),
 		note(silence, "the member hangs or has no quorum, a firewall drops packets, or the scheme is wrong",
-			"run etcdkit health with the endpoints and certificates of that client", "", "context deadline exceeded"),
+			"check the cluster with the endpoints and certificates of that client", "", "context deadline exceeded"),
 		note("", "etcd is slow", findSlow, "", "apply request took too long", "slow fdatasync", "failed to send out heartbeat on time"),
 		note("", "the clocks of two members differ", "check the time service on both hosts", "", "prober found high clock drift"),
 	}
@@ -60,7 +64,7 @@ func fullDatabase() Symptom {
 	return Symptom{
 		[]string{"database space exceeded", "exceeded backend quota", "etcdserver: no space", "alarm:NOSPACE"},
 		"the database has reached its quota, so the alarm NOSPACE refuses writes",
-		"run etcdkit alarm recover, which compacts and defragments the database, and disarms the alarm",
+		"compact and defragment the database, and disarm the alarm:" + hint.Command("etcdkit", "alarm", "recover"),
 		writes, "../maintenance.md#recover-from-nospace", problem.Critical, problem.LogAlarm,
 	}
 }

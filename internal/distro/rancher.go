@@ -90,7 +90,7 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 				Replace: hint.Steps{
 					{Why: "on the server to replace, stop " + program, Command: stop},
 					{Why: "on another server, delete its node, which removes the member", Command: "kubectl delete node NODE"},
-					{Why: "if \"etcdkit member list\" still has the member, remove it, or its name cannot join again", Command: "etcdkit member remove MEMBER"},
+					{Why: "if the member list still has the member, remove it, or its name cannot join again", Command: "etcdkit member remove MEMBER"},
 					{Why: "go back to the server to replace, or to a new one"},
 					join, rejoin,
 				},

@@ -123,7 +123,7 @@ func (s state) decideWithFile() decision {
 		return s.gate(s.own, s.own.active(), Activate)
 	case behind != nil:
 		return waitFor(s.own, behind, "the key "+s.own.name()+" does not encrypt yet on %s", hint.Step{
-			Where: placeOf(behind), Why: "go on, unless the command still runs there; a reload takes up to a minute", Command: Command,
+			Where: placeOf(behind), Why: "go on, unless the command still runs there; a reload takes up to a minute", Command: EncryptCommand,
 		})
 	}
 	return decision{action: Rewrite, target: s.own}
@@ -209,7 +209,7 @@ func (s state) awaitFile() decision {
 	d := decision{action: Wait, wait: Waiting{
 		Reason: fmt.Sprintf("this node lacks the key %s, which %s has created", s.claim.key, from), Nodes: []string{from},
 		Next: hint.Steps{
-			{Where: hint.OnNodes(from), Why: "copy its file to this node; if that lacks the key, first run " + Command + " there", Command: copyCommand(s.servers[0])},
+			{Where: hint.OnNodes(from), Why: "copy its file to this node; if that lacks the key, first repeat the command there", Command: copyCommand(s.servers[0])},
 		},
 	}}
 	if !slices.ContainsFunc(s.servers[1:], func(other server) bool { return other.name == from && other.err == nil }) {
@@ -253,7 +253,7 @@ func (s state) awaitServers(target ring, creates bool) (d decision, isHeld bool)
 		}
 	case silent != nil:
 		d = waitFor(target, silent, "cannot ask the API server of %s", hint.Step{
-			Where: placeOf(silent), Why: "unless it is only restarting, bring it back; if the machine is gone for good, remove its member and its Node", Command: "etcdkit health",
+			Where: placeOf(silent), Why: "unless it is only restarting, bring it back; if the machine is permanently gone, remove its member and its Node", Command: "etcdkit health",
 		})
 		d.wait.atFirst = d.wait.Reason + ", which may be restarting"
 		d.wait.Reason += ": " + shortCause(silent[0].err)
@@ -279,7 +279,7 @@ func shortCause(err error) string {
 // checkSettled refuses a further key while the API servers differ.
 func (s state) checkSettled() error {
 	if slices.ContainsFunc(s.servers, func(one server) bool { return one.hash != s.own.hash() }) {
-		return hint.With(refuse("not all API servers encrypt with the key %s yet", s.own.name()), "first finish that, on each control-plane node:\n%s", hint.Indent+Command)
+		return hint.With(refuse("not all API servers encrypt with the key %s yet", s.own.name()), "first finish that, on each control-plane node:\n%s", hint.Indent+EncryptCommand)
 	}
 	return nil
 }
@@ -293,7 +293,7 @@ func (s state) awaitKey(target ring, lacking []server) decision {
 	for _, other := range lacking {
 		steps = append(steps, hint.Step{Why: "copy the file to " + other.name + ", unless you already have", Command: copyCommand(other)})
 	}
-	run := hint.Step{Where: placeOf(lacking), Why: "run this; a script adds --yes, and --key-stored " + target.name() + " once the key is stored", Command: Command}
+	run := hint.Step{Where: placeOf(lacking), Why: "run this; a script adds --yes, and --key-stored " + target.name() + " once the key is stored", Command: EncryptCommand}
 	return waitFor(target, lacking, "the key "+target.name()+" is not loaded yet on %s", append(steps, run)...)
 }
 

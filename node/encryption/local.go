@@ -33,8 +33,8 @@ import (
 )
 
 const (
-	// Command runs this package.
-	Command = "etcdkit secrets encrypt"
+	// EncryptCommand runs this package.
+	EncryptCommand = "etcdkit secrets encrypt"
 
 	directory = "/etc/kubernetes/encryption"
 	// File is the configuration of the API server.
@@ -203,7 +203,7 @@ func connect(root machine.Root, m manifest, timeout time.Duration) (api, error) 
 	return api{Session: apiserver.NewSession(config, timeout), own: m.address}, nil
 }
 
-// Applies returns nil if Command can encrypt the Secrets of a node's cluster, now or as soon as its API servers answer.
+// Applies returns nil if EncryptCommand can encrypt the Secrets of a node's cluster, now or as soon as its API servers answer.
 // Otherwise it says why not. It changes nothing.
 func Applies(ctx context.Context, root machine.Root, n distro.Node, timeout time.Duration) error {
 	l, err := readLocal(root, n)

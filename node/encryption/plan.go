@@ -227,7 +227,7 @@ func describe(action Action, name string) Step {
 	return Step{action, map[Action]string{
 		StartAPIServer: "start the API server",
 		CreateKey:      "create a key",
-		AnnounceKey:    "tell the other nodes the name of " + key,
+		AnnounceKey:    "announce the name of " + key + " to the other nodes",
 		ConfirmStored:  "have you confirm that " + key + " is stored outside the cluster",
 		StageKey:       "put " + key + " into " + File + ", only to decrypt",
 		ProtectFile:    "write " + File + " anew, with the mode 0600",

@@ -67,12 +67,12 @@ func (p *Plan) Run(ctx context.Context) (Outcome, error) {
 
 func (r *run) adviseResuming(err error) error {
 	if l, _ := readLocal(r.root, r.node); l.isStopped { // the error has been seen, or does not matter here
-		return hint.Keep(err, "the API server of this node is stopped; this starts it, and continues:\n%s", hint.Indent+Command)
+		return hint.Keep(err, "the API server of this node is stopped; this starts it, and continues:\n%s", hint.Indent+EncryptCommand)
 	}
 	if errors.Is(err, maintain.ErrRefused) {
 		return err
 	}
-	return hint.Keep(err, "it is safe to continue at any time, on this node:\n%s", hint.Indent+Command)
+	return hint.Keep(err, "it is safe to continue at any time, on this node:\n%s", hint.Indent+EncryptCommand)
 }
 
 // advance takes one step, or returns what it must wait for.
@@ -312,8 +312,8 @@ func (r *run) confirm(ctx context.Context, s state, target ring) (_ *Waiting, er
 	case isEarly:
 		return nil, nil
 	}
-	w := Waiting{Reason: "nobody has confirmed that the key " + target.name() + " is stored outside the cluster; --yes does not", Next: hint.Steps{
-		how, {Why: "only then confirm it, and go on", Command: Command + " --key-stored " + target.name()},
+	w := Waiting{Reason: "it is not confirmed that the key " + target.name() + " is stored outside the cluster; --yes does not confirm that", Next: hint.Steps{
+		how, {Why: "only then confirm it, and go on", Command: hint.ShellLine("etcdkit", "secrets", "encrypt", "--key-stored", target.name())},
 	}}
 	if r.NoWait {
 		return &w, nil

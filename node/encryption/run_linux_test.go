@@ -181,7 +181,7 @@ func TestNothingIsEncryptedBeforeTheKeyIsStored(t *testing.T) {
 	n := c.nodes[0]
 	n.wantRefusal(Options{KeyStored: "key-1"}, "there is none yet")
 	first := n.step(Options{})
-	wantWait(t, first, "nobody has confirmed")
+	wantWait(t, first, "it is not confirmed")
 	if _, err := n.try(t.Context(), Options{}); !errors.Is(err, maintain.ErrRefused) || !strings.Contains(hint.Of(err), "--key-stored "+first.Key) {
 		t.Fatalf("got %v\n%s", err, hint.Of(err))
 	}
@@ -189,9 +189,9 @@ func TestNothingIsEncryptedBeforeTheKeyIsStored(t *testing.T) {
 	n.step(Options{KeyStored: first.Key})
 	c.wantEncrypted(1)
 
-	wantWait(t, n.step(Options{Rotate: true}), "nobody has confirmed")
+	wantWait(t, n.step(Options{Rotate: true}), "it is not confirmed")
 	n.wantRefusal(Options{KeyStored: first.Key}, "does not name the newest key")
-	wantWait(t, n.step(Options{Rotate: true}), "nobody has confirmed") // it creates no third key
+	wantWait(t, n.step(Options{Rotate: true}), "it is not confirmed") // it creates no third key
 	c.finish()
 	c.wantEncrypted(2)
 }

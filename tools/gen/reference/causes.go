@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/health/thisnode"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // errorsFile is a hand-written page with generated tables.
@@ -39,9 +40,13 @@ func causesTable(dir string) error {
 func withSymptoms(page string) (string, error) {
 	rows := map[string]string{}
 	for _, s := range thisnode.Symptoms() {
-		next := cell(s.Next)
+		why, command, hasCommand := strings.Cut(s.Next, "\n"+hint.Indent)
+		next := cell(why)
 		if s.Guide != "" {
 			next = "[" + next + "](" + s.Guide + ")"
+		}
+		if hasCommand {
+			next += " `" + command + "`"
 		}
 		rows[s.Section] += row(s.Messages, s.What, next)
 	}
