@@ -64,19 +64,19 @@ func TestLongKineGetsTrueAnswersOrRefusals(t *testing.T) {
 		texts []string
 	}{
 		"get /registry/secrets/ --prefix --keys-only": {0, []string{"/registry/secrets/shop/db"}},
-		"get / --from-key":                            {1, []string{"name a prefix"}},
-		"get /registry/secrets/shop/d --prefix":       {0, []string{"/registry/secrets/shop/db"}},
-		"kube get secrets -A":                         {0, []string{"shop db"}},
-		"kube describe secret db -n shop":             {0, []string{"Name: db"}},
-		"kube events -A":                              {0, []string{"no objects"}},
-		"kube api-resources":                          {0, []string{"secrets"}},
-		"secrets scan -o wide":                        {3, []string{"shop/db", "behind kine", "!DATADIR", "!defrag"}},
-		"health":                                      {4, refusal},
-		"top -o json":                                 {4, refusal},
-		"db du":                                       {4, refusal},
-		"kube du":                                     {4, refusal},
-		"snapshot save " + root + "/a.db":             {4, refusal},
-		"defrag-all":                                  {5, refusal},
+		"get / --from-key":                      {1, []string{"name a prefix"}},
+		"get /registry/secrets/shop/d --prefix": {0, []string{"/registry/secrets/shop/db"}},
+		"kube get secrets -A":                   {0, []string{"shop db"}},
+		"kube describe secret db -n shop":       {0, []string{"Name: db"}},
+		"kube events -A":                        {0, []string{"no objects"}},
+		"kube api-resources":                    {0, []string{"secrets"}},
+		"secrets scan -o wide":                  {3, []string{"shop/db", "behind kine", "!DATADIR", "!defrag"}},
+		"health":                                {4, refusal},
+		"top -o json":                           {4, refusal},
+		"db du":                                 {4, refusal},
+		"kube du":                               {4, refusal},
+		"snapshot save " + root + "/a.db":       {4, refusal},
+		"defrag-all":                            {5, refusal},
 	} {
 		for _, connection := range []string{endpoint, " --discover auto"} {
 			if code, out := run("etcdkit", line+connection); code != want.code || !hasAll(out, want.texts) {
