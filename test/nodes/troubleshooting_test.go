@@ -89,7 +89,7 @@ func TestTroubleshooting(t *testing.T) {
 		openssl x509 -req -CA etcd/ca.crt -CAkey etcd/ca.key -days -1 -extfile <(echo extendedKeyUsage=clientAuth) -out apiserver-etcd-client.crt`)
 	m.turnOffEncryption() // the same restart
 	m.await("grep -q 'expired certificate' /var/log/pods/*_kube-apiserver-*/*/*.log || grep -q 'x509: certificate has expired' /var/log/pods/*_etcd-*/*/*.log")
-	r.follow(m, badVerdict, "the API server's client certificate", "kubeadm ", "etcdkit node stop")
+	r.follow(m, badVerdict, "the API server's client certificate", "kubeadm ", "etcdkit node restart")
 	m.await(m.kubectl("get --raw /readyz"))
 
 	rig(t, "off", "cp1", "cp2", "cp3") // the next test needs the first state
