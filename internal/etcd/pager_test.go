@@ -97,11 +97,11 @@ func TestPagesAreFewAndSmallInAnyOrderOfSizes(t *testing.T) {
 		"tiny":              {[]run{{"/k/%07d", 200_000, 10}}, 60, 1},
 		"many of 1 KiB":     {[]run{{"/k/%07d", 100_000, 1 << 10}}, 60, 4},
 		"huge":              {[]run{{"/k/%07d", 40, 10 << 20}}, 25, 160},
-		"small, then large": {[]run{{"/registry/pods/%07d", 50_000, small}, {"/registry/secrets/%07d", 3000, large}}, 140, 25},
-		"large, then small": {[]run{{"/registry/configmaps/%07d", 3000, large}, {"/registry/pods/%07d", 50_000, small}}, 170, 4},
-		"in one directory":  {[]run{{"/k/%07d", 2000, small}, {"/k/%07d", 3000, large}}, 90, 75},
-		"alternating":       {slices.Repeat([]run{{"/k/%07d", 1000, 100}, {"/k/%07d", 1000, large}}, 5), 150, 8}, // 125 pages of 4 MB
-		"a few large ones":  {slices.Repeat([]run{{"/k/%07d", 999, 100}, {"/k/%07d", 1, 1 << 20}}, 50), 230, 5},
+		"small, then large": {[]run{{"/registry/pods/%07d", 50_000, small}, {"/registry/secrets/%07d", 3000, large}}, 110, 25},
+		"large, then small": {[]run{{"/registry/configmaps/%07d", 3000, large}, {"/registry/pods/%07d", 50_000, small}}, 140, 4},
+		"in one directory":  {[]run{{"/k/%07d", 2000, small}, {"/k/%07d", 3000, large}}, 90, 20},
+		"alternating":       {slices.Repeat([]run{{"/k/%07d", 1000, 100}, {"/k/%07d", 1000, large}}, 5), 140, 8}, // 4 MiB hold 41 large values, so these alone need 122 pages
+		"a few large ones":  {slices.Repeat([]run{{"/k/%07d", 999, 100}, {"/k/%07d", 1, 1 << 20}}, 50), 70, 5},
 	} {
 		sizes := map[string]int{}
 		for _, r := range tc.runs {
