@@ -169,13 +169,10 @@ func (s *clusterScan) scanPlaces(ctx context.Context) error {
 		return err
 	}
 	s.report.Revision = resp.Header.Revision
+	if err := s.readLive(ctx); err != nil || !s.wantsHistory() {
+		return err
+	}
 	for _, dir := range s.judge.scope.dirs {
-		if err := s.readLive(ctx, string(dir)); err != nil {
-			return err
-		}
-		if !s.wantsHistory() {
-			continue
-		}
 		if err := s.readHistory(ctx, string(dir)); err != nil {
 			return err
 		}
@@ -188,15 +185,18 @@ func (s *clusterScan) keys() *keyspace.Cluster {
 	return &keyspace.Cluster{Client: s.client, Timeout: s.opts.Timeout, Stall: s.opts.StallTimeout, Throttle: s.throttle}
 }
 
-// readLive reads the current versions below dir. If its revision is compacted
+// readLive reads the current versions in the scope. If its revision is compacted
 // meanwhile, it continues at a newer one, unless the history is scanned as well.
-func (s *clusterScan) readLive(ctx context.Context, dir string) error {
-	r := keyspace.Range{Prefix: dir, Revision: s.report.Revision, Newer: !s.wantsHistory(), KeysOnly: !s.opts.wants(Live)}
-	revision, err := s.keys().Each(ctx, r, func(rec *keyspace.Record) error {
+func (s *clusterScan) readLive(ctx context.Context) error {
+	var ranges []keyspace.Range
+	for _, dir := range s.judge.scope.dirs {
+		ranges = append(ranges, keyspace.Range{Prefix: string(dir), Revision: s.report.Revision, Newer: !s.wantsHistory(), KeysOnly: !s.opts.wants(Live)})
+	}
+	revision, err := keyspace.EachOf(ctx, s.keys(), ranges, func(_ int, rec *keyspace.Record) error {
 		if s.wantsHistory() {
 			s.live.Set(s.live.ID(rec.Key), uint32(rec.ModRevision))
 		}
-		if !r.KeysOnly {
+		if s.opts.wants(Live) {
 			s.add(ctx, Live, rec)
 		}
 		return nil
