@@ -270,24 +270,14 @@ func (f *verifyFlags) adviseFallback(ctx context.Context, source *sources.Source
 
 // verifyEach verifies backups, and continues after one has failed.
 func verifyEach(ctx context.Context, repo store.Store, chosen []*repository.Backup, opts verify.Options) ([]*repository.Verification, error) {
-	results := []*repository.Verification{}
-	var errs []error
-	for _, b := range chosen {
-		v, err := verify.Backup(ctx, repo, b, opts)
-		if v != nil {
-			results = append(results, v)
-		}
-		errs = append(errs, err)
-		if ctx.Err() != nil || store.IsDown(err) {
-			return results, errors.Join(errs...) // the other backups would fail, too
-		}
+	results, err := verify.Backups(ctx, repo, chosen, opts)
+	if opts.NoRecord || ctx.Err() != nil || store.IsDown(err) {
+		return results, err
 	}
 	for _, cluster := range repository.Clusters(chosen) {
-		if !opts.NoRecord {
-			repository.RefreshIndex(ctx, repo, cluster)
-		}
+		repository.RefreshIndex(ctx, repo, cluster)
 	}
-	return results, errors.Join(errs...)
+	return results, err
 }
 
 func (f *verifyFlags) options(a *app.App, repo *sources.Repo, names []string) (verify.Options, error) {
