@@ -12,8 +12,8 @@ import (
 // roundTrip is the distance to etcd and to the store in a far run.
 const roundTrip = 50 * time.Millisecond
 
-// runFar repeats the trials that need a server, at a distance. They mostly wait, so they overlap. Only those that change
-// the same input run in turn.
+// runFar repeats the trials that need a server, at a distance. They mostly wait, so they overlap. Those of the same input
+// run in turn, or each would also wait for the server's work for the others.
 func (s *speedRun) runFar(trials []*trial) {
 	trials = slices.DeleteFunc(slices.Clone(trials), func(t *trial) bool {
 		return t.near.requests() == 0 || t.nearErr != nil || t.row.givesUp > 0
@@ -31,10 +31,8 @@ func (s *speedRun) runFar(trials []*trial) {
 	var all sync.WaitGroup
 	for _, t := range trials {
 		all.Go(func() {
-			if t.row.changes {
-				inUse[t.in].Lock()
-				defer inUse[t.in].Unlock()
-			}
+			inUse[t.in].Lock()
+			defer inUse[t.in].Unlock()
 			var runs []cost
 			for len(runs) < s.rounds && t.farErr == nil {
 				t.far, t.farErr = t.prepareFar(&cpu).finish(s.limit)
