@@ -12,6 +12,8 @@
 //     cron lines or units. It needs root, too. Releases before 5feb9816 had no such file. The state includes the
 //     records of "job apply" since 2d22cfcc, and those of chats and retries since 607bcea4. Since 7c3e6fbc, the
 //     machines have a second cluster with its repository, a chat for all jobs, and the records of their saves.
+//   - encryption.json has the files and the claim of an unfinished "secrets encrypt --rotate", since b30915ef. A
+//     test of node/encryption finishes it, because that package has imitated API servers.
 //
 // Only the newest release has these two files:
 //

@@ -41,6 +41,14 @@ func TestRecord(t *testing.T) {
 	recordCalls(t, b, release)
 	recordMachine(t, b, release)
 	recordJobs(t, b, release)
+	recordEncryption(t, b, release)
+}
+
+// recordEncryption lets the release begin a rotation, with the API servers that its own tests imitate.
+func recordEncryption(t *testing.T, b build, release string) {
+	const recorder = "node/encryption/release_linux_test.go"
+	mustOutput(t, root, "cp", recorder, filepath.Join(b.source, recorder))
+	mustOutput(t, b.source, "go", "test", "-run", "^TestRecord$", "./node/encryption", "-record", filepath.Join(release, "encryption.json"))
 }
 
 // forgetOlderInterfaces deletes the names and the calls of all releases, because only the newest one promises them.
