@@ -37,19 +37,19 @@ type Program string
 // The programs that can be built. Etcd35, Etcd36 and Etcd37 are the newest
 // patches of the supported versions.
 const (
-	Etcd35    Program = "etcd-3.5.35"
-	Etcd36    Program = "etcd-3.6.16"
+	Etcd35    Program = "etcd-3.5.37"
+	Etcd36    Program = "etcd-3.6.18"
 	Etcd37    Program = "etcd-3.7.5"
 	Etcdctl   Program = "etcdctl-3.7.5"
 	Etcdutl   Program = "etcdutl-3.7.5"
-	Versitygw Program = "versitygw-1.8.0"
+	Versitygw Program = "versitygw-1.12.0"
 
 	// Etcdctl35 still has the commands for files. Its module file pins the same
 	// versions as that of Etcd35, so the two share their compiled packages.
-	Etcdctl35 Program = "etcdctl-3.5.35"
+	Etcdctl35 Program = "etcdctl-3.5.37"
 
 	// Kine gives Kubernetes a part of etcd's API over SQLite. Without cgo, it uses an SQLite that was translated to Go.
-	Kine Program = "kine-0.17.6"
+	Kine Program = "kine-0.18.0"
 
 	// Etcd3515 leaves members behind that come back in 3.6 (etcd-io/etcd#19557).
 	// It is not among All: the full tests build it when they need it.
@@ -57,9 +57,9 @@ const (
 
 	// The programs of Kubernetes are not among All either: to build them takes a
 	// quarter of an hour.
-	KubeAPIServer         Program = "kube-apiserver-1.37.2"
-	KubeControllerManager Program = "kube-controller-manager-1.37.2"
-	Kubectl               Program = "kubectl-1.37.2"
+	KubeAPIServer         Program = "kube-apiserver-1.37.3"
+	KubeControllerManager Program = "kube-controller-manager-1.37.3"
+	Kubectl               Program = "kubectl-1.37.3"
 )
 
 // EnvDir names the variable that moves the folder in which the programs are

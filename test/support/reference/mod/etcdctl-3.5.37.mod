@@ -1,6 +1,6 @@
 module reference
 
-go 1.26.0
+go 1.27.0
 
 tool go.etcd.io/etcd/etcdctl/v3
 
@@ -37,27 +37,28 @@ require (
 	github.com/spf13/pflag v1.0.5 // indirect
 	github.com/urfave/cli v1.22.4 // indirect
 	github.com/xiang90/probing v0.0.0-20190116061207-43a291ad63a2 // indirect
-	go.etcd.io/bbolt v1.3.12 // indirect
-	go.etcd.io/etcd/api/v3 v3.5.35 // indirect
-	go.etcd.io/etcd/client/pkg/v3 v3.5.35 // indirect
-	go.etcd.io/etcd/client/v2 v2.305.35 // indirect
-	go.etcd.io/etcd/client/v3 v3.5.35 // indirect
-	go.etcd.io/etcd/etcdctl/v3 v3.5.35 // indirect
-	go.etcd.io/etcd/etcdutl/v3 v3.5.35 // indirect
-	go.etcd.io/etcd/pkg/v3 v3.5.35 // indirect
-	go.etcd.io/etcd/raft/v3 v3.5.35 // indirect
-	go.etcd.io/etcd/server/v3 v3.5.35 // indirect
+	go.etcd.io/bbolt v1.3.13 // indirect
+	go.etcd.io/etcd/api/v3 v3.5.37 // indirect
+	go.etcd.io/etcd/client/pkg/v3 v3.5.37 // indirect
+	go.etcd.io/etcd/client/v2 v2.305.37 // indirect
+	go.etcd.io/etcd/client/v3 v3.5.37 // indirect
+	go.etcd.io/etcd/etcdctl/v3 v3.5.37 // indirect
+	go.etcd.io/etcd/etcdutl/v3 v3.5.37 // indirect
+	go.etcd.io/etcd/pkg/v3 v3.5.37 // indirect
+	go.etcd.io/etcd/raft/v3 v3.5.37 // indirect
+	go.etcd.io/etcd/server/v3 v3.5.37 // indirect
 	go.opentelemetry.io/auto/sdk v1.2.1 // indirect
 	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.46.0 // indirect
-	go.opentelemetry.io/otel v1.45.0 // indirect
-	go.opentelemetry.io/otel/metric v1.45.0 // indirect
+	go.opentelemetry.io/otel v1.47.0 // indirect
+	go.opentelemetry.io/otel/log v1.47.0 // indirect
+	go.opentelemetry.io/otel/metric v1.47.0 // indirect
 	go.opentelemetry.io/otel/sdk/metric v1.45.0 // indirect
-	go.opentelemetry.io/otel/trace v1.45.0 // indirect
+	go.opentelemetry.io/otel/trace v1.47.0 // indirect
 	go.uber.org/atomic v1.7.0 // indirect
 	go.uber.org/multierr v1.6.0 // indirect
 	go.uber.org/zap v1.17.0 // indirect
-	golang.org/x/crypto v0.59.0 // indirect
-	golang.org/x/net v0.62.0 // indirect
+	golang.org/x/crypto v0.60.0 // indirect
+	golang.org/x/net v0.64.0 // indirect
 	golang.org/x/sys v0.50.0 // indirect
 	golang.org/x/text v0.44.0 // indirect
 	golang.org/x/time v0.0.0-20210220033141-f8bda1e9f3ba // indirect
