@@ -14,7 +14,7 @@ import (
 )
 
 // current is the version of k8s.io/api whose types the schema follows.
-const current = "v0.37.4"
+const current = "v0.38.0"
 
 // Kubernetes keeps an object of every kind, with all fields set, as each of its last
 // versions wrote it. Each must decode to the JSON beside it, byte by byte for the

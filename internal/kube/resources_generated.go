@@ -1,4 +1,4 @@
-// Code generated from k8s.io/kubernetes v1.37.2 by tools/gen/resources; DO NOT EDIT.
+// Code generated from k8s.io/kubernetes v1.38.0-rc.0 by tools/gen/resources; DO NOT EDIT.
 
 package kube
 
@@ -12,7 +12,7 @@ var builtIns = [...]Resource{
 	{GroupResource: GroupResource{Group: "rbac.authorization.k8s.io", Resource: "clusterrolebindings"}, Kind: "ClusterRoleBinding", Singular: "clusterrolebinding", Path: "clusterrolebindings", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "rbac.authorization.k8s.io", Resource: "clusterroles"}, Kind: "ClusterRole", Singular: "clusterrole", Path: "clusterroles", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "certificates.k8s.io", Resource: "clustertrustbundles"}, Kind: "ClusterTrustBundle", Singular: "clustertrustbundle", Path: "clustertrustbundles", Stored: "v1beta1", Served: []string{"v1", "v1beta1"}},
-	{GroupResource: GroupResource{Group: "scheduling.k8s.io", Resource: "compositepodgroups"}, Kind: "CompositePodGroup", Singular: "compositepodgroup", Namespaced: true, Path: "compositepodgroups", Stored: "v1alpha3", Served: []string{"v1alpha3"}},
+	{GroupResource: GroupResource{Group: "scheduling.k8s.io", Resource: "compositepodgroups"}, Kind: "CompositePodGroup", Singular: "compositepodgroup", Namespaced: true, Path: "compositepodgroups", Stored: "v1beta1", Served: []string{"v1beta1", "v1alpha3"}},
 	{GroupResource: GroupResource{Group: "", Resource: "configmaps"}, Kind: "ConfigMap", Singular: "configmap", ShortNames: []string{"cm"}, Namespaced: true, Path: "configmaps", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "apps", Resource: "controllerrevisions"}, Kind: "ControllerRevision", Singular: "controllerrevision", Namespaced: true, Path: "controllerrevisions", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "", Resource: "replicationcontrollers"}, Kind: "ReplicationController", Singular: "replicationcontroller", ShortNames: []string{"rc"}, Categories: []string{"all"}, Namespaced: true, Path: "controllers", Stored: "v1", Served: []string{"v1"}},
@@ -22,7 +22,7 @@ var builtIns = [...]Resource{
 	{GroupResource: GroupResource{Group: "storage.k8s.io", Resource: "csistoragecapacities"}, Kind: "CSIStorageCapacity", Singular: "csistoragecapacity", Namespaced: true, Path: "csistoragecapacities", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "apps", Resource: "daemonsets"}, Kind: "DaemonSet", Singular: "daemonset", ShortNames: []string{"ds"}, Categories: []string{"all"}, Namespaced: true, Path: "daemonsets", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "apps", Resource: "deployments"}, Kind: "Deployment", Singular: "deployment", ShortNames: []string{"deploy"}, Categories: []string{"all"}, Namespaced: true, Path: "deployments", Stored: "v1", Served: []string{"v1"}},
-	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "deviceclasses"}, Kind: "DeviceClass", Singular: "deviceclass", Path: "deviceclasses", Stored: "v1", Served: []string{"v1", "v1beta2", "v1beta1"}},
+	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "deviceclasses"}, Kind: "DeviceClass", Singular: "deviceclass", Path: "deviceclasses", Stored: "v1", Served: []string{"v1", "v1beta2"}},
 	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "devicetaintrules"}, Kind: "DeviceTaintRule", Singular: "devicetaintrule", Path: "devicetaintrules", Stored: "v1beta2", Served: []string{"v1", "v1beta2", "v1alpha3"}},
 	{GroupResource: GroupResource{Group: "discovery.k8s.io", Resource: "endpointslices"}, Kind: "EndpointSlice", Singular: "endpointslice", Namespaced: true, Path: "endpointslices", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "", Resource: "events"}, Kind: "Event", Singular: "event", ShortNames: []string{"ev"}, Namespaced: true, Path: "events", Stored: "v1", Served: []string{"v1"}},
@@ -58,13 +58,13 @@ var builtIns = [...]Resource{
 	{GroupResource: GroupResource{Group: "flowcontrol.apiserver.k8s.io", Resource: "prioritylevelconfigurations"}, Kind: "PriorityLevelConfiguration", Singular: "prioritylevelconfiguration", Path: "prioritylevelconfigurations", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "apps", Resource: "replicasets"}, Kind: "ReplicaSet", Singular: "replicaset", ShortNames: []string{"rs"}, Categories: []string{"all"}, Namespaced: true, Path: "replicasets", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourceclaimparameters"}, Kind: "ResourceClaimParameters", Singular: "resourceclaimparameters", Namespaced: true, Path: "resourceclaimparameters", Stored: "v1alpha2"},
-	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourceclaims"}, Kind: "ResourceClaim", Singular: "resourceclaim", Namespaced: true, Path: "resourceclaims", Stored: "v1", Served: []string{"v1", "v1beta2", "v1beta1"}},
-	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourceclaimtemplates"}, Kind: "ResourceClaimTemplate", Singular: "resourceclaimtemplate", Namespaced: true, Path: "resourceclaimtemplates", Stored: "v1", Served: []string{"v1", "v1beta2", "v1beta1"}},
+	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourceclaims"}, Kind: "ResourceClaim", Singular: "resourceclaim", Namespaced: true, Path: "resourceclaims", Stored: "v1", Served: []string{"v1", "v1beta2"}},
+	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourceclaimtemplates"}, Kind: "ResourceClaimTemplate", Singular: "resourceclaimtemplate", Namespaced: true, Path: "resourceclaimtemplates", Stored: "v1", Served: []string{"v1", "v1beta2"}},
 	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourceclasses"}, Kind: "ResourceClass", Singular: "resourceclass", Path: "resourceclasses", Stored: "v1alpha2"},
 	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourceclassparameters"}, Kind: "ResourceClassParameters", Singular: "resourceclassparameters", Namespaced: true, Path: "resourceclassparameters", Stored: "v1alpha2"},
 	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourcepoolstatusrequests"}, Kind: "ResourcePoolStatusRequest", Singular: "resourcepoolstatusrequest", Path: "resourcepoolstatusrequests", Stored: "v1alpha3", Served: []string{"v1alpha3"}},
 	{GroupResource: GroupResource{Group: "", Resource: "resourcequotas"}, Kind: "ResourceQuota", Singular: "resourcequota", ShortNames: []string{"quota"}, Namespaced: true, Path: "resourcequotas", Stored: "v1", Served: []string{"v1"}},
-	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourceslices"}, Kind: "ResourceSlice", Singular: "resourceslice", Path: "resourceslices", Stored: "v1", Served: []string{"v1", "v1beta2", "v1beta1"}},
+	{GroupResource: GroupResource{Group: "resource.k8s.io", Resource: "resourceslices"}, Kind: "ResourceSlice", Singular: "resourceslice", Path: "resourceslices", Stored: "v1", Served: []string{"v1", "v1beta2"}},
 	{GroupResource: GroupResource{Group: "rbac.authorization.k8s.io", Resource: "rolebindings"}, Kind: "RoleBinding", Singular: "rolebinding", Namespaced: true, Path: "rolebindings", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "rbac.authorization.k8s.io", Resource: "roles"}, Kind: "Role", Singular: "role", Namespaced: true, Path: "roles", Stored: "v1", Served: []string{"v1"}},
 	{GroupResource: GroupResource{Group: "node.k8s.io", Resource: "runtimeclasses"}, Kind: "RuntimeClass", Singular: "runtimeclass", Path: "runtimeclasses", Stored: "v1", Served: []string{"v1"}},

@@ -30,13 +30,14 @@ var modules = []struct {
 	path     string
 	versions []string
 }{
-	{"k8s.io/apimachinery", []string{"v0.37.4", "v0.30.14", "v0.23.16", "v0.20.6", "v0.17.5"}},
+	{"k8s.io/apimachinery", []string{"v0.38.0", "v0.30.14", "v0.23.16", "v0.20.6", "v0.17.5"}},
 	{"k8s.io/api", []string{
-		"v0.37.4", "v0.36.8", "v0.35.12", "v0.34.13", "v0.33.13", "v0.32.13", "v0.31.14", "v0.30.14", "v0.29.15", "v0.28.6",
+		"v0.38.0", "v0.37.4", "v0.36.8", "v0.35.12", "v0.34.13", "v0.33.13", "v0.32.13", "v0.31.14", "v0.30.14", "v0.29.15", "v0.28.6",
 		"v0.27.4", "v0.26.9", "v0.25.9", "v0.24.3", "v0.23.16", "v0.22.5", "v0.21.1", "v0.20.6", "v0.19.16", "v0.17.5", "v0.16.15",
 	}},
+	{"k8s.io/apiextensions-api", []string{"v0.38.0"}}, // since 1.38, it has the types of the next one
 	{"k8s.io/apiextensions-apiserver", []string{"v0.37.4", "v0.30.14", "v0.24.2"}},
-	{"k8s.io/kube-aggregator", []string{"v0.37.4", "v0.28.6"}},
+	{"k8s.io/kube-aggregator", []string{"v0.38.0", "v0.28.6"}},
 	{"github.com/openshift/api", []string{"v3.9.0+incompatible"}},
 }
 

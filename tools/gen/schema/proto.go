@@ -85,6 +85,7 @@ func shortName(name string) string {
 	for _, p := range [][2]string{
 		{"k8s.io.apimachinery.pkg.apis.", ""},
 		{"k8s.io.apimachinery.pkg.", ""},
+		{"k8s.io.apiextensions_api.pkg.apis.", ""},
 		{"k8s.io.apiextensions_apiserver.pkg.apis.", ""},
 		{"k8s.io.kube_aggregator.pkg.apis.", ""},
 		{"k8s.io.api.", ""},
