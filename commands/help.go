@@ -14,7 +14,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/nextstep"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // setHelp makes help pages fit a screen: lines are broken between words, and flags that
@@ -136,7 +135,7 @@ func mainCommandsFirst(page string) string {
 	groups := strings.Split(page, "\n\n")
 	for i, group := range groups {
 		lines := strings.Split(group, "\n")
-		sorting.Stable(lines[1:], func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+		slices.SortStableFunc(lines[1:], func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 		groups[i] = strings.Join(lines, "\n")
 	}
 	return strings.Join(groups, "\n\n")

@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 var (
@@ -132,7 +131,7 @@ func (c *Catalog) category(name string) (all []Resource) {
 			all = append(all, r)
 		}
 	}
-	sorting.Stable(all, func(a, b Resource) int {
+	slices.SortStableFunc(all, func(a, b Resource) int {
 		custom := cmp.Compare(strconv.FormatBool(a.Custom), strconv.FormatBool(b.Custom))
 		return cmp.Or(custom, cmp.Compare(a.Group, b.Group), cmp.Compare(a.GroupResource.Resource, b.GroupResource.Resource))
 	})

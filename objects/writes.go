@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Names that Writes uses if a change has no resource or no field manager.
@@ -174,7 +173,7 @@ func (w *Writes) rates(now time.Time) *Rates {
 			}
 			*list = append(*list, copied)
 		}
-		sorting.Stable(*list, func(x, y Rate) int {
+		slices.SortStableFunc(*list, func(x, y Rate) int {
 			return cmp.Or(cmp.Compare(y.Writes, x.Writes), cmp.Compare(y.Bytes, x.Bytes), strings.Compare(x.Name, y.Name))
 		})
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // tally counts versions and builds the report. It is not safe for concurrent use.
@@ -187,7 +186,7 @@ func (t *tally) finish(opts Options) {
 	}
 	t.addCounts()
 	places, states := Places(), States()
-	sorting.Stable(r.Summary, func(a, b Count) int {
+	slices.SortStableFunc(r.Summary, func(a, b Count) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place)),
 			cmp.Compare(slices.Index(states, a.State), slices.Index(states, b.State)),
 			cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Key, b.Key))
@@ -197,19 +196,19 @@ func (t *tally) finish(opts Options) {
 			cmp.Compare(slices.Index(states, a.State), slices.Index(states, b.State)),
 			compareNatural(a.EtcdKey, b.EtcdKey), cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Index, b.Index))
 	})
-	sorting.Stable(r.Unopened, func(a, b Unopened) int {
+	slices.SortStableFunc(r.Unopened, func(a, b Unopened) int {
 		return cmp.Or(cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place)),
 			compareNatural(a.EtcdKey, b.EtcdKey), cmp.Compare(a.Revision, b.Revision))
 	})
-	sorting.Stable(r.Credentials, func(a, b Credential) int {
+	slices.SortStableFunc(r.Credentials, func(a, b Credential) int {
 		return cmp.Or(cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place)),
 			cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Rule, b.Rule))
 	})
-	sorting.Stable(r.Detected, func(a, b Detection) int {
+	slices.SortStableFunc(r.Detected, func(a, b Detection) int {
 		return cmp.Or(cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place)),
 			compareNatural(a.EtcdKey, b.EtcdKey), cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Index, b.Index))
 	})
-	sorting.Stable(r.Places, func(a, b Coverage) int {
+	slices.SortStableFunc(r.Places, func(a, b Coverage) int {
 		return cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place))
 	})
 	r.Keys = keyUse(r.Summary, opts.Config)

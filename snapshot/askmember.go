@@ -15,7 +15,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -107,7 +106,7 @@ func readableChanges(head []byte, latest int64) (all []*mvccpb.KeyValue) {
 	byRevision := func(a, b mvccdb.Record) int {
 		return cmp.Or(cmp.Compare(b.Rev.Main, a.Rev.Main), bytes.Compare(a.Key, b.Key))
 	}
-	sorting.Stable(records, func(a, b mvccdb.Record) int { return cmp.Or(byRevision(a, b), cmp.Compare(b.Rev.Sub, a.Rev.Sub)) })
+	slices.SortStableFunc(records, func(a, b mvccdb.Record) int { return cmp.Or(byRevision(a, b), cmp.Compare(b.Rev.Sub, a.Rev.Sub)) })
 	for _, r := range slices.CompactFunc(records, func(a, b mvccdb.Record) bool { return byRevision(a, b) == 0 }) {
 		if !r.Tombstone {
 			all = append(all, &mvccpb.KeyValue{

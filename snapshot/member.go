@@ -19,7 +19,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -112,7 +111,7 @@ func (s Source) candidates(ctx context.Context) (usable, failed []*candidate, er
 		return nil, nil, errors.Join(hint.With(err, "set --endpoints to members of one cluster"), closeAll(usable))
 	}
 	awaitQuorum(ctx, usable)
-	sorting.Stable(usable, compareCandidates)
+	slices.SortStableFunc(usable, compareCandidates)
 	return usable, failed, nil
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // endpointStatus is one endpoint's answer, in upstream's JSON. Natively, it holds
@@ -78,7 +77,7 @@ func statusFleet() app.Fleet {
 					output.ID(r.GetHeader().GetMemberId()),
 				})
 			}
-			sorting.Stable(rows, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
+			slices.SortStableFunc(rows, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
 			return rows, nil
 		},
 		Optional: []string{"id", "raft index", "version", "db size"},

@@ -12,7 +12,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // For most lease responses, upstream's protobuf output is only the header.
@@ -131,7 +130,7 @@ type leaseDetail struct {
 
 // detailedLeases is leasesResult with the details of each lease.
 func detailedLeases(r *clientv3.LeaseLeasesResponse, leases []leaseDetail) result {
-	sorting.Stable(leases, func(a, b leaseDetail) int { return cmp.Or(cmp.Compare(a.TTL, b.TTL), cmp.Compare(a.ID, b.ID)) })
+	slices.SortStableFunc(leases, func(a, b leaseDetail) int { return cmp.Or(cmp.Compare(a.TTL, b.TTL), cmp.Compare(a.ID, b.ID)) })
 	return result{
 		json: struct {
 			*pb.ResponseHeader

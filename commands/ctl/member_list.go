@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,7 +14,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 func newMemberListCmd(t *tree) *cobra.Command {
@@ -79,7 +79,7 @@ func (t *tree) memberListResult(r *pb.MemberListResponse) result {
 			})
 		}
 		if !t.upstream() {
-			sorting.Stable(rows, func(a, b []string) int { return strings.Compare(a[2], b[2]) })
+			slices.SortStableFunc(rows, func(a, b []string) int { return strings.Compare(a[2], b[2]) })
 		}
 		return []string{"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, rows
 	}

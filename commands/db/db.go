@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/output/progress"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
@@ -192,7 +192,7 @@ func dbInfoOf(s *dbfile.FileStatus) dbInfo {
 	for _, m := range st.Members {
 		v.Members = append(v.Members, dbMember{output.ID(m.ID), m.Name, append([]string{}, m.PeerURLs...), append([]string{}, m.ClientURLs...), m.Learner})
 	}
-	sorting.Stable(v.Members, func(a, b dbMember) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(v.Members, func(a, b dbMember) int { return strings.Compare(a.Name, b.Name) })
 	for _, alarm := range st.Alarms {
 		v.Alarms = append(v.Alarms, alarm.Type+" of "+output.ID(alarm.MemberID))
 	}

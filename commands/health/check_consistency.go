@@ -18,7 +18,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // NewCheckConsistencyCmd returns the command "check consistency".
@@ -83,7 +82,7 @@ func consistencyView(c content.Consistency, ok bool) output.Result {
 				}
 				rows = append(rows, []string{m.Member, m.Endpoint, fmt.Sprintf("%08x", m.Hash), fmt.Sprint(m.Revision), compacted, m.Error})
 			}
-			sorting.Stable(rows, slices.Compare)
+			slices.SortStableFunc(rows, slices.Compare)
 			return []string{"member", "endpoint", "hash", "revision", "compact revision", "error"}, rows
 		},
 	}

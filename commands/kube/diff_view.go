@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/listing"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
@@ -150,7 +150,7 @@ func (d *kubeDiff) count() (counts []changeCount, err error) {
 	for key, n := range places {
 		counts = append(counts, changeCount{key[0], key[1], n.Added, n.Removed, n.Changed})
 	}
-	sorting.Stable(counts, func(a, b changeCount) int {
+	slices.SortStableFunc(counts, func(a, b changeCount) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Namespace, b.Namespace))
 	})
 	return counts, err

@@ -14,7 +14,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/slowlog"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // findings is the result of slowlog.
@@ -187,7 +186,7 @@ func selectPeriods(periods []slowlog.Period, number int) []slowlog.Period {
 	}
 	room := max(0, number-len(selected))
 	selected = append(selected, others[:min(room, len(others))]...)
-	sorting.Stable(selected, func(a, b slowlog.Period) int { return a.From.Compare(b.From) })
+	slices.SortStableFunc(selected, func(a, b slowlog.Period) int { return a.From.Compare(b.From) })
 	return selected
 }
 

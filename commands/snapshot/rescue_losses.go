@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
@@ -106,7 +105,7 @@ func (v rescueView) showLosses(w io.Writer) {
 // listLosses names the most urgent ones of losses that are either all known or all doubtful.
 func listLosses(w io.Writer, losses []rescueLoss) {
 	const most = 15
-	sorting.Stable(losses, func(a, b rescueLoss) int { return remedyFor(b.Resource).urgency() - remedyFor(a.Resource).urgency() })
+	slices.SortStableFunc(losses, func(a, b rescueLoss) int { return remedyFor(b.Resource).urgency() - remedyFor(a.Resource).urgency() })
 	words := map[rescue.Kind]string{rescue.LostWrite: "later write", rescue.LostDeletion: "later deletion", rescue.Doubtful: "unconfirmed"}
 	var objects, keys [][]string
 	title := "lost"

@@ -17,7 +17,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
 
@@ -91,7 +90,7 @@ func rescueViewOf(a *app.App, r rescue.Report, first string) rescueView {
 			v.Voters = append(v.Voters, rescuedVoter{output.ID(m.ID), m.Name, append([]string{}, m.PeerURLs...), isRead})
 		}
 	}
-	sorting.Stable(v.Voters, func(a, b rescuedVoter) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(v.Voters, func(a, b rescuedVoter) int { return strings.Compare(a.Name, b.Name) })
 	for _, l := range r.Losses {
 		loss := rescueLoss{Kind: l.Kind, Key: shownKey(l.Key), RangeEnd: shownKey(l.End), MayBeDeleted: l.MayBeDeleted}
 		if key, ok := kube.Locate(r.Kubernetes, []byte(l.Key)); ok && l.End == "" {

@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	dto "github.com/prometheus/client_model/go"
-
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Histogram returns the histogram with this name, for one peer if peer is set.
@@ -130,6 +128,6 @@ func sum(a, b *dto.Histogram) *dto.Histogram {
 		bound, n := bucket.GetUpperBound(), bucket.GetCumulativeCount()+below[bucket.GetUpperBound()]
 		total.Bucket = append(total.Bucket, &dto.Bucket{UpperBound: &bound, CumulativeCount: &n})
 	}
-	sorting.Stable(total.Bucket, func(x, y *dto.Bucket) int { return cmp.Compare(x.GetUpperBound(), y.GetUpperBound()) })
+	slices.SortStableFunc(total.Bucket, func(x, y *dto.Bucket) int { return cmp.Compare(x.GetUpperBound(), y.GetUpperBound()) })
 	return total
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // ErrDiffers means that members hold different data.
@@ -232,7 +231,7 @@ func (c *Consistency) rank(suspects map[string]int64) {
 			c.Suspects = append(c.Suspects, Suspect{m.Label(), n, "replace it:" + cluster.ReplaceCommand(m)})
 		}
 	}
-	sorting.Stable(c.Suspects, func(a, b Suspect) int { return int(b.Keys - a.Keys) })
+	slices.SortStableFunc(c.Suspects, func(a, b Suspect) int { return int(b.Keys - a.Keys) })
 }
 
 // lowest returns the lowest of the next keys of all walkers.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -12,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Usage is the space that the live keys of a cluster use.
@@ -124,7 +124,7 @@ func largest(uses map[string]*PrefixUse) []PrefixUse {
 	for _, use := range uses {
 		out = append(out, *use)
 	}
-	sorting.Stable(out, func(a, b PrefixUse) int {
+	slices.SortStableFunc(out, func(a, b PrefixUse) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Prefix, b.Prefix))
 	})
 	if len(out) <= surveyPrefixes {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/machine"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // ErrNoLog means that the node has no journal, log file or pod log of etcd.
@@ -61,7 +60,7 @@ func withRotated(root fs.FS, name string) []string {
 			older = append(older, info)
 		}
 	}
-	sorting.Stable(older, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
+	slices.SortStableFunc(older, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
 	var names []string
 	for _, info := range older {
 		names = append(names, path.Join(folder, info.Name()))

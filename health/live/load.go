@@ -8,7 +8,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/verdict"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Load is what one member does. Rates are those since the last tick.
@@ -212,7 +211,7 @@ func (r rates) operations(begin cluster.Samples) []Operation {
 	if reads := r.last.Value("etcd_server_slow_read_indexes_total"); reads > 0 {
 		all = append(all, Operation{Name: "confirm a read", Slow: uint64(max(0, reads-begin.Value("etcd_server_slow_read_indexes_total")))})
 	}
-	sorting.Stable(all, func(a, b Operation) int {
+	slices.SortStableFunc(all, func(a, b Operation) int {
 		return cmp.Or(cmp.Compare(b.Slow, a.Slow), cmp.Compare(a.Name, b.Name)) // not by latency: rows would jump
 	})
 	return all

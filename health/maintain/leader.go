@@ -13,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // ErrNoSuccessor means that no member can take leadership.
@@ -34,7 +33,7 @@ func successors(facts cluster.Facts, leader uint64) []cluster.Member {
 		}
 	}
 	const near = 100 // a smaller difference in applied entries does not matter
-	sorting.Stable(out, func(a, b cluster.Member) int {
+	slices.SortStableFunc(out, func(a, b cluster.Member) int {
 		switch { // nothing is known about the progress of a member that advertises only loopback
 		case a.LoopbackOnly && b.LoopbackOnly:
 			return 0

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Finding is what several problems have in common: their severity, check and next step. Its lines say what was
@@ -42,12 +40,12 @@ func Findings(problems []Problem) []*Finding {
 		for _, e := range f.Lines {
 			slices.Sort(e.Members)
 		}
-		sorting.Stable(f.Lines, func(a, b Evidence) int { return slices.Compare(a.Members, b.Members) })
+		slices.SortStableFunc(f.Lines, func(a, b Evidence) int { return slices.Compare(a.Members, b.Members) })
 	}
 	first := func(f *Finding) int {
 		return slices.IndexFunc(problems, func(p Problem) bool { return p.Severity == f.Severity && p.Check == f.Check })
 	}
-	sorting.Stable(all, func(a, b *Finding) int {
+	slices.SortStableFunc(all, func(a, b *Finding) int {
 		return cmp.Or(first(a)-first(b), slices.Compare(a.Lines[0].Members, b.Lines[0].Members))
 	})
 	return all

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Severity is the effect of a problem on the verdict.
@@ -64,7 +63,7 @@ func (p Problem) Rendered() Problem {
 
 // Sort puts the worst problems first.
 func Sort(problems []Problem) {
-	sorting.Stable(problems, func(a, b Problem) int { return rank(a.Severity) - rank(b.Severity) })
+	slices.SortStableFunc(problems, func(a, b Problem) int { return rank(a.Severity) - rank(b.Severity) })
 }
 
 func rank(s Severity) int { return slices.Index([]Severity{Critical, Warning, Info}, s) }

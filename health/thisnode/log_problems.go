@@ -9,7 +9,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // LogProblem is a problem that the log of a member shows.
@@ -116,7 +115,7 @@ func (p LogProblem) IsMention() bool { return p.isMention }
 // SortLogProblems puts the worst problems first.
 func SortLogProblems(problems []LogProblem) {
 	order := []problem.Severity{problem.Critical, problem.Warning, problem.Info}
-	sorting.Stable(problems, func(a, b LogProblem) int { return slices.Index(order, a.Severity) - slices.Index(order, b.Severity) })
+	slices.SortStableFunc(problems, func(a, b LogProblem) int { return slices.Index(order, a.Severity) - slices.Index(order, b.Severity) })
 }
 
 func (q Quote) String() string {

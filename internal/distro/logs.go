@@ -5,11 +5,10 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // LogFile returns the file that --log-outputs of the node's etcd names, or "".
@@ -55,7 +54,7 @@ func PodLogs(root fs.FS) []PodLog {
 	}
 	// The names give the order within a pod, because compression changes the time of a file.
 	const afterDigits = "~"
-	sorting.Stable(logs, func(a, b PodLog) int {
+	slices.SortStableFunc(logs, func(a, b PodLog) int {
 		return cmp.Or(
 			podChanged[path.Dir(a.Name)].Compare(podChanged[path.Dir(b.Name)]),
 			cmp.Compare(a.Restarts, b.Restarts),

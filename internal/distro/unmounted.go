@@ -11,7 +11,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 const fstab = "/etc/fstab"
@@ -55,7 +54,7 @@ func hasForeignSettings(mounted []machine.Mount) bool {
 func (h *host) firstMissing(wanted []BootMount, mounted []machine.Mount, dir string) Unmounted {
 	dir = h.withoutLinks(dir)
 	present := machine.MountOf(mounted, dir).Point
-	sorting.Stable(wanted, func(a, b BootMount) int { return len(a.Point) - len(b.Point) })
+	slices.SortStableFunc(wanted, func(a, b BootMount) int { return len(a.Point) - len(b.Point) })
 	for i, w := range wanted {
 		if !machine.IsWithin(dir, w.Point) || len(w.Point) < len(present) { // an inner mount covers an outer one
 			continue

@@ -14,8 +14,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
-
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Getter is the part of *clientv3.Client that Discover uses.
@@ -212,7 +210,7 @@ func (s *search) hasEnoughSamples(c clue) bool {
 
 // takeListings removes and returns up to n listings, those of the outer directories first.
 func (s *search) takeListings(n, recounts int) (taken []listing) {
-	sorting.Stable(s.listings, func(a, b listing) int { return strings.Count(a.dir, "/") - strings.Count(b.dir, "/") })
+	slices.SortStableFunc(s.listings, func(a, b listing) int { return strings.Count(a.dir, "/") - strings.Count(b.dir, "/") })
 	s.listings = slices.DeleteFunc(s.listings, func(l listing) bool {
 		isLeftOpen := s.isComplete && !l.isSplit && l.crowded >= maxCrowdedPages
 		if len(taken) >= n || l.recounts >= recounts || isLeftOpen {

@@ -22,7 +22,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Gauge is a metric with one or more samples.
@@ -57,7 +56,7 @@ func Write(path string, gauges []Gauge, keep ...string) error {
 	for _, g := range gauges {
 		families = append(families, g.family())
 	}
-	sorting.Stable(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	slices.SortStableFunc(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	var text bytes.Buffer
 	for _, f := range families {
 		if _, err := expfmt.MetricFamilyToText(&text, f); err != nil {

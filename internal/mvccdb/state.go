@@ -14,8 +14,6 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
-
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // NeverCompacted is the compact revision of a database that was never compacted.
@@ -215,7 +213,7 @@ func (s *State) readMember(e Element) error {
 		return fmt.Errorf("the record of member %x has the ID %x", id, m.ID)
 	}
 	s.Members = append(s.Members, Member{ID: id, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.Learner})
-	sorting.Stable(s.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(s.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return nil
 }
 

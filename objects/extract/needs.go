@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
@@ -115,7 +114,7 @@ func (x *extraction) reportMissing() {
 		}
 	}
 	slices.Sort(x.report.MissingNamespaces)
-	sorting.Stable(missing, func(a, b kube.Key) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(missing, func(a, b kube.Key) int { return strings.Compare(a.Name, b.Name) })
 	for _, k := range missing {
 		x.report.problem(k, "it does not exist, but "+x.needs[k]+" needs it")
 	}

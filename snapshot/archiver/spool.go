@@ -18,7 +18,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/changelog/watch"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -168,7 +167,7 @@ func (o *outbox) newest(ctx context.Context, cluster string) (last *changelog.Ma
 		return nil, nil
 	}
 	objects, err := o.spool.List(ctx, changelog.Folder(cluster))
-	sorting.Stable(objects, func(a, b store.Object) int { return b.Modified.Compare(a.Modified) })
+	slices.SortStableFunc(objects, func(a, b store.Object) int { return b.Modified.Compare(a.Modified) })
 	for _, object := range objects {
 		if !strings.HasSuffix(object.Key, manifestSuffix) {
 			continue

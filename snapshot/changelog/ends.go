@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -50,7 +49,7 @@ func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects
 func (l *Log) lastSegments(ctx context.Context, spans []*span, revision int64) (ends []*Manifest, unread []error) {
 	found := map[string]bool{}
 	spans = slices.DeleteFunc(spans, func(s *span) bool { return !s.listed || s.last <= revision })
-	sorting.Stable(spans, func(a, b *span) int { return cmp.Compare(b.last, a.last) })
+	slices.SortStableFunc(spans, func(a, b *span) int { return cmp.Compare(b.last, a.last) })
 	for _, s := range spans {
 		if found[s.tag] {
 			continue

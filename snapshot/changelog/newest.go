@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
@@ -44,7 +43,7 @@ func (l *Log) segment(ctx context.Context, key string) (*Manifest, error) {
 // manifestsIn returns the manifests in a listing, the one that was stored last at the end.
 func manifestsIn(objects []store.Object) []store.Object {
 	all := slices.DeleteFunc(slices.Clone(objects), func(o store.Object) bool { return LastIn(o.Key) == 0 })
-	sorting.Stable(all, func(a, b store.Object) int {
+	slices.SortStableFunc(all, func(a, b store.Object) int {
 		return cmp.Or(a.Modified.Compare(b.Modified), cmp.Compare(a.Key, b.Key))
 	})
 	return all

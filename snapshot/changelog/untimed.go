@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
@@ -48,7 +47,7 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 			timed = append(timed, [2]Mark{at, at})
 		}
 	}
-	sorting.Stable(timed, func(a, b [2]Mark) int { return a[0].To.Compare(b[0].To) })
+	slices.SortStableFunc(timed, func(a, b [2]Mark) int { return a[0].To.Compare(b[0].To) })
 	w.Untimed = nil
 	for i := 1; i < len(timed); i++ {
 		before, next := timed[i-1][1], timed[i][0]

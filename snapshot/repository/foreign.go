@@ -13,7 +13,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -45,7 +44,7 @@ func (c *Contents) Foreign(ctx context.Context) (found []Foreign, unread int) {
 			}
 		}
 	}
-	sorting.Stable(objects, func(a, b store.Object) int { return a.Modified.Compare(b.Modified) })
+	slices.SortStableFunc(objects, func(a, b store.Object) int { return a.Modified.Compare(b.Modified) })
 	unread = max(0, len(objects)-mostForeign)
 	objects = objects[unread:]
 	formats, errs := make([]string, len(objects)), make([]error, len(objects))
@@ -81,7 +80,7 @@ func (c *Contents) Nested() (found []Foreign) {
 			found = append(found, Foreign{Name: folder + "/" + ShortID(name.Base), Format: "backup", StoredBytes: o.Size, ModifiedAt: name.At})
 		}
 	}
-	sorting.Stable(found, func(a, b Foreign) int { return a.ModifiedAt.Compare(b.ModifiedAt) })
+	slices.SortStableFunc(found, func(a, b Foreign) int { return a.ModifiedAt.Compare(b.ModifiedAt) })
 	return slices.DeleteFunc(found, func(f Foreign) bool { return !hasManifest[f.Name] })
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // choice is what has become of the bases.
@@ -124,7 +123,7 @@ func (r *rescue) elect(ctx context.Context, rivals []*rival) (_ *outcome, outvot
 	if len(rivals) == 0 {
 		return nil, nil, nil
 	}
-	sorting.Stable(rivals, func(a, b *rival) int {
+	slices.SortStableFunc(rivals, func(a, b *rival) int {
 		return cmp.Or(compareSupport(a, b), trueFirst(!isStale(a, b), !isStale(b, a)))
 	})
 	best := rivals[0]

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sort"
-
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // evidence is what the pages of all sources show, whatever became of their trees.
@@ -119,7 +117,7 @@ func findAnchors(records []record, w *written) []anchor {
 	}
 	// An entry adds at most one revision, so the index of a later anchor is at least as far ahead of its revision.
 	lead := func(a anchor) int64 { return int64(a.index) - a.revision }
-	sorting.Stable(all, func(a, b anchor) int {
+	slices.SortStableFunc(all, func(a, b anchor) int {
 		return cmp.Or(cmp.Compare(a.revision, b.revision), cmp.Compare(b.index, a.index))
 	})
 	all = slices.CompactFunc(all, func(a, b anchor) bool { return a.index == b.index && a.revision == b.revision })

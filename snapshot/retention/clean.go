@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -134,7 +133,7 @@ func (c *cleaner) find(ctx context.Context) error {
 			c.consider(ctx, name, Leftover{Key: lone.Key, Since: lone.Modified})
 		}
 	}
-	sorting.Stable(c.found, func(a, b Leftover) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortStableFunc(c.found, func(a, b Leftover) int { return strings.Compare(a.Key, b.Key) })
 	return nil
 }
 

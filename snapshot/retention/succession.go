@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -35,7 +34,7 @@ func (o PruneOptions) deciders(ctx context.Context, l *repository.Listing, now t
 			return nil, err
 		}
 	}
-	sorting.Stable(s, func(a, b timeline.Cluster) int { return b.Last.Compare(a.Last) })
+	slices.SortStableFunc(s, func(a, b timeline.Cluster) int { return b.Last.Compare(a.Last) })
 	add := func(id string) *decider {
 		d := &decider{PruneOptions: o, Listing: l.Of(id), cluster: id, now: now, legacy: legacy{hold: s.Hold(id, now)}}
 		if d.hold != nil && d.Log > 0 {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
@@ -15,7 +16,6 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Put implements Store: small objects go in one request, others in parts that
@@ -182,7 +182,7 @@ func (u *upload) complete(ctx context.Context, size int64) error {
 // join sends the list of parts. If the response to the first attempt was lost, the
 // upload no longer exists, but the object does.
 func (u *upload) join(ctx context.Context, size int64) error {
-	sorting.Stable(u.parts, func(a, b minio.CompletePart) int { return a.PartNumber - b.PartNumber })
+	slices.SortStableFunc(u.parts, func(a, b minio.CompletePart) int { return a.PartNumber - b.PartNumber })
 	put := minio.PutObjectOptions{}
 	if u.sse != nil && u.sse.Type() == encrypt.SSEC {
 		put.ServerSideEncryption = u.sse

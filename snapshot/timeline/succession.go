@@ -3,8 +3,6 @@ package timeline
 import (
 	"slices"
 	"time"
-
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // SecondTry is how long after a restore the backups stay from which it could be repeated.
@@ -135,7 +133,7 @@ func (s Succession) At(id string, at time.Time) string {
 		return id
 	}
 	claims, continued := s.chain(id), s.Continued(id)
-	sorting.Stable(claims, func(a, b Claim) int { return a.Since.Compare(b.Since) })
+	slices.SortStableFunc(claims, func(a, b Claim) int { return a.Since.Compare(b.Since) })
 	for _, c := range claims {
 		if at.Before(c.Since) && slices.Contains(continued, c.ClusterID) {
 			return c.ClusterID

@@ -16,7 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // Visit is a member and the endpoint through which this run connects to it.
@@ -130,7 +129,7 @@ func ownFirst(m *pb.Member, members []*pb.Member, endpoints []string) []string {
 		}
 	}
 	all := slices.Concat(given, urls)
-	sorting.Stable(all, func(a, b string) int {
+	slices.SortStableFunc(all, func(a, b string) int {
 		return min(advertisers(members, a), 2) - min(advertisers(members, b), 2)
 	})
 	return all

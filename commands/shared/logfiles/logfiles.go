@@ -19,7 +19,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // StandardInput is the path for the input of the command.
@@ -138,7 +137,7 @@ func join(candidates []candidate) (logs []Log) {
 		groups = append(groups, joined)
 	}
 	for _, group := range groups {
-		sorting.Stable(group, func(a, b candidate) int { return a.begin().Compare(b.begin()) })
+		slices.SortStableFunc(group, func(a, b candidate) int { return a.begin().Compare(b.begin()) })
 		var log Log
 		for _, c := range group {
 			log.Member, log.Files = cmp.Or(c.Name, log.Member), append(log.Files, c.path)

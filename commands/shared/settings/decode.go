@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // parse fills in the file. It returns an error with the line for anything that it
@@ -172,7 +172,7 @@ func mapping(node *yaml.Node, what string) ([]field, error) {
 		}
 		fields = append(fields, field{name, &value})
 	}
-	sorting.Stable(fields, func(a, b field) int {
+	slices.SortStableFunc(fields, func(a, b field) int {
 		return cmp.Or(cmp.Compare(a.line(), b.line()), cmp.Compare(a.value.Column, b.value.Column), strings.Compare(a.name, b.name))
 	})
 	return fields, nil

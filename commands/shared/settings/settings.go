@@ -1,11 +1,10 @@
 package settings
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
-
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 // A Setting is the value that a flag has in this run, and where it came from.
@@ -32,7 +31,7 @@ func (f *Flags) Settings(fs *pflag.FlagSet) []Setting {
 	if namespace := f.File.Contexts[f.SelectedContext()].Namespace(); namespace != "" {
 		all = append(all, Setting{Name: NamespaceSetting, Value: namespace, Source: Origin{Source: FromFile}.String()})
 	}
-	sorting.Stable(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 

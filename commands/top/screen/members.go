@@ -11,7 +11,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 )
 
 const (
@@ -130,8 +129,8 @@ func (d Data) shortened(words string) string {
 			names = append(names, m.Name)
 		}
 	}
-	sorting.Stable(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
-	const mostLabels = 4                                                    // of a domain name
+	slices.SortStableFunc(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
+	const mostLabels = 4                                                           // of a domain name
 	for labels := 1; labels <= mostLabels; labels++ {
 		if r := shortNames(names, func(name string) string { return firstLabels(name, labels) }); r != nil {
 			return r.Replace(words)
@@ -180,7 +179,7 @@ func (d Data) byName() []int {
 	for i := range all {
 		all[i] = i
 	}
-	sorting.Stable(all, func(a, b int) int {
+	slices.SortStableFunc(all, func(a, b int) int {
 		return strings.Compare(d.Tick.Members[a].Label(), d.Tick.Members[b].Label())
 	})
 	return all

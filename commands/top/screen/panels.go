@@ -14,7 +14,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
@@ -303,7 +302,7 @@ func (d Data) peerTrips(i int) (all []trip) {
 			all = append(all, trip{peer, *t.TotalP99Seconds, faint})
 		}
 	}
-	sorting.Stable(all, func(a, b trip) int { return cmp.Compare(b.p99, a.p99) })
+	slices.SortStableFunc(all, func(a, b trip) int { return cmp.Compare(b.p99, a.p99) })
 	return all
 }
 

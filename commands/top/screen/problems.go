@@ -12,7 +12,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
@@ -133,7 +132,7 @@ func groupProblems(problems []problem.Problem) (all []problemGroup) {
 		all[places[kind]] = append(all[places[kind]], p)
 	}
 	for _, g := range all {
-		sorting.Stable(g, func(a, b problem.Problem) int { return strings.Compare(a.Member, b.Member) })
+		slices.SortStableFunc(g, func(a, b problem.Problem) int { return strings.Compare(a.Member, b.Member) })
 	}
 	return all
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sorting"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
@@ -84,7 +83,7 @@ func (t table) sorted(by int) table {
 		return t
 	}
 	t.rows = slices.Clone(t.rows)
-	sorting.Stable(t.rows, func(a, b row) int {
+	slices.SortStableFunc(t.rows, func(a, b row) int {
 		x, y := a.cells[by-1], b.cells[by-1]
 		return cmp.Or(cmp.Compare(y.value, x.value), strings.Compare(x.plain(), y.plain()))
 	})
