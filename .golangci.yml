@@ -136,7 +136,7 @@ linters:
       - path-except: '^health/(verdict|advice)/'
         linters: [forbidigo]
         text: the judging asks nobody
-      # Existing keys are X25519, and so are new ones: the age of Debian 12 cannot read a backup for a post-quantum key.
+      # Existing keys are X25519, and by default so are new ones: the age of Debian 12 cannot read a backup for a post-quantum key.
       - linters: [staticcheck]
         text: 'SA1019: filippo\.io/age\.(GenerateX25519Identity|ParseRecipients) '
       - path: _test\.go$

@@ -117,6 +117,15 @@ func testTheRole(t *testing.T, playbook string) {
 		t.Parallel()
 		maskTheSecrets(newAnsibleNode(t, playbook))
 	})
+	t.Run("public keys of both kinds", func(t *testing.T) {
+		t.Parallel()
+		n := newAnsibleNode(t, playbook)
+		quantum := regexp.MustCompile(`age1\w+`).FindString(n.run(0, "sh etcdkit.sh snapshot keygen --post-quantum quantum.key"))
+		n.vars["etcdkit_repository"], n.vars["etcdkit_variables"] = map[string]any{"url": "/var/backups/etcd/"}, map[string]any{}
+		n.vars["etcdkit_jobs"] = map[string]any{"backup": map[string]any{}}
+		n.vars["etcdkit_public_keys"] = append(n.vars["etcdkit_public_keys"].([]string), quantum)
+		n.play(2, "", "Either all of them are post-quantum")
+	})
 	t.Run("a second cluster", func(t *testing.T) {
 		t.Parallel()
 		addACluster(t, newAnsibleNode(t, playbook))

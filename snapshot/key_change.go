@@ -28,10 +28,7 @@ func (s *Saved) noteKeyChange(all []*repository.Backup, read func() SecretKeys) 
 	if read != nil {
 		own = read()
 	}
-	fits := func(id age.Identity) bool {
-		key, isKnown := id.(*age.X25519Identity)
-		return isKnown && slices.Contains(recipients, key.Recipient().String())
-	}
+	fits := func(id age.Identity) bool { return slices.Contains(recipients, codec.RecipientName(id)) }
 	files := strings.Join(own.Files, ", ")
 	note := "the key of the previous backup does NOT open this one, and this machine cannot check the new key; keep both keys, or correct --encrypt-to"
 	if slices.ContainsFunc(own.Identities, fits) {

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
@@ -97,7 +98,7 @@ func setRepository(ctx context.Context, a *app.App, name string, changes setting
 // shownSettings returns the settings of a repository with its URL, and without secrets.
 func shownSettings(r settings.Repository) map[string]string {
 	shown := settings.Context(r.Settings).Shown()
-	shown["url"] = sources.ShownURL(r)
+	shown["url"], shown["encrypt-to"] = sources.ShownURL(r), codec.Abbreviate(shown["encrypt-to"])
 	return shown
 }
 
@@ -109,7 +110,7 @@ func repositoryEditResult(path, name, action string, r settings.Repository) outp
 		Simple: func(w io.Writer) {
 			fmt.Fprintf(w, "%s\n  url: %s\n", describeEdit(action, "repository @"+name, path), sources.ShownURL(r))
 			for _, flag := range slices.Sorted(maps.Keys(settings)) {
-				fmt.Fprintf(w, "  %s: %s\n", flag, settings[flag])
+				fmt.Fprintf(w, "  %s: %s\n", flag, codec.Abbreviate(settings[flag]))
 			}
 		},
 	}

@@ -175,7 +175,7 @@ func TestAHistoryReadsTheLogAfterAChangeOfKeys(t *testing.T) {
 	dir := t.TempDir()
 	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
 	for _, name := range []string{"old", "new"} {
-		recipient, err := repository.CreateIdentity(filepath.Join(dir, name))
+		recipient, err := repository.CreateIdentity(filepath.Join(dir, name), repository.Classic)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,7 +22,7 @@ func encryptedRepository(t *testing.T, snapshot []byte) (repo, key string) {
 	t.Helper()
 	dir := t.TempDir()
 	repo, key = dir+"/repo/", dir+"/key"
-	recipient, err := repository.CreateIdentity(key)
+	recipient, err := repository.CreateIdentity(key, repository.Classic)
 	if err == nil {
 		err = os.WriteFile(dir+"/first.db", snapshot, 0o600)
 	}

@@ -219,7 +219,7 @@ func TestAnImportedSnapshotIsABackupOfItsCluster(t *testing.T) {
 	if _, errs := expectRun(t, 2, "snapshot", "copy", sealed, alone, "--identity", identity); !strings.Contains(errs, "--encrypt-to") {
 		t.Errorf("got %s", errs)
 	}
-	expectRun(t, 0, "snapshot", "copy", sealed, alone, "--identity", identity, "--encrypt-to", repository.RecipientOf(must(os.ReadFile(identity))(t)))
+	expectRun(t, 0, "snapshot", "copy", sealed, alone, "--identity", identity, "--encrypt-to", repository.RecipientsOf(must(os.ReadFile(identity))(t))[0])
 	all, _ := listedNames(t, alone)
 	if len(all) != 1 || all[0].ClusterID != own[0].ClusterID || !all[0].Encrypted() || all[0].CreatedAt.Unix() != 1767225600 {
 		t.Errorf("got %+v, want an encrypted backup of cluster %s with the time in its name", all, own[0].ClusterID)

@@ -49,6 +49,8 @@ type initFlags struct {
 	chatURL  string
 	dryRun   bool
 	noPrune  bool
+
+	postQuantum bool
 }
 
 func newSnapshotInitCmd(a *app.App) *cobra.Command {
@@ -59,7 +61,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 			FlagGroup("Setting up", "schedule ping-url chat-url dry-run").
 			FlagGroup("Which backups to keep", "no-prune "+retention.RuleNames).
 			FlagGroup("What to save", "node-files include compress").
-			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
+			FlagGroup("Encryption and signatures", "post-quantum encrypt-to identity sign-with sign-password-file trust"),
 		Use:   "init [URL]",
 		Short: "Set up scheduled, encrypted and tested backups",
 		Long:  initHelp,
@@ -87,6 +89,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	fs.StringVar(&f.chatURL, "chat-url", "", "webhook of Slack, Mattermost or Google Chat for the failures of all jobs; may be env:NAME or file:PATH")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
 	fs.BoolVar(&f.noPrune, "no-prune", false, "set no retention rules, and accept credentials that cannot delete or can only write")
+	bindPostQuantum(cmd, &f.postQuantum)
 	settings.Filled(fs, "schedule", "ping-url", "chat-url")
 	app.DeclareValues(cmd, "schedule", "hourly", "daily", "6h", "off")
 	return cmd

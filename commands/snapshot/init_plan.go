@@ -25,6 +25,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/setup"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -107,7 +108,28 @@ func (s *initRun) decide(ctx context.Context, args []string) (err error) {
 	} else if err := s.asJob(ctx, draft, s.survey); err != nil {
 		return err
 	}
-	return s.report(s.plan.FindKey())
+	if err := s.report(s.plan.FindKey()); err != nil {
+		return err
+	}
+	return s.refuseClassicKey()
+}
+
+// refuseClassicKey keeps --post-quantum from being ignored where a key exists already.
+func (s *initRun) refuseClassicKey() error {
+	if !s.flags.postQuantum || s.plan.CreatesKey {
+		return nil
+	}
+	r, err := s.flags.Unconfigured(s.a, "")
+	if err != nil {
+		return err
+	}
+	r.EncryptTo = s.plan.Settings["encrypt-to"]
+	recipients, err := r.ReadRecipients(s.a)
+	if err != nil || slices.ContainsFunc(codec.Codec{Recipients: recipients}.RecipientNames(), codec.IsPostQuantum) {
+		return err
+	}
+	return cli.Guard(hint.With(fmt.Errorf("refusing to set up %s with --post-quantum: it would use a classic key that exists already", s.named()),
+		"omit --post-quantum, or follow \"Change the key\" in this guide:%s", hint.Command("etcdkit", "help", "backups")))
 }
 
 // read reads the files of an earlier run.

@@ -53,7 +53,7 @@ func (s *initRun) planRepository(args []string) error {
 	s.written = []map[string]settings.FileSetting{stored.Settings, given.Settings, s.first().Settings}
 	request := setup.Request{
 		URL: cmp.Or(stored.URL, given.URL), Stored: valuesOf(stored.Settings), Given: valuesOf(given.Settings),
-		KeyFile: filepath.Join(s.folder, scheduler.KeyFile), NoPrune: s.flags.noPrune,
+		KeyFile: filepath.Join(s.folder, scheduler.KeyFile), KeyKind: keyKind(s.flags.postQuantum), NoPrune: s.flags.noPrune,
 		WasSetUp: (s.isFurther() && stored.Context != "") || (!s.isFurther() && s.variables.Values[scheduler.ConfigVariable] != ""),
 	}
 	if request.URL == "" {

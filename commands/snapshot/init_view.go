@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/setup"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -113,7 +114,7 @@ func (s *initRun) rows(r setupReport) (rows [][]string) {
 			settings = append(settings, name+"="+r.Settings[name])
 		}
 	}
-	add("settings", strings.Join(settings, " "))
+	add("settings", codec.Abbreviate(strings.Join(settings, " ")))
 	if s.flags.noPrune || s.plan.CannotDelete {
 		add("retention", "none; another machine must prune")
 	} else if !s.plan.HasRules() {

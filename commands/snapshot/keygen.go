@@ -17,7 +17,8 @@ import (
 )
 
 func newSnapshotKeygenCmd(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var postQuantum bool
+	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgFile),
 		Use:         "keygen FILE",
 		Short:       "Create a key for encrypted backups",
@@ -25,19 +26,35 @@ func newSnapshotKeygenCmd(a *app.App) *cobra.Command {
 prints its public key (the recipient). Saving needs only the public key, as
 --encrypt-to. Verifying and restoring need FILE, as --identity.
 
+A post-quantum key also protects against future quantum computers. To read its
+backups without etcdkit, you need age 1.3 or later.
+
 Exit codes: 0 created; 1 FILE could not be written; 2 wrong usage; 5 FILE
 exists.`,
 		Example: "  etcdkit snapshot keygen backup.key",
 		Args:    app.Named(cobra.ExactArgs(1)),
-		RunE:    a.Run(func(_ context.Context, args []string) error { return runSnapshotKeygen(a, args[0]) }),
+		RunE:    a.Run(func(_ context.Context, args []string) error { return runSnapshotKeygen(a, args[0], keyKind(postQuantum)) }),
 	}
+	bindPostQuantum(cmd, &postQuantum)
+	return cmd
 }
 
-func runSnapshotKeygen(a *app.App, file string) error {
+func bindPostQuantum(cmd *cobra.Command, value *bool) {
+	cmd.Flags().BoolVar(value, "post-quantum", false, "create a post-quantum key, which age before 1.3 cannot use")
+}
+
+func keyKind(postQuantum bool) repository.KeyKind {
+	if postQuantum {
+		return repository.PostQuantum
+	}
+	return repository.Classic
+}
+
+func runSnapshotKeygen(a *app.App, file string, kind repository.KeyKind) error {
 	if file == "-" {
 		return cli.Usagef("refusing to print a secret key: name a file")
 	}
-	recipient, err := repository.CreateIdentity(file)
+	recipient, err := repository.CreateIdentity(file, kind)
 	if errors.Is(err, os.ErrExist) {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite %s: backups may need this key", file), "name another file"))
 	}

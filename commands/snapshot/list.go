@@ -396,7 +396,7 @@ func manifestTable(m *repository.Manifest) ([]string, [][]string) {
 		rows = append(rows, []string{"compression", m.Compression})
 	}
 	for _, r := range m.Recipients {
-		rows = append(rows, []string{"recipient", r})
+		rows = append(rows, []string{"recipient", codec.Abbreviate(r)})
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.Labels)) {
 		rows = append(rows, []string{"label", key + "=" + m.Labels[key]})

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -93,18 +92,6 @@ func (c Codec) RecipientNames() []string {
 		}
 	}
 	return names
-}
-
-// LocksOut reports whether it is certain that none of some identities can decrypt data for recipients with these names.
-func LocksOut(names []string, identities []age.Identity) bool {
-	mayFit := func(id age.Identity) bool {
-		if found, isSpare := id.(spare); isSpare {
-			id = found.Identity
-		}
-		key, known := id.(*age.X25519Identity)
-		return !known || slices.Contains(names, key.Recipient().String())
-	}
-	return len(names) > 0 && len(identities) > 0 && !slices.ContainsFunc(identities, mayFit)
 }
 
 // Encode returns src compressed and encrypted. The result ends with io.EOF only if src

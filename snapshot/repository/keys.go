@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 )
 
 // ParseRecipients parses age recipients, one per line.
@@ -22,31 +23,47 @@ func ParseRecipients(raw []byte) ([]age.Recipient, error) {
 	return age.ParseRecipients(bytes.NewReader(text.Trimmed(raw)))
 }
 
+// KeyKind is a kind of age key.
+type KeyKind int
+
+// The kinds of keys. The age of today's distributions reads only backups for a classic key.
+const (
+	Classic KeyKind = iota
+	PostQuantum
+)
+
+func (k KeyKind) generate() (age.Identity, error) {
+	if k == PostQuantum {
+		return age.GenerateHybridIdentity()
+	}
+	return age.GenerateX25519Identity()
+}
+
 // CreateIdentity stores a new age identity durably, and returns its recipient. It never overwrites a file.
-func CreateIdentity(path string) (recipient string, err error) {
-	id, err := age.GenerateX25519Identity()
+func CreateIdentity(path string, kind KeyKind) (recipient string, err error) {
+	id, err := kind.generate()
 	if err != nil {
 		return "", err
 	}
+	recipient = codec.RecipientName(id)
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return "", err
 	}
-	_, err = fmt.Fprintf(f, "# public key: %s\n%s\n", id.Recipient(), id)
+	_, err = fmt.Fprintf(f, "# public key: %s\n%s\n", recipient, id)
 	if err := errors.Join(err, f.Sync(), f.Close(), wholefile.SyncDir(filepath.Dir(path))); err != nil {
 		return "", errors.Join(err, os.Remove(path))
 	}
-	return id.Recipient().String(), nil
+	return recipient, nil
 }
 
-// RecipientOf returns the recipient of the first identity in a file, or "".
-func RecipientOf(raw []byte) string {
-	if ids, err := ParseIdentities(raw); err == nil {
-		if id, ok := ids[0].(*age.X25519Identity); ok {
-			return id.Recipient().String()
-		}
+// RecipientsOf returns the recipients of the identities in a file, in its order. It returns none for another file.
+func RecipientsOf(raw []byte) (names []string) {
+	ids, _ := ParseIdentities(raw)
+	for _, id := range ids {
+		names = append(names, codec.RecipientName(id))
 	}
-	return ""
+	return names
 }
 
 // KeyWarnings returns a warning if no recipient is common to the newest encrypted backups of all hosts, because no single

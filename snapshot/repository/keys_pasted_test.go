@@ -19,7 +19,7 @@ func TestPastedKeysAreRead(t *testing.T) {
 		return []byte("\ufeff" + strings.ReplaceAll(string(clean)+"\n", "\n", " \r\n\r\n"))
 	}
 	id, err := age.GenerateX25519Identity()
-	if got := repository.RecipientOf(pasted([]byte(id.String()), err)); got != id.Recipient().String() {
+	if got := repository.RecipientsOf(pasted([]byte(id.String()), err)); len(got) != 1 || got[0] != id.Recipient().String() {
 		t.Errorf("the identity has the recipient %q", got)
 	}
 	if _, err := repository.ParseRecipients(pasted([]byte(id.Recipient().String()), nil)); err != nil {

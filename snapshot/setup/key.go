@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -33,16 +34,17 @@ func (p *Plan) FindKey() error {
 	}
 	raw, err := regular.ReadFile(path, text.MaxFileSize)
 	isMissing := errors.Is(err, fs.ErrNotExist)
-	recipient := repository.RecipientOf(raw)
+	own := repository.RecipientsOf(raw)
 	switch {
 	case err != nil && !isMissing:
 		return err
 	case p.Settings.Has("encrypt-to"):
-		if isMissing || (!isNamed && !slices.Contains(p.Settings["encrypt-to"], recipient)) {
+		isUsed := func(name string) bool { return slices.Contains(p.Settings["encrypt-to"], name) }
+		if isMissing || (!isNamed && !slices.ContainsFunc(own, isUsed)) {
 			return nil
 		}
-	case recipient != "":
-		p.Settings.setDefault("encrypt-to", recipient)
+	case len(own) > 0: // a classic key must not undo the protection of a post-quantum one in the same file
+		p.Settings.setDefault("encrypt-to", own[max(0, slices.IndexFunc(own, codec.IsPostQuantum))])
 	case !isMissing || isNamed:
 		return hint.With(fmt.Errorf("%w in %s", ErrNoKey, path), "name the public key with --encrypt-to")
 	default:
@@ -60,7 +62,7 @@ func (p *Plan) createKey() error {
 	if err := os.MkdirAll(p.directory(), 0o700); err != nil {
 		return err
 	}
-	recipient, err := repository.CreateIdentity(p.Key)
+	recipient, err := repository.CreateIdentity(p.Key, p.KeyKind)
 	if err == nil {
 		p.Settings.setDefault("encrypt-to", recipient)
 	}

@@ -58,6 +58,7 @@ type Request struct {
 
 	// KeyFile is where a new key goes, in the directory with all settings.
 	KeyFile  string
+	KeyKind repository.KeyKind // of a new key
 	NoPrune  bool // the job must not delete backups
 	WasSetUp bool // an earlier run has stored the settings
 }

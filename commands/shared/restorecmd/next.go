@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
@@ -59,7 +60,14 @@ func (s *source) nextBackup(a *app.App, o restoreOptions) []string {
 	if m.Compression != "" {
 		args = append(args, "--compress", m.Compression)
 	}
-	for _, recipient := range s.recipients(a) {
+	recipients, areConfigured := s.recipients(a)
+	if slices.ContainsFunc(recipients, codec.IsPostQuantum) { // one such key would fill the screen
+		recipients = []string{"PUBLIC_KEY"}
+		if areConfigured && s.from.Repo.IsNamed {
+			recipients = nil
+		}
+	}
+	for _, recipient := range recipients {
 		args = append(args, "--encrypt-to", recipient)
 	}
 	if m.Files != nil && m.Files.Distribution != "" {
@@ -70,14 +78,14 @@ func (s *source) nextBackup(a *app.App, o restoreOptions) []string {
 
 // recipients returns those that the configuration file has for the repository of the source, which may be newer than
 // those of its manifest.
-func (s *source) recipients(a *app.App) []string {
+func (s *source) recipients(a *app.App) (names []string, areConfigured bool) {
 	for _, name := range slices.Sorted(maps.Keys(a.Global.File.Repositories)) {
 		r := a.Global.File.Repositories[name]
 		if own := r.Settings["encrypt-to"].Values; len(own) > 0 && r.IsAt(s.from.Path) {
-			return own
+			return own, true
 		}
 	}
-	return s.opened.Manifest.Recipients
+	return s.opened.Manifest.Recipients, false
 }
 
 // nextCheck returns the command that checks the backups of the restored cluster in the repository of the source. It

@@ -76,7 +76,8 @@ func (o *Options) check() error {
 	if !o.Keep.IsZero() && o.Keep.Validate() != nil {
 		err = errors.New("want a number that is not negative")
 	}
-	return cmp.Or(err, o.Access.Check())
+	keys := slices.DeleteFunc(slices.Clone(o.EncryptTo), func(value string) bool { return !isRecipient(value) })
+	return cmp.Or(err, codec.CheckRecipients(keys), o.Access.Check())
 }
 
 func badRepositorySetting(file *settings.File, name, flag string, err error) error {

@@ -91,12 +91,15 @@ func (r *Repo) readKeyFile(a *app.App, path string) ([]byte, error) {
 
 const createAgeKey = "to create a secret key and print its public key, run:\n  etcdkit snapshot keygen backup.key"
 
+// isRecipient reports whether a value of --encrypt-to is a public key, not the name of a file.
+func isRecipient(value string) bool { return strings.HasPrefix(strings.TrimSpace(value), "age1") }
+
 // ReadRecipients parses the values of --encrypt-to: recipients, or files with recipients.
 func (r *Repo) ReadRecipients(a *app.App) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for _, value := range r.EncryptTo {
 		raw := []byte(value)
-		if !strings.HasPrefix(strings.TrimSpace(value), "age1") {
+		if !isRecipient(value) {
 			var err error
 			raw, err = r.readKeyFile(a, value)
 			if err != nil {
@@ -104,13 +107,16 @@ func (r *Repo) ReadRecipients(a *app.App) ([]age.Recipient, error) {
 			}
 		}
 		some, err := repository.ParseRecipients(raw)
-		if own := repository.RecipientOf(raw); own != "" {
-			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %s contains a secret key", value), "use its public key:%s", hint.Command("--encrypt-to", own)))
+		if own := repository.RecipientsOf(raw); len(own) > 0 {
+			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %s contains a secret key", value), "use its public key:%s", hint.Command("--encrypt-to", own[len(own)-1])))
 		}
 		if err != nil {
 			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "%s", createAgeKey))
 		}
 		all = append(all, some...)
+	}
+	if err := codec.CheckRecipients(codec.Codec{Recipients: all}.RecipientNames()); err != nil {
+		return nil, cli.Usage(fmt.Errorf("--encrypt-to: %w", err))
 	}
 	return all, nil
 }

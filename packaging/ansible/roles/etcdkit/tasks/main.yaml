@@ -10,9 +10,11 @@
       - etcdkit_repository.url | default('') | length > 0
       - etcdkit_public_keys | length > 0 and etcdkit_public_keys is not string
       - etcdkit_public_keys | reject('match', 'age1[a-z0-9]+$') | list | length == 0
+      - etcdkit_public_keys | select('match', 'age1pq1') | list | length in [0, etcdkit_public_keys | length]
     fail_msg: >-
       Set etcdkit_file, its etcdkit_sha256, and the url of etcdkit_repository.
       etcdkit_public_keys is a list of public keys, which begin with age1; never give it a secret key.
+      Either all of them are post-quantum (age1pq1), or none.
     quiet: true
 
 - name: Install etcdkit
