@@ -3,6 +3,7 @@ package objects
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 )
@@ -102,12 +103,13 @@ func (f Fields) lastOfEach() Fields {
 
 // withoutContent replaces an error that quotes a part of the value.
 func withoutContent(err error) error {
-	var syntax *json.SyntaxError
 	switch {
-	case errors.As(err, &syntax):
+	case errors.As(err, new(*json.SyntaxError)):
 		return errSyntax
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return io.ErrUnexpectedEOF
+	case errors.As(err, new(*jsontext.SyntacticError)):
+		return errSyntax
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"context"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -110,31 +111,45 @@ func managerAt(entry []byte) (name []byte, at uint64) {
 
 // jsonWriter reads the metadata only. An API server writes it before the specification.
 func jsonWriter(value []byte) (manager []byte, size int) {
-	managed := jsonField(jsonField(bytes.TrimPrefix(value, []byte("\ufeff")), "metadata"), "managedFields")
+	dec := newJSONDecoder(bytes.TrimPrefix(value, []byte("\ufeff")))
+	if !enterJSONField(dec, "metadata") || !enterJSONField(dec, "managedFields") || dec.PeekKind() != '[' {
+		return nil, 0
+	}
+	_, _ = dec.ReadToken() // PeekKind has seen it
+	start := dec.InputOffset() - 1
 	var last []byte
-	for entries := newJSONParts(managed); entries.next(); {
+	for dec.PeekKind() == '{' {
 		var name, at []byte
-		for p := newJSONParts(entries.value); p.next(); {
-			switch string(p.name) {
-			case `"manager"`:
-				name = unquoted(p.value)
-			case `"time"`:
-				at = unquoted(p.value)
+		for field, err := range jsonNames(dec) {
+			text, _ := dec.ReadValue() // its error also ends jsonNames
+			switch {
+			case err != nil:
+				return nil, 0
+			case string(field) == "manager":
+				name = unquoted(text)
+			case string(field) == "time":
+				at = unquoted(text)
 			}
 		}
 		if bytes.Compare(at, last) >= 0 { // the times are all in UTC, so their text sorts like them
 			manager, last = name, at
 		}
 	}
-	return manager, len(managed)
+	if end, err := dec.ReadToken(); err != nil || end.Kind() != ']' {
+		return nil, 0
+	}
+	return manager, int(dec.InputOffset() - start)
 }
 
-// jsonField returns the value of a field, nil if the object does not have it.
-func jsonField(object []byte, name string) []byte {
-	for p := newJSONParts(object); p.next(); {
-		if string(unquoted(p.name)) == name {
-			return p.value
+// enterJSONField goes to the value of a field of the object that comes next, and reports whether it has one.
+func enterJSONField(dec *jsontext.Decoder, name string) bool {
+	if dec.PeekKind() != '{' {
+		return false
+	}
+	for field, err := range jsonNames(dec) {
+		if string(field) == name || err != nil || dec.SkipValue() != nil {
+			return string(field) == name
 		}
 	}
-	return nil
+	return false
 }
