@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/test/support/leaks"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 	"github.com/etcdkit/etcdkit/test/support/process"
 )
@@ -30,7 +31,12 @@ func Main(m *testing.M) {
 		env := cli.System()
 		env.GRPCLog = grpclog.SetLoggerV2                                            // as main does
 		env.CompletionTimeout, _ = time.ParseDuration(os.Getenv(CompletionVariable)) // without it, the default applies
-		os.Exit(commands.Main(context.Background(), settings.TakeArgs(), env))
+		start := time.Now()
+		code := commands.Main(context.Background(), settings.TakeArgs(), env)
+		if time.Since(start) > time.Second { // the search would double the time of the thousands of short commands
+			code = leaks.Check(code)
+		}
+		os.Exit(code)
 	}
 	programs := map[string]func(){"etcdkit": run, "etcdctl": run, "etcdutl": run}
 	time.Local = time.UTC             // golden files contain times
@@ -40,8 +46,13 @@ func Main(m *testing.M) {
 		machinetest.ForgetOperator()
 		net.DefaultResolver = resolver()
 	}
-	testscript.Main(m, programs)
+	testscript.Main(withoutLeaks{m}, programs)
 }
+
+// withoutLeaks also fails if the commands that have run in the process of the tests have leaked a goroutine.
+type withoutLeaks struct{ *testing.M }
+
+func (m withoutLeaks) Run() int { return leaks.Check(m.M.Run()) }
 
 // CompletionVariable gives the completion of a program under test another time limit.
 const CompletionVariable = "TEST_COMPLETION_TIMEOUT"

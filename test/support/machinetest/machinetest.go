@@ -11,6 +11,7 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/test/support/leaks"
 )
 
 // Variable names the machine of a process. It is here for tests that have a type called machine.
@@ -69,7 +70,7 @@ func ForgetOperator() {
 // Main is the TestMain of a package whose tests use a store, or start etcdctl.
 func Main(m *testing.M) {
 	ForgetOperator()
-	os.Exit(m.Run())
+	os.Exit(leaks.Check(m.Run()))
 }
 
 func must(t testing.TB, err error) {
