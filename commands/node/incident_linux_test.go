@@ -116,7 +116,7 @@ func TestLongRandomIncidents(t *testing.T) {
 // isolatedForIncident is isolated, with the flags of an incident.
 func isolatedForIncident(t *testing.T, flags ...string) bool {
 	if os.Getenv(inRig) == "" { // only the outer run can build a program
-		flags = append(flags, fmt.Sprint("-incident-time=", *incidentTime), "-program="+*otherProgram, "-etcdutl="+reference.Path(t, reference.Etcdutl), fmt.Sprint("-rewrite=", *rewrite))
+		flags = append(flags, fmt.Sprint("-incident-time=", *incidentTime), "-program="+*otherProgram, "-etcdutl="+reference.Path(t, reference.Etcdutl))
 	}
 	return isolatedWith(t, reference.Etcd37, flags...)
 }

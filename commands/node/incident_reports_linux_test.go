@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,9 +8,9 @@ import (
 	"slices"
 	"strings"
 	"time"
-)
 
-var rewrite = flag.Bool("rewrite", false, "replace the reports in testdata with those that health prints")
+	"github.com/etcdkit/etcdkit/test/support/golden"
+)
 
 // exampleMark is in the comment of an accident whose state depends on a race between the members.
 const exampleMark = "The reports are one possible outcome."
@@ -41,7 +40,7 @@ func (in *incident) wantReports(file, flags string, machines ...*machine) {
 		report := m.awaitReport(flags, func(report string) bool {
 			isSettled := report == previous
 			previous = report
-			if *rewrite {
+			if golden.Update() {
 				return isSettled && fitsOneScreen(report)
 			}
 			return fitsOneScreen(report) && (isExample || strings.Contains(string(raw), heading(m)+report))
@@ -51,7 +50,7 @@ func (in *incident) wantReports(file, flags string, machines ...*machine) {
 		}
 		text += heading(m) + report
 	}
-	if *rewrite {
+	if golden.Update() {
 		must(in.t, os.WriteFile(file, []byte(text), 0o644))
 	} else if text != string(raw) && !isExample {
 		in.t.Errorf("%s: got\n%s\nwant\n%s", file, text, raw)

@@ -31,6 +31,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded/issuer"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/golden"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/process"
@@ -152,7 +153,7 @@ func runIsolated(t *testing.T, server reference.Program, flags ...string) {
 	need.Networks(t)
 	cmd := exec.CommandContext(t.Context(), self(t), "-test.v", "-test.timeout=20m", "-test.run", "^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
 	cmd.Args = append(cmd.Args, flags...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), inRig + "=" + reference.Path(t, server)}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), inRig + "=" + reference.Path(t, server), golden.Variable + "=" + os.Getenv(golden.Variable)}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {

@@ -1,7 +1,6 @@
 package advice
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,9 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/test/support/factstest"
+	"github.com/etcdkit/etcdkit/test/support/golden"
 )
-
-var rewrite = flag.Bool("rewrite", false, "replace the advice in testdata with that of the table")
 
 // Each file has a comment and a line for each node. Below it is the complete advice on some of the nodes.
 func TestTheAdviceForEachCommonState(t *testing.T) {
@@ -35,7 +33,7 @@ func TestTheAdviceForEachCommonState(t *testing.T) {
 		for _, heading := range regexp.MustCompile(`(?m)^---- on cp(\d)$`).FindAllStringSubmatch(string(raw), -1) {
 			got += "\n" + heading[0] + "\n" + adviceOn(w, int(heading[1][0]-'1'))
 		}
-		if *rewrite {
+		if golden.Update() {
 			if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 				t.Fatal(err)
 			}

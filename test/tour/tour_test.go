@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/golden"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/reference"
@@ -29,7 +30,7 @@ func TestScripts(t *testing.T) {
 			testscript.Run(t, testscript.Params{
 				Dir:                 family,
 				RequireExplicitExec: true,
-				UpdateScripts:       os.Getenv("UPDATE_SCRIPTS") != "",
+				UpdateScripts:       golden.Update(),
 				Setup:               func(env *testscript.Env) error { return setUp(env, upstream) },
 				Cmds:                words,
 			})

@@ -1,7 +1,6 @@
 package settings_test
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -15,9 +14,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/test/support/golden"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write testdata/connections instead of comparing it")
 
 // The context "c" of each row, by its title. DIR has the files ctx, var, flag and login.
 var contextsOfRows = map[string]string{
@@ -97,7 +95,7 @@ func TestConnections(t *testing.T) {
 	}
 	for name, g := range grids() {
 		got, path := strings.ReplaceAll(g.results(t, dir), dir, "DIR"), filepath.Join("testdata", "connections", name+".txt")
-		if *rewrite {
+		if golden.Update() {
 			writeConfigAt(t, path, got)
 		}
 		want, err := os.ReadFile(path)

@@ -2,7 +2,6 @@ package sources
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,9 +17,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/snapshot/store"
+	"github.com/etcdkit/etcdkit/test/support/golden"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the results into testdata/merge.txt")
 
 // mergeFile is the configuration of testdata/merge.txt. The files DIR/key and DIR/sign exist.
 const mergeFile = `repositories:
@@ -67,12 +65,12 @@ func TestMergeOfARepository(t *testing.T) {
 				got += "\n  " + strings.TrimSpace(result)
 			}
 		}
-		if got != row && !*rewrite {
+		if got != row && !golden.Update() {
 			t.Errorf("got\n%s\nwant\n%s", got, row)
 		}
 		all.WriteString(got + "\n\n")
 	}
-	if *rewrite {
+	if golden.Update() {
 		if err := os.WriteFile(golden, []byte(strings.TrimSuffix(all.String(), "\n")), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,6 @@ package screen
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math"
 	"os"
@@ -18,9 +17,8 @@ import (
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/browse"
+	"github.com/etcdkit/etcdkit/test/support/golden"
 )
-
-var update = flag.Bool("update", false, "write the screens in testdata again")
 
 func ptr(f float64) *float64 { return &f }
 
@@ -369,14 +367,14 @@ func pressed(t *testing.T, typed string) (v viewState) {
 
 func compare(t *testing.T, file, got string) {
 	t.Helper()
-	if *update {
+	if golden.Update() {
 		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	want, err := os.ReadFile(file)
 	if err != nil || string(want) != got {
-		t.Errorf("%s: %v; go test ./commands/top/screen -update writes it again. Got\n%s", file, err, got)
+		t.Errorf("%s: %v; %s. Got\n%s", file, err, golden.Hint, got)
 	}
 }
 

@@ -11,10 +11,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/test/support/golden"
 )
 
 // Check prints a result for people on terminals of 80 and 140 columns, and compares the
-// screens with testdata/screens/NAME.txt. With UPDATE_SCREENS=1 it writes that file.
+// screens with testdata/screens/NAME.txt.
 func Check(t *testing.T, name string, r output.Result) {
 	t.Helper()
 	var all bytes.Buffer
@@ -32,7 +33,7 @@ func Check(t *testing.T, name string, r output.Result) {
 		fmt.Fprintf(&all, "--- %d columns ---\n%s", columns, shown.String())
 	}
 	path := filepath.Join("testdata", "screens", name+".txt")
-	if os.Getenv("UPDATE_SCREENS") != "" {
+	if golden.Update() {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +43,7 @@ func Check(t *testing.T, name string, r output.Result) {
 	}
 	want, err := os.ReadFile(path)
 	if err != nil || !bytes.Equal(want, all.Bytes()) {
-		t.Errorf("%s: %v: got\n%s\nwant\n%s\nUPDATE_SCREENS=1 writes the file again", name, err, all.String(), want)
+		t.Errorf("%s: %v: got\n%s\nwant\n%s\n%s", name, err, all.String(), want, golden.Hint)
 	}
 }
 
