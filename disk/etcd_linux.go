@@ -18,8 +18,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// survey is a look at the processes and the listeners of this machine. It opens no connection.
-type survey struct {
+// processScan is a look at the processes and the listeners of this machine. It opens no connection.
+type processScan struct {
 	sight
 	root iofs.FS
 	fs   Filesystem
@@ -30,7 +30,7 @@ type survey struct {
 // inspectProcesses finds the running etcds whose data is on fs, including programs that embed one.
 // Processes that this user cannot inspect are judged by their name and command line.
 func inspectProcesses(root iofs.FS, fs Filesystem) sight {
-	s := survey{root: root, fs: fs, listeners: map[string]uint16{}}
+	s := processScan{root: root, fs: fs, listeners: map[string]uint16{}}
 	for _, socket := range machine.Sockets(root) {
 		if port := socket.Local.Port(); socket.IsListening && (port == 2379 || port == 2380) {
 			s.listeners[socket.Name] = port
@@ -49,7 +49,7 @@ func inspectProcesses(root iofs.FS, fs Filesystem) sight {
 }
 
 // inspectProcess looks for etcd's data in one process.
-func (s *survey) inspectProcess(p machine.Process) {
+func (s *processScan) inspectProcess(p machine.Process) {
 	n := Neighbour{PID: p.PID, Args: p.Args()}
 	isEtcd := (n.Args != nil && filepath.Base(n.Args[0]) == "etcd") || p.Name() == "etcd"
 	isKernels := n.Args == nil && p.Name() != "" // a thread of the kernel, or a process that has ended
@@ -74,14 +74,14 @@ func (s *survey) inspectProcess(p machine.Process) {
 }
 
 // hasEnded reports whether a process is gone. The kernel denies access to one that ends while its files are read.
-func (s *survey) hasEnded(p machine.Process) bool {
+func (s *processScan) hasEnded(p machine.Process) bool {
 	_, err := iofs.Stat(s.root, p.Dir)
 	return errors.Is(err, os.ErrNotExist)
 }
 
 // openData returns a file of etcd's data that a process has open on the filesystem, and forgets the
 // listeners of the process. The error says that not all of its files could be seen.
-func (s *survey) openData(p machine.Process) (data string, denied error) {
+func (s *processScan) openData(p machine.Process) (data string, denied error) {
 	fds, err := iofs.ReadDir(s.root, p.Dir+"/fd")
 	if err != nil {
 		return "", err

@@ -2,8 +2,9 @@
 //
 //  1. Facts. Package cluster/ask asks the members, and package cluster holds what they have said. Package peerports
 //     asks the other nodes which cluster they run, and package thisnode reads the node on which the program runs.
-//  2. Problems. Package verdict finds them in the facts of the members, and derives the verdict. Package problem has
-//     their codes.
+//  2. Problems. Package verdict finds those that the answers of the members prove, and derives the verdict. Package
+//     thisnode finds those of this node, upgrade the reasons against an upgrade, and examine all that need further
+//     evidence. Package problem has their codes and groups.
 //  3. Advice. Package advice chooses the steps for members that are down, or in another cluster.
 //
 // Only the first step sends requests or reads files. No check passes without evidence: missing evidence is listed as a
@@ -11,7 +12,8 @@
 //
 // [Check] takes the first two steps for the members alone. Package examine takes all three, with all the evidence, for
 // the command health. Package live repeats a check, and package maintain changes the cluster. Package content compares
-// the data of the members, upgrade judges an upgrade, etcdlog reads etcd's log, and slowlog finds its slow periods.
+// the data of the members, etcdlog reads etcd's log, and slowlog finds its slow periods.
+// docs/dev/architecture.md follows a check through the files.
 //
 // Other programs can rely on what the example of [Check] uses.
 // All else may change in any release.

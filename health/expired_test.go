@@ -53,20 +53,20 @@ func TestAnExpiredCertificateIsReportedAsTheCause(t *testing.T) {
 	got, _ := health.Check(t.Context(), access, []string{"https://" + listener.Addr().String(), dead}, cluster.Options{Timeout: 30 * time.Second})
 	critical := false
 	for _, p := range got.Problems {
-		critical = critical || (p.Severity == problem.Critical && p.Check == problem.KindCerts && strings.Contains(p.Evidence, "expired on"))
+		critical = critical || (p.Severity == problem.Critical && p.Group == problem.GroupCerts && strings.Contains(p.Evidence, "expired on"))
 	}
 	if !critical {
 		t.Errorf("no critical problem with the certificate: %+v", got.Problems)
 	}
 	for _, g := range got.Gaps {
-		if g.Check == problem.KindCerts {
+		if g.Group == problem.GroupCerts {
 			t.Errorf("got a gap in certificates that are not required: %+v", g)
 		}
 	}
-	got, _ = health.Check(t.Context(), access, []string{dead}, cluster.Options{Require: []problem.Kind{problem.KindCerts}})
+	got, _ = health.Check(t.Context(), access, []string{dead}, cluster.Options{Require: []problem.Group{problem.GroupCerts}})
 	required := false
 	for _, g := range got.Gaps {
-		required = required || (g.Check == problem.KindCerts && g.Required)
+		required = required || (g.Group == problem.GroupCerts && g.Required)
 	}
 	if !required {
 		t.Errorf("got no gap although certificates are required: %+v", got.Gaps)

@@ -65,11 +65,11 @@ func TestFailedEvidenceBecomesAGap(t *testing.T) {
 	if m := facts.Members[0]; m.Reads == nil || m.Reads.Count == 0 {
 		t.Errorf("member %+v, want its reads", m)
 	}
-	reasons := map[problem.Kind]string{}
+	reasons := map[problem.Group]string{}
 	for _, g := range facts.Gaps {
-		reasons[g.Check] = g.Member + ": " + g.Reason
+		reasons[g.Group] = g.Member + ": " + g.Reason
 	}
-	if reasons[problem.KindCerts] != "m1: refused" || reasons[problem.KindMetrics] != "m1: no page" {
+	if reasons[problem.GroupCerts] != "m1: refused" || reasons[problem.GroupMetrics] != "m1: no page" {
 		t.Errorf("gaps %+v, want one for the certificates and one for the metrics", facts.Gaps)
 	}
 }

@@ -42,12 +42,12 @@ func TestCheckOverTLSSeesCertificatesAndMetrics(t *testing.T) {
 	ca := certs.NewCA(t)
 	servers := etcdtest.Start(t, embedded.Options{Configure: etcdtest.TLS(t, ca, true)})
 	d := secureAccess(t, ca, ca.Client(t, "root"))
-	opts := cluster.Options{Timeout: time.Minute, Sample: time.Millisecond, Limits: healthtest.Lenient(), Require: []problem.Kind{problem.KindMetrics, problem.KindCerts}}
+	opts := cluster.Options{Timeout: time.Minute, Sample: time.Millisecond, Limits: healthtest.Lenient(), Require: []problem.Group{problem.GroupMetrics, problem.GroupCerts}}
 	opts.Limits.CertExpiry = time.Millisecond
 	got, err := health.Check(t.Context(), d, servers.Endpoints(), opts)
 	// Embedded members share the metrics of this process, so elections in other tests can
 	// make the verdict degraded.
-	if err != nil || got.Members[0].Metrics == nil || slices.ContainsFunc(got.Gaps, func(g problem.Gap) bool { return g.Check != "fsync" }) {
+	if err != nil || got.Members[0].Metrics == nil || slices.ContainsFunc(got.Gaps, func(g problem.Gap) bool { return g.Group != problem.GroupFsync }) {
 		t.Fatalf("%s, %v; want all evidence: %+v %+v", got.Verdict, err, got.Problems, got.Gaps)
 	}
 	var uses []string
@@ -61,7 +61,7 @@ func TestCheckOverTLSSeesCertificatesAndMetrics(t *testing.T) {
 	// With a longer required validity, the same certificates are a warning.
 	opts.Limits.CertExpiry = 100 * 365 * 24 * time.Hour
 	got, err = health.Check(t.Context(), d, servers.Endpoints(), opts)
-	if err != nil || got.Verdict != verdict.Degraded || !slices.ContainsFunc(got.Problems, func(p problem.Problem) bool { return p.Check == problem.KindCerts }) {
+	if err != nil || got.Verdict != verdict.Degraded || !slices.ContainsFunc(got.Problems, func(p problem.Problem) bool { return p.Group == problem.GroupCerts }) {
 		t.Errorf("%s, %v; want degraded for a certificate that ends soon: %+v", got.Verdict, err, got.Problems)
 	}
 }

@@ -162,7 +162,7 @@ func (d Directory) warnOfFullMembers(t attempt) {
 		return
 	}
 	for _, p := range outcome.Problems {
-		if p.Check == problem.KindQuota {
+		if p.Group == problem.GroupQuota {
 			d.Log.Warn("%s: %s, also after this job\n%s", p.Member, p.Evidence, p.Next)
 		}
 	}

@@ -32,7 +32,7 @@ func (t attempt) namedProblem() (p problem.Problem, isNamed bool) {
 	if isNamed && strings.Contains(t.Message, p.Evidence) {
 		return p, true
 	}
-	silent := slices.DeleteFunc(t.troubles(), func(p problem.Problem) bool { return p.Check != problem.KindReach })
+	silent := slices.DeleteFunc(t.troubles(), func(p problem.Problem) bool { return p.Group != problem.GroupReach })
 	if t.Code != exitVerdict || len(silent) != 1 {
 		return p, false
 	}
@@ -52,8 +52,8 @@ func (d Directory) briefAdvice(s jobSettings, p problem.Problem) string {
 
 // troubleKey identifies a trouble from one run to the next. The member is part of it, so that a rolling restart fails no run.
 func troubleKey(p problem.Problem) string {
-	if p.Check == problem.KindReach { // a member that keeps crashing is away in several ways
-		return string(p.Check) + " " + p.Member
+	if p.Group == problem.GroupReach { // a member that keeps crashing is away in several ways
+		return string(p.Group) + " " + p.Member
 	}
 	return string(p.Code) + " " + p.Member
 }

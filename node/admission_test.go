@@ -14,10 +14,10 @@ func TestTheAdviceOffersARejoinExactlyIfItsGuardAcceptsIt(t *testing.T) {
 	for _, version := range []string{"3.5.21", "3.6.11", "3.7.0"} {
 		for size := 2; size <= 7; size++ {
 			for running := 1; running < size; running++ {
-				survey, facts := beforeRejoin(size, running, version)
+				scan, facts := beforeRejoin(size, running, version)
 				j := &joining{Machine: firstNode(false), job: &Job{OldMemberID: cp(1).ID}}
 				refusal := j.guardReplacement(facts)
-				if admits := survey.Sides()[0].Admits(survey[:1]); admits != (refusal == nil) {
+				if admits := scan.Sides()[0].Admits(scan[:1]); admits != (refusal == nil) {
 					t.Errorf("%d of %d members run etcd %s: the advice offers a rejoin: %t; the guard returns %v", running, size, version, admits, refusal)
 				}
 			}
@@ -26,7 +26,7 @@ func TestTheAdviceOffersARejoinExactlyIfItsGuardAcceptsIt(t *testing.T) {
 }
 
 // beforeRejoin returns both views of a cluster whose last members run. cp1 wants to join.
-func beforeRejoin(size, running int, version string) (survey peerports.Survey, facts cluster.Facts) {
+func beforeRejoin(size, running int, version string) (scan peerports.Scan, facts cluster.Facts) {
 	var all []Peer
 	for n := 1; n <= size; n++ {
 		all = append(all, cp(n))
@@ -43,8 +43,8 @@ func beforeRejoin(size, running int, version string) (survey peerports.Survey, f
 				member.Status.LeaderID, member.Reads = uint64(size), &cluster.Reads{Count: 1}
 			}
 		}
-		survey, facts.Members = append(survey, seen), append(facts.Members, member)
+		scan, facts.Members = append(scan, seen), append(facts.Members, member)
 	}
 	facts.Cluster.ID, facts.Cluster.Voters = oldCluster, size
-	return survey, facts
+	return scan, facts
 }

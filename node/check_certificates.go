@@ -35,7 +35,7 @@ func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
 }
 
 // adviseOnTLS adds the next step to a refusal if a member runs, but has failed the TLS handshake. No restore repairs that.
-func adviseOnTLS(refusal error, failed peerports.Survey) error {
+func adviseOnTLS(refusal error, failed peerports.Scan) error {
 	if !slices.ContainsFunc(failed, func(a answer) bool { return etcd.IsTLSError(a.Err) }) {
 		return refusal
 	}
@@ -45,7 +45,7 @@ func adviseOnTLS(refusal error, failed peerports.Survey) error {
 }
 
 // diagnosed returns the answers of some endpoints with the causes that gRPC hides.
-func (m *Machine) diagnosed(ctx context.Context, endpoints []string, answers peerports.Survey) peerports.Survey {
+func (m *Machine) diagnosed(ctx context.Context, endpoints []string, answers peerports.Scan) peerports.Scan {
 	return atOnce(endpoints, func(endpoint string) answer {
 		a := answers[slices.Index(endpoints, endpoint)]
 		a.Err = etcd.Diagnose(ctx, m.Client.At(endpoint), a.Err)

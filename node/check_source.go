@@ -117,11 +117,11 @@ func (r relation) describe() string {
 }
 
 func (r relation) waysForForeignSource() string {
-	ways := "check that it is the source that you mean"
+	alternatives := "check that it is the source that you mean"
 	if r.clusterID != "" {
-		ways += "\nif that cluster is lost, and this node was reinstalled to replace it, add --continues " + r.clusterID
+		alternatives += "\nif that cluster is lost, and this node was reinstalled to replace it, add --continues " + r.clusterID
 	}
-	return ways + "\nto replace the data of this node anyway, add --force"
+	return alternatives + "\nto replace the data of this node anyway, add --force"
 }
 
 // membersToAsk returns the members of the source that must have ended before the new cluster starts.

@@ -44,7 +44,7 @@ func (m *Machine) oldestKeys(ctx context.Context) (oldest []mvccdb.Origin) {
 // HighestRevision returns the highest revision in any data of this node.
 func (m *Machine) HighestRevision(ctx context.Context) (highest int64) {
 	for _, dir := range m.files().Generations() {
-		dir.ReadDatabase(func(wreck *mvccdb.Wreck) { highest = max(highest, wreck.HighestRevision(ctx)) })
+		dir.ReadDatabase(func(damaged *mvccdb.DamagedFile) { highest = max(highest, damaged.HighestRevision(ctx)) })
 	}
 	return highest
 }

@@ -52,8 +52,8 @@ func says(n int, clusterID uint64, members ...Peer) answer {
 	return answer{Peer: cp(n), State: peerports.Runs, Roster: etcd.Roster{Cluster: clusterID, Members: members}}
 }
 
-// surveyOf returns what a node finds if some of its peers give these answers. It leaves out the others.
-func surveyOf(t *testing.T, k peerports.Known, answers ...answer) (s peerports.Survey) {
+// scanOf returns what a node finds if some of its peers give these answers. It leaves out the others.
+func scanOf(t *testing.T, k peerports.Known, answers ...answer) (s peerports.Scan) {
 	for _, a := range answers {
 		ports := peerports.Ports{Timeout: time.Hour, AskPeer: func(context.Context, string) (etcd.Roster, error) { return a.Roster, a.Err }}
 		one := k
@@ -63,9 +63,9 @@ func surveyOf(t *testing.T, k peerports.Known, answers ...answer) (s peerports.S
 	return s
 }
 
-// lookAt returns an answer as the survey of a node has it, with a port.
+// lookAt returns an answer as the scan of a node has it, with a port.
 func lookAt(t *testing.T, k peerports.Known, l look) look {
-	return look{surveyOf(t, k, l.answer)[0], l.port}
+	return look{scanOf(t, k, l.answer)[0], l.port}
 }
 
 func dataOf(clusterID, member uint64) peerports.Data {
@@ -120,7 +120,7 @@ func TestTheGuardOfAStart(t *testing.T) {
 			t.Parallel()
 			m := firstNode(tc.force)
 			p := &Plan{Job: &Job{Procedure: Start}}
-			tc.want.check(t, p, m.guardStart(p, dataOf(newCluster, 1), surveyOf(t, knowing(m, tc.current...), tc.answer)))
+			tc.want.check(t, p, m.guardStart(p, dataOf(newCluster, 1), scanOf(t, knowing(m, tc.current...), tc.answer)))
 		})
 	}
 }
@@ -188,20 +188,20 @@ func TestTheClusterThatARejoinSelects(t *testing.T) {
 	for name, tc := range map[string]struct {
 		current  []Peer
 		force    bool
-		answered peerports.Survey
+		answered peerports.Scan
 		want     verdict
 	}{
-		"only a former peer":              {answered: peerports.Survey{old}},
-		"a member and a former peer":      {current: []Peer{cp(2)}, answered: peerports.Survey{restored, old}, want: verdict{refusal: "two clusters"}},
-		"the same, forced":                {current: []Peer{cp(2)}, force: true, answered: peerports.Survey{restored, old}, want: verdict{warning: "former peer cp3"}},
-		"two former peers, forced":        {force: true, answered: peerports.Survey{restored, old}, want: verdict{refusal: "two clusters"}},
-		"a reused address comes first":    {current: []Peer{cp(2), cp(3)}, answered: peerports.Survey{says(2, anyCluster, renamed(2)), old}, want: verdict{warning: "reused"}},
-		"a member that has started again": {current: []Peer{cp(2), cp(3)}, answered: peerports.Survey{says(2, oldCluster, cp(2)), old}, want: verdict{refusal: "two clusters"}},
+		"only a former peer":              {answered: peerports.Scan{old}},
+		"a member and a former peer":      {current: []Peer{cp(2)}, answered: peerports.Scan{restored, old}, want: verdict{refusal: "two clusters"}},
+		"the same, forced":                {current: []Peer{cp(2)}, force: true, answered: peerports.Scan{restored, old}, want: verdict{warning: "former peer cp3"}},
+		"two former peers, forced":        {force: true, answered: peerports.Scan{restored, old}, want: verdict{refusal: "two clusters"}},
+		"a reused address comes first":    {current: []Peer{cp(2), cp(3)}, answered: peerports.Scan{says(2, anyCluster, renamed(2)), old}, want: verdict{warning: "reused"}},
+		"a member that has started again": {current: []Peer{cp(2), cp(3)}, answered: peerports.Scan{says(2, oldCluster, cp(2)), old}, want: verdict{refusal: "two clusters"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			j := &joining{Machine: firstNode(tc.force), plan: &Plan{Job: &Job{Procedure: Rejoin}}}
-			counted := j.thatCount(surveyOf(t, knowing(j.Machine, tc.current...), tc.answered...))
+			counted := j.thatCount(scanOf(t, knowing(j.Machine, tc.current...), tc.answered...))
 			if len(counted) == 0 {
 				t.Fatal("no cluster is left")
 			}
@@ -228,7 +228,7 @@ func TestARejoinDoesNotUndoARestoreUnasked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			j := &joining{Machine: firstNode(tc.force), plan: &Plan{Job: &Job{Procedure: Rejoin}}}
-			tc.want.check(t, j.plan, j.guardRestore(tc.own, []uint64{oldCluster}, peerports.Survey{says(2, tc.wanted, cp(2))}))
+			tc.want.check(t, j.plan, j.guardRestore(tc.own, []uint64{oldCluster}, peerports.Scan{says(2, tc.wanted, cp(2))}))
 		})
 	}
 }

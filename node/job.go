@@ -277,7 +277,7 @@ func (m *Machine) Unfinished(ctx context.Context) ondisk.Unfinished {
 	case err != nil && !errors.Is(err, fs.ErrPermission):
 		return ondisk.Unfinished{Err: err}
 	case job != nil:
-		return ondisk.Unfinished{Name: job.String(), IsRestore: job.Procedure == Restore, Ways: job.ways()}
+		return ondisk.Unfinished{Name: job.String(), IsRestore: job.Procedure == Restore, Alternatives: job.alternatives()}
 	}
 	return ondisk.Unfinished{}
 }

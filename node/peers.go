@@ -81,7 +81,7 @@ func (m *Machine) ask(ctx context.Context, p Peer) answer { return m.ports().Ask
 // votingAtPeerPorts counts the voters among members, and as alive those that have answered at their peer port.
 // Unlike Member.Life, this evidence needs no quorum and no user, but it also counts a member that is cut off. So it
 // only selects a warning or a wait, and never allows a change.
-func votingAtPeerPorts(members []Peer, answered peerports.Survey) (v cluster.Voting) {
+func votingAtPeerPorts(members []Peer, answered peerports.Scan) (v cluster.Voting) {
 	for _, member := range members {
 		if !member.Learner {
 			v = v.With(member.IsAmong(answered.Peers()))

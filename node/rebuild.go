@@ -34,7 +34,7 @@ func (j *Job) HostOfRebuild(wanted kubeadm.Host) (kubeadm.Host, error) {
 	}
 	first := j.Host
 	if cmp.Or(wanted.Name, first.Name) != first.Name || cmp.Or(wanted.Address, first.Address) != first.Address {
-		return first, hint.With(refuse("the unfinished rebuild has another --node-name or --advertise-address"), "%s", j.ways())
+		return first, hint.With(refuse("the unfinished rebuild has another --node-name or --advertise-address"), "%s", j.alternatives())
 	}
 	first.CRISocket = cmp.Or(wanted.CRISocket, first.CRISocket)
 	return first, nil

@@ -70,7 +70,7 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 
 // refuseOnRestoredNode refuses a rejoin that was meant for the other nodes of a restore. If another cluster answers, the
 // other guards decide.
-func (j *joining) refuseOnRestoredNode(ctx context.Context, answered peerports.Survey) error {
+func (j *joining) refuseOnRestoredNode(ctx context.Context, answered peerports.Scan) error {
 	namesOtherHost := slices.ContainsFunc(j.Client.Endpoints, func(url string) bool { return etcd.HostOf(url) != etcd.HostOf(j.PeerURLs[0]) })
 	if j.Force || j.job.hasChanged() || (len(answered) == 0 && namesOtherHost) || j.restoreOfData(ctx) == nil {
 		return nil
@@ -93,7 +93,7 @@ func (j *joining) refuseOnRestoredNode(ctx context.Context, answered peerports.S
 
 // refuseUnreachableList refuses a cluster that lists a member at an address of loopback, as after a restore without flags. A
 // new member must name all others exactly as the list does, and would then look for that one on its own machine.
-func (j *joining) refuseUnreachableList(cluster answer, answered peerports.Survey) error {
+func (j *joining) refuseUnreachableList(cluster answer, answered peerports.Scan) error {
 	member, correct := j.unreachableMember(cluster, answered)
 	if correct == nil {
 		return nil
@@ -103,7 +103,7 @@ func (j *joining) refuseUnreachableList(cluster answer, answered peerports.Surve
 }
 
 // unreachableMember returns a member that a cluster lists at an address of loopback, and the step that corrects that, or nil.
-func (m *Machine) unreachableMember(cluster answer, answered peerports.Survey) (Peer, hint.Steps) {
+func (m *Machine) unreachableMember(cluster answer, answered peerports.Scan) (Peer, hint.Steps) {
 	for _, member := range cluster.Members {
 		if len(member.PeerURLs) == 0 || m.owns(member.PeerURLs) || len(m.others([]Peer{member})) > 0 {
 			continue
@@ -121,7 +121,7 @@ func (m *Machine) unreachableMember(cluster answer, answered peerports.Survey) (
 
 // guardRestore refuses to end the cluster that this node serves for the sake of one that it has replaced. That happens when
 // nodes come back that a restore took for lost, and the operator types rejoin on the wrong side. own is the answer of this node.
-func (j *joining) guardRestore(own answer, replaced []uint64, answered peerports.Survey) error {
+func (j *joining) guardRestore(own answer, replaced []uint64, answered peerports.Scan) error {
 	wanted := answered[0].Cluster
 	servesOther := own.Err == nil && own.Cluster != wanted
 	if !servesOther || !slices.Contains(replaced, wanted) {
@@ -165,7 +165,7 @@ func (j *joining) oldMember(cluster answer, stored peerports.Data) uint64 {
 }
 
 // thatCount returns the answers without those of unrelated clusters, and without those that --force overrides.
-func (j *joining) thatCount(answered peerports.Survey) peerports.Survey {
+func (j *joining) thatCount(answered peerports.Scan) peerports.Scan {
 	i := slices.IndexFunc(answered, func(a answer) bool { return a.Tie == peerports.Current && !a.IsUnrelated })
 	if i < 0 { // the cluster to join is that of former peers, so --force ignores none of their answers
 		for i := range answered {
@@ -177,7 +177,7 @@ func (j *joining) thatCount(answered peerports.Survey) peerports.Survey {
 }
 
 // findCluster returns the answers of the members of the one cluster that this node can join.
-func (j *joining) findCluster(ctx context.Context) (peerports.Survey, error) {
+func (j *joining) findCluster(ctx context.Context) (peerports.Scan, error) {
 	var named []Peer
 	listed := j.listAt(ctx, j.Client.Endpoints)
 	for _, a := range listed {
@@ -187,8 +187,8 @@ func (j *joining) findCluster(ctx context.Context) (peerports.Survey, error) {
 		named = append(named, a.Members...)
 	}
 	j.job.Peers = j.others(named, j.job.Peers, j.files().Peers(ctx))
-	survey := j.ports().AskAround(ctx, j.files().KnownPeers(ctx, j.job.Peers))
-	answered, failed := j.thatCount(survey.Answered()), survey.Failed()
+	scan := j.ports().AskAround(ctx, j.files().KnownPeers(ctx, j.job.Peers))
+	answered, failed := j.thatCount(scan.Answered()), scan.Failed()
 	for _, a := range answered {
 		j.job.Peers = j.others(j.job.Peers, a.Members)
 	}
@@ -196,7 +196,7 @@ func (j *joining) findCluster(ctx context.Context) (peerports.Survey, error) {
 		return answered, cmp.Or(context.Cause(ctx), j.refuseTwoClusters(answered))
 	}
 	err := refuse("no other member answers")
-	if len(survey) == 0 && len(j.Client.Endpoints) == 0 {
+	if len(scan) == 0 && len(j.Client.Endpoints) == 0 {
 		err = refuse("neither the data nor the settings of this node name another member")
 	}
 	for _, a := range failed {
@@ -209,7 +209,7 @@ func (j *joining) findCluster(ctx context.Context) (peerports.Survey, error) {
 
 const startOrRestore = "start the other nodes, or restore the cluster:\n" + hint.Indent + "etcdkit node restore SOURCE --dry-run"
 
-func (j *joining) listAt(ctx context.Context, endpoints []string) peerports.Survey {
+func (j *joining) listAt(ctx context.Context, endpoints []string) peerports.Scan {
 	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
 	defer cancel()
 	return atOnce(endpoints, func(endpoint string) answer {
@@ -219,7 +219,7 @@ func (j *joining) listAt(ctx context.Context, endpoints []string) peerports.Surv
 	})
 }
 
-func (j *joining) refuseTwoClusters(answered peerports.Survey) error {
+func (j *joining) refuseTwoClusters(answered peerports.Scan) error {
 	a, b, areTwo := answered.TwoClusters()
 	if !areTwo {
 		return nil
@@ -230,7 +230,7 @@ func (j *joining) refuseTwoClusters(answered peerports.Survey) error {
 }
 
 // findVoters selects the endpoints through which the members are changed, and returns the answer of one.
-func (j *joining) findVoters(ctx context.Context, answered peerports.Survey) (cluster answer, err error) {
+func (j *joining) findVoters(ctx context.Context, answered peerports.Scan) (cluster answer, err error) {
 	endpoints := slices.Clone(j.Client.Endpoints)
 	for _, a := range answered {
 		for _, p := range j.others(a.Members) {

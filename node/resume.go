@@ -180,11 +180,11 @@ func (j *Job) refuseOtherCommand() error {
 	if j == nil || !j.hasChanged() {
 		return nil
 	}
-	return hint.WithSteps(refuse("a %s of this node is unfinished", j.Procedure), j.ways()...)
+	return hint.WithSteps(refuse("a %s of this node is unfinished", j.Procedure), j.alternatives()...)
 }
 
 // ways returns the two ways out of an unfinished job.
-func (j *Job) ways() hint.Steps {
+func (j *Job) alternatives() hint.Steps {
 	line := []string{"etcdkit", "node", string(j.Procedure)}
 	if j.Source != "" {
 		line = append(line, j.Source)

@@ -27,8 +27,8 @@ type look struct {
 // refuseOthers returns an error unless each peer is stopped, lost, or a member of the new cluster.
 func (m *Machine) refuseOthers(ctx context.Context, p *Plan) error {
 	k := m.files().KnownPeers(ctx, p.Job.Peers)
-	survey := make(chan peerports.Survey, 1)
-	go func() { survey <- m.ports().AskKnown(ctx, k) }()
+	scan := make(chan peerports.Scan, 1)
+	go func() { scan <- m.ports().AskKnown(ctx, k) }()
 	ports := atOnce(k.Peers, func(peer answer) port {
 		if peer.Tie == peerports.Former { // any program may listen on a machine that has left
 			return port{}
@@ -36,7 +36,7 @@ func (m *Machine) refuseOthers(ctx context.Context, p *Plan) error {
 		return m.look(ctx, peer.Peer)
 	})
 	var looks []look
-	for i, a := range <-survey {
+	for i, a := range <-scan {
 		looks = append(looks, look{a, ports[i]})
 	}
 	if ctx.Err() != nil {
@@ -48,7 +48,7 @@ func (m *Machine) refuseOthers(ctx context.Context, p *Plan) error {
 // guardNewCluster decides from what runs on the peers whether this node may make a new cluster.
 func (m *Machine) guardNewCluster(p *Plan, past distro.Past, looks []look) error {
 	job := p.Job
-	var all, against, unknown peerports.Survey // the last one for a cluster whose data this node has never had
+	var all, against, unknown peerports.Scan // the last one for a cluster whose data this node has never had
 	var evidence []string
 	for _, l := range looks {
 		all = append(all, l.answer)
@@ -58,7 +58,7 @@ func (m *Machine) guardNewCluster(p *Plan, past distro.Past, looks []look) error
 			if l.State == peerports.Runs {
 				evidence = append(evidence, fmt.Sprintf("%s answers on %s (%s)", l.port.program, l.Name, l.port.address))
 			}
-		case m.otherClusters(p, peerports.Survey{l.answer}, job.ClusterID) == nil:
+		case m.otherClusters(p, peerports.Scan{l.answer}, job.ClusterID) == nil:
 			continue
 		default:
 			l.State = peerports.Runs
@@ -97,7 +97,7 @@ func (m *Machine) guardNewCluster(p *Plan, past distro.Past, looks []look) error
 
 // adviseOnRunning returns the way past the peers that run. A cluster that this node has never been in may be the result
 // of a colleague's restore, and to replace it would lose what it has taken since.
-func adviseOnRunning(job *Job, running []Peer, unknown peerports.Survey) string {
+func adviseOnRunning(job *Job, running []Peer, unknown peerports.Scan) string {
 	stop := "on " + namesOf(running) + ", stop the node:" + hint.Command("etcdkit", "node", "stop")
 	canJoin := job.Procedure == Restore && !job.hasChanged()
 	if unknown == nil || !canJoin {

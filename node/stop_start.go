@@ -45,7 +45,7 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 		}
 	default:
 		job.onlyWaits = false // this command ends that wait
-		p.Next = job.ways()
+		p.Next = job.alternatives()
 	}
 	return p, nil
 }

@@ -17,7 +17,7 @@ import (
 //
 // --force overrides only a former peer. It has other uses, so it is often typed for another reason, and a member
 // of the node's present cluster or of its source can be stopped or removed instead.
-func (m *Machine) otherClusters(p *Plan, answered peerports.Survey, own uint64) (others peerports.Survey) {
+func (m *Machine) otherClusters(p *Plan, answered peerports.Scan, own uint64) (others peerports.Scan) {
 	for _, a := range answered {
 		switch {
 		case a.Cluster == own:
@@ -46,14 +46,14 @@ func (m *Machine) refuseSecondCluster(ctx context.Context, p *Plan, k peerports.
 			"if the cluster runs, then %s\notherwise, restore it; %s", m.ToReplace("this node"), startAnyway(p))
 	}
 	own.Members = ondisk.PeersOf(m.files().Members(ctx))
-	survey := m.ports().AskKnown(ctx, k)
-	return errors.Join(context.Cause(ctx), m.guardStart(p, own, survey))
+	scan := m.ports().AskKnown(ctx, k)
+	return errors.Join(context.Cause(ctx), m.guardStart(p, own, scan))
 }
 
 // guardStart decides from the answers of the peers whether this node may start with the data that it has.
-func (m *Machine) guardStart(p *Plan, own peerports.Data, survey peerports.Survey) error {
+func (m *Machine) guardStart(p *Plan, own peerports.Data, scan peerports.Scan) error {
 	var silent []Peer
-	for _, a := range survey.Failed() {
+	for _, a := range scan.Failed() {
 		switch {
 		case a.Tie == peerports.Former: // it does not have the data of this node
 			silent = append(silent, a.Peer)
@@ -66,7 +66,7 @@ func (m *Machine) guardStart(p *Plan, own peerports.Data, survey peerports.Surve
 		p.warn("the cluster of this node was not checked, because its WAL cannot be read")
 		return nil
 	}
-	holding := survey.Holding(m.Node, own)
+	holding := scan.Holding(m.Node, own)
 	if holding.Owner != nil && !m.forcesStart(p) {
 		return hint.WithSteps(refuse("%s has the data of the member at %s, and both would vote as that member", m.DataDir, holding.Owner.Host()),
 			hint.Step{Where: hint.On(hint.ThisNode), Why: "print the way back into the cluster", Command: "etcdkit health"})
@@ -85,13 +85,13 @@ func (m *Machine) adviseOnRemoval() hint.Steps {
 	return hint.Prose("if it was removed, then " + m.ToReplace("this node").String())
 }
 
-func joinInstead(others peerports.Survey) hint.Step {
+func joinInstead(others peerports.Scan) hint.Step {
 	isRight := hint.Condition("the cluster of " + namesOf(others.Peers()) + " has the right data, as after a restore there")
 	return hint.Step{If: isRight, Where: hint.On(hint.ThisNode), Why: "join it", Command: distro.RejoinCommand}
 }
 
 // chooseCluster returns the ways from two clusters to one.
-func (m *Machine) chooseCluster(job *Job, others peerports.Survey) hint.Steps {
+func (m *Machine) chooseCluster(job *Job, others peerports.Scan) hint.Steps {
 	here, there := hint.On(hint.ThisNode), others.Place()
 	join := hint.Steps{joinInstead(others)}
 	if job.Procedure != Start && job.Procedure != Restart {
@@ -105,12 +105,12 @@ func (m *Machine) chooseCluster(job *Job, others peerports.Survey) hint.Steps {
 
 // askAgain asks the peers after the start. One that listens without an answer is starting or busy, and gets more
 // time: if two nodes gave up on each other, both would keep their clusters.
-func (m *Machine) askAgain(ctx context.Context, p *Plan, k peerports.Known) (answered peerports.Survey) {
+func (m *Machine) askAgain(ctx context.Context, p *Plan, k peerports.Known) (answered peerports.Scan) {
 	const attempts = 3
 	for range attempts {
-		survey := m.ports().AskKnown(ctx, k)
-		answered = append(answered, survey.Answered()...)
-		k.Peers = slices.DeleteFunc(survey, func(a answer) bool { return a.State != peerports.Hangs })
+		scan := m.ports().AskKnown(ctx, k)
+		answered = append(answered, scan.Answered()...)
+		k.Peers = slices.DeleteFunc(scan, func(a answer) bool { return a.State != peerports.Hangs })
 	}
 	for _, a := range k.Peers {
 		p.warn("the cluster of %s was not checked: %v", a.Name, a.Err)

@@ -60,7 +60,7 @@ type clusterScan struct {
 	opts   ClusterOptions
 	limit  *rate.Limiter
 
-	unjudged string // why prefixes may have been missed, or ""
+	incomplete string // why prefixes may have been missed, or ""
 
 	judge  *judge
 	tally  *tally
@@ -79,8 +79,8 @@ func (s *clusterScan) begin(prefixes []string) {
 // findPrefixes detects Kubernetes' prefixes. It also returns the known ones that
 // have keys, or that the user may not read.
 func (s *clusterScan) findPrefixes(ctx context.Context, kv kube.Getter) ([]string, error) {
-	found, unjudged, err := kube.DiscoverAll(ctx, kv, s.keys().ReadRange)
-	s.unjudged = unjudged
+	found, incomplete, err := kube.DiscoverAll(ctx, kv, s.keys().ReadRange)
+	s.incomplete = incomplete
 	denied := errors.Is(err, rpctypes.ErrPermissionDenied) && len(s.opts.Known) > 0
 	if err != nil && !denied {
 		return nil, err
@@ -124,7 +124,7 @@ func (s *clusterScan) choosePrefixes(ctx context.Context) ([]string, error) {
 // assumes that they are objects.
 func holdsObjects(ctx context.Context, kv kube.Getter, prefix string) (bool, error) {
 	const few = 8 // keys to read for each resource, in case the first ones are not objects
-	_, enough := kube.Telltales(prefix)
+	_, enough := kube.Markers(prefix)
 	denied := false
 	for _, dir := range objectDirs(prefix) {
 		resp, err := kv.Get(ctx, dir, clientv3.WithPrefix(), clientv3.WithLimit(few), clientv3.WithKeysOnly())
@@ -148,7 +148,7 @@ func holdsObjects(ctx context.Context, kv kube.Getter, prefix string) (bool, err
 // Secrets first.
 func objectDirs(prefix string) []string {
 	dirs := kube.StoragePrefixes(prefix, secretsResource())
-	kinds, _ := kube.Telltales(prefix)
+	kinds, _ := kube.Markers(prefix)
 	for _, kind := range kinds {
 		dirs = append(dirs, prefix+"/"+kind+"/")
 	}
@@ -238,10 +238,10 @@ func (s *clusterScan) add(ctx context.Context, place Place, r *keyspace.Record) 
 // finish completes the report.
 func (s *clusterScan) finish() {
 	if s.opts.wants(Live) {
-		s.tally.addPlace(Live, s.unjudged == "", 0, s.unjudged)
+		s.tally.addPlace(Live, s.incomplete == "", 0, s.incomplete)
 	}
 	if s.wantsHistory() {
-		s.tally.addPlace(History, s.unjudged == "", 0, s.unjudged)
+		s.tally.addPlace(History, s.incomplete == "", 0, s.incomplete)
 	}
 	s.tally.finish(s.opts.Options)
 }

@@ -290,7 +290,7 @@ func (s *databaseScan) addPlaces(changed bool) {
 	case len(s.missing) > 0 && !s.opts.mayBeEmpty:
 		reason = fmt.Sprintf("%v under %s", ErrNotKubernetes, joinWithCommas(s.missing))
 	case s.opts.Prefixes == nil:
-		reason = s.finder.Unjudged()
+		reason = s.finder.Incomplete()
 	}
 	for _, p := range []Place{Live, History} {
 		if s.opts.wants(p) {

@@ -181,7 +181,7 @@ func (d *dataDir) scanWAL(ctx context.Context, s *databaseScan) error {
 	case s.report.DamageCount > before:
 		reason = "some records are damaged"
 	case d.opts.Prefixes == nil:
-		reason = d.extra.Unjudged()
+		reason = d.extra.Incomplete()
 	}
 	s.tally.addPlace(WAL, reason == "", log.bytes, reason)
 	return nil

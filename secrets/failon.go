@@ -162,14 +162,14 @@ func (r *Report) Verdict(f FailOn) error {
 	if r.CannotTell > 0 {
 		return fmt.Errorf("%w: %s not decrypted, because the KMS plugin did not answer, or refused", ErrIncomplete, output.Count(r.CannotTell, "value"))
 	}
-	if unjudged := r.unjudgedKeys(f); unjudged > 0 {
-		return fmt.Errorf("%w: without the encryption configuration, %s may be stale", ErrIncomplete, output.Count(unjudged, "encrypted value"))
+	if unchecked := r.uncheckedKeys(f); unchecked > 0 {
+		return fmt.Errorf("%w: without the encryption configuration, %s may be stale", ErrIncomplete, output.Count(unchecked, "encrypted value"))
 	}
 	return nil
 }
 
-// unjudgedKeys returns how many encrypted versions f would reject if they are stale, which only a configuration shows.
-func (r *Report) unjudgedKeys(f FailOn) (versions int) {
+// uncheckedKeys returns how many encrypted versions f would reject if they are stale, which only a configuration shows.
+func (r *Report) uncheckedKeys(f FailOn) (versions int) {
 	if slices.ContainsFunc(r.Keys, func(k KeyUse) bool { return k.Configured }) {
 		return 0
 	}

@@ -39,7 +39,7 @@ func (d *dataDir) scanOthers(ctx context.Context, s *databaseScan, dir string) e
 	case s.report.DamageCount > before:
 		reason = "some files are damaged"
 	case d.opts.Prefixes == nil:
-		reason = d.extra.Unjudged()
+		reason = d.extra.Incomplete()
 	}
 	s.tally.addPlace(Other, reason == "", o.bytes, reason)
 	return nil

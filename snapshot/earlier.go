@@ -31,7 +31,7 @@ type earlier struct {
 	more       func() []*repository.Backup                  // reads more backups, of other lineages
 	history    func(*repository.Manifest, string) []string  // see otherHistory
 	keyHistory func(*repository.Manifest) *timeline.History // see readKeyHistory
-	setbacks   func(*repository.Manifest) []string          // see keeper.setbacks
+	rollbacks  func(*repository.Manifest) []string          // see keeper.rollbacks
 }
 
 // answer is the result of comparing a backup with a member, with the reason.
@@ -47,7 +47,7 @@ func (k *keeper) readEarlier(ctx context.Context, c *candidate, m *repository.Ma
 	e.more = func() []*repository.Backup { return k.recentLineages(ctx, m.ClusterID) }
 	e.history = func(m *repository.Manifest, lineage string) []string { return k.otherHistory(ctx, m, lineage) }
 	e.keyHistory = func(m *repository.Manifest) *timeline.History { return k.readKeyHistory(ctx, m) }
-	e.setbacks = func(m *repository.Manifest) []string { return k.setbacks(ctx, m) }
+	e.rollbacks = func(m *repository.Manifest) []string { return k.rollbacks(ctx, m) }
 	first := heads(e.backups)
 	if len(first) == 0 {
 		return e

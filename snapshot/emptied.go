@@ -19,14 +19,14 @@ func (k *keeper) readKeyHistory(ctx context.Context, m *repository.Manifest) *ti
 	}
 	own := &repository.Backup{Manifest: *m}
 	v := k.listing.View(m.ClusterID, append(slices.Clone(k.earlier.backups), own))
-	if err := v.LoadEmptying(ctx, own, k.endpoints...); err != nil || v.Timeline.IsInDoubt() {
+	if err := v.LoadWipe(ctx, own, k.endpoints...); err != nil || v.Timeline.IsInDoubt() {
 		return nil
 	}
 	return v.Facts(own).History()
 }
 
-// setbacks returns the lineages of all histories that went further than that of the new backup, or nil if they cannot be read.
-func (k *keeper) setbacks(ctx context.Context, m *repository.Manifest) []string {
+// rollbacks returns the lineages of all histories that went further than that of the new backup, or nil if they cannot be read.
+func (k *keeper) rollbacks(ctx context.Context, m *repository.Manifest) []string {
 	if k.listing == nil {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (k *keeper) setbacks(ctx context.Context, m *repository.Manifest) []string 
 	if v.LoadAll(ctx) != nil {
 		return nil
 	}
-	found := v.Facts(own).History().Setback(false)
+	found := v.Facts(own).History().Rollback(false)
 	if found == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (s *Saved) takeAccepted() (ids []string) {
 // the backups whose keys the operator has given up. A writer that cannot read takes that on trust.
 func (s *Saved) judgeKeys(e earlier, accepted []string) (isNew bool) {
 	m := s.Manifest
-	isCounted := m.Fingerprint != nil && m.Fingerprint.Census != nil
+	isCounted := m.Fingerprint != nil && m.Fingerprint.KeyStats != nil
 	if !isCounted || !m.Quorum || e.keyHistory == nil {
 		const why = "this backup has no quorum, or its keys were not counted"
 		s.warnOfUnused(accepted, why)
@@ -72,36 +72,36 @@ func (s *Saved) judgeKeys(e earlier, accepted []string) (isNew bool) {
 		}
 		return false
 	}
-	census := m.Fingerprint.Census
+	keyStats := m.Fingerprint.KeyStats
 	h := e.keyHistory(m)
 	wasQueue := h.WasQueue(m.Name)
-	census.Queue = wasQueue
+	keyStats.Queue = wasQueue
 	if s.queue != nil {
-		census.Queue = *s.queue
+		keyStats.Queue = *s.queue
 	}
 	if h == nil {
-		census.Accepted = len(accepted) > 0 || s.acceptsAll
-		census.Judged = census.Accepted
+		keyStats.Accepted = len(accepted) > 0 || s.acceptsAll
+		keyStats.Judged = keyStats.Accepted
 		return false
 	}
-	open, previous := h.Emptyings(), h.LastJudgement()
-	if census.Queue || !wasQueue {
-		census.DrainedAfter = h.DrainedAfter()
+	open, previous := h.Wipes(), h.LastJudgement()
+	if keyStats.Queue || !wasQueue {
+		keyStats.DrainedAfter = h.DrainedAfter()
 	}
 	if s.acceptsAll && open.Drained() != nil {
-		census.DrainedAfter = open.Drained().After
+		keyStats.DrainedAfter = open.Drained().After
 	}
-	census.Compared = h.Compared()
-	census.Judged = true
+	keyStats.Compared = h.Compared()
+	keyStats.Judged = true
 	open = s.withoutAccepted(open, accepted)
-	census.Record(open)
+	keyStats.Record(open)
 	for _, found := range open {
 		if !isFirstToRecord(m, found, previous) {
 			continue
 		}
 		isNew = true
 		if found.Lineage == "" { // else the save has warned of another history
-			s.Warnings = append(s.Warnings, repository.DescribeEmptying(found)+"; to see which backup has the data, run:"+
+			s.Warnings = append(s.Warnings, repository.DescribeWipe(found)+"; to see which backup has the data, run:"+
 				hint.Command("etcdkit", "snapshot", "age", s.target))
 		}
 	}
@@ -109,21 +109,21 @@ func (s *Saved) judgeKeys(e earlier, accepted []string) (isNew bool) {
 }
 
 // isFirstToRecord reports whether no earlier backup of the cluster shows a loss. previous can be nil.
-func isFirstToRecord(m *repository.Manifest, e *timeline.Emptying, previous *timeline.Census) bool {
+func isFirstToRecord(m *repository.Manifest, e *timeline.Wipe, previous *timeline.KeyStats) bool {
 	isFirstAfter := e.First != nil && e.First.Name == m.Name
 	return isFirstAfter || (e.IsInherited() && (previous == nil || previous.EmptiedAfter == ""))
 }
 
 // withoutAccepted returns the losses that the operator has not given up.
-func (s *Saved) withoutAccepted(open timeline.Emptyings, accepted []string) timeline.Emptyings {
+func (s *Saved) withoutAccepted(open timeline.Wipes, accepted []string) timeline.Wipes {
 	unused := slices.DeleteFunc(slices.Clone(accepted), func(id string) bool {
-		return slices.ContainsFunc(open, func(e *timeline.Emptying) bool { return repository.ShortID(e.After) == id })
+		return slices.ContainsFunc(open, func(e *timeline.Wipe) bool { return repository.ShortID(e.After) == id })
 	})
-	isNew := func(e *timeline.Emptying) bool { return e.First != nil && e.First.Name == s.Manifest.Name }
+	isNew := func(e *timeline.Wipe) bool { return e.First != nil && e.First.Name == s.Manifest.Name }
 	if len(open) < 2 || !isNew(open[len(open)-1]) { // else the new loss may have replaced an accepted one
 		s.warnOfUnused(unused, "snapshot age reports no lost keys after this backup")
 	}
-	return slices.DeleteFunc(open, func(e *timeline.Emptying) bool {
+	return slices.DeleteFunc(open, func(e *timeline.Wipe) bool {
 		return s.acceptsAll || slices.Contains(accepted, repository.ShortID(e.After))
 	})
 }
@@ -133,7 +133,7 @@ func (s *Saved) warnOfRollback(e earlier, accepted []string) {
 	if len(accepted) == 0 {
 		return
 	}
-	lineages := e.setbacks(s.Manifest)
+	lineages := e.rollbacks(s.Manifest)
 	if len(lineages) > 0 {
 		s.Warnings = append(s.Warnings, "the ID of a backup does not accept a rollback; use --supersede "+strings.Join(lineages, ","))
 	}

@@ -21,8 +21,8 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 		f.Below = 0
 	}
 	if found.Lasting.Step > 0 {
-		f.Census = &timeline.Census{Keys: found.Lasting.Keys, Step: found.Lasting.Step, Sketch: found.Sketch.Digits, Objects: found.Sketch.OfObjects}
-		f.Census.SetOldest(found.LastingSince)
+		f.KeyStats = &timeline.KeyStats{Keys: found.Lasting.Keys, Step: found.Lasting.Step, Sketch: found.Sketch.Digits, Objects: found.Sketch.OfObjects}
+		f.KeyStats.SetOldest(found.LastingSince)
 	}
 	for _, o := range found.Oldest {
 		p := repository.KeyPrint{Created: o.CreateRevision, Modified: o.ModRevision, Version: o.Version, Name: timeline.NoMark, UID: timeline.NoMark}

@@ -164,7 +164,7 @@ func (k *keeper) serves(b *repository.Backup) bool {
 	}
 	if k.opts.Queue != nil {
 		keys := b.Facts().Keys
-		isQueue := keys != nil && keys.Census != nil && keys.Census.Queue
+		isQueue := keys != nil && keys.KeyStats != nil && keys.KeyStats.Queue
 		if isQueue != *k.opts.Queue {
 			return false
 		}

@@ -63,7 +63,7 @@ func (s *Saved) setLineage(e earlier) error {
 	}
 	s.addOtherHistories(heads(all), e.answers)
 	if s.acceptsAll {
-		s.supersede = append(s.supersede, e.setbacks(s.Manifest)...)
+		s.supersede = append(s.supersede, e.rollbacks(s.Manifest)...)
 	}
 	s.setSupersedes(s.candidates(all), e.history)
 	warned := s.judgeKeys(e, accepted)

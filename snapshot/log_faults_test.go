@@ -170,17 +170,17 @@ func TestMergingDoesNotChangeWhatIsTrusted(t *testing.T) {
 // slowMerge postpones the deletion of a segment until an object of it with an ending is requested.
 type slowMerge struct {
 	store.Store
-	ending string
-	doomed sync.Map
+	ending   string
+	toDelete sync.Map
 }
 
 func (s *slowMerge) Delete(_ context.Context, key string) error {
-	s.doomed.Store(key, true)
+	s.toDelete.Store(key, true)
 	return nil
 }
 
 func (s *slowMerge) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
-	if _, doomed := s.doomed.Load(key); doomed && endsWith(key, s.ending) {
+	if _, toDelete := s.toDelete.Load(key); toDelete && endsWith(key, s.ending) {
 		name, _, _ := strings.Cut(key, ".")
 		if err := errors.Join(s.Store.Delete(ctx, name+".json"), s.Store.Delete(ctx, name+".log.zst")); err != nil {
 			return nil, 0, err

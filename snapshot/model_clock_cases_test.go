@@ -48,7 +48,7 @@ func sleepUntil(sinceStart time.Duration) {
 func (s *simulation) describeBackups() (text string) {
 	for _, b := range s.report().Backups {
 		f := b.Facts()
-		text += fmt.Sprintln(f.Created, f.Order, f.Arrived, f.Latest, f.RaftIndex, len(f.Joined), len(f.Apart), f.Unproven, *f.Keys.Census)
+		text += fmt.Sprintln(f.Created, f.Order, f.Arrived, f.Latest, f.RaftIndex, len(f.Joined), len(f.Apart), f.Unproven, *f.Keys.KeyStats)
 	}
 	return text
 }

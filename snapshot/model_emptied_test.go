@@ -65,8 +65,8 @@ func (s *simulation) checkAlert() bool {
 	return s.emptied.after != ""
 }
 
-// acceptEmptying follows the advice of age, which must end the alert.
-func (s *simulation) acceptEmptying() {
+// acceptWipe follows the advice of age, which must end the alert.
+func (s *simulation) acceptWipe() {
 	alert, _ := errors.AsType[repository.Loss](s.ageError())
 	ids := strings.Split(supersedeFlag.FindStringSubmatch(alert.Advice(s.repo.url))[1], ",")
 	repo := store.Store(s.repo)
@@ -104,7 +104,7 @@ func (s *simulation) checkAlertAfterRestores() {
 		s.fail("the last backup with the keys, %q, is gone", s.emptied.after)
 	}
 	if s.oneIn(2) {
-		s.acceptEmptying()
+		s.acceptWipe()
 		return
 	}
 	s.restoreWithBump(s.backups[s.emptied.after])

@@ -295,7 +295,7 @@ func (s *simulation) rollBack() {
 
 // fingerprint describes the keys. The first one is an object of Kubernetes, or else it is written by every revision.
 func (s *simulation) fingerprint() *repository.Fingerprint {
-	f := &repository.Fingerprint{Below: s.now.revision + 1, Kubernetes: s.kubernetes, Census: &timeline.Census{Keys: s.now.keys(), Step: 1, Sketch: s.now.sketch()}}
+	f := &repository.Fingerprint{Below: s.now.revision + 1, Kubernetes: s.kubernetes, KeyStats: &timeline.KeyStats{Keys: s.now.keys(), Step: 1, Sketch: s.now.sketch()}}
 	switch born := s.now.born; {
 	case born == 0:
 		if before := s.now.parent; before != nil && before.born > 0 && s.months { // deleted, but not yet compacted
@@ -536,7 +536,7 @@ func (s *simulation) step() {
 		s.deleteKeys()
 	}
 	if s.ordinary && s.checkAlert() && s.oneIn(4) {
-		s.acceptEmptying()
+		s.acceptWipe()
 	}
 	if s.oneIn(40) {
 		s.copy()

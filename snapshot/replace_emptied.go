@@ -15,13 +15,13 @@ const EmptiedSuffix = ".emptied"
 
 // keysLostIn returns the keys of the file that a new snapshot lacks, or nil. A later snapshot beside the file shows that
 // they were lost before, so that other keys do not end the alert.
-func (f *oldFile) keysLostIn(m *repository.Manifest) *timeline.Emptying {
+func (f *oldFile) keysLostIn(m *repository.Manifest) *timeline.Wipe {
 	if f.backup == nil || f.backup.Corrupt {
 		return nil
 	}
 	beside, _ := repository.ManifestOf(f.name + EmptiedSuffix) // without one, only the two snapshots count
 	wasLost := beside != nil && beside.ClusterID == m.ClusterID && beside.CreatedAt.After(f.backup.CreatedAt)
-	return m.Facts().EmptyingAfter(f.backup.Facts(), wasLost)
+	return m.Facts().WipeAfter(f.backup.Facts(), wasLost)
 }
 
 // stayIfEmptied gives the new snapshot a name beside the file, if it lacks the keys of the file.

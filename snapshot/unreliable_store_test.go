@@ -230,13 +230,13 @@ func TestOneWrongClockDeletesNoBackups(t *testing.T) {
 			if manifests != 3-tc.deleted || data != 3-tc.deleted {
 				t.Errorf("%d and %d are left; %+v, %v", manifests, data, p, err)
 			}
-			doomed := 0
+			toDelete := 0
 			for _, d := range p.Decisions {
 				if !d.Keep {
-					doomed++
+					toDelete++
 				}
 			}
-			if refused := doomed > 0 && tc.deleted == 0; errors.Is(err, repository.ErrUnsureTime) != refused {
+			if refused := toDelete > 0 && tc.deleted == 0; errors.Is(err, repository.ErrUnsureTime) != refused {
 				t.Errorf("%v; want it refused: %t", err, refused)
 			}
 		})

@@ -35,7 +35,7 @@ type dirVerdicts map[string]dirVerdict
 // judgeDirs judges directories in one round trip, or in two if the user may not read all of them.
 func judgeDirs(ctx context.Context, client *clientv3.Client, dirs []string) dirVerdicts {
 	dirs = slices.Compact(slices.Sorted(slices.Values(dirs)))
-	kinds, _ := kube.Telltales("")
+	kinds, _ := kube.Markers("")
 	return judgeInGroups(ctx, client, dirs, keyspace.MaxVersions/len(kinds))
 }
 
@@ -53,7 +53,7 @@ func judgeInGroups(ctx context.Context, client *clientv3.Client, dirs []string, 
 func judgeGroup(ctx context.Context, client *clientv3.Client, dirs []string) dirVerdicts {
 	var gets []clientv3.Op
 	for _, dir := range dirs {
-		gets = append(gets, telltaleGets(dir)...)
+		gets = append(gets, markerGets(dir)...)
 	}
 	resp, err := client.Txn(ctx).Then(gets...).Commit()
 	isUnsupported := status.Code(err) == codes.InvalidArgument || errors.Is(err, rpctypes.ErrTooManyOps) // kine 0.14, or a low --max-txn-ops
@@ -81,9 +81,9 @@ func judgeGroup(ctx context.Context, client *clientv3.Client, dirs []string) dir
 // isTooLarge reports whether a request exceeds the limit of the client or of the server.
 func isTooLarge(err error) bool { return status.Code(err) == codes.ResourceExhausted }
 
-// telltaleGets returns the requests for the first key of each kind that identifies a prefix.
-func telltaleGets(dir string) (gets []clientv3.Op) {
-	kinds, _ := kube.Telltales(dir)
+// markerGets returns the requests for the first key of each kind that identifies a prefix.
+func markerGets(dir string) (gets []clientv3.Op) {
+	kinds, _ := kube.Markers(dir)
 	for _, kind := range kinds {
 		gets = append(gets, clientv3.OpGet(dir+"/"+kind+"/", clientv3.WithPrefix(), clientv3.WithLimit(1), clientv3.WithKeysOnly()))
 	}
@@ -94,7 +94,7 @@ func verdictOf(dir string, found []string, err error) dirVerdict {
 	if err != nil {
 		return dirVerdict{err: fmt.Errorf("look for Kubernetes objects under %s: %w", dir, err)}
 	}
-	kinds, missing := kube.Telltales(dir)
+	kinds, missing := kube.Markers(dir)
 	for _, kind := range kinds {
 		below := dir + "/" + kind + "/"
 		if slices.ContainsFunc(found, func(key string) bool { return strings.HasPrefix(key, below) }) {

@@ -106,7 +106,7 @@ func (s *rangeSearch) judge(ctx context.Context, names []*mvccpb.KeyValue) error
 	before := len(s.probed)
 	var needed []string
 	for _, kv := range names {
-		for _, dir := range aboveTelltales(string(kv.Key)) {
+		for _, dir := range aboveMarkers(string(kv.Key)) {
 			if len(s.probed) < maxProbes && !slices.Contains(s.probed, dir) {
 				s.probed = append(s.probed, dir)
 			}
@@ -166,12 +166,12 @@ func commonStem(names []*mvccpb.KeyValue) string {
 	return string(last[:max(len(bytes.TrimRight(stem, "0123456789")), name+1)])
 }
 
-// aboveTelltales returns the directories of key that contain a directory named like
+// aboveMarkers returns the directories of key that contain a directory named like
 // a kind of Kubernetes objects.
-func aboveTelltales(key string) []string {
+func aboveMarkers(key string) []string {
 	var dirs []string
 	for _, dir := range ancestors(key) {
-		kinds, _ := kube.Telltales(dir)
+		kinds, _ := kube.Markers(dir)
 		part, _, below := strings.Cut(key[len(dir)+1:], "/")
 		if below && slices.Contains(kinds, part) {
 			dirs = append(dirs, dir)

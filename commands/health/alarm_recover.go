@@ -67,7 +67,7 @@ func NewAlarmRecoverCmd(a *app.App) *cobra.Command {
 	f.BoolVar(&opts.DryRun, "dry-run", false, "show what fills the database, and the plan, and change nothing")
 	f.Int64Var(&opts.Keep, "keep", maintain.DefaultKeep, "number of revisions to keep; without this flag, fewer if they use too much space")
 	f.Float64Var(&opts.DisarmBelow, "disarm-below", maintain.DefaultDisarmBelow, "disarm NOSPACE on members that use less than this share of their quota")
-	f.BoolVar(&opts.Survey, "survey", true, "read all live keys to show what fills the database")
+	f.BoolVar(&opts.ReadsUsage, "survey", true, "read all live keys to show what fills the database")
 	f.DurationVar(&opts.Defrag.Pause, "pause", 0, "pause between two members")
 	f.DurationVar(&opts.Defrag.GateTimeout, "gate-timeout", maintain.DefaultGateTimeout, "how long to wait for the cluster to become healthy between steps")
 	f.DurationVar(&opts.Defrag.StallTimeout, "stall-timeout", maintain.DefaultStallTimeout, "give up on a member that has shown no sign of life for this long")
@@ -92,7 +92,7 @@ func runAlarmRecover(ctx context.Context, a *app.App, opts maintain.RecoverOptio
 	report.endWith(opts.DryRun, recoveryConclusion)
 	report.follow(&tools)
 	if report.prints {
-		opts.Surveyed = func(c content.Usage) {
+		opts.OnUsage = func(c content.Usage) {
 			report.clear()
 			if a.OutTTY && !a.Wide() {
 				c.Prefixes = mainPrefixes(c)

@@ -169,12 +169,12 @@ func watchInterval(cmd *cobra.Command, args []string) error {
 
 func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	for _, name := range opts.require {
-		kind := problem.Kind(name)
+		kind := problem.Group(name)
 		if !verdict.Optional(kind) {
 			return cli.Usagef("invalid --require %q: want reads, metrics, certs, hash, version or members", name)
 		}
 		opts.Require = append(opts.Require, kind)
-		opts.Hash = opts.Hash || kind == problem.KindHash
+		opts.Hash = opts.Hash || kind == problem.GroupHash
 	}
 	if err := opts.checkLimits(); err != nil {
 		return err

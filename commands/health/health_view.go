@@ -166,7 +166,7 @@ func healthWords(w io.Writer, r verdict.Report, contextName string) {
 }
 
 // isRoutine reports whether every quiet cluster has a gap: its members have written too little to judge their disks.
-func isRoutine(g problem.Gap) bool { return g.Check == "fsync" }
+func isRoutine(g problem.Gap) bool { return g.Group == problem.GroupFsync }
 
 // reasonOf returns the worst problem of an unhealthy cluster that has quorum: the summary would read like good news.
 func reasonOf(r verdict.Report) string {

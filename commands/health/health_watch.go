@@ -171,7 +171,7 @@ func stateOf(r verdict.Report) string {
 	parts := []string{string(r.Verdict), healthSummary(r)}
 	for _, p := range r.Problems {
 		if p.Severity != problem.Info {
-			parts = append(parts, fmt.Sprint(p.Severity, p.Member, p.Check))
+			parts = append(parts, fmt.Sprint(p.Severity, p.Member, p.Group))
 		}
 	}
 	return strings.Join(parts, "\n")
@@ -189,7 +189,7 @@ func changeLine(r verdict.Report) string {
 	}
 	for _, g := range problem.JoinGaps(r.Gaps) {
 		if g.Required && r.Verdict == verdict.Unknown {
-			parts = append(parts, fmt.Sprintf("cannot check %s: %s", g.Check, g.Reason))
+			parts = append(parts, fmt.Sprintf("cannot check %s: %s", g.Group, g.Reason))
 		}
 	}
 	return fmt.Sprintf("%s %s: %s", output.Time(r.Time), strings.ToUpper(string(r.Verdict)), strings.Join(parts, "; "))

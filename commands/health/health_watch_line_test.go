@@ -11,7 +11,7 @@ import (
 func TestAnUnknownVerdictInAPipeHasItsReason(t *testing.T) {
 	t.Parallel()
 	r := verdict.Report{Verdict: verdict.Unknown}
-	r.Gaps = []problem.Gap{{Check: problem.KindQuota, Reason: "no metrics", Required: true}}
+	r.Gaps = []problem.Gap{{Group: problem.GroupQuota, Reason: "no metrics", Required: true}}
 	if line := changeLine(r); !strings.Contains(line, "cannot check quota: no metrics") {
 		t.Error(line)
 	}

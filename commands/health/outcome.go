@@ -68,16 +68,16 @@ func (r *outcomeReport) follow(tools *maintain.Tools) {
 	tools.Done = func(step maintain.Step) {
 		r.clear()
 		r.steps++
-		// The result of the survey stands above the plan, and that of the test write in the conclusion.
-		shownElsewhere := step.Action == surveyAction || (step.Action == "prove" && r.omitsPlan)
+		// The usage stands above the plan, and that of the test write in the conclusion.
+		shownElsewhere := step.Action == usageAction || (step.Action == "prove" && r.omitsPlan)
 		if !shownElsewhere || !step.OK {
 			r.print(func(w io.Writer) { r.writeStep(w, step) })
 		}
 	}
 }
 
-// surveyAction is the step that reads all keys before the plan.
-const surveyAction = "survey"
+// usageAction is the step that reads all keys before the plan.
+const usageAction = "survey"
 
 // print writes to standard output. The last result reports an error of the writer.
 func (r *outcomeReport) print(write func(io.Writer)) {
@@ -279,7 +279,7 @@ func stepWords(action string) string {
 	switch action {
 	case "move-leader":
 		return "move the leader away from"
-	case surveyAction:
+	case usageAction:
 		return "read all keys"
 	case "prove":
 		return "test a write"

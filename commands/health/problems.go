@@ -50,6 +50,6 @@ func writeGaps(w io.Writer, gaps []problem.Gap) {
 		if g.Required {
 			required = " (needed for a verdict)"
 		}
-		output.Text(w, 4, fmt.Sprintf("  %s%s: %s", strings.TrimPrefix(g.Member+": "+string(g.Check), ": "), required, g.Reason))
+		output.Text(w, 4, fmt.Sprintf("  %s%s: %s", strings.TrimPrefix(g.Member+": "+string(g.Group), ": "), required, g.Reason))
 	}
 }

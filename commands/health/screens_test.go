@@ -51,16 +51,16 @@ func degradedCluster() verdict.Report {
 	r.Verdict, r.Cluster.Alive, r.Cluster.CanLose = verdict.Degraded, 2, 0
 	r.Members[2] = cluster.Member{Name: "m2", Endpoint: "https://10.0.0.2:2379", Listed: true, Error: "connection refused"}
 	r.Problems = []problem.Problem{{
-		Severity: problem.Warning, Member: "m2", Check: problem.KindReach, Evidence: "no answer at https://10.0.0.2:2379: connection refused",
+		Severity: problem.Warning, Member: "m2", Group: problem.GroupReach, Evidence: "no answer at https://10.0.0.2:2379: connection refused",
 		Next: "start etcd on the host of m2\nif the member cannot be recovered, replace it:\n  etcdkit member replace 5bc5fb3ac2a6a1d4 --name m2 --peer-urls https://10.0.0.2:2380",
 	}}
 	for _, name := range []string{"m3", "m1"} {
 		r.Problems = append(r.Problems, problem.Problem{
-			Severity: problem.Warning, Member: name, Check: problem.KindReads, Evidence: "linearizable reads take 130 ms (median of 5), above the limit of 100 ms",
+			Severity: problem.Warning, Member: name, Group: problem.GroupReads, Evidence: "linearizable reads take 130 ms (median of 5), above the limit of 100 ms",
 			Next: "find out whether a disk or the network is slow:\n  etcdkit top",
 		})
 	}
-	r.Gaps = []problem.Gap{{Member: "m2", Check: problem.KindMetrics, Reason: "the member does not answer"}}
+	r.Gaps = []problem.Gap{{Member: "m2", Group: problem.GroupMetrics, Reason: "the member does not answer"}}
 	return r
 }
 

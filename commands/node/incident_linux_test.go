@@ -233,7 +233,7 @@ func (in *incident) look() {
 	in.step++
 	in.writes = map[*machine]int{}
 	in.oracle.mayNeverSettle = in.hasClosedPort || in.hasCopiedData
-	in.seen = in.oracle.survey(in.step)
+	in.seen = in.oracle.scan(in.step)
 	in.trace.add("%s", in.seen)
 }
 

@@ -18,7 +18,7 @@ import (
 
 // A step is what the invariants judge.
 type step struct {
-	before, after survey
+	before, after scan
 	outcomes      []outcome
 }
 
@@ -91,7 +91,7 @@ func (o *operator) checkStep(s step) {
 	}
 	o.checkRejoinKeepsQuorum(s)
 	o.checkOldData()
-	o.noteSurvey(s.after)
+	o.noteScan(s.after)
 }
 
 // noteCommands records the exceptions from the rule of one cluster.
@@ -144,7 +144,7 @@ func (l *ledger) isExcused(one, other []*machine) bool {
 
 // checkOneCluster is stricter than it must be: an unfinished command explains a second cluster only if its own machine
 // is in one of the two.
-func (o *operator) checkOneCluster(s survey) {
+func (o *operator) checkOneCluster(s scan) {
 	isUnfinished := func(m *machine) bool { return s.of(m).hasJob || o.ledger.interrupted[m] }
 	for i, a := range s.clusters {
 		for _, b := range s.clusters[:i] {
@@ -178,7 +178,7 @@ func (o *operator) watchAPIStart(m *machine) {
 	})
 }
 
-func (o *operator) checkAPIStarts(s survey) {
+func (o *operator) checkAPIStarts(s scan) {
 	o.ledger.apiStarts.looking.Wait()
 	sideOf := func(m *machine) []*machine {
 		return s.machines(func(one sight) bool { return one.machine == m || (one.answers() && one.cluster == s.of(m).cluster) })
@@ -191,7 +191,7 @@ func (o *operator) checkAPIStarts(s survey) {
 }
 
 // checkHealthSeesSplit has no exceptions, because all machines that are on reach each other.
-func (o *operator) checkHealthSeesSplit(s survey) {
+func (o *operator) checkHealthSeesSplit(s scan) {
 	if len(s.clusters) < 2 {
 		return
 	}
@@ -349,7 +349,7 @@ func (l *ledger) generationOf(m *machine) *generation {
 	return nil
 }
 
-func (o *operator) noteSurvey(s survey) {
+func (o *operator) noteScan(s scan) {
 	l := &o.ledger
 	for _, c := range s.clusters {
 		for _, m := range c.machines {

@@ -53,7 +53,7 @@ type operator struct {
 	trace  *trace
 
 	step    int
-	seen    survey    // after the last step
+	seen    scan      // after the last step
 	results []outcome // of the last step
 }
 
@@ -258,7 +258,7 @@ func (o *operator) take(orders ...order) {
 		})
 	}
 	running.Wait()
-	s.after = o.oracle.survey(o.step)
+	s.after = o.oracle.scan(o.step)
 	o.seen = s.after
 	o.results = s.outcomes
 	o.trace.add("%s", o.seen)

@@ -46,8 +46,8 @@ type listedMember struct {
 	IsLearner bool
 }
 
-// A survey is all machines after they have settled.
-type survey struct {
+// A scan is all machines after they have settled.
+type scan struct {
 	sights   []sight
 	clusters []writable
 }
@@ -108,11 +108,11 @@ func (s sight) voters() (count int) {
 	return count
 }
 
-func (s survey) of(m *machine) sight {
+func (s scan) of(m *machine) sight {
 	return s.sights[slices.IndexFunc(s.sights, func(one sight) bool { return one.machine == m })]
 }
 
-func (s survey) machines(test func(sight) bool) (found []*machine) {
+func (s scan) machines(test func(sight) bool) (found []*machine) {
 	for _, one := range s.sights {
 		if test(one) {
 			found = append(found, one.machine)
@@ -121,24 +121,24 @@ func (s survey) machines(test func(sight) bool) (found []*machine) {
 	return found
 }
 
-func (s survey) takesWrites(m *machine) bool {
+func (s scan) takesWrites(m *machine) bool {
 	return slices.ContainsFunc(s.clusters, func(c writable) bool { return slices.Contains(c.machines, m) })
 }
 
 // isInService reports whether nothing is left to do on a machine.
-func (s survey) isInService(m *machine) bool {
+func (s scan) isInService(m *machine) bool {
 	return s.takesWrites(m) && s.of(m).runsAPIServer == m.hasAPIServer()
 }
 
 // mayTakeWrites reports whether a machine is a voter, and most voters of its cluster answer. Only then is a write
 // worth waiting for.
-func (s survey) mayTakeWrites(m *machine) bool {
+func (s scan) mayTakeWrites(m *machine) bool {
 	own := s.of(m)
 	present := s.machines(func(other sight) bool { return other.cluster == own.cluster && own.listsVoter(other.machine) })
 	return own.isVoter() && len(present) > own.voters()/2
 }
 
-func (s survey) String() string {
+func (s scan) String() string {
 	var lines []string
 	for _, one := range s.sights {
 		var facts []string
@@ -200,16 +200,16 @@ func (o *oracle) look(m *machine) sight {
 	return s
 }
 
-func (o *oracle) lookAtAll() (s survey) {
+func (o *oracle) lookAtAll() (s scan) {
 	for _, m := range o.all {
 		s.sights = append(s.sights, o.look(m))
 	}
 	return s
 }
 
-// survey waits until each etcd is stopped, answers or has crashed, and until each cluster that can take a write has
+// scan waits until each etcd is stopped, answers or has crashed, and until each cluster that can take a write has
 // taken one.
-func (o *oracle) survey(step int) survey {
+func (o *oracle) scan(step int) scan {
 	began, patience := time.Now(), patience
 	if o.mayNeverSettle {
 		patience = 10 * time.Second
@@ -239,7 +239,7 @@ func (o *oracle) survey(step int) survey {
 
 // findClusters writes a key through one machine, and counts to its cluster each machine that returns the key. It
 // repeats that with the other machines, and reports whether each one that should take writes does.
-func (o *oracle) findClusters(s *survey, prefix string) (isComplete bool) {
+func (o *oracle) findClusters(s *scan, prefix string) (isComplete bool) {
 	candidates := s.machines(func(one sight) bool { return s.mayTakeWrites(one.machine) })
 	isComplete = true
 	for _, m := range candidates {

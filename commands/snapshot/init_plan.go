@@ -105,7 +105,7 @@ func (s *initRun) decide(ctx context.Context, args []string) (err error) {
 	s.keepsSettings = isSetUp && (s.flags.dryRun || s.job.Schedule == scheduler.Off)
 	if s.keepsSettings {
 		s.lookForLastBackup(ctx)
-	} else if err := s.asJob(ctx, draft, s.survey); err != nil {
+	} else if err := s.asJob(ctx, draft, s.probe); err != nil {
 		return err
 	}
 	if err := s.report(s.plan.FindKey()); err != nil {
@@ -216,8 +216,8 @@ func (s *initRun) asJob(ctx context.Context, file *settings.File, step func(cont
 	return job.Within(ctx, s.cmd, func(ctx context.Context) error { return step(ctx, job) })
 }
 
-// survey asks the cluster and lists the store, which completes the settings.
-func (s *initRun) survey(ctx context.Context, job jobView) error {
+// probe asks the cluster and lists the store, which completes the settings.
+func (s *initRun) probe(ctx context.Context, job jobView) error {
 	id, err := job.AskClusterID(ctx)
 	if err != nil {
 		return err
@@ -225,7 +225,7 @@ func (s *initRun) survey(ctx context.Context, job jobView) error {
 	s.clusterID = output.ID(id)
 	repo, err := job.located.OpenTarget(ctx, job.App)
 	if err == nil {
-		err = s.plan.Survey(ctx, repo)
+		err = s.plan.ProbeStore(ctx, repo)
 	}
 	if err != nil {
 		return s.report(err)

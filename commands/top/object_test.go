@@ -63,7 +63,7 @@ type countedSearches struct {
 	count int
 }
 
-func (c *countedSearches) Kubernetes(context.Context) (prefixes []string, unjudged string, err error) {
+func (c *countedSearches) Kubernetes(context.Context) (prefixes []string, incomplete string, err error) {
 	c.count++
 	return nil, "", nil
 }

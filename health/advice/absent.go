@@ -45,24 +45,24 @@ func (f fault) mayBeCutOff() bool {
 	return len(silent.in(peerports.Hangs)) > 0 && peerports.IsMajority(len(silent), len(f.members().voters()))
 }
 
-func (f fault) visitHanging() hint.Ways {
+func (f fault) visitHanging() hint.Alternatives {
 	why := "find out whether etcd hangs, or works and is only cut off from " + f.members().in(peerports.Runs).place().String() + ", as by a wrong MTU"
 	return hint.Only(hint.Step{Where: f.absent.elsewhere().in(peerports.Hangs).place(), Why: why, Command: healthCommand})
 }
 
-func (f fault) addVoter() hint.Ways {
+func (f fault) addVoter() hint.Alternatives {
 	add := f.Node.ToAddMachine()
 	if !f.Node.Operable() || f.Node.Advice.Join == nil { // then a former member joins like a new node
 		return hint.Only(add...)
 	}
 	rejoin := hint.Step{Why: "add a voter; on a node that was a member before, run", Command: distro.RejoinCommand}
-	return hint.Ways{
-		Usual: hint.Way{If: distro.NodeHasSettings, Steps: hint.Steps{rejoin}},
-		Other: hint.Way{If: distro.NodeIsNew, Steps: add},
+	return hint.Alternatives{
+		Usual: hint.Alternative{If: distro.NodeHasSettings, Steps: hint.Steps{rejoin}},
+		Other: hint.Alternative{If: distro.NodeIsNew, Steps: add},
 	}
 }
 
-func (f fault) startOrRemove() hint.Ways {
+func (f fault) startOrRemove() hint.Alternatives {
 	m := f.absent[0]
 	visit := f.toStart(f.absent.place(), "find out why it does not start")
 	remove := hint.Step{Why: "remove it", Command: hint.ShellLine("etcdkit", "member", "remove", m.id)}
@@ -70,34 +70,34 @@ func (f fault) startOrRemove() hint.Ways {
 	if m.isLearner {
 		usual = append(usual, hint.Step{Why: "when it runs, give it a vote", Command: hint.ShellLine("etcdkit", "member", "promote", m.id, "--wait")})
 	}
-	return hint.Ways{
-		Usual: hint.Way{If: distro.MemberIsComing, Steps: usual},
-		Other: hint.Way{If: distro.MemberIsNotComing, Steps: hint.Steps{remove}},
+	return hint.Alternatives{
+		Usual: hint.Alternative{If: distro.MemberIsComing, Steps: usual},
+		Other: hint.Alternative{If: distro.MemberIsNotComing, Steps: hint.Steps{remove}},
 	}
 }
 
 // visitOrForget has a condition because a node that was reset cannot find that out: it no longer knows its cluster.
-func (f fault) visitOrForget() hint.Ways {
+func (f fault) visitOrForget() hint.Alternatives {
 	node := f.absent[0].node
 	visit := f.toStart(f.absent.place(), "find out why etcd has stopped")
 	if !f.Node.Operable() {
-		return hint.Ways{
-			Usual: hint.Way{If: distro.MemberCanStart, Steps: hint.Steps{visit}},
-			Other: hint.Way{If: distro.MemberIsLost, Steps: f.forget()},
+		return hint.Alternatives{
+			Usual: hint.Alternative{If: distro.MemberCanStart, Steps: hint.Steps{visit}},
+			Other: hint.Alternative{If: distro.MemberIsLost, Steps: f.forget()},
 		}
 	}
-	return hint.Ways{
-		Usual: hint.Way{If: distro.WasNotReset(node), Steps: hint.Steps{visit}},
-		Other: hint.Way{If: distro.WasReset(node), Steps: f.forget()},
+	return hint.Alternatives{
+		Usual: hint.Alternative{If: distro.WasNotReset(node), Steps: hint.Steps{visit}},
+		Other: hint.Alternative{If: distro.WasReset(node), Steps: f.forget()},
 	}
 }
 
-func (f fault) turnOnOrForget() hint.Ways {
+func (f fault) turnOnOrForget() hint.Alternatives {
 	turnOn := toReach("the machine of "+f.absent[0].node, *f.absent[0].listed)
 	visit := hint.Step{Where: f.absent.place(), Why: "check that etcd runs", Command: healthCommand}
-	return hint.Ways{
-		Usual: hint.Way{If: distro.MachinesCanReturn, Steps: hint.Steps{turnOn, visit}},
-		Other: hint.Way{If: distro.MachineIsGone, Steps: f.forget()},
+	return hint.Alternatives{
+		Usual: hint.Alternative{If: distro.MachinesCanReturn, Steps: hint.Steps{turnOn, visit}},
+		Other: hint.Alternative{If: distro.MachineIsGone, Steps: f.forget()},
 	}
 }
 
@@ -126,9 +126,9 @@ func (f fault) forget() hint.Steps {
 	return hint.Steps{step}
 }
 
-func (f fault) startHereOrRestore() hint.Ways { return f.orRestore(f.Own.Restart) }
+func (f fault) startHereOrRestore() hint.Alternatives { return f.orRestore(f.Own.Restart) }
 
-func (f fault) startOthersOrRestore() hint.Ways {
+func (f fault) startOthersOrRestore() hint.Alternatives {
 	missing := f.absent.voters().elsewhere()
 	off, up := missing.in(peerports.Off), missing.in(peerports.Stopped, peerports.Hangs)
 	var steps hint.Steps
@@ -152,18 +152,18 @@ func (f fault) startOthersOrRestore() hint.Ways {
 }
 
 // orRestore adds the way for a quorum that does not return, unless it would stop a member that may work, or has no data.
-func (f fault) orRestore(start hint.Steps) hint.Ways {
+func (f fault) orRestore(start hint.Steps) hint.Alternatives {
 	if f.mayBeCutOff() || f.hasNeverHadData() {
 		return hint.Only(start...)
 	}
-	ways := hint.Ways{
-		Usual: hint.Way{If: distro.EnoughCanStart, Steps: start},
-		Other: hint.Way{If: distro.TooFewCanStart, Steps: f.restore()},
+	alternatives := hint.Alternatives{
+		Usual: hint.Alternative{If: distro.EnoughCanStart, Steps: start},
+		Other: hint.Alternative{If: distro.TooFewCanStart, Steps: f.restore()},
 	}
 	if f.toConfirmAsLost() != nil {
-		ways.Other.If = distro.MachinesAreOff
+		alternatives.Other.If = distro.MachinesAreOff
 	}
-	return ways
+	return alternatives
 }
 
 // hasNeverHadData reports a first start without quorum: no member has published a client URL, and this one has no revision
@@ -204,8 +204,8 @@ func (f fault) restore() hint.Steps {
 
 // toConfirmAsLost returns the nodes that the guard of a restore demands in --lost. A member that has answered the check is
 // never among them, even if its peer port is closed.
-func (f fault) toConfirmAsLost() peerports.Survey {
-	_, unreachable, _ := f.Survey.Elsewhere().AgainstNewCluster(nil)
+func (f fault) toConfirmAsLost() peerports.Scan {
+	_, unreachable, _ := f.Scan.Elsewhere().AgainstNewCluster(nil)
 	return unreachable.Where(func(seen peerports.Observation) bool {
 		return slices.Contains(f.absent.nodes(), peerports.OneLine(seen.Name))
 	})

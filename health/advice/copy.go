@@ -26,7 +26,7 @@ func (f fault) canEndCopy() bool {
 		return false
 	}
 	voters, running := side.Voting(nil)
-	switch f.Survey.At(*owner).State {
+	switch f.Scan.At(*owner).State {
 	case peerports.Runs:
 		return peerports.IsMajority(running, voters) && side.HasQuorum()
 	case peerports.Stopped:
@@ -36,7 +36,7 @@ func (f fault) canEndCopy() bool {
 	}
 }
 
-func (f fault) endCopy() hint.Ways {
+func (f fault) endCopy() hint.Alternatives {
 	side, owner := f.running()[0], *f.Own.Holding.Owner
 	var stop hint.Steps
 	if !f.Own.IsHeld {
@@ -47,20 +47,20 @@ func (f fault) endCopy() hint.Ways {
 	switch {
 	case !peerports.IsMajority(running, voters): // the quorum rests on the copy, so the owner has to take its place at once
 		restart := hint.Step{Where: peerports.PlaceOf(owner), Why: "start etcd again", Command: distro.RestartCommand}
-		return hint.Ways{
-			Usual: hint.Way{If: distro.HasItsData(peerports.OneLine(owner.Name)), Steps: append(stop, restart, checkAgain())},
-			Other: hint.Way{If: distro.HasLostItsData(peerports.OneLine(owner.Name)), Steps: f.describe().Usual.Steps[1:]},
+		return hint.Alternatives{
+			Usual: hint.Alternative{If: distro.HasItsData(peerports.OneLine(owner.Name)), Steps: append(stop, restart, checkAgain())},
+			Other: hint.Alternative{If: distro.HasLostItsData(peerports.OneLine(owner.Name)), Steps: f.describe().Usual.Steps[1:]},
 		}
 	case stop != nil:
 		return hint.Only(append(stop, checkAgain())...)
-	case hasNameOfCopy && f.Survey.At(owner).State == peerports.Runs:
+	case hasNameOfCopy && f.Scan.At(owner).State == peerports.Runs:
 		return hint.Only(append(distro.PublishAgain(peerports.OneLine(owner.Name)), checkAgain())...)
 	case hasNameOfCopy: // the leader that counts on those entries is still there
 		return hint.Only(append(distro.Rejoin(peerports.PlaceOf(owner)), checkAgain())...)
-	case !side.Admits(peerports.Survey{f.here()}):
+	case !side.Admits(peerports.Scan{f.here()}):
 		return hint.Only(toRepair(side))
 	}
-	return hint.Only(f.join(side, peerports.Side{Nodes: peerports.Survey{f.here()}})...)
+	return hint.Only(f.join(side, peerports.Side{Nodes: peerports.Scan{f.here()}})...)
 }
 
 // canVisitCopy reports whether the node of a copy is up. Only there can a copy be told from wrong settings.
@@ -68,14 +68,14 @@ func (f fault) canVisitCopy() bool {
 	isOff := func(seen peerports.Observation) bool {
 		return seen.State == peerports.Off && (seen.Name == f.CopyOn || seen.Host() == f.CopyOn)
 	}
-	return f.CopyOn != "" && f.Own.Holding.Owner == nil && !f.IsSplit() && !slices.ContainsFunc(f.Survey, isOff)
+	return f.CopyOn != "" && f.Own.Holding.Owner == nil && !f.IsSplit() && !slices.ContainsFunc(f.Scan, isOff)
 }
 
-func (f fault) visitCopy() hint.Ways {
-	ways := hint.Only(distro.CheckWhoseData(f.CopyOn))
+func (f fault) visitCopy() hint.Alternatives {
+	alternatives := hint.Only(distro.CheckWhoseData(f.CopyOn))
 	if owners := f.members().in(peerports.Runs).where(func(m member) bool { return m.hasNameOfCopy }); len(owners) > 0 && f.HasQuorum && f.Node.Operable() {
-		ways.Usual.If = distro.WasNotReset(f.CopyOn)
-		ways.Other = hint.Way{If: distro.WasReset(f.CopyOn), Steps: distro.PublishAgain(owners[0].node)}
+		alternatives.Usual.If = distro.WasNotReset(f.CopyOn)
+		alternatives.Other = hint.Alternative{If: distro.WasReset(f.CopyOn), Steps: distro.PublishAgain(owners[0].node)}
 	}
-	return ways
+	return alternatives
 }

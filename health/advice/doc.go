@@ -1,6 +1,6 @@
 // Package advice decides how members that are down, or in another cluster, become one cluster that works again.
 //
-// It asks nobody. An [Overview] has all that it needs: the survey of package peerports, the member list, and what this
+// It asks nobody. An [Overview] has all that it needs: the scan of package peerports, the member list, and what this
 // node has. [Advise] looks that up in the table of table.go, which has a row for each common state. The files in testdata
 // are the specification: each has a state, and its complete advice on a good node and on the broken one.
 //

@@ -24,7 +24,7 @@ func TestWhichClustersAdmitANode(t *testing.T) {
 		"one of four is down":        {others: []node{runs, runs, runs, stopped}, admits: true},
 		"the same with an old patch": {others: []node{runs, runs, runs, stopped}, version: "3.5.21"},
 	} {
-		s := world{nodes: append([]node{stopped}, tc.others...), extra: tc.extra}.surveyFrom(0)
+		s := world{nodes: append([]node{stopped}, tc.others...), extra: tc.extra}.scanFrom(0)
 		for _, seen := range s.Answered() {
 			seen.Status.Version = tc.version
 		}
@@ -37,7 +37,7 @@ func TestWhichClustersAdmitANode(t *testing.T) {
 func TestACopyThatHasJustStartedKeepsOtherNodesFromJoining(t *testing.T) {
 	t.Parallel()
 	runs := node{state: peerports.Runs, data: oldData}
-	s := world{nodes: []node{{state: peerports.Stopped, data: noData}, runs, runs}}.surveyFrom(0)
+	s := world{nodes: []node{{state: peerports.Stopped, data: noData}, runs, runs}}.scanFrom(0)
 	s[2].Status.Member = s[1].ID // it has not published its name yet
 	if s.Sides()[0].Admits(s[:1]) {
 		t.Error("the cluster admits a node, although one of its two votes comes from a copy")

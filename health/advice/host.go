@@ -38,7 +38,7 @@ func (p Overview) toReplace(old peerports.Peer, members []peerports.Peer) hint.S
 }
 
 // toJoinByHand is join without the node commands. Only the cluster of the check gets its connection flags.
-func (p Overview) toJoinByHand(kept peerports.Side, nodes peerports.Survey) hint.Steps {
+func (p Overview) toJoinByHand(kept peerports.Side, nodes peerports.Scan) hint.Steps {
 	members := kept.Members()
 	listed := slices.IndexFunc(members, func(m peerports.Peer) bool { return m.IsAt(nodes[0].PeerURLs) })
 	switch {
@@ -71,7 +71,7 @@ func (p Overview) toSave(s peerports.Side) hint.Step {
 
 // restoreCommand returns the command that makes a new cluster from a source. Without the node commands, it prints the
 // procedure of the node on which it runs.
-func (p Overview) restoreCommand(source []string, lost peerports.Survey) string {
+func (p Overview) restoreCommand(source []string, lost peerports.Scan) string {
 	switch {
 	case !p.Node.Operable():
 		return hint.ShellLine("etcdkit", "snapshot", "restore", source[0], "--dry-run", "--data-dir", p.dataDir())

@@ -19,7 +19,7 @@ func (f fault) needsData() bool {
 }
 
 func (f fault) canJoin() bool {
-	return f.needsData() && len(f.running()) == 1 && f.running()[0].Admits(peerports.Survey{f.here()})
+	return f.needsData() && len(f.running()) == 1 && f.running()[0].Admits(peerports.Scan{f.here()})
 }
 
 // canJoinDoubtfulMember is for two nodes that may both have lost their data. Once joined, they look like a cluster that works.
@@ -31,20 +31,20 @@ func (f fault) cannotJoinYet() bool { return f.needsData() && len(f.running()) =
 
 // seesNoCluster reports whether no peer runs, as opposed to one that cannot be asked.
 func (f fault) seesNoCluster() bool {
-	return f.needsData() && !f.HasQuorum && len(f.Survey.Elsewhere().In(peerports.Runs, peerports.Unclear)) == 0
+	return f.needsData() && !f.HasQuorum && len(f.Scan.Elsewhere().In(peerports.Runs, peerports.Unclear)) == 0
 }
 
 // isShutOut reports whether the cluster serves its clients, and no connection gets through to its peer ports.
 func (f fault) isShutOut() bool {
-	return f.needsData() && f.HasQuorum && len(f.running()) == 0 && f.Survey.Elsewhere().In(peerports.Off) != nil
+	return f.needsData() && f.HasQuorum && len(f.running()) == 0 && f.Scan.Elsewhere().In(peerports.Off) != nil
 }
 
-func (f fault) openPeerPort() hint.Ways {
-	return hint.Only(distro.ToOpenPeerPort(f.Survey.Elsewhere().In(peerports.Off)[0].URL))
+func (f fault) openPeerPort() hint.Alternatives {
+	return hint.Only(distro.ToOpenPeerPort(f.Scan.Elsewhere().In(peerports.Off)[0].URL))
 }
 
-func (f fault) joinOnly() hint.Ways {
-	steps := f.join(f.running()[0], peerports.Side{Nodes: peerports.Survey{f.here()}})
+func (f fault) joinOnly() hint.Alternatives {
+	steps := f.join(f.running()[0], peerports.Side{Nodes: peerports.Scan{f.here()}})
 	switch mounted := "check that the disk of " + f.Node.DataDir + " is mounted, because it has no data"; {
 	case f.Own.IsEmpty && f.Node.Operable():
 		steps[len(steps)-1].Why = mounted + "; then join the cluster again"
@@ -54,53 +54,53 @@ func (f fault) joinOnly() hint.Ways {
 	return hint.Only(slices.Concat(f.Own.BeforeJoin, steps)...)
 }
 
-func (f fault) joinOrRestore() hint.Ways {
+func (f fault) joinOrRestore() hint.Alternatives {
 	single := f.running()[0].Nodes.Place().String()
 	restore := f.Own.LastResort
-	if len(f.Survey.Elsewhere().Failed()) > 0 {
+	if len(f.Scan.Elsewhere().Failed()) > 0 {
 		look := hint.Step{Why: `a node that is down may still have the data; to use that, see "Quorum is lost" in`, Command: guideCommand}
 		restore = slices.Concat(hint.Steps{look}, restore)
 	}
 	if f.running()[0].IsEmpty() {
-		return hint.Ways{
-			Usual:    hint.Way{If: distro.ClusterHadData, Steps: restore},
-			Other:    hint.Way{If: distro.ClusterIsNew, Steps: f.joinOnly().Usual.Steps},
+		return hint.Alternatives{
+			Usual:    hint.Alternative{If: distro.ClusterHadData, Steps: restore},
+			Other:    hint.Alternative{If: distro.ClusterIsNew, Steps: f.joinOnly().Usual.Steps},
 			IsChoice: true,
 		}
 	}
-	return hint.Ways{
-		Usual: hint.Way{If: distro.StartedWithData(single), Steps: f.joinOnly().Usual.Steps},
-		Other: hint.Way{If: distro.StartedEmpty(single), Steps: restore},
+	return hint.Alternatives{
+		Usual: hint.Alternative{If: distro.StartedWithData(single), Steps: f.joinOnly().Usual.Steps},
+		Other: hint.Alternative{If: distro.StartedEmpty(single), Steps: restore},
 	}
 }
 
-func (f fault) repairClusterFirst() hint.Ways { return hint.Only(toRepair(f.running()[0])) }
+func (f fault) repairClusterFirst() hint.Alternatives { return hint.Only(toRepair(f.running()[0])) }
 
 func toRepair(s peerports.Side) hint.Step {
 	return hint.Step{Where: peerports.PlaceOf(s.Newest().Peer), Why: "repair that cluster, which cannot take in another node now", Command: healthCommand}
 }
 
-func (f fault) findDataOrRestore() hint.Ways {
-	ways := hint.Ways{
-		Usual: hint.Way{If: distro.OthersHaveData, Steps: f.visitOthers()},
-		Other: hint.Way{If: distro.AllDataIsLost, Steps: f.Own.LastResort},
+func (f fault) findDataOrRestore() hint.Alternatives {
+	alternatives := hint.Alternatives{
+		Usual: hint.Alternative{If: distro.OthersHaveData, Steps: f.visitOthers()},
+		Other: hint.Alternative{If: distro.AllDataIsLost, Steps: f.Own.LastResort},
 	}
 	if !f.Own.IsEmpty {
-		ways.Other = hint.Way{If: distro.OnlyThisNodeHasData, Steps: hint.Steps{{Why: `keep it, and see "Quorum is lost" in`, Command: guideCommand}}}
+		alternatives.Other = hint.Alternative{If: distro.OnlyThisNodeHasData, Steps: hint.Steps{{Why: `keep it, and see "Quorum is lost" in`, Command: guideCommand}}}
 	}
-	if ways.Usual.Steps == nil { // the settings of a first node name only itself
+	if alternatives.Usual.Steps == nil { // the settings of a first node name only itself
 		join := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "join it through the client URL of a member", Command: distro.RejoinCommand + " --endpoints URL"}}
 		if !f.Node.Operable() {
 			join = f.Node.ToReplace("this node")
 		}
-		ways.Usual, ways.IsChoice = hint.Way{If: distro.ClusterRunsElsewhere, Steps: slices.Concat(f.Own.BeforeJoin, join)}, true
+		alternatives.Usual, alternatives.IsChoice = hint.Alternative{If: distro.ClusterRunsElsewhere, Steps: slices.Concat(f.Own.BeforeJoin, join)}, true
 	}
-	return ways
+	return alternatives
 }
 
 // visitOthers returns the steps that lead to the known nodes on which no etcd answers.
 func (p Overview) visitOthers() (steps hint.Steps) {
-	others := p.Survey.Elsewhere().Where(func(seen peerports.Observation) bool { return seen.Tie != peerports.Caller })
+	others := p.Scan.Elsewhere().Where(func(seen peerports.Observation) bool { return seen.Tie != peerports.Caller })
 	if up := others.In(peerports.Stopped, peerports.Hangs); up != nil {
 		steps = hint.Steps{p.toStart(up.Place(), "find out why etcd is down")}
 	}
@@ -131,7 +131,7 @@ func (p Overview) join(kept peerports.Side, joining ...peerports.Side) (steps hi
 }
 
 // placeOf names this node as such if it is the only one.
-func (p Overview) placeOf(nodes peerports.Survey) hint.Place {
+func (p Overview) placeOf(nodes peerports.Scan) hint.Place {
 	if len(nodes.Elsewhere()) == 0 {
 		return hint.On(hint.ThisNode)
 	}
@@ -188,8 +188,8 @@ func toListURL(single peerports.Observation) hint.Step {
 // keepFormerStopped returns the step for the nodes that are not among some members, and whose etcd is down. They may be in
 // a crash loop. Together they can revive an old cluster, and one is enough to interrupt a rejoin.
 func (p Overview) keepFormerStopped(members []peerports.Peer) hint.Steps {
-	running := p.Survey.In(peerports.Runs)
-	former := p.Survey.Elsewhere().In(peerports.Stopped).Where(func(seen peerports.Observation) bool {
+	running := p.Scan.In(peerports.Runs)
+	former := p.Scan.Elsewhere().In(peerports.Stopped).Where(func(seen peerports.Observation) bool {
 		isOldPort := slices.ContainsFunc(running, func(other peerports.Observation) bool { return other.Host() == seen.Host() })
 		return seen.Tie != peerports.Caller && !seen.IsAmong(members) && !isOldPort
 	})

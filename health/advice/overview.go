@@ -13,9 +13,9 @@ import (
 
 // An Overview is what a host knows of the nodes.
 type Overview struct {
-	Node   distro.Node // the zero value on a host that is not one of them
-	Past   distro.Past
-	Survey peerports.Survey // of all known nodes, and of this one
+	Node distro.Node // the zero value on a host that is not one of them
+	Past distro.Past
+	Scan peerports.Scan // of all known nodes, and of this one
 
 	// Listed are the members of the cluster that was checked. It is nil unless the check knows whether they have quorum.
 	Listed    []peerports.Peer
@@ -50,7 +50,7 @@ type ThisNode struct {
 	// Restart repairs and starts an etcd that has stopped. It is nil if that runs, or needs more.
 	Restart hint.Steps
 	// Preparation is what this node must repair before the node commands accept it, or before its data counts.
-	Preparation hint.Ways
+	Preparation hint.Alternatives
 }
 
 // A Backup is one that a restore can use.
@@ -80,7 +80,7 @@ func (p Overview) members() (all members) {
 	for i, m := range p.Listed {
 		applied, runs := p.Applied[m.ID]
 		one := member{
-			listed: &p.Listed[i], id: output.ID(m.ID), node: peerports.OneLine(m.Node(p.Listed)), state: p.Survey.At(m).State, applied: applied,
+			listed: &p.Listed[i], id: output.ID(m.ID), node: peerports.OneLine(m.Node(p.Listed)), state: p.Scan.At(m).State, applied: applied,
 			isOwn: m.IsAt(p.Node.PeerURLs), isLearner: m.Learner, hasNeverStarted: m.Name == "", hasNameOfCopy: m.HasNameOfCopy(p.Listed),
 		}
 		switch {
@@ -130,18 +130,18 @@ func (p Overview) neededForQuorum() int {
 
 // here returns the observation of this node.
 func (p Overview) here() peerports.Observation {
-	return p.Survey.At(peerports.Peer{PeerURLs: p.Node.PeerURLs})
+	return p.Scan.At(peerports.Peer{PeerURLs: p.Node.PeerURLs})
 }
 
 // running returns the clusters that run. It leaves out this node if that cannot serve with its data.
 func (p Overview) running() []peerports.Side {
 	if p.Own.NeedsData || p.Own.Holding.Owner != nil {
-		return p.Survey.Elsewhere().Sides()
+		return p.Scan.Elsewhere().Sides()
 	}
-	return p.Survey.Sides()
+	return p.Scan.Sides()
 }
 
-// IsSplit reports whether the survey has found several clusters.
+// IsSplit reports whether the scan has found several clusters.
 func (p Overview) IsSplit() bool { return len(p.sides()) > 1 }
 
 // sides returns the clusters between which the operator may have to choose: those that run, and that of this node's data
@@ -162,7 +162,7 @@ func (p Overview) stored() peerports.Side {
 	stored := p.here()
 	stored.Roster, stored.Status, stored.Err = p.Own.Data.Roster, p.Own.Data.Status, nil
 	stored.IsWaiting = true
-	return peerports.Side{Nodes: peerports.Survey{stored}}
+	return peerports.Side{Nodes: peerports.Scan{stored}}
 }
 
 // withData returns the indexes of the sides that are not known to be empty.

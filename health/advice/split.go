@@ -34,25 +34,27 @@ func (p Overview) restoredSide() int {
 func (f fault) hasOneSideWithData() bool { return f.canKeepAnySide() && len(withData(f.sides())) == 1 }
 
 // keepData offers no choice, because an empty cluster is never the right one.
-func (f fault) keepData() hint.Ways { return hint.Only(f.keep(f.sides(), withData(f.sides())[0])...) }
+func (f fault) keepData() hint.Alternatives {
+	return hint.Only(f.keep(f.sides(), withData(f.sides())[0])...)
+}
 
 // keepRestored offers no choice, because a restore was meant to replace the other clusters.
-func (f fault) keepRestored() hint.Ways {
-	return hint.Ways{
-		Usual: hint.Way{If: distro.RestoreWasMeant, Steps: f.keep(f.sides(), f.restoredSide())},
-		Other: hint.Way{If: distro.RestoreWasMistake, Steps: hint.Steps{{Why: `see "There are two clusters" in`, Command: guideCommand}}},
+func (f fault) keepRestored() hint.Alternatives {
+	return hint.Alternatives{
+		Usual: hint.Alternative{If: distro.RestoreWasMeant, Steps: f.keep(f.sides(), f.restoredSide())},
+		Other: hint.Alternative{If: distro.RestoreWasMistake, Steps: hint.Steps{{Why: `see "There are two clusters" in`, Command: guideCommand}}},
 	}
 }
 
-func (f fault) chooseSide() hint.Ways {
+func (f fault) chooseSide() hint.Alternatives {
 	found := f.sides()
 	sides := slices.SortedStableFunc(slices.Values(found), func(a, b peerports.Side) int { return slices.Compare(merits(b, found), merits(a, found)) })
 	// Of three clusters, two come from the same snapshot.
 	second := max(1, slices.IndexFunc(sides, func(side peerports.Side) bool { return side.WasRestored() != sides[0].WasRestored() && !side.IsEmpty() }))
-	way := func(i int) hint.Way {
-		return hint.Way{If: distro.HasRightData(sides[i].String()), Steps: f.keep(sides, i)}
+	way := func(i int) hint.Alternative {
+		return hint.Alternative{If: distro.HasRightData(sides[i].String()), Steps: f.keep(sides, i)}
 	}
-	return hint.Ways{Usual: way(0), Other: way(second), IsChoice: true}
+	return hint.Alternatives{Usual: way(0), Other: way(second), IsChoice: true}
 }
 
 // merits returns what makes one of some sides the likelier one to keep, beginning with what counts most.
@@ -69,7 +71,7 @@ func merits(side peerports.Side, all []peerports.Side) []int {
 
 // isPlainSplit reports whether there are several clusters, and each node is the member that its own cluster takes it for.
 func (f fault) isPlainSplit() bool {
-	return f.IsSplit() && f.Own.Holding.Owner == nil && !f.Survey.MayHaveCopy()
+	return f.IsSplit() && f.Own.Holding.Owner == nil && !f.Scan.MayHaveCopy()
 }
 
 func (f fault) hasRestoredSide() bool { return f.isPlainSplit() && f.restoredSide() >= 0 }
@@ -114,7 +116,7 @@ func (p Overview) keep(sides []peerports.Side, index int) (steps hint.Steps) {
 	return append(steps, join...)
 }
 
-func nodesOf(sides []peerports.Side) (nodes peerports.Survey) {
+func nodesOf(sides []peerports.Side) (nodes peerports.Scan) {
 	for _, side := range sides {
 		nodes = append(nodes, side.Nodes...)
 	}
@@ -138,34 +140,34 @@ func (f fault) isRestoredAlone() bool {
 	return len(f.sides()) == 1 && here.ListsDefaultURL() && !peerports.IsLoopback(here.URL) && f.visitOthers() != nil
 }
 
-func (f fault) visitOrKeepRestore() hint.Ways {
+func (f fault) visitOrKeepRestore() hint.Alternatives {
 	keep := toListURL(f.here())
 	keep.Why += "; the writes that are only on the other nodes are lost"
-	return hint.Ways{
-		Usual: hint.Way{If: distro.OthersHaveNewerData, Steps: f.visitOthers()},
-		Other: hint.Way{If: distro.RestoredHere, Steps: hint.Steps{keep}},
+	return hint.Alternatives{
+		Usual: hint.Alternative{If: distro.OthersHaveNewerData, Steps: f.visitOthers()},
+		Other: hint.Alternative{If: distro.RestoredHere, Steps: hint.Steps{keep}},
 	}
 }
 
 // keepOneOfDefaults is for a package that has started etcd on each node before it had any settings. Those clusters have the
-// same IDs, so the survey cannot tell them apart.
-func (f fault) keepOneOfDefaults() hint.Ways {
+// same IDs, so the scan cannot tell them apart.
+func (f fault) keepOneOfDefaults() hint.Alternatives {
 	keep := hint.Steps{{Where: hint.On(hint.OtherNodes), Why: "save a snapshot, and stop etcd; the writes that are only there are lost", Command: f.Node.Advice.Stop}}
 	if here := f.here(); here.ListsDefaultURL() && here.URL != etcd.DefaultPeerURL {
 		keep = append(keep, toListURL(here))
 	}
 	add := hint.Step{Why: "add the other nodes to this one with empty data directories; see", Command: "etcdkit help troubleshooting"}
-	return hint.Ways{
-		Usual:    hint.Way{If: distro.HasRightData("this node"), Steps: append(keep, add)},
-		Other:    hint.Way{If: distro.HasRightData("another node"), Steps: hint.Steps{{Why: "follow the advice there", Command: healthCommand}}},
+	return hint.Alternatives{
+		Usual:    hint.Alternative{If: distro.HasRightData("this node"), Steps: append(keep, add)},
+		Other:    hint.Alternative{If: distro.HasRightData("another node"), Steps: hint.Steps{{Why: "follow the advice there", Command: healthCommand}}},
 		IsChoice: true,
 	}
 }
 
 // describe is the advice for a state that has no plan.
-func (f fault) describe() hint.Ways {
+func (f fault) describe() hint.Alternatives {
 	lines := []string{"change nothing, because there is no safe plan for this state:"}
-	nodes := f.Survey.Where(func(seen peerports.Observation) bool { return seen.Tie != peerports.Caller || seen.Err == nil })
+	nodes := f.Scan.Where(func(seen peerports.Observation) bool { return seen.Tie != peerports.Caller || seen.Err == nil })
 	slices.SortFunc(nodes, func(a, b peerports.Observation) int { return cmp.Compare(a.Name, b.Name) })
 	for _, seen := range nodes {
 		line := "- " + peerports.OneLine(seen.Name) + ": " + summaryOf(seen)

@@ -10,9 +10,9 @@ import (
 
 // Advice is the one list of steps for a fault.
 type Advice struct {
-	Row   string // of the table
-	Fault problem.Fault
-	Ways  hint.Ways
+	Row          string // of the table
+	Fault        problem.Fault
+	Alternatives hint.Alternatives
 	// Members are the IDs of the members on other nodes whose absence the steps deal with.
 	Members []string
 	// CoversThisNode means that the steps replace those of this node's own diagnosis.
@@ -27,9 +27,9 @@ type fault struct {
 }
 
 type row struct {
-	name    string
-	applies func(fault) bool
-	ways    func(fault) hint.Ways
+	name         string
+	applies      func(fault) bool
+	alternatives func(fault) hint.Alternatives
 }
 
 // table returns the rows. The first one that applies to a fault gives its advice.
@@ -73,7 +73,7 @@ func Advise(p Overview) (all []Advice) {
 		if at < 0 {
 			continue
 		}
-		advice := Advice{Row: rows[at].name, Fault: f.kind(), Ways: rows[at].ways(f)}
+		advice := Advice{Row: rows[at].name, Fault: f.kind(), Alternatives: rows[at].alternatives(f)}
 		advice.CoversThisNode = f.needsData() || f.isDamagedWithoutQuorum() || (f.Own.Restart != nil && (!f.HasQuorum || advice.Fault == problem.Split))
 		for _, m := range f.absent.elsewhere() {
 			advice.Members = append(advice.Members, m.id)
@@ -120,7 +120,7 @@ func (f fault) isUnprepared() bool {
 	return f.Own.Preparation.Usual.Steps != nil && (f.isConfused() || f.needsData() || f.isTooFew())
 }
 
-func (f fault) prepare() hint.Ways { return f.Own.Preparation }
+func (f fault) prepare() hint.Alternatives { return f.Own.Preparation }
 
 const (
 	healthCommand = "etcdkit health"

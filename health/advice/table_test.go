@@ -46,7 +46,7 @@ func TestTheAdviceForEachCommonState(t *testing.T) {
 func adviceOn(w world, here int) (text string) {
 	p := w.overviewOn(here)
 	for _, advice := range Advise(p) {
-		text += fmt.Sprintf("[%s]\n%s\n", advice.Row, advice.Ways)
+		text += fmt.Sprintf("[%s]\n%s\n", advice.Row, advice.Alternatives)
 	}
 	if text == "" {
 		return fmt.Sprintf("[no row: the diagnosis of the node has the steps]\n%s\n", p.Own.Restart)
@@ -151,9 +151,9 @@ func TestModelOfAllStatesOfThreeNodes(t *testing.T) {
 			p := w.overviewOn(here)
 			for _, advice := range Advise(p) {
 				reached[advice.Row] = true
-				if broken := brokenRule(w, here, advice.Ways); broken != "" && !failures[advice.Row+broken] {
+				if broken := brokenRule(w, here, advice.Alternatives); broken != "" && !failures[advice.Row+broken] {
 					failures[advice.Row+broken] = true
-					t.Errorf("%s, in the row %q on %s:\n%s\n%s", broken, advice.Row, p.Node.MemberName, w, advice.Ways)
+					t.Errorf("%s, in the row %q on %s:\n%s\n%s", broken, advice.Row, p.Node.MemberName, w, advice.Alternatives)
 				}
 			}
 		}
@@ -165,23 +165,23 @@ func TestModelOfAllStatesOfThreeNodes(t *testing.T) {
 	}
 }
 
-func brokenRule(w world, here int, ways hint.Ways) string {
+func brokenRule(w world, here int, alternatives hint.Alternatives) string {
 	hasOwnCondition := func(s hint.Step) bool { return s.If != "" || s.Or }
 	switch {
-	case len(ways.Usual.Steps) == 0:
+	case len(alternatives.Usual.Steps) == 0:
 		return "there is no step"
-	case strings.Contains(ways.Usual.Steps.String(), "member remove"):
+	case strings.Contains(alternatives.Usual.Steps.String(), "member remove"):
 		return "the first way gives up a member"
-	case (w.host == distribution || w.host == unmanaged) && regexp.MustCompile(`etcdkit node (stop|rejoin|restore)`).MatchString(ways.String()):
+	case (w.host == distribution || w.host == unmanaged) && regexp.MustCompile(`etcdkit node (stop|rejoin|restore)`).MatchString(alternatives.String()):
 		return "a node command is printed where it does not work"
-	case w.host == distribution && regexp.MustCompile(`member (add|replace)`).MatchString(ways.String()):
+	case w.host == distribution && regexp.MustCompile(`member (add|replace)`).MatchString(alternatives.String()):
 		return "it adds a member that the distribution cannot start"
-	case slices.ContainsFunc(slices.Concat(ways.Usual.Steps, ways.Other.Steps), hasOwnCondition):
+	case slices.ContainsFunc(slices.Concat(alternatives.Usual.Steps, alternatives.Other.Steps), hasOwnCondition):
 		return "a step has a condition of its own"
-	case len(ways.Other.Steps) > 0 && (ways.Other.If == "" || ways.Usual.If == ""):
+	case len(alternatives.Other.Steps) > 0 && (alternatives.Other.If == "" || alternatives.Usual.If == ""):
 		return "a program cannot choose between the ways"
 	}
-	for _, way := range []hint.Way{ways.Usual, ways.Other} {
+	for _, way := range []hint.Alternative{alternatives.Usual, alternatives.Other} {
 		if broken := follow(w, here, way); broken != "" {
 			return broken
 		}
@@ -191,7 +191,7 @@ func brokenRule(w world, here int, ways hint.Ways) string {
 
 // follow takes the steps of a way until the first one that gives a node other data. It asks the guard of each command on the
 // node where that runs, and returns what is wrong, or "".
-func follow(w world, here int, way hint.Way) string {
+func follow(w world, here int, way hint.Alternative) string {
 	w.nodes = slices.Clone(w.nodes)
 	empty := w.with(startedEmpty)
 	for _, p := range empty {
@@ -201,7 +201,7 @@ func follow(w world, here int, way hint.Way) string {
 		}
 	}
 	isAnnounced := regexp.MustCompile(`writes .* are lost`).MatchString(way.Steps.String())
-	mayHaveQuorum := peerports.IsMajority(len(w.surveyFrom(here).In(peerports.Hangs, peerports.Off)), len(slices.DeleteFunc(w.oldMembers(), func(m peerports.Peer) bool { return m.Learner })))
+	mayHaveQuorum := peerports.IsMajority(len(w.scanFrom(here).In(peerports.Hangs, peerports.Off)), len(slices.DeleteFunc(w.oldMembers(), func(m peerports.Peer) bool { return m.Learner })))
 	for _, step := range way.Steps {
 		for i := range w.nodes {
 			isThere := slices.Contains(step.Where.Nodes, factstest.PeerOf(i).Name) || slices.Contains(step.Where.Nodes, factstest.PeerOf(i).Host())
@@ -214,7 +214,7 @@ func follow(w world, here int, way hint.Way) string {
 			case command == "etcdkit node stop":
 				w.nodes[i].state = peerports.Stopped
 			case command == "etcdkit node start", strings.HasPrefix(command, distro.RestartCommand):
-				if h := w.surveyFrom(i).Holding(factstest.KubeadmNode(factstest.PeerOf(i)), w.dataOf(i)); !h.IsOwn() && !strings.Contains(string(way.If), "deleted or changed") {
+				if h := w.scanFrom(i).Holding(factstest.KubeadmNode(factstest.PeerOf(i)), w.dataOf(i)); !h.IsOwn() && !strings.Contains(string(way.If), "deleted or changed") {
 					return "the start is refused"
 				}
 				w.nodes[i].state = peerports.Runs
@@ -231,12 +231,12 @@ func follow(w world, here int, way hint.Way) string {
 }
 
 func brokenRuleOfRejoin(w world, joining int, command string, isAnnounced bool) string {
-	others := w.surveyFrom(joining).Elsewhere()
+	others := w.scanFrom(joining).Elsewhere()
 	if _, _, areTwo := others.TwoClusters(); areTwo || len(others.Sides()) != 1 {
 		return "the rejoin does not find one cluster"
 	}
 	kept, data := others.Sides()[0], w.dataOf(joining)
-	if !kept.Admits(peerports.Survey{{Peer: factstest.PeerOf(joining)}}) {
+	if !kept.Admits(peerports.Scan{{Peer: factstest.PeerOf(joining)}}) {
 		return "the cluster does not admit the node"
 	}
 	isEmpty := w.nodes[joining].data == startedEmpty
@@ -252,9 +252,9 @@ func brokenRuleOfRejoin(w world, joining int, command string, isAnnounced bool) 
 	return ""
 }
 
-func brokenRuleOfRestore(w world, target int, way hint.Way, restore hint.Step, isAnnounced bool) string {
+func brokenRuleOfRestore(w world, target int, way hint.Alternative, restore hint.Step, isAnnounced bool) string {
 	_, lost, _ := strings.Cut(restore.Command, "--lost ")
-	running, unreachable, _ := w.surveyFrom(target).Elsewhere().AgainstNewCluster(strings.Split(lost, ","))
+	running, unreachable, _ := w.scanFrom(target).Elsewhere().AgainstNewCluster(strings.Split(lost, ","))
 	switch {
 	case running != nil, unreachable != nil:
 		return "the restore is refused"

@@ -150,7 +150,7 @@ func (w world) hasQuorum(cluster etcd.Roster) bool {
 	return len(w.runningIn(cluster)) > len(voters)/2
 }
 
-func (w world) surveyFrom(here int) (s peerports.Survey) {
+func (w world) scanFrom(here int) (s peerports.Scan) {
 	for i, n := range w.nodes {
 		seen := peerports.Observation{Peer: factstest.PeerOf(i), URL: factstest.PeerOf(i).PeerURLs[0], State: n.state, Err: syscall.ECONNREFUSED}
 		if d := w.dataOf(i); n.state == peerports.Runs {
@@ -192,7 +192,7 @@ func (w world) node(self peerports.Peer) distro.Node {
 // overviewOn returns what health would find on a node.
 func (w world) overviewOn(here int) Overview {
 	own, data := w.nodes[here], w.dataOf(here)
-	p := Overview{Node: w.node(factstest.PeerOf(here)), Survey: w.surveyFrom(here), Applied: map[uint64]uint64{}, HasDefaults: w.host == packaged}
+	p := Overview{Node: w.node(factstest.PeerOf(here)), Scan: w.scanFrom(here), Applied: map[uint64]uint64{}, HasDefaults: w.host == packaged}
 	if own.data != startedEmpty {
 		p.Past.Peers = peerports.Others(p.Node, w.all())
 	}
@@ -205,7 +205,7 @@ func (w world) overviewOn(here int) Overview {
 	p.Own = w.diagnose(p, here)
 
 	// health asks the member of its node, or else the peers that list it.
-	asked := p.Survey.Answered().Where(func(seen peerports.Observation) bool {
+	asked := p.Scan.Answered().Where(func(seen peerports.Observation) bool {
 		return seen.Tie == peerports.Own || (own.state != peerports.Runs && seen.Lists(p.Node.PeerURLs))
 	})
 	if asked == nil || !asked[0].Lists(p.Node.PeerURLs) {
@@ -213,15 +213,15 @@ func (w world) overviewOn(here int) Overview {
 	}
 	p.Listed, p.HasQuorum = asked[0].Members, w.hasQuorum(asked[0].Roster)
 	for _, m := range w.runningIn(asked[0].Roster) {
-		p.Applied[m.ID] = p.Survey.At(m).StatusOrZero().RaftIndex
+		p.Applied[m.ID] = p.Scan.At(m).StatusOrZero().RaftIndex
 	}
 	if copies := w.with(copyOfFirstNode); copies != nil && asked[0].HasMember(1) && len(p.Listed) > 1 && own.data != copyOfFirstNode {
 		p.CopyOn = copies[0].Name
 	}
-	for i, seen := range p.Survey {
-		p.Survey[i].IsChecked = seen.Err == nil && !seen.IsOtherCluster(asked[0])
+	for i, seen := range p.Scan {
+		p.Scan[i].IsChecked = seen.Err == nil && !seen.IsOtherCluster(asked[0])
 		if w.hasClosedPorts && seen.Tie != peerports.Own && own.state != peerports.Runs {
-			p.Survey[i] = peerports.Observation{Peer: seen.Peer, URL: seen.URL, State: peerports.Off, Err: context.DeadlineExceeded}
+			p.Scan[i] = peerports.Observation{Peer: seen.Peer, URL: seen.URL, State: peerports.Off, Err: context.DeadlineExceeded}
 		}
 	}
 	return p
@@ -240,7 +240,7 @@ func (w world) diagnose(p Overview, here int) (own ThisNode) {
 	}
 	own.Data, own.IsEmpty, own.IsHeld = w.dataOf(here), n.data == noData, n.state != peerports.Runs
 	if p.Node.Operable() { // only then does health read whose data it is
-		own.Holding = p.Survey.Holding(p.Node, own.Data)
+		own.Holding = p.Scan.Holding(p.Node, own.Data)
 	}
 	own.NeedsData = n.state != peerports.Runs && (own.IsEmpty || !own.Holding.IsOwn() || n.data == removedData)
 	if n.state != peerports.Runs && !own.NeedsData {

@@ -21,11 +21,11 @@ type Facts struct {
 	OtherClusters []OtherAnswer `json:"-"` // answers of other clusters at endpoints of no known member
 	Local         Local         `json:"-"`
 
-	FormerPeers peerports.Survey `json:"-"` // the peers that this node has known, and that its cluster does not list
-	Past        distro.Past      `json:"-"` // read only with FormerPeers
-	Replaces    []string         `json:"-"` // IDs of the clusters that a restore has replaced with this one; read only in a split
-	IsNew       bool             `json:"-"` // it has only what a new control plane writes; read only in a split
-	Diverged    *Divergence      `json:"-"` // nil unless the revisions prove different data
+	FormerPeers peerports.Scan `json:"-"` // the peers that this node has known, and that its cluster does not list
+	Past        distro.Past    `json:"-"` // read only with FormerPeers
+	Replaces    []string       `json:"-"` // IDs of the clusters that a restore has replaced with this one; read only in a split
+	IsNew       bool           `json:"-"` // it has only what a new control plane writes; read only in a split
+	Diverged    *Divergence    `json:"-"` // nil unless the revisions prove different data
 }
 
 // Cluster is the state of the cluster as a whole.

@@ -9,14 +9,14 @@ import (
 // Options selects the evidence to gather, and what is required. The zero value asks every
 // member for its status.
 type Options struct {
-	Timeout time.Duration  // of each request; 0 means DefaultTimeout
-	Reads   int            // linearizable reads through each voter; 0 means DefaultReads
-	Sample  time.Duration  // between two readings of the metrics; 0 reads them only if the quota is not known otherwise
-	Hash    bool           // compare the members' hashes
-	Only    bool           // ask only the given endpoints
-	Quota   int64          // in bytes, for servers that do not report their quota; 0 means unknown
-	Require []problem.Kind // required evidence, in addition to what is always required
-	Strict  bool           // treat degraded as unhealthy
+	Timeout time.Duration   // of each request; 0 means DefaultTimeout
+	Reads   int             // linearizable reads through each voter; 0 means DefaultReads
+	Sample  time.Duration   // between two readings of the metrics; 0 reads them only if the quota is not known otherwise
+	Hash    bool            // compare the members' hashes
+	Only    bool            // ask only the given endpoints
+	Quota   int64           // in bytes, for servers that do not report their quota; 0 means unknown
+	Require []problem.Group // required evidence, in addition to what is always required
+	Strict  bool            // treat degraded as unhealthy
 	Limits  Limits
 	NoSpace bool // an armed NOSPACE alarm and a used-up quota are expected
 

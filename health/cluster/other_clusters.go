@@ -34,7 +34,7 @@ func (f Facts) HasLeftBehind(seen peerports.Observation) bool {
 }
 
 // Rivals returns the answers of other clusters that have to do with this one.
-func (f Facts) Rivals() (all peerports.Survey) {
+func (f Facts) Rivals() (all peerports.Scan) {
 	for _, seen := range f.FormerPeers {
 		if IsRival(seen, f.OwnAnswer()) {
 			all = append(all, seen)

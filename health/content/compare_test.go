@@ -58,12 +58,12 @@ func TestWhichGapsMakeAComparisonIncomplete(t *testing.T) {
 		{Name: "learner", Learner: true, Error: "connection refused"},
 	}}
 	facts.Cluster.Hash = &cluster.Hashes{Result: cluster.HashesEqual}
-	facts.Gaps = []problem.Gap{{Member: "a", Check: problem.KindMetrics}, {Member: "a", Check: problem.KindHash}, {Member: "a", Check: problem.KindMembers}}
+	facts.Gaps = []problem.Gap{{Member: "a", Group: problem.GroupMetrics}, {Member: "a", Group: problem.GroupHash}, {Member: "a", Group: problem.GroupMembers}}
 	var got []string
 	for _, g := range consistencyOf(facts).Gaps {
-		got = append(got, g.Member+" "+string(g.Check))
+		got = append(got, g.Member+" "+string(g.Group))
 	}
-	want := []string{"a " + string(problem.KindHash), "a " + string(problem.KindMembers), "b " + string(problem.KindReach)}
+	want := []string{"a " + string(problem.GroupHash), "a " + string(problem.GroupMembers), "b " + string(problem.GroupReach)}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

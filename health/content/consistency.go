@@ -107,13 +107,13 @@ func consistencyOf(facts cluster.Facts) Consistency {
 		Gaps: []problem.Gap{}, Differences: []Difference{}, Suspects: []Suspect{},
 	}
 	for _, g := range facts.Gaps {
-		if g.Check == problem.KindHash || g.Check == problem.KindMembers {
+		if g.Group == problem.GroupHash || g.Group == problem.GroupMembers {
 			c.Gaps = append(c.Gaps, g)
 		}
 	}
 	for _, m := range facts.Members {
 		if !m.Reachable && m.Asked() && !m.Learner {
-			c.Gaps = append(c.Gaps, problem.Gap{Member: m.Label(), Check: problem.KindReach, Reason: m.Error})
+			c.Gaps = append(c.Gaps, problem.Gap{Member: m.Label(), Group: problem.GroupReach, Reason: m.Error})
 		}
 	}
 	return c

@@ -34,7 +34,7 @@ type adviser struct {
 }
 
 // adviceFor returns the advice of whoever knows most about a problem.
-func (a adviser) adviceFor(p problem.Problem) hint.Ways {
+func (a adviser) adviceFor(p problem.Problem) hint.Alternatives {
 	at := slices.IndexFunc(a.problems, func(other problem.Problem) bool {
 		return a.follows(p, problem.Cause{Code: other.Code}, []string{other.Member})
 	})
@@ -48,7 +48,7 @@ func (a adviser) adviceFor(p problem.Problem) hint.Ways {
 		return a.follows(p, problem.Cause{Fault: row.Fault}, a.labelsOf(row.Members))
 	})
 	if at >= 0 {
-		return a.table[at].Ways
+		return a.table[at].Alternatives
 	}
 	if a.isOwnSilence(p) {
 		return a.diagnosis.Advice
@@ -88,7 +88,7 @@ func (e *evidence) holds(condition problem.Condition, p problem.Problem, members
 
 // isOwnSilence reports whether a problem is the one that the diagnosis of this node explains.
 func (e *evidence) isOwnSilence(p problem.Problem) bool {
-	return e.diagnosis.Why != "" && p.Check == problem.KindReach && p.Member == e.own
+	return e.diagnosis.Why != "" && p.Group == problem.GroupReach && p.Member == e.own
 }
 
 // labelsOf returns the names by which the problems know the members with some IDs.

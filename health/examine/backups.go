@@ -101,13 +101,13 @@ func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison,
 		err = errors.New("the cluster had no leader at that moment; check again")
 	}
 	if err != nil && !errors.Is(err, errNoCredentials) {
-		e.gap(e.own, problem.KindHistory, "the data was not compared with the backups in "+e.Backups.Repository+": "+err.Error())
+		e.gap(e.own, problem.GroupHistory, "the data was not compared with the backups in "+e.Backups.Repository+": "+err.Error())
 	}
 }
 
 // compareFiles is for a member that serves no clients until it has quorum, so that only its files show its position.
 func (e *evidence) compareFiles(ctx context.Context, backups *backupReader, opts cluster.Options) (comparison, error) {
-	mayHavePeers := !e.Node.Operable() || e.overview.Survey.Elsewhere().Answered() != nil // only an operable node asks them
+	mayHavePeers := !e.Node.Operable() || e.overview.Scan.Elsewhere().Answered() != nil // only an operable node asks them
 	if mayHavePeers {
 		return comparison{}, errors.New("etcd waits for a quorum, and another member may have newer data")
 	}

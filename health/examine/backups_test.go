@@ -21,7 +21,7 @@ func TestAComparisonDuringAnElectionIsListedAsNotChecked(t *testing.T) {
 	e := &evidence{own: "a"}
 	e.known.HasQuorum, e.known.Member.Status = true, &cluster.Status{LeaderID: 1, Revision: 5, Index: 9}
 	e.finishEarly(t.Context(), &earlyEvidence{backup: pending}, cluster.Options{})
-	if len(e.gaps) != 1 || e.gaps[0].Check != problem.KindHistory {
+	if len(e.gaps) != 1 || e.gaps[0].Group != problem.GroupHistory {
 		t.Errorf("the gaps are %v", e.gaps)
 	}
 }
@@ -33,7 +33,7 @@ func TestAWaitingMemberIsComparedWithItsBackupOrListedAsNotChecked(t *testing.T)
 	for name, tc := range map[string]struct {
 		dataDir      string
 		ofBackup     int64
-		peers        peerports.Survey
+		peers        peerports.Scan
 		isInoperable bool
 		isBehind     bool
 		gaps         int
@@ -41,14 +41,14 @@ func TestAWaitingMemberIsComparedWithItsBackupOrListedAsNotChecked(t *testing.T)
 		"older than the backup": {dataDir: own.DataDir, ofBackup: 900, isBehind: true},
 		"as new as the backup":  {dataDir: own.DataDir, ofBackup: 1},
 		"unreadable files":      {dataDir: t.TempDir(), ofBackup: 900, gaps: 1},
-		"a peer that answers":   {dataDir: own.DataDir, ofBackup: 900, peers: peerports.Survey{{State: peerports.Runs}}, gaps: 1},
+		"a peer that answers":   {dataDir: own.DataDir, ofBackup: 900, peers: peerports.Scan{{State: peerports.Runs}}, gaps: 1},
 		"no peer was asked":     {dataDir: own.DataDir, ofBackup: 900, isInoperable: true, gaps: 1},
 	} {
 		e := &evidence{Examiner: &Examiner{}, own: "a"}
 		if !tc.isInoperable {
 			e.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "a", DataDir: tc.dataDir, PeerURLs: []string{"http://a:2380"}}
 		}
-		e.known.Member.Waiting, e.overview.Survey = true, tc.peers
+		e.known.Member.Waiting, e.overview.Scan = true, tc.peers
 		latest := func(context.Context, thisnode.Position) (thisnode.Backup, error) {
 			return thisnode.Backup{Revision: tc.ofBackup}, nil
 		}

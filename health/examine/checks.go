@@ -34,9 +34,9 @@ func checks() []check {
 		{blocks, nodeFaults},
 		{blocks, answersElsewhere},
 		{blocks, upgradeObstacles},
-		{blocks, brakes},
+		{blocks, throttling},
 		{advises, nodeDrift},
-		{advises, unkeptEdits},
+		{advises, droppedEdits},
 		{advises, lostPackets},
 		{advises, liveKeysFillQuota},
 		{blocks, memberProblems},
@@ -113,7 +113,7 @@ func memberProblems(e *evidence) []problem.Problem {
 	if e.diagnosis.Why == "" {
 		return problems
 	}
-	i := slices.IndexFunc(problems, func(p problem.Problem) bool { return p.Check == problem.KindReach && p.Member == e.own })
+	i := slices.IndexFunc(problems, func(p problem.Problem) bool { return p.Group == problem.GroupReach && p.Member == e.own })
 	if i < 0 {
 		i, problems = len(problems), append(problems, problem.New(problem.Warning, problem.NoAnswer, "", ""))
 	}

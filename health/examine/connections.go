@@ -36,7 +36,7 @@ func (e *evidence) findRejections() {
 			e.known.Rejections.AtClientPort = append(e.known.Rejections.AtClientPort, m.Label())
 		}
 	}
-	peers := e.overview.Survey
+	peers := e.overview.Scan
 	if e.ownPeerPort != nil && hasPeerCA(e.known.Node) {
 		peers = e.ownPeerPort
 	}
@@ -50,8 +50,8 @@ func (e *evidence) findRejections() {
 func (e *evidence) withLocalCause(p problem.Problem) problem.Problem {
 	isUnreached := !HasAnswer(e.members.Facts)
 	hasShownCerts := func(m cluster.Member) bool { return m.Label() == p.Member && len(m.Certs) > 0 }
-	isAboutCerts := p.Check == problem.KindCerts || (isUnreached && slices.ContainsFunc(e.members.Members, hasShownCerts))
-	isRejected := (p.Check == problem.KindReach || p.Code == problem.ServesNoClients) && (isUnreached || slices.Contains(e.node.Rejections.AtClientPort, p.Member))
+	isAboutCerts := p.Group == problem.GroupCerts || (isUnreached && slices.ContainsFunc(e.members.Members, hasShownCerts))
+	isRejected := (p.Group == problem.GroupReach || p.Code == problem.ServesNoClients) && (isUnreached || slices.Contains(e.node.Rejections.AtClientPort, p.Member))
 	inFiles := slices.IndexFunc(e.diagnosis.Findings, func(found problem.Problem) bool { return found.Code == p.Code })
 	switch {
 	case p.Code == problem.WrongPeerCertificate && p.Member == e.own && inFiles >= 0:
@@ -66,7 +66,7 @@ func (e *evidence) withLocalCause(p problem.Problem) problem.Problem {
 		return e.members.DeferRestart(p.WithSteps(e.node.RenewalFor(p.Member)...))
 	case p.Code == problem.CertificateExpires:
 		return p.WithSteps(e.node.RenewalFor(p.Member)...)
-	case p.Check == problem.KindReach && isUnreached && e.UnreachedNext != "":
+	case p.Group == problem.GroupReach && isUnreached && e.UnreachedNext != "":
 		return p.WithAdvice(hint.Text(e.UnreachedNext))
 	}
 	return p

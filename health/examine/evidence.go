@@ -26,7 +26,7 @@ import (
 // evidence is all that a check may read.
 type evidence struct {
 	*Examiner
-	Given
+	Inputs
 	slowEvidence
 
 	members verdict.Report // what the members have answered, with the problems that verdict.Judge finds in it
@@ -49,13 +49,13 @@ type slowEvidence struct {
 	wal       []problem.Problem // before an upgrade
 	recent    lookback.Recent
 	backup    comparison
-	overview  advice.Overview // its survey is nil while all members serve
+	overview  advice.Overview // its scan is nil while all members serve
 	looks     failedLooks
 	quota     quotaUse
 	edits     manifestEdits
 	gaps      []problem.Gap
 
-	ownPeerPort     peerports.Survey // nil unless the member of this node answers
+	ownPeerPort     peerports.Scan // nil unless the member of this node answers
 	isAPIServerHeld bool
 	yetToJoin       []peerports.Peer // after a restore on this node
 }
@@ -72,8 +72,8 @@ type situation struct {
 // renewal is how long a live view keeps its slow evidence.
 const renewal = 30 * time.Second
 
-func (x *Examiner) gather(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options, given Given) (*evidence, error) {
-	e := &evidence{Examiner: x, Given: given, before: x.process}
+func (x *Examiner) gather(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options, given Inputs) (*evidence, error) {
+	e := &evidence{Examiner: x, Inputs: given, before: x.process}
 	if !x.IsLive || opts.Previous == nil {
 		e.before = lookback.ReadProcess(x.Root, x.Node, x.Now())
 	}
@@ -98,7 +98,7 @@ func (x *Examiner) gather(ctx context.Context, access ask.Access, endpoints []st
 	if early != nil {
 		e.slowEvidence = slowEvidence{readAt: x.Now(), readIn: now}
 		if e.after.IsHidden {
-			e.gap(e.own, problem.KindResources, "the limits of etcd's cgroup are not visible from here: run health on the host")
+			e.gap(e.own, problem.GroupResources, "the limits of etcd's cgroup are not visible from here: run health on the host")
 		}
 		e.takeOverview(ctx, access, opts)
 		e.askOwnPeerPort(ctx, access, opts)
@@ -232,7 +232,7 @@ func (e *evidence) readData(ctx context.Context, opts cluster.Options) thisnode.
 	defer cancel()
 	data := e.files().Inspect(ctx)
 	if ctx.Err() != nil {
-		e.gap(e.own, thisnode.KindNode, "its data directory is too large for a live view: run health once")
+		e.gap(e.own, problem.GroupNode, "its data directory is too large for a live view: run health once")
 		return thisnode.Data{}
 	}
 	return data
@@ -264,11 +264,11 @@ func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence, opts c
 	if early.recent != nil && e.known.State == thisnode.Answers { // otherwise the diagnosis explains its silence
 		e.recent = early.recent()
 		if e.recent.Unread != "" {
-			e.gap(e.own, problem.KindHistory, e.recent.Unread)
+			e.gap(e.own, problem.GroupHistory, e.recent.Unread)
 		}
 	}
 }
 
-func (e *evidence) gap(member string, check problem.Kind, reason string) {
-	e.gaps = append(e.gaps, problem.Gap{Member: member, Check: check, Reason: reason})
+func (e *evidence) gap(member string, check problem.Group, reason string) {
+	e.gaps = append(e.gaps, problem.Gap{Member: member, Group: check, Reason: reason})
 }

@@ -58,8 +58,8 @@ type Examiner struct {
 	process lookback.Process // at the end of the last examination
 }
 
-// Given is the evidence of one examination that only the floors above can read.
-type Given struct {
+// Inputs are the evidence of one examination that only the floors above can read.
+type Inputs struct {
 	Job     ondisk.Unfinished
 	Backups thisnode.Backups
 	// FailedBackups are the backup jobs of this node whose last run has failed.
@@ -71,7 +71,7 @@ type Given struct {
 
 // Examine is health.Check with all the evidence, but leaves it to the caller to render the advice. The report is complete
 // even with an error, which is the verdict, or the error that has ended the gathering.
-func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options, given Given) (verdict.Report, error) {
+func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options, given Inputs) (verdict.Report, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)

@@ -26,8 +26,8 @@ import (
 
 // manifestEdits is what an upgrade would drop on this node, and what one has dropped.
 type manifestEdits struct {
-	unkept distro.Unkept
-	left   ondisk.LeftBehind
+	dropped distro.Dropped
+	left    ondisk.LeftBehind
 }
 
 func (e *evidence) readManifestEdits(ctx context.Context, access ask.Access, timeout time.Duration) (edits manifestEdits) {
@@ -42,7 +42,7 @@ func (e *evidence) readManifestEdits(ctx context.Context, access ask.Access, tim
 		edits.left = e.files().FindLeftBehind(ctx, k.Member.Status.Revision)
 	}
 	if k.Node.Name == distro.Kubeadm && k.HasQuorum { // the other tools write the manifests themselves, and the advice needs kubectl
-		edits.unkept = k.Node.UnkeptByUpgrade(e.Root, e.readClusterConfiguration(ctx, access, timeout))
+		edits.dropped = k.Node.DroppedByUpgrade(e.Root, e.readClusterConfiguration(ctx, access, timeout))
 	}
 	return edits
 }
@@ -75,18 +75,18 @@ func (e *evidence) readClusterConfiguration(ctx context.Context, access ask.Acce
 
 const editKubeadmConfig = "kubectl -n kube-system edit configmap kubeadm-config"
 
-// unkeptEdits returns only notes, because patches, or a tool that writes the manifests, may make the edits again.
-func unkeptEdits(e *evidence) (notes []problem.Problem) {
+// droppedEdits returns only notes, because patches, or a tool that writes the manifests, may make the edits again.
+func droppedEdits(e *evidence) (notes []problem.Problem) {
 	const unless = ", unless your patches keep "
-	unkept := e.edits.unkept
-	if unkept.DataDir != "" {
-		evidence := fmt.Sprintf("kubeadm upgrade would start etcd in %s, without its data in %s%sthat directory", output.Printable(unkept.InsteadOfDataDir), unkept.DataDir, unless)
-		steps := hint.Steps{{If: "all control-plane nodes use " + hint.Condition(unkept.DataDir), Why: "set etcd.local.dataDir", Command: editKubeadmConfig}}.
-			Or(hint.Step{Why: "stop etcd, mount its data at " + output.Printable(unkept.InsteadOfDataDir) + ", and put that path back into the manifest"})
+	dropped := e.edits.dropped
+	if dropped.DataDir != "" {
+		evidence := fmt.Sprintf("kubeadm upgrade would start etcd in %s, without its data in %s%sthat directory", output.Printable(dropped.InsteadOfDataDir), dropped.DataDir, unless)
+		steps := hint.Steps{{If: "all control-plane nodes use " + hint.Condition(dropped.DataDir), Why: "set etcd.local.dataDir", Command: editKubeadmConfig}}.
+			Or(hint.Step{Why: "stop etcd, mount its data at " + output.Printable(dropped.InsteadOfDataDir) + ", and put that path back into the manifest"})
 		notes = append(notes, problem.New(problem.Info, problem.KubeadmConfigLacks, evidence, "").WithSteps(steps...))
 	}
-	if len(unkept.APIFlags) > 0 {
-		evidence := "kubeadm upgrade would start the API server without " + strings.Join(unkept.APIFlags, " and ") + unless + "that setting"
+	if len(dropped.APIFlags) > 0 {
+		evidence := "kubeadm upgrade would start the API server without " + strings.Join(dropped.APIFlags, " and ") + unless + "that setting"
 		add := hint.Step{Why: "when every control-plane node has the file, add each flag to apiServer.extraArgs, and the file's directory to extraVolumes", Command: editKubeadmConfig}
 		notes = append(notes, problem.New(problem.Info, problem.KubeadmConfigLacks, evidence, "").WithSteps(add))
 	}

@@ -18,8 +18,8 @@ import (
 
 // This file turns the evidence into the overview of package advice.
 
-// surveyPatience is how long a survey waits for a connection. TCP repeats a lost first packet after one second.
-const surveyPatience = 2 * time.Second
+// scanPatience is how long a scan waits for a connection. TCP repeats a lost first packet after one second.
+const scanPatience = 2 * time.Second
 
 // splitCodes are the problems of several clusters.
 func splitCodes() []problem.Code {
@@ -52,19 +52,19 @@ func (e *evidence) seesAllMembers() bool {
 	return !e.members.HasBalancer() && !slices.ContainsFunc(e.members.Members, wasSkipped) && len(e.members.Cluster.Replacing) == 0
 }
 
-// takeOverview surveys the nodes if something is wrong with them. A cluster whose members all serve gets no request.
+// takeOverview scans the nodes if something is wrong with them. A cluster whose members all serve gets no request.
 func (e *evidence) takeOverview(ctx context.Context, access ask.Access, opts cluster.Options) {
 	e.overview = advice.Overview{}
 	isInTrouble := e.silentMembers() != nil || e.hasProblem(append(splitCodes(), problem.QuorumLost, problem.CopiedData)...)
-	needsSurvey := e.doubtsOwnData() || (isInTrouble && !e.IsDeciding && e.seesAllMembers())
-	if !needsSurvey || !e.known.Node.Operable() || access.Ping == nil || access.AskPeer == nil {
+	needsScan := e.doubtsOwnData() || (isInTrouble && !e.IsDeciding && e.seesAllMembers())
+	if !needsScan || !e.known.Node.Operable() || access.Ping == nil || access.AskPeer == nil {
 		return
 	}
 	if access.Local.Past != nil {
 		e.overview.Past = access.Local.Past()
 	}
 	known := peerports.Known{Node: e.Node, Past: e.overview.Past}.With(peerports.Own, peerports.Peer{Name: e.Node.MemberName, PeerURLs: e.Node.PeerURLs})
-	e.overview.Survey = e.ports(access, opts).Survey(ctx, known.With(peerports.Current, peerports.Others(e.Node, e.listed())...).WithPast())
+	e.overview.Scan = e.ports(access, opts).Scan(ctx, known.With(peerports.Current, peerports.Others(e.Node, e.listed())...).WithPast())
 	if e.doubtsOwnData() {
 		e.overview.Own = e.readOwnData(ctx, access, opts)
 	}
@@ -72,7 +72,7 @@ func (e *evidence) takeOverview(ctx context.Context, access ask.Access, opts clu
 
 func (e *evidence) ports(access ask.Access, opts cluster.Options) peerports.Ports {
 	ports := peerports.Ports{
-		AskPeer: access.AskPeer, Ping: access.Ping, LogsIn: access.LogsIn, Timeout: cmp.Or(opts.Timeout, cluster.DefaultTimeout), Patience: surveyPatience,
+		AskPeer: access.AskPeer, Ping: access.Ping, LogsIn: access.LogsIn, Timeout: cmp.Or(opts.Timeout, cluster.DefaultTimeout), Patience: scanPatience,
 		Dial: func(ctx context.Context, endpoint string) (peerports.Client, error) {
 			return access.Dial(ctx, endpoint)
 		},
@@ -85,14 +85,14 @@ func (e *evidence) ports(access ask.Access, opts cluster.Options) peerports.Port
 
 func (e *evidence) readOwnData(ctx context.Context, access ask.Access, opts cluster.Options) advice.ThisNode {
 	own := e.files().Stored(ctx)
-	own.Holding = e.overview.Survey.Holding(e.Node, own.Data)
+	own.Holding = e.overview.Scan.Holding(e.Node, own.Data)
 	if !own.Holding.IsOnlyRemoved() || (access.LogsIn && !own.Holding.Unknowing[0].Tie.IsKnown()) {
 		return own
 	}
 	if client, err := access.Dial(ctx, own.Holding.Unknowing[0].Endpoint()); err == nil { // without a client, it is unknown
 		defer client.Close()
 		own.Data.MissingWrite = e.files().MissingWrite(ctx, client, cmp.Or(opts.Timeout, cluster.DefaultTimeout))
-		own.Holding = e.overview.Survey.Holding(e.Node, own.Data)
+		own.Holding = e.overview.Scan.Holding(e.Node, own.Data)
 	}
 	return own
 }
@@ -104,7 +104,7 @@ func (e *evidence) listed() (listed []peerports.Peer) {
 	return listed
 }
 
-// completeOverview adds what the checks have found. A host that has taken no survey uses what the check has seen.
+// completeOverview adds what the checks have found. A host that has taken no scan uses what the check has seen.
 func (e *evidence) completeOverview(problems []problem.Problem) advice.Overview {
 	p := e.overview
 	p.Node, p.Own, p.HasQuorum, p.NewerBackup = e.known.Node, e.node.ForOverview(p.Own, e.diagnosis), e.known.HasQuorum, e.newerBackup()
@@ -112,8 +112,8 @@ func (e *evidence) completeOverview(problems []problem.Problem) advice.Overview 
 		p.Node.PeerURLs = own.PeerURLs
 	}
 	missesCluster := e.hasProblem(problem.AnotherCluster, problem.WaitsBesideOtherCluster) && !p.IsSplit() // as when its peer port is closed
-	if p.Survey == nil || missesCluster {
-		p.Survey, p.Past = e.members.Survey(p.Node.PeerURLs), e.members.Past
+	if p.Scan == nil || missesCluster {
+		p.Scan, p.Past = e.members.Scan(p.Node.PeerURLs), e.members.Past
 	}
 	p.Listed, p.Applied = e.membersToRepair(p), map[uint64]uint64{}
 	for _, m := range e.members.Listed() {
@@ -130,7 +130,7 @@ func (e *evidence) completeOverview(problems []problem.Problem) advice.Overview 
 
 // membersToRepair returns the member list if the check knows which of its members run, and whether they have quorum.
 func (e *evidence) membersToRepair(p advice.Overview) (listed []peerports.Peer) {
-	switch answered := p.Survey.Answered(); {
+	switch answered := p.Scan.Answered(); {
 	case !e.seesAllMembers():
 	case e.listed() == nil && slices.ContainsFunc(e.members.Members, lacksQuorum) && answered != nil: // only a peer port has the list
 		listed = answered[0].Members

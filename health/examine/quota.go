@@ -72,7 +72,7 @@ func (e *evidence) measureQuota(ctx context.Context, access ask.Access, timeout 
 		err = errors.New("it is old revisions or Secrets, which health does not read")
 	}
 	if err != nil {
-		e.gap("", problem.KindSpace, "what fills the quota is unknown: "+etcd.Cause(err).Error())
+		e.gap("", problem.GroupSpace, "what fills the quota is unknown: "+etcd.Cause(err).Error())
 		return quotaUse{}
 	}
 	return use

@@ -26,7 +26,7 @@ func leftUndone(e *evidence) []problem.Problem {
 		if e.Job.IsRestore && e.known.State == thisnode.Answers && !e.known.HasQuorum {
 			found.Severity = problem.Critical // the other nodes were stopped for it, so it must come before the advice to start them
 		}
-		return []problem.Problem{found.WithSteps(e.Job.Ways.If(distro.NoCommandRuns)...)}
+		return []problem.Problem{found.WithSteps(e.Job.Alternatives.If(distro.NoCommandRuns)...)}
 	case e.isAPIServerHeld && (e.known.State == thisnode.Answers || n.Etcd.Manager == distro.Unmanaged): // an etcd that is down comes first
 		start := hint.Step{Where: hint.On(hint.ThisNode), Why: "start it", Command: "etcdkit node start"}
 		return []problem.Problem{problem.New(problem.Warning, problem.APIServerHeld, held, "").WithSteps(start)}

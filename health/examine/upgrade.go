@@ -5,7 +5,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/thisnode"
-	"github.com/etcdkit/etcdkit/health/upgrade"
 )
 
 // readForUpgrade reads the WAL of this node's member, and notes whose flags and WAL cannot be seen from here.
@@ -13,7 +12,7 @@ func (e *evidence) readForUpgrade(ctx context.Context) {
 	const onEachNode = "run this check on each node, as root and without --endpoints"
 	for _, m := range e.members.Listed() {
 		if m.Label() != e.own || e.known.Node.EtcdFlags == nil {
-			e.gap(m.Label(), upgrade.Kind, "etcd's flags cannot be seen from here: "+onEachNode)
+			e.gap(m.Label(), problem.GroupUpgrade, "etcd's flags cannot be seen from here: "+onEachNode)
 		}
 	}
 	for _, m := range e.members.Listed() {
@@ -29,7 +28,7 @@ func (e *evidence) readForUpgrade(ctx context.Context) {
 			}
 			why = err.Error()
 		}
-		e.gap(m.Label(), upgrade.Kind, "the WAL was not checked for requests of etcd 3.5, on which 3.7.0 to 3.7.3 crash: "+why)
+		e.gap(m.Label(), problem.GroupUpgrade, "the WAL was not checked for requests of etcd 3.5, on which 3.7.0 to 3.7.3 crash: "+why)
 	}
 }
 

@@ -110,8 +110,8 @@ func TestTheSeriesEndWithTheWindow(t *testing.T) {
 // One slow measurement does not change the verdict, and it does not disappear without a trace.
 func TestASlowMomentDoesNotChangeTheVerdict(t *testing.T) {
 	t.Parallel()
-	slow := problem.Problem{Severity: problem.Warning, Member: "m1", Check: problem.KindReads, Evidence: "reads take 200 ms"}
-	silent := problem.Problem{Severity: problem.Warning, Member: "m2", Check: problem.KindReach, Evidence: "no answer"}
+	slow := problem.Problem{Severity: problem.Warning, Member: "m1", Group: problem.GroupReads, Evidence: "reads take 200 ms"}
+	silent := problem.Problem{Severity: problem.Warning, Member: "m2", Group: problem.GroupReach, Evidence: "no answer"}
 	m := &Monitor{}
 	for i, tc := range []struct {
 		at       int

@@ -26,7 +26,7 @@ type observation struct {
 
 // isMomentary reports whether one measurement is not enough for a problem: a single one can be slow by chance.
 func isMomentary(p problem.Problem) bool {
-	isMeasured := p.Check == problem.KindReads || p.Check == problem.KindMetrics || p.Code == problem.CPULimit
+	isMeasured := p.Group == problem.GroupReads || p.Group == problem.GroupMetrics || p.Code == problem.CPULimit
 	return p.Severity == problem.Warning && isMeasured
 }
 
@@ -60,7 +60,7 @@ func (m *Monitor) steady(r *verdict.Report) {
 // markOutage shows the members that do not answer as critical. The verdict stays unknown, as in a single check.
 func markOutage(problems []problem.Problem) {
 	for i, p := range problems {
-		if p.Check == problem.KindReach && p.Severity == problem.Warning {
+		if p.Group == problem.GroupReach && p.Severity == problem.Warning {
 			problems[i].Severity = problem.Critical
 		}
 	}

@@ -236,7 +236,7 @@ func BenchmarkHandover(b *testing.B) {
 	servers := etcdtest.StartServers(b, etcdtest.ServerOptions{Members: 3})
 	tools := benchTools(b, servers)
 	var lines []string
-	ways := map[string]func() (gone string){
+	alternatives := map[string]func() (gone string){
 		"etcd's own move": func() string { ownMove(b, servers); return "" },
 		"ours": func() string {
 			if _, _, err := maintain.MoveToAny(b.Context(), tools, servers.Endpoints()); err != nil {
@@ -253,12 +253,12 @@ func BenchmarkHandover(b *testing.B) {
 		},
 	}
 	for range b.N {
-		for _, name := range slices.Sorted(maps.Keys(ways)) {
+		for _, name := range slices.Sorted(maps.Keys(alternatives)) {
 			kinds, writes := map[string]int{}, 0
 			var failing, waiting time.Duration
 			for range moves {
 				gone := ""
-				for member, s := range whileWriting(b, servers, func() { gone = ways[name]() }) {
+				for member, s := range whileWriting(b, servers, func() { gone = alternatives[name]() }) {
 					if member == gone {
 						continue
 					}

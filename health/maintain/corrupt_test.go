@@ -133,7 +133,7 @@ func TestConsistencyIgnoresLearners(t *testing.T) {
 	}
 	join(t, "l", peer, "--initial-cluster "+initial)
 	healthtest.Poll(t, "a learner that answers", func() (bool, any) {
-		report, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Require: []problem.Kind{problem.KindMembers}})
+		report, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Require: []problem.Group{problem.GroupMembers}})
 		return err == nil && report.Cluster.Learners == 1 && len(report.Members) == 4, report.Gaps
 	})
 	got, err = healthtest.Consistency(t, servers.Endpoints())

@@ -86,9 +86,9 @@ func checkNotWorse(before, now cluster.Facts, opts DefragOptions) error {
 	report := verdict.Judge(now, cluster.Options{NoSpace: opts.NoSpace})
 	for _, p := range report.Problems {
 		// A used-up quota is a reason to defragment, not to stop. Data that differs does not change by waiting.
-		if p.Severity == problem.Critical && p.Check != problem.KindQuota && p.Check != problem.KindHash {
+		if p.Severity == problem.Critical && p.Group != problem.GroupQuota && p.Group != problem.GroupHash {
 			kind := verdict.ErrUnhealthy
-			if p.Check == problem.KindAlarms {
+			if p.Group == problem.GroupAlarms {
 				kind = errArmed
 			}
 			return hint.With(fmt.Errorf("%w: %s", kind, strings.TrimPrefix(p.Member+": "+p.Evidence, ": ")), "%s", p.Advice)

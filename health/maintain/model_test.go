@@ -194,7 +194,7 @@ func (w *world) checkSight(seen map[string]int, facts cluster.Facts) {
 	report := verdict.Judge(facts, cluster.Options{SlowSyncs: problem.Warning})
 	seen[string(report.Verdict)]++
 	for _, p := range report.Problems { // no world has these faults
-		hasImpossibleCheck := slices.Contains([]problem.Kind{problem.KindHash, "resources", "network"}, p.Check)
+		hasImpossibleCheck := slices.Contains([]problem.Group{problem.GroupHash, "resources", "network"}, p.Group)
 		blamesDisk := strings.Contains(p.Evidence, "since the start, because") || strings.Contains(p.Evidence, "syncs are slow")
 		if hasImpossibleCheck || blamesDisk || strings.Contains(p.Evidence, "ANOTHER CLUSTER") {
 			w.hurt("false alarm: %+v", p)

@@ -33,12 +33,12 @@ type RecoverOptions struct {
 	Keep        int64   // number of newest revisions to keep
 	KeepFewer   bool    // keep fewer of them if they would use too much of the quota
 	DisarmBelow float64 // used share of the quota below which the alarm is disarmed; 0 means DefaultDisarmBelow
-	Survey      bool    // read all live keys to show what fills the database
+	ReadsUsage  bool    // read all live keys to show what fills the database
 	DryRun      bool
 	Defrag      DefragOptions // timeouts and checks; Recover selects the members
 
-	// Surveyed, if set, receives what fills the database, before the plan.
-	Surveyed func(content.Usage)
+	// OnUsage, if set, receives what fills the database, before the plan.
+	OnUsage func(content.Usage)
 }
 
 // Recovery is the plan and the result of a recovery from a used-up quota.
@@ -49,7 +49,7 @@ type Recovery struct {
 }
 
 const (
-	actionSurvey = "survey"
+	actionUsage  = "survey"
 	actionDisarm = "disarm"
 	actionProve  = "prove"
 
@@ -151,7 +151,7 @@ func (r *recovery) reportUncompacted(ctx context.Context, facts cluster.Facts) {
 	r.out.Problems = append(r.out.Problems, p)
 }
 
-// uncompacted also asks the survey, because the metrics take the compaction of an earlier recovery for a regular one.
+// uncompacted also looks at the usage, because the metrics take the compaction of an earlier recovery for a regular one.
 // Kubernetes compacts by itself.
 func (r *recovery) uncompacted(ctx context.Context, facts cluster.Facts) (problem.Problem, bool) {
 	for _, m := range facts.Members {
@@ -203,8 +203,8 @@ func (r *recovery) prepare(ctx context.Context, facts cluster.Facts, armed []uin
 	if err != nil {
 		return facts, err
 	}
-	if r.request.Survey {
-		if err := r.survey(ctx, facts, armed); err != nil {
+	if r.request.ReadsUsage {
+		if err := r.readUsage(ctx, facts, armed); err != nil {
 			return facts, err
 		}
 	}

@@ -20,20 +20,20 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// survey finds out what fills the database. It returns ErrNoRoom if the live keys alone fill the
+// readUsage finds out what fills the database. It returns ErrNoRoom if the live keys alone fill the
 // quota, because compaction does not free them.
-func (r *recovery) survey(ctx context.Context, facts cluster.Facts, armed []uint64) error {
+func (r *recovery) readUsage(ctx context.Context, facts cluster.Facts, armed []uint64) error {
 	m, err := voter(facts)
 	if err != nil {
 		return err
 	}
-	err = r.runStep(actionSurvey, "", func() (string, error) {
+	err = r.runStep(actionUsage, "", func() (string, error) {
 		client, err := ask.DialMember(ctx, r.tools.Doors, m, facts.Cluster.ID)
 		if err != nil {
 			return "", err
 		}
 		defer func() { _ = client.Close() }()
-		c, err := content.Survey(ctx, client)
+		c, err := content.ReadUsage(ctx, client)
 		if err != nil {
 			return "", err
 		}
@@ -44,8 +44,8 @@ func (r *recovery) survey(ctx context.Context, facts cluster.Facts, armed []uint
 		}
 		c.RestBytes = max(0, c.InUseBytes-c.LiveBytes)
 		r.result.Content = &c
-		if r.request.Surveyed != nil {
-			r.request.Surveyed(c)
+		if r.request.OnUsage != nil {
+			r.request.OnUsage(c)
 		}
 		return fmt.Sprintf("%s in %s, history and overhead use %s", output.Bytes(c.LiveBytes), output.Count(int(c.Keys), "live key"), output.Bytes(c.RestBytes)), nil
 	})
@@ -126,7 +126,7 @@ func (r *recovery) makeRoomNext(facts cluster.Facts) string {
 		facts.BeforeRestart("restart the members with a larger --quota-backend-bytes, one at a time"+facts.Local.Node.WhereToSet())
 }
 
-// isKubernetes reports whether the survey has found keys of an API server.
+// isKubernetes reports whether the usage has keys of an API server.
 func (r *recovery) isKubernetes() bool {
 	isObjects := func(use content.PrefixUse) bool { return kube.IsBelowUsualPrefix(use.Prefix) }
 	return r.result.Content != nil && slices.ContainsFunc(r.result.Content.Prefixes, isObjects)

@@ -83,7 +83,7 @@ func TestRecoverFromAQuotaUsedUp(t *testing.T) {
 		t.Errorf("more revisions to keep than exist: plan %+v, want no compaction", dry.Plan)
 	}
 
-	got, err := maintain.Recover(t.Context(), tools, cluster.Endpoints(), maintain.RecoverOptions{Keep: 5, Survey: true})
+	got, err := maintain.Recover(t.Context(), tools, cluster.Endpoints(), maintain.RecoverOptions{Keep: 5, ReadsUsage: true})
 	if err != nil {
 		t.Fatalf("%v; steps %+v", err, got.Steps)
 	}
@@ -195,7 +195,7 @@ func TestRecoverKeepsOnlyTheHistoryThatFits(t *testing.T) {
 	cluster := healthtest.Start(t, 1, func(_ int, cfg *embed.Config) { cfg.QuotaBackendBytes = smallQuota })
 	client := healthtest.Connect(t, cluster.Endpoints()...)
 	fillUp(t, client, func(int) string { return "large" })
-	opts := maintain.RecoverOptions{Keep: 1000, KeepFewer: true, Survey: true}
+	opts := maintain.RecoverOptions{Keep: 1000, KeepFewer: true, ReadsUsage: true}
 
 	dry := opts
 	dry.DryRun = true

@@ -46,7 +46,7 @@ func membersKnown(facts cluster.Facts) error {
 // whyNoList returns why an endpoint has not returned the member list, and the next step.
 func whyNoList(facts cluster.Facts, m cluster.Member) (cause, next string) {
 	cause = m.Error
-	if i := slices.IndexFunc(facts.Gaps, func(g problem.Gap) bool { return g.Check == problem.KindMembers && g.Member == m.Label() }); i >= 0 {
+	if i := slices.IndexFunc(facts.Gaps, func(g problem.Gap) bool { return g.Group == problem.GroupMembers && g.Member == m.Label() }); i >= 0 {
 		cause = cmp.Or(cause, facts.Gaps[i].Reason)
 	}
 	switch {

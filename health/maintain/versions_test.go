@@ -78,7 +78,7 @@ func checkJudgedAndRecovered(t *testing.T, programs ...reference.Program) {
 				report, err := health.Check(t.Context(), tools.Doors, endpoints, cluster.Options{Limits: healthtest.Lenient()})
 				return errors.Is(err, verdict.ErrUnhealthy), report.Problems
 			})
-			got, err := maintain.Recover(t.Context(), tools, endpoints, maintain.RecoverOptions{Keep: 1, Survey: true})
+			got, err := maintain.Recover(t.Context(), tools, endpoints, maintain.RecoverOptions{Keep: 1, ReadsUsage: true})
 			if err != nil {
 				t.Fatal(err)
 			}

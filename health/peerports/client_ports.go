@@ -17,7 +17,7 @@ import (
 
 // This file asks client ports what peer ports do not say.
 
-// Client is the part of *clientv3.Client that a survey uses.
+// Client is the part of *clientv3.Client that a scan uses.
 type Client interface {
 	continuation.Getter
 	MemberList(ctx context.Context, opts ...clientv3.OpOption) (*clientv3.MemberListResponse, error)
@@ -48,7 +48,7 @@ func (p Ports) ping(ctx context.Context, target string) error {
 }
 
 // Inquire adds the status to each observation that has an answer.
-func (p Ports) Inquire(ctx context.Context, s Survey) {
+func (p Ports) Inquire(ctx context.Context, s Scan) {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -80,7 +80,7 @@ func (p Ports) statusOf(ctx context.Context, seen Observation) (_ *Status, isWai
 		HasLeader: resp.Leader != 0, Replaces: ReplacedBy(ctx, client, seen.Cluster),
 	}
 	seen.Status = status
-	status.IsNew = status.Revision > 1 && Side{Survey{seen}}.MayHaveStartedEmpty() && HasOnlyNewKeys(ctx, client)
+	status.IsNew = status.Revision > 1 && Side{Scan{seen}}.MayHaveStartedEmpty() && HasOnlyNewKeys(ctx, client)
 	return status, false
 }
 

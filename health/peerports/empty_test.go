@@ -46,7 +46,7 @@ func TestWhichClustersAreEmpty(t *testing.T) {
 		"without a status":         {nil, false},
 	} {
 		seen := peerports.Observation{Roster: etcd.Roster{Members: []peerports.Peer{factstest.PeerOf(0)}}, Status: tc.status}
-		if got := (peerports.Side{Nodes: peerports.Survey{seen}}).IsEmpty(); got != tc.isEmpty {
+		if got := (peerports.Side{Nodes: peerports.Scan{seen}}).IsEmpty(); got != tc.isEmpty {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

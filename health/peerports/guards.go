@@ -10,8 +10,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// This file has the guards about peers and members. The node commands call them on a fresh survey, and the table on the
-// survey that its earlier steps leave. Package node has the guards about files, certificates and keys.
+// This file has the guards about peers and members. The node commands call them on a fresh scan, and the table on the
+// scan that its earlier steps leave. Package node has the guards about files, certificates and keys.
 
 // Data is what the data directory of this node says. In the zero value, nothing is known.
 type Data struct {
@@ -28,9 +28,9 @@ type Holding struct {
 	// Owner is the member on another node as which the data would start, or nil.
 	Owner *Peer
 	// Foreign are the peers that run another cluster than that of the data.
-	Foreign Survey
+	Foreign Scan
 	// Unknowing are the peers that answer with the cluster ID of the data, but do not list its member.
-	Unknowing Survey
+	Unknowing Scan
 	// HasOwnHistory means that the data differs from that of peers with the same cluster ID. They cannot see that.
 	HasOwnHistory bool
 	// Evidence says why the data is not the node's own, or is "".
@@ -46,7 +46,7 @@ func (h Holding) IsOnlyRemoved() bool {
 }
 
 // Holding is the guard of a start.
-func (s Survey) Holding(n distro.Node, d Data) (h Holding) {
+func (s Scan) Holding(n distro.Node, d Data) (h Holding) {
 	if d.Cluster == 0 {
 		return h
 	}
@@ -79,7 +79,7 @@ func (h Holding) DescribeUnknowing() string {
 }
 
 // Describe says for which cluster each node answers.
-func (s Survey) Describe() string {
+func (s Scan) Describe() string {
 	var all []string
 	for _, seen := range s {
 		all = append(all, fmt.Sprintf("%s answers for cluster %s", OneLine(seen.Name), output.ID(seen.Cluster)))
@@ -89,7 +89,7 @@ func (s Survey) Describe() string {
 
 // ownerOf returns the member on another node as which some data would start, or nil. A node that has moved also has the
 // data of a member at another address, but then nothing answers there, and no other member has its new address.
-func (s Survey) ownerOf(n distro.Node, d Data) *Peer {
+func (s Scan) ownerOf(n distro.Node, d Data) *Peer {
 	listed := slices.Clone(d.Members)
 	for _, seen := range s.Of(d.Cluster) { // an etcd that is starting may hide its database
 		listed = append(listed, seen.Members...)
@@ -115,7 +115,7 @@ func (s Survey) ownerOf(n distro.Node, d Data) *Peer {
 // TwoClusters is the guard of a rejoin. It returns two answers between which a node would have to choose.
 //
 // Two nodes that answer as the same single member may be one machine with two addresses, but one of them may also be a copy.
-func (s Survey) TwoClusters() (a, b Observation, areTwo bool) {
+func (s Scan) TwoClusters() (a, b Observation, areTwo bool) {
 	for _, a := range s.Answered() {
 		for _, b := range s.Answered() {
 			if a.IsOtherCluster(b) || (len(a.Members) == 1 && a.Lists(a.PeerURLs) && !a.Lists(b.PeerURLs)) {
@@ -131,7 +131,7 @@ func (s Survey) TwoClusters() (a, b Observation, areTwo bool) {
 //
 // A rejoin applies the same rules with the guards of package maintain, because a change of members needs better evidence
 // than an answer at a peer port: a linearizable read through each voter.
-func (s Side) Admits(joining Survey) bool {
+func (s Side) Admits(joining Scan) bool {
 	_, _, areTwo := s.Nodes.TwoClusters()
 	isInDoubt := areTwo || s.Nodes.MayHaveCopy()
 	hasOtherLearner := slices.ContainsFunc(s.Members(), func(m Peer) bool { return m.Learner && !m.IsAmong(joining.Peers()) })
@@ -140,8 +140,8 @@ func (s Side) Admits(joining Survey) bool {
 }
 
 // AgainstNewCluster is the guard of a restore. It returns the nodes that have to be stopped, those that have to be
-// confirmed as lost, and those on which nothing listens. A survey for it has no nodes of the new cluster.
-func (s Survey) AgainstNewCluster(lost []string) (running, unreachable, quiet Survey) {
+// confirmed as lost, and those on which nothing listens. A scan for it has no nodes of the new cluster.
+func (s Scan) AgainstNewCluster(lost []string) (running, unreachable, quiet Scan) {
 	for _, seen := range s {
 		switch {
 		case seen.Err == nil, seen.Tie == Current && (seen.State == Runs || seen.State == Hangs): // any program may listen on a former peer

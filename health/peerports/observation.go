@@ -154,11 +154,11 @@ func (s Observation) Endpoint() string {
 	return ""
 }
 
-// A Survey is what was found on several nodes.
-type Survey []Observation
+// A Scan is what was found on several nodes.
+type Scan []Observation
 
 // Where returns the nodes for which a condition holds.
-func (s Survey) Where(holds func(Observation) bool) (found Survey) {
+func (s Scan) Where(holds func(Observation) bool) (found Scan) {
 	for _, seen := range s {
 		if holds(seen) {
 			found = append(found, seen)
@@ -168,40 +168,40 @@ func (s Survey) Where(holds func(Observation) bool) (found Survey) {
 }
 
 // Answered returns the nodes that have said which cluster they run.
-func (s Survey) Answered() Survey {
+func (s Scan) Answered() Scan {
 	return s.Where(func(seen Observation) bool { return seen.Err == nil })
 }
 
 // Failed returns the others.
-func (s Survey) Failed() Survey {
+func (s Scan) Failed() Scan {
 	return s.Where(func(seen Observation) bool { return seen.Err != nil })
 }
 
 // Related returns all but the answers of clusters that have nothing to do with this node.
-func (s Survey) Related() Survey {
+func (s Scan) Related() Scan {
 	return s.Where(func(seen Observation) bool { return !seen.IsUnrelated })
 }
 
 // Elsewhere returns all nodes but this one.
-func (s Survey) Elsewhere() Survey {
+func (s Scan) Elsewhere() Scan {
 	return s.Where(func(seen Observation) bool { return seen.Tie != Own })
 }
 
 // Of returns the nodes that answer with a cluster ID.
-func (s Survey) Of(cluster uint64) Survey {
+func (s Scan) Of(cluster uint64) Scan {
 	return s.Answered().Where(func(seen Observation) bool { return seen.Cluster == cluster })
 }
 
 // MayHaveCopy reports whether a node may run with a copy of another member's data.
-func (s Survey) MayHaveCopy() bool { return slices.ContainsFunc(s.Answered(), Observation.mayBeCopy) }
+func (s Scan) MayHaveCopy() bool { return slices.ContainsFunc(s.Answered(), Observation.mayBeCopy) }
 
 // In returns the nodes that are in one of the states.
-func (s Survey) In(states ...State) Survey {
+func (s Scan) In(states ...State) Scan {
 	return s.Where(func(seen Observation) bool { return slices.Contains(states, seen.State) })
 }
 
 // At returns the observation at the address of a member. If there is none, its state is Unclear.
-func (s Survey) At(member Peer) Observation {
+func (s Scan) At(member Peer) Observation {
 	if i := slices.IndexFunc(s, func(seen Observation) bool { return seen.IsAt(member.PeerURLs) }); i >= 0 {
 		return s[i]
 	}
@@ -209,7 +209,7 @@ func (s Survey) At(member Peer) Observation {
 }
 
 // Peers returns who was asked.
-func (s Survey) Peers() (peers []Peer) {
+func (s Scan) Peers() (peers []Peer) {
 	for _, seen := range s {
 		peers = append(peers, seen.Peer)
 	}
@@ -217,7 +217,7 @@ func (s Survey) Peers() (peers []Peer) {
 }
 
 // Place returns the nodes, sorted by name.
-func (s Survey) Place() hint.Place { return PlaceOf(s.Peers()...) }
+func (s Scan) Place() hint.Place { return PlaceOf(s.Peers()...) }
 
 // PlaceOf returns the nodes of some peers, sorted by name.
 func PlaceOf(peers ...Peer) hint.Place {

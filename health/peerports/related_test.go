@@ -12,8 +12,8 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/factstest"
 )
 
-// around returns the survey of cp2, whose files name only cp1. The other nodes run these clusters.
-func around(t *testing.T, clusters map[int]etcd.Roster, callers ...int) peerports.Survey {
+// around returns the scan of cp2, whose files name only cp1. The other nodes run these clusters.
+func around(t *testing.T, clusters map[int]etcd.Roster, callers ...int) peerports.Scan {
 	ports := peerports.Ports{Timeout: time.Hour, AskPeer: func(_ context.Context, url string) (etcd.Roster, error) {
 		for i, cluster := range clusters {
 			if factstest.PeerOf(i).PeerURLs[0] == url {
@@ -98,7 +98,7 @@ func TestWhichAnswersComeFromAnotherCluster(t *testing.T) {
 			t.Errorf("%s: want %t", name, tc.areOther)
 		}
 	}
-	if _, _, areTwo := (peerports.Survey{at(0, 1, cp1), at(1, 1, cp1)}).TwoClusters(); !areTwo {
+	if _, _, areTwo := (peerports.Scan{at(0, 1, cp1), at(1, 1, cp1)}).TwoClusters(); !areTwo {
 		t.Error("a node may join a single member beside its copy")
 	}
 }

@@ -9,16 +9,16 @@ import (
 )
 
 // A Side is one cluster, with the nodes that answer for it. It has at least one.
-type Side struct{ Nodes Survey }
+type Side struct{ Nodes Scan }
 
 // Sides returns the clusters that run.
-func (s Survey) Sides() (sides []Side) {
+func (s Scan) Sides() (sides []Side) {
 	for _, seen := range s.Answered() {
 		i := slices.IndexFunc(sides, func(side Side) bool { return !side.Nodes[0].IsOtherCluster(seen) })
 		switch {
 		case len(seen.Members) == 0: // it has just started, and knows no cluster yet
 		case i < 0:
-			sides = append(sides, Side{Survey{seen}})
+			sides = append(sides, Side{Scan{seen}})
 		default:
 			sides[i].Nodes = append(sides[i].Nodes, seen)
 		}
@@ -35,7 +35,7 @@ func (s Side) Cluster() uint64 { return s.Nodes[0].Cluster }
 func (s Side) HasThisNode() bool { return len(s.Nodes.Elsewhere()) < len(s.Nodes) }
 
 // Serving returns the nodes of its voters that answer clients.
-func (s Side) Serving() Survey {
+func (s Side) Serving() Scan {
 	return s.Nodes.In(Runs).Where(func(seen Observation) bool { return seen.Status != nil && !seen.Self().Learner })
 }
 
@@ -55,7 +55,7 @@ func (s Side) Revision() int64 { return s.Status().Revision }
 
 // Voting counts its voters, and those that run, without the members on some nodes. A peer port does not say which member
 // serves it, so one that has never joined a quorum does not count: it may run with a copy of another member's data.
-func (s Side) Voting(without Survey) (voters, running int) {
+func (s Side) Voting(without Scan) (voters, running int) {
 	for _, m := range s.Members() {
 		if m.Learner || m.IsAmong(without.Peers()) {
 			continue

@@ -15,10 +15,10 @@ import (
 // A Wait is what this host finds at the peer URLs that a waiting member lists.
 type Wait struct {
 	Own         Observation // the answer of the member itself
-	Survey      Survey      // of its members
+	Scan        Scan        // of its members
 	Silent      []string    // the URLs that do not answer
 	OtherScheme []string    // the URLs that answer only with https instead of http, or the reverse; they are not silent
-	Foreign     Survey      // the answers with another cluster ID
+	Foreign     Scan        // the answers with another cluster ID
 }
 
 // HasMoved reports whether the member answers at an address that is not in its list, and no member at those that are.
@@ -49,7 +49,7 @@ func (p Ports) WaitAt(ctx context.Context, peerURL string) *Wait {
 		seen := answers.At(m)
 		seen.Peer, seen.IsWaiting = m, true // no member is known to serve
 		seen.Name = m.Node(w.Own.Members)
-		w.Survey = append(w.Survey, seen)
+		w.Scan = append(w.Scan, seen)
 	}
 	return w
 }
@@ -85,7 +85,7 @@ func (p Ports) PeerURLBeside(ctx context.Context, endpoint string) (peerURL stri
 
 // askWithOtherScheme asks again where a port has not understood the request. The other observations stay empty, because
 // etcd logs clear text at a TLS port like the fault of a peer.
-func (p Ports) askWithOtherScheme(ctx context.Context, answers Survey) Survey {
+func (p Ports) askWithOtherScheme(ctx context.Context, answers Scan) Scan {
 	peers := make([]Peer, len(answers))
 	for i, seen := range answers {
 		if seen.State == Unclear {
@@ -95,7 +95,7 @@ func (p Ports) askWithOtherScheme(ctx context.Context, answers Survey) Survey {
 	return p.Ask(ctx, peers...)
 }
 
-func (p Ports) askURLs(ctx context.Context, urls ...string) Survey {
+func (p Ports) askURLs(ctx context.Context, urls ...string) Scan {
 	peers := make([]Peer, len(urls))
 	for i, url := range urls {
 		peers[i].PeerURLs = []string{url}

@@ -29,7 +29,7 @@ func Findings(problems []Problem) []*Finding {
 	var all []*Finding
 	for _, p := range problems {
 		i := slices.IndexFunc(all, func(f *Finding) bool {
-			return f.Severity == p.Severity && f.Check == p.Check && f.Next == p.Next && (f.Member == "") == (p.Member == "")
+			return f.Severity == p.Severity && f.Group == p.Group && f.Next == p.Next && (f.Member == "") == (p.Member == "")
 		})
 		if i < 0 {
 			i, all = len(all), append(all, &Finding{Problem: p})
@@ -43,7 +43,7 @@ func Findings(problems []Problem) []*Finding {
 		slices.SortStableFunc(f.Lines, func(a, b Evidence) int { return slices.Compare(a.Members, b.Members) })
 	}
 	first := func(f *Finding) int {
-		return slices.IndexFunc(problems, func(p Problem) bool { return p.Severity == f.Severity && p.Check == f.Check })
+		return slices.IndexFunc(problems, func(p Problem) bool { return p.Severity == f.Severity && p.Group == f.Group })
 	}
 	slices.SortStableFunc(all, func(a, b *Finding) int {
 		return cmp.Or(first(a)-first(b), slices.Compare(a.Lines[0].Members, b.Lines[0].Members))

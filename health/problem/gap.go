@@ -5,7 +5,7 @@ import "strings"
 // Gap is missing evidence.
 type Gap struct {
 	Member   string `json:"member"`
-	Check    Kind   `json:"check"`
+	Group    Group  `json:"check"`
 	Reason   string `json:"reason"`
 	Required bool   `json:"required"`
 }
@@ -14,4 +14,4 @@ type Gap struct {
 func (g Gap) Describe() string { return strings.TrimPrefix(g.Member+": "+g.Reason, ": ") }
 
 // IsMemberList reports whether the gap says that nobody has returned the member list.
-func (g Gap) IsMemberList() bool { return g.Check == KindMembers && g.Member == "" }
+func (g Gap) IsMemberList() bool { return g.Group == GroupMembers && g.Member == "" }

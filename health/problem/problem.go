@@ -23,13 +23,13 @@ const (
 type Problem struct {
 	Severity Severity `json:"severity"`
 	Member   string   `json:"member"` // name, or endpoint if the name is unknown; "" for the cluster
-	Check    Kind     `json:"check"`
+	Group    Group    `json:"check"`
 	// Code says which problem it is. Unlike the evidence, it stays the same in later releases.
 	Code     Code   `json:"code"`
 	Evidence string `json:"evidence"`
 	// Advice is what to do. Next and Steps are empty until Rendered derives them from it.
-	Advice hint.Ways `json:"-"`
-	Next   string    `json:"next"` // a command or an instruction
+	Advice hint.Alternatives `json:"-"`
+	Next   string            `json:"next"` // a command or an instruction
 	// Steps are the next step as values. Only the problems of common incidents have them.
 	Steps hint.Steps `json:"steps,omitempty"`
 	// ExpiresIn is the remaining life of a certificate that expires soon.
@@ -38,9 +38,9 @@ type Problem struct {
 	Ended bool `json:"-"`
 }
 
-// New returns a problem of the cluster, with the check that belongs to its code.
+// New returns a problem of the cluster, in the group of its code.
 func New(s Severity, code Code, evidence, next string) Problem {
-	return Problem{Severity: s, Check: Kind(code.Check()), Code: code, Evidence: evidence, Advice: hint.Text(next)}
+	return Problem{Severity: s, Group: code.Group(), Code: code, Evidence: evidence, Advice: hint.Text(next)}
 }
 
 // Line returns the evidence after the member, if the problem has one.
@@ -50,7 +50,7 @@ func (p Problem) Line() string { return strings.TrimPrefix(p.Member+": "+p.Evide
 func (p Problem) WithSteps(steps ...hint.Step) Problem { return p.WithAdvice(hint.Only(steps...)) }
 
 // WithAdvice returns the problem with other advice.
-func (p Problem) WithAdvice(advice hint.Ways) Problem {
+func (p Problem) WithAdvice(advice hint.Alternatives) Problem {
 	p.Advice = advice
 	return p
 }

@@ -21,7 +21,7 @@ func TestEachCodeHasOneRow(t *testing.T) {
 		declared = append(declared, found[1])
 	}
 	for _, row := range problem.Table() {
-		if slices.Contains(described, string(row.Code)) || row.Code.Check() == "" || row.Meaning == "" {
+		if slices.Contains(described, string(row.Code)) || row.Code.Group() == "" || row.Meaning == "" {
 			t.Errorf("the row %v is repeated or incomplete", row)
 		}
 		described = append(described, string(row.Code))

@@ -60,7 +60,7 @@ func kubernetesFailure(r etcdlog.Run) string {
 			return shown(found[1])
 		}
 	}
-	return shown(submatch(`^E\d{4} [^\]]*\] (.+)`, lastWordsOf(r).Text))
+	return shown(submatch(`^E\d{4} [^\]]*\] (.+)`, lastErrorOf(r).Text))
 }
 
 // apiCrash is how the last run of an API server has ended. In the zero value, it has not failed.

@@ -25,7 +25,7 @@ type ending struct {
 	signaled time.Time // when
 	isAgain  bool      // a signal has also ended the run before, shortly before
 
-	lastWords   podError // of a program that has ended without a fatal message of etcd
+	lastError   podError // of a program that has ended without a fatal message of etcd
 	podError    podError
 	breaksOff   bool   // the runs of the pod end again and again, with neither a signal nor a fatal message
 	memoryLimit string // as the manifest or the unit has it, or ""
@@ -154,8 +154,8 @@ func (f Facts) describeEnding() string {
 		parts = append(parts, "it has run out of memory", e.podError.String())
 	case f.isStoppedByKubelet():
 		parts = append(parts, fmt.Sprintf("a signal stops it after each start, last at %s UTC (signal: %s)", e.signaled.UTC().Format(time.DateTime), e.signal))
-	case e.lastWords.text != "" && f.Node.Host.Program != "":
-		parts = append(parts, fmt.Sprintf("%s ended at %s UTC with: %s", e.lastWords.program, e.lastWords.time.UTC().Format(time.DateTime), e.lastWords.text))
+	case e.lastError.text != "" && f.Node.Host.Program != "":
+		parts = append(parts, fmt.Sprintf("%s ended at %s UTC with: %s", e.lastError.program, e.lastError.time.UTC().Format(time.DateTime), e.lastError.text))
 		e.failed = time.Time{}
 	case e.result != "" && e.exit != "" && !strings.Contains(f.failure.text, e.exit):
 		parts = append(parts, "systemd's result is "+e.result+" ("+e.exit+")")
@@ -173,8 +173,8 @@ func (f Facts) describeEnding() string {
 	if e.failed.Unix() > 0 && !f.hasFailed() { // a failure has its own time
 		parts[0] += " at " + e.failed.UTC().Format(time.DateTime) + " UTC"
 	}
-	if e.lastWords.text != "" && f.Node.Host.Program == "" {
-		parts = append(parts, "its last line was: "+e.lastWords.text)
+	if e.lastError.text != "" && f.Node.Host.Program == "" {
+		parts = append(parts, "its last line was: "+e.lastError.text)
 	}
 	if e.memoryLimit != "" && !f.hasFailed() && !f.isStoppedByKubelet() {
 		parts = append(parts, "its memory limit is "+e.memoryLimit)
@@ -208,7 +208,7 @@ func (f Facts) adviseOnEnding() hint.Steps {
 			Why:     "find out whether it lacks memory or fails a probe, and repair that",
 			Command: "journalctl --since -15min | grep -iE 'oom|probe|killing' | tail",
 		}}
-	case e.lastWords.text != "" && f.Node.Host.Program != "":
+	case e.lastError.text != "" && f.Node.Host.Program != "":
 		return hint.Steps{{Why: "repair that cause; read its messages", Command: "journalctl -n 50 -u " + f.Node.Host.Unit()}}
 	case e.result == "dependency":
 		return hint.Steps{{Why: "repair the unit that etcd requires, such as a mount", Command: "systemctl list-dependencies " + f.Node.Journal}}

@@ -17,9 +17,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// KindNode is the check that finds problems of the machine of a member.
-const KindNode problem.Kind = "node"
-
 // Result is the judgement of a node.
 type Result struct {
 	Silence
@@ -32,7 +29,7 @@ type Result struct {
 // Silence is why the member of the node does not answer. In the zero value, the files of the node do not explain it.
 type Silence struct {
 	Why    string
-	Advice hint.Ways
+	Advice hint.Alternatives
 	// NeedsData means that no repair on this node lets the member serve with the data that it has. BeforeJoin comes before
 	// it gives that data up.
 	NeedsData  bool
@@ -57,8 +54,8 @@ func Judge(f Facts) (r Result) {
 	case f.hasStartedMeanwhile():
 		r.Silence = Silence{Why: "etcd has started during this check", Advice: hint.Only(checkAgain())}
 	}
-	if ways, isNeeded := f.toStorage(); isNeeded {
-		r.Silence = Silence{Why: r.Why, Advice: ways}
+	if alternatives, isNeeded := f.toStorage(); isNeeded {
+		r.Silence = Silence{Why: r.Why, Advice: alternatives}
 	}
 	r.Findings, r.RenewCA = f.expiry()
 	r.Findings = slices.Concat(f.noVolume(), f.missingDisk(), f.hiddenDatabase(), f.copiedData(), f.earlyCertificates(), r.Findings,

@@ -76,7 +76,7 @@ func (s *LogTracker) followStack(l *etcdlog.Line) {
 // addSystemd takes a message of systemd, or a line of "systemctl status".
 func (s *LogTracker) addSystemd(l *etcdlog.Line) {
 	if strings.HasPrefix(l.Plain, "Start") {
-		s.takeLastWords()
+		s.takeLastError()
 		s.isCrashing = false
 	}
 	if !strings.Contains(l.Plain, "etcd") {
@@ -94,10 +94,10 @@ func (s *LogTracker) addSystemd(l *etcdlog.Line) {
 	case exit == "" || s.signal.count > 0: // a stop that takes too long ends with a kill
 	case isKnown(exit):
 		s.addFailure(s.episodeAt(l, exit))
-	case s.takeLastWords(), hasFailed:
+	case s.takeLastError(), hasFailed:
 	case l.Program == "systemd" && containsAny(exit, []string{"exited, status=1/", "exited, status=2/"}):
-		if s.lastWords.count > 0 {
-			exit += ", after: " + s.lastWords.text
+		if s.lastError.count > 0 {
+			exit += ", after: " + s.lastError.text
 		}
 		s.addFailure(s.episodeAt(l, exit))
 	}
@@ -109,20 +109,20 @@ func (s *LogTracker) addKillForMemory(l *etcdlog.Line, text string) {
 	s.addFailure(s.episodeAt(l, text))
 }
 
-// followLastWords remembers a message without a level until etcd goes on.
-func (s *LogTracker) followLastWords(l *etcdlog.Line) {
+// followLastError remembers a message without a level until etcd goes on.
+func (s *LogTracker) followLastError(l *etcdlog.Line) {
 	if l.Text == "Running: " {
-		s.takeLastWords()
+		s.takeLastError()
 	}
-	s.lastWords = episode{}
+	s.lastError = episode{}
 	if l.IsText && l.Level == "" {
-		s.lastWords = s.episodeAt(l, l.Text)
+		s.lastError = s.episodeAt(l, l.Text)
 	}
 }
 
-// takeLastWords takes the last message of a run as its failure if it names a cause, and reports whether it does.
-func (s *LogTracker) takeLastWords() bool {
-	last := s.lastWords
+// takeLastError takes the last message of a run as its failure if it names a cause, and reports whether it does.
+func (s *LogTracker) takeLastError() bool {
+	last := s.lastError
 	isOfConnection := containsAny(last.text, []string{"dial ", "remote error", "handshake", "Get ", "Post "}) // etcd survives that
 	if last.count == 0 || isOfConnection || !isKnown(last.text) {
 		return false
@@ -133,7 +133,7 @@ func (s *LogTracker) takeLastWords() bool {
 
 // addFailure keeps the first message of a crash, unless only a later one names a known cause.
 func (s *LogTracker) addFailure(e episode) {
-	s.lastWords = episode{}
+	s.lastError = episode{}
 	follows := func(first episode) bool {
 		return first.File == e.File && (!e.hasOwnTime || e.last.Sub(first.last) <= etcdlog.SameCrash)
 	}

@@ -24,7 +24,7 @@ type LogProblem struct {
 // Problems returns what the log has shown. member is the name of the member, or "" if it is unknown.
 // label stands for it in the report.
 func (s *LogTracker) Problems(member, label string) (all []LogProblem) {
-	s.takeLastWords()
+	s.takeLastError()
 	there := hint.On(hint.LogNode)
 	if member != "" {
 		there = hint.OnNodes(output.Printable(member))

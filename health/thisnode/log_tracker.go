@@ -27,7 +27,7 @@ type LogTracker struct {
 	isCrashing bool    // further fatal lines follow from the first one
 	signal     episode // that has stopped the present run
 	crash      crash   // whose stack is being read
-	lastWords  episode // the last message, if it has no level, so that only its place shows whether it is fatal
+	lastError  episode // the last message, if it has no level, so that only its place shows whether it is fatal
 
 	troubles [troubleKinds]episode
 	warnings map[string]*episode // of the present run, by their text without numbers
@@ -96,7 +96,7 @@ func (s *LogTracker) Add(l *etcdlog.Line) {
 		s.addFailure(s.episodeAt(l, text))
 		return
 	}
-	s.followLastWords(l)
+	s.followLastError(l)
 	s.addTrouble(l)
 	switch l.Text {
 	case "Running: ", "starting an etcd server":

@@ -56,7 +56,7 @@ func lastFailure(runs []etcdlog.Run) failure {
 
 // failureOf returns the first failure of a run, because later ones follow from it.
 func failureOf(run etcdlog.Run) failure {
-	last := lastWordsOf(run)
+	last := lastErrorOf(run)
 	for i, l := range run {
 		text := cmp.Or(etcdlog.FatalText(l.Text), unitFailure(l.Text))
 		level, _ := etcdlog.Logrus(l.Text)

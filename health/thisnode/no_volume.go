@@ -17,7 +17,7 @@ func (f Facts) noVolume() []problem.Problem {
 }
 
 // toVolume returns the ways to data on a volume. The node commands work as soon as the manifest is correct.
-func (k Known) toVolume() hint.Ways {
+func (k Known) toVolume() hint.Alternatives {
 	v := k.Node.NoVolume
 	var save hint.Steps
 	if k.State == Answers {
@@ -35,23 +35,23 @@ func (k Known) toVolume() hint.Ways {
 	case !v.HasOldData:
 		then = checkAgain()
 	}
-	ways := hint.Only(slices.Concat(save, hint.Steps{v.Correction, then})...)
+	alternatives := hint.Only(slices.Concat(save, hint.Steps{v.Correction, then})...)
 	if v.ToRestored != nil && !k.HasPeers { // beside other members, restored data would make a second cluster
-		ways.Other = hint.Way{If: distro.WantsRestoredData, Steps: slices.Concat(save, v.ToRestored, hint.Steps{restart})}
+		alternatives.Other = hint.Alternative{If: distro.WantsRestoredData, Steps: slices.Concat(save, v.ToRestored, hint.Steps{restart})}
 	}
-	return ways
+	return alternatives
 }
 
 // toStorage returns the advice for a member that does not see its data, and whether that is so. What its files and its last
 // message show then follows from that.
-func (k Known) toStorage() (ways hint.Ways, isNeeded bool) {
+func (k Known) toStorage() (alternatives hint.Alternatives, isNeeded bool) {
 	switch {
 	case k.Node.NoVolume.Dir != "":
 		return k.toVolume(), true
 	case k.lacksDisk():
 		return k.Drift.missingDisk.ToMount(k.Node), true
 	}
-	return ways, false
+	return alternatives, false
 }
 
 func (k Known) lacksStorage() bool {

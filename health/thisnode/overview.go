@@ -11,8 +11,8 @@ import (
 // ForOverview adds the diagnosis to what the files of this node show.
 func (f Facts) ForOverview(own advice.ThisNode, r Result) advice.ThisNode {
 	own.IsEmpty, own.Preparation, own.Start, own.LastResort = f.Data.IsEmpty, hint.Only(f.preparation()...), f.startAsItIs("on this node, "), f.lastResort()
-	if ways, isNeeded := f.toStorage(); isNeeded {
-		own.Preparation = ways
+	if alternatives, isNeeded := f.toStorage(); isNeeded {
+		own.Preparation = alternatives
 		return own
 	}
 	own.NeedsData, own.BeforeJoin = r.NeedsData, r.BeforeJoin

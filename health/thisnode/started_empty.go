@@ -73,11 +73,11 @@ func (k Known) AsSource(b Backup) *advice.Backup {
 }
 
 // backupIsAhead is only a warning, because a cluster that was reinstalled on purpose looks the same.
-func (k Known) backupIsAhead(lastResort hint.Ways, evidence string) []problem.Problem {
+func (k Known) backupIsAhead(lastResort hint.Alternatives, evidence string) []problem.Problem {
 	if k.lacksStorage() { // the data is probably where etcd does not see it
 		return nil
 	}
 	found := problem.New(problem.Warning, problem.DataLost, evidence, "").WithSteps(distro.AfterDataLoss(lastResort.Usual.Steps...)...)
-	found.Check, found.Advice.IsText = KindNode, lastResort.IsText
+	found.Group, found.Advice.IsText = problem.GroupNode, lastResort.IsText
 	return []problem.Problem{found}
 }

@@ -49,7 +49,7 @@ func (f *Facts) readEnding(ctx context.Context, root machine.Root, printed []etc
 	f.ending = endingOf(printed, podRestarts(root, f.Known))
 	f.ending.memoryLimit = shown(n.MemoryLimit(root))
 	if f.isStopped && !f.hasFailed() {
-		f.ending.lastWords = f.readLastWords(ctx, root, printed)
+		f.ending.lastError = f.readLastError(ctx, root, printed)
 	}
 	if (n.Etcd.Manager != distro.Kubelet && n.KubeletLog == "") || len(n.SettingsFiles) == 0 || !f.isStopped {
 		return

@@ -116,12 +116,12 @@ func (f Facts) hiddenDatabase() []problem.Problem {
 }
 
 // ToMount returns the advice for a node that lacks the disk.
-func (d MissingDisk) ToMount(n distro.Node) hint.Ways {
+func (d MissingDisk) ToMount(n distro.Node) hint.Alternatives {
 	mount := hint.Steps{
 		{Where: hint.On(hint.ThisNode), Why: "stop etcd", Command: n.Advice.Stop},
 		{Why: "mount the disk, which deletes nothing", Command: d.Mount},
 		{Why: "start etcd", Command: n.Advice.Start},
 	}
 	forget := hint.Steps{{Why: "remove its entry", Command: d.Forget()}, checkAgain()}
-	return hint.Ways{Usual: hint.Way{If: distro.DiskExists, Steps: mount}, Other: hint.Way{If: distro.DiskIsGone, Steps: forget}}
+	return hint.Alternatives{Usual: hint.Alternative{If: distro.DiskExists, Steps: mount}, Other: hint.Alternative{If: distro.DiskIsGone, Steps: forget}}
 }

@@ -16,9 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// Kind is the check for reasons against an upgrade. It runs only on request.
-const Kind problem.Kind = "upgrade"
-
 // maxBackupAge is the maximum age of the newest backup before an upgrade.
 const maxBackupAge = 24 * time.Hour
 
@@ -194,7 +191,7 @@ func (u *judge) members() {
 func (u *judge) stored(evidence Evidence) {
 	s := evidence.Stored
 	if s == nil {
-		u.report.Gaps = append(u.report.Gaps, problem.Gap{Check: Kind, Reason: evidence.Skipped})
+		u.report.Gaps = append(u.report.Gaps, problem.Gap{Group: problem.GroupUpgrade, Reason: evidence.Skipped})
 		return
 	}
 	listed := func(m StoredMember) bool {
@@ -232,7 +229,7 @@ func (u *judge) v2(keys V2Keys) {
 			"the cluster has keys of the v2 API: etcd 3.6 refuses to start with them")
 	case V2Unknown:
 		u.report.Gaps = append(u.report.Gaps, problem.Gap{
-			Check:  Kind,
+			Group:  problem.GroupUpgrade,
 			Reason: "keys of the v2 API were not checked, because no member serves it; if the cluster ever did, run `etcdutl check v2store` of etcd 3.5 on a stopped member",
 		})
 	}
@@ -246,7 +243,7 @@ func (u *judge) syncNext() string {
 // backup requires a recent good backup.
 func (u *judge) backup(b *BackupAge) {
 	if b == nil {
-		u.report.Gaps = append(u.report.Gaps, problem.Gap{Check: Kind, Reason: "backups were not checked: pass a repository with --repository"})
+		u.report.Gaps = append(u.report.Gaps, problem.Gap{Group: problem.GroupUpgrade, Reason: "backups were not checked: pass a repository with --repository"})
 		return
 	}
 	next := "save a backup:" + hint.Command("etcdkit", "snapshot", "save", b.Where)

@@ -32,8 +32,8 @@ func TestVerdictsOnOpenFiles(t *testing.T) {
 	}
 	checkVerdicts(t, map[string]verdictCase{
 		"few":                            {change: files(699, "1024"), want: Healthy},
-		"most of those that clients get": {change: files(700, "1024"), want: Degraded, checks: []problem.Kind{problem.KindResources}},
-		"far below the limit, but not of clients": {change: files(250, "400"), want: Degraded, checks: []problem.Kind{problem.KindResources}},
+		"most of those that clients get": {change: files(700, "1024"), want: Degraded, checks: []problem.Group{problem.GroupResources}},
+		"far below the limit, but not of clients": {change: files(250, "400"), want: Degraded, checks: []problem.Group{problem.GroupResources}},
 		"no limit":                 {change: files(90000, "1.8446744073709552e+19"), want: Healthy},
 		"the system does not tell": {change: files(0, "0"), want: Healthy},
 	})
@@ -54,7 +54,7 @@ M_count{To="2"} %[1]d
 			f.Local = cluster.Local{Endpoint: f.Members[0].Endpoint, Node: distro.Node{EtcdFlags: flags}}
 		}
 	}
-	network := []problem.Kind{"network"}
+	network := []problem.Group{"network"}
 	checkVerdicts(t, map[string]verdictCase{
 		"default timers":             {change: far(20, 0.3, distro.Settings{}), want: Degraded, checks: network},
 		"tuned timers":               {change: far(20, 0.3, distro.Settings{"heartbeat-interval": "200", "election-timeout": "3500"}), want: Healthy},
@@ -98,7 +98,7 @@ func TestVerdictsOnAnEvenNumberOfVoters(t *testing.T) {
 		f.Members = append(f.Members, d)
 	}
 	checkVerdicts(t, map[string]verdictCase{
-		"four voters": {change: four, want: Healthy, checks: []problem.Kind{problem.KindQuorum}},
+		"four voters": {change: four, want: Healthy, checks: []problem.Group{problem.GroupQuorum}},
 		"during a replacement": {
 			change: func(f *cluster.Facts) { four(f); f.Cluster.Replacing = []cluster.Replacement{{}} },
 			want:   Healthy,

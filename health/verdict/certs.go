@@ -59,7 +59,7 @@ func (j *judge) blameCertificates() {
 	for _, m := range j.facts.Members {
 		next := handshakeNext(j.facts, m)
 		for i, p := range j.problems {
-			if next != "" && p.Check == problem.KindReach && p.Severity == problem.Warning && p.Member == m.Label() {
+			if next != "" && p.Group == problem.GroupReach && p.Severity == problem.Warning && p.Member == m.Label() {
 				j.problems[i].Advice = hint.Text(next)
 			}
 		}
@@ -67,7 +67,7 @@ func (j *judge) blameCertificates() {
 	// An expired certificate comes before the problems that it causes.
 	var expired, others []problem.Problem
 	for _, p := range j.problems {
-		if p.Check == problem.KindCerts && p.Severity == problem.Critical {
+		if p.Group == problem.GroupCerts && p.Severity == problem.Critical {
 			expired = append(expired, p)
 		} else {
 			others = append(others, p)

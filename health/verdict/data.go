@@ -18,7 +18,7 @@ func (j *judge) hash() {
 	if h == nil || j.facts.Diverged != nil {
 		return
 	}
-	if h.Result == cluster.HashesUnknown && j.answered() && !slices.Contains(j.opts.Require, problem.KindHash) {
+	if h.Result == cluster.HashesUnknown && j.answered() && !slices.Contains(j.opts.Require, problem.GroupHash) {
 		j.find(problem.Warning, "", problem.NotCompared, "repair the cause that is listed as not checked, or try again; with --require hash, this makes the verdict UNKNOWN",
 			"the members' data could not be compared")
 	}

@@ -142,7 +142,7 @@ func TestWhatTheErrorOfACheckSays(t *testing.T) {
 	t.Parallel()
 	answered := cluster.Facts{Members: []cluster.Member{{Reachable: true}}}
 	gaps := answered
-	gaps.Gaps = []problem.Gap{{Member: "a", Check: problem.KindCerts, Reason: "none"}, {Member: "b", Check: problem.KindQuota, Reason: "refused", Required: true}}
+	gaps.Gaps = []problem.Gap{{Member: "a", Group: problem.GroupCerts, Reason: "none"}, {Member: "b", Group: problem.GroupQuota, Reason: "refused", Required: true}}
 	for want, report := range map[string]Report{
 		"b: it is down":                         {Verdict: Unhealthy, Problems: []problem.Problem{{Member: "b", Evidence: "it is down"}, {Evidence: "slow"}}},
 		"healthy: two leaders":                  {Verdict: Unhealthy, Problems: []problem.Problem{{Evidence: "two leaders"}}},

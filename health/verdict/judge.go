@@ -32,8 +32,8 @@ func (j *judge) advise(s problem.Severity, member string, code problem.Code, ste
 	j.problems = append(j.problems, found.WithSteps(steps...))
 }
 
-func (j *judge) gap(member string, c problem.Kind, reason string) {
-	j.facts.Gaps = append(j.facts.Gaps, problem.Gap{Member: member, Check: c, Reason: reason})
+func (j *judge) gap(member string, c problem.Group, reason string) {
+	j.facts.Gaps = append(j.facts.Gaps, problem.Gap{Member: member, Group: c, Reason: reason})
 }
 
 // Judge returns the report on the facts. The same facts always give the same report.
@@ -80,12 +80,12 @@ func Judge(facts cluster.Facts, opts cluster.Options) Report {
 func (j *judge) require() {
 	for i := range j.facts.Gaps {
 		g := &j.facts.Gaps[i]
-		g.Required = slices.Contains([]problem.Kind{problem.KindReach, problem.KindLeader, problem.KindQuota, problem.KindAlarms}, g.Check) ||
-			slices.Contains(j.opts.Require, g.Check) || g.IsMemberList() // a recalled list may be outdated
+		g.Required = slices.Contains([]problem.Group{problem.GroupReach, problem.GroupLeader, problem.GroupQuota, problem.GroupAlarms}, g.Group) ||
+			slices.Contains(j.opts.Require, g.Group) || g.IsMemberList() // a recalled list may be outdated
 	}
 }
 
 // Optional reports whether evidence of this kind is required only with Options.Require.
-func Optional(k problem.Kind) bool {
-	return slices.Contains([]problem.Kind{problem.KindReads, problem.KindMetrics, problem.KindCerts, problem.KindHash, problem.KindVersion, problem.KindMembers}, k)
+func Optional(k problem.Group) bool {
+	return slices.Contains([]problem.Group{problem.GroupReads, problem.GroupMetrics, problem.GroupCerts, problem.GroupHash, problem.GroupVersion, problem.GroupMembers}, k)
 }

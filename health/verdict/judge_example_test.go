@@ -23,7 +23,7 @@ func ExampleJudge() {
 	report := verdict.Judge(cluster.Facts{Members: []cluster.Member{alive(1, "m1"), alive(2, "m2"), silent}}, cluster.Options{})
 	fmt.Println(report.Verdict)
 	for _, p := range report.Problems {
-		fmt.Printf("%s, %s: %s\n", p.Severity, p.Check, p.Evidence)
+		fmt.Printf("%s, %s: %s\n", p.Severity, p.Group, p.Evidence)
 	}
 	// Output:
 	// degraded

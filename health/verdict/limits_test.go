@@ -49,41 +49,41 @@ func TestLimitsOfJudgement(t *testing.T) {
 	const none = problem.Severity("")
 	for name, tc := range map[string]struct {
 		change func(*cluster.Facts)
-		check  problem.Kind
+		check  problem.Group
 		want   problem.Severity
 	}{
-		"reads of 100 ms":             {reads(0.1), problem.KindReads, none},
-		"slower reads":                {reads(0.101), problem.KindReads, problem.Warning},
-		"999 entries not applied":     {status(func(s *cluster.Status) { s.Index = 1099 }), problem.KindLag, none},
-		"1,000 entries not applied":   {status(func(s *cluster.Status) { s.Index = 1100 }), problem.KindLag, problem.Warning},
-		"4,999 entries not applied":   {status(func(s *cluster.Status) { s.Index = 5099 }), problem.KindLag, problem.Warning},
-		"5,000 entries not applied":   {status(func(s *cluster.Status) { s.Index = 5100 }), problem.KindLag, problem.Critical},
-		"4,999 entries behind others": {ahead(5099), problem.KindLag, none},
-		"5,000 entries behind others": {ahead(5100), problem.KindLag, problem.Warning},
-		"79.9% of the quota":          {quota(799), problem.KindQuota, none},
-		"80% of the quota":            {quota(800), problem.KindQuota, problem.Warning},
-		"94.9% of the quota":          {quota(949), problem.KindQuota, problem.Warning},
-		"95% of the quota":            {quota(950), problem.KindQuota, problem.Critical},
-		"half of 200 MiB unused":      {status(func(s *cluster.Status) { s.SizeBytes, s.InUseBytes = 200<<20, 100<<20 }), problem.KindSpace, problem.Warning},
-		"less than 100 MiB unused":    {status(func(s *cluster.Status) { s.SizeBytes, s.InUseBytes = 200<<20-2, 100<<20-1 }), problem.KindSpace, none},
-		"less than half unused":       {status(func(s *cluster.Status) { s.SizeBytes, s.InUseBytes = 300<<20, 151<<20 }), problem.KindSpace, none},
-		"certificate valid for 30 d":  {cert(30 * 24 * time.Hour), problem.KindCerts, none},
-		"certificate valid for less":  {cert(30*24*time.Hour - time.Second), problem.KindCerts, problem.Warning},
-		"certificate valid for 1 s":   {cert(time.Second), problem.KindCerts, problem.Warning},
-		"certificate expires now":     {cert(0), problem.KindCerts, problem.Critical},
-		"fsync in 10 ms":              {metrics(cluster.Metrics{WALFsync: p99(0.010, 50)}), problem.KindMetrics, none},
-		"a slower fsync":              {metrics(cluster.Metrics{WALFsync: p99(0.011, 50)}), problem.KindMetrics, problem.Warning},
-		"a slower fsync, 49 events":   {metrics(cluster.Metrics{WALFsync: p99(0.011, 49)}), problem.KindMetrics, none},
-		"a commit in 25 ms":           {metrics(cluster.Metrics{BackendCommit: p99(0.025, 50)}), problem.KindMetrics, none},
-		"a slower commit":             {metrics(cluster.Metrics{BackendCommit: p99(0.026, 50)}), problem.KindMetrics, problem.Warning},
-		"no failures":                 {metrics(cluster.Metrics{}), problem.KindMetrics, none},
+		"reads of 100 ms":             {reads(0.1), problem.GroupReads, none},
+		"slower reads":                {reads(0.101), problem.GroupReads, problem.Warning},
+		"999 entries not applied":     {status(func(s *cluster.Status) { s.Index = 1099 }), problem.GroupLag, none},
+		"1,000 entries not applied":   {status(func(s *cluster.Status) { s.Index = 1100 }), problem.GroupLag, problem.Warning},
+		"4,999 entries not applied":   {status(func(s *cluster.Status) { s.Index = 5099 }), problem.GroupLag, problem.Warning},
+		"5,000 entries not applied":   {status(func(s *cluster.Status) { s.Index = 5100 }), problem.GroupLag, problem.Critical},
+		"4,999 entries behind others": {ahead(5099), problem.GroupLag, none},
+		"5,000 entries behind others": {ahead(5100), problem.GroupLag, problem.Warning},
+		"79.9% of the quota":          {quota(799), problem.GroupQuota, none},
+		"80% of the quota":            {quota(800), problem.GroupQuota, problem.Warning},
+		"94.9% of the quota":          {quota(949), problem.GroupQuota, problem.Warning},
+		"95% of the quota":            {quota(950), problem.GroupQuota, problem.Critical},
+		"half of 200 MiB unused":      {status(func(s *cluster.Status) { s.SizeBytes, s.InUseBytes = 200<<20, 100<<20 }), problem.GroupSpace, problem.Warning},
+		"less than 100 MiB unused":    {status(func(s *cluster.Status) { s.SizeBytes, s.InUseBytes = 200<<20-2, 100<<20-1 }), problem.GroupSpace, none},
+		"less than half unused":       {status(func(s *cluster.Status) { s.SizeBytes, s.InUseBytes = 300<<20, 151<<20 }), problem.GroupSpace, none},
+		"certificate valid for 30 d":  {cert(30 * 24 * time.Hour), problem.GroupCerts, none},
+		"certificate valid for less":  {cert(30*24*time.Hour - time.Second), problem.GroupCerts, problem.Warning},
+		"certificate valid for 1 s":   {cert(time.Second), problem.GroupCerts, problem.Warning},
+		"certificate expires now":     {cert(0), problem.GroupCerts, problem.Critical},
+		"fsync in 10 ms":              {metrics(cluster.Metrics{WALFsync: p99(0.010, 50)}), problem.GroupMetrics, none},
+		"a slower fsync":              {metrics(cluster.Metrics{WALFsync: p99(0.011, 50)}), problem.GroupMetrics, problem.Warning},
+		"a slower fsync, 49 events":   {metrics(cluster.Metrics{WALFsync: p99(0.011, 49)}), problem.GroupMetrics, none},
+		"a commit in 25 ms":           {metrics(cluster.Metrics{BackendCommit: p99(0.025, 50)}), problem.GroupMetrics, none},
+		"a slower commit":             {metrics(cluster.Metrics{BackendCommit: p99(0.026, 50)}), problem.GroupMetrics, problem.Warning},
+		"no failures":                 {metrics(cluster.Metrics{}), problem.GroupMetrics, none},
 		"proposals fail while a voter is down": {func(f *cluster.Facts) {
 			metrics(cluster.Metrics{FailedProposals: cluster.Count{Sample: 1}})(f)
 			f.Members[1].Reachable, f.Members[1].Status, f.Members[1].Reads = false, nil, nil
-		}, problem.KindMetrics, none},
-		"a proposal failed":          {metrics(cluster.Metrics{FailedProposals: cluster.Count{Sample: 1}}), problem.KindMetrics, problem.Warning},
-		"4 slow applies in a second": {metrics(cluster.Metrics{SampleSeconds: 1, SlowApplies: cluster.Count{Sample: 4}}), problem.KindMetrics, none},
-		"5 slow applies in a second": {metrics(cluster.Metrics{SampleSeconds: 1, SlowApplies: cluster.Count{Sample: 5}}), problem.KindMetrics, problem.Info},
+		}, problem.GroupMetrics, none},
+		"a proposal failed":          {metrics(cluster.Metrics{FailedProposals: cluster.Count{Sample: 1}}), problem.GroupMetrics, problem.Warning},
+		"4 slow applies in a second": {metrics(cluster.Metrics{SampleSeconds: 1, SlowApplies: cluster.Count{Sample: 4}}), problem.GroupMetrics, none},
+		"5 slow applies in a second": {metrics(cluster.Metrics{SampleSeconds: 1, SlowApplies: cluster.Count{Sample: 5}}), problem.GroupMetrics, problem.Info},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -91,7 +91,7 @@ func TestLimitsOfJudgement(t *testing.T) {
 			tc.change(&facts)
 			got := none
 			for _, p := range Judge(facts, cluster.Options{}).Problems {
-				if p.Check == tc.check && p.Member == "c" {
+				if p.Group == tc.check && p.Member == "c" {
 					got = p.Severity
 				}
 			}
@@ -112,13 +112,13 @@ func TestTheCallersLimitsReplaceTheDefaults(t *testing.T) {
 		Latency: time.Millisecond, Lag: 10, QuotaWarning: 0.001, Fragmentation: 0.1, FragmentedSize: 1,
 		CertExpiry: 50 * cluster.Day, Fsync: time.Millisecond, Commit: time.Millisecond, SampleCount: 5,
 	}
-	found := map[problem.Kind]int{}
+	found := map[problem.Group]int{}
 	for _, p := range Judge(facts, cluster.Options{Limits: strict}).Problems {
 		if p.Member == "a" {
-			found[p.Check]++
+			found[p.Group]++
 		}
 	}
-	for check, want := range map[problem.Kind]int{problem.KindReads: 1, problem.KindLag: 1, problem.KindQuota: 1, problem.KindSpace: 1, problem.KindCerts: 1, problem.KindMetrics: 2} {
+	for check, want := range map[problem.Group]int{problem.GroupReads: 1, problem.GroupLag: 1, problem.GroupQuota: 1, problem.GroupSpace: 1, problem.GroupCerts: 1, problem.GroupMetrics: 2} {
 		if found[check] != want {
 			t.Errorf("%s: %d problems, want %d", check, found[check], want)
 		}
@@ -151,7 +151,7 @@ func TestAnEnabledDowngradeIsShown(t *testing.T) {
 	members := factstest.Sound().Members
 	members[1].Status.DowngradeTarget = "3.6.0"
 	for _, p := range Judge(cluster.Facts{Members: members}, cluster.Options{}).Problems {
-		if p.Check == problem.KindVersion && p.Severity == problem.Info && strings.Contains(p.Evidence, "downgrade to 3.6.0") && strings.Contains(p.Advice.String(), "downgrade cancel") {
+		if p.Group == problem.GroupVersion && p.Severity == problem.Info && strings.Contains(p.Evidence, "downgrade to 3.6.0") && strings.Contains(p.Advice.String(), "downgrade cancel") {
 			return
 		}
 	}

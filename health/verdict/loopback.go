@@ -16,10 +16,10 @@ func (j *judge) loopbackOnly(m cluster.Member) {
 	case !m.Life().Seen:
 		j.find(problem.Warning, m.Label(), problem.NoAnswer, "check on its node that etcd runs, and that it reaches the other members (peer URLs)", "%s", m.Life().Evidence)
 	default:
-		j.gap(m.Label(), problem.KindSpace, onItsNode)
+		j.gap(m.Label(), problem.GroupSpace, onItsNode)
 	}
 	for _, kind := range j.opts.Require {
-		if kind != problem.KindHash && kind != problem.KindMembers { // these are about the whole cluster
+		if kind != problem.GroupHash && kind != problem.GroupMembers { // these are about the whole cluster
 			j.gap(m.Label(), kind, onItsNode)
 		}
 	}

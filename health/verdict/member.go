@@ -23,7 +23,7 @@ func (j *judge) member(m cluster.Member) {
 		return
 	}
 	if m.Status == nil {
-		j.gap(m.Label(), problem.KindAlarms, "the member refused to return its status: "+m.Error)
+		j.gap(m.Label(), problem.GroupAlarms, "the member refused to return its status: "+m.Error)
 	} else {
 		j.lag(m)
 		j.space(m)
@@ -104,7 +104,7 @@ func (j *judge) space(m cluster.Member) {
 	next := j.spaceSteps(hint.Step{Why: roomWhy, Command: planRecovery})
 	switch used := s.QuotaUsed(); {
 	case s.QuotaBytes == 0:
-		j.gap(m.Label(), problem.KindQuota, "etcd "+s.Version+
+		j.gap(m.Label(), problem.GroupQuota, "etcd "+s.Version+
 			" reports its quota only in its metrics; make them readable, or pass --quota-backend-bytes")
 	case used >= j.limits.QuotaCritical && !j.opts.NoSpace:
 		j.advise(problem.Critical, m.Label(), problem.QuotaNearlyFull, next,
@@ -158,7 +158,7 @@ func (j *judge) metrics(m cluster.Member) {
 func (j *judge) timing(m cluster.Member, code problem.Code, what string, t *cluster.Timing, limit time.Duration) {
 	switch {
 	case t == nil:
-		j.gap(m.Label(), problem.KindMetrics, "the metrics contain no value for "+what)
+		j.gap(m.Label(), problem.GroupMetrics, "the metrics contain no value for "+what)
 	case j.exceeds(t, limit):
 		j.find(problem.Warning, m.Label(), code, diskNext, "%s p99 is %s for %d events in the sample, above the limit of %s (since the start: %s for %d events)",
 			what, output.Seconds(*t.SampleP99Seconds), t.SampleCount, output.Duration(limit), output.Seconds(*t.TotalP99Seconds), t.TotalCount)
@@ -187,7 +187,7 @@ func (j *judge) fewSyncs(m cluster.Member) {
 	case total < j.limits.SampleCount:
 		// top shows each measurement, and the report of an outage has to fit on a screen.
 		if v := cluster.VotingOf(j.facts.Members); j.opts.Shown != "top" && (v.Alive == v.Voters || !j.askedAll()) {
-			j.gap(m.Label(), problem.KindFsync, fmt.Sprintf("fewer than %d syncs since the start", j.limits.SampleCount))
+			j.gap(m.Label(), problem.GroupFsync, fmt.Sprintf("fewer than %d syncs since the start", j.limits.SampleCount))
 		}
 	}
 }

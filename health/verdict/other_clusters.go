@@ -33,7 +33,7 @@ func (j *judge) formerPeers() {
 			j.find(problem.Critical, "", problem.AnotherCluster, cluster.SplitNext, "ANOTHER CLUSTER answers at %s, a former peer of this node: %s", url, described)
 		case !seen.IsAmong(j.facts.Past.Peers): // any host can connect to the peer port
 		case seen.State == peerports.Hangs: // a retired machine stays off forever, so that is no gap
-			j.gap("", problem.KindQuorum, "whether another cluster runs at "+url+": this former peer did not answer in time")
+			j.gap("", problem.GroupQuorum, "whether another cluster runs at "+url+": this former peer did not answer in time")
 		case seen.IsUnrelated && len(seen.Members) > 0 && seen.IsOtherCluster(own):
 			j.find(problem.Info, "", problem.UnrelatedCluster, "nothing, if that address was given to another machine", "an unrelated cluster answers at %s, the address of a former peer: %s", url, described)
 		}

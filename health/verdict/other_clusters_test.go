@@ -56,7 +56,7 @@ func TestTheFirstAdviceForAMemberThatIsAlone(t *testing.T) {
 		}
 		j.formerPeers()
 		node := j.facts.Local.Node
-		got := j.problems[0].WithAdvice(advice.Advise(advice.Overview{Node: node, Past: j.facts.Past, Survey: j.facts.Survey([]string{"https://a"})})[0].Ways)
+		got := j.problems[0].WithAdvice(advice.Advise(advice.Overview{Node: node, Past: j.facts.Past, Scan: j.facts.Scan([]string{"https://a"})})[0].Alternatives)
 		steps := got.Advice.Flat()
 		if (steps[0].If == distro.RestoreWasMeant) != tc.isSure || !strings.Contains(got.Advice.String(), "are lost") || strings.Contains(got.Advice.String(), "\nor, if ") == tc.isSure {
 			t.Errorf("%s: the advice is %q", name, got.Advice.String())
@@ -79,7 +79,7 @@ func TestTheFirstAdviceForAMemberThatIsAlone(t *testing.T) {
 func TestAFormerPeerThatDoesNotAnswerInTimeIsListedAsNotChecked(t *testing.T) {
 	t.Parallel()
 	late := peerports.Observation{Peer: peerports.Peer{PeerURLs: []string{"https://b"}}, State: peerports.Hangs, Err: context.DeadlineExceeded}
-	j := &judge{facts: cluster.Facts{FormerPeers: peerports.Survey{late}, Past: distro.Past{Peers: []peerports.Peer{late.Peer}}}}
+	j := &judge{facts: cluster.Facts{FormerPeers: peerports.Scan{late}, Past: distro.Past{Peers: []peerports.Peer{late.Peer}}}}
 	j.formerPeers()
 	j.require()
 	if len(j.problems) > 0 || len(j.facts.Gaps) != 1 || j.facts.Gaps[0].Required {

@@ -97,7 +97,7 @@ func (j *judge) hidden() {
 func (j *judge) quorum() {
 	voting := cluster.VotingOf(j.facts.Members)
 	if voting.Voters == 0 {
-		j.gap("", problem.KindReach, "no endpoint returned the member list")
+		j.gap("", problem.GroupReach, "no endpoint returned the member list")
 		if j.answered() && !j.facts.VoterAnswered() {
 			j.find(problem.Warning, "", problem.OnlyALearner, "pass the endpoint of a voter with --endpoints", "only a learner answers, and a learner does not return the member list")
 		}
@@ -189,7 +189,7 @@ func lostBehindLogin(facts cluster.Facts) (why string) {
 		return ""
 	}
 	var v cluster.Voting // it counts each voter that may run as alive
-	for _, seen := range facts.Members[i].Awaited.Survey {
+	for _, seen := range facts.Members[i].Awaited.Scan {
 		if !seen.Learner {
 			v = v.With(seen.State != peerports.Stopped && seen.State != peerports.Off)
 		}

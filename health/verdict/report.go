@@ -93,7 +93,7 @@ func (r Report) missing() string {
 	}
 	for _, g := range r.Gaps {
 		if g.Required {
-			return strings.TrimPrefix(g.Member+": ", ": ") + "cannot check " + string(g.Check) + ": " + g.Reason
+			return strings.TrimPrefix(g.Member+": ", ": ") + "cannot check " + string(g.Group) + ": " + g.Reason
 		}
 	}
 	return "required evidence is missing"

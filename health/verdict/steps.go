@@ -12,7 +12,7 @@ import (
 func (j *judge) deferRestarts() {
 	for i, p := range j.problems {
 		isDown := slices.ContainsFunc(j.facts.Members, func(m cluster.Member) bool { return m.Label() == p.Member && !m.Life().Alive })
-		if p.Severity == problem.Warning && !isDown && (p.Check == problem.KindCerts || p.Check == problem.KindVersion) {
+		if p.Severity == problem.Warning && !isDown && (p.Group == problem.GroupCerts || p.Group == problem.GroupVersion) {
 			j.problems[i] = j.facts.DeferRestart(p)
 		}
 	}

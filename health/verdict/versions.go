@@ -32,7 +32,7 @@ func (j *judge) versions() {
 		}
 		v, err := semver.NewVersion(m.Status.Version)
 		if err != nil {
-			j.gap(m.Label(), problem.KindVersion, fmt.Sprintf("version %q: %v", m.Status.Version, err))
+			j.gap(m.Label(), problem.GroupVersion, fmt.Sprintf("version %q: %v", m.Status.Version, err))
 			continue
 		}
 		if why, fixed := knownBad(v); why != "" {

@@ -96,7 +96,7 @@ func Generations(path string) (all []Dir) {
 }
 
 // ReadDatabase calls read with a database that may be damaged or in use, if anything of it can be read.
-func (d Dir) ReadDatabase(read func(*mvccdb.Wreck)) {
+func (d Dir) ReadDatabase(read func(*mvccdb.DamagedFile)) {
 	f, err := regular.Open(d.Database())
 	if err != nil {
 		return
@@ -106,8 +106,8 @@ func (d Dir) ReadDatabase(read func(*mvccdb.Wreck)) {
 	if err != nil {
 		return
 	}
-	if wreck, err := mvccdb.OpenWreck(f, info.Size()); err == nil {
-		read(wreck)
+	if damaged, err := mvccdb.OpenDamagedFile(f, info.Size()); err == nil {
+		read(damaged)
 	}
 }
 

@@ -28,15 +28,15 @@ func (a *extraArgs) UnmarshalYAML(node *yaml.Node) error {
 	return err
 }
 
-// Unkept is what the manifests of a node have, and "kubeadm upgrade" would drop.
-type Unkept struct {
+// Dropped is what the manifests of a node have, and "kubeadm upgrade" would drop.
+type Dropped struct {
 	DataDir, InsteadOfDataDir string   // both are "" if the data directory stays
 	APIFlags                  []string // the names of the flags for encryption
 }
 
-// UnkeptByUpgrade compares the manifests of a node with the ClusterConfiguration of kubeadm-config. It finds nothing if
+// DroppedByUpgrade compares the manifests of a node with the ClusterConfiguration of kubeadm-config. It finds nothing if
 // that is not understood.
-func (n Node) UnkeptByUpgrade(root fs.FS, clusterConfiguration string) (unkept Unkept) {
+func (n Node) DroppedByUpgrade(root fs.FS, clusterConfiguration string) (dropped Dropped) {
 	var stored struct {
 		Kind      string
 		APIServer struct {
@@ -51,21 +51,21 @@ func (n Node) UnkeptByUpgrade(root fs.FS, clusterConfiguration string) (unkept U
 		}
 	}
 	if yaml.Unmarshal([]byte(clusterConfiguration), &stored) != nil || stored.Kind != "ClusterConfiguration" {
-		return unkept
+		return dropped
 	}
 	h, local := &host{root: root}, stored.Etcd.Local
 	used, planned := n.EtcdFlags["data-dir"], cmp.Or(local.ExtraArgs["data-dir"], local.DataDir, KubeadmDataDir)
 	isKubeadms := n.Etcd.Manager == Kubelet && stored.Etcd.External == nil && used != ""
 	if isKubeadms && !h.isSameDir(used, planned) && !h.isPatched(programEtcd, used) {
-		unkept.DataDir, unkept.InsteadOfDataDir = used, planned
+		dropped.DataDir, dropped.InsteadOfDataDir = used, planned
 	}
 	for _, flag := range []string{flagEncryption, flagEncryption + "-automatic-reload"} {
 		isUsed := n.APIServer.Manager == Kubelet && n.APIFlags.IsFlag(flag) && n.APIFlags[flag] != "false"
 		if isUsed && stored.APIServer.ExtraArgs[flag] == "" && !h.isPatched(programAPIServer, flag) {
-			unkept.APIFlags = append(unkept.APIFlags, "--"+flag)
+			dropped.APIFlags = append(dropped.APIFlags, "--"+flag)
 		}
 	}
-	return unkept
+	return dropped
 }
 
 // isSameDir also follows links and bind mounts.

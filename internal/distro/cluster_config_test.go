@@ -29,7 +29,7 @@ func TestWhatAnUpgradeWouldDrop(t *testing.T) {
 		"v1beta4":       {stored: kind + dataDir + "apiServer: {extraArgs: [{name: " + flagEncryption + ", value: /e}]}", want: "{  [--" + reload + "]}"},
 		"external etcd": {stored: kind + "etcd: {external: {}}", want: "{  [--" + flagEncryption + " --" + reload + "]}"},
 	} {
-		if got := fmt.Sprint(n.UnkeptByUpgrade(tc.files, tc.stored)); got != tc.want {
+		if got := fmt.Sprint(n.DroppedByUpgrade(tc.files, tc.stored)); got != tc.want {
 			t.Errorf("%s: got %s, want %s", name, got, tc.want)
 		}
 	}

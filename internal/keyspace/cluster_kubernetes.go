@@ -16,12 +16,12 @@ import (
 )
 
 // Kubernetes implements [Source]. It may read the keys of other programs once; see [kube.DiscoverAll].
-func (c *Cluster) Kubernetes(ctx context.Context) (prefixes []string, unjudged string, err error) {
+func (c *Cluster) Kubernetes(ctx context.Context) (prefixes []string, incomplete string, err error) {
 	return kube.DiscoverAll(ctx, c, c.ReadRange, c.Likely...)
 }
 
 // GuessKubernetes is Kubernetes with a budget; see [kube.Discover].
-func (c *Cluster) GuessKubernetes(ctx context.Context) (prefixes []string, unjudged string, err error) {
+func (c *Cluster) GuessKubernetes(ctx context.Context) (prefixes []string, incomplete string, err error) {
 	return kube.Discover(ctx, c, c.Likely...)
 }
 

@@ -155,12 +155,12 @@ func (d *Dump) History(context.Context, Range, func(*Record) error) (compacted i
 }
 
 // Kubernetes implements Source.
-func (d *Dump) Kubernetes(context.Context) (prefixes []string, unjudged string, err error) {
+func (d *Dump) Kubernetes(context.Context) (prefixes []string, incomplete string, err error) {
 	var finder kube.Finder
 	for _, r := range d.records {
 		finder.Add(r.Key, r.Value)
 	}
-	return finder.Prefixes(), finder.Unjudged(), nil
+	return finder.Prefixes(), finder.Incomplete(), nil
 }
 
 // DumpWriter writes keys as "get -w json" does.

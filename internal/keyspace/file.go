@@ -145,7 +145,7 @@ func (f *File) History(ctx context.Context, r Range, fn func(*Record) error) (co
 
 // Kubernetes implements [Source]. It reads the whole file, because the objects of a
 // control plane can be anywhere in it.
-func (f *File) Kubernetes(ctx context.Context) (prefixes []string, unjudged string, err error) {
+func (f *File) Kubernetes(ctx context.Context) (prefixes []string, incomplete string, err error) {
 	type found struct {
 		finder *kube.Finder
 		keys   []foundKeys
@@ -172,7 +172,7 @@ func (f *File) Kubernetes(ctx context.Context) (prefixes []string, unjudged stri
 		return nil, "", err
 	}
 	f.found = searches
-	return all.Prefixes(), all.Unjudged(), nil
+	return all.Prefixes(), all.Incomplete(), nil
 }
 
 // FindPrefixes returns a finder with the keys and values of a batch, to find the prefixes

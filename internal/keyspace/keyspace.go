@@ -85,7 +85,7 @@ type Source interface {
 	// last one of each key is left, and none of a deleted key; a file may still have
 	// more. History returns the revision of the last compaction, 0 if there was none.
 	History(ctx context.Context, r Range, fn func(*Record) error) (compacted int64, err error)
-	// Kubernetes detects the etcd prefixes of Kubernetes. unjudged says why some may
+	// Kubernetes detects the etcd prefixes of Kubernetes. incomplete says why some may
 	// be missing, and is "" if none is.
-	Kubernetes(ctx context.Context) (prefixes []string, unjudged string, err error)
+	Kubernetes(ctx context.Context) (prefixes []string, incomplete string, err error)
 }

@@ -53,21 +53,21 @@ var errNoProgress = errors.New("the server answers with keys outside the request
 // Discover detects the prefixes of Kubernetes in a live cluster, with a fixed budget of requests.
 // It is for callers that can miss one, such as completion; a listing needs [DiscoverAll].
 // It looks at the likely and the usual prefixes first. A cluster without Kubernetes returns no
-// prefix and no error. unjudged says why prefixes may be missing, for example because the budget
+// prefix and no error. incomplete says why prefixes may be missing, for example because the budget
 // has run out. If ctx has a deadline and a prefix is found, most of the time is left to the caller.
-func Discover(ctx context.Context, kv Getter, likely ...string) (prefixes []string, unjudged string, err error) {
+func Discover(ctx context.Context, kv Getter, likely ...string) (prefixes []string, incomplete string, err error) {
 	s := newSearch(kv, likely)
 	if err := s.run(ctx); err != nil {
 		return nil, "", err
 	}
-	return s.finder.Prefixes(), cmp.Or(s.finder.Unjudged(), s.unfinished()), nil
+	return s.finder.Prefixes(), cmp.Or(s.finder.Incomplete(), s.unfinished()), nil
 }
 
 // DiscoverAll is [Discover] without a budget: it reads the ranges that the search has left open
 // from their first key to their last. So it finds the same prefixes as a [Finder] with all keys,
 // except for those without Secrets inside the directory of another control plane's built-in resource.
 // It calls read for several ranges at the same time.
-func DiscoverAll(ctx context.Context, kv Getter, read RangeReader, likely ...string) (prefixes []string, unjudged string, err error) {
+func DiscoverAll(ctx context.Context, kv Getter, read RangeReader, likely ...string) (prefixes []string, incomplete string, err error) {
 	s := newSearch(kv, likely)
 	s.isComplete = true
 	if err := s.run(ctx); err != nil {
@@ -87,7 +87,7 @@ func DiscoverAll(ctx context.Context, kv Getter, read RangeReader, likely ...str
 	for i := range finders {
 		s.finder.Merge(&finders[i])
 	}
-	return s.finder.Prefixes(), s.finder.Unjudged(), nil
+	return s.finder.Prefixes(), s.finder.Incomplete(), nil
 }
 
 // PrefixesInUse returns those of some prefixes that have keys, or that the user may not read.
@@ -154,7 +154,7 @@ func newSearch(kv Getter, likely []string) *search {
 		samples: map[[2]string]int{}, firstKey: map[string][]byte{}, skipped: map[string]bool{},
 	}
 	for _, prefix := range slices.Concat(likely, UsualPrefixes()) {
-		kinds, _ := Telltales(prefix)
+		kinds, _ := Markers(prefix)
 		for _, kind := range kinds {
 			s.clues = append(s.clues, clue{keyRange: keysBelow(prefix + "/" + kind), prefix: prefix, kind: kind})
 		}

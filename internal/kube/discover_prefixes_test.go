@@ -67,8 +67,8 @@ func TestDiscover(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			got, unjudged, err := kube.Discover(t.Context(), client)
-			if err != nil || unjudged != "" || !slices.Equal(got, tc.want) {
+			got, incomplete, err := kube.Discover(t.Context(), client)
+			if err != nil || incomplete != "" || !slices.Equal(got, tc.want) {
 				t.Errorf("got %q, %v; want %q", got, err, tc.want)
 			}
 			if inFile := file.Prefixes(); !slices.Equal(got, inFile) {
@@ -173,9 +173,9 @@ func TestDiscoverHasABudget(t *testing.T) {
 			etcdtest.PutEach(t, client, len(prefixes), storedPod, func(i int) string { return prefixes[i] + "/pods/a/b" })
 			cost.Take()
 
-			found, unjudged, err := kube.Discover(t.Context(), client)
-			if err != nil || !slices.Equal(found, prefixes[1:]) || !strings.Contains(unjudged, "/app/") {
-				t.Errorf("got %q, %q, %v; want %q, and /app/ as unjudged", found, unjudged, err, prefixes[1:])
+			found, incomplete, err := kube.Discover(t.Context(), client)
+			if err != nil || !slices.Equal(found, prefixes[1:]) || !strings.Contains(incomplete, "/app/") {
+				t.Errorf("got %q, %q, %v; want %q, and /app/ as unjudged", found, incomplete, err, prefixes[1:])
 			}
 			if requests, counted := cost.Take(); requests > 600 || counted > 6*keys {
 				t.Errorf("the search took %d requests, for which etcd counted %d keys", requests, counted)
@@ -185,9 +185,9 @@ func TestDiscoverHasABudget(t *testing.T) {
 			}
 			cost.Take()
 
-			found, unjudged, err = kube.DiscoverAll(t.Context(), client, (&keyspace.Cluster{Client: client}).ReadRange)
-			if err != nil || !slices.Equal(found, prefixes) || unjudged != "" {
-				t.Errorf("all: got %q, %q, %v; want %q", found, unjudged, err, prefixes)
+			found, incomplete, err = kube.DiscoverAll(t.Context(), client, (&keyspace.Cluster{Client: client}).ReadRange)
+			if err != nil || !slices.Equal(found, prefixes) || incomplete != "" {
+				t.Errorf("all: got %q, %q, %v; want %q", found, incomplete, err, prefixes)
 			}
 			if requests, counted := cost.Take(); requests > 700 || counted > 16*keys {
 				t.Errorf("the complete search took %d requests, for which etcd counted %d keys", requests, counted)
@@ -220,9 +220,9 @@ func TestDiscoverSkipsTheObjectsOfAControlPlane(t *testing.T) {
 	put(200, "x", "/other/secrets/a/%d")
 	put(1, storedPod, "/other/secrets/b/%d")
 	cost.Take()
-	found, unjudged, err := kube.Discover(t.Context(), client)
-	if requests, _ := cost.Take(); err != nil || unjudged != "" || !slices.Equal(found, []string{"/k8s", "/k8s/pods"}) || requests > 100 {
-		t.Errorf("got %q, %q, %v after %d requests", found, unjudged, err, requests)
+	found, incomplete, err := kube.Discover(t.Context(), client)
+	if requests, _ := cost.Take(); err != nil || incomplete != "" || !slices.Equal(found, []string{"/k8s", "/k8s/pods"}) || requests > 100 {
+		t.Errorf("got %q, %q, %v after %d requests", found, incomplete, err, requests)
 	}
 	found, _, err = kube.DiscoverAll(t.Context(), client, (&keyspace.Cluster{Client: client}).ReadRange)
 	if want := []string{"/k8s", "/k8s/a.io/widgets/ns-7x", "/k8s/pods", "/other"}; err != nil || !slices.Equal(found, want) {
@@ -244,9 +244,9 @@ func TestKeysThatAreTooDeepAreReported(t *testing.T) {
 	var file, merged kube.Finder
 	file.Add([]byte(key), []byte(storedPod))
 	merged.Merge(&file)
-	for where, unjudged := range map[string]string{"live": live, "file": file.Unjudged(), "merged": merged.Unjudged()} {
-		if !strings.Contains(unjudged, "/deep/x") {
-			t.Errorf("%s: %q does not contain the key", where, unjudged)
+	for where, incomplete := range map[string]string{"live": live, "file": file.Incomplete(), "merged": merged.Incomplete()} {
+		if !strings.Contains(incomplete, "/deep/x") {
+			t.Errorf("%s: %q does not contain the key", where, incomplete)
 		}
 	}
 }
@@ -254,12 +254,12 @@ func TestKeysThatAreTooDeepAreReported(t *testing.T) {
 func TestTooManyPrefixesAreReported(t *testing.T) {
 	var f kube.Finder
 	for n := range 4097 {
-		if n == 4096 && f.Unjudged() != "" {
-			t.Errorf("%d prefixes: %q", n, f.Unjudged())
+		if n == 4096 && f.Incomplete() != "" {
+			t.Errorf("%d prefixes: %q", n, f.Incomplete())
 		}
 		f.Add(fmt.Appendf(nil, "/%04d/secrets/a/b", n), []byte(storedPod))
 	}
-	if f.Unjudged() == "" {
+	if f.Incomplete() == "" {
 		t.Error("the omitted prefixes are not reported")
 	}
 }

@@ -122,9 +122,9 @@ func (f *Finder) addTooDeep(key []byte) {
 	}
 }
 
-// Unjudged says why Prefixes may have missed a prefix. It returns "" if it missed
+// Incomplete says why Prefixes may have missed a prefix. It returns "" if it missed
 // none.
-func (f *Finder) Unjudged() string {
+func (f *Finder) Incomplete() string {
 	switch {
 	case f.deep != "":
 		return fmt.Sprintf("keys with more than %d parts may belong to Kubernetes, such as %s", maxParts, f.deep)

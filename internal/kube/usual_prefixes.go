@@ -19,9 +19,9 @@ func IsBelowUsualPrefix(key string) bool {
 
 const openshiftPrefix = "/openshift.io"
 
-// Telltales returns kinds of objects that identify the prefix of an API server.
+// Markers returns kinds of objects that identify the prefix of an API server.
 // The prefix is one if it has objects of at least enough of these kinds.
-func Telltales(prefix string) (kinds []string, enough int) {
+func Markers(prefix string) (kinds []string, enough int) {
 	if prefix == openshiftPrefix { // the name is evidence as well
 		return []string{"routes", "oauth", "users", "imagestreams", "templates", "rangeallocations"}, 1
 	}

@@ -36,7 +36,7 @@
 // all pages in use to Options.Reached. Then Unreachable returns the free pages,
 // readPages reads them, and Salvage returns the elements of old leaf pages.
 //
-// OpenWreck reads a file that Open refuses, or whose newest tree is damaged: its
+// OpenDamagedFile reads a file that Open refuses, or whose newest tree is damaged: its
 // previous commit, trees that no meta page names, and the records of any leaf.
 //
 // A running member first writes new pages and then a meta page that refers to

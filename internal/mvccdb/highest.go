@@ -20,7 +20,7 @@ func (db *DB) Revision(ctx context.Context) (revision int64, hasRecords bool, er
 }
 
 // HighestRevision returns the highest revision that can be read, or 0.
-func (w *Wreck) HighestRevision(ctx context.Context) (highest int64) {
+func (w *DamagedFile) HighestRevision(ctx context.Context) (highest int64) {
 	for _, db := range w.Trees {
 		if revision, hasRecords, err := db.Revision(ctx); err == nil && hasRecords {
 			return revision

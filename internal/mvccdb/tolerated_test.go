@@ -78,8 +78,8 @@ func TestWhatBoltReadsIsAtMostAWarning(t *testing.T) {
 	}
 }
 
-// FuzzWreck reads a database with any first pages, and with changed bytes as in FuzzCheck.
-func FuzzWreck(f *testing.F) {
+// FuzzDamagedFile reads a database with any first pages, and with changed bytes as in FuzzCheck.
+func FuzzDamagedFile(f *testing.F) {
 	good := kubernetes(f)
 	f.Add([]byte{}, []byte{4, 0x30, 0x0c, 0x7f})
 	f.Add(make([]byte, 2*pageSize), []byte{1, 0x10, 0x0c, 0xff})
@@ -89,7 +89,7 @@ func FuzzWreck(f *testing.F) {
 		for ; len(changes) >= 4; changes = changes[4:] {
 			b[(int(changes[0])*pageSize+int(changes[1])<<4&0xf00+int(changes[2]))%len(b)] = changes[3]
 		}
-		w, err := mvccdb.OpenWreck(bytes.NewReader(b), int64(len(b)))
+		w, err := mvccdb.OpenDamagedFile(bytes.NewReader(b), int64(len(b)))
 		if err != nil {
 			return
 		}

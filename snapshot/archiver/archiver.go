@@ -131,7 +131,7 @@ type archiver struct {
 	lockOwner string      // random; the value of each lock of this run begins with it
 
 	endpoints *endpoints
-	surveyor  surveyor
+	prober    prober
 
 	clock   clock       // Save.Now returns its time
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
@@ -178,9 +178,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	ctx, endRun := context.WithCancelCause(ctx)
 	defer endRun(nil)
 	a := &archiver{Options: o, owner: owner, endRun: endRun, lockOwner: rand.Text(), indexDue: make(chan struct{}, 1)}
-	a.endpoints, a.surveyor.restart = newEndpoints(o.Source.Endpoints), func(error) {}
+	a.endpoints, a.prober.restart = newEndpoints(o.Source.Endpoints), func(error) {}
 	a.isStopped = func() bool { return ctx.Err() != nil }
-	defer a.surveyor.closeClients()
+	defer a.prober.closeClients()
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now
 	a.out, err = openOutbox(ctx, a)
 	if err != nil {
@@ -198,7 +198,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer wg.Wait()
 	defer stop()
 	wg.Go(func() { a.keepClock(background) })
-	wg.Go(func() { a.keepSurveying(background) })
+	wg.Go(func() { a.keepProbing(background) })
 	wg.Go(func() { a.keepReporting(background) })
 	wg.Go(func() { a.out.upload(background) })
 	if !a.Once {
@@ -239,7 +239,7 @@ func isFinal(err error) bool {
 func (a *archiver) archiveWithLock(ctx context.Context) error {
 	active, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a.surveyor.setRestart(cancel)
+	a.prober.setRestart(cancel)
 	lock, err := a.lock(active)
 	if cause := context.Cause(active); err != nil && errors.Is(cause, ErrLost) {
 		return cause

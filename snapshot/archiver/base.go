@@ -325,7 +325,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 		}
 		_, err := a.saveIfDue(ctx)
 		if errors.Is(err, snapshot.ErrClearText) { // another writer has begun to encrypt
-			a.surveyor.endAttempt(err)
+			a.prober.endAttempt(err)
 			return
 		}
 		if err := cmp.Or(err, a.lockBases(ctx)); err != nil && ctx.Err() == nil {

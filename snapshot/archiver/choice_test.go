@@ -31,8 +31,8 @@ func TestWhichEndpointsAreUsed(t *testing.T) {
 	old := func(answering string) []answer { return answersOf(1, 100, "abc", answering) }
 	empty, twin := answersOf(2, 1, "c", "c"), answersOf(1, 1, "c", "c")
 	for name, tc := range map[string]struct {
-		surveys [][]answer
-		want    string
+		probes [][]answer
+		want   string
 	}{
 		"a silent member stays":                    {[][]answer{old("ab")}, "a b c"},
 		"another cluster is skipped":               {[][]answer{append(old("a"), empty...)}, "a b"},
@@ -50,7 +50,7 @@ func TestWhichEndpointsAreUsed(t *testing.T) {
 	} {
 		e := newEndpoints([]string{"a", "b", "c"})
 		e.update(old("abc"))
-		for _, answers := range tc.surveys {
+		for _, answers := range tc.probes {
 			e.update(answers)
 		}
 		if got := strings.Join(e.own(), " "); got != tc.want {

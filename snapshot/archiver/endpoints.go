@@ -71,7 +71,7 @@ const (
 type endpoint struct {
 	url string
 	standing
-	silent bool      // in the last survey
+	silent bool      // in the last probe
 	seen   time.Time // when it last answered or was advertised; zero if the user has given it, so that it stays
 }
 
@@ -79,10 +79,10 @@ type endpoint struct {
 type endpoints struct {
 	mu        sync.Mutex
 	all       []*endpoint
-	cluster   uint64            // ID of the archived cluster; 0 until a survey has found one
+	cluster   uint64            // ID of the archived cluster; 0 until a probe has found one
 	archived  []uint64          // IDs of all clusters that were selected
 	strangers map[identity]bool // members that have answered beside the archived cluster
-	refused   bool              // only strangers have answered in the last survey
+	refused   bool              // only strangers have answered in the last probe
 }
 
 func newEndpoints(given []string) *endpoints {
@@ -156,7 +156,7 @@ func (e *endpoints) choose(answers []answer) side {
 	})
 }
 
-// update takes the answers of a survey. It returns the side to archive, whether that is another cluster than before, and what to report.
+// update takes the answers of a probe. It returns the side to archive, whether that is another cluster than before, and what to report.
 func (e *endpoints) update(answers []answer) (chosen side, replaced bool, events []Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -201,7 +201,7 @@ func (e *endpoints) describeStranger(a answer) string {
 }
 
 // addMembers adds the URLs of the members of a side that have not answered at any endpoint. A URL is only used after the next
-// survey has shown who answers there. It is only removed after a long silence, so that one wrong list of members does no harm.
+// probe has shown who answers there. It is only removed after a long silence, so that one wrong list of members does no harm.
 func (e *endpoints) addMembers(s side, now time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -111,7 +111,7 @@ func TestALearnerProvidesNoBase(t *testing.T) {
 	r := newRigOf(t, etcdtest.ServerOptions{Grows: true})
 	r.Source.Endpoints = append(r.Source.Endpoints, r.join(r.client.MemberAddAsLearner).Endpoint)
 	r.once()
-	learner, opts := r.Source, r.Save // a member can also lose its quorum right after the survey
+	learner, opts := r.Source, r.Save // a member can also lose its quorum right after the probe
 	learner.Endpoints, opts.RequireQuorum = learner.Endpoints[1:], true
 	if _, err := snapshot.Save(t.Context(), learner, r.Repository, opts); !errors.Is(err, snapshot.ErrNoMember) {
 		t.Errorf("got %v, want that no member has quorum", err)

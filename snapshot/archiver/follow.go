@@ -108,7 +108,7 @@ func newRun() string {
 // connect connects to a member that serves linearizable reads. It begins with the present one, and also
 // returns the answer to such a read, which contains the cluster ID and the revision.
 func (a *archiver) connect(ctx context.Context) (client Client, now *clientv3.GetResponse, err error) {
-	a.survey(ctx)
+	a.probe(ctx)
 	all := a.endpoints.serving()
 	if len(all) == 0 {
 		return nil, nil, a.noEndpoint()
@@ -116,7 +116,7 @@ func (a *archiver) connect(ctx context.Context) (client Client, now *clientv3.Ge
 	for range all {
 		endpoint := all[a.member%len(all)]
 		client, now, err = a.connectTo(ctx, endpoint)
-		if err == nil && !a.endpoints.accepts(now.Header.GetClusterId()) { // the next survey decides
+		if err == nil && !a.endpoints.accepts(now.Header.GetClusterId()) { // the next probe decides
 			err = errors.Join(errors.New("another cluster answers there"), client.Close())
 		}
 		if err == nil {
@@ -256,7 +256,8 @@ func (a *archiver) setEnd(f *watch.Follower, end watch.Position) {
 	a.record(endMoved(end))
 }
 
-// watch is the part of step that follows a member. If w is nil, it starts a new watch. A single run ends at the present revision.
+// watch archives the changes of one member from a.end on, until the watch ends, and moves a.end to where it got. It continues
+// w, which was opened before a base, or else opens a watch. With Once, it ends at the present revision, and is then done.
 func (a *archiver) watch(ctx context.Context, f *watch.Follower, w *watch.Watch, present changelog.Mark) (done bool, err error) {
 	if a.Once {
 		f.UpTo = present.Revision
@@ -276,17 +277,25 @@ func (a *archiver) watch(ctx context.Context, f *watch.Follower, w *watch.Watch,
 	a.record(endProven(err == nil))
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
-	if errors.Is(err, watch.ErrBacklog) { // the next step reads a large one from a base
-		a.fallBehind(end.First)
+	if err != nil {
+		return false, a.handleWatchError(err)
+	}
+	return a.Once, nil
+}
+
+// handleWatchError prepares the next step after a watch has failed, and returns the error to report, if any.
+func (a *archiver) handleWatchError(err error) error {
+	switch {
+	case errors.Is(err, watch.ErrBacklog): // the next step reads a large backlog from a base
+		a.fallBehind(a.end.First)
 		a.note("ended the watch: %s", oneLine(err))
-		return false, nil
+		return nil
+	case errors.Is(err, errStore): // the member is not at fault
+		return err
 	}
-	if err != nil && !errors.Is(err, errStore) {
-		a.observe(plan.WatchFailed{})
-		a.member++
-		err = fmt.Errorf("%s: %w", a.state().watched.endpoint, err)
-	}
-	return a.Once && err == nil, err
+	a.observe(plan.WatchFailed{})
+	a.member++ // the next step tries another one
+	return fmt.Errorf("%s: %w", a.state().watched.endpoint, err)
 }
 
 // learnLastTransaction reads the last transaction of a new base. Until the log has a segment, only this transaction

@@ -89,8 +89,8 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 			have[key] = s.listed // data without a manifest was never checked
 		}
 	}
-	c.source = onlyIn(spansOf(c.ClusterID, objects), nil)
-	c.others, c.have, c.unusable = onlyIn(spansOf(c.ClusterID, there), c.source), have, nil
+	c.source = completeSpans(c.ClusterID, objects)
+	c.others, c.have, c.unusable = without(completeSpans(c.ClusterID, there), c.source), have, nil
 	for rest := c.source; len(rest) > 0 && err == nil; {
 		if c.isPresent(rest[0]) {
 			c.result.Revision, rest = max(c.result.Revision, rest[0].last), rest[1:]
@@ -118,7 +118,7 @@ func (c *logCopier) finish(ctx context.Context) error {
 		return err
 	}
 	pruned, err := c.readRecord(ctx, prunedName)
-	if err == nil && !pruned.coversAny(onlyIn(spansOf(c.ClusterID, there), c.source)) { // it would excuse a loss in a copy that keeps more
+	if err == nil && !pruned.coversAny(without(completeSpans(c.ClusterID, there), c.source)) { // it would excuse a loss in a copy that keeps more
 		err = pruned.store(ctx, c.To)
 	}
 	if err != nil {

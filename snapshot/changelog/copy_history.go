@@ -15,19 +15,21 @@ import (
 // A repository can be rolled back with its cluster, for example on one virtual machine. It then continues its lineage with other
 // changes, and only a copy still has the earlier ones. Both histories in one log would make each of them impossible to restore.
 
-// CheckCopy returns ErrForked if the log in another repository may have other changes for the same revisions. objects and there are
-// the listings of both logs. It skips what it cannot read, because Copy reports that.
-func (l *Log) CheckCopy(ctx context.Context, to store.Store, objects, there []store.Object) error {
+// CheckCopy returns ErrForked if the log in the target of a copy may have other changes for the same revisions. That is only
+// possible where each log has a part that the other one lacks, and the two overlap. It skips what it cannot read, because Copy
+// reports that.
+func (l *Log) CheckCopy(ctx context.Context, to store.Store, sourceObjects, targetObjects []store.Object) error {
 	c := &logCopier{Log: l, CopyOptions: CopyOptions{To: to}}
-	source, copied := onlyIn(spansOf(l.ClusterID, objects), nil), onlyIn(spansOf(l.ClusterID, there), nil)
-	others := onlyIn(slices.Clone(copied), source)
-	for _, s := range onlyIn(slices.Clone(source), copied) {
-		if !slices.ContainsFunc(others, func(other *span) bool { return other.first <= s.last && s.first <= other.last }) {
+	source, target := completeSpans(l.ClusterID, sourceObjects), completeSpans(l.ClusterID, targetObjects)
+	onlyInTarget := without(target, source)
+	for _, s := range without(source, target) {
+		overlaps := func(other *span) bool { return other.first <= s.last && s.first <= other.last }
+		if !slices.ContainsFunc(onlyInTarget, overlaps) {
 			continue
 		}
 		segments, err := c.readSpan(ctx, s)
 		if err == nil {
-			err = c.checkSameHistory(ctx, segments, source, others)
+			err = c.checkSameHistory(ctx, segments, source, onlyInTarget)
 		}
 		if errors.Is(err, ErrForked) || store.IsDown(err) {
 			return err
@@ -36,13 +38,18 @@ func (l *Log) CheckCopy(ctx context.Context, to store.Store, objects, there []st
 	return context.Cause(ctx)
 }
 
-// onlyIn returns the complete segments and packs of one listing that another one lacks.
-func onlyIn(all, other []*span) []*span {
+// completeSpans returns the complete segments and packs in a listing.
+func completeSpans(clusterID string, objects []store.Object) []*span {
+	return slices.DeleteFunc(spansOf(clusterID, objects), func(s *span) bool { return !s.listed })
+}
+
+// without returns the spans that another log lacks.
+func without(all, other []*span) []*span {
 	shared := make(map[string]bool, len(other))
 	for _, s := range other {
 		shared[s.key()] = true
 	}
-	return slices.DeleteFunc(all, func(s *span) bool { return !s.listed || shared[s.key()] })
+	return slices.DeleteFunc(slices.Clone(all), func(s *span) bool { return shared[s.key()] })
 }
 
 // checkSameHistory returns ErrForked if the copy may have other changes for the revisions of some segments. source is the

@@ -44,11 +44,11 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 		first, found := needed[s.tag]
 		return found && s.listed && s.last >= first
 	})
-	doomed, locked := make([]bool, len(spans)), make([]bool, len(spans))
+	toDelete, locked := make([]bool, len(spans)), make([]bool, len(spans))
 	err := store.Each(len(spans), func(i int) (err error) {
 		s := spans[i]
-		doomed[i], err = log.isDoomed(ctx, s, arrived, opts)
-		if err != nil || !doomed[i] {
+		toDelete[i], err = log.isToDelete(ctx, s, arrived, opts)
+		if err != nil || !toDelete[i] {
 			return err
 		}
 		lock, err := repo.Locked(ctx, s.keys[len(s.keys)-1])
@@ -66,7 +66,7 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 		switch {
 		case locked[i]:
 			t.Locked += len(s.keys)
-		case doomed[i]:
+		case toDelete[i]:
 			unlocked = append(unlocked, s)
 		}
 	}
@@ -117,8 +117,8 @@ func firstNeeded(spans []*span, base int64) map[string]int64 {
 	return needed
 }
 
-// isDoomed reports whether a leftover, or a segment or a pack from before the needed log, can be deleted. An unreadable one stays.
-func (l *Log) isDoomed(ctx context.Context, s *span, arrived map[string]time.Time, opts TrimOptions) (bool, error) {
+// isToDelete reports whether a leftover, or a segment or a pack from before the needed log, can be deleted. An unreadable one stays.
+func (l *Log) isToDelete(ctx context.Context, s *span, arrived map[string]time.Time, opts TrimOptions) (bool, error) {
 	if !s.listed {
 		for _, key := range s.keys {
 			if !store.IsOlder(arrived[key], opts.Now, opts.StaleAfter) {

@@ -64,8 +64,8 @@ func (w Window) FirstSecond() time.Time {
 	return w.From
 }
 
-// Describe returns the windows that a timeline has found in the facts of the survey.
-func (s *Survey) Describe(found ...*timeline.Window) (all []Window) {
+// Describe returns the windows that a timeline has found in the facts of this reader.
+func (s *FactReader) Describe(found ...*timeline.Window) (all []Window) {
 	for _, f := range found {
 		w := Window{
 			ClusterID: s.clusterID, Lineage: f.Lineage, First: f.First, Last: f.Last, From: f.From, To: f.To, Bytes: f.Bytes,

@@ -307,7 +307,7 @@ func (v *View) withoutNeededAhead(ctx context.Context, all []dated, limit time.D
 // showsHistories reports whether a backup separates two histories, or shows a rollback between them.
 func (v *View) showsHistories(name string) bool {
 	isNamed := func(b *timeline.Backup) bool { return b.Name == name }
-	return v.Timeline.SeparatesHistories(name) || slices.ContainsFunc(v.Timeline.Current().SetbackWitnesses(), isNamed)
+	return v.Timeline.SeparatesHistories(name) || slices.ContainsFunc(v.Timeline.Current().RollbackWitnesses(), isNamed)
 }
 
 // dated is a backup and a time at which it was the current state of the cluster.

@@ -27,8 +27,8 @@ type Fingerprint struct {
 	Kubernetes bool `json:"kubernetes,omitempty"`
 	// VanishedAfter is the name of the previous backup if none of its oldest keys is left.
 	VanishedAfter string `json:"vanishedAfter,omitempty"`
-	// Census is missing if the database was too large to examine.
-	Census *timeline.Census `json:"census,omitempty"`
+	// KeyStats is missing if the database was too large to examine.
+	KeyStats *timeline.KeyStats `json:"census,omitempty"`
 }
 
 // KeyPrint is one entry of a fingerprint. Its marks can only be compared within one cluster.
@@ -85,6 +85,6 @@ func (f *Fingerprint) keys() *timeline.Keys {
 	}
 	keys := timeline.NewKeys(f.Below, oldest)
 	keys.Transient, keys.Kubernetes, keys.VanishedAfter = f.Transient, f.Kubernetes, f.VanishedAfter
-	keys.Census = f.Census
+	keys.KeyStats = f.KeyStats
 	return keys
 }

@@ -35,9 +35,9 @@ func (o *Opened) warnOfVanishedKeys(ctx context.Context, location string) {
 }
 
 func (v *View) describeVanishings(h *timeline.History, location string, now time.Time) (warnings []string) {
-	emptyings := h.Emptyings()
+	wipes := h.Wipes()
 	for _, vanished := range h.Vanishings(now) {
-		if emptyings.Need(vanished.Last) {
+		if wipes.Need(vanished.Last) {
 			continue
 		}
 		id := ShortID(vanished.Last.Name)

@@ -91,14 +91,14 @@ func (l *Listing) viewOfNewest(ctx context.Context, batch int, now time.Time) (*
 // findLoss decides for all commands whether the history of a backup of the view lacks data. It returns nil if it does not, and
 // then has read few backups.
 func (v *View) findLoss(ctx context.Context, b *Backup) (*lossError, error) {
-	err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForSetback(!b.Quorum) })
+	err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForRollback(!b.Quorum) })
 	if err != nil {
 		return nil, err
 	}
-	err = v.LoadEmptying(ctx, b)
+	err = v.LoadWipe(ctx, b)
 	h := v.historyOf(b)
-	e := &lossError{setback: h.Setback(!b.Quorum), emptyings: h.Emptyings(), isEncrypted: v.all[len(v.all)-1].Encrypted()}
-	if e.setback == nil && (err != nil || len(e.emptyings) == 0) {
+	e := &lossError{rollback: h.Rollback(!b.Quorum), wipes: h.Wipes(), isEncrypted: v.all[len(v.all)-1].Encrypted()}
+	if e.rollback == nil && (err != nil || len(e.wipes) == 0) {
 		return nil, err
 	}
 	e.accept = e.acceptedBy(h)
@@ -110,15 +110,15 @@ func (v *View) findLoss(ctx context.Context, b *Backup) (*lossError, error) {
 
 // stateBefore returns the newest state with the data of the first loss, or nil.
 func (v *View) stateBefore(ctx context.Context, e *lossError) *State {
-	first := e.namedEmptying()
+	first := e.namedWipe()
 	if first != nil {
 		if first.Last == nil {
 			return nil
 		}
 		return cmp.Or(v.stateOfClaimant(ctx, first.Last, first), v.listing.stateOf(first.Last))
 	}
-	base := e.setback.Earlier.Base
-	later := v.stateOfClaimant(ctx, e.setback.Earlier.Latest, nil)
+	base := e.rollback.Earlier.Base
+	later := v.stateOfClaimant(ctx, e.rollback.Earlier.Latest, nil)
 	if later != nil {
 		return later
 	}
@@ -136,8 +136,8 @@ func (l *Listing) stateOf(b *timeline.Backup) *State {
 
 // stateOfClaimant returns the last state with the data of a cluster that has continued this one after a backup, or nil. A restored
 // cluster gets its first ID back if it starts empty with its first settings, or on its old data directory. In doubt, the backup is
-// the best that is known. lost is nil for a setback.
-func (v *View) stateOfClaimant(ctx context.Context, after *timeline.Backup, lost *timeline.Emptying) *State {
+// the best that is known. lost is nil for a rollback.
+func (v *View) stateOfClaimant(ctx context.Context, after *timeline.Backup, lost *timeline.Wipe) *State {
 	whole, err := v.listing.wholeRepository(ctx)
 	if err != nil || len(whole.Clusters()) < 2 {
 		return nil
@@ -151,9 +151,9 @@ func (v *View) stateOfClaimant(ctx context.Context, after *timeline.Backup, lost
 		return nil
 	}
 	last := claimant.Timeline.Latest(false)
-	emptying := claimant.Timeline.Current().Emptying()
-	if emptying != nil {
-		last = emptying.Last
+	wipe := claimant.Timeline.Current().Wipe()
+	if wipe != nil {
+		last = wipe.Last
 	}
 	if last == nil || !last.Order.After(after.Order) {
 		return nil
@@ -168,9 +168,9 @@ func (v *View) NeedsSuccession() bool {
 	return latest != nil && h.NeedsSuccession(latest.Continues)
 }
 
-// LoadEmptying reads what decides whether the history of a backup of the view is emptied. endpoints are as for LoadSuccession.
-func (v *View) LoadEmptying(ctx context.Context, b *Backup, endpoints ...string) error {
-	err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForEmptying() })
+// LoadWipe reads what decides whether the history of a backup of the view is emptied. endpoints are as for LoadSuccession.
+func (v *View) LoadWipe(ctx context.Context, b *Backup, endpoints ...string) error {
+	err := v.Load(ctx, func() timeline.Need { return v.historyOf(b).NeedForWipe() })
 	if err != nil || !v.NeedsSuccession() {
 		return err
 	}
@@ -212,7 +212,7 @@ func (c *Contents) Losses(ctx context.Context) (all []Loss) {
 func (v *View) CheckLatest(ctx context.Context, latest *Backup) error {
 	err := v.checkLoss(ctx, latest)
 	e, found := errors.AsType[*lossError](err)
-	if found && e.setback == nil && e.clusterNow() != latest.ClusterID && !e.affects(latest) {
+	if found && e.rollback == nil && e.clusterNow() != latest.ClusterID && !e.affects(latest) {
 		err = nil // only its successor was emptied
 	}
 	if err != nil {

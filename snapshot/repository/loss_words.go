@@ -12,10 +12,10 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
-// lossError is the Loss that findLoss has found. It has a setback, emptyings, or both.
+// lossError is the Loss that findLoss has found. It has a rollback, wipes, or both.
 type lossError struct {
-	setback   *timeline.Setback
-	emptyings timeline.Emptyings
+	rollback *timeline.Rollback
+	wipes    timeline.Wipes
 
 	cluster     string // the ID that it has now
 	before      *State
@@ -30,25 +30,25 @@ func (*lossError) Unwrap() error { return ErrLoss }
 
 func (e *lossError) Before() *State { return e.before }
 
-func (e *lossError) IsRollback() bool { return e.setback != nil }
+func (e *lossError) IsRollback() bool { return e.rollback != nil }
 
 // evidence describes each loss.
 func (e *lossError) evidence() string {
 	var parts []string
-	if e.setback != nil {
+	if e.rollback != nil {
 		parts = append(parts, fmt.Sprintf("its revision has gone back to %d, but an earlier history reached revision %d (last backup: %s)",
-			e.setback.Revision, e.setback.Earlier.Archived, output.Time(e.setback.Earlier.Base.Created)))
+			e.rollback.Revision, e.rollback.Earlier.Archived, output.Time(e.rollback.Earlier.Base.Created)))
 	}
-	for _, each := range e.emptyings {
-		if e.setback == nil || each.Lineage == "" {
-			parts = append(parts, DescribeEmptying(each))
+	for _, each := range e.wipes {
+		if e.rollback == nil || each.Lineage == "" {
+			parts = append(parts, DescribeWipe(each))
 		}
 	}
 	return strings.Join(parts, "; ")
 }
 
-// DescribeEmptying says after which backup keys have vanished.
-func DescribeEmptying(e *timeline.Emptying) string {
+// DescribeWipe says after which backup keys have vanished.
+func DescribeWipe(e *timeline.Wipe) string {
 	text := "most of the oldest keys have vanished after backup " + ShortID(e.After)
 	if e.IsInherited() {
 		text += " of its earlier ID " + e.Cluster
@@ -57,7 +57,7 @@ func DescribeEmptying(e *timeline.Emptying) string {
 }
 
 // DescribeKeysLeft compares the keys of an emptied cluster with those that it had.
-func DescribeKeysLeft(e *timeline.Emptying) string {
+func DescribeKeysLeft(e *timeline.Wipe) string {
 	now := output.Count(int(e.KeysNow), "key")
 	if 2*e.KeysNow >= e.KeysBefore {
 		return fmt.Sprintf("it has %s, but most of the %d earlier ones are not among them", now, e.KeysBefore)
@@ -65,16 +65,16 @@ func DescribeKeysLeft(e *timeline.Emptying) string {
 	return fmt.Sprintf("it has %s instead of %d", now, e.KeysBefore)
 }
 
-// namedEmptying returns the first loss if it is an emptying, and nil if it is the setback.
-func (e *lossError) namedEmptying() *timeline.Emptying {
-	if len(e.emptyings) == 0 {
+// namedWipe returns the first loss if it is a wipe, and nil if it is the rollback.
+func (e *lossError) namedWipe() *timeline.Wipe {
+	if len(e.wipes) == 0 {
 		return nil
 	}
-	first := e.emptyings[0]
-	if e.setback == nil {
+	first := e.wipes[0]
+	if e.rollback == nil {
 		return first
 	}
-	end := e.setback.Earlier.Latest
+	end := e.rollback.Earlier.Latest
 	hasOtherCause := first.Last != nil && (first.Lineage == "" || first.Last.History() != end.History())
 	if hasOtherCause && first.Last.Order.Before(end.Order) {
 		return first
@@ -84,19 +84,19 @@ func (e *lossError) namedEmptying() *timeline.Emptying {
 
 // clusterNow returns the last cluster of the succession, or "" if no keys were lost.
 func (e *lossError) clusterNow() string {
-	if len(e.emptyings) == 0 {
+	if len(e.wipes) == 0 {
 		return ""
 	}
-	return e.emptyings[0].ClusterNow
+	return e.wipes[0].ClusterNow
 }
 
 // acceptedBy returns the values of --supersede that end the loss of a history.
 func (e *lossError) acceptedBy(h *timeline.History) []string {
 	var lineages, backups []string
-	if e.setback != nil {
-		lineages = e.setback.Lineages
+	if e.rollback != nil {
+		lineages = e.rollback.Lineages
 	}
-	for _, each := range e.emptyings {
+	for _, each := range e.wipes {
 		if !h.EndsWith(each, lineages) {
 			backups = append(backups, ShortID(each.After))
 		}
@@ -104,12 +104,12 @@ func (e *lossError) acceptedBy(h *timeline.History) []string {
 	return slices.Concat(lineages, backups)
 }
 
-// affects reports whether a backup is from after the loss. A setback is only reported after all backups were read.
+// affects reports whether a backup is from after the loss. A rollback is only reported after all backups were read.
 func (e *lossError) affects(b *Backup) bool {
-	if e.setback != nil && slices.ContainsFunc(e.setback.Own.Latest.History().Backups, func(own *timeline.Backup) bool { return own.Name == b.Name }) {
+	if e.rollback != nil && slices.ContainsFunc(e.rollback.Own.Latest.History().Backups, func(own *timeline.Backup) bool { return own.Name == b.Name }) {
 		return true
 	}
-	switch first := e.namedEmptying(); {
+	switch first := e.namedWipe(); {
 	case first == nil:
 		return false
 	case first.Last == nil:
@@ -137,8 +137,8 @@ func (e *lossError) Advice(location string) string {
 	if e.isEncrypted && !strings.HasPrefix(repo, "@") { // that command would lack the key
 		accept = onPurpose + "add this flag to one snapshot save:\n" + hint.Indent + "--supersede " + ids
 	}
-	isOfKubernetes := func(each *timeline.Emptying) bool { return each.Last != nil && each.Last.Keys.Kubernetes }
-	if e.setback == nil && !slices.ContainsFunc(e.emptyings, isOfKubernetes) {
+	isOfKubernetes := func(each *timeline.Wipe) bool { return each.Last != nil && each.Last.Keys.Kubernetes }
+	if e.rollback == nil && !slices.ContainsFunc(e.wipes, isOfKubernetes) {
 		accept += "\nif the cluster is only a queue, save it once with --queue to disable this alert"
 	}
 	return e.restoreAdvice(location) + "\n" + accept

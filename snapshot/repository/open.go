@@ -179,9 +179,9 @@ func (o *Opened) warnOfLoss(ctx context.Context, location string) error {
 	switch {
 	case lost == nil:
 		return err
-	case lost.setback != nil && lost.setback.IsEmptied():
+	case lost.rollback != nil && lost.rollback.IsEmptied():
 		return hint.With(fmt.Errorf("%w; %s", ErrEmptied, lost.Error()), "%s\nto use the newest backup anyway, name it: %s",
-			lost.restoreAdvice(location), location+lost.setback.Own.Latest.Name)
+			lost.restoreAdvice(location), location+lost.rollback.Own.Latest.Name)
 	}
 	o.Warning = WarnOfLoss(lost, location)
 	return nil

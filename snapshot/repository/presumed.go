@@ -150,12 +150,12 @@ func (b *Backup) hasAddressOf(old *Backup, endpoints []string) bool {
 func (p *presumedSuccession) loadSuccessionOf(ctx context.Context, v *View) error {
 	succession := p.Of(v.cluster)
 	for _, cluster := range succession {
-		if err := p.views[cluster].loadOwnEmptying(ctx); err != nil {
+		if err := p.views[cluster].loadOwnWipe(ctx); err != nil {
 			return err
 		}
 	}
 	p.link(v, succession)
-	if len(succession) == 1 || v.Timeline.Current().Emptying() == nil {
+	if len(succession) == 1 || v.Timeline.Current().Wipe() == nil {
 		return nil
 	}
 	for _, cluster := range succession {
@@ -167,8 +167,8 @@ func (p *presumedSuccession) loadSuccessionOf(ctx context.Context, v *View) erro
 	return nil
 }
 
-func (v *View) loadOwnEmptying(ctx context.Context) error {
-	return v.Load(ctx, func() timeline.Need { return v.Timeline.Current().NeedForEmptying() })
+func (v *View) loadOwnWipe(ctx context.Context) error {
+	return v.Load(ctx, func() timeline.Need { return v.Timeline.Current().NeedForWipe() })
 }
 
 // link gives a view the present timelines of its succession.

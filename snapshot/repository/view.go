@@ -18,13 +18,13 @@ type View struct {
 	all        []*Backup // oldest first
 	facts      map[*Backup]*timeline.Backup
 	listed     []string
-	logs       *changelog.Survey
+	logs       *changelog.FactReader
 	succession timeline.SuccessionFacts // see LoadSuccession
 }
 
 // View returns the view of a cluster with some backups that were already read. It sends no request.
 func (l *Listing) View(cluster string, read []*Backup) *View {
-	v := &View{listing: l.Of(cluster), cluster: cluster, all: ofCluster(read, cluster), logs: changelog.NewSurvey(l.Repo, cluster, l.Logs[cluster], l.overlaps)}
+	v := &View{listing: l.Of(cluster), cluster: cluster, all: ofCluster(read, cluster), logs: changelog.NewFactReader(l.Repo, cluster, l.Logs[cluster], l.overlaps)}
 	for _, o := range v.listing.Manifests {
 		v.listed = append(v.listed, o.Base)
 	}
@@ -35,7 +35,7 @@ func (l *Listing) View(cluster string, read []*Backup) *View {
 
 // viewOf returns the view of some backups of one cluster, without its log. They must be sorted by age.
 func viewOf(all []*Backup) *View {
-	v := &View{all: all, logs: &changelog.Survey{}}
+	v := &View{all: all, logs: &changelog.FactReader{}}
 	v.interpret()
 	return v
 }

@@ -94,8 +94,8 @@ type walRecord struct {
 	index            uint64 // of an entry, else 0
 }
 
-// wreck is a copy of a member's files that gets damaged.
-type wreck struct {
+// damaged file is a copy of a member's files that gets damaged.
+type damagedDir struct {
 	*twin
 	random         *rand.Rand
 	moment, member int
@@ -106,9 +106,9 @@ type wreck struct {
 	isPurged       bool
 }
 
-// newWreck copies the files of a moment. Real segments have 64 MB, so it may cut the WAL into smaller ones.
-func newWreck(t *testing.T, w *twin, random *rand.Rand, at, member int, d disk) *wreck {
-	k := &wreck{twin: w, random: random, moment: at, member: member, db: bytes.Clone(d.db), tree: treeOf(d.db, false)}
+// newDamagedDir copies the files of a moment. Real segments have 64 MB, so it may cut the WAL into smaller ones.
+func newDamagedDir(t *testing.T, w *twin, random *rand.Rand, at, member int, d disk) *damagedDir {
+	k := &damagedDir{twin: w, random: random, moment: at, member: member, db: bytes.Clone(d.db), tree: treeOf(d.db, false)}
 	var all []*walpb.Record
 	for rest := d.wal; order.Uint64(rest) != 0; {
 		size, rec := int(order.Uint32(rest)), new(walpb.Record)
@@ -157,7 +157,7 @@ func appendFrame(t *testing.T, segment []byte, rec *walpb.Record) []byte {
 }
 
 // write writes a data directory.
-func (k *wreck) write(t *testing.T, dir string) string {
+func (k *damagedDir) write(t *testing.T, dir string) string {
 	for _, name := range []string{"snap", "wal"} {
 		check(t, os.MkdirAll(filepath.Join(dir, "member", name), 0o700))
 	}
@@ -173,7 +173,7 @@ func (k *wreck) write(t *testing.T, dir string) string {
 }
 
 // purge removes the first segments, like etcd, but keeps an entry and some before it. It reports whether there were any.
-func (k *wreck) purge(keep uint64) bool {
+func (k *damagedDir) purge(keep uint64) bool {
 	i := slices.IndexFunc(k.records, func(r walRecord) bool { return r.index+15 >= keep })
 	if i < 0 || k.records[i].segment == 0 {
 		return false
@@ -184,7 +184,7 @@ func (k *wreck) purge(keep uint64) bool {
 	return true
 }
 
-func (k *wreck) page(db []byte, id int) []byte {
+func (k *damagedDir) page(db []byte, id int) []byte {
 	if (id+1)*pageSize > len(db) {
 		return make([]byte, pageSize)
 	}
@@ -192,7 +192,7 @@ func (k *wreck) page(db []byte, id int) []byte {
 }
 
 // some returns one or more of the pages.
-func (k *wreck) some(pages []int) []int {
+func (k *damagedDir) some(pages []int) []int {
 	slices.Sort(pages)
 	k.random.Shuffle(len(pages), func(i, j int) { pages[i], pages[j] = pages[j], pages[i] })
 	if len(pages) > 0 && k.random.IntN(3) == 0 {
@@ -201,10 +201,10 @@ func (k *wreck) some(pages []int) []int {
 	return pages[:min(1, len(pages))]
 }
 
-func (k *wreck) original() []byte { return k.moments[k.moment].disks[k.member].db }
+func (k *damagedDir) original() []byte { return k.moments[k.moment].disks[k.member].db }
 
 // lastCommit replaces pages that the last commit has written.
-func (k *wreck) lastCommit(content func(id int) []byte) (changed bool) {
+func (k *damagedDir) lastCommit(content func(id int) []byte) (changed bool) {
 	previous := treeOf(k.original(), true)
 	for _, id := range k.some(slices.DeleteFunc(slices.Collect(maps.Keys(k.tree.pages)), func(id int) bool { return previous.pages[id] > 0 })) {
 		with := content(id)
@@ -214,11 +214,11 @@ func (k *wreck) lastCommit(content func(id int) []byte) (changed bool) {
 	return changed
 }
 
-func (k *wreck) missingPages() bool {
+func (k *damagedDir) missingPages() bool {
 	return k.lastCommit(func(int) []byte { return make([]byte, pageSize) })
 }
 
-func (k *wreck) stalePages() bool {
+func (k *damagedDir) stalePages() bool {
 	for at := k.moment; at >= 0; at-- {
 		if before := k.moments[at].disks[k.member].db; treeOf(before, false).txid < k.tree.txid {
 			return k.lastCommit(func(id int) []byte { return k.page(before, id) })
@@ -227,7 +227,7 @@ func (k *wreck) stalePages() bool {
 	return false
 }
 
-func (k *wreck) foreignPages() bool {
+func (k *damagedDir) foreignPages() bool {
 	return k.lastCommit(func(id int) []byte {
 		switch k.random.IntN(3) {
 		case 0:
@@ -245,7 +245,7 @@ func (k *wreck) foreignPages() bool {
 
 // interruptCommit goes back to the previous commit, and keeps some pages of the last one, but not its meta page.
 // This is no damage.
-func (k *wreck) interruptCommit() bool {
+func (k *damagedDir) interruptCommit() bool {
 	before := k.moments[k.moment-1].disks[k.member].db
 	if treeOf(before, false).txid+1 != k.tree.txid {
 		return false
@@ -257,12 +257,12 @@ func (k *wreck) interruptCommit() bool {
 	return true
 }
 
-func (k *wreck) loseMetaPages() bool {
+func (k *damagedDir) loseMetaPages() bool {
 	clear(k.db[:min(len(k.db), 2*pageSize)])
 	return true
 }
 
-func (k *wreck) loseDatabase() bool {
+func (k *damagedDir) loseDatabase() bool {
 	switch k.random.IntN(3) {
 	case 0:
 		k.db = nil
@@ -275,7 +275,7 @@ func (k *wreck) loseDatabase() bool {
 }
 
 // losePages clears a leaf that the previous commit has too, and up to three other pages.
-func (k *wreck) losePages() bool {
+func (k *damagedDir) losePages() bool {
 	previous := treeOf(k.original(), true)
 	shared := slices.DeleteFunc(slices.Clone(k.tree.leaves), func(id int) bool { return previous.pages[id] == 0 })
 	if len(shared) == 0 {
@@ -290,7 +290,7 @@ func (k *wreck) losePages() bool {
 }
 
 // loseOverflowPage clears a page in the middle of a large node.
-func (k *wreck) loseOverflowPage() bool {
+func (k *damagedDir) loseOverflowPage() bool {
 	for _, id := range k.some(slices.DeleteFunc(slices.Collect(maps.Keys(k.tree.pages)), func(id int) bool { return k.tree.pages[id] == id })) {
 		clear(k.page(k.db, id))
 		return true
@@ -299,7 +299,7 @@ func (k *wreck) loseOverflowPage() bool {
 }
 
 // dropElement lowers the number of elements of a leaf, like a repair by hand.
-func (k *wreck) dropElement() bool {
+func (k *damagedDir) dropElement() bool {
 	for _, id := range k.some(slices.Clone(k.tree.leaves)) {
 		if page := k.page(k.db, id); order.Uint16(page[10:]) > 1 {
 			order.PutUint16(page[10:], order.Uint16(page[10:])-1)
@@ -309,7 +309,7 @@ func (k *wreck) dropElement() bool {
 	return false
 }
 
-func (k *wreck) lastIndex() (last uint64) {
+func (k *damagedDir) lastIndex() (last uint64) {
 	for _, r := range k.records {
 		last = max(last, r.index)
 	}
@@ -317,7 +317,7 @@ func (k *wreck) lastIndex() (last uint64) {
 }
 
 // damageRecord damages one of the selected entries, or a sector that contains only such entries.
-func (k *wreck) damageRecord(isSelected func(index uint64) bool) bool {
+func (k *damagedDir) damageRecord(isSelected func(index uint64) bool) bool {
 	all := slices.DeleteFunc(slices.Clone(k.records), func(r walRecord) bool { return r.index == 0 || !isSelected(r.index) || k.segments[r.segment] == nil })
 	if len(all) == 0 {
 		return false
@@ -339,16 +339,16 @@ func (k *wreck) damageRecord(isSelected func(index uint64) bool) bool {
 	return true
 }
 
-func (k *wreck) damageAppliedRecord() bool {
+func (k *damagedDir) damageAppliedRecord() bool {
 	return k.damageRecord(func(index uint64) bool { return index <= k.tree.index })
 }
 
-func (k *wreck) damageUnappliedRecord() bool {
+func (k *damagedDir) damageUnappliedRecord() bool {
 	return k.damageRecord(func(index uint64) bool { return index > k.tree.index })
 }
 
 // flipAnyBit changes a bit of any record, preferably in its header.
-func (k *wreck) flipAnyBit() bool {
+func (k *damagedDir) flipAnyBit() bool {
 	r := k.records[len(k.records)-1-k.random.IntN(1+k.random.IntN(len(k.records)))]
 	if segment := k.segments[r.segment]; segment != nil {
 		segment[r.at+k.random.IntN(min(24, r.end-r.at))] ^= 1 << k.random.IntN(8)
@@ -356,13 +356,13 @@ func (k *wreck) flipAnyBit() bool {
 	return true
 }
 
-func (k *wreck) loseLog() bool {
+func (k *damagedDir) loseLog() bool {
 	clear(k.segments)
 	return true
 }
 
 // loseSegment removes any segment except the last one, whose loss leaves no trace in so small a WAL.
-func (k *wreck) loseSegment() bool {
+func (k *damagedDir) loseSegment() bool {
 	if len(k.segments) > 1 {
 		k.segments[k.random.IntN(len(k.segments)-1)] = nil
 	}

@@ -21,7 +21,7 @@ func TestEvidenceBesideTheDatabase(t *testing.T) {
 
 func testSnapFile(t *testing.T, w *twin) {
 	at := len(w.moments) / 2
-	k := newWreck(t, w, rand.New(rand.NewPCG(1, 1)), at, 0, w.moments[at].disks[0])
+	k := newDamagedDir(t, w, rand.New(rand.NewPCG(1, 1)), at, 0, w.moments[at].disks[0])
 	for index, want := range map[uint64]rescue.Result{k.lastIndex(): rescue.Complete, k.lastIndex() + 20: rescue.Earlier} {
 		dir := k.write(t, filepath.Join(t.TempDir(), "data"))
 		check(t, os.WriteFile(filepath.Join(dir, "member", "snap", fmt.Sprintf("%016x-%016x.snap", 2, index)), nil, 0o600))

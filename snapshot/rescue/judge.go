@@ -16,8 +16,8 @@ import (
 type Judgement struct {
 	// Refutation is the evidence that its database and its WAL do not lead to a true state, or "".
 	Refutation string
-	// Unjudged is the reason why the judge could not run, or "". Such a directory is not refuted.
-	Unjudged string
+	// Skipped is the reason why the judge could not run, or "". Such a directory is not refuted.
+	Skipped string
 }
 
 // Judge compares the database that a restore would use with the WAL of the same data directory. It takes no lock and
@@ -25,7 +25,7 @@ type Judgement struct {
 func Judge(ctx context.Context, from Source) (Judgement, error) {
 	j, err := judge(ctx, from)
 	if err != nil {
-		j.Unjudged = err.Error()
+		j.Skipped = err.Error()
 	}
 	return j, context.Cause(ctx)
 }
@@ -42,7 +42,7 @@ func judge(ctx context.Context, from Source) (Judgement, error) {
 	}
 	f := slices.MaxFunc(files, func(a, b *file) int { return cmp.Compare(a.state.ConsistentIndex, b.state.ConsistentIndex) })
 	if why := tooNew(f.state); why != "" {
-		return Judgement{Unjudged: why}, nil
+		return Judgement{Skipped: why}, nil
 	}
 	h := join(logsOf([]*source{s}))
 	index := f.state.ConsistentIndex

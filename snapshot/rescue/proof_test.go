@@ -60,10 +60,10 @@ func TestLongRescueNeverClaimsMoreThanIsTrue(t *testing.T) {
 
 // trial is one case: damaged copies of a twin.
 type trial struct {
-	*wreck           // the first source
-	others  []*wreck // further members
-	backups [][]byte
-	truth   state
+	*damagedDir               // the first source
+	others      []*damagedDir // further members
+	backups     [][]byte
+	truth       state
 	// A page of another cluster can have an index or a revision after the end of the WAL. Pages do not name their cluster,
 	// so a WAL that has lost its end leaves the same files, and there "complete" would be untrue.
 	mayLookCut bool
@@ -97,13 +97,13 @@ func (c *trial) addForeignBackup() bool {
 	return true
 }
 
-func (c *trial) addMember(t *testing.T, member, at int) *wreck {
-	c.others = append(c.others, newWreck(t, c.twin, c.random, at, member, c.moments[at].disks[member]))
+func (c *trial) addMember(t *testing.T, member, at int) *damagedDir {
+	c.others = append(c.others, newDamagedDir(t, c.twin, c.random, at, member, c.moments[at].disks[member]))
 	return c.others[len(c.others)-1]
 }
 
 // combine applies two or three kinds of damage.
-func (k *wreck) combine() bool {
+func (k *damagedDir) combine() bool {
 	all := []func() bool{
 		k.missingPages, k.stalePages, k.foreignPages, k.interruptCommit, k.loseMetaPages, k.losePages, k.loseOverflowPage, k.dropElement,
 		k.damageAppliedRecord, k.damageUnappliedRecord, k.flipAnyBit, k.loseSegment, k.loseLog, k.loseDatabase,
@@ -144,9 +144,9 @@ func damagesOfOne() []damage {
 func damagesOfThree(t *testing.T) []damage {
 	isolate := func(c *trial, members ...int) bool {
 		at := len(c.moments) - 1
-		c.wreck, c.truth = newWreck(t, c.twin, c.random, at, 0, c.isolated.disks[0]), c.isolated.state
+		c.damagedDir, c.truth = newDamagedDir(t, c.twin, c.random, at, 0, c.isolated.disks[0]), c.isolated.state
 		for _, m := range members {
-			c.others = append(c.others, newWreck(t, c.twin, c.random, at, m, c.isolated.disks[m]))
+			c.others = append(c.others, newDamagedDir(t, c.twin, c.random, at, m, c.isolated.disks[m]))
 		}
 		return true
 	}
@@ -182,7 +182,7 @@ func damagesOfThree(t *testing.T) []damage {
 		}},
 		{"one of three members", rescue.Earlier, func(c *trial) bool { return c.maybePurged() && c.missingPages() }},
 		{"one of three members, and one of another history", rescue.Earlier, func(c *trial) bool {
-			c.others = append(c.others, newWreck(t, c.twin, c.random, 0, 1, c.other.disks[1]))
+			c.others = append(c.others, newDamagedDir(t, c.twin, c.random, 0, 1, c.other.disks[1]))
 			return c.maybePurged()
 		}},
 		{"isolated leader, the others and an old backup", rescue.Complete, func(c *trial) bool {
@@ -194,7 +194,7 @@ func damagesOfThree(t *testing.T) []damage {
 	}
 }
 
-func (k *wreck) withoutBeginning() bool {
+func (k *damagedDir) withoutBeginning() bool {
 	return k.restored || k.purge(treeOf(k.original(), true).index)
 }
 
@@ -238,7 +238,7 @@ func newTrial(t *testing.T, w *twin, d damage, seed int) *trial {
 	random := rand.New(rand.NewPCG(uint64(seed), 53))
 	for range 300 {
 		at := len(w.moments)/4 + random.IntN(len(w.moments)*3/4)
-		if c := (&trial{wreck: newWreck(t, w, random, at, 0, w.moments[at].disks[0]), truth: w.moments[at].state}); d.apply(c) {
+		if c := (&trial{damagedDir: newDamagedDir(t, w, random, at, 0, w.moments[at].disks[0]), truth: w.moments[at].state}); d.apply(c) {
 			return c
 		}
 	}

@@ -49,12 +49,12 @@ func TestFreePagesAreSearchedOnlyIfTheLastRevisionHasNoRecord(t *testing.T) {
 	const revision, size = 10, 1 << 16
 	for newest, isSearched := range map[int64]bool{revision: false, revision - 1: true} {
 		disk := &watchedReader{ReaderAt: bytes.NewReader(make([]byte, size))}
-		wreck, err := mvccdb.OpenWreck(disk, size)
+		damagedDir, err := mvccdb.OpenDamagedFile(disk, size)
 		if err != nil {
 			t.Fatal(err)
 		}
 		disk.isRead = false
-		c := &comparison{examined: examined{revision: revision, newest: mvccdb.Revision{Main: newest}}, content: &content{file: &file{Wreck: wreck}}}
+		c := &comparison{examined: examined{revision: revision, newest: mvccdb.Revision{Main: newest}}, content: &content{file: &file{DamagedFile: damagedDir}}}
 		if fault, err := c.checkEnd(t.Context()); fault != "" || err != nil {
 			t.Fatalf("the fault is %q, and the error %v", fault, err)
 		}

@@ -159,7 +159,7 @@ func TestReadsCountOnlyWithinOneCommitAfterATree(t *testing.T) {
 			s.failToPut(key, 1)
 		}
 		j := must(rescue.Judge(t.Context(), rescue.Source{Path: s.directory(file)}))(t)
-		if j.Unjudged != "" || (j.Refutation != "") != isRefuted {
+		if j.Skipped != "" || (j.Refutation != "") != isRefuted {
 			t.Errorf("the last read is %d entries after the tree, want refuted %t: %+v", lastRead, isRefuted, j)
 		}
 	}

@@ -407,9 +407,9 @@ func withoutSmallSegment(t *testing.T, r *rand.Rand, m image) image {
 	for _, b := range m.without(t, "snap/*") {
 		d.wal = append(b.bytes(), make([]byte, pageSize)...)
 	}
-	k := newWreck(t, nil, r, 0, 0, d)
+	k := newDamagedDir(t, nil, r, 0, 0, d)
 	for !k.loseSegment() {
-		k = newWreck(t, nil, r, 0, 0, d)
+		k = newDamagedDir(t, nil, r, 0, 0, d)
 	}
 	m = m.without(t, "wal/*")
 	for i, segment := range k.segments {

@@ -119,7 +119,7 @@ func (s *sketch) directory(db []byte) string {
 		write(walRecordWith(s.t, wal.EntryType, e))
 		write(walRecordWith(s.t, wal.StateType, &raftpb.HardState{Term: e.Term, Commit: e.Index}))
 	}
-	k := &wreck{db: db, segments: [][]byte{append(segment, make([]byte, 2*pageSize)...)}}
+	k := &damagedDir{db: db, segments: [][]byte{append(segment, make([]byte, 2*pageSize)...)}}
 	dir := k.write(s.t, s.t.TempDir())
 	if purged := s.entries[0].GetIndex() - 1; purged > 0 {
 		name := func(sequence, index uint64) string {

@@ -44,7 +44,7 @@ type source struct {
 
 // file is a database file of a source.
 type file struct {
-	*mvccdb.Wreck
+	*mvccdb.DamagedFile
 	pages
 	path        string
 	source      *source
@@ -191,7 +191,7 @@ func (s *source) addFile(ctx context.Context, path string, handle *os.File) erro
 		return err
 	}
 	f := &file{path: path, source: s, size: info.Size(), state: new(mvccdb.State)}
-	f.Wreck, err = mvccdb.OpenWreck(handle, f.size)
+	f.DamagedFile, err = mvccdb.OpenDamagedFile(handle, f.size)
 	if err == nil {
 		err = f.findState(ctx)
 	}

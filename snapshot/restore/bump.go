@@ -64,9 +64,9 @@ func (b Bump) behind(revision, served int64) *BehindError {
 // was set aside there. It returns 0 if nothing can be read.
 func ServedRevision(ctx context.Context, dataDir string) (highest int64) {
 	for _, dir := range datadir.Generations(dataDir) {
-		dir.ReadDatabase(func(wreck *mvccdb.Wreck) {
-			if len(wreck.Trees) == 0 || !isNeverStarted(ctx, wreck.Trees[0]) {
-				highest = max(highest, wreck.HighestRevision(ctx))
+		dir.ReadDatabase(func(damaged *mvccdb.DamagedFile) {
+			if len(damaged.Trees) == 0 || !isNeverStarted(ctx, damaged.Trees[0]) {
+				highest = max(highest, damaged.HighestRevision(ctx))
 			}
 		})
 	}

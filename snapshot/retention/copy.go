@@ -69,7 +69,7 @@ func preview(ctx context.Context, source, target *repository.Listing, opts Prune
 	}
 	p := &Pruned{DryRun: true}
 	clusters, silent, err := p.decide(ctx, l, opts, now)
-	if err != nil || p.spareSilent(silent) != nil {
+	if err != nil || p.keepSilent(silent) != nil {
 		return nil
 	}
 	return clusters

@@ -162,7 +162,7 @@ func (d *decider) need() timeline.Need {
 	}
 	var need timeline.Need
 	if !t.IsProven() {
-		need = t.NeedToDelete(doomedNames(d.decisions))
+		need = t.NeedToDelete(namesToDelete(d.decisions))
 	}
 	for _, decision := range d.decisions {
 		takesRoom := decision.counted || d.MaxSize > 0 // it may displace another backup
@@ -175,7 +175,7 @@ func (d *decider) need() timeline.Need {
 		need.Backups = d.oldestKept()
 	}
 	if need.IsEmpty() {
-		return d.history().NeedToKeep(d.doomed(), d.now)
+		return d.history().NeedToKeep(d.toDelete(), d.now)
 	}
 	return need
 }
@@ -183,7 +183,7 @@ func (d *decider) need() timeline.Need {
 // needsAllBackups reports whether the prune depends on something that the names of the unread backups do not show.
 func (d *decider) needsAllBackups() bool {
 	t := d.view.Timeline
-	isDoomedBase := func(decision *Decision) bool { return !decision.Keep && decision.Backup.IsFromArchiver() }
+	isBaseToDelete := func(decision *Decision) bool { return !decision.Keep && decision.Backup.IsFromArchiver() }
 	switch {
 	case d.Lineage != "" && !t.IsProven(): // which of them have this lineage
 		return true
@@ -191,7 +191,7 @@ func (d *decider) needsAllBackups() bool {
 		return true
 	case len(d.Logs) > 0 && d.Log > 0: // which of them begin a window
 		return true
-	case slices.ContainsFunc(d.decisions, isDoomedBase): // which of them can replace this base
+	case slices.ContainsFunc(d.decisions, isBaseToDelete): // which of them can replace this base
 		return true
 	}
 	return dooms(d.decisions) && slices.ContainsFunc(d.decisions, (*Decision).showsWrongClock) // their order
@@ -212,18 +212,18 @@ func (d *decider) oldestKept() []string {
 	return nil
 }
 
-// doomed returns the backups that nothing keeps so far. They must have been read.
-func (d *decider) doomed() map[*timeline.Backup]bool {
-	doomed := make(map[*timeline.Backup]bool)
+// toDelete returns the backups that nothing keeps so far. They must have been read.
+func (d *decider) toDelete() map[*timeline.Backup]bool {
+	toDelete := make(map[*timeline.Backup]bool)
 	for _, decision := range d.decisions {
 		if !decision.Keep {
-			doomed[d.view.Facts(decision.Backup)] = true
+			toDelete[d.view.Facts(decision.Backup)] = true
 		}
 	}
-	return doomed
+	return toDelete
 }
 
-func doomedNames(decisions []*Decision) (names []string) {
+func namesToDelete(decisions []*Decision) (names []string) {
 	for _, d := range decisions {
 		if !d.Keep {
 			names = append(names, d.Backup.Name)
@@ -246,10 +246,10 @@ func (d *decider) readWindows(ctx context.Context) error {
 	return err
 }
 
-// plan keeps the doomed backups that something needs, finds the cuts of the log, and checks the result.
+// plan keeps each backup that something needs, finds the cuts of the log, and checks the result.
 func (d *decider) plan(ctx context.Context) error {
 	p := timeline.Pruning{
-		History: d.history(), Only: d.only(), Doomed: d.doomed(), Now: d.now, KeepLog: d.Log, Windows: d.windows,
+		History: d.history(), Only: d.only(), ToDelete: d.toDelete(), Now: d.now, KeepLog: d.Log, Windows: d.windows,
 		Prober: newProber(ctx, d), Witnesses: d.neededWitnesses,
 	}
 	plan := p.Plan()
@@ -258,7 +258,7 @@ func (d *decider) plan(ctx context.Context) error {
 	}
 	for _, decision := range d.decisions {
 		for _, why := range plan.Kept[d.view.Facts(decision.Backup)] {
-			decision.spare(d.describe(why, decision.Backup))
+			decision.keepFor(d.describe(why, decision.Backup))
 		}
 	}
 	d.cuts = plan.Cuts

@@ -120,10 +120,10 @@ func (p *Pruned) selectNamed(named []*repository.Backup) {
 	}
 }
 
-// losses describes what only the doomed backups can restore, and which of them pruning would always keep. read has at least these.
-func losses(ctx context.Context, l *repository.Listing, read, doomed []*repository.Backup) (lost []string, err error) {
-	for _, cluster := range repository.Clusters(doomed) {
-		own := slices.DeleteFunc(slices.Clone(doomed), func(b *repository.Backup) bool { return b.ClusterID != cluster })
+// losses describes what only the backups to delete can restore, and which of them pruning would always keep. read has at least these.
+func losses(ctx context.Context, l *repository.Listing, read, toDelete []*repository.Backup) (lost []string, err error) {
+	for _, cluster := range repository.Clusters(toDelete) {
+		own := slices.DeleteFunc(slices.Clone(toDelete), func(b *repository.Backup) bool { return b.ClusterID != cluster })
 		v, err := viewForDeletion(ctx, l.Of(cluster), read, own)
 		if err != nil {
 			return nil, err
@@ -144,7 +144,7 @@ func losses(ctx context.Context, l *repository.Listing, read, doomed []*reposito
 
 // viewForDeletion reads the backups of a cluster on which the deletion of some others depends. Like a prune, it assumes that the
 // rest has the same history, unless it finds a sign of another one.
-func viewForDeletion(ctx context.Context, l *repository.Listing, read, doomed []*repository.Backup) (*repository.View, error) {
+func viewForDeletion(ctx context.Context, l *repository.Listing, read, toDelete []*repository.Backup) (*repository.View, error) {
 	newest, err := l.Newest(ctx, repository.LeastBatch, hasGoodBackup)
 	if err != nil {
 		return nil, err
@@ -152,16 +152,16 @@ func viewForDeletion(ctx context.Context, l *repository.Listing, read, doomed []
 	wasRead := func(b *repository.Backup) bool {
 		return slices.ContainsFunc(read, func(other *repository.Backup) bool { return other.Name == b.Name })
 	}
-	v := l.View(doomed[0].ClusterID, append(slices.DeleteFunc(newest, wasRead), read...))
-	facts := make([]*timeline.Backup, len(doomed))
-	for i, b := range doomed {
+	v := l.View(toDelete[0].ClusterID, append(slices.DeleteFunc(newest, wasRead), read...))
+	facts := make([]*timeline.Backup, len(toDelete))
+	for i, b := range toDelete {
 		facts[i] = v.Facts(b)
 	}
 	need := func() timeline.Need {
 		if n := v.Timeline.NeedForDeletion(facts); !n.IsEmpty() {
 			return n
 		}
-		return needSuccessors(l, v, doomed)
+		return needSuccessors(l, v, toDelete)
 	}
 	if err := v.Load(ctx, need); err != nil {
 		return nil, err
@@ -172,10 +172,10 @@ func viewForDeletion(ctx context.Context, l *repository.Listing, read, doomed []
 	return v, v.Load(ctx, need)
 }
 
-// needSuccessors asks for the backups that may replace a doomed one as the newest of its kind, the newest first.
-func needSuccessors(l *repository.Listing, v *repository.View, doomed []*repository.Backup) timeline.Need {
+// needSuccessors asks for the backups that may replace a deleted one as the newest of its kind, the newest first.
+func needSuccessors(l *repository.Listing, v *repository.View, toDelete []*repository.Backup) timeline.Need {
 	reasons := newestReasons(v)
-	for _, b := range doomed {
+	for _, b := range toDelete {
 		if reasons[b] == "" || b.Keep {
 			continue
 		}
@@ -192,11 +192,11 @@ func needSuccessors(l *repository.Listing, v *repository.View, doomed []*reposit
 	return timeline.Need{}
 }
 
-// lostHistory describes the revisions and the evidence that would be lost with the doomed backups of one cluster.
-func lostHistory(ctx context.Context, v *repository.View, doomed []*repository.Backup) (lines []string, _ error) {
-	plan := &timeline.Plan{Doomed: map[*timeline.Backup]bool{}}
-	for _, b := range doomed {
-		plan.Doomed[v.Facts(b)] = true
+// lostHistory describes the revisions and the evidence that would be lost by deleting some backups of one cluster.
+func lostHistory(ctx context.Context, v *repository.View, toDelete []*repository.Backup) (lines []string, _ error) {
+	plan := &timeline.Plan{ToDelete: map[*timeline.Backup]bool{}}
+	for _, b := range toDelete {
+		plan.ToDelete[v.Facts(b)] = true
 	}
 	if err := v.Load(ctx, func() timeline.Need { return v.Timeline.NeedForWindows(timeline.Restorable) }); err != nil {
 		return nil, err
@@ -236,13 +236,13 @@ func newestReasons(v *repository.View) map[*repository.Backup]string {
 	return reasons
 }
 
-// protections describes the doomed backups of one cluster that are kept regardless of the rules.
-func protections(v *repository.View, doomed []*repository.Backup) (lines []string) {
+// protections describes those backups of one cluster that are to be deleted, but are kept regardless of the rules.
+func protections(v *repository.View, toDelete []*repository.Backup) (lines []string) {
 	reasons := newestReasons(v)
-	emptyings := v.Timeline.Current().Emptyings()
+	wipes := v.Timeline.Current().Wipes()
 	drainedAfter := v.Timeline.Current().DrainedAfter()
-	witnesses := v.Timeline.Current().SetbackWitnesses()
-	for _, b := range doomed {
+	witnesses := v.Timeline.Current().RollbackWitnesses()
+	for _, b := range toDelete {
 		if reasons[b] == "" && slices.Contains(witnesses, v.Facts(b)) {
 			reasons[b] = "the backup that shows whether the cluster was rolled back"
 		}
@@ -252,7 +252,7 @@ func protections(v *repository.View, doomed []*repository.Backup) (lines []strin
 				reasons[b] = "the last backup before the queue was emptied"
 			}
 		}
-		if emptyings.Need(v.Facts(b)) {
+		if wipes.Need(v.Facts(b)) {
 			reasons[b] = "the last backup before the cluster was emptied"
 		}
 		switch name := repository.ShortID(b.Name); {

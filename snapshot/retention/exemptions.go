@@ -39,7 +39,7 @@ func Exemptions(c *repository.Contents, s timeline.Succession, now time.Time) ma
 		for _, b := range t.Backups {
 			facts[b.Name] = b
 		}
-		emptyings := t.Current().Emptyings()
+		wipes := t.Current().Wipes()
 		var inside []*repository.Backup
 		for _, b := range c.Backups {
 			if b.ClusterID != cluster {
@@ -48,7 +48,7 @@ func Exemptions(c *repository.Contents, s timeline.Succession, now time.Time) ma
 			switch e, isExempt := exemptFromRules(b, facts[b.Name].History(), t); {
 			case !isExempt:
 				inside = append(inside, b)
-			case emptyings.Need(facts[b.Name]):
+			case wipes.Need(facts[b.Name]):
 				all[b] = []Exemption{e, describeStay(timeline.Stay{Reason: timeline.Emptied}, b)}
 			default:
 				all[b] = []Exemption{e}
@@ -116,7 +116,7 @@ func describeStay(s timeline.Stay, b *repository.Backup) Exemption {
 		timeline.Emptied:        {Reason: "last before the cluster was emptied", Until: "the keys are back"},
 		timeline.Drained:        {Reason: "last before the queue was emptied", Until: "that happens again"},
 		timeline.Accepted:       {Reason: "last before an accepted loss", Until: "that happens again"},
-		timeline.ShowsSetback:   {Reason: "shows whether the cluster was rolled back", Until: "you accept that, or the other history is gone"},
+		timeline.ShowsRollback:  {Reason: "shows whether the cluster was rolled back", Until: "you accept that, or the other history is gone"},
 		timeline.ShowsKeys:      {Reason: "shows whether the cluster was emptied", Until: "the earlier backups are gone"},
 		timeline.ShowsClock:     {Reason: "shows that the clock of a later backup was behind", Until: "that backup is gone"},
 		timeline.KeysVanished:   {Reason: "last before the oldest keys vanished"},

@@ -15,7 +15,7 @@ import (
 // trimLog deletes the parts of the log of a cluster that its plan has cut off, and what killed archivers have left behind.
 func (p *Pruned) trimLog(ctx context.Context, d *decider) error {
 	objects := d.Logs[d.cluster]
-	if len(objects) == 0 || slices.Contains(p.spared, d.cluster) {
+	if len(objects) == 0 || slices.Contains(p.keptSilent, d.cluster) {
 		return nil
 	}
 	changed := d.recordDeletedBases(ctx)

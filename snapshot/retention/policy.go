@@ -87,8 +87,8 @@ func (d *Decision) keep(reason string) {
 	d.Reasons = append(d.Reasons, reason)
 }
 
-// spare keeps a backup for another reason than a rule.
-func (d *Decision) spare(reason string) {
+// keepFor keeps a backup for another reason than a rule.
+func (d *Decision) keepFor(reason string) {
 	if !d.Keep {
 		d.Reasons = nil
 	}

@@ -40,7 +40,7 @@ type Pruned struct {
 	Logs  []changelog.Trimmed `json:"logs,omitempty"`
 	Notes []string            `json:"notes,omitempty"`
 
-	spared []string // clusters whose backups are kept because they have not been saved for a long time
+	keptSilent []string // clusters whose backups are kept because they have not been saved for a long time
 }
 
 // Backups returns all backups of the repository that were considered.
@@ -72,7 +72,7 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 		return nil, err
 	}
 	if unsure == nil && !opts.Force {
-		unsure = p.spareSilent(silent)
+		unsure = p.keepSilent(silent)
 	}
 	if err := p.confirm(ctx, repo, clusters, now, unsure == nil); err != nil {
 		return p, err
@@ -87,7 +87,7 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 	if err := p.carryOut(ctx, l, opts, unsure); err != nil {
 		return p, err
 	}
-	p.spareLogs(clusters, silent, unsure)
+	p.keepLogs(clusters, silent, unsure)
 	for _, d := range clusters {
 		if err := p.finish(ctx, d, unsure == nil); err != nil {
 			return p, err
@@ -126,11 +126,11 @@ func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOp
 	return clusters, silent, err
 }
 
-// confirm asks the store about the doomed backups. If one of them has to stay, its cluster gets a new plan, because its log stays, too.
+// confirm asks the store about the backups to delete. If one of them has to stay, its cluster gets a new plan, because its log stays, too.
 func (p *Pruned) confirm(ctx context.Context, repo store.Store, clusters []*decider, now time.Time, mayDelete bool) error {
-	doomed := make([]int, len(clusters))
+	toDelete := make([]int, len(clusters))
 	for i, d := range clusters {
-		doomed[i] = d.countDoomed()
+		toDelete[i] = d.countToDelete()
 	}
 	if err := p.respectLocks(ctx, repo, now); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (p *Pruned) confirm(ctx context.Context, repo store.Store, clusters []*deci
 		p.confirmBroken(ctx, repo)
 	}
 	for i, d := range clusters {
-		if d.countDoomed() == doomed[i] {
+		if d.countToDelete() == toDelete[i] {
 			continue
 		}
 		if err := d.plan(ctx); err != nil {
@@ -149,7 +149,7 @@ func (p *Pruned) confirm(ctx context.Context, repo store.Store, clusters []*deci
 	return nil
 }
 
-func (d *decider) countDoomed() (n int) {
+func (d *decider) countToDelete() (n int) {
 	for _, decision := range d.decisions {
 		if !decision.Keep {
 			n++
@@ -187,17 +187,17 @@ func (p *Pruned) finish(ctx context.Context, d *decider, isTimeSure bool) error 
 // carryOut deletes the backups that the policy does not keep. It refuses if the time is
 // uncertain.
 func (p *Pruned) carryOut(ctx context.Context, l *repository.Listing, opts PruneOptions, unsure error) error {
-	doomed := dooms(p.Decisions)
-	for _, cluster := range p.spared {
+	toDelete := dooms(p.Decisions)
+	for _, cluster := range p.keptSilent {
 		p.Notes = append(p.Notes, fmt.Sprintf("the backups of cluster %s are kept because it has not been saved for a long time; if the cluster no longer exists, prune them:%s", cluster, opts.forcedCommand(l.Repo, cluster)))
 	}
 	switch {
 	case opts.DryRun:
-		if doomed && unsure != nil {
+		if toDelete && unsure != nil {
 			p.Notes = append(p.Notes, "without --force, pruning would be refused: "+unsure.Error())
 		}
 		return nil
-	case doomed && unsure != nil:
+	case toDelete && unsure != nil:
 		first := cmp.Or(hint.Of(unsure), "check that the time is correct")
 		return hint.Replace(unsure, "%s\nif the time is correct, delete the backups:%s", first, opts.forcedCommand(l.Repo, opts.Cluster))
 	}
@@ -267,9 +267,9 @@ func (p *Pruned) confirmBroken(ctx context.Context, repo store.Store) {
 		switch {
 		case !asked, d.Keep, errors.Is(err, store.ErrNotExist):
 		case err != nil:
-			d.spare("cannot check whether its data exists: " + err.Error())
+			d.keepFor("cannot check whether its data exists: " + err.Error())
 		case d.Backup.LacksData():
-			d.spare("its data was missing, but exists now")
+			d.keepFor("its data was missing, but exists now")
 		}
 	}
 }

@@ -68,11 +68,11 @@ func TestASilentClusterIsSpared(t *testing.T) {
 				d.Backup = &repository.Backup{Manifest: repository.Manifest{ClusterID: []string{"a", "b", "c"}[len(p.Decisions)]}}
 				p.Decisions = append(p.Decisions, &d)
 			}
-			if err := p.spareSilent(tc.silent); !errors.Is(err, tc.doubt) {
+			if err := p.keepSilent(tc.silent); !errors.Is(err, tc.doubt) {
 				t.Errorf("got %v, want %v", err, tc.doubt)
 			}
-			if tc.doubt != nil && len(p.spared) > 0 {
-				t.Errorf("spares %v although nothing is deleted", p.spared)
+			if tc.doubt != nil && len(p.keptSilent) > 0 {
+				t.Errorf("spares %v although nothing is deleted", p.keptSilent)
 			}
 			var deleted []string
 			for _, d := range p.Decisions {

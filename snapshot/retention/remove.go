@@ -31,10 +31,10 @@ func readListing(ctx context.Context, repo store.Store, cluster string) (*reposi
 
 // respectLocks keeps backups whose data or manifest is locked in the store.
 func (p *Pruned) respectLocks(ctx context.Context, repo store.Store, now time.Time) error {
-	doomed := slices.DeleteFunc(slices.Clone(p.Decisions), func(d *Decision) bool { return d.Keep })
-	reasons := make([]string, len(doomed))
-	err := store.Each(len(doomed), func(i int) (err error) {
-		b := doomed[i].Backup
+	toDelete := slices.DeleteFunc(slices.Clone(p.Decisions), func(d *Decision) bool { return d.Keep })
+	reasons := make([]string, len(toDelete))
+	err := store.Each(len(toDelete), func(i int) (err error) {
+		b := toDelete[i].Backup
 		reasons[i], err = readLocks(ctx, repo, now, b.Key(b.Name+repository.ManifestSuffix), b.Key(b.Data))
 		return err
 	})
@@ -43,7 +43,7 @@ func (p *Pruned) respectLocks(ctx context.Context, repo store.Store, now time.Ti
 	}
 	for i, reason := range reasons {
 		if reason != "" {
-			doomed[i].spare(reason)
+			toDelete[i].keepFor(reason)
 		}
 	}
 	return nil
@@ -83,16 +83,16 @@ func protectedReason(err error) string { return "kept by the store: " + err.Erro
 // next run can finish an interrupted deletion.
 func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.Runs) error {
 	file := repository.RunFile{Repository: repository.PlaceOf(repo)}
-	var doomed []*Decision
+	var toDelete []*Decision
 	var objects [][]string
 	for _, d := range p.Decisions {
 		if b := d.Backup; !d.Keep {
 			file.Deleting = append(file.Deleting, b.Attached()...)
-			doomed = append(doomed, d)
+			toDelete = append(toDelete, d)
 			objects = append(objects, append([]string{b.Key(b.Name + repository.ManifestSuffix)}, b.Attached()...))
 		}
 	}
-	if len(doomed) == 0 {
+	if len(toDelete) == 0 {
 		return nil
 	}
 	run, err := runs.Start(repository.NewRun(), file)
@@ -103,7 +103,7 @@ func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.R
 	}
 	done, err := store.DeleteAll(ctx, repo, objects)
 	var incomplete error
-	for i, d := range doomed {
+	for i, d := range toDelete {
 		d.Deleted = done[i].Begun // without its manifest, the rest is a leftover
 		switch cause := done[i].Err; {
 		case d.Deleted && errors.Is(cause, store.ErrProtected) && done[i].Left != d.Backup.Key(d.Backup.Data):
@@ -116,7 +116,7 @@ func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.R
 				incomplete = cause
 			}
 		case errors.Is(cause, store.ErrProtected):
-			d.spare(protectedReason(cause))
+			d.keepFor(protectedReason(cause))
 		}
 	}
 	if err != nil {

@@ -61,7 +61,7 @@ func (h *hourly) delete(t *testing.T, i int) error {
 
 func TestDeletingABackupReadsOnlyItsNeighborsAndTheNewest(t *testing.T) {
 	t.Parallel()
-	const n, doomed = 200, 50
+	const n, toDelete = 200, 50
 	for name, tc := range map[string]struct {
 		change   func(i int, m *repository.Manifest)
 		verified map[int]repository.Level
@@ -73,20 +73,20 @@ func TestDeletingABackupReadsOnlyItsNeighborsAndTheNewest(t *testing.T) {
 			m.Lineage, m.UndisputedSince = m.Name, "0"
 			m.Fingerprint = &repository.Fingerprint{Below: int64(1001 + i), Keys: []string{"2 2 1 a -"}}
 		}},
-		"a marked one":        {most: 6, refusal: "marked with --keep", change: func(i int, m *repository.Manifest) { m.Keep = i == doomed }},
-		"an earlier verified": {most: 10, verified: map[int]repository.Level{doomed: repository.LevelDecoded, 120: repository.LevelDecoded}},
-		"the newest verified": {most: 10, refusal: "newest verified", verified: map[int]repository.Level{doomed: repository.LevelDecoded, 120: repository.LevelStored}},
+		"a marked one":        {most: 6, refusal: "marked with --keep", change: func(i int, m *repository.Manifest) { m.Keep = i == toDelete }},
+		"an earlier verified": {most: 10, verified: map[int]repository.Level{toDelete: repository.LevelDecoded, 120: repository.LevelDecoded}},
+		"the newest verified": {most: 10, refusal: "newest verified", verified: map[int]repository.Level{toDelete: repository.LevelDecoded, 120: repository.LevelStored}},
 		"an earlier examined": {most: n, change: func(i int, m *repository.Manifest) { m.Examined = i <= 120 }},
-		"the newest examined": {most: n, refusal: "checked content", change: func(i int, m *repository.Manifest) { m.Examined = i <= doomed }},
+		"the newest examined": {most: n, refusal: "checked content", change: func(i int, m *repository.Manifest) { m.Examined = i <= toDelete }},
 		"the end of an earlier history": {most: n, refusal: "newest good backup", change: func(i int, m *repository.Manifest) {
-			if i > doomed {
+			if i > toDelete {
 				m.Lineage, m.Revision = "later", int64(i)
 			}
 		}},
 		"the evidence of a rollback": {most: n, refusal: "seem to belong to a later history", change: func(i int, m *repository.Manifest) {
-			if i < doomed {
+			if i < toDelete {
 				m.Lineage = "earlier"
-			} else if i == doomed {
+			} else if i == toDelete {
 				m.Revision = 5
 			}
 		}},
@@ -98,7 +98,7 @@ func TestDeletingABackupReadsOnlyItsNeighborsAndTheNewest(t *testing.T) {
 				for i, level := range tc.verified {
 					h.verify(t, i, level)
 				}
-				err := h.delete(t, doomed)
+				err := h.delete(t, toDelete)
 				if isRefused := errors.Is(err, retention.ErrProtected); (err != nil || tc.refusal != "") && (!isRefused || tc.refusal == "" || !strings.Contains(err.Error(), tc.refusal)) {
 					t.Errorf("got %v, want the refusal %q", err, tc.refusal)
 				}

@@ -59,46 +59,46 @@ func checkSilence(cluster string, times []time.Time, now time.Time, tolerated ti
 // wrong clock, or to nil if there is no doubt.
 type silences map[string]error
 
-// spareSilent keeps the backups of clusters that have not been saved for a long time. If
+// keepSilent keeps the backups of clusters that have not been saved for a long time. If
 // another cluster is saved as usual, these were probably abandoned. The other cluster does
 // not prove that the clock is right, because a wrong clock may have stamped its last
-// backups. If no cluster is saved as usual, spareSilent returns an error that says that the
+// backups. If no cluster is saved as usual, keepSilent returns an error that says that the
 // time is uncertain.
-func (p *Pruned) spareSilent(silent silences) error {
+func (p *Pruned) keepSilent(silent silences) error {
 	var doubt error
 	usual := false
 	for _, cluster := range slices.Sorted(maps.Keys(silent)) {
 		err := silent[cluster]
 		usual = usual || err == nil
-		doomed := slices.ContainsFunc(p.Decisions, func(d *Decision) bool { return !d.Keep && d.Backup.ClusterID == cluster })
-		if err != nil && doomed {
+		toDelete := slices.ContainsFunc(p.Decisions, func(d *Decision) bool { return !d.Keep && d.Backup.ClusterID == cluster })
+		if err != nil && toDelete {
 			doubt = cmp.Or(doubt, err)
-			p.spared = append(p.spared, cluster)
+			p.keptSilent = append(p.keptSilent, cluster)
 		}
 	}
 	if !usual {
-		p.spared = nil
+		p.keptSilent = nil
 		return doubt
 	}
 	for _, d := range p.Decisions {
-		if !d.Keep && slices.Contains(p.spared, d.Backup.ClusterID) {
-			d.spare("its cluster has not been saved for a long time")
+		if !d.Keep && slices.Contains(p.keptSilent, d.Backup.ClusterID) {
+			d.keepFor("its cluster has not been saved for a long time")
 		}
 	}
 	return nil
 }
 
-// spareLogs keeps the logs that may only seem old because of a wrong clock. spareSilent misses them if no backup is to be
+// keepLogs keeps the logs that may only seem old because of a wrong clock. keepSilent misses them if no backup is to be
 // deleted. unsure is the doubt about the time for all clusters, or nil.
-func (p *Pruned) spareLogs(clusters []*decider, silent silences, unsure error) {
+func (p *Pruned) keepLogs(clusters []*decider, silent silences, unsure error) {
 	for _, d := range clusters {
 		doubt := cmp.Or(unsure, silent[d.cluster])
 		cutsByAge := d.Log > 0 && d.cutsLog()
 		trustsTime := doubt == nil || d.Force
-		if trustsTime || !cutsByAge || slices.Contains(p.spared, d.cluster) {
+		if trustsTime || !cutsByAge || slices.Contains(p.keptSilent, d.cluster) {
 			continue
 		}
-		p.spared = append(p.spared, d.cluster)
+		p.keptSilent = append(p.keptSilent, d.cluster)
 		p.Notes = append(p.Notes, fmt.Sprintf("the change log of cluster %s is kept: %v; if the time is correct, prune it:%s", d.cluster, doubt, d.forcedCommand(d.Repo, d.cluster)))
 	}
 }

@@ -118,7 +118,7 @@ func (d *decider) applyRules(inside []*repository.Backup) []*Decision {
 	}
 	for _, decision := range decisions {
 		if d.hold.Keeps(decision.Backup.Order()) {
-			decision.spare("kept until " + output.Time(d.hold.Until) + " for a second try of the restore")
+			decision.keepFor("kept until " + output.Time(d.hold.Until) + " for a second try of the restore")
 		}
 	}
 	return decisions
@@ -166,7 +166,7 @@ func (d *decider) isOutlived() bool {
 	}
 	drainedAfter := d.view.Timeline.Current().DrainedAfter()
 	precedesDrain := func(b *repository.Backup) bool { return b.Name == drainedAfter }
-	if d.view.Timeline.Current().Emptying() != nil || slices.ContainsFunc(d.inside, precedesDrain) {
+	if d.view.Timeline.Current().Wipe() != nil || slices.ContainsFunc(d.inside, precedesDrain) {
 		return false
 	}
 	isVerified := func(b *repository.Backup) bool { return b.Good() && b.VerifiedDeep() }

@@ -25,7 +25,7 @@ func (p *Plan) ShareKey(other Settings) {
 	}
 }
 
-// FindKey finds the secret key of this machine, or decides to create one; for that, call Survey first. It takes no recipient
+// FindKey finds the secret key of this machine, or decides to create one; for that, call ProbeStore first. It takes no recipient
 // from the store, because whoever can write there could then read the next backup.
 func (p *Plan) FindKey() error {
 	path, isNamed := p.KeyFile, p.Settings.Has("identity")

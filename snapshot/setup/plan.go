@@ -1,6 +1,6 @@
 // Package setup decides the settings of a repository for scheduled backups, and proves that its store and its key work.
 //
-// [New] joins the stored settings and the given ones. [Plan.Survey] looks at the store and adds the defaults, and
+// [New] joins the stored settings and the given ones. [Plan.ProbeStore] looks at the store and adds the defaults, and
 // [Plan.FindKey] chooses the key; neither changes anything. After [Plan.Prepare], the caller stores the settings, takes a
 // backup, and reports it to [Plan.Finish]. A plan never overwrites a stored setting or a key.
 package setup
@@ -58,9 +58,9 @@ type Request struct {
 
 	// KeyFile is where a new key goes, in the directory with all settings.
 	KeyFile  string
-	KeyKind repository.KeyKind // of a new key
-	NoPrune  bool // the job must not delete backups
-	WasSetUp bool // an earlier run has stored the settings
+	KeyKind  repository.KeyKind // of a new key
+	NoPrune  bool               // the job must not delete backups
+	WasSetUp bool               // an earlier run has stored the settings
 }
 
 // A ConflictError names the stored settings that a request would change.

@@ -35,8 +35,8 @@ func (e *StoreError) IsDenied() bool {
 
 func isDenied(c repository.Check) bool { return strings.Contains(c.Detail, store.ErrDenied.Error()) }
 
-// Survey lists the repository, and adds the default settings that fit it. For a job that may only write, it counts as empty.
-func (p *Plan) Survey(ctx context.Context, repo store.Store) (err error) {
+// ProbeStore lists the repository, and adds the default settings that fit it. For a job that may only write, it counts as empty.
+func (p *Plan) ProbeStore(ctx context.Context, repo store.Store) (err error) {
 	p.store = repo
 	p.listing, err = repository.ReadListing(ctx, repo, "")
 	switch {
@@ -55,7 +55,7 @@ func (p *Plan) Survey(ctx context.Context, repo store.Store) (err error) {
 	return nil
 }
 
-// Listing returns the repository as Survey has found it.
+// Listing returns the repository as ProbeStore has found it.
 func (p *Plan) Listing() *repository.Listing { return p.listing }
 
 // pinStore makes the endpoint and the region settings of the repository, so that it means this store in every shell.
@@ -155,7 +155,7 @@ func (p *Plan) ExpectBackup(ctx context.Context) (confirm func(context.Context) 
 }
 
 // RestoreNeeds returns what a restore on another machine needs, and the directory of the settings lacks. files are those
-// that the variables of the job name. It returns nil before Survey.
+// that the variables of the job name. It returns nil before ProbeStore.
 func (p *Plan) RestoreNeeds(files ...string) (needs []string) {
 	if p.store == nil {
 		return nil

@@ -28,7 +28,7 @@ const (
 func (p Pruning) Check(plan *Plan) *Loss {
 	t := p.History.t
 	for _, b := range t.Backups {
-		if plan.Doomed[b] && (!p.Doomed[b] || b.History() != p.History) {
+		if plan.ToDelete[b] && (!p.ToDelete[b] || b.History() != p.History) {
 			return &Loss{Kind: LostBackup, Backup: b}
 		}
 	}
@@ -41,14 +41,14 @@ func (p Pruning) Check(plan *Plan) *Loss {
 // Losses compares what can be restored before and after a plan: the end of each history, and the moments of some windows since
 // a time.
 func (t *Timeline) Losses(plan *Plan, windows Windows, since time.Time) (all []Loss) {
-	left := t.without(plan.Doomed, plan.Cuts)
+	left := t.without(plan.ToDelete, plan.Cuts)
 	for _, b := range left.misplaced() {
 		all = append(all, Loss{Kind: LostEvidence, Backup: b})
 	}
 	for _, h := range t.Histories {
 		switch end := h.End(false); {
 		case end == nil:
-		case plan.Doomed[end.Latest]:
+		case plan.ToDelete[end.Latest]:
 			all = append(all, Loss{Kind: LostBackup, Backup: end.Latest})
 		case !left.restores(h, Span{end.Revision, end.Revision}):
 			all = append(all, Loss{Kind: LostRevision, Backup: end.Base, Revision: end.Revision})

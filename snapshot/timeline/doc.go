@@ -35,8 +35,8 @@
 //     has a lower revision than the end of the log of that lineage. If it was saved after that log had ended, the revision went
 //     back, and the two lineages contradict each other. If it was saved before, the cluster had not got that far yet, and there
 //     is no contradiction. (Suspect clocks, in package retention, are unrelated.)
-//   - A setback is an earlier history that got further than the cluster after it, until a restore or an operator ends it.
-//   - A vanishing is a backup whose lasting keys are all missing in the next one. An emptying takes most of the oldest
+//   - A rollback is an earlier history that got further than the cluster after it, until a restore or an operator ends it.
+//   - A vanishing is a backup whose lasting keys are all missing in the next one. A wipe takes most of the oldest
 //     keys, and most of all keys. In a cluster that the operator calls a queue, it is a drain, and raises no alert.
 //
 // About the change log, which is "the log" in this package:
@@ -71,7 +71,7 @@
 // good backup. So the backups of a reinstalled cluster do not displace those from before, however many there are.
 //
 // 2. A later backup does not always have what an earlier one has, even in one history. So the plan also keeps the last backup
-// before an emptying or a rollback, the last one before a vanishing for the [Grace], and the newest files of the nodes.
+// before a wipe or a rollback, the last one before a vanishing for the [Grace], and the newest files of the nodes.
 //
 // 3. A log is only cut at a backup that stays, so the rest of the log has a base. [Pruning.KeepLog] is the period, counted back
 // from now, in which each moment must stay restorable. The rules are:
@@ -94,7 +94,7 @@
 // [Pruning.Check] verifies a part of this argument. It compares the timelines before and after the plan, and the caller deletes
 // nothing if it finds a loss. It checks that:
 //
-//   - The plan deletes only backups of this history that the rules have doomed.
+//   - The plan deletes only backups of this history that no rule keeps.
 //   - Each history keeps its latest backup, and its last revision stays restorable.
 //   - Each moment of a window within KeepLog stays restorable.
 //   - No remaining backup joins another history.
@@ -128,7 +128,7 @@
 //	F       6    60        y        x
 //
 // There are two histories, A to C and D to F, with the windows 100 to 350 and 5 to 70. The second one is current, so the latest
-// backup is F, although C has a higher revision. The first one is a setback, because 350 is more than 70.
+// backup is F, although C has a higher revision. The first one is a rollback, because 350 is more than 70.
 //
 // A rule that keeps the last backup dooms D and E, and does not see A, B and C. Without KeepLog, both are deleted, and the log of
 // y is cut before revision 60. With a KeepLog that reaches back to a time between E and F, the plan keeps E, and cuts the log
@@ -148,10 +148,10 @@
 //	where an archiver resumes            [JointOf]
 //	what can be restored, and the gaps   [Timeline.Windows]
 //	the route to a moment                [Timeline.Resolve], then [Timeline.Route]
-//	whether the cluster has lost writes  [History.Setback]
+//	whether the cluster has lost writes  [History.Rollback]
 //	whether two clusters share the ID    [Timeline.Rivals]
 //	which keys have vanished             [History.Vanishings]
-//	whether the cluster was emptied      [History.Emptyings]
+//	whether the cluster was emptied      [History.Wipes]
 //	which cluster continues which        [Succession.Successor]
 //	which clusters have had its place    [PresumedSuccession.Of]
 //	which backup has the files           [Backup.BetterFiles]

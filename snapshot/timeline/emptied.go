@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Census counts the keys of a backup, and says whether the cluster was emptied.
-type Census struct {
+// KeyStats counts the keys of a backup, and says whether the cluster was emptied.
+type KeyStats struct {
 	Keys int64 `json:"keys"` // live keys without a lease
 	Step int64 `json:"step"` // one in this many keys was counted; 1 means that keys is exact
 	// Oldest32 and Oldest64 are the create revisions of the 32nd and the 64th of the counted keys, the oldest first.
@@ -34,7 +34,7 @@ type Census struct {
 	DrainedAfter string `json:"drainedAfter,omitempty"`
 }
 
-// LostKeys describes the last backup before an Emptying.
+// LostKeys describes the last backup before a Wipe.
 type LostKeys struct {
 	After      string `json:"after"`            // the name of the last backup before the loss
 	Cluster    string `json:"clusterID"`        // of that backup
@@ -45,7 +45,7 @@ type LostKeys struct {
 }
 
 // SetOldest records the age of the counted keys from the create revisions of the oldest ones, which are in order.
-func (c *Census) SetOldest(created []int64) {
+func (c *KeyStats) SetOldest(created []int64) {
 	if len(created) >= oldestKeys/2 {
 		c.Oldest32 = created[oldestKeys/2-1]
 	}
@@ -55,14 +55,14 @@ func (c *Census) SetOldest(created []int64) {
 }
 
 // keepsOldestOf reports whether the backup is known to have half of the oldest counted keys of an earlier one in its history.
-func (c *Census) keepsOldestOf(before *Census) bool {
+func (c *KeyStats) keepsOldestOf(before *KeyStats) bool {
 	return 0 < c.Oldest32 && c.Oldest32 <= before.Oldest64
 }
 
 // hasMostOf reports whether the backup has at least half of a number of keys.
-func (c *Census) hasMostOf(keys int64) bool { return 2*c.Keys >= keys }
+func (c *KeyStats) hasMostOf(keys int64) bool { return 2*c.Keys >= keys }
 
-// Emptying says that a cluster has lost most of its oldest keys between two backups, and also half of all keys, or three quarters
+// Wipe says that a cluster has lost most of its oldest keys between two backups, and also half of all keys, or three quarters
 // of its Kubernetes objects. Other clusters may replace all their keys in a deployment, so only their number counts.
 //
 // It ends when half of the same keys are back, with a restore of a backup from before it, or when an operator accepts it. Time and
@@ -71,43 +71,43 @@ func (c *Census) hasMostOf(keys int64) bool { return 2*c.Keys >= keys }
 // Any other restore begins another history, with the same cluster ID or a new one, and the backups of all these histories count as
 // one series.
 //
-// A writer that can read passes it on in the Census, so that readers need only the newest backup, and pruning cannot change it.
-type Emptying struct {
+// A writer that can read passes it on in the KeyStats, so that readers need only the newest backup, and pruning cannot change it.
+type Wipe struct {
 	LostKeys
 	ClusterNow string // the cluster of the newest backup
 	KeysNow    int64
 	// Last is the newest good backup with most of the keys. That is After, unless it is damaged or deleted. It can be nil.
 	Last *Backup
-	// First is the backup after it. It is nil if a writer has passed the Emptying on.
+	// First is the backup after it. It is nil if a writer has passed the Wipe on.
 	First *Backup
 }
 
-// Emptyings are those that have not ended, oldest first. One that lasts must not hide the next.
-type Emptyings []*Emptying
+// Wipes are those that have not ended, oldest first. One that lasts must not hide the next.
+type Wipes []*Wipe
 
 // Need reports whether a backup is the last one with the keys of any of them.
-func (all Emptyings) Need(b *Backup) bool {
-	return b != nil && slices.ContainsFunc(all, func(e *Emptying) bool { return e.Last == b })
+func (all Wipes) Need(b *Backup) bool {
+	return b != nil && slices.ContainsFunc(all, func(e *Wipe) bool { return e.Last == b })
 }
 
 // with adds a new one. To keep a backup for each would stop retention in a cluster that is emptied daily, so it replaces those of a
 // similar or smaller size, except the first.
-func (all Emptyings) with(next *Emptying) Emptyings {
-	return append(slices.DeleteFunc(slices.Clone(all), func(e *Emptying) bool { return e != all[0] && next.replaces(e) }), next)
+func (all Wipes) with(next *Wipe) Wipes {
+	return append(slices.DeleteFunc(slices.Clone(all), func(e *Wipe) bool { return e != all[0] && next.replaces(e) }), next)
 }
 
-func (e *Emptying) replaces(earlier *Emptying) bool { return 2*e.KeysBefore >= earlier.KeysBefore }
+func (e *Wipe) replaces(earlier *Wipe) bool { return 2*e.KeysBefore >= earlier.KeysBefore }
 
-func (all Emptyings) has(after string) bool {
-	return slices.ContainsFunc(all, func(e *Emptying) bool { return e.After == after })
+func (all Wipes) has(after string) bool {
+	return slices.ContainsFunc(all, func(e *Wipe) bool { return e.After == after })
 }
 
 // IsInherited reports whether the keys were last seen in an earlier cluster.
-func (e *Emptying) IsInherited() bool { return e.Cluster != e.ClusterNow }
+func (e *Wipe) IsInherited() bool { return e.Cluster != e.ClusterNow }
 
 // IsRestoredIn reports whether the history of another cluster has taken over the lost keys. A cluster that has replaced this one
 // before Last was saved has run beside it, and has other writes. Last must be set, and h can be nil.
-func (e *Emptying) IsRestoredIn(h *History, s Succession) bool {
+func (e *Wipe) IsRestoredIn(h *History, s Succession) bool {
 	isLater := func(c Claim) bool { return c.ClusterID == e.ClusterNow && c.Since.After(e.Last.Created) }
 	return slices.ContainsFunc(h.counted(), func(b *Backup) bool {
 		return slices.ContainsFunc(s.find(b.Cluster).Claims, isLater) && b.hasKeysOf(e.Last)
@@ -119,7 +119,7 @@ const leastSamples = 16
 
 // losesMostIn reports whether the next backup has less than half as many keys as b.
 func (b *Backup) losesMostIn(next *Backup) bool {
-	before, after := b.Keys.Census, next.Keys.Census
+	before, after := b.Keys.KeyStats, next.Keys.KeyStats
 	// Each counted key stands for Step keys. Exact counts have a Step of 1, and need no margin.
 	isBeyondChance := before.Keys-after.Keys > leastSamples*(max(before.Step, after.Step)-1)
 	return isBeyondChance && !after.hasMostOf(before.Keys)
@@ -137,7 +137,7 @@ const (
 // An entry of a fingerprint stands for all keys of one transaction, and transient keys take up entries, too. So the entries can
 // understate a loss. But if very few keys are left at all, most of the oldest ones cannot be among them.
 func (b *Backup) losesOldestIn(next *Backup) bool {
-	before, after := b.Keys.Census, next.Keys.Census
+	before, after := b.Keys.KeyStats, next.Keys.KeyStats
 	switch {
 	case before.Keys <= handful:
 		return false
@@ -149,22 +149,22 @@ func (b *Backup) losesOldestIn(next *Backup) bool {
 	return 2*b.Keys.countLastingIn(next.Keys) < b.Keys.countLastingIn(b.Keys)
 }
 
-// emptyingSince returns an Emptying if a backup has lost most keys of the last of the earlier ones, else nil.
+// wipeSince returns a Wipe if a backup has lost most keys of the last of the earlier ones, else nil.
 //
-// Another history may also lack the keys because an older backup was restored. If it begins with a Setback, the Emptying has the
+// Another history may also lack the keys because an older backup was restored. If it begins with a Rollback, the Wipe has the
 // same cause, and carries its alert to a new cluster ID.
-func (b *Backup) emptyingSince(earlier []*Backup) *Emptying {
+func (b *Backup) wipeSince(earlier []*Backup) *Wipe {
 	if len(earlier) == 0 {
 		return nil
 	}
 	last := earlier[len(earlier)-1]
-	before, after := last.Keys.Census, b.Keys.Census
+	before, after := last.Keys.KeyStats, b.Keys.KeyStats
 	usesSketch := after.canCompare(before) && before.Keys > handful
 	losesObjects := usesSketch && before.Objects && before.Keys > leastSamples*before.Step && after.lacksKeysOf(before)
 	if !losesObjects && !last.losesMostIn(b) {
 		return nil
 	}
-	e := &Emptying{After: last.Name, Cluster: last.Cluster, KeysBefore: before.Keys, Sketch: before.Sketch, First: b}
+	e := &Wipe{After: last.Name, Cluster: last.Cluster, KeysBefore: before.Keys, Sketch: before.Sketch, First: b}
 	var isLost bool
 	switch {
 	case last.History() == b.History():
@@ -182,21 +182,21 @@ func (b *Backup) emptyingSince(earlier []*Backup) *Emptying {
 	return e
 }
 
-// EmptyingAfter compares two snapshots of one history that are in no Timeline. It returns nil unless both are counted, and b lacks
+// WipeAfter compares two snapshots of one history that are in no Timeline. It returns nil unless both are counted, and b lacks
 // the keys of the earlier one. wasLost means that a snapshot between them has lacked these keys.
-func (b *Backup) EmptyingAfter(last *Backup, wasLost bool) *Emptying {
+func (b *Backup) WipeAfter(last *Backup, wasLost bool) *Wipe {
 	if !b.isCounted() || !last.isCounted() {
 		return nil
 	}
-	before := last.Keys.Census
-	e := &Emptying{KeysBefore: before.Keys, Sketch: before.Sketch, KeysNow: b.Keys.Census.Keys}
-	if b.emptyingSince([]*Backup{last}) != nil || (wasLost && !b.ends(e, nil)) {
+	before := last.Keys.KeyStats
+	e := &Wipe{KeysBefore: before.Keys, Sketch: before.Sketch, KeysNow: b.Keys.KeyStats.Keys}
+	if b.wipeSince([]*Backup{last}) != nil || (wasLost && !b.ends(e, nil)) {
 		return e
 	}
 	return nil
 }
 
-func (b *Backup) isCounted() bool { return b.Keys != nil && b.Keys.Census != nil }
+func (b *Backup) isCounted() bool { return b.Keys != nil && b.Keys.KeyStats != nil }
 
 // isRestoredFrom reports whether a backup has the keys of an older one, and revisions that its own raft log has not created.
 func (b *Backup) isRestoredFrom(old *Backup) bool {
@@ -205,7 +205,7 @@ func (b *Backup) isRestoredFrom(old *Backup) bool {
 
 // hasKeysOf compares two counted backups of different histories. If their sketches cannot tell, the create revisions decide.
 func (b *Backup) hasKeysOf(old *Backup) bool {
-	before, after := old.Keys.Census, b.Keys.Census
+	before, after := old.Keys.KeyStats, b.Keys.KeyStats
 	mayHaveThem := after.hasMostOf(before.Keys) && !after.lacksKeysOf(before)
 	return after.hasKeysOf(before) || (mayHaveThem && old.Keys.withoutNames().lastsIn(b.Keys))
 }
@@ -215,28 +215,28 @@ func (b *Backup) hasKeysOf(old *Backup) bool {
 // restored cluster, it has written all its revisions to its own raft log.
 func (b *Backup) looksRestoredFrom(old *Backup) bool {
 	isNewKubernetes := b.Keys.Kubernetes && int64(b.RaftIndex) >= b.Earliest
-	hasItsSize := b.Latest >= old.Earliest && b.Keys.Census.hasMostOf(old.Keys.Census.Keys)
+	hasItsSize := b.Latest >= old.Earliest && b.Keys.KeyStats.hasMostOf(old.Keys.KeyStats.Keys)
 	return hasItsSize && !isNewKubernetes && old.Keys.withoutNames().lastsIn(b.Keys)
 }
 
-// counted returns the good backups that have a Census: those of each earlier history of the cluster, and then those of this one.
+// counted returns the good backups that have KeyStats: those of each earlier history of the cluster, and then those of this one.
 // Within a history, they are in the order of their revisions, which no clock affects. The caller must not change the result.
 // h can be nil.
 func (h *History) counted() []*Backup {
 	if h == nil {
 		return nil
 	}
-	return h.withCensus
+	return h.withKeyStats
 }
 
 // findCounted prepares the answer of counted for each history.
 func (t *Timeline) findCounted() {
 	var all []*Backup
 	for _, h := range slices.Backward(t.Histories) {
-		own := slices.DeleteFunc(h.withKeys(), func(b *Backup) bool { return b.Keys.Census == nil })
+		own := slices.DeleteFunc(h.withKeys(), func(b *Backup) bool { return b.Keys.KeyStats == nil })
 		slices.SortStableFunc(own, func(a, b *Backup) int { return cmp.Compare(a.Earliest, b.Earliest) })
 		all = append(all, own...)
-		h.withCensus = slices.Clip(all)
+		h.withKeyStats = slices.Clip(all)
 	}
 }
 
@@ -248,17 +248,17 @@ func (h *History) countedInSuccession() (all []*Backup) {
 	return all
 }
 
-// LastJudgement returns the newest Census whose writer has judged it, or nil. h can be nil.
-func (h *History) LastJudgement() *Census {
+// LastJudgement returns the newest KeyStats whose writer has judged it, or nil. h can be nil.
+func (h *History) LastJudgement() *KeyStats {
 	for _, b := range slices.Backward(h.counted()) {
-		if b.Keys.Census.Judged {
-			return b.Keys.Census
+		if b.Keys.KeyStats.Judged {
+			return b.Keys.KeyStats
 		}
 	}
 	return nil
 }
 
-// Compared returns the earlier clusters that the answer of Emptying takes into account, sorted. h can be nil.
+// Compared returns the earlier clusters that the answer of Wipe takes into account, sorted. h can be nil.
 func (h *History) Compared() (clusters []string) {
 	if last := h.LastJudgement(); last != nil {
 		clusters = slices.Clone(last.Compared)
@@ -270,27 +270,27 @@ func (h *History) Compared() (clusters []string) {
 	return slices.Compact(clusters)
 }
 
-// NeedsSuccession reports whether other clusters can change the answer of Emptying while this one is in use. They cannot if a
+// NeedsSuccession reports whether other clusters can change the answer of Wipe while this one is in use. They cannot if a
 // writer has compared it with those that it claims to continue, and has found its keys. h can be nil.
 func (h *History) NeedsSuccession(claims []Claim) bool {
 	if len(h.counted()) == 0 {
 		return false
 	}
 	last := h.LastJudgement()
-	if last == nil || len(h.Emptyings()) > 0 {
+	if last == nil || len(h.Wipes()) > 0 {
 		return true
 	}
 	return slices.ContainsFunc(claims, func(c Claim) bool { return !slices.Contains(last.Compared, c.ClusterID) })
 }
 
-// Emptyings returns those that last in the cluster, or in the last one of its succession. h can be nil.
-func (h *History) Emptyings() Emptyings { return h.succession().findEmptyings(h.countedInSuccession()) }
+// Wipes returns those that last in the cluster, or in the last one of its succession. h can be nil.
+func (h *History) Wipes() Wipes { return h.succession().findWipes(h.countedInSuccession()) }
 
-// Emptying returns the first of Emptyings, or nil. h can be nil.
-func (h *History) Emptying() *Emptying { return append(h.Emptyings(), nil)[0] }
+// Wipe returns the first of Wipes, or nil. h can be nil.
+func (h *History) Wipe() *Wipe { return append(h.Wipes(), nil)[0] }
 
-// Record stores the Emptyings that a writer passes on. Earlier releases read only the fields of the first one.
-func (c *Census) Record(all Emptyings) {
+// Record stores the Wipes that a writer passes on. Earlier releases read only the fields of the first one.
+func (c *KeyStats) Record(all Wipes) {
 	for _, e := range all {
 		c.Losses = append(c.Losses, e.LostKeys)
 	}
@@ -303,25 +303,25 @@ func (c *Census) Record(all Emptyings) {
 	}
 }
 
-// passedOn returns the Emptyings that the writer of a backup has recorded. One is void if the earlier cluster has turned out
+// passedOn returns the Wipes that the writer of a backup has recorded. One is void if the earlier cluster has turned out
 // to have a place of its own.
-func (s SuccessionFacts) passedOn(b *Backup) (all Emptyings) {
-	c := b.Keys.Census
+func (s SuccessionFacts) passedOn(b *Backup) (all Wipes) {
+	c := b.Keys.KeyStats
 	recorded := c.Losses
 	if len(recorded) == 0 && c.EmptiedAfter != "" {
 		recorded = []LostKeys{{After: c.EmptiedAfter, Cluster: cmp.Or(c.EmptiedIn, b.Cluster), KeysBefore: c.KeysBefore}}
 	}
 	for _, lost := range recorded {
 		if !slices.Contains(s.Others, lost.Cluster) {
-			all = append(all, &Emptying{LostKeys: lost})
+			all = append(all, &Wipe{LostKeys: lost})
 		}
 	}
 	return all
 }
 
 // ends reports whether a backup has the keys again, or the word of an operator or of a writer who knew of the loss.
-func (b *Backup) ends(e *Emptying, earlier []*Backup) bool {
-	c, before := b.Keys.Census, &Census{Keys: e.KeysBefore, Sketch: e.Sketch}
+func (b *Backup) ends(e *Wipe, earlier []*Backup) bool {
+	c, before := b.Keys.KeyStats, &KeyStats{Keys: e.KeysBefore, Sketch: e.Sketch}
 	wasKnown := e.Cluster == b.Cluster || c.Accepted || slices.Contains(c.Compared, e.Cluster)
 	switch {
 	case c.Queue, c.Judged && wasKnown, b.History().EndsWith(e, b.Supersedes):
@@ -332,16 +332,16 @@ func (b *Backup) ends(e *Emptying, earlier []*Backup) bool {
 	return c.hasKeysOf(before) || b.restoresBefore(e, earlier)
 }
 
-// EndsWith reports whether an Emptying was caused by a Setback of the history of one of some lineages.
-func (h *History) EndsWith(e *Emptying, lineages []string) bool {
+// EndsWith reports whether a Wipe was caused by a Rollback of the history of one of some lineages.
+func (h *History) EndsWith(e *Wipe, lineages []string) bool {
 	return e.Lineage != "" && slices.ContainsFunc(lineages, func(name string) bool {
 		return name == e.Lineage || h.t.HistoryOf(name).Has(e.Lineage)
 	})
 }
 
-// restoresBefore reports whether a backup begins a history with the keys of one from before an Emptying. A backup whose keys the
+// restoresBefore reports whether a backup begins a history with the keys of one from before a Wipe. A backup whose keys the
 // emptied cluster had, too, proves nothing.
-func (b *Backup) restoresBefore(e *Emptying, earlier []*Backup) bool {
+func (b *Backup) restoresBefore(e *Wipe, earlier []*Backup) bool {
 	if len(earlier) == 0 || e.First == b {
 		return false
 	}
@@ -351,20 +351,20 @@ func (b *Backup) restoresBefore(e *Emptying, earlier []*Backup) bool {
 	})
 }
 
-// followKeys goes through some counted backups, oldest first, and returns the Emptyings that have not ended with the last one.
+// followKeys goes through some counted backups, oldest first, and returns the Wipes that have not ended with the last one.
 // It also returns the newest drain, see lastDrain.
 //
 // The record of a writer counts more than a comparison of neighbors, because the writer has seen backups that may be pruned now.
-func (s SuccessionFacts) followKeys(counted []*Backup) (open Emptyings, drain Emptying) {
+func (s SuccessionFacts) followKeys(counted []*Backup) (open Wipes, drain Wipe) {
 	for i, b := range counted {
-		c := b.Keys.Census
-		found := b.emptyingSince(counted[:i])
+		c := b.Keys.KeyStats
+		found := b.wipeSince(counted[:i])
 		if found != nil && (len(open) == 0 || c.Sketch != "") {
 			open = open.with(found)
 		}
 		switch drained := open.Drained(); {
 		case c.knowsEarlier():
-			drain = Emptying{After: c.DrainedAfter}
+			drain = Wipe{After: c.DrainedAfter}
 		case drained != nil && (c.Queue || slices.Contains(b.Supersedes, AllLosses)):
 			drain = *drained
 		}
@@ -372,19 +372,19 @@ func (s SuccessionFacts) followKeys(counted []*Backup) (open Emptyings, drain Em
 		if len(recorded) > 0 && c.Sketch == "" { // its writer follows only one
 			open = nil
 		}
-		open = append(recorded, slices.DeleteFunc(open, func(e *Emptying) bool { return recorded.has(e.After) || b.ends(e, counted[:i]) })...)
+		open = append(recorded, slices.DeleteFunc(open, func(e *Wipe) bool { return recorded.has(e.After) || b.ends(e, counted[:i]) })...)
 	}
 	return open, drain
 }
 
-// findEmptyings returns the Emptyings of followKeys with all their fields.
-func (s SuccessionFacts) findEmptyings(counted []*Backup) Emptyings {
+// findWipes returns the Wipes of followKeys with all their fields.
+func (s SuccessionFacts) findWipes(counted []*Backup) Wipes {
 	open, _ := s.followKeys(counted)
 	for _, e := range open {
 		for _, b := range counted {
-			e.KeysNow, e.ClusterNow = b.Keys.Census.Keys, b.Cluster
+			e.KeysNow, e.ClusterNow = b.Keys.KeyStats.Keys, b.Cluster
 			mayReplace := (e.Last == nil || e.Last.Name != e.After) && (b.Name < e.After || e.Sketch == "")
-			if b.Name == e.After || (mayReplace && b.Keys.Census.hasMostOf(e.KeysBefore)) {
+			if b.Name == e.After || (mayReplace && b.Keys.KeyStats.hasMostOf(e.KeysBefore)) {
 				e.Last = b
 			}
 		}
@@ -399,13 +399,13 @@ func (t *Timeline) IsInDoubt() bool {
 
 // MayHideLoss reports whether a backup that cannot be read may show a loss that the others do not. h can be nil.
 func (h *History) MayHideLoss(unread *Backup) bool {
-	isJudgedSince := slices.ContainsFunc(h.counted(), func(b *Backup) bool { return b.Keys.Census.Judged && b.Name > unread.Name })
+	isJudgedSince := slices.ContainsFunc(h.counted(), func(b *Backup) bool { return b.Keys.KeyStats.Judged && b.Name > unread.Name })
 	return !isJudgedSince || h.missingRivals()
 }
 
-// NeedForEmptying asks for the backups since the last judged one, and for the last one before an Emptying. Without a judged one,
+// NeedForWipe asks for the backups since the last judged one, and for the last one before a Wipe. Without a judged one,
 // it begins with the oldest backup. As long as enough of the oldest keys last, it asks for none in between. h can be nil.
-func (h *History) NeedForEmptying() Need {
+func (h *History) NeedForWipe() Need {
 	latest := h.Latest(false)
 	if latest == nil || latest.Keys == nil || len(h.t.facts.Listed) == 0 {
 		return Need{}
@@ -414,15 +414,15 @@ func (h *History) NeedForEmptying() Need {
 	if !n.IsEmpty() {
 		return n
 	}
-	for _, e := range h.Emptyings() {
+	for _, e := range h.Wipes() {
 		n = n.or(func() Need { return h.needBefore(e) })
 	}
 	return n
 }
 
-// needBefore asks for the last backup before an Emptying, and for those from which the cluster may have been restored.
-func (h *History) needBefore(e *Emptying) Need {
-	isJudged := func(b *Backup) bool { return b.Keys != nil && b.Keys.Census != nil && b.Keys.Census.Judged }
+// needBefore asks for the last backup before a Wipe, and for those from which the cluster may have been restored.
+func (h *History) needBefore(e *Wipe) Need {
+	isJudged := func(b *Backup) bool { return b.Keys != nil && b.Keys.KeyStats != nil && b.Keys.KeyStats.Judged }
 	switch {
 	case len(h.t.Histories) > 1 && (e.First != nil || !slices.ContainsFunc(h.Backups, isJudged)):
 		return h.t.NeedAll()
@@ -431,16 +431,16 @@ func (h *History) needBefore(e *Emptying) Need {
 	case slices.Contains(h.t.Unread(h.t.facts.Listed...), e.After):
 		return Need{Backups: []string{e.After}}
 	}
-	return h.t.NeedAll() // the backup before the Emptying is damaged or deleted, so any other one may be Last
+	return h.t.NeedAll() // the backup before the Wipe is damaged or deleted, so any other one may be Last
 }
 
 // needSinceJudged asks for the backups after the last judged one, or else after the oldest one, unless the latest backup shows that
-// no Emptying lies between them.
+// no Wipe lies between them.
 func (h *History) needSinceJudged(latest *Backup) Need {
 	oldest := h.t.facts.Listed[0]
 	since := h.t.backupsByName()[oldest]
 	for _, b := range h.counted() {
-		if b.Keys.Census.Judged {
+		if b.Keys.KeyStats.Judged {
 			since = b
 		}
 	}
@@ -464,25 +464,25 @@ func (b *Backup) staysFullUntil(later *Backup) bool {
 	if b.Keys == nil {
 		return false
 	}
-	isEmptied := b.Keys.Census != nil && b.Keys.Census.EmptiedAfter != ""
-	if later.Keys.Census == nil { // its writer does not count keys, so reading its other backups would show nothing
+	isEmptied := b.Keys.KeyStats != nil && b.Keys.KeyStats.EmptiedAfter != ""
+	if later.Keys.KeyStats == nil { // its writer does not count keys, so reading its other backups would show nothing
 		return !isEmptied && b.Keys.lastsIn(later.Keys)
 	}
 	return !isEmptied && 2*b.Keys.countLastingIn(later.Keys) >= oldestKeys
 }
 
-// keepBeforeEmptying keeps the last backup with the keys of each Emptying, in whichever history it is.
-func (n *planner) keepBeforeEmptying() {
-	for _, e := range n.History.t.Current().Emptyings() {
+// keepBeforeWipe keeps the last backup with the keys of each Wipe, in whichever history it is.
+func (n *planner) keepBeforeWipe() {
+	for _, e := range n.History.t.Current().Wipes() {
 		if e.Last != nil && e.Last == n.History.Latest(false) { // a later history lacks the keys, and no rule says so
 			n.keep(Emptied, e.Last)
 		} else {
-			n.spare(Emptied, e.Last)
+			n.keepFor(Emptied, e.Last)
 		}
 	}
 }
 
-// keepAnswerAboutKeys keeps the backups without which the remaining ones would show another Emptying. If the writers cannot read,
+// keepAnswerAboutKeys keeps the backups without which the remaining ones would show another Wipe. If the writers cannot read,
 // readers compare neighbors, and a deletion makes new neighbors. A cluster that has shrunk slowly would then look emptied, and so
 // would one whose operator has accepted the loss.
 func (n *planner) keepAnswerAboutKeys() {
@@ -490,14 +490,14 @@ func (n *planner) keepAnswerAboutKeys() {
 	succession, counted := current.succession(), current.countedInSuccession()
 	present, drain := succession.followKeys(counted)
 	isSameWith := func(extra *Backup) bool {
-		open, d := succession.followKeys(slices.DeleteFunc(slices.Clone(counted), func(b *Backup) bool { return n.plan.Doomed[b] && b != extra }))
-		return d.After == drain.After && slices.EqualFunc(open, present, func(a, b *Emptying) bool { return a.After == b.After })
+		open, d := succession.followKeys(slices.DeleteFunc(slices.Clone(counted), func(b *Backup) bool { return n.plan.ToDelete[b] && b != extra }))
+		return d.After == drain.After && slices.EqualFunc(open, present, func(a, b *Wipe) bool { return a.After == b.After })
 	}
 	for !isSameWith(nil) {
-		doomed := slices.DeleteFunc(slices.Clone(counted), n.stays)
-		slices.Reverse(doomed)
-		enough := slices.IndexFunc(doomed, isSameWith)
+		toDelete := slices.DeleteFunc(slices.Clone(counted), n.stays)
+		slices.Reverse(toDelete)
+		enough := slices.IndexFunc(toDelete, isSameWith)
 		// If no single backup is enough, the newest one stays, and the search is repeated. Keeping all of them is always enough.
-		n.spare(ShowsKeys, doomed[max(0, enough)])
+		n.keepFor(ShowsKeys, toDelete[max(0, enough)])
 	}
 }

@@ -22,7 +22,7 @@ func historyOf(all []counted) *History {
 			oldest = append(oldest, Key{Created: c.oldest + n, Name: "a", UID: NoMark})
 		}
 		keys := NewKeys(0, oldest)
-		keys.Census = &Census{Keys: c.keys, Step: max(1, c.step), Judged: c.isAccepted, Queue: c.isQueue}
+		keys.KeyStats = &KeyStats{Keys: c.keys, Step: max(1, c.step), Judged: c.isAccepted, Queue: c.isQueue}
 		at, revision := time.Date(2026, 3, 1, i, 0, 0, 0, time.UTC), int64(1000*(i+1))
 		facts.Listed = append(facts.Listed, fmt.Sprint(i))
 		facts.Backups = append(facts.Backups, &Backup{
@@ -59,19 +59,19 @@ func TestWhenAClusterIsEmptied(t *testing.T) {
 	} {
 		// A prune a year later must keep the backup with the keys, and must not change the answer.
 		h := historyOf(tc.all)
-		p := Pruning{History: h, Doomed: map[*Backup]bool{}, Now: time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)}
+		p := Pruning{History: h, ToDelete: map[*Backup]bool{}, Now: time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)}
 		for _, b := range h.Backups[1 : len(h.Backups)-1] {
-			p.Doomed[b] = true
+			p.ToDelete[b] = true
 		}
-		p.Doomed[h.Backups[0]] = tc.after != ""
+		p.ToDelete[h.Backups[0]] = tc.after != ""
 		plan := p.Plan()
 		var left Facts
 		for _, b := range h.Backups {
-			if !plan.Doomed[b] {
+			if !plan.ToDelete[b] {
 				left.Backups = append(left.Backups, new(*b))
 			}
 		}
-		for when, e := range map[string]*Emptying{"before": h.Emptying(), "after": New(left).Current().Emptying()} {
+		for when, e := range map[string]*Wipe{"before": h.Wipe(), "after": New(left).Current().Wipe()} {
 			got := ""
 			if e != nil {
 				got = e.Last.Name
@@ -89,7 +89,7 @@ func TestASurvivingKeyDoesNotHideTheBackupsInBetween(t *testing.T) {
 		few := counted{oldest: 2, further: survivors - 1, keys: survivors}
 		facts := historyOf([]counted{few, {oldest: 2, further: 63, keys: 900}, few}).t.facts
 		facts.Backups = []*Backup{facts.Backups[0], facts.Backups[2]}
-		if need := New(facts).Current().NeedForEmptying(); need.IsEmpty() == wantsMore {
+		if need := New(facts).Current().NeedForWipe(); need.IsEmpty() == wantsMore {
 			t.Errorf("with %d surviving keys, it asks for %v", survivors, need.Backups)
 		}
 	}
@@ -101,7 +101,7 @@ func TestAQueueKeepsOnlyTheBackupBeforeItsNewestDrain(t *testing.T) {
 	full, empty := counted{oldest: 2, keys: 100, isQueue: true}, counted{oldest: 2, keys: 1, isQueue: true}
 	h := historyOf([]counted{full, empty, full, empty, empty})
 	stays := h.Stays(time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC))
-	if h.Emptying() != nil || len(stays) != 2 || stays[h.Backups[2]] == nil || stays[h.Backups[3]] == nil {
-		t.Errorf("the alert is %+v, and these stay: %v", h.Emptying(), stays)
+	if h.Wipe() != nil || len(stays) != 2 || stays[h.Backups[2]] == nil || stays[h.Backups[3]] == nil {
+		t.Errorf("the alert is %+v, and these stay: %v", h.Wipe(), stays)
 	}
 }

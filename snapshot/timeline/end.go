@@ -128,7 +128,7 @@ func (e *End) IsSelected(w *Window) bool {
 	if isBroken || len(h.t.Orphans()) > 0 || len(h.t.damagedAfter(e.Latest, e.Revision, w.To)) > 0 {
 		return false
 	}
-	return h.Setback(false) == nil && h.Emptying() == nil // a restore refuses the end after a loss
+	return h.Rollback(false) == nil && h.Wipe() == nil // a restore refuses the end after a loss
 }
 
 // Written returns the last revision that is known to have been archived, even if its segments or all its bases are lost. w is

@@ -19,31 +19,31 @@ func (n *planner) keepEvidence(more ...func(*planner)) {
 	for {
 		left := n.History.t.without(gone, nil)
 		round := n.plannerFor(left)
-		if len(round.plan.Doomed) == 0 {
+		if len(round.plan.ToDelete) == 0 {
 			return
 		}
 		round.findEvidence(more)
-		if len(round.plan.Doomed) == 0 { // the round has needed all the backups that were left
+		if len(round.plan.ToDelete) == 0 { // the round has needed all the backups that were left
 			for b, reasons := range round.plan.Kept {
 				n.keep(reasons[0], left.original[b])
 			}
 			return
 		}
-		for b := range round.plan.Doomed {
+		for b := range round.plan.ToDelete {
 			gone[left.original[b]] = true
 		}
 	}
 }
 
-// plannerFor returns a planner for those of the doomed backups that remain.
+// plannerFor returns a planner for those of the backups to delete that remain.
 func (n *planner) plannerFor(left remains) *planner {
-	p := Pruning{Doomed: map[*Backup]bool{}, Now: n.Now, Witnesses: n.Witnesses}
+	p := Pruning{ToDelete: map[*Backup]bool{}, Now: n.Now, Witnesses: n.Witnesses}
 	for b, original := range left.original {
 		if original.History() == n.History {
 			p.History = b.History()
 		}
-		if n.plan.Doomed[original] {
-			p.Doomed[b] = true
+		if n.plan.ToDelete[original] {
+			p.ToDelete[b] = true
 		}
 	}
 	return p.newPlanner()
@@ -53,8 +53,8 @@ func (n *planner) plannerFor(left remains) *planner {
 func (n *planner) findEvidence(more []func(*planner)) {
 	n.keepBeforeRollback() // new neighbors can look like one, and the next prune would keep them before it looks for evidence
 	n.keepContradictions()
-	for before := -1; before != len(n.plan.Doomed); {
-		before = len(n.plan.Doomed)
+	for before := -1; before != len(n.plan.ToDelete); {
+		before = len(n.plan.ToDelete)
 		for _, step := range more {
 			step(n)
 		}
@@ -68,12 +68,12 @@ func (n *planner) keepContradictions() {
 	t := n.History.t
 	for _, l := range t.groups {
 		if c := l.separation(); c != nil && !n.isRecorded(l, l.next.History()) {
-			n.spare(Evidence, c.older, c.newer)
+			n.keepFor(Evidence, c.older, c.newer)
 		}
 	}
 	for _, h := range t.Histories {
 		if marked := h.supersededBy(t.Current()); len(marked) > 0 && !slices.ContainsFunc(marked, n.stays) {
-			n.spare(Evidence, marked[len(marked)-1])
+			n.keepFor(Evidence, marked[len(marked)-1])
 		}
 	}
 }
@@ -91,12 +91,12 @@ func (n *planner) isRecorded(l *lineageGroup, h *History) bool {
 	return slices.ContainsFunc(h.Backups, func(b *Backup) bool { return n.stays(b) && slices.Contains(b.Apart, l.last.Lineage) })
 }
 
-// keepHistories keeps doomed backups until the remaining ones have their present histories.
+// keepHistories keeps further backups until the remaining ones have their present histories.
 func (n *planner) keepHistories() {
 	n.keepUntil(func(left remains) bool { return left.hasHistoriesOf(n.History.t) })
 }
 
-// keepOneCluster keeps doomed backups until the remaining ones show no Rivals, unless there are some now. A host whose clock is behind
+// keepOneCluster keeps further backups until the remaining ones show no Rivals, unless there are some now. A host whose clock is behind
 // can have a history of its own, and only its earlier backups show that it saves the same cluster.
 func (n *planner) keepOneCluster() {
 	if t := n.History.t; len(t.Histories) > 1 && t.Rivals() == nil {
@@ -104,14 +104,14 @@ func (n *planner) keepOneCluster() {
 	}
 }
 
-// keepUntil keeps doomed backups until something holds for the remaining ones. To keep all of them must be enough.
+// keepUntil keeps further backups until something holds for the remaining ones. To keep all of them must be enough.
 // Each search halves them to find one without which the newer ones are not enough, and leaves only those to the next search.
 func (n *planner) keepUntil(holds func(remains) bool) {
 	t := n.History.t
 	candidates := slices.DeleteFunc(slices.Clone(t.Backups), n.stays)
 	slices.Reverse(candidates)
 	areEnough := func(count int) bool {
-		deleted := maps.Clone(n.plan.Doomed)
+		deleted := maps.Clone(n.plan.ToDelete)
 		for _, b := range candidates[:count] {
 			delete(deleted, b)
 		}
@@ -120,7 +120,7 @@ func (n *planner) keepUntil(holds func(remains) bool) {
 	for len(candidates) > 0 && !areEnough(0) {
 		// All candidates together are enough, so the last one needs no test.
 		needed := sort.Search(len(candidates)-1, func(i int) bool { return areEnough(i + 1) })
-		n.spare(Evidence, candidates[needed])
+		n.keepFor(Evidence, candidates[needed])
 		candidates = candidates[:needed]
 	}
 }
@@ -150,6 +150,6 @@ func (n *planner) keepWitnesses() {
 		return
 	}
 	present := n.History.Backups
-	kept := slices.DeleteFunc(slices.Clone(present), func(b *Backup) bool { return n.plan.Doomed[b] })
-	n.spare(ShowsClock, n.Witnesses(present, kept)...)
+	kept := slices.DeleteFunc(slices.Clone(present), func(b *Backup) bool { return n.plan.ToDelete[b] })
+	n.keepFor(ShowsClock, n.Witnesses(present, kept)...)
 }

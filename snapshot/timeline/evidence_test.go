@@ -30,17 +30,17 @@ func TestASecondPruneNeedsTheSameEvidence(t *testing.T) {
 		return slices.DeleteFunc(slices.Clone(present), func(b *Backup) bool { return b.Name != "witness" })
 	}
 	prune := func() (deleted []string) {
-		p := Pruning{History: New(Facts{Backups: all}).Current(), Doomed: map[*Backup]bool{}, Now: hour(2000), Witnesses: witnesses}
+		p := Pruning{History: New(Facts{Backups: all}).Current(), ToDelete: map[*Backup]bool{}, Now: hour(2000), Witnesses: witnesses}
 		for _, b := range all {
 			if slices.Contains([]string{"witness", "between", "joins"}, b.Name) {
-				p.Doomed[b] = true
+				p.ToDelete[b] = true
 			}
 		}
-		doomed := p.Plan().Doomed
-		for b := range doomed {
+		toDelete := p.Plan().ToDelete
+		for b := range toDelete {
 			deleted = append(deleted, b.Name)
 		}
-		all = slices.DeleteFunc(all, func(b *Backup) bool { return doomed[b] })
+		all = slices.DeleteFunc(all, func(b *Backup) bool { return toDelete[b] })
 		return deleted
 	}
 	first := prune()

@@ -67,20 +67,20 @@ func (n *planner) keepFiles() {
 	for _, f := range n.History.lastFiles() {
 		isCurrent := n.Now.Before(f.until)
 		if f.isNewest {
-			n.spare(NewestFiles, f.Backup)
+			n.keepFor(NewestFiles, f.Backup)
 		}
 		if isCurrent {
-			n.spareUntil(f.until, FilesOfHost, f.Backup)
-			n.spareUntil(f.until, LastOfHost, f.witness)
+			n.keepWithExpiry(f.until, FilesOfHost, f.Backup)
+			n.keepWithExpiry(f.until, LastOfHost, f.witness)
 		}
 	}
 }
 
-// needToKeepFiles asks for backups that may replace the files of doomed ones. If none is near, the doomed one stays, so a host
+// needToKeepFiles asks for backups that may replace the files of those to delete. If none is near, the one to delete stays, so a host
 // that is gone does not make each prune read everything. Only deleting the last files of a host needs that.
-func (h *History) needToKeepFiles(doomed map[*Backup]bool, now time.Time) (n Need) {
+func (h *History) needToKeepFiles(toDelete map[*Backup]bool, now time.Time) (n Need) {
 	for _, f := range h.lastFiles() {
-		if !doomed[f.Backup] {
+		if !toDelete[f.Backup] {
 			continue
 		}
 		later := slices.DeleteFunc(slices.Clone(h.t.facts.WithFiles), func(name string) bool { return name <= f.Name })

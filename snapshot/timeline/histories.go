@@ -25,9 +25,9 @@ type Timeline struct {
 type History struct {
 	Backups []*Backup // oldest first
 
-	t          *Timeline
-	last       *Backup
-	withCensus []*Backup // see counted
+	t            *Timeline
+	last         *Backup
+	withKeyStats []*Backup // see counted
 }
 
 // lineageGroup is a lineage and all lineages that are joined with it. Its backups are proven to have one history.

@@ -18,10 +18,10 @@ type Key struct {
 
 // Keys is the fingerprint of a backup. Most keys are the same in many backups, so each is in memory once.
 type Keys struct {
-	Kubernetes    bool    // the keys are its objects
-	Transient     []int64 // create revisions of keys that are deleted already, or that nobody would miss
-	VanishedAfter string  // the name of the previous backup, if the writer has found none of its keys
-	Census        *Census // nil if the keys were not counted
+	Kubernetes    bool      // the keys are its objects
+	Transient     []int64   // create revisions of keys that are deleted already, or that nobody would miss
+	VanishedAfter string    // the name of the previous backup, if the writer has found none of its keys
+	KeyStats      *KeyStats // nil if the keys were not counted
 
 	below  int64 // the revision up to which oldest is complete, 0 if that is unknown
 	oldest []unique.Handle[Key]

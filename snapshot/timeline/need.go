@@ -107,9 +107,9 @@ func (t *Timeline) needForTime(at time.Time, anyQuorum bool) Need {
 // samples is the number of older backups that are compared if no proof connects the newest and the oldest one.
 const samples = 6
 
-// NeedForSetback asks for the end of each earlier history. It looks at a few backups, and searches only between two that have
-// different histories. A setback itself is only reported after all backups were read. h can be nil.
-func (h *History) NeedForSetback(anyQuorum bool) Need {
+// NeedForRollback asks for the end of each earlier history. It looks at a few backups, and searches only between two that have
+// different histories. A rollback itself is only reported after all backups were read. h can be nil.
+func (h *History) NeedForRollback(anyQuorum bool) Need {
 	latest := h.Latest(anyQuorum)
 	if latest == nil || len(h.t.facts.Listed) == 0 {
 		return Need{}
@@ -121,7 +121,7 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 	}
 	// A backup without quorum ends no history, but shows that an unread neighbor may have gone further.
 	wentBack := slices.ContainsFunc(h.Backups, func(b *Backup) bool { return b.Earliest > latest.reach() && b.wentBackTo(latest) })
-	if wentBack || h.Setback(anyQuorum) != nil {
+	if wentBack || h.Rollback(anyQuorum) != nil {
 		return t.NeedAll()
 	}
 	// Nothing points to another history. If the oldest backup is proven to have the same lineage, no samples are needed.
@@ -134,15 +134,15 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 	if n.IsEmpty() && lacksRival { // a manifest names another history, but the samples have missed it
 		return t.needOlder()
 	}
-	if n.IsEmpty() && latest.HasSketch() && t.mayHideSetback() {
+	if n.IsEmpty() && latest.HasSketch() && t.mayHideRollback() {
 		return t.NeedAll()
 	}
 	return n
 }
 
-// mayHideSetback reports whether no writer has compared some backups of one history. After the cluster has passed its old revision,
-// only two neighbors show a Setback.
-func (t *Timeline) mayHideSetback() bool {
+// mayHideRollback reports whether no writer has compared some backups of one history. After the cluster has passed its old revision,
+// only two neighbors show a Rollback.
+func (t *Timeline) mayHideRollback() bool {
 	since := t.UndisputedSince()
 	return len(t.groups) > len(t.Histories) && (since == "" || since > t.facts.Listed[0])
 }

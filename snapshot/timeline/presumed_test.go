@@ -54,13 +54,13 @@ func TestWhenANewClusterLacksTheKeysOfTheEarlierOne(t *testing.T) {
 		old, h := historyOf(tc.old), historyOf(tc.all)
 		for _, b := range h.Backups {
 			b.Cluster = "new"
-			b.Keys.Census.Accepted = b.Keys.Census.Judged
+			b.Keys.KeyStats.Accepted = b.Keys.KeyStats.Judged
 			b.Keys.Kubernetes = tc.isKubernetes
 			b.RaftIndex = uint64(b.Earliest) + 5
 		}
 		h.t.facts.Succession.Earlier = []*History{old}
 		old.t.facts.Succession.Later = []*History{h}
-		if got, ofOld := h.Emptying() != nil, old.Emptying() != nil; got != tc.want || ofOld != tc.want {
+		if got, ofOld := h.Wipe() != nil, old.Wipe() != nil; got != tc.want || ofOld != tc.want {
 			t.Errorf("%s: emptied is %t, and %t for the old cluster; want %t", name, got, ofOld, tc.want)
 		}
 	}
@@ -92,7 +92,7 @@ func TestWhenARestoreUnderTheSameIDLacksTheKeys(t *testing.T) {
 				b.Latest = b.Earliest
 			}
 		}
-		if got := New(facts).Current().Emptying() != nil; got != tc.want {
+		if got := New(facts).Current().Wipe() != nil; got != tc.want {
 			t.Errorf("%s: emptied is %t, want %t", name, got, tc.want)
 		}
 	}

@@ -9,10 +9,10 @@ import (
 
 // Pruning describes one prune of a history, after its rules have selected backups.
 type Pruning struct {
-	History *History
-	Only    string // if set, only the log of this lineage is pruned
-	Doomed  map[*Backup]bool
-	Now     time.Time
+	History  *History
+	Only     string // if set, only the log of this lineage is pruned
+	ToDelete map[*Backup]bool
+	Now      time.Time
 	// KeepLog is how long each moment must stay restorable. If it is 0, the log after the oldest kept backup stays.
 	KeepLog time.Duration
 	Windows Windows // only needed with KeepLog
@@ -51,19 +51,19 @@ const (
 	FilesOfHost                  // no later backup of its host does
 	LastOfHost                   // the Grace of FilesOfHost begins with it
 	InDoubt                      // something that cannot be read may show that it has another history
-	Emptied                      // see Emptying
-	ShowsKeys                    // without it, the other backups would show another Emptying
+	Emptied                      // see Wipe
+	ShowsKeys                    // without it, the other backups would show another Wipe
 	ShowsClock                   // see Pruning.Witnesses
 	Drained                      // see History.DrainedAfter
 	Accepted                     // the same for a cluster that is not a queue
-	ShowsSetback                 // see History.SetbackWitnesses
+	ShowsRollback                // see History.RollbackWitnesses
 )
 
 // Plan says what a prune does.
 type Plan struct {
-	Doomed map[*Backup]bool
-	Kept   map[*Backup][]Reason
-	Cuts   []Cut
+	ToDelete map[*Backup]bool
+	Kept     map[*Backup][]Reason
+	Cuts     []Cut
 }
 
 // Cut selects the segments of a lineage that end before a revision.
@@ -79,23 +79,23 @@ type planner struct {
 	Pruning
 	plan  *Plan
 	since time.Time             // when KeepLog begins
-	until map[*Backup]time.Time // when the reason of a spared backup ends, if that is known
+	until map[*Backup]time.Time // when the reason of a kept backup ends, if that is known
 }
 
 func (p Pruning) newPlanner() *planner {
-	plan := &Plan{Doomed: maps.Clone(p.Doomed), Kept: map[*Backup][]Reason{}}
+	plan := &Plan{ToDelete: maps.Clone(p.ToDelete), Kept: map[*Backup][]Reason{}}
 	return &planner{Pruning: p, plan: plan, since: p.Now.Add(-p.KeepLog), until: map[*Backup]time.Time{}}
 }
 
 // stepsWithoutLog returns the steps of a plan whose backups keep no log. They come last, after the log was cut.
 func stepsWithoutLog() []func(*planner) {
 	return []func(*planner){
-		(*planner).keepBeforeEmptying, (*planner).keepBeforeDrain, (*planner).keepBeforeVanishedKeys,
-		(*planner).keepFiles, (*planner).keepBeforeRollback, (*planner).keepSetbackWitnesses,
+		(*planner).keepBeforeWipe, (*planner).keepBeforeDrain, (*planner).keepBeforeVanishedKeys,
+		(*planner).keepFiles, (*planner).keepBeforeRollback, (*planner).keepRollbackWitnesses,
 	}
 }
 
-// Plan returns what is deleted: the doomed backups that nothing else needs, and the log that no kept backup needs.
+// Plan returns what is deleted: the backups that no rule keeps and nothing else needs, and the log that no kept backup needs.
 //
 // The order of the steps matters. The bases come first, because the logs are cut at the backups that stay so far. The backups
 // that stay for their keys or their files come after the cuts: one of them may stay for months, and must not keep the log of all
@@ -136,24 +136,24 @@ func (p Pruning) covers(lineage string) bool {
 
 // keep keeps a backup, and names the reason even if a rule keeps it.
 func (n *planner) keep(why Reason, b *Backup) {
-	delete(n.plan.Doomed, b)
+	delete(n.plan.ToDelete, b)
 	if !slices.Contains(n.plan.Kept[b], why) {
 		n.plan.Kept[b] = append(n.plan.Kept[b], why)
 	}
 }
 
-// spare keeps those of some backups that are doomed.
-func (n *planner) spare(why Reason, backups ...*Backup) {
+// keepFor keeps those of some backups that would be deleted.
+func (n *planner) keepFor(why Reason, backups ...*Backup) {
 	for _, b := range backups {
-		if n.plan.Doomed[b] {
+		if n.plan.ToDelete[b] {
 			n.keep(why, b)
 		}
 	}
 }
 
-// spareUntil is spare for a reason that ends at a time.
-func (n *planner) spareUntil(until time.Time, why Reason, b *Backup) {
-	if n.plan.Doomed[b] {
+// keepWithExpiry is keepFor for a reason that ends at a time.
+func (n *planner) keepWithExpiry(until time.Time, why Reason, b *Backup) {
+	if n.plan.ToDelete[b] {
 		n.keep(why, b)
 		n.until[b] = until
 	}
@@ -176,14 +176,14 @@ func (n *planner) keepDoubtful() {
 		isOtherLineage := before == nil || before.group != b.group
 		mayShowContradiction := unread && isOtherLineage
 		if b.group.doubtful || mayShowContradiction {
-			n.spare(InDoubt, b)
+			n.keepFor(InDoubt, b)
 		}
 		before = b
 		unread = false
 	}
 	for _, s := range t.suspects() {
 		if s.log.Unread {
-			n.spare(InDoubt, s.backup)
+			n.keepFor(InDoubt, s.backup)
 		}
 	}
 }
@@ -193,7 +193,7 @@ func (n *planner) keepNewBases() {
 	for _, b := range n.History.Backups {
 		isNew := b.FromArchiver && b.isGood() && b.Completed.After(n.since)
 		if isNew && !slices.ContainsFunc(n.Windows, func(w *Window) bool { return slices.Contains(w.Bases, b) }) {
-			n.spare(NeededByLog, b)
+			n.keepFor(NeededByLog, b)
 		}
 	}
 }
@@ -213,10 +213,10 @@ func (n *planner) keepBaseOfRunningLog() {
 			continue
 		}
 		recently := n.Now.Add(-abandonedAfter)
-		later = slices.DeleteFunc(later, func(k *Backup) bool { return n.plan.Doomed[k] || k.Lineage != b.Lineage })
+		later = slices.DeleteFunc(later, func(k *Backup) bool { return n.plan.ToDelete[k] || k.Lineage != b.Lineage })
 		isRunning := slices.ContainsFunc(n.History.t.facts.Logs, func(log *Log) bool { return log.Touched.After(recently) })
 		switch {
-		case !n.plan.Doomed[b]:
+		case !n.plan.ToDelete[b]:
 		case len(later) == 0 && (isRunning || b.Completed.After(recently)):
 			n.keep(LastBase, b)
 		case isRunning && !slices.ContainsFunc(later, func(k *Backup) bool { return n.HaveSameKeys(k, b) }):
@@ -235,7 +235,7 @@ func (n *planner) oldestKept(counts func(*Backup) bool) (revision int64) {
 		case b.Offline: // it stays unreadable, and would stop the cut for ever
 		case !found && (!b.Known || b.Unread):
 			return 0
-		case b.History() != n.History, n.plan.Doomed[b], !counts(b):
+		case b.History() != n.History, n.plan.ToDelete[b], !counts(b):
 		case !found || b.Earliest < revision:
 			revision = b.Earliest
 			found = true
@@ -261,7 +261,7 @@ func (n *planner) cutLog(lineage string, oldest int64) (before int64) {
 	base := h.lastBase(lineage, last, false)
 	hasKept := slices.ContainsFunc(h.Backups, func(b *Backup) bool { return own(b) && b.isGood() && n.stays(b) })
 	if !hasKept || base == h.lastBase(lineage, math.MaxInt64, false) {
-		n.spare(LastBase, base)
+		n.keepFor(LastBase, base)
 	}
 	return n.oldestKept(own)
 }
@@ -423,7 +423,7 @@ func (w *windowBases) keepLaterBeginnings() {
 //
 // The names of the segments promise that the log leads past a backup, but a segment may be damaged, unsigned, or not linked to
 // the one before it. The backup is then the only way to the revisions after it. So the log is checked up to the first change
-// after each doomed backup. Only the backups since the last break count as substitutes. A kept base of the archiver is treated
+// after each backup to delete. Only the backups since the last break count as substitutes. A kept base of the archiver is treated
 // like a break, because a restore starts from it, and needs no log before it. So is a Required backup, which has something that
 // the earlier backups and the log lack.
 func (w *windowBases) keepIrreplaceable(beginning *Backup) {
@@ -432,13 +432,13 @@ func (w *windowBases) keepIrreplaceable(beginning *Backup) {
 	trusted := w.byAge[w.lastOwn]
 
 	// The log is known to lead from the substitutes to checkedUpTo, so each part is checked once. The check starts at the Earliest
-	// revision of a base, because the base may lack every change after that. It passes a doomed backup at its Latest revision,
+	// revision of a base, because the base may lack every change after that. It passes a backup to delete at its Latest revision,
 	// because that backup may have every change up to there.
 	substitutes := []*Backup{beginning}
 	checkedUpTo := beginning.Earliest
 	for _, b := range w.byRevision[slices.Index(w.byRevision, beginning)+1:] {
 		beginsAnew := b.FromArchiver || b.Required
-		if w.plan.Doomed[b] {
+		if w.plan.ToDelete[b] {
 			isPassed := !b.Required && w.Connects(trusted, checkedUpTo, min(b.Latest+1, w.last))
 			if isPassed {
 				checkedUpTo = max(checkedUpTo, b.Latest)
@@ -485,13 +485,13 @@ func (n *planner) keepBeforeRollback() {
 		switch {
 		case beginsOtherHistory && hasLowerRevision:
 			// The backup after the rollback needs no protection, because a prune deletes only backups of its own history.
-			n.spare(Evidence, before)
+			n.keepFor(Evidence, before)
 		case areJoined && before.wentBackTo(after):
 			// A later writer has joined both sides. Only this pair still shows the rollback, so both backups stay.
-			n.spare(Evidence, before, after)
+			n.keepFor(Evidence, before, after)
 		case isSameGroup && n.mayHideRollback(before, after):
 			// An unreadable backup between the two may form such a pair with either of them.
-			n.spare(InDoubt, before, after)
+			n.keepFor(InDoubt, before, after)
 		}
 	}
 }
@@ -505,4 +505,4 @@ func (n *planner) mayHideRollback(last, next *Backup) bool {
 	return slices.ContainsFunc(all[slices.Index(all, last)+1:slices.Index(all, next)], (*Backup).causesDoubt)
 }
 
-func (n *planner) stays(b *Backup) bool { return !n.plan.Doomed[b] }
+func (n *planner) stays(b *Backup) bool { return !n.plan.ToDelete[b] }

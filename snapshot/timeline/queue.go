@@ -1,14 +1,14 @@
 package timeline
 
-// A queue is emptied whenever its consumers catch up, so an operator can declare that a cluster is one. An Emptying then ends
+// A queue is emptied whenever its consumers catch up, so an operator can declare that a cluster is one. A Wipe then ends
 // with the backup that shows it, and is called a drain. The backup before the newest drain stays, in case that one was a mistake.
 // A loss that an operator has accepted with AllLosses counts as a drain, too.
 
 // AllLosses stands for every loss so far. Only a writer that cannot read stores it among the lineages that it supersedes.
 const AllLosses = "all"
 
-// Drained returns the one whose backup stays if all are accepted, or nil. The history before a Setback stays anyway.
-func (all Emptyings) Drained() (drain *Emptying) {
+// Drained returns the one whose backup stays if all are accepted, or nil. The history before a Rollback stays anyway.
+func (all Wipes) Drained() (drain *Wipe) {
 	for _, e := range all {
 		if e.Lineage == "" && (drain == nil || e.replaces(drain)) {
 			drain = e
@@ -21,7 +21,7 @@ func (all Emptyings) Drained() (drain *Emptying) {
 // h can be nil.
 func (h *History) WasQueue(own string) (isQueue bool) {
 	for _, b := range h.countedInSuccession() {
-		if c := b.Keys.Census; b.Name != own && (c.Queue || c.knowsEarlier()) {
+		if c := b.Keys.KeyStats; b.Name != own && (c.Queue || c.knowsEarlier()) {
 			isQueue = c.Queue
 		}
 	}
@@ -29,10 +29,10 @@ func (h *History) WasQueue(own string) (isQueue bool) {
 }
 
 // knowsEarlier reports whether the writer has read the earlier backups, and has passed on what they say.
-func (c *Census) knowsEarlier() bool { return c.Judged && !c.Accepted }
+func (c *KeyStats) knowsEarlier() bool { return c.Judged && !c.Accepted }
 
 // lastDrain returns the newest drain. Only its fields After and First count, and both are empty without one. h can be nil.
-func (h *History) lastDrain() Emptying {
+func (h *History) lastDrain() Wipe {
 	_, drain := h.succession().followKeys(h.countedInSuccession())
 	return drain
 }
@@ -48,6 +48,6 @@ func (n *planner) keepBeforeDrain() {
 	if t.Current().WasQueue("") {
 		why = Drained
 	}
-	n.spare(why, t.backupsByName()[drain.After])
-	n.spare(ShowsKeys, drain.First)
+	n.keepFor(why, t.backupsByName()[drain.After])
+	n.keepFor(ShowsKeys, drain.First)
 }

@@ -39,15 +39,15 @@ func (t *Timeline) UndisputedSince() (since string) {
 
 // NeedToDelete asks for what decides whether some backups of unproven lineages may be deleted. If they are undisputed, these
 // are the two good backups on each side of them, which Plan compares. Otherwise it is everything.
-func (t *Timeline) NeedToDelete(doomed []string) Need {
+func (t *Timeline) NeedToDelete(toDelete []string) Need {
 	since := t.UndisputedSince()
-	if since == "" || slices.ContainsFunc(doomed, func(name string) bool { return name < since }) {
+	if since == "" || slices.ContainsFunc(toDelete, func(name string) bool { return name < since }) {
 		return t.NeedAll()
 	}
 	read := t.backupsByName()
 	listed := t.facts.Listed
-	names := slices.Clone(doomed)
-	for _, name := range doomed {
+	names := slices.Clone(toDelete)
+	for _, name := range toDelete {
 		at := slices.Index(listed, name)
 		for _, step := range []int{-1, 1} {
 			for i, good := at+step, 0; 0 <= i && i < len(listed) && good < 2; i += step {

@@ -58,18 +58,18 @@ func (o overlap) isBeyondChance(ofObjects bool) bool {
 }
 
 // canCompare reports whether both have a sketch. Earlier releases have written none.
-func (c *Census) canCompare(earlier *Census) bool {
+func (c *KeyStats) canCompare(earlier *KeyStats) bool {
 	return c.Sketch != "" && len(c.Sketch) == len(earlier.Sketch)
 }
 
 // mostInCommon estimates the number of common keys, if each common name is that of a common key. Otherwise it is too high.
-func (c *Census) mostInCommon(earlier *Census) float64 {
+func (c *KeyStats) mostInCommon(earlier *KeyStats) float64 {
 	share := overlapOf(earlier.Sketch, c.Sketch).share()
 	return share / (1 + share) * float64(earlier.Keys+c.Keys)
 }
 
 // hasKeysOf reports whether the sketches show that a backup has half of the same keys as an earlier one.
-func (c *Census) hasKeysOf(earlier *Census) bool {
+func (c *KeyStats) hasKeysOf(earlier *KeyStats) bool {
 	if !c.canCompare(earlier) || !c.hasMostOf(earlier.Keys) {
 		return false
 	}
@@ -81,6 +81,6 @@ func (c *Census) hasKeysOf(earlier *Census) bool {
 }
 
 // lacksKeysOf reports whether the sketches show that a backup has less than a quarter of the same keys as an earlier one.
-func (c *Census) lacksKeysOf(earlier *Census) bool {
+func (c *KeyStats) lacksKeysOf(earlier *KeyStats) bool {
 	return c.canCompare(earlier) && 4*c.mostInCommon(earlier) < float64(earlier.Keys)
 }

@@ -24,7 +24,7 @@ func TestOnlyBackupsWithASketchKeepTheAlertBeyondACount(t *testing.T) {
 	} {
 		facts := historyOf([]counted{full, empty, other}).t.facts
 		for i, b := range facts.Backups {
-			b.Keys.Census.Sketch = tc.sketches[i]
+			b.Keys.KeyStats.Sketch = tc.sketches[i]
 			if tc.goesBack && i > 0 {
 				b.Lineage, b.Apart = "b", []string{"a"}
 			}
@@ -34,7 +34,7 @@ func TestOnlyBackupsWithASketchKeepTheAlertBeyondACount(t *testing.T) {
 			b.Earliest, b.Latest, b.Reached = 1, 1, 1
 		}
 		h := New(facts).Current()
-		got := h.Emptying() != nil || h.Setback(false) != nil
+		got := h.Wipe() != nil || h.Rollback(false) != nil
 		if got != tc.want {
 			t.Errorf("%s: data is lost: %t, want %t", name, got, tc.want)
 		}

@@ -23,12 +23,12 @@ func (h *History) Stays(now time.Time) map[*Backup][]Stay {
 	stays := make(map[*Backup][]Stay)
 	steps := append([]func(*planner){(*planner).keepDoubtful, (*planner).keepBaseOfRunningLog}, stepsWithoutLog()...)
 	for _, step := range append(steps, func(n *planner) { n.keepEvidence() }) {
-		doomed := make(map[*Backup]bool)
+		toDelete := make(map[*Backup]bool)
 		for _, b := range h.Backups {
-			doomed[b] = true
+			toDelete[b] = true
 		}
-		delete(doomed, latest)
-		n := Pruning{History: h, Doomed: doomed, Now: now, Prober: sameKeys{}}.newPlanner()
+		delete(toDelete, latest)
+		n := Pruning{History: h, ToDelete: toDelete, Now: now, Prober: sameKeys{}}.newPlanner()
 		step(n)
 		for b, reasons := range n.plan.Kept {
 			stays[b] = append(stays[b], Stay{reasons[0], n.until[b]})

@@ -151,9 +151,9 @@ func (sound) Connects(*Backup, int64, int64) bool  { return true }
 // keepingLast returns a prune whose rule keeps the last backup. Its log is one window.
 func keepingLast(facts Facts, keepLog time.Duration) Pruning {
 	t := New(facts)
-	p := Pruning{History: t.Current(), Doomed: map[*Backup]bool{}, Now: hour(len(t.Backups)), KeepLog: keepLog, Prober: sound{}}
+	p := Pruning{History: t.Current(), ToDelete: map[*Backup]bool{}, Now: hour(len(t.Backups)), KeepLog: keepLog, Prober: sound{}}
 	for _, b := range p.History.Backups[:len(p.History.Backups)-1] {
-		p.Doomed[b] = true
+		p.ToDelete[b] = true
 	}
 	if keepLog > 0 {
 		bases := slices.DeleteFunc(slices.Clone(t.Backups), func(b *Backup) bool { return b.Lineage != "a" })
@@ -181,7 +181,7 @@ func TestWhatAPlanKeeps(t *testing.T) {
 	} {
 		p := keepingLast(tc.facts, tc.keepLog)
 		plan := p.Plan()
-		kept := slices.DeleteFunc(slices.Clone(tc.facts.Backups), func(b *Backup) bool { return plan.Doomed[b] })
+		kept := slices.DeleteFunc(slices.Clone(tc.facts.Backups), func(b *Backup) bool { return plan.ToDelete[b] })
 		if got := fmt.Sprint(names(kept), " ", plan.Cuts); got != tc.want || p.Check(plan) != nil {
 			t.Errorf("%s: got %s, want %s; the check finds %+v", name, got, tc.want, p.Check(plan))
 		}
@@ -193,7 +193,7 @@ func TestAnUnreadableBackupMayShowARollback(t *testing.T) {
 	for drawing, kept := range map[string]bool{"a19 b17 a20+b a24+b": true, "a19+b a20+b a21+b a24+b": false} {
 		facts := draw(drawing)
 		facts.Backups[1] = &Backup{Unread: true, Created: hour(1), Order: hour(1)}
-		if plan := keepingLast(facts, 0).Plan(); plan.Doomed[facts.Backups[0]] == kept {
+		if plan := keepingLast(facts, 0).Plan(); plan.ToDelete[facts.Backups[0]] == kept {
 			t.Errorf("%s: want that the first backup is kept: %t", drawing, kept)
 		}
 	}
@@ -202,10 +202,10 @@ func TestAnUnreadableBackupMayShowARollback(t *testing.T) {
 func TestTheCheckFindsAWrongPlan(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		doomed  string
-		cut     int64
-		keepLog time.Duration
-		want    LossKind
+		toDelete string
+		cut      int64
+		keepLog  time.Duration
+		want     LossKind
 	}{
 		"another history":         {"22", 0, 0, LostBackup},
 		"what a rule keeps":       {"35", 0, 0, LostBackup},
@@ -214,9 +214,9 @@ func TestTheCheckFindsAWrongPlan(t *testing.T) {
 		"a recent moment":         {"", 30, 3 * time.Hour, LostRevision},
 	} {
 		facts := draw("22 a4 a10 a30 35", logOf("a", 5, 40, hour(5)))
-		plan := &Plan{Doomed: map[*Backup]bool{}, Cuts: []Cut{{"a", tc.cut}}}
+		plan := &Plan{ToDelete: map[*Backup]bool{}, Cuts: []Cut{{"a", tc.cut}}}
 		for _, b := range facts.Backups {
-			plan.Doomed[b] = slices.Contains(strings.Fields(tc.doomed), b.Name)
+			plan.ToDelete[b] = slices.Contains(strings.Fields(tc.toDelete), b.Name)
 		}
 		if loss := keepingLast(facts, tc.keepLog).Check(plan); loss == nil || loss.Kind != tc.want {
 			t.Errorf("%s: got %+v, want the kind %d", name, loss, tc.want)

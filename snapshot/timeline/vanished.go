@@ -132,20 +132,20 @@ func (h *History) NeedForVanishings(now time.Time) Need {
 	return Need{Backups: middles, Optional: true}
 }
 
-// NeedToKeep asks for what decides whether some doomed backups stay for their keys or their files. They must have been read.
-func (h *History) NeedToKeep(doomed map[*Backup]bool, now time.Time) (n Need) {
+// NeedToKeep asks for what decides whether some backups to delete stay for their keys or their files. They must have been read.
+func (h *History) NeedToKeep(toDelete map[*Backup]bool, now time.Time) (n Need) {
 	all := h.withKeys()
 	for i := 1; i < len(all); i++ {
-		if last, next := all[i-1], all[i]; doomed[last] && last.losesKeysIn(next) {
+		if last, next := all[i-1], all[i]; toDelete[last] && last.losesKeysIn(next) {
 			between := h.t.unreadBetween(last.Name, next.Name)
 			// Only the backup directly after last decides whether last is a Vanishing.
 			n.Backups = append(n.Backups, between[:min(1, len(between))]...)
 		}
 	}
-	if len(doomed) > 0 {
-		n = n.or(h.NeedForEmptying).or(h.needWitnesses)
+	if len(toDelete) > 0 {
+		n = n.or(h.NeedForWipe).or(h.needWitnesses)
 	}
-	return n.or(func() Need { return h.needToKeepFiles(doomed, now) })
+	return n.or(func() Need { return h.needToKeepFiles(toDelete, now) })
 }
 
 // keepBeforeVanishedKeys keeps the last backups with keys that have vanished. A rollback can bring the keys back, but not what was
@@ -153,11 +153,11 @@ func (h *History) NeedToKeep(doomed map[*Backup]bool, now time.Time) (n Need) {
 func (n *planner) keepBeforeVanishedKeys() {
 	all := n.History.withKeys()
 	for _, v := range n.History.Vanishings(n.Now) {
-		n.spareUntil(v.Until, KeysVanished, v.Last)
-		n.spareUntil(v.Until, DatesVanishing, v.witness)
+		n.keepWithExpiry(v.Until, KeysVanished, v.Last)
+		n.keepWithExpiry(v.Until, DatesVanishing, v.witness)
 		hasKeysAgain := func(later *Backup) bool { return v.Last.Keys.lastsIn(later.Keys) }
 		if slices.ContainsFunc(all[slices.Index(all, v.next):], hasKeysAgain) {
-			n.spareUntil(v.Until, DatesVanishing, v.next)
+			n.keepWithExpiry(v.Until, DatesVanishing, v.next)
 		}
 	}
 }

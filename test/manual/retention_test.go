@@ -88,7 +88,7 @@ func policiesIn(text string) (all [][][2]string) {
 // keptOfADay returns how many of the last 24 hourly backups a policy keeps.
 func keptOfADay(t *testing.T, rules [][2]string) (kept int) {
 	t.Helper()
-	given := sources.Given{Settings: settings.Layer{}}
+	given := sources.Inputs{Settings: settings.Layer{}}
 	for _, r := range rules {
 		given.Settings[r[0]] = settings.Value{FileSetting: settings.FileSetting{Values: []string{r[1]}}, Origin: settings.Origin{Source: settings.FromFlag}}
 	}

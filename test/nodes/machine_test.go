@@ -77,7 +77,7 @@ func (m *machine) await(commands string) string {
 	return m.run(commands)
 }
 
-// logState shows what runs on the machine, and the last words of its services.
+// logState shows what runs on the machine, and the last lines of its services.
 func (m *machine) logState() {
 	_, out := m.try(`set +e; ps -eo etime,comm | grep -E 'etcd|kube'; journalctl -n 5 -o cat | cut -c-300
 		for f in $(ls -t /var/log/containers/etcd-* 2>/dev/null | head -1); do tail -n 4 $f | cut -c-400; done`)

@@ -15,8 +15,8 @@ type outcome struct {
 	code           int
 }
 
-// unjudged returns the outcome without the verdicts of a judging command.
-func (o outcome) unjudged() outcome {
+// withoutVerdicts returns the outcome without the verdicts of a judging command.
+func (o outcome) withoutVerdicts() outcome {
 	for _, r := range [][2]string{
 		{`(?m)^(PASS: Throughput is|FAIL: Throughput too low:) \d+ writes/s$`, "<throughput>"},
 		{`(?m)^(PASS: Slowest request took|Slowest request took too long:) .*$`, "<slowest>"},

@@ -118,7 +118,7 @@ func (s *side) execute(ctx context.Context, line Line) outcome {
 		o.stderr = "" // whatever it had logged by then
 	}
 	if line.Judges {
-		o = o.unjudged()
+		o = o.withoutVerdicts()
 	}
 	return o
 }

@@ -32,7 +32,7 @@ func Judge(ctx context.Context, a *app.App, source rescue.Source) (Ruling, error
 
 // judgeIfStopped asks the judge, unless etcd changes the files. etcd can also start while they are read.
 func judgeIfStopped(ctx context.Context, source rescue.Source) rescue.Judgement {
-	inUse := rescue.Judgement{Unjudged: "a running etcd uses the directory"}
+	inUse := rescue.Judgement{Skipped: "a running etcd uses the directory"}
 	if InUse(source.Path) {
 		return inUse
 	}
@@ -41,7 +41,7 @@ func judgeIfStopped(ctx context.Context, source rescue.Source) rescue.Judgement 
 	case InUse(source.Path):
 		return inUse
 	case err != nil:
-		return rescue.Judgement{Unjudged: err.Error()}
+		return rescue.Judgement{Skipped: err.Error()}
 	}
 	return found
 }
@@ -52,8 +52,8 @@ func rule(found rescue.Judgement, dir string, force bool) Ruling {
 		return Ruling{IsForced: true, Warning: fmt.Sprintf("--force accepts %s, although keys may be missing or outdated: %s", dir, found.Refutation)}
 	case found.Refutation != "":
 		return Ruling{Damage: found.Refutation}
-	case found.Unjudged != "":
-		return Ruling{Warning: fmt.Sprintf("the keys of %s were not compared with its WAL: %s", dir, found.Unjudged)}
+	case found.Skipped != "":
+		return Ruling{Warning: fmt.Sprintf("the keys of %s were not compared with its WAL: %s", dir, found.Skipped)}
 	}
 	return Ruling{}
 }

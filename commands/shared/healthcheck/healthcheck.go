@@ -61,7 +61,7 @@ func New(a *app.App, store *sources.RepoFlags) (*Examiner, error) {
 
 // Examine returns the report and its verdict as an error. App.AdviseNext renders its advice.
 func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options) (verdict.Report, error) {
-	given := examine.Given{Job: x.machine().Unfinished(ctx), Backups: x.backups(), FailedBackups: x.failedBackups()}
+	given := examine.Inputs{Job: x.machine().Unfinished(ctx), Backups: x.backups(), FailedBackups: x.failedBackups()}
 	if given.Backups.Repository != "" && !x.IsDeciding {
 		given.OpenBackups = x.storeOpener(given.Backups.Repository)
 	}

@@ -13,7 +13,7 @@ import (
 // OpenForImport opens the target of a copy for new backups. They are compressed, encrypted and signed as its configuration
 // says, except that an --encrypt-to of the command takes precedence. to is what Locate has returned for typed.
 func (f *RepoFlags) OpenForImport(ctx context.Context, a *app.App, typed string, to, from *Repo) (repo store.Store, c codec.Codec, err error) {
-	given := Given{Settings: settings.Layer{"compress": {}, "encrypt-to": {}, "trust": {}, "sign-with": {}, "sign-password-file": {}}}
+	given := Inputs{Settings: settings.Layer{"compress": {}, "encrypt-to": {}, "trust": {}, "sign-with": {}, "sign-password-file": {}}}
 	keys, err := f.locate(a, given, typed)
 	if err != nil {
 		return nil, c, err

@@ -31,7 +31,7 @@ func (f *RepoFlags) Locate(a *app.App, location string) (*Repo, error) {
 	return r, err
 }
 
-func (f *RepoFlags) locate(a *app.App, given Given, location string) (*Repo, error) {
+func (f *RepoFlags) locate(a *app.App, given Inputs, location string) (*Repo, error) {
 	if own := fromRestic(location); own != "" {
 		return nil, cli.Usage(hint.With(fmt.Errorf("invalid location %s", location), "use: %s", own))
 	}

@@ -26,8 +26,8 @@ const (
 	RulesNever
 )
 
-// Given is what the command line and the variables say about a repository.
-type Given struct {
+// Inputs are what the command line and the variables say about a repository.
+type Inputs struct {
 	// Settings has each setting that the command uses, by the name of its flag. The others are not even read from the file.
 	Settings settings.Layer
 	Rules    StoredRules
@@ -65,7 +65,7 @@ var errUnknownRepository = errors.New("is not in the configuration file")
 
 // Merge returns a location with its settings. Each setting comes from its flag, else from its variable, else from the
 // configured repository at that location. Merge changes none of its arguments.
-func Merge(given Given, c Configuration, location string) (*Repo, error) {
+func Merge(given Inputs, c Configuration, location string) (*Repo, error) {
 	r, err := given.at(location)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func Merge(given Given, c Configuration, location string) (*Repo, error) {
 }
 
 // at returns a location with the given settings alone.
-func (g Given) at(location string) (*Repo, error) {
+func (g Inputs) at(location string) (*Repo, error) {
 	r := &Repo{Path: location, Settings: maps.Clone(g.Settings), keyFiles: map[string][]byte{}, Outage: &store.Outage{}}
 	for _, flag := range slices.Sorted(maps.Keys(g.Settings)) {
 		if value := g.Settings[flag].FileSetting; len(value.Values) > 0 {

@@ -51,8 +51,8 @@ func TestMergeOfARepository(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const golden = "testdata/merge.txt"
-	content, err := os.ReadFile(golden)
+	const resultsFile = "testdata/merge.txt"
+	content, err := os.ReadFile(resultsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestMergeOfARepository(t *testing.T) {
 		all.WriteString(got + "\n\n")
 	}
 	if golden.Update() {
-		if err := os.WriteFile(golden, []byte(strings.TrimSuffix(all.String(), "\n")), 0o644); err != nil {
+		if err := os.WriteFile(resultsFile, []byte(strings.TrimSuffix(all.String(), "\n")), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -144,16 +144,16 @@ func FindPrefixes(ctx context.Context, a *app.App, keys *Keyspace) ([]string, er
 			return named, nil
 		}
 	}
-	found, unjudged, err := keys.Kubernetes(ctx)
+	found, incomplete, err := keys.Kubernetes(ctx)
 	switch {
 	case err != nil:
 		return nil, AdviseScan(err)
-	case len(found) == 0 && unjudged != "": // not ErrNotKubernetes, which callers take for an answer
-		return nil, cli.CannotTell(hint.With(fmt.Errorf("cannot find the Kubernetes prefix: %s", output.Printable(unjudged)), "set it with --etcd-prefix"))
+	case len(found) == 0 && incomplete != "": // not ErrNotKubernetes, which callers take for an answer
+		return nil, cli.CannotTell(hint.With(fmt.Errorf("cannot find the Kubernetes prefix: %s", output.Printable(incomplete)), "set it with --etcd-prefix"))
 	case len(found) == 0:
 		return nil, NoObjects()
-	case unjudged != "":
-		a.Warn("Kubernetes may have more prefixes: %s", output.Printable(unjudged))
+	case incomplete != "":
+		a.Warn("Kubernetes may have more prefixes: %s", output.Printable(incomplete))
 	}
 	return found, nil
 }

@@ -22,7 +22,7 @@ type crowded struct {
 	found []string
 }
 
-func (c crowded) Kubernetes(context.Context) (prefixes []string, unjudged string, err error) {
+func (c crowded) Kubernetes(context.Context) (prefixes []string, incomplete string, err error) {
 	return c.found, "keys are too deep", nil
 }
 

@@ -17,7 +17,7 @@ import (
 // RepoFlags are the flags of a command that uses a repository. Locate turns them into a Repo.
 type RepoFlags struct {
 	FlagSet *pflag.FlagSet // nil if the command has none of these flags; their variables still apply
-	Deletes bool           // see Given
+	Deletes bool           // see Inputs
 	Rules   StoredRules
 	prefix  string   // of the flags
 	used    []string // the settings that the command uses
@@ -130,8 +130,8 @@ func (f *RepoFlags) BindSettings(cmd *cobra.Command) {
 }
 
 // given reads the flags, which have got the values of their variables.
-func (f *RepoFlags) given(env *cli.Env) Given {
-	g := Given{Settings: settings.Layer{}, Rules: f.Rules, Deletes: f.Deletes}
+func (f *RepoFlags) given(env *cli.Env) Inputs {
+	g := Inputs{Settings: settings.Layer{}, Rules: f.Rules, Deletes: f.Deletes}
 	for _, name := range f.used {
 		if f.FlagSet == nil || f.FlagSet.Lookup(f.prefix+name) == nil {
 			g.Settings[name] = settings.Value{}

@@ -45,8 +45,8 @@ func (d *Database) Measure(ctx context.Context, source string, o usage.Options) 
 	if err := cmp.Or(err, context.Cause(ctx)); err != nil { // setLeases does not report a signal
 		return nil, size, err
 	}
-	if u.Unjudged != "" {
-		d.App.Warn("Kubernetes may have more prefixes: %s", u.Unjudged)
+	if u.Incomplete != "" {
+		d.App.Warn("Kubernetes may have more prefixes: %s", u.Incomplete)
 	}
 	if u.First != u.Last {
 		d.App.Note("the cluster was compacted while it was read, so the sizes belong to revisions %d to %d", u.First, u.Last)

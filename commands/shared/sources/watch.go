@@ -22,7 +22,7 @@ const settleTime = 500 * time.Millisecond
 // Watch notices when the configuration file or a key file changes the settings of a repository.
 type Watch struct {
 	a        *app.App
-	given    Given
+	given    Inputs
 	location string
 
 	mu       sync.Mutex

@@ -45,14 +45,14 @@ func threeMembers() Data {
 	report := verdict.Report{
 		Verdict: verdict.Degraded,
 		Problems: []problem.Problem{
-			{Severity: problem.Warning, Member: "control-2", Check: problem.KindReach, Evidence: "no answer at https://10.0.0.2:2379: connection refused", Next: "check the etcd log on that host; if the host is lost, replace the member:\n  etcdkit member replace control-2 --dry-run"},
-			{Severity: problem.Warning, Check: problem.KindQuorum, Evidence: "no further voter may fail: 2 of 3 voters are alive", Next: "bring back the member that does not answer"},
+			{Severity: problem.Warning, Member: "control-2", Group: problem.GroupReach, Evidence: "no answer at https://10.0.0.2:2379: connection refused", Next: "check the etcd log on that host; if the host is lost, replace the member:\n  etcdkit member replace control-2 --dry-run"},
+			{Severity: problem.Warning, Group: problem.GroupQuorum, Evidence: "no further voter may fail: 2 of 3 voters are alive", Next: "bring back the member that does not answer"},
 		},
 		Facts: cluster.Facts{
 			Time:    time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local),
 			Cluster: cluster.Cluster{IDHex: "205599e4597a96bb", Leader: "control-1", Voters: 3, Alive: 2, Quorum: 2},
 			Members: []cluster.Member{member("control-3", "00000000000000a3", 0xa3, 90208, "a1", "a2"), down, member("control-1", "00000000000000a1", 0xa1, 90210, "a2", "a3")},
-			Gaps:    []problem.Gap{{Member: "control-2", Check: problem.KindCerts, Reason: "connection refused"}},
+			Gaps:    []problem.Gap{{Member: "control-2", Group: problem.GroupCerts, Reason: "connection refused"}},
 		},
 	}
 	course := []float64{0.001, 0.002, 0.0015, 0.009, math.NaN(), 0.002, 0.0019}
@@ -109,7 +109,7 @@ func silent() Data {
 		m := &now.Members[i]
 		m.Reachable, m.Status, m.Metrics, m.Error = false, nil, nil, "connection refused"
 		now.Load[i] = live.Load{State: "no answer", SilentSince: new(now.Time.Add(-10 * time.Second)), LastStatus: d.Tick.Members[i].Status}
-		now.Problems = append(now.Problems, problem.Problem{Severity: problem.Critical, Member: m.Name, Check: problem.KindReach, Evidence: "no answer at " + m.Endpoint + ": connection refused", Next: "start etcd there"})
+		now.Problems = append(now.Problems, problem.Problem{Severity: problem.Critical, Member: m.Name, Group: problem.GroupReach, Evidence: "no answer at " + m.Endpoint + ": connection refused", Next: "start etcd there"})
 	}
 	d.Last, d.Tick = d.Tick, &now
 	return d
@@ -138,7 +138,7 @@ func lost() Data {
 	d.Tick.Members[2].Reachable, d.Tick.Members[2].Status, d.Tick.Members[2].Error = false, nil, "connection refused"
 	d.Tick.Members[2].Reads, d.Tick.Load[2].State = nil, "no answer"
 	why, next := verdict.LostQuorum(d.Tick.Facts)
-	d.Tick.Problems = []problem.Problem{{Severity: problem.Critical, Check: problem.KindQuorum, Evidence: why, Next: next}}
+	d.Tick.Problems = []problem.Problem{{Severity: problem.Critical, Group: problem.GroupQuorum, Evidence: why, Next: next}}
 	return d
 }
 
@@ -196,7 +196,7 @@ func TestEndedProblemsTakeOneLine(t *testing.T) {
 	t.Parallel()
 	d := threeMembers()
 	for _, member := range []string{"control-1", "control-3", "control-1"} {
-		d.Tick.Problems = append(d.Tick.Problems, problem.Problem{Severity: problem.Info, Member: member, Check: problem.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk", Ended: true})
+		d.Tick.Problems = append(d.Tick.Problems, problem.Problem{Severity: problem.Info, Member: member, Group: problem.GroupReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk", Ended: true})
 	}
 	lines, _ := drawScreen(d, viewState{}, Screen{Columns: 80, Rows: 50})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      control-1, control-3  slow reads (earlier) ") || strings.Count(screen, "slow reads") != 1 {

@@ -93,7 +93,7 @@ func (d Data) highP99() string {
 func (d Data) gaps(f browse.Filter, width int) []item {
 	var texts []string
 	for _, g := range problem.JoinGaps(d.Tick.Gaps) {
-		if words := strings.TrimPrefix(g.Member+": "+string(g.Check), ": ") + ": " + g.Reason; f.Selects(words) {
+		if words := strings.TrimPrefix(g.Member+": "+string(g.Group), ": ") + ": " + g.Reason; f.Selects(words) {
 			texts = append(texts, "not checked: "+words)
 		}
 	}
@@ -160,7 +160,7 @@ func kindOf(p problem.Problem) string {
 	for i, word := range words {
 		words[i] = measurement().ReplaceAllString(word, "#")
 	}
-	return fmt.Sprint(p.Severity, p.Check, p.Member == "", words)
+	return fmt.Sprint(p.Severity, p.Group, p.Member == "", words)
 }
 
 // subject names the members, or counts them if their names are too long for a row.

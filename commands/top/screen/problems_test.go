@@ -12,12 +12,12 @@ func TestProblemsAreAListThatLeavesRoomForEvents(t *testing.T) {
 	t.Parallel()
 	d := threeMembers()
 	d.Tick.Problems = []problem.Problem{{
-		Severity: problem.Warning, Member: "m4", Check: problem.KindReach, Evidence: "no answer at https://m4:2379: connection refused",
+		Severity: problem.Warning, Member: "m4", Group: problem.GroupReach, Evidence: "no answer at https://m4:2379: connection refused",
 		Next: "start etcd on m4\nif it is lost, replace it:\n  etcdkit member replace m4",
 	}}
 	for member, took := range map[string]string{"m1": "147 ms", "m2": "1.2 s", "m3": "99.5 ms"} {
 		d.Tick.Problems = append(d.Tick.Problems, problem.Problem{
-			Severity: problem.Info, Member: member, Check: problem.KindReads, Evidence: "reads take " + took + " (median of 3), above the limit of 50 ms", Next: "check its disk",
+			Severity: problem.Info, Member: member, Group: problem.GroupReads, Evidence: "reads take " + took + " (median of 3), above the limit of 50 ms", Next: "check its disk",
 		})
 	}
 	for _, tc := range []struct{ keys, want, omit string }{

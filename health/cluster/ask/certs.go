@@ -69,11 +69,11 @@ func (p *probe) examineSilent(ctx context.Context, access Access, opts cluster.O
 	var failures []error
 	p.Certs, p.Peers, failures = p.handshakes(ctx, access, opts)
 	p.Waiting = p.isWaiting(ctx, access)
-	if !slices.Contains(opts.Require, problem.KindCerts) {
+	if !slices.Contains(opts.Require, problem.GroupCerts) {
 		return
 	}
 	for _, err := range failures {
-		p.gap(problem.KindCerts, "%v", err)
+		p.gap(problem.GroupCerts, "%v", err)
 	}
 }
 

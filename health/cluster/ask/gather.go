@@ -75,7 +75,7 @@ func gatherAt(ctx context.Context, access Access, endpoints []string, opts clust
 		return gatherAt(ctx, access, endpoints, opts)
 	}
 	if list == nil {
-		facts.Gaps = append(facts.Gaps, problem.Gap{Check: problem.KindMembers, Reason: "no endpoint returned the member list"})
+		facts.Gaps = append(facts.Gaps, problem.Gap{Group: problem.GroupMembers, Reason: "no endpoint returned the member list"})
 	} else {
 		addOtherClusters(ctx, &facts, access, probes, list, opts)
 		askAboutLoopback(ctx, access, probes, output.ID(list.Header.GetClusterId()), opts)
@@ -111,7 +111,7 @@ func assumeQuota(probes []*probe) {
 	for _, p := range probes {
 		if smallest != nil && p.Listed && p.Status != nil && p.Status.QuotaBytes == 0 {
 			p.Status.QuotaBytes, p.Status.QuotaAssumed = smallest.Status.QuotaBytes, true
-			p.gap(problem.KindSpace, "its quota is assumed to be that of %s", smallest.Label())
+			p.gap(problem.GroupSpace, "its quota is assumed to be that of %s", smallest.Label())
 		}
 	}
 }

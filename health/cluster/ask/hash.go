@@ -285,7 +285,7 @@ func compareHashes(ctx context.Context, probes []*probe, voters int) (*cluster.H
 	h := CompareHashes(ctx, sources)
 	for _, m := range h.Members {
 		if m.Error != "" {
-			gaps = append(gaps, problem.Gap{Member: m.Member, Check: problem.KindHash, Reason: m.Error})
+			gaps = append(gaps, problem.Gap{Member: m.Member, Group: problem.GroupHash, Reason: m.Error})
 		}
 	}
 	switch {
@@ -293,9 +293,9 @@ func compareHashes(ctx context.Context, probes []*probe, voters int) (*cluster.H
 	case voters == 1 && len(gaps) == 0:
 		h.Result = cluster.HashesSingle
 	case h.Ahead+h.Behind != "":
-		gaps = append(gaps, problem.Gap{Check: problem.KindHash, Reason: h.Ahead + h.Behind})
+		gaps = append(gaps, problem.Gap{Group: problem.GroupHash, Reason: h.Ahead + h.Behind})
 	default:
-		gaps = append(gaps, problem.Gap{Check: problem.KindHash, Reason: "no two members returned a hash for the same revision and compact revision"})
+		gaps = append(gaps, problem.Gap{Group: problem.GroupHash, Reason: "no two members returned a hash for the same revision and compact revision"})
 	}
 	return &h, gaps
 }

@@ -46,7 +46,7 @@ func addOtherClusters(ctx context.Context, f *cluster.Facts, access Access, prob
 		member := p.InRoster()
 		member.PeerURLs = slices.DeleteFunc(slices.Clone(p.PeerURLs), func(u string) bool { return isLocalURL(u) && !isOnThisHost })
 		if found := ports.OtherClusterAt(ctx, own, member); found != nil {
-			one := peerports.Survey{*found}
+			one := peerports.Scan{*found}
 			ports.Inquire(ctx, one)
 			p.SecondCluster, p.Waiting = &one[0], false
 		}

@@ -58,8 +58,8 @@ type probe struct {
 // errNotWanted is the reason of a gap in evidence that was not requested.
 var errNotWanted = errors.New("not collected")
 
-func (p *probe) gap(c problem.Kind, format string, args ...any) {
-	p.gaps = append(p.gaps, problem.Gap{Member: p.Label(), Check: c, Reason: fmt.Sprintf(format, args...)})
+func (p *probe) gap(c problem.Group, format string, args ...any) {
+	p.gaps = append(p.gaps, problem.Gap{Member: p.Label(), Group: c, Reason: fmt.Sprintf(format, args...)})
 }
 
 // ask reads the member's status and its member list. Afterwards the client accepts answers only
@@ -105,7 +105,7 @@ func (p *probe) ask(ctx context.Context, access Access, opts cluster.Options) {
 	case err != nil && p.Learner: // learners do not return the member list
 		return
 	case err != nil:
-		p.gap(problem.KindMembers, "list members: %v", err)
+		p.gap(problem.GroupMembers, "list members: %v", err)
 		return
 	}
 	p.list = list
@@ -255,17 +255,17 @@ func (p *probe) examine(ctx context.Context, access Access, opts cluster.Options
 	}
 	p.Metrics, p.Reads, p.Certs, p.Peers = metrics, reads, certs, peers
 	if scrapeErr != nil {
-		p.gap(problem.KindMetrics, "%v", scrapeErr)
+		p.gap(problem.GroupMetrics, "%v", scrapeErr)
 	}
 	for _, err := range certFailures {
-		p.gap(problem.KindCerts, "%v", err)
+		p.gap(problem.GroupCerts, "%v", err)
 	}
 	if p.Status != nil && p.Status.QuotaBytes == 0 && p.Metrics != nil {
 		p.Status.QuotaBytes = p.Metrics.QuotaBytes
 	}
 	if p.Balancer {
 		p.HidesCutOff = reads.Served() && p.reachesCutOff(ctx, opts)
-		p.Metrics, p.gaps = nil, slices.DeleteFunc(p.gaps, func(g problem.Gap) bool { return g.Check == problem.KindMetrics })
-		p.gap(problem.KindMetrics, "each request to a load balancer can reach another member")
+		p.Metrics, p.gaps = nil, slices.DeleteFunc(p.gaps, func(g problem.Gap) bool { return g.Group == problem.GroupMetrics })
+		p.gap(problem.GroupMetrics, "each request to a load balancer can reach another member")
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // IsNote reports whether a problem is a note of this package, which says nothing about the present state of its member.
 func IsNote(p problem.Problem) bool {
-	isOwn := p.Check == problem.KindHistory || p.Check == problem.KindResources || p.Check == problem.KindSettings
+	isOwn := p.Group == problem.GroupHistory || p.Group == problem.GroupResources || p.Group == problem.GroupSettings
 	return isOwn && p.Severity == problem.Info
 }
 

@@ -84,7 +84,7 @@ func TestLimits(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			wantProblems(t, append(MemoryLimit("m1", tc.after, RaftLog{}), Brakes("m1", before, tc.after, false)...), tc.want)
+			wantProblems(t, append(MemoryLimit("m1", tc.after, RaftLog{}), Throttling("m1", before, tc.after, false)...), tc.want)
 		})
 	}
 }
@@ -128,7 +128,7 @@ func TestTheLimitsOfAParent(t *testing.T) {
 			before := read(1)
 			maps.Copy(ofSlice, tc.changed)
 			after := read(2)
-			wantProblems(t, append(Brakes("m1", before, after, tc.hasSlowDisk), Throttled("m1", after)...), tc.want)
+			wantProblems(t, append(Throttling("m1", before, after, tc.hasSlowDisk), Throttled("m1", after)...), tc.want)
 		})
 	}
 }

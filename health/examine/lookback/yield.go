@@ -38,7 +38,7 @@ func isPast(p problem.Problem) bool {
 
 // canExplain reports whether p says that the member of a note, or the whole cluster, is slow or unstable.
 func canExplain(note, p problem.Problem) bool {
-	return (p.Member == note.Member || p.Member == "") && slices.Contains([]problem.Kind{
-		problem.KindLeader, problem.KindReads, problem.KindLag, problem.KindMetrics, problem.KindResources, problem.KindHistory,
-	}, p.Check)
+	return (p.Member == note.Member || p.Member == "") && slices.Contains([]problem.Group{
+		problem.GroupLeader, problem.GroupReads, problem.GroupLag, problem.GroupMetrics, problem.GroupResources, problem.GroupHistory,
+	}, p.Group)
 }

@@ -46,9 +46,9 @@ func (f Files) ReadNewest(ctx context.Context, read func(*mvccdb.DB) bool) {
 	if len(all) == 0 {
 		return
 	}
-	all[0].ReadDatabase(func(wreck *mvccdb.Wreck) {
-		if !slices.ContainsFunc(wreck.Trees, read) {
-			found, _ := wreck.FindTrees(ctx) // the callers say what they could not read
+	all[0].ReadDatabase(func(damaged *mvccdb.DamagedFile) {
+		if !slices.ContainsFunc(damaged.Trees, read) {
+			found, _ := damaged.FindTrees(ctx) // the callers say what they could not read
 			_ = slices.ContainsFunc(found, read)
 		}
 	})
@@ -102,9 +102,9 @@ func (f Files) Position(ctx context.Context) (thisnode.Position, error) {
 
 func (f Files) positionIn(ctx context.Context, cluster uint64) (at thisnode.Position, err error) {
 	err = errors.New("the data directory of this node cannot be read")
-	f.data().ReadDatabase(func(wreck *mvccdb.Wreck) {
-		if cluster != 0 && len(wreck.Trees) > 0 {
-			at, err = positionOf(ctx, wreck.Trees[0])
+	f.data().ReadDatabase(func(damaged *mvccdb.DamagedFile) {
+		if cluster != 0 && len(damaged.Trees) > 0 {
+			at, err = positionOf(ctx, damaged.Trees[0])
 			at.ClusterID = cluster
 		}
 	})

@@ -20,9 +20,9 @@ import (
 // the ID, and uses the same revisions for other writes.
 func (f Files) MissingWrite(ctx context.Context, client continuation.Getter, timeout time.Duration) (revision int64) {
 	var last *mvccdb.Record
-	f.data().ReadDatabase(func(wreck *mvccdb.Wreck) {
-		if len(wreck.Trees) > 0 {
-			last, _ = wreck.Trees[0].LastRecord(ctx) // damaged data tells nothing
+	f.data().ReadDatabase(func(damaged *mvccdb.DamagedFile) {
+		if len(damaged.Trees) > 0 {
+			last, _ = damaged.Trees[0].LastRecord(ctx) // damaged data tells nothing
 		}
 	})
 	if last == nil {

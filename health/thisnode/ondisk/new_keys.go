@@ -19,12 +19,12 @@ func (f Files) HasOnlyNewKeys(ctx context.Context) (isNew bool) {
 	if err != nil || info.Size() > mostNewBytes {
 		return false
 	}
-	f.data().ReadDatabase(func(wreck *mvccdb.Wreck) {
-		if len(wreck.Trees) == 0 {
+	f.data().ReadDatabase(func(damaged *mvccdb.DamagedFile) {
+		if len(damaged.Trees) == 0 {
 			return
 		}
 		pattern, count := peerports.NewKeys(), 0
-		_, err := (&keyspace.File{DB: wreck.Trees[0]}).Each(ctx, keyspace.Range{KeysOnly: true}, func(r *keyspace.Record) error {
+		_, err := (&keyspace.File{DB: damaged.Trees[0]}).Each(ctx, keyspace.Range{KeysOnly: true}, func(r *keyspace.Record) error {
 			count++
 			if !pattern.Match(r.Key) {
 				return errors.New("a new control plane does not write that key")

@@ -60,8 +60,8 @@ func (f Files) SortPeers(current, members []peerports.Peer, clusterIDs []uint64)
 
 // membersIn returns the members that a database lists. It does not search a damaged file, which would slow down health.
 func membersIn(ctx context.Context, dir datadir.Dir) (members []peerports.Peer) {
-	dir.ReadDatabase(func(wreck *mvccdb.Wreck) {
-		for _, db := range wreck.Trees {
+	dir.ReadDatabase(func(damaged *mvccdb.DamagedFile) {
+		for _, db := range damaged.Trees {
 			if state, err := db.State(ctx); err == nil && len(state.Members) > 0 {
 				members = PeersOf(state.Members)
 				return

@@ -80,8 +80,8 @@ func restoredCluster(newestFirst []Record) uint64 {
 
 // Unfinished is a job that can go on. Package node decides that. In the zero value, there is none.
 type Unfinished struct {
-	Name      string // as in a sentence
-	IsRestore bool
-	Ways      hint.Steps // finish it, or give it up
-	Err       error      // why its file cannot be read
+	Name         string // as in a sentence
+	IsRestore    bool
+	Alternatives hint.Steps // finish it, or give it up
+	Err          error      // why its file cannot be read
 }

@@ -48,9 +48,9 @@ func revisionIn(ctx context.Context, dir datadir.Dir) (revision int64, isKnown b
 	if isNew {
 		return 0, true
 	}
-	dir.ReadDatabase(func(wreck *mvccdb.Wreck) {
-		if len(wreck.Trees) > 0 {
-			at, err := positionOf(ctx, wreck.Trees[0])
+	dir.ReadDatabase(func(damaged *mvccdb.DamagedFile) {
+		if len(damaged.Trees) > 0 {
+			at, err := positionOf(ctx, damaged.Trees[0])
 			revision, isKnown = at.Revision, err == nil
 		}
 	})

@@ -103,11 +103,11 @@ func (p *PutBack) Kubernetes(ctx context.Context, known []string) (count int, pr
 	}
 	mayBeKubernetes := len(prefixes) > 0
 	if bootstrap, _ := p.countBelow([]string{distro.BootstrapPrefix}); bootstrap > 0 && !mayBeKubernetes {
-		found, unjudged, err := p.To.GuessKubernetes(ctx)
+		found, incomplete, err := p.To.GuessKubernetes(ctx)
 		if err != nil && !etcd.Is(err, rpctypes.ErrPermissionDenied) {
 			return 0, "", err
 		}
-		mayBeKubernetes = len(found) > 0 || unjudged != "" || err != nil
+		mayBeKubernetes = len(found) > 0 || incomplete != "" || err != nil
 	}
 	if mayBeKubernetes {
 		prefixes = append(prefixes, distro.BootstrapPrefix)

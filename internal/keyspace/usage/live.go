@@ -47,7 +47,7 @@ func MeasureLive(ctx context.Context, keys *keyspace.Cluster, opts Options) (*Us
 			return nil, err
 		}
 	}
-	u.Kubernetes, u.Unjudged = found, l.found.Unjudged()
+	u.Kubernetes, u.Incomplete = found, l.found.Incomplete()
 	return u, nil
 }
 

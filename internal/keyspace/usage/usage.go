@@ -42,7 +42,7 @@ func (o Options) withDefaults() Options {
 type Usage struct {
 	Total      Use
 	Kubernetes []string // etcd prefixes of Kubernetes
-	Unjudged   string   // why Kubernetes may have more prefixes, "" if it has not
+	Incomplete string   // why Kubernetes may have more prefixes, "" if it has not
 	// First and Last are the revisions of a live cluster that were read. They differ if it was
 	// compacted meanwhile.
 	First, Last int64
@@ -125,7 +125,7 @@ func Measure(ctx context.Context, keys *keyspace.File, opts Options) (*Usage, er
 	c = newCounter(opts, append([]string{}, found.Prefixes()...))
 	u, err = c.measure(ctx, keys, keyspace.Range{Prefix: opts.Prefix})
 	if u != nil {
-		u.Unjudged = found.Unjudged()
+		u.Incomplete = found.Incomplete()
 	}
 	return u, err
 }
@@ -146,7 +146,7 @@ func (c *counter) measure(ctx context.Context, keys *keyspace.File, r keyspace.R
 		return new(Usage), nil
 	}
 	u := c.usage()
-	u.Kubernetes, u.Unjudged = prefixes, found.Unjudged()
+	u.Kubernetes, u.Incomplete = prefixes, found.Incomplete()
 	return u, c.listKeys(ctx, keys, r, u)
 }
 

@@ -10,8 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/etcdkit/etcdkit/health/problem"
 )
 
 const fieldsIntroduction = `# JSON fields
@@ -235,11 +233,6 @@ func wordsOf(t types.Type) (words []string) {
 	for _, name := range scope.Names() {
 		if c, ok := scope.Lookup(name).(*types.Const); ok && c.Type() == t && constant.StringVal(c.Val()) != "" {
 			words = append(words, "`"+constant.StringVal(c.Val())+"`")
-		}
-	}
-	if named.Obj().Pkg().Name() == "problem" && named.Obj().Name() == "Kind" { // the checks of other packages have no constant there
-		for _, row := range problem.Table() {
-			words = append(words, "`"+row.Check+"`")
 		}
 	}
 	slices.Sort(words)

@@ -24,7 +24,7 @@ func problemsPage() (string, error) {
 	var page strings.Builder
 	page.WriteString(problemsIntroduction)
 	for _, row := range problem.Table() {
-		fmt.Fprintf(&page, "| `%s` | `%s` | %s |\n", row.Code, row.Check, cell(row.Meaning))
+		fmt.Fprintf(&page, "| `%s` | `%s` | %s |\n", row.Code, row.Group, cell(row.Meaning))
 	}
 	return page.String(), nil
 }

@@ -15,40 +15,40 @@ import (
 )
 
 const (
-	surveyEvery   = 5 * time.Second
-	surveyTimeout = 3 * time.Second // a member that hangs delays a new connection by this time
-	surveyValid   = time.Second     // how long the result is reused
+	probeEvery   = 5 * time.Second
+	probeTimeout = 3 * time.Second // a member that hangs delays a new connection by this time
+	probeValid   = time.Second     // how long the result is reused
 )
 
 // errReplaced means that the run must begin again, because the cluster that it has used is no longer the archived one.
 var errReplaced = fmt.Errorf("%w: another cluster is archived now", ErrLost)
 
-// surveyor asks all endpoints who answers there.
-type surveyor struct {
-	mu      sync.Mutex        // held during a survey
+// prober asks all endpoints who answers there.
+type prober struct {
+	mu      sync.Mutex        // held during a probe
 	clients map[string]Client // stay open, because a login costs etcd processor time
-	ended   time.Time         // the last survey
+	ended   time.Time         // the last probe
 
 	locking *clientv3.Client // the client of the lock, nil until there is one
 	restart func(error)      // ends the present attempt to lock and archive
 }
 
-// needsSurveys reports whether the run can have more than one endpoint.
-func (a *archiver) needsSurveys() bool { return a.FollowMembers || len(a.Source.Endpoints) > 1 }
+// needsProbes reports whether the run can have more than one endpoint.
+func (a *archiver) needsProbes() bool { return a.FollowMembers || len(a.Source.Endpoints) > 1 }
 
-// keepSurveying repeats the survey until ctx is done.
-func (a *archiver) keepSurveying(ctx context.Context) {
-	for a.needsSurveys() && sleep.For(ctx, surveyEvery) == nil {
-		a.survey(ctx)
+// keepProbing repeats the probe until ctx is done.
+func (a *archiver) keepProbing(ctx context.Context) {
+	for a.needsProbes() && sleep.For(ctx, probeEvery) == nil {
+		a.probe(ctx)
 	}
 }
 
-// survey finds out which endpoints belong to the archived cluster, and applies the result to the lock and the watch.
-func (a *archiver) survey(ctx context.Context) {
-	s := &a.surveyor
+// probe finds out which endpoints belong to the archived cluster, and applies the result to the lock and the watch.
+func (a *archiver) probe(ctx context.Context) {
+	s := &a.prober
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !a.needsSurveys() || time.Since(s.ended) < surveyValid {
+	if !a.needsProbes() || time.Since(s.ended) < probeValid {
 		return
 	}
 	answers, before := a.askAll(ctx), a.endpoints.own()
@@ -76,21 +76,21 @@ func (a *archiver) survey(ctx context.Context) {
 
 // askAll returns the answers of the endpoints whose members have quorum.
 func (a *archiver) askAll(ctx context.Context) (answers []answer) {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	all := a.endpoints.list()
 	found, clients := make([]*answer, len(all)), make([]Client, len(all))
 	var wg sync.WaitGroup
 	for i, url := range all {
-		clients[i] = a.surveyor.clients[url]
-		delete(a.surveyor.clients, url)
+		clients[i] = a.prober.clients[url]
+		delete(a.prober.clients, url)
 		wg.Go(func() { clients[i], found[i] = a.ask(ctx, url, clients[i]) })
 	}
 	wg.Wait()
-	a.surveyor.closeClients() // of endpoints that were removed
+	a.prober.closeClients() // of endpoints that were removed
 	for i, url := range all {
 		if found[i] != nil {
-			answers, a.surveyor.clients[url] = append(answers, *found[i]), clients[i]
+			answers, a.prober.clients[url] = append(answers, *found[i]), clients[i]
 		}
 	}
 	return answers
@@ -121,7 +121,7 @@ func (a *archiver) ask(ctx context.Context, url string, client Client) (_ Client
 }
 
 // closeClients closes the connections, which were only used to read.
-func (s *surveyor) closeClients() {
+func (s *prober) closeClients() {
 	for _, client := range s.clients {
 		_ = client.Close()
 	}
@@ -129,31 +129,31 @@ func (s *surveyor) closeClients() {
 }
 
 // setRestart sets the function that ends the present attempt.
-func (s *surveyor) setRestart(restart func(error)) {
+func (s *prober) setRestart(restart func(error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.restart = restart
 }
 
 // endAttempt ends the present attempt with a cause.
-func (s *surveyor) endAttempt(cause error) {
+func (s *prober) endAttempt(cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.restart(cause)
 }
 
-// connectLock returns a client for the lock. Each survey updates its endpoints.
+// connectLock returns a client for the lock. Each probe updates its endpoints.
 func (a *archiver) connectLock(ctx context.Context) (client *clientv3.Client, err error) {
-	a.survey(ctx)
-	a.surveyor.mu.Lock()
-	defer a.surveyor.mu.Unlock()
+	a.probe(ctx)
+	a.prober.mu.Lock()
+	defer a.prober.mu.Unlock()
 	own := a.endpoints.forLock()
 	if len(own) == 0 {
 		return nil, a.noEndpoint()
 	}
 	client, err = a.Connect(ctx, own...)
 	if err == nil {
-		a.surveyor.locking = client
+		a.prober.locking = client
 	}
 	return client, err
 }
@@ -165,11 +165,11 @@ func (a *archiver) noEndpoint() error {
 
 // ownSource returns the source for a base.
 func (a *archiver) ownSource(ctx context.Context) (snapshot.Source, error) {
-	a.survey(ctx)
+	a.probe(ctx)
 	src := a.Source
 	src.Endpoints = a.endpoints.serving()
 	if len(src.Endpoints) == 0 {
 		return src, a.noEndpoint()
 	}
-	return src, context.Cause(ctx) // the survey may have ended this attempt
+	return src, context.Cause(ctx) // the probe may have ended this attempt
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // readDetail adds a detail to its log.
-func (s *Survey) readDetail(ctx context.Context, d timeline.Detail) error {
+func (s *FactReader) readDetail(ctx context.Context, d timeline.Detail) error {
 	defer d.Log.Join()
 	switch d.Kind {
 	case timeline.Overlaps:
@@ -25,7 +25,7 @@ func (s *Survey) readDetail(ctx context.Context, d timeline.Detail) error {
 }
 
 // readOverlaps compares the segments whose names show common revisions.
-func (s *Survey) readOverlaps(ctx context.Context, d timeline.Detail) error {
+func (s *FactReader) readOverlaps(ctx context.Context, d timeline.Detail) error {
 	d.Log.Compared = true
 	s.listParts(d.Log)
 	log, parts := s.logOf(d.Lineage), s.partsOf(d.Log)
@@ -50,7 +50,7 @@ func (s *Survey) readOverlaps(ctx context.Context, d timeline.Detail) error {
 }
 
 // readLastPart reads the manifest at the end of a window. If that is damaged, others may be, too.
-func (s *Survey) readLastPart(ctx context.Context, d timeline.Detail) error {
+func (s *FactReader) readLastPart(ctx context.Context, d timeline.Detail) error {
 	if d.Log.Scanned {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (s *Survey) readLastPart(ctx context.Context, d timeline.Detail) error {
 }
 
 // readJoints finds the places where a run does not continue the one before it. Only the base that it has saved there leads further.
-func (s *Survey) readJoints(ctx context.Context, d timeline.Detail) error {
+func (s *FactReader) readJoints(ctx context.Context, d timeline.Detail) error {
 	log, parts := s.logOf(d.Lineage), s.partsOf(d.Log)
 	var segments []*Manifest
 	if joints := jointsIn(parts, d.First, d.Last); len(joints) > 1 {
@@ -103,7 +103,7 @@ func (s *Survey) readJoints(ctx context.Context, d timeline.Detail) error {
 }
 
 // readManifests replaces the parts of a log by the segments that have a valid manifest.
-func (s *Survey) readManifests(ctx context.Context, d timeline.Detail) error {
+func (s *FactReader) readManifests(ctx context.Context, d timeline.Detail) error {
 	whole, lost := s.divide(d.Log)
 	all, bad, err := s.logOf(d.Lineage).manifests(ctx, whole, 0, End)
 	if err != nil {

@@ -26,7 +26,7 @@ func TestThePagesBetweenHolesAreFound(t *testing.T) {
 	if err := file.Truncate(size); err != nil {
 		t.Fatal(err)
 	}
-	w, err := OpenWreck(file, size)
+	w, err := OpenDamagedFile(file, size)
 	if err != nil {
 		t.Fatal(err)
 	}

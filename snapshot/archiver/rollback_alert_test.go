@@ -33,8 +33,8 @@ func (r *rig) saveWriteOnly() {
 	fail(r.t, err)
 }
 
-// checkSetback checks that age and a restore of the end both report lost data, or that both do not.
-func (r *rig) checkSetback(when string, want bool) (advice string) {
+// checkRollback checks that age and a restore of the end both report lost data, or that both do not.
+func (r *rig) checkRollback(when string, want bool) (advice string) {
 	r.t.Helper()
 	_, err := repository.Age(r.t.Context(), r.Repository, "", time.Hour, 0, time.Now())
 	lost, found := errors.AsType[repository.Loss](err)
@@ -68,46 +68,46 @@ func (r *rig) loseTwoSegments() {
 
 // A loss of data stays visible, whichever run saves next. A change log that had a higher revision before the latest backup began is
 // proof enough.
-func TestLongAWriteOnlySaveNeitherHidesNorRevivesASetback(t *testing.T) {
+func TestLongAWriteOnlySaveNeitherHidesNorRevivesARollback(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	r := newRig(t, 1)
 	r.loseTwoSegments()
 	lost := r.bases()[0].Lineage
 	r.saveWriteOnly()
-	if advice := r.checkSetback("after a write-only save", true); !strings.HasSuffix(advice, "--supersede "+lost) {
+	if advice := r.checkRollback("after a write-only save", true); !strings.HasSuffix(advice, "--supersede "+lost) {
 		t.Errorf("the advice does not name the lost lineage: %s", advice)
 	}
 	r.once()
-	r.checkSetback("after a base", true)
+	r.checkRollback("after a base", true)
 	stop := start(t, r.Options)
 	r.archiveUntil(r.bases()[2].CompletedAt())
 	r.saveWriteOnly()
 	r.archiveUntil(time.Now())
 	fail(t, stop())
-	r.checkSetback("after a save beside the archiver", true)
+	r.checkRollback("after a save beside the archiver", true)
 
 	r.Save.Supersede = []string{lost}
 	r.saveBackup()
 	r.Save.Supersede = nil
-	r.checkSetback("after --supersede", false)
+	r.checkRollback("after --supersede", false)
 	r.saveWriteOnly()
-	r.checkSetback("after --supersede and a write-only save", false)
+	r.checkRollback("after --supersede and a write-only save", false)
 }
 
-func TestAMissingSegmentDoesNotHideASetback(t *testing.T) {
+func TestAMissingSegmentDoesNotHideARollback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.loseTwoSegments()
 	all := r.segments()
 	r.once()
 	fail(t, r.Repository.Delete(t.Context(), all[0].Key()))
-	if advice := r.checkSetback("without a segment", true); strings.Contains(advice, "--to-revision") {
+	if advice := r.checkRollback("without a segment", true); strings.Contains(advice, "--to-revision") {
 		t.Errorf("the advice offers a revision after the missing segment: %s", advice)
 	}
 }
 
-func TestAFallIntoAnEarlierLineageIsASetback(t *testing.T) {
+func TestAFallIntoAnEarlierLineageIsARollback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	toEmpty := r.copyDisk()
@@ -122,7 +122,7 @@ func TestAFallIntoAnEarlierLineageIsASetback(t *testing.T) {
 	if r.bases()[2].Lineage != first.Lineage {
 		t.Fatal("the base does not continue the first lineage")
 	}
-	r.checkSetback("on the first disk", true)
+	r.checkRollback("on the first disk", true)
 }
 
 // After the compaction, only the raft offset shows the rollback. The last base is a part of both histories.
@@ -152,7 +152,7 @@ func TestLongALargeBacklogDoesNotHideARollback(t *testing.T) {
 }
 
 // A backup and a change log can have different clocks. A backup is never newer than its arrival in the store.
-func TestLongAClockThatIsAheadIsNoSetback(t *testing.T) {
+func TestLongAClockThatIsAheadIsNoRollback(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	r := newRig(t, 1)
@@ -164,7 +164,7 @@ func TestLongAClockThatIsAheadIsNoSetback(t *testing.T) {
 	for range 2 { // the time of a file is coarse
 		r.awaitArchived(r.attach("later", 0))
 	}
-	r.checkSetback("beside the archiver", false)
+	r.checkRollback("beside the archiver", false)
 
 	end := r.archiveUntil(time.Now().Add(2 * time.Second))
 	r.checkEnd(end)
@@ -185,7 +185,7 @@ func (r *rig) archiveUntil(at time.Time) (last int64) {
 }
 
 // The lost history has no log, so only the base of the archiver knows about the loss.
-func TestAStrayHidesNeitherTheSetbackNorTheVerificationOfABase(t *testing.T) {
+func TestAStrayHidesNeitherTheRollbackNorTheVerificationOfABase(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.create("first", 12)
@@ -200,13 +200,13 @@ func TestAStrayHidesNeitherTheSetbackNorTheVerificationOfABase(t *testing.T) {
 	fail(t, err)
 	r.saveWriteOnly()
 	r.archiveUntil(time.Now())
-	r.checkSetback("behind a write-only save", true)
+	r.checkRollback("behind a write-only save", true)
 	if age, _ := repository.Age(t.Context(), r.Repository, "", 0, time.Hour, time.Now()); age.Verified != base.Name {
 		t.Errorf("the newest verified backup is %q, want the base", age.Verified)
 	}
 }
 
-func TestABaseFromAClockThatWasAheadDoesNotHideASetback(t *testing.T) {
+func TestABaseFromAClockThatWasAheadDoesNotHideARollback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.Save.Now = func() time.Time { return time.Now().Add(50 * time.Second) }
@@ -215,7 +215,7 @@ func TestABaseFromAClockThatWasAheadDoesNotHideASetback(t *testing.T) {
 	r.loseTwoSegments()
 	r.Save.Now = time.Now
 	r.once()
-	r.checkSetback("after the clock was corrected", true)
+	r.checkRollback("after the clock was corrected", true)
 }
 
 func TestABacklogThatTheClusterHasLostIsReported(t *testing.T) {
@@ -269,7 +269,7 @@ func TestARegularBaseDoesNotSpanARollback(t *testing.T) {
 	}
 }
 
-func TestACopyShowsASetback(t *testing.T) {
+func TestACopyShowsARollback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.Repository, r.Save.Now = clockless{r.Repository}, func() time.Time { return time.Now().Add(-2 * time.Minute) }
@@ -277,7 +277,7 @@ func TestACopyShowsASetback(t *testing.T) {
 	r.Save.Now = time.Now
 	r.saveWriteOnly()
 	r.storeLogLast()
-	r.checkSetback("in the copy", true)
+	r.checkRollback("in the copy", true)
 }
 
 // storeLogLast gives the objects the order that they have in a copy.

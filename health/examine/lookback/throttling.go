@@ -18,9 +18,9 @@ const (
 	ioLimitNext    = "raise or remove the limit (IOWriteIOPSMax, IOWriteBandwidthMax or their IORead counterparts of a service or its slice)"
 )
 
-// Brakes returns the limits that have held etcd up between two readings of its process, from before and after a check.
+// Throttling returns the limits that have held etcd up between two readings of its process, from before and after a check.
 // hasSlowDisk means that etcd has measured slow syncs or commits.
-func Brakes(member string, before, after Process, hasSlowDisk bool) []problem.Problem {
+func Throttling(member string, before, after Process, hasSlowDisk bool) []problem.Problem {
 	if before.pid != after.pid {
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
-// Survey reads the facts about the logs of one cluster that a timeline asks for. It decides nothing.
-type Survey struct {
+// FactReader reads the facts about the logs of one cluster that a timeline asks for. It decides nothing.
+type FactReader struct {
 	repo      store.Store
 	clusterID string
 	overlaps  Overlaps
@@ -36,9 +36,9 @@ type partEnd struct {
 	last    int64
 }
 
-// NewSurvey begins with the names in a listing. It adds each comparison of segments to overlaps, which can be nil.
-func NewSurvey(repo store.Store, clusterID string, objects []store.Object, overlaps Overlaps) *Survey {
-	s := &Survey{repo: repo, clusterID: clusterID, overlaps: overlaps, timings: map[partEnd]*Timing{}}
+// NewFactReader begins with the names in a listing. It adds each comparison of segments to overlaps, which can be nil.
+func NewFactReader(repo store.Store, clusterID string, objects []store.Object, overlaps Overlaps) *FactReader {
+	s := &FactReader{repo: repo, clusterID: clusterID, overlaps: overlaps, timings: map[partEnd]*Timing{}}
 	if len(objects) == 0 {
 		s.facts.Records = &timeline.Records{}
 	}
@@ -47,10 +47,10 @@ func NewSurvey(repo store.Store, clusterID string, objects []store.Object, overl
 }
 
 // Facts returns what has been read. It has no backups.
-func (s *Survey) Facts() timeline.Facts { return s.facts }
+func (s *FactReader) Facts() timeline.Facts { return s.facts }
 
 // outline replaces the logs by what the names in a listing show. An end that was read stays true.
-func (s *Survey) outline(objects []store.Object) {
+func (s *FactReader) outline(objects []store.Object) {
 	stored := make(map[string]time.Time, len(objects))
 	for _, o := range objects {
 		stored[o.Key] = o.Modified
@@ -90,7 +90,7 @@ func (s *Survey) outline(objects []store.Object) {
 }
 
 // divide returns the segments and packs of a log, and apart from them those that lack their data or a required signature.
-func (s *Survey) divide(log *timeline.Log) (whole []*span, lost []timeline.Span) {
+func (s *FactReader) divide(log *timeline.Log) (whole []*span, lost []timeline.Span) {
 	trusting, canTrust := s.repo.(interface{ Trusting() bool })
 	needsSignatures := log.Compared && canTrust && trusting.Trusting()
 	for _, p := range s.spans {
@@ -106,13 +106,13 @@ func (s *Survey) divide(log *timeline.Log) (whole []*span, lost []timeline.Span)
 }
 
 // partsOf returns the segments and packs that the listing shows as parts of a log.
-func (s *Survey) partsOf(log *timeline.Log) []*span {
+func (s *FactReader) partsOf(log *timeline.Log) []*span {
 	whole, _ := s.divide(log)
 	return slices.DeleteFunc(withoutMerged(whole), func(p *span) bool { return !p.listed })
 }
 
 // listParts sets the parts of a log by their names.
-func (s *Survey) listParts(log *timeline.Log) {
+func (s *FactReader) listParts(log *timeline.Log) {
 	_, log.Lost = s.divide(log)
 	log.Parts, log.Scanned = nil, false
 	for _, p := range s.partsOf(log) {
@@ -122,7 +122,7 @@ func (s *Survey) listParts(log *timeline.Log) {
 }
 
 // Read reads what a timeline needs, except backups.
-func (s *Survey) Read(ctx context.Context, need timeline.Need) error {
+func (s *FactReader) Read(ctx context.Context, need timeline.Need) error {
 	for _, log := range need.Ends {
 		log.Ending = s.readEnd(ctx, log.Tag)
 	}
@@ -147,7 +147,7 @@ func (s *Survey) Read(ctx context.Context, need timeline.Need) error {
 }
 
 // readEnd reads the last intact segment of a log, and how long the cluster was quiet after it.
-func (s *Survey) readEnd(ctx context.Context, tag string) timeline.Ending {
+func (s *FactReader) readEnd(ctx context.Context, tag string) timeline.Ending {
 	own := slices.DeleteFunc(slices.Clone(s.spans), func(p *span) bool { return p.tag != tag })
 	last, unread := s.logOf("").lastSegments(ctx, own, 0)
 	switch {
@@ -165,7 +165,7 @@ func (s *Survey) readEnd(ctx context.Context, tag string) timeline.Ending {
 }
 
 // readRecords reads the record of pruning, and adds the Idle.
-func (s *Survey) readRecords(ctx context.Context) error {
+func (s *FactReader) readRecords(ctx context.Context) error {
 	var records timeline.Records
 	records.Pruned, s.prunedErr = readPruned(ctx, s.repo, s.clusterID)
 	if endsSearch(ctx, s.prunedErr) {
@@ -186,7 +186,7 @@ func (s *Survey) readRecords(ctx context.Context) error {
 
 // relist adds a new listing to some objects, because either may be incomplete. It leaves out new logs, except those of some
 // lineages: their bases are not listed. The Idle stays, so the listing contains its revision.
-func (s *Survey) relist(ctx context.Context, known []store.Object, lineages []string) error {
+func (s *FactReader) relist(ctx context.Context, known []store.Object, lineages []string) error {
 	objects, err := s.repo.List(ctx, Folder(s.clusterID))
 	if err != nil {
 		return fmt.Errorf("list the change log: %w", err)
@@ -209,7 +209,7 @@ func (s *Survey) relist(ctx context.Context, known []store.Object, lineages []st
 	return s.readRecords(ctx)
 }
 
-func (s *Survey) logOf(lineage string) *Log {
+func (s *FactReader) logOf(lineage string) *Log {
 	return &Log{Repository: s.repo, ClusterID: s.clusterID, Lineage: lineage, comparer: &comparer{overlaps: s.overlaps}}
 }
 

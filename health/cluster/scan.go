@@ -9,16 +9,16 @@ import (
 
 var errNoAnswer = errors.New("no answer")
 
-// Survey returns what the check has seen of each node, for a host that does not ask all peer ports. own are the peer URLs
+// Scan returns what the check has seen of each node, for a host that does not ask all peer ports. own are the peer URLs
 // of the member on this host, if there is one.
-func (f Facts) Survey(own []string) (s peerports.Survey) {
+func (f Facts) Scan(own []string) (s peerports.Scan) {
 	for _, m := range f.Listed() {
 		if m.SecondCluster == nil {
 			s = append(s, f.observation(m, own))
 		}
 	}
 	if w := f.wait(); s == nil && w != nil && !w.HasMoved() && w.OtherScheme == nil && w.Foreign == nil { // those have other causes
-		s = slices.Clone(w.Survey)
+		s = slices.Clone(w.Scan)
 	}
 	s = append(s, f.Rivals()...)
 	for i, seen := range s {

@@ -37,7 +37,7 @@ type Known struct {
 	Node distro.Node
 	Past distro.Past
 	// Peers are the nodes to ask, each with its tie, the closest first.
-	Peers Survey
+	Peers Scan
 	// Skip are members that the caller has asked in another way.
 	Skip []Peer
 }
@@ -63,8 +63,8 @@ func (k Known) WithPast() Known {
 }
 
 // Ask asks some peers at the same time.
-func (p Ports) Ask(ctx context.Context, peers ...Peer) Survey {
-	wanted := make(Survey, len(peers))
+func (p Ports) Ask(ctx context.Context, peers ...Peer) Scan {
+	wanted := make(Scan, len(peers))
 	for i, peer := range peers {
 		wanted[i].Peer = peer
 	}
@@ -72,11 +72,11 @@ func (p Ports) Ask(ctx context.Context, peers ...Peer) Survey {
 }
 
 // AskKnown asks the known peers, and finds out which of the answers have to do with this node.
-func (p Ports) AskKnown(ctx context.Context, k Known) Survey { return k.relate(p.askAll(ctx, k.Peers)) }
+func (p Ports) AskKnown(ctx context.Context, k Known) Scan { return k.relate(p.askAll(ctx, k.Peers)) }
 
 // AskAround is AskKnown, and then asks the further members that their clusters list. kubeadm tells a node only of the
 // members that have joined before it.
-func (p Ports) AskAround(ctx context.Context, k Known) Survey {
+func (p Ports) AskAround(ctx context.Context, k Known) Scan {
 	first := p.AskKnown(ctx, k)
 	k.Past.Names = slices.Clone(k.Past.Names)
 	for _, seen := range first.Answered().Related() {
@@ -92,8 +92,8 @@ func (p Ports) AskAround(ctx context.Context, k Known) Survey {
 // answer is not enough to show another cluster.
 const replayPause = 200 * time.Millisecond
 
-// Survey is AskAround with what the client ports add, and without the clusters that have nothing to do with this node.
-func (p Ports) Survey(ctx context.Context, k Known) Survey {
+// Scan is AskAround with what the client ports add, and without the clusters that have nothing to do with this node.
+func (p Ports) Scan(ctx context.Context, k Known) Scan {
 	s := p.AskAround(ctx, k).Related()
 	if len(s.Sides()) > 1 && sleep.For(ctx, replayPause) == nil {
 		s = p.AskAround(ctx, k).Related()
@@ -106,7 +106,7 @@ func (p Ports) Survey(ctx context.Context, k Known) Survey {
 //
 // All answers with the ID of a recognized cluster count, because a copy of a member's data can overwrite a name. Any host
 // can connect to the peer port, so the cluster of a caller has to list this node.
-func (k Known) relate(s Survey) Survey {
+func (k Known) relate(s Scan) Scan {
 	isRecognized := func(seen Observation) bool {
 		if seen.Tie == Caller {
 			return seen.Lists(k.Node.PeerURLs)
@@ -124,7 +124,7 @@ func (k Known) relate(s Survey) Survey {
 }
 
 // askAll asks at the same time, so that a peer that hangs takes no time from the others.
-func (p Ports) askAll(ctx context.Context, wanted Survey) Survey {
+func (p Ports) askAll(ctx context.Context, wanted Scan) Scan {
 	all := slices.Clone(wanted)
 	var wg sync.WaitGroup
 	for i := range all {

@@ -15,8 +15,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 )
 
-// Wreck is a database file that may have any damage, also in both meta pages.
-type Wreck struct {
+// DamagedFile is a database file that may have any damage, also in both meta pages.
+type DamagedFile struct {
 	// Damage lists the faults of the meta pages and of the size of the file.
 	Damage []*Damage
 	// Trees are the states that the valid meta pages name, the newest first. A transaction may have
@@ -26,9 +26,9 @@ type Wreck struct {
 	pages DB // the file without a tree
 }
 
-// OpenWreck opens a file of size bytes. It returns ErrNotDatabase for a compressed file and the like.
-func OpenWreck(r io.ReaderAt, size int64) (*Wreck, error) {
-	w := &Wreck{pages: DB{r: r, size: size, file: size}}
+// OpenDamagedFile opens a file of size bytes. It returns ErrNotDatabase for a compressed file and the like.
+func OpenDamagedFile(r io.ReaderAt, size int64) (*DamagedFile, error) {
+	w := &DamagedFile{pages: DB{r: r, size: size, file: size}}
 	db, err := Open(r, size)
 	d, damaged := errors.AsType[*Damage](err)
 	switch {
@@ -53,7 +53,7 @@ func OpenWreck(r io.ReaderAt, size int64) (*Wreck, error) {
 const usualPageSize = 4096
 
 // guessPageSize selects the size with which most of the first pages contain their own number.
-func (w *Wreck) guessPageSize() error {
+func (w *DamagedFile) guessPageSize() error {
 	const samples = 4096
 	w.pages.meta.pageSize = usualPageSize
 	most, head := 0, make([]byte, pageHeaderSize)
@@ -80,11 +80,11 @@ func (h header) beginsTreePage(id uint64) bool {
 }
 
 // PageSize returns the size of a page in bytes.
-func (w *Wreck) PageSize() int { return w.pages.PageSize() }
+func (w *DamagedFile) PageSize() int { return w.pages.PageSize() }
 
-func (w *Wreck) pageCount() uint64 { return uint64(w.pages.size) / uint64(w.pages.meta.pageSize) }
+func (w *DamagedFile) pageCount() uint64 { return uint64(w.pages.size) / uint64(w.pages.meta.pageSize) }
 
-func (w *Wreck) tree(m meta) *DB {
+func (w *DamagedFile) tree(m meta) *DB {
 	db := w.pages
 	db.meta = meta{pageSize: db.meta.pageSize, root: m.root, txid: m.txid, freelist: noFreelist, pages: max(1, min(m.pages, w.pageCount()))}
 	return &db
@@ -95,7 +95,7 @@ func (db *DB) Root() uint64 { return db.meta.root }
 
 // eachPage calls visit with every page that has the header of a leaf or a branch, except those to skip. The data of
 // a page ends early if the file does, or if another page has overwritten its end. It is valid during the call.
-func (w *Wreck) eachPage(ctx context.Context, skip *PageSet, visit func(*page)) (err error) {
+func (w *DamagedFile) eachPage(ctx context.Context, skip *PageSet, visit func(*page)) (err error) {
 	size := uint64(w.pages.meta.pageSize)
 	var buf []byte
 	var data uint64 // the offset behind the last hole of a sparse file
@@ -139,7 +139,7 @@ func (w *Wreck) eachPage(ctx context.Context, skip *PageSet, visit func(*page)) 
 
 // FindTrees searches the file for the roots of other trees than w.Trees. It returns those whose meta bucket
 // can be read, the highest consistent index first. Any of their pages may have been reused since.
-func (w *Wreck) FindTrees(ctx context.Context) ([]*DB, error) {
+func (w *DamagedFile) FindTrees(ctx context.Context) ([]*DB, error) {
 	var roots []uint64
 	err := w.eachPage(ctx, new(PageSet), func(p *page) {
 		if _, f := p.check(false); f != nil || p.count == 0 {
@@ -175,7 +175,7 @@ func (w *Wreck) FindTrees(ctx context.Context) ([]*DB, error) {
 
 // BeginsSubtree reports whether a free branch has a child after older revisions that is a branch too, and begins with a
 // revision. inUse are the pages that are not free.
-func (w *Wreck) BeginsSubtree(ctx context.Context, rev Revision, inUse *PageSet) (bool, error) {
+func (w *DamagedFile) BeginsSubtree(ctx context.Context, rev Revision, inUse *PageSet) (bool, error) {
 	var children []uint64
 	err := w.eachPage(ctx, inUse, func(p *page) {
 		if _, f := p.check(false); p.flags != flagBranch || f != nil {
@@ -208,7 +208,7 @@ func (w *Wreck) BeginsSubtree(ctx context.Context, rev Revision, inUse *PageSet)
 
 // EachRecord calls visit with every record that can be decoded in any leaf of the file, in use or not.
 // The record is valid during the call.
-func (w *Wreck) EachRecord(ctx context.Context, visit func(*Record, Ending)) error {
+func (w *DamagedFile) EachRecord(ctx context.Context, visit func(*Record, Ending)) error {
 	order := binary.NativeEndian
 	var r Record
 	return w.eachPage(ctx, new(PageSet), func(p *page) {
@@ -258,7 +258,7 @@ func (p *page) ending(i, end, pageSize int) Ending {
 }
 
 // IsBlank reports whether a page or one of its overflow pages is all zeros, or lies behind the end of the file.
-func (w *Wreck) IsBlank(id uint64) (bool, error) {
+func (w *DamagedFile) IsBlank(id uint64) (bool, error) {
 	var b []byte
 	for at, last := id, id; at <= last; at++ {
 		if at >= w.pageCount() {
@@ -277,7 +277,7 @@ func (w *Wreck) IsBlank(id uint64) (bool, error) {
 }
 
 // ZerosIn is DB.ZerosIn for a record of any leaf.
-func (w *Wreck) ZerosIn(r *Record) (Zeros, error) { return w.pages.ZerosIn(r) }
+func (w *DamagedFile) ZerosIn(r *Record) (Zeros, error) { return w.pages.ZerosIn(r) }
 
 // IntactState is like DB.State, but damage of one bucket does not hide the others. It is added to State.Damage.
 func IntactState(ctx context.Context, db *DB) (*State, error) {
@@ -300,7 +300,7 @@ func IntactState(ctx context.Context, db *DB) (*State, error) {
 }
 
 // RecordAt is DB.RecordAt for a record of any tree or leaf.
-func (w *Wreck) RecordAt(offset int64, rev Revision) (Record, error) {
+func (w *DamagedFile) RecordAt(offset int64, rev Revision) (Record, error) {
 	return w.pages.RecordAt(offset, rev)
 }
 
@@ -342,7 +342,7 @@ func (db *DB) ZerosIn(r *Record) (Zeros, error) {
 
 // HasPadding reports whether the first zeros in a value lie on an overflow page that the value enters, and whether its
 // part on that page ends with zeros. The last page of another leaf looks like this, because bbolt pads it with zeros.
-func (w *Wreck) HasPadding(r *Record) (bool, error) {
+func (w *DamagedFile) HasPadding(r *Record) (bool, error) {
 	zeros := []byte{0, 0, 0, 0}
 	if !bytes.Contains(r.Value, zeros) {
 		return false, nil
@@ -368,7 +368,7 @@ func (db *DB) valueOffset(r *Record) (int64, error) {
 }
 
 // PlaceInPage returns the offset that a byte of Record.RawValue has in its page.
-func (w *Wreck) PlaceInPage(r *Record, at int) (int, error) {
+func (w *DamagedFile) PlaceInPage(r *Record, at int) (int, error) {
 	begin, err := w.pages.valueOffset(r)
 	return int((begin + int64(at)) % int64(w.pages.PageSize())), err
 }

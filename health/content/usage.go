@@ -33,13 +33,13 @@ type PrefixUse struct {
 }
 
 const (
-	surveyPrefixes = 20 // listed prefixes; the others are summed up
-	prefixDepth    = 2  // segments, as in /registry/pods/
+	usagePrefixes = 20 // listed prefixes; the others are summed up
+	prefixDepth   = 2  // segments, as in /registry/pods/
 )
 
-// Survey reads all live keys at one revision, in pages, and returns the space that each
+// ReadUsage reads all live keys at one revision, in pages, and returns the space that each
 // prefix uses.
-func Survey(ctx context.Context, client ask.Client) (Usage, error) {
+func ReadUsage(ctx context.Context, client ask.Client) (Usage, error) {
 	uses := map[string]*PrefixUse{}
 	var c Usage
 	keys := &walker{client: client}
@@ -127,13 +127,13 @@ func largest(uses map[string]*PrefixUse) []PrefixUse {
 	slices.SortStableFunc(out, func(a, b PrefixUse) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Prefix, b.Prefix))
 	})
-	if len(out) <= surveyPrefixes {
+	if len(out) <= usagePrefixes {
 		return out
 	}
 	rest := PrefixUse{Prefix: "(others)"}
-	for _, use := range out[surveyPrefixes:] {
+	for _, use := range out[usagePrefixes:] {
 		rest.Keys += use.Keys
 		rest.Bytes += use.Bytes
 	}
-	return append(out[:surveyPrefixes:surveyPrefixes], rest)
+	return append(out[:usagePrefixes:usagePrefixes], rest)
 }

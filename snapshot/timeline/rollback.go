@@ -2,20 +2,20 @@ package timeline
 
 import "slices"
 
-// Setback is another history that went further than the cluster after it. Members that lose their disks start empty with the same
+// Rollback is another history that went further than the cluster after it. Members that lose their disks start empty with the same
 // cluster ID, and the next backup makes this state the latest.
 //
 // It ends with a restore of a backup from before it, or when an operator accepts it. A higher revision brings no write back, so it
-// only ends a Setback whose first backup has no sketch: earlier releases have judged those, and their verdict stands.
-type Setback struct {
+// only ends a Rollback whose first backup has no sketch: earlier releases have judged those, and their verdict stands.
+type Rollback struct {
 	Own, Earlier *End     // Earlier belongs to the history that went furthest
 	Revision     int64    // to which the cluster is known to have gone back
 	Lineages     []string // one of each history that went further
 }
 
-// Setback returns nil unless another history went further, and no operator has replaced it on purpose. h can be nil.
-func (h *History) Setback(anyQuorum bool) *Setback {
-	s := &Setback{Own: h.End(anyQuorum)}
+// Rollback returns nil unless another history went further, and no operator has replaced it on purpose. h can be nil.
+func (h *History) Rollback(anyQuorum bool) *Rollback {
+	s := &Rollback{Own: h.End(anyQuorum)}
 	if s.Own == nil {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (h *History) beginnings() (first []*Backup) {
 	return first
 }
 
-// isBehind reports whether a backup shows a Setback that outlasts a higher revision. A wrong clock must not raise such an alert, so
+// isBehind reports whether a backup shows a Rollback that outlasts a higher revision. A wrong clock must not raise such an alert, so
 // the store must not have received the backups in the other order, unless a writer has found the contradiction.
 func (b *Backup) isBehind(end *End) bool {
 	earlier := end.Latest.History()
@@ -77,13 +77,13 @@ func (b *Backup) IsRolledBackIn(later *Backup) bool {
 	return later.HasSketch() && b.precedes(later) && later.isBelow(b.Earliest) && !later.Arrived.Before(b.Arrived)
 }
 
-// HasSketch reports whether its Census has a sketch.
+// HasSketch reports whether its KeyStats have a sketch.
 func (b *Backup) HasSketch() bool {
-	return b.Keys != nil && b.Keys.Census != nil && b.Keys.Census.Sketch != ""
+	return b.Keys != nil && b.Keys.KeyStats != nil && b.Keys.KeyStats.Sketch != ""
 }
 
 // witnesses returns the beginnings of the histories after an end, from one that has gone back to one that was restored. It returns
-// nil unless the first has gone back: a later Setback is that of the history in between.
+// nil unless the first has gone back: a later Rollback is that of the history in between.
 func (e *End) witnesses() (all []*Backup, isRestored bool) {
 	first := e.Latest.History().beginnings()
 	if len(first) == 0 || !first[0].isBehind(e) {
@@ -101,17 +101,17 @@ func (e *End) witnesses() (all []*Backup, isRestored bool) {
 func (b *Backup) hasKeysBefore(end *End) bool {
 	h := end.Latest.History()
 	counted := slices.DeleteFunc(slices.Clone(h.t.Current().counted()), h.last.isOlder)
-	if !b.HasSketch() || !slices.Contains(counted, end.Latest) || end.Latest.Keys.Census.Keys == 0 {
+	if !b.HasSketch() || !slices.Contains(counted, end.Latest) || end.Latest.Keys.KeyStats.Keys == 0 {
 		return true
 	}
 	return slices.ContainsFunc(counted, func(old *Backup) bool {
-		return (old == end.Latest || old.Keys.Census.Keys > handful) && b.hasKeysOf(old)
+		return (old == end.Latest || old.Keys.KeyStats.Keys > handful) && b.hasKeysOf(old)
 	})
 }
 
-// SetbackWitnesses returns the backups that show that the cluster has gone back, and whether it was restored since. The later
+// RollbackWitnesses returns the backups that show that the cluster has gone back, and whether it was restored since. The later
 // backups of their histories cannot replace them. h can be nil.
-func (h *History) SetbackWitnesses() (all []*Backup) {
+func (h *History) RollbackWitnesses() (all []*Backup) {
 	if h == nil {
 		return nil
 	}
@@ -122,16 +122,16 @@ func (h *History) SetbackWitnesses() (all []*Backup) {
 	return all
 }
 
-func (n *planner) keepSetbackWitnesses() {
-	n.spare(ShowsSetback, n.History.t.Current().SetbackWitnesses()...)
+func (n *planner) keepRollbackWitnesses() {
+	n.keepFor(ShowsRollback, n.History.t.Current().RollbackWitnesses()...)
 }
 
-// needWitnesses asks for the SetbackWitnesses, if anything points to another history.
+// needWitnesses asks for the RollbackWitnesses, if anything points to another history.
 func (h *History) needWitnesses() Need {
 	if h == nil || (len(h.otherEnds()) == 0 && !h.missingRivals()) {
 		return Need{}
 	}
-	return h.NeedForSetback(false)
+	return h.NeedForRollback(false)
 }
 
 // lockRevisions is the revision up to which an archived cluster counts as empty. Each run of the archiver writes and deletes its
@@ -139,7 +139,7 @@ func (h *History) needWitnesses() Need {
 const lockRevisions = 10
 
 // IsEmptied reports whether the newest state is empty, or has only the locks of an archiver.
-func (s *Setback) IsEmptied() bool {
+func (s *Rollback) IsEmptied() bool {
 	hasLog := len(s.Own.Latest.History().t.facts.Logs) > 0
 	hasOnlyLocks := hasLog && s.Own.Revision <= lockRevisions && s.Own.Latest.Keys.mayBeLocks()
 	return s.Own.Revision == 1 || hasOnlyLocks

@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// A Way is a list of steps with the condition under which to take them. Only without one may its steps have their own.
-type Way struct {
+// An Alternative is a list of steps with the condition under which to take them. Only without one may its steps have their own.
+type Alternative struct {
 	If    Condition
 	Steps Steps
 }
 
-// Ways are the advice for one fault: the way that loses least, and at most one other.
+// Alternatives are the advice for one fault: the way that loses least, and at most one other.
 //
 // The condition of Usual is the opposite of that of Other. A person does not need to read it, so only Flat has it.
-type Ways struct {
-	Usual, Other Way
+type Alternatives struct {
+	Usual, Other Alternative
 	// IsChoice means that neither way is safe without its condition, as when each gives up data. The text then has both.
 	IsChoice bool
 	// IsText means that conditions and alternatives are only in the wording of the steps, so a program cannot follow them.
@@ -23,10 +23,10 @@ type Ways struct {
 }
 
 // Only returns advice that leaves no choice.
-func Only(steps ...Step) Ways { return Ways{Usual: Way{Steps: steps}} }
+func Only(steps ...Step) Alternatives { return Alternatives{Usual: Alternative{Steps: steps}} }
 
 // Text returns the advice of a next step that is written like the hint of an error.
-func Text(next string) Ways {
+func Text(next string) Alternatives {
 	var steps Steps
 	for line := range strings.Lines(next) {
 		line = strings.TrimSuffix(line, "\n")
@@ -40,24 +40,24 @@ func Text(next string) Ways {
 			steps = append(steps, Step{Command: command})
 		}
 	}
-	return Ways{Usual: Way{Steps: steps}, IsText: true}
+	return Alternatives{Usual: Alternative{Steps: steps}, IsText: true}
 }
 
 // After returns the ways with some steps before the usual one.
-func (w Ways) After(steps ...Step) Ways {
+func (w Alternatives) After(steps ...Step) Alternatives {
 	w.Usual.Steps = slices.Concat(steps, w.Usual.Steps)
 	return w
 }
 
 // IsPlain reports whether the advice is one list of steps without conditions, so that it can be a way of other advice.
-func (w Ways) IsPlain() bool {
+func (w Alternatives) IsPlain() bool {
 	hasCondition := func(s Step) bool { return s.Or || s.If != "" }
 	return w.Other.Steps == nil && !slices.ContainsFunc(w.Usual.Steps, hasCondition) && (!w.IsText || len(w.Usual.Steps) == 1)
 }
 
 // WithCommands returns the ways with the command that complete returns for each step that has one.
-func (w Ways) WithCommands(complete func(Step) string) Ways {
-	for _, way := range []*Way{&w.Usual, &w.Other} {
+func (w Alternatives) WithCommands(complete func(Step) string) Alternatives {
+	for _, way := range []*Alternative{&w.Usual, &w.Other} {
 		way.Steps = slices.Clone(way.Steps)
 		for i, step := range way.Steps {
 			if step.Command != "" {
@@ -69,7 +69,7 @@ func (w Ways) WithCommands(complete func(Step) string) Ways {
 }
 
 // Flat returns the ways as one list, which is their form in JSON. It is nil for text.
-func (w Ways) Flat() Steps {
+func (w Alternatives) Flat() Steps {
 	if w.IsText {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (w Ways) Flat() Steps {
 }
 
 // flat returns the steps, of which the first has the condition of the way.
-func (w Way) flat() Steps {
+func (w Alternative) flat() Steps {
 	if w.If == "" {
 		return w.Steps
 	}
@@ -85,7 +85,7 @@ func (w Way) flat() Steps {
 }
 
 // String returns the text of a next step, in which the steps of a way stand below their condition.
-func (w Ways) String() string {
+func (w Alternatives) String() string {
 	switch {
 	case w.IsChoice:
 		return w.Usual.after("if ") + "\n" + w.Other.after("or, if ")
@@ -96,7 +96,7 @@ func (w Ways) String() string {
 }
 
 // after returns the condition after its first words, and then the steps.
-func (w Way) after(words string) string {
+func (w Alternative) after(words string) string {
 	text := words + string(w.If)
 	if len(w.Steps) == 1 {
 		return text + ", " + w.Steps.String()

@@ -17,8 +17,8 @@ func namesEtcd(text string) bool {
 	return strings.Contains(strings.ToLower(text), "etcd") || regexp.MustCompile(`[:-]23(79|80)\b`).MatchString(text)
 }
 
-// lastWordsOf returns what a program has printed directly before systemd reported its failure, or nothing.
-func lastWordsOf(r etcdlog.Run) etcdlog.Record {
+// lastErrorOf returns what a program has printed directly before systemd reported its failure, or nothing.
+func lastErrorOf(r etcdlog.Run) etcdlog.Record {
 	exit := slices.IndexFunc(r, func(l etcdlog.Record) bool {
 		return strings.Contains(l.Text, ".service: Main process exited, code=exited, status=1/")
 	})
@@ -36,11 +36,11 @@ func lastWordsOf(r etcdlog.Run) etcdlog.Record {
 	return last
 }
 
-// readLastWords returns the last error of k3s or RKE2, or else the last line of etcd. printed are the runs of etcd.
-func (f Facts) readLastWords(ctx context.Context, root machine.Root, printed []etcdlog.Run) podError {
+// readLastError returns the last error of k3s or RKE2, or else the last line of etcd. printed are the runs of etcd.
+func (f Facts) readLastError(ctx context.Context, root machine.Root, printed []etcdlog.Run) podError {
 	host, runs := f.Node.Host, printed
 	if host.Program == "" && len(runs) > 0 {
-		last := lastWordsOf(runs[len(runs)-1])
+		last := lastErrorOf(runs[len(runs)-1])
 		return podError{"etcd", last.Time, shown(last.Text)}
 	}
 	if host.Program != "" && host.Unit() != f.Node.Journal {
