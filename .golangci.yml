@@ -1,7 +1,7 @@
 version: "2"
 
 run:
-  build-tags: [full, bench, compat, nodes] # lint what plain `go test` does not build, too
+  build-tags: [full, bench, compat, nodes, picture] # lint what plain `go test` does not build, too
   timeout: 60m # in CI, it gets only the CPU time that the tests leave
 
 linters:
@@ -12,6 +12,7 @@ linters:
     - forbidigo
     - gochecknoglobals
     - gochecknoinits
+    - modernize # the analyzers of go fix
     - nolintlint
     - revive
     - unparam
@@ -139,6 +140,9 @@ linters:
       # Existing keys are X25519, and by default so are new ones: the age of Debian 12 cannot read a backup for a post-quantum key.
       - linters: [staticcheck]
         text: 'SA1019: filippo\.io/age\.(GenerateX25519Identity|ParseRecipients) '
+      - path: example_test\.go$ # they spell out the names that later releases must keep
+        linters: [modernize]
+        text: embedlit
       - path: _test\.go$
         linters: [gochecknoglobals]
 

@@ -115,7 +115,7 @@ func TestKeysAreCompletedInFewRoundTrips(t *testing.T) {
 		etcdtest.Fill(t, client, typed+word, keys, 1)
 		want[typed] = append(want[typed], typed+word)
 	}
-	for _, resource := range strings.Fields(`clusterroles configmaps controllerrevisions daemonsets deployments endpointslices events jobs leases
+	for resource := range strings.FieldsSeq(`clusterroles configmaps controllerrevisions daemonsets deployments endpointslices events jobs leases
 		namespaces nodes persistentvolumes pods priorityclasses replicasets roles secrets serviceaccounts services statefulsets storageclasses`) {
 		add("/registry/", resource+"/", 60)
 	}

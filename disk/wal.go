@@ -38,9 +38,9 @@ func (j *journal) save() error {
 	entries := make([]*raftpb.Entry, j.batch)
 	for i := range entries {
 		j.index++
-		entries[i] = &raftpb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(j.index), Data: j.next()}
+		entries[i] = &raftpb.Entry{Term: proto.Uint64(1), Index: new(j.index), Data: j.next()}
 	}
-	return j.wal.Save(&raftpb.HardState{Term: proto.Uint64(1), Vote: proto.Uint64(1), Commit: proto.Uint64(j.index - 1)}, entries)
+	return j.wal.Save(&raftpb.HardState{Term: proto.Uint64(1), Vote: proto.Uint64(1), Commit: new(j.index - 1)}, entries)
 }
 
 // beginWAL prepares a round of pattern wal. The log needs names, so its folder

@@ -37,10 +37,11 @@ func renamed(n int) Peer {
 }
 
 func firstNode(force bool) *Machine {
-	return &Machine{Force: force, Node: distro.Node{
+	return &Machine{
+		Force:      force,
 		MemberName: "cp1", PeerURLs: cp(1).PeerURLs, DataDir: "/var/lib/etcd",
 		Etcd: distro.Service{Manager: distro.Kubelet}, Advice: distro.Advice{Stop: "etcdkit node stop"},
-	}}
+	}
 }
 
 // knowing returns the peers of a node that has been in the old cluster with cp2 and cp3.
@@ -49,7 +50,7 @@ func knowing(m *Machine, current ...Peer) peerports.Known {
 }
 
 func says(n int, clusterID uint64, members ...Peer) answer {
-	return answer{Peer: cp(n), State: peerports.Runs, Roster: etcd.Roster{Cluster: clusterID, Members: members}}
+	return answer{Peer: cp(n), State: peerports.Runs, Cluster: clusterID, Members: members}
 }
 
 // scanOf returns what a node finds if some of its peers give these answers. It leaves out the others.
@@ -69,7 +70,7 @@ func lookAt(t *testing.T, k peerports.Known, l look) look {
 }
 
 func dataOf(clusterID, member uint64) peerports.Data {
-	return peerports.Data{Roster: etcd.Roster{Cluster: clusterID}, Member: member}
+	return peerports.Data{Cluster: clusterID, Member: member}
 }
 
 // A verdict is the text that a guard must give. An empty field means that there is none.

@@ -65,7 +65,7 @@ func lease(revision int64) *keyspace.Record {
 }
 
 func widgets() objects.Resource {
-	return objects.Resource{Resource: kube.Resource{GroupResource: kube.GroupResource{Group: "example.com", Resource: "widgets"}}, Custom: true}
+	return objects.Resource{GroupResource: kube.GroupResource{Group: "example.com", Resource: "widgets"}, Custom: true}
 }
 
 func events(t *testing.T, requests []keyspace.Request, sources ...*records) (got []string) {

@@ -135,7 +135,7 @@ func (r *Reader) Secret(ctx context.Context, rec *keyspace.Record) (_ *Item, ok 
 	if storage.Format != kube.Encrypted {
 		return nil, false
 	}
-	item := &Item{Key: kube.Key{Resource: "secrets"}, Record: rec, Stored: len(rec.Value)}
+	item := &Item{Resource: "secrets", Record: rec, Stored: len(rec.Value)}
 	item.decrypt(ctx, r.Opener, storage)
 	return item, true
 }

@@ -2,8 +2,8 @@ package objects
 
 import (
 	"bytes"
-	"encoding/json/jsontext"
 	"context"
+	"encoding/json/jsontext"
 
 	"google.golang.org/protobuf/encoding/protowire"
 

@@ -111,8 +111,8 @@ func scanWith(b *testing.B, kit string, args ...string) (took time.Duration, pea
 func peakOf(pid int) int64 {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	var peak int64
-	if i := bytes.Index(status, []byte("VmHWM:")); i >= 0 {
-		_, _ = fmt.Sscan(string(status[i+len("VmHWM:"):]), &peak)
+	if _, after, ok := bytes.Cut(status, []byte("VmHWM:")); ok {
+		_, _ = fmt.Sscan(string(after), &peak)
 	}
 	return peak
 }

@@ -110,8 +110,8 @@ func TestBytesAfterARepairAreSearched(t *testing.T) {
 	dir := stopped(t, 5)
 	path, data, end := segment(t, dir)
 	// A repair sets the length of the first bad frame to zero and keeps the bytes after it.
-	first := bytes.Index(data, []byte("PLAINTEXT-MARKER"))
-	frame := bytes.LastIndex(data[:first], []byte{0, 0, 0, 0, 0}) - 3
+	before, _, _ := bytes.Cut(data, []byte("PLAINTEXT-MARKER"))
+	frame := bytes.LastIndex(before, []byte{0, 0, 0, 0, 0}) - 3
 	copy(data[frame:frame+8], make([]byte, 8))
 	writeFile(t, path, data[:end])
 	if got := outsideFree(scanDir(t, dir)); got != "live 1 history 0 wal 1" {
@@ -170,7 +170,7 @@ func TestFirstObjectsAreOnlyInTheLog(t *testing.T) {
 	if got := outsideFree(r); got != "live 0 history 0 wal 1" || !r.Places[0].Read || !r.Places[3].Read {
 		t.Errorf("got %s, places %+v", got, r.Places)
 	}
-	opts := secrets.DataDirOptions{Options: secrets.Options{Prefixes: []string{"/elsewhere"}}}
+	opts := secrets.DataDirOptions{Prefixes: []string{"/elsewhere"}}
 	if _, err := secrets.ScanDataDir(t.Context(), dir, opts); !errors.Is(err, secrets.ErrNotKubernetes) {
 		t.Errorf("prefix without objects: got %v, want ErrNotKubernetes", err)
 	}

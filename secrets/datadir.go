@@ -195,7 +195,7 @@ func (s *databaseScan) logReader(ctx context.Context, place Place, file string) 
 		if !ok {
 			return ctx.Err()
 		}
-		v, ok := s.judge.value(ctx, k, stored{etcdKey: p.key, value: p.value, complete: p.complete, stamp: stamp{index: p.index, file: file}})
+		v, ok := s.judge.value(ctx, k, stored{etcdKey: p.key, value: p.value, complete: p.complete, index: p.index, file: file})
 		if ok {
 			s.tally.add(place, v)
 		}

@@ -177,7 +177,7 @@ func (w *freeWorker) addRecord(ctx context.Context, start int64, data []byte, re
 	if n := w.untilReused(start+int64(rec.value.from), value); n < len(value) {
 		value, complete = value[:n], false
 	}
-	v, ok := w.judge.value(ctx, k, stored{etcdKey: etcdKey, value: value, complete: complete, stamp: stamp{create: rec.create, mod: rec.mod}})
+	v, ok := w.judge.value(ctx, k, stored{etcdKey: etcdKey, value: value, complete: complete, create: rec.create, mod: rec.mod})
 	if ok && (rec.intact || v.class.State != Unknown) {
 		w.count(binary.BigEndian.AppendUint64(slices.Clip(etcdKey), uint64(rec.mod)), v)
 	}

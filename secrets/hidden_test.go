@@ -343,7 +343,7 @@ func TestADeletedControlPlaneIsFoundInTheLogs(t *testing.T) {
 	if r := scanDir(t, dir); !slices.Contains(r.Prefixes, "/tenant") || !strings.Contains(outsideFree(r), "wal 1") {
 		t.Errorf("prefixes %v, got %s", r.Prefixes, outsideFree(r))
 	}
-	opts := secrets.DataDirOptions{Options: secrets.Options{Prefixes: []string{"/registry"}}}
+	opts := secrets.DataDirOptions{Prefixes: []string{"/registry"}}
 	if r, err := secrets.ScanDataDir(t.Context(), dir, opts); err != nil || !slices.Equal(r.OtherPrefixes, []string{"/tenant"}) {
 		t.Errorf("%v; other prefixes are missing: %+v", err, r)
 	}

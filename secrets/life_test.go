@@ -83,7 +83,7 @@ func (c *cluster) defrag() {
 func (c *cluster) scan() *secrets.Report {
 	c.t.Helper()
 	r, err := secrets.ScanCluster(c.t.Context(), c.client, secrets.ClusterOptions{
-		Options: secrets.Options{Places: []secrets.Place{secrets.Live, secrets.History}},
+		Places:  []secrets.Place{secrets.Live, secrets.History},
 		Timeout: time.Minute, StallTimeout: time.Minute,
 	})
 	if err != nil {
@@ -247,12 +247,12 @@ func TestScanWithPermissionForSecretsOnly(t *testing.T) {
 	etcdtest.EnableAuth(t, c.client, "root", etcdtest.User{Name: "auditor", Password: "x", Prefix: "/registry/secrets/"})
 	auditor := etcdtest.ClientOf(t, clientv3.Config{Endpoints: c.Endpoints(), Username: "auditor", Password: "x"})
 	r, err := secrets.ScanCluster(t.Context(), auditor, secrets.ClusterOptions{
-		Options: secrets.Options{Prefixes: []string{"/registry"}, Places: []secrets.Place{secrets.Live, secrets.History}}, StallTimeout: time.Minute,
+		Prefixes: []string{"/registry"}, Places: []secrets.Place{secrets.Live, secrets.History}, StallTimeout: time.Minute,
 	})
 	if err != nil || counted(r) != "live 1 history 0 free 0 wal 0" {
 		t.Errorf("%v: %+v", err, r)
 	}
-	r, err = secrets.ScanCluster(t.Context(), auditor, secrets.ClusterOptions{Options: secrets.Options{Known: []string{"/registry"}}})
+	r, err = secrets.ScanCluster(t.Context(), auditor, secrets.ClusterOptions{Known: []string{"/registry"}})
 	if err != nil || counted(r) != "live 1 history 0 free 0 wal 0" {
 		t.Errorf("with a prefix from the node's files: %v: %+v", err, r)
 	}
@@ -280,7 +280,7 @@ func TestKnownAndDetectedPrefixes(t *testing.T) {
 		"known":    {[]string{deep, "/kubernetes.io", "/nothing/there"}, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, err := secrets.ScanCluster(t.Context(), c.client, secrets.ClusterOptions{Options: secrets.Options{Known: tc.known}})
+			r, err := secrets.ScanCluster(t.Context(), c.client, secrets.ClusterOptions{Known: tc.known})
 			if got, want := summary(r, secrets.Live), fmt.Sprintf("secrets live plain %d\n", tc.want); err != nil || got != want {
 				t.Errorf("%v: got %q, want %q", err, got, want)
 			}
@@ -310,7 +310,7 @@ resources:
 	}
 	want := "oauthaccesstokens.oauth.openshift.io live plain 2\noauthauthorizetokens.oauth.openshift.io live plain 1\n" +
 		"routes.route.openshift.io live plain 1\nsecrets live plain 1\n"
-	r, err := secrets.ScanCluster(t.Context(), c.client, secrets.ClusterOptions{Options: secrets.Options{Config: config}})
+	r, err := secrets.ScanCluster(t.Context(), c.client, secrets.ClusterOptions{Config: config})
 	if got := summary(r, secrets.Live); err != nil || got != want {
 		t.Errorf("%v: got %q, want %q", err, got, want)
 	}
@@ -350,13 +350,13 @@ func checkScanned(t *testing.T, programs ...reference.Program) {
 			put("/registry/secrets/ns/old", encrypted)
 			put("/registry/secrets/ns/new", inClear)
 			r, err := secrets.ScanCluster(t.Context(), client, secrets.ClusterOptions{
-				Options: secrets.Options{Places: []secrets.Place{secrets.Live, secrets.History}}, StallTimeout: time.Minute,
+				Places: []secrets.Place{secrets.Live, secrets.History}, StallTimeout: time.Minute,
 			})
 			if err != nil || counted(r) != "live 1 history 1 free 0 wal 0" {
 				t.Errorf("live: %v, %+v", err, r)
 			}
 			m.Stop()
-			r, err = secrets.ScanDataDir(t.Context(), m.DataDir, secrets.DataDirOptions{Options: secrets.Options{Places: []secrets.Place{secrets.Live, secrets.History, secrets.WAL}}})
+			r, err = secrets.ScanDataDir(t.Context(), m.DataDir, secrets.DataDirOptions{Places: []secrets.Place{secrets.Live, secrets.History, secrets.WAL}})
 			if err != nil || counted(r) != "live 1 history 1 free 0 wal 2" || r.DamageCount > 0 {
 				t.Errorf("data directory: %v, %+v", err, r)
 			}

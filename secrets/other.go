@@ -226,7 +226,7 @@ func (s *databaseScan) judgeRecord(ctx context.Context, data []byte, rec foundRe
 	}
 	v, ok := s.judge.value(ctx, k, stored{
 		etcdKey: etcdKey, value: rec.value.of(data), complete: rec.value.to <= len(data),
-		stamp: stamp{create: rec.create, mod: rec.mod, file: file},
+		create: rec.create, mod: rec.mod, file: file,
 	})
 	if !ok || (!rec.intact && v.class.State == Unknown) {
 		return nil, version{}

@@ -20,7 +20,7 @@ func TestAClusterRefusesAPrefixWithoutObjects(t *testing.T) {
 		"/registry/secrets": secrets.ErrNotKubernetes, "/registry/secrets/ns": secrets.ErrNotKubernetes,
 		"/registri": secrets.ErrNotKubernetes, "/registry/namespaces": secrets.ErrNotKubernetes,
 	} {
-		opts := secrets.ClusterOptions{Options: secrets.Options{Prefixes: []string{prefix}, Places: []secrets.Place{secrets.Live}}}
+		opts := secrets.ClusterOptions{Prefixes: []string{prefix}, Places: []secrets.Place{secrets.Live}}
 		if _, err := secrets.ScanCluster(t.Context(), c.client, opts); !errors.Is(err, want) || (want == nil) != (err == nil) {
 			t.Errorf("%s: %v, want %v", prefix, err, want)
 		}
@@ -33,7 +33,7 @@ func TestKeysThatAreTooDeepMakeAScanIncomplete(t *testing.T) {
 	c := newCluster(t)
 	c.put("/registry/secrets/ns/sealed", encrypted)
 	c.put(strings.Repeat("/a", 17)+"/secrets/ns/plain", inClear)
-	live, err := secrets.ScanCluster(t.Context(), c.client, secrets.ClusterOptions{Options: secrets.Options{Places: []secrets.Place{secrets.Live, secrets.History}}})
+	live, err := secrets.ScanCluster(t.Context(), c.client, secrets.ClusterOptions{Places: []secrets.Place{secrets.Live, secrets.History}})
 	if err != nil {
 		t.Fatal(err)
 	}

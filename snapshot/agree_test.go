@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/test/support/need"
 
 	"github.com/klauspost/compress/zstd"
@@ -45,7 +44,7 @@ func rewrite(t *testing.T, repo *store.Folder, b *repository.Backup, change func
 func TestLongDecompressionStopsAtTheSizeInTheManifest(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	repo, b := saved(t, snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}})
+	repo, b := saved(t, snapshot.SaveOptions{Compression: "zstd"})
 	o, err := repository.OpenBackup(t.Context(), repo, "", b.Name, repository.OpenOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ func TestAskingAMemberAboutABackup(t *testing.T) {
 		}
 	}
 	upTo := func(revision int64) repository.Backup {
-		return repository.Backup{Manifest: repository.Manifest{Revision: revision}}
+		return repository.Backup{Revision: revision}
 	}
 	ask("the same change, overwritten since", "db", upTo(2), same)
 	ask("another value", "db", upTo(4), another)
@@ -111,7 +111,7 @@ func TestAKeyThatItsTransactionDeletesProvesNoOtherHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	repo.Objects["db"] = snapshottest.Take(t, client)
-	b := &repository.Backup{Manifest: repository.Manifest{Revision: 3}}
+	b := &repository.Backup{Revision: 3}
 	if got, why := (&candidate{client: client}).askAbout(t.Context(), repo, "db", b); got != same {
 		t.Errorf("got %v, %q; want the same history", got, why)
 	}

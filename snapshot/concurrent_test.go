@@ -44,7 +44,7 @@ func TestPruneKeepsTheDataOfARunningSave(t *testing.T) {
 	prune := func() {
 		pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{
 			// All objects are old for this prune, so only the run's lock protects them.
-			Policy: retention.Policy{Last: 1}, Runs: runs, StaleAfter: time.Nanosecond, Now: time.Now,
+			Last: 1, Runs: runs, StaleAfter: time.Nanosecond, Now: time.Now,
 		})
 		if err != nil || len(pruned.Leftovers) != 0 {
 			t.Errorf("prune: %+v, %v", pruned, err)

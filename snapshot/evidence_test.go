@@ -42,7 +42,7 @@ func TestPruneKeepsRecentUnchangedRecords(t *testing.T) {
 		}
 	}
 	records := func() int {
-		p, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 5}, Now: func() time.Time { return now }})
+		p, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 5, Now: func() time.Time { return now }})
 		if err != nil {
 			t.Fatal(p, err)
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 func fingerprinted(revision, below int64, keys ...string) *timeline.Backup {
-	return (&repository.Backup{Manifest: repository.Manifest{Revision: revision, Fingerprint: &repository.Fingerprint{Below: below, Keys: keys}}}).Facts()
+	return (&repository.Backup{Revision: revision, Fingerprint: &repository.Fingerprint{Below: below, Keys: keys}}).Facts()
 }
 
 func TestSameKeys(t *testing.T) {

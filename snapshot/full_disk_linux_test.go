@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/test/support/need"
 
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
@@ -47,7 +46,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 		}
 	}
 	elsewhere := store.NewFolder(t.TempDir())
-	if _, err := snapshot.Save(t.Context(), source(c.Endpoints()...), elsewhere, snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}}); err != nil {
+	if _, err := snapshot.Save(t.Context(), source(c.Endpoints()...), elsewhere, snapshot.SaveOptions{Compression: "zstd"}); err != nil {
 		t.Fatal(err)
 	}
 	verify := func(level repository.Level) error {
@@ -60,7 +59,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 			return err
 		},
 		"of the stage, with unknown size": func() error {
-			opts := snapshot.SaveOptions{Stage: disk, Codec: codec.Codec{Compression: "zstd"}}
+			opts := snapshot.SaveOptions{Stage: disk, Compression: "zstd"}
 			_, err := snapshot.Save(t.Context(), source(c.Endpoints()...), store.NewFolder(t.TempDir()), opts)
 			return err
 		},
@@ -97,14 +96,14 @@ func TestAFullDiskCanBePruned(t *testing.T) {
 	disk, c := fullDisk(t), cluster(t, 1, 5)
 	repo := store.NewFolder(disk + "/backups")
 	for range 2 {
-		if _, err := snapshot.Save(t.Context(), source(c.Endpoints()...), repo, snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}}); err != nil {
+		if _, err := snapshot.Save(t.Context(), source(c.Endpoints()...), repo, snapshot.SaveOptions{Compression: "zstd"}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := os.WriteFile(disk+"/rest", make([]byte, 1<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
-	opts := retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, Runs: repository.Runs{Dir: disk + "/runs"}}
+	opts := retention.PruneOptions{Last: 1, Now: time.Now, Runs: repository.Runs{Dir: disk + "/runs"}}
 	if _, err := retention.Prune(t.Context(), repo, opts); err != nil {
 		t.Fatal(err)
 	}

@@ -218,7 +218,7 @@ func TestABackupWithoutProofPrunesItsPredecessors(t *testing.T) {
 	if err != nil || alone.Manifest.Unproven == "" || len(alone.Warnings) > 0 {
 		t.Fatalf("%+v, %v; want it unproven, without a warning", alone, err)
 	}
-	pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Saved: alone.Manifest, Now: time.Now})
+	pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Saved: alone.Manifest, Now: time.Now})
 	if manifests, _ := kept(t, repo); err != nil || manifests != 1 {
 		t.Errorf("%d are left, %+v, %v; want one", manifests, pruned, err)
 	}
@@ -295,7 +295,7 @@ func TestABackupFromTheFutureIsNotTheLatest(t *testing.T) {
 		if err != nil || !again.Unchanged || again.Manifest.Name != want.Name {
 			t.Errorf("unchanged: %+v, %v", again, err)
 		}
-		pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, DryRun: true})
+		pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Now: time.Now, DryRun: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/snapshot/store"
@@ -40,7 +39,7 @@ func TestIncludedFilesShareTheLifeOfTheirBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	opts := snapshot.SaveOptions{
-		Codec: codec.Codec{Recipients: []age.Recipient{key.Recipient()}}, Runs: repository.Runs{Dir: t.TempDir()}, SkipUnchanged: true,
+		Recipients: []age.Recipient{key.Recipient()}, Runs: repository.Runs{Dir: t.TempDir()}, SkipUnchanged: true,
 		Include: snapshot.Include{Root: fstest.MapFS{"etc/pki/root-ca.key": {Data: []byte("the key")}}, Paths: []string{"/etc/pki"}},
 	}
 	save := func(t *testing.T, repo store.Store, opts snapshot.SaveOptions) (*snapshot.Saved, *repository.Backup) {
@@ -96,7 +95,7 @@ func TestIncludedFilesShareTheLifeOfTheirBackup(t *testing.T) {
 				}
 			}
 		}
-		_, err := retention.Prune(ctx, repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, StaleAfter: time.Nanosecond, Force: true, Runs: opts.Runs, Now: time.Now})
+		_, err := retention.Prune(ctx, repo, retention.PruneOptions{Last: 1, StaleAfter: time.Nanosecond, Force: true, Runs: opts.Runs, Now: time.Now})
 		if left, _ := filepath.Glob(dir + "/*/*" + repository.FilesSuffix); err != nil || len(left) != 1 || !strings.HasSuffix(filepath.ToSlash(left[0]), last.FilesKey()) {
 			t.Errorf("left: %q, %v", left, err)
 		}

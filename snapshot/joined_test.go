@@ -21,7 +21,7 @@ var errStore = errors.New("input/output error")
 func TestALineageIsFoundBehindAnother(t *testing.T) {
 	t.Parallel()
 	backup := func(lineage string) *repository.Backup {
-		return &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: lineage, Lineage: lineage, Quorum: true, Revision: 10}}
+		return &repository.Backup{Schema: 1, Name: lineage, Lineage: lineage, Quorum: true, Revision: 10}
 	}
 	mine, other := backup("mine"), backup("other")
 	answers := history("mine")
@@ -86,7 +86,7 @@ func TestWhichBackupsASaveComparesWith(t *testing.T) {
 // Other lineages are read only if the newest backup may have another history.
 func TestALineageThatContinuesNeedsNoOtherBackups(t *testing.T) {
 	t.Parallel()
-	last := &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: "last", Lineage: "l", Quorum: true, Revision: 10}}
+	last := &repository.Backup{Schema: 1, Name: "last", Lineage: "l", Quorum: true, Revision: 10}
 	for name, all := range map[string][]*repository.Backup{"the first backup": nil, "a proven one": {last}} {
 		e := earlier{
 			backups: all, answers: history("last"),
@@ -102,11 +102,11 @@ func TestALineageThatContinuesNeedsNoOtherBackups(t *testing.T) {
 func TestTheListOfOtherHistoriesIsLimited(t *testing.T) {
 	t.Parallel()
 	for joined, want := range map[int]int{0: 2, 30: 32, 31: 32} {
-		first := &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: "first", Lineage: "a", Quorum: true}}
+		first := &repository.Backup{Schema: 1, Name: "first", Lineage: "a", Quorum: true}
 		for i := range joined {
 			first.Joined = append(first.Joined, fmt.Sprint("joined", i))
 		}
-		second := &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: "second", Lineage: "b", Quorum: true}}
+		second := &repository.Backup{Schema: 1, Name: "second", Lineage: "b", Quorum: true}
 		s := &Saved{Manifest: &repository.Manifest{Quorum: true, Revision: 20}}
 		s.addOtherHistories(heads([]*repository.Backup{first, second}), map[string]answer{"first": {relation: another}, "second": {relation: another}})
 		if got := len(s.Manifest.Apart); got != want {
@@ -141,10 +141,10 @@ func TestWhichEarlierBackupsCanBeCompared(t *testing.T) {
 
 func TestAContinuedLineageLearnsOfOtherHistories(t *testing.T) {
 	t.Parallel()
-	older := &repository.Backup{Manifest: repository.Manifest{
+	older := &repository.Backup{
 		Schema: 1, Name: "older", Lineage: "a", Quorum: true, Apart: []string{"lost", "replaced"}, Supersedes: []string{"replaced"},
-	}}
-	newer := &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: "newer", Lineage: "b", Quorum: true}}
+	}
+	newer := &repository.Backup{Schema: 1, Name: "newer", Lineage: "b", Quorum: true}
 	s := &Saved{Manifest: &repository.Manifest{Quorum: true, Revision: 20}, apart: []string{"logged"}}
 	err := s.setLineage(earlier{backups: []*repository.Backup{older, newer}, answers: map[string]answer{"older": {relation: same}, "newer": {relation: same}}})
 	if got, want := fmt.Sprint(s.Manifest.Apart, s.Manifest.Supersedes), "[lost replaced logged] [replaced]"; err != nil || got != want {

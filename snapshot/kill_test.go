@@ -65,7 +65,7 @@ func victim() int {
 		Runs: runs, PartSize: store.MinPartSize, Parallel: 1,
 	})
 	if err == nil {
-		_, err = retention.Prune(ctx, repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Runs: runs, Now: time.Now})
+		_, err = retention.Prune(ctx, repo, retention.PruneOptions{Last: 1, Runs: runs, Now: time.Now})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

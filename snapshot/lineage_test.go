@@ -22,10 +22,10 @@ func history(names ...string) map[string]answer {
 func TestALineageContinuesUntilTheRevisionDecreases(t *testing.T) {
 	t.Parallel()
 	old := func(before, after int64, quorum bool) []*repository.Backup {
-		return []*repository.Backup{{Manifest: repository.Manifest{
+		return []*repository.Backup{{
 			Schema: 1, Name: "old", ClusterID: "c", Lineage: "old", Quorum: quorum, CreatedAt: time.Unix(1, 0),
 			RevisionBefore: before, RevisionAfter: after,
-		}}}
+		}}
 	}
 	for name, tc := range map[string]struct {
 		all           []*repository.Backup
@@ -67,9 +67,9 @@ func TestALineageContinuesUntilTheRevisionDecreases(t *testing.T) {
 // lineage.
 func TestASlowSaveBesideAFastOneStaysInTheLineage(t *testing.T) {
 	t.Parallel()
-	fast := &repository.Backup{Manifest: repository.Manifest{
+	fast := &repository.Backup{
 		Schema: 1, Name: "fast", ClusterID: "c", Lineage: "l", Quorum: true, CreatedAt: time.Unix(2, 0), Revision: 20, RevisionBefore: 20, RevisionAfter: 22,
-	}}
+	}
 	for after, want := range map[int64]bool{20: true, 25: true, 19: false} {
 		s := &Saved{Manifest: &repository.Manifest{ClusterID: "c", Quorum: true, Revision: 10, RevisionBefore: 9, RevisionAfter: after}}
 		if err := s.setLineage(earlier{backups: []*repository.Backup{fast}, answers: history("fast")}); err != nil {
@@ -86,7 +86,7 @@ func TestSaveWarnsOfAWrongClock(t *testing.T) {
 	now := time.Unix(1000, 0)
 	for ahead, want := range map[time.Duration]int{-time.Hour: 0, time.Minute: 0, time.Hour: 1} {
 		s := &Saved{Manifest: &repository.Manifest{CreatedAt: now}}
-		b := &repository.Backup{Manifest: repository.Manifest{Name: "b", CreatedAt: now.Add(ahead)}}
+		b := &repository.Backup{Name: "b", CreatedAt: now.Add(ahead)}
 		s.setOrder([]*repository.Backup{b, b}, now) // one warning is enough
 		if len(s.Warnings) != want {
 			t.Errorf("%s ahead: %q, want %d warnings", ahead, s.Warnings, want)
@@ -112,9 +112,9 @@ func TestALogTooShortForItsRevisionBeginsALineage(t *testing.T) {
 		"a backup that was not examined": {0, 4, 90, 140, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			old := &repository.Backup{Manifest: repository.Manifest{
+			old := &repository.Backup{
 				Schema: 1, Name: "old", Lineage: "old", Quorum: true, CreatedAt: time.Unix(1, 0), Revision: tc.rev, AppliedIndex: tc.index,
-			}}
+			}
 			s := &Saved{Manifest: &repository.Manifest{Quorum: true, Revision: tc.newRev, RevisionAfter: max(tc.newRev, tc.rev), AppliedIndex: tc.newIndex}}
 			if err := s.setLineage(earlier{backups: []*repository.Backup{old}, answers: history("old")}); err != nil {
 				t.Fatal(err)

@@ -91,7 +91,7 @@ func TestLongOneWrongAnswerNeverPrunesAKeptLog(t *testing.T) {
 	for _, key := range all {
 		for _, repo := range []flawed{{unlisted: key}, {unreadable: key}, {unreadable: key, reads: new(atomic.Int32)}} {
 			repo.Store = l.duplicate()
-			_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: time.Hour}, Now: time.Now})
+			_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Log: time.Hour, Now: time.Now})
 			if left := objectKeys(t, repo.Store); !slices.Equal(left, all) {
 				t.Errorf("%+v: %d of %d objects are left, %v", repo, len(left), len(all), err)
 			}
@@ -110,7 +110,7 @@ func TestPruningWithoutATimeFails(t *testing.T) {
 	t.Parallel()
 	l := newLogged(t, store.NewFolder(t.TempDir()))
 	l.save()
-	_, err := retention.Prune(t.Context(), clockless{l.repo}, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+	_, err := retention.Prune(t.Context(), clockless{l.repo}, retention.PruneOptions{Last: 1, Now: time.Now})
 	if !errors.Is(err, repository.ErrUnsureTime) || !strings.Contains(hint.Of(err), "--force") {
 		t.Errorf("%v, want ErrUnsureTime and the next step", err)
 	}
@@ -363,7 +363,7 @@ func TestALogIsVerifiedWhileItIsPruned(t *testing.T) {
 	l.write(5)
 	l.archive()
 	repo := pruningLater{folder, l.first.Name, sync.OnceFunc(func() {
-		if _, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, Force: true}); err != nil {
+		if _, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Last: 1, Now: time.Now, Force: true}); err != nil {
 			t.Error(err)
 		}
 	})}

@@ -89,7 +89,7 @@ func TestWhatALogProvesAboutACluster(t *testing.T) {
 // A log that contradicts the cluster outweighs one that leads to it.
 func TestHowALogRelatesTwoBackups(t *testing.T) {
 	t.Parallel()
-	b := &repository.Backup{Manifest: repository.Manifest{Lineage: "l", Joined: []string{"joined"}, Revision: 10}}
+	b := &repository.Backup{Lineage: "l", Joined: []string{"joined"}, Revision: 10}
 	for _, tc := range []struct {
 		logged, apart string
 		want          relation

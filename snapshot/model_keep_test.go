@@ -152,7 +152,7 @@ func (s *simulation) followPruneAdvice() {
 	s.repo.unreadable = ""
 	before, lineages := s.report(), []string{""}
 	for i := 0; i < len(lineages); i++ {
-		opts := retention.PruneOptions{Policy: retention.Policy{Last: 1}, Cluster: s.cluster, Lineage: lineages[i], DryRun: i == 0, Force: true, Now: time.Now}
+		opts := retention.PruneOptions{Last: 1, Cluster: s.cluster, Lineage: lineages[i], DryRun: i == 0, Force: true, Now: time.Now}
 		p, err := retention.Prune(s.Context(), s.repo, opts)
 		s.must(err)
 		for _, d := range p.Decisions {

@@ -50,8 +50,8 @@ func (s *simulation) restoreCluster() {
 	hasNewID := s.oneIn(2)
 	if hasNewID {
 		s.retries = append(s.retries,
-			promise{cluster: s.cluster, name: got.base.Name, OpenOptions: repository.OpenOptions{Moment: repository.Moment{Revision: got.revision}}},
-			promise{cluster: s.cluster, name: "latest", OpenOptions: repository.OpenOptions{Moment: atEnd, LogOptional: true}})
+			promise{cluster: s.cluster, name: got.base.Name, Revision: got.revision},
+			promise{cluster: s.cluster, name: "latest", Moment: atEnd, LogOptional: true})
 		s.claims = append(s.claims, timeline.Claim{ClusterID: s.cluster, Since: time.Now(), Restored: got.base.CreatedAt})
 		s.cluster, s.log, s.lastOf = fmt.Sprintf("%016x", 0xc+len(s.claims)), nil, map[string]*state{}
 	}

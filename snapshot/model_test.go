@@ -215,7 +215,7 @@ func (s *simulation) restoreFromOtherBase(o *repository.Opened, wasChosen bool) 
 	if other == "" {
 		return nil
 	}
-	got := s.restore(other, repository.OpenOptions{Moment: repository.Moment{Revision: o.Revision}})
+	got := s.restore(other, repository.OpenOptions{Revision: o.Revision})
 	if got.err != nil && !errors.Is(got.err, errUndetectable) {
 		s.fail("%s was rolled back, and %s says: %v", o.Name, other, got)
 	}
@@ -326,7 +326,7 @@ func (s *simulation) checkListed(r report) {
 					name = base
 				}
 			}
-			got := s.restore(name, repository.OpenOptions{Moment: repository.Moment{Revision: revision}})
+			got := s.restore(name, repository.OpenOptions{Revision: revision})
 			if got.breaksPromise() {
 				s.fail("list shows revision %d, but %s says: %v", revision, name, got)
 			}
@@ -388,7 +388,7 @@ func (s *simulation) checkOmitted(latest, end restored) {
 	}
 	advised := end
 	if o.Base != "" {
-		advised = s.restore(o.Base, repository.OpenOptions{Moment: repository.Moment{Revision: o.Revision}})
+		advised = s.restore(o.Base, repository.OpenOptions{Revision: o.Revision})
 	}
 	advised = advised.orInstead()
 	if advised.breaksPromise() || (advised.err == nil && advised.revision != o.Revision) {
@@ -417,7 +417,7 @@ func (s *simulation) checkAdvice(text string) {
 		if named := clusterFolder.FindStringSubmatch(match[1]); named != nil { // the backup can be that of an earlier cluster ID
 			s.cluster = named[1]
 		}
-		check(match[2], repository.OpenOptions{Moment: repository.Moment{Revision: revision}})
+		check(match[2], repository.OpenOptions{Revision: revision})
 		s.cluster = own
 	}
 	for _, match := range namedBackup.FindAllStringSubmatch(text, -1) {
@@ -477,7 +477,7 @@ func (s *simulation) promises() (all []promise) {
 	recent := slices.IndexFunc(s.states, func(some *state) bool { return time.Since(some.at) < s.policy.Log-time.Minute })
 	if recent >= 0 && !s.skewed {
 		for _, some := range []*state{s.states[recent], s.states[recent+s.IntN(len(s.states)-recent)]} {
-			moments = append(moments, repository.OpenOptions{Moment: repository.Moment{Time: some.at}})
+			moments = append(moments, repository.OpenOptions{Time: some.at})
 		}
 	}
 	l, err := repository.ReadListing(s.Context(), s.repo, s.cluster)

@@ -289,7 +289,7 @@ func TestTheSnapshotDecidesWhereItsLogBegins(t *testing.T) {
 	last, results := l.write(10), map[string]bool{}
 	l.archive()
 	for _, expected := range []int64{l.first.Revision, l.first.Revision + 1, last, 0} {
-		o, err := repository.OpenBackup(t.Context(), l.repo, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: last}})
+		o, err := repository.OpenBackup(t.Context(), l.repo, "", "latest", repository.OpenOptions{Revision: last})
 		if err != nil {
 			t.Fatal(err)
 		}

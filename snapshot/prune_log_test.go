@@ -79,7 +79,7 @@ func TestPruningKeepsTheBaseOfAJoinedLog(t *testing.T) {
 	base := l.first.Name + repository.ManifestSuffix
 	for _, repo := range []flawed{{unreadable: "-0123abcd.json"}, {unreadable: base, reads: new(atomic.Int32)}, {}} {
 		repo.Store = l.repo
-		_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()}})
+		_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()}})
 		if _, value, restoreErr := l.restore(repository.Moment{Revision: end}); err != nil || restoreErr != nil || value != l.values[end] {
 			t.Fatalf("after pruning (%v) without access to %q: %q, %v", err, repo.unreadable, value, restoreErr)
 		}
@@ -102,7 +102,7 @@ func TestABackupWithAWrongTimeDoesNotShortenTheLog(t *testing.T) {
 		})
 		before := l.logObjects()
 		_, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{
-			Policy: retention.Policy{Last: 1, Log: time.Nanosecond}, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()},
+			Last: 1, Log: time.Nanosecond, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()},
 		})
 		if kept := l.logObjects() == before; err != nil || kept != wrong {
 			t.Errorf("wrong time %t: %d of %d objects are left, %v", wrong, l.logObjects(), before, err)
@@ -159,7 +159,7 @@ func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
 			}
 		}
 		pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{
-			Policy: retention.Policy{Last: 1, Log: 7 * 24 * time.Hour}, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()},
+			Last: 1, Log: 7 * 24 * time.Hour, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -241,7 +241,7 @@ func TestOnlyASuitableBackupReplacesOthers(t *testing.T) {
 				}
 				return l.first.CreatedAt
 			})
-			pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: tc.log}, Now: time.Now, Force: true, DryRun: true})
+			pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Last: 1, Log: tc.log, Now: time.Now, Force: true, DryRun: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -274,7 +274,7 @@ func TestASegmentWithoutItsSignatureCountsAsDamaged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: time.Hour}, Now: time.Now, Force: true, DryRun: true})
+	pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Last: 1, Log: time.Hour, Now: time.Now, Force: true, DryRun: true})
 	if err != nil || !pruned.Decisions[1].Keep {
 		t.Errorf("the backup after the segment is not kept: %v", err)
 	}
@@ -297,7 +297,7 @@ func TestABaseIsKeptBeforeItsFirstSegmentArrives(t *testing.T) {
 		l.saveKind("a", "")
 		l.write(3)
 		l.save()
-		pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: time.Hour}, Now: time.Now, Force: true, DryRun: true})
+		pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Last: 1, Log: time.Hour, Now: time.Now, Force: true, DryRun: true})
 		if err != nil || !pruned.Decisions[1].Keep {
 			t.Errorf("after a gap: %t: the base is not kept: %v", afterGap, err)
 		}
@@ -328,7 +328,7 @@ func TestPruningDoesNotReadTheLogAgainForEachBackup(t *testing.T) {
 	}
 	l.archive()
 	repo.reads.Store(0)
-	_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: 7 * 24 * time.Hour}, Now: time.Now, Force: true, DryRun: true})
+	_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Log: 7 * 24 * time.Hour, Now: time.Now, Force: true, DryRun: true})
 	if n := repo.reads.Load(); err != nil || n == 0 || n > 2*backups {
 		t.Errorf("%v; read %d segments, want at most %d", err, n, 2*backups)
 	}

@@ -45,7 +45,7 @@ func TestRelationOfTwoBackups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := &repository.Manifest{Quorum: true, Revision: 100, RevisionAfter: 105, AppliedIndex: 200}
-			before := &repository.Backup{Manifest: repository.Manifest{Name: "before", Revision: 90, AppliedIndex: 180, RaftTerm: 3}}
+			before := &repository.Backup{Name: "before", Revision: 90, AppliedIndex: 180, RaftTerm: 3}
 			tc.change(m, &before.Manifest)
 			s := &Saved{Manifest: m, after: position{210, 3}}
 			if got, why := s.relationTo(before, map[string]answer{"before": tc.answer}); got != tc.want || (why != "") != (got == another) {
@@ -58,7 +58,7 @@ func TestRelationOfTwoBackups(t *testing.T) {
 // The log of a cluster never gets shorter, and its term never decreases.
 func TestAHistoryWhoseLogWentBackIsAnother(t *testing.T) {
 	t.Parallel()
-	before := &repository.Backup{Manifest: repository.Manifest{Name: "before", Revision: 90, AppliedIndex: 180, RaftTerm: 3}}
+	before := &repository.Backup{Name: "before", Revision: 90, AppliedIndex: 180, RaftTerm: 3}
 	for after, want := range map[position]relation{
 		{179, 3}: another, {180, 3}: unproven, {0, 3}: unproven, {210, 2}: another, {210, 0}: unproven,
 	} {
@@ -75,7 +75,7 @@ func TestTheHeadsOfLineages(t *testing.T) {
 	all := func(drawing string) (all []*repository.Backup) { // name, lineage, revision, ! without quorum
 		for i, word := range strings.Fields(drawing) {
 			lineage, revision, _ := strings.Cut(strings.TrimSuffix(word, "!"), "#")
-			b := &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: word, Lineage: lineage, Quorum: !strings.HasSuffix(word, "!"), CreatedAt: time.Unix(int64(i), 0)}}
+			b := &repository.Backup{Schema: 1, Name: word, Lineage: lineage, Quorum: !strings.HasSuffix(word, "!"), CreatedAt: time.Unix(int64(i), 0)}
 			if _, err := fmt.Sscan(revision, &b.Revision); err != nil {
 				t.Fatal(err)
 			}
@@ -140,7 +140,7 @@ func TestOfTwoHistoriesTheCloserOneGoesOn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			backup := func(lineage string, index uint64) *repository.Backup {
-				return &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: lineage, Lineage: lineage, Quorum: true, Revision: 10, AppliedIndex: index}}
+				return &repository.Backup{Schema: 1, Name: lineage, Lineage: lineage, Quorum: true, Revision: 10, AppliedIndex: index}
 			}
 			older, newer := backup("older", tc.older), backup("newer", tc.newer)
 			newer.Revision += tc.wrote
@@ -162,7 +162,7 @@ func TestOfTwoHistoriesTheCloserOneGoesOn(t *testing.T) {
 func TestWhatANewLineageRemembers(t *testing.T) {
 	t.Parallel()
 	backup := func(lineage string) *repository.Backup {
-		return &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: lineage + "-1", Lineage: lineage, Quorum: true, Revision: 10, AppliedIndex: 50}}
+		return &repository.Backup{Schema: 1, Name: lineage + "-1", Lineage: lineage, Quorum: true, Revision: 10, AppliedIndex: 50}
 	}
 	other := answer{another, "revision 9 wrote something else"}
 	for name, tc := range map[string]struct {
@@ -177,7 +177,7 @@ func TestWhatANewLineageRemembers(t *testing.T) {
 		"it is another history":       {[]*repository.Backup{backup("a")}, map[string]answer{"a-1": other}, "", []string{"a"}, "--supersede a "},
 		"both are other histories":    {[]*repository.Backup{backup("a"), backup("b")}, map[string]answer{"a-1": other, "b-1": other}, "", []string{"a", "b"}, "--supersede b "},
 		"one may be, another is not":  {[]*repository.Backup{backup("a"), backup("b")}, map[string]answer{"b-1": other}, "a-1", []string{"b"}, "--supersede b "},
-		"the last one cannot be read": {[]*repository.Backup{{Manifest: repository.Manifest{Name: "u"}, Unreadable: true}}, nil, "u", nil, ""},
+		"the last one cannot be read": {[]*repository.Backup{{Name: "u", Unreadable: true}}, nil, "u", nil, ""},
 		"of two the newer may go on":  {[]*repository.Backup{backup("a"), backup("b")}, nil, "b-1", nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -200,7 +200,7 @@ func TestANewBackupIsOrderedLast(t *testing.T) {
 	now := time.Unix(1000, 0)
 	for ahead, want := range map[time.Duration]time.Time{-time.Hour: now, 0: now, time.Minute: now.Add(time.Minute + time.Millisecond)} {
 		s := &Saved{Manifest: &repository.Manifest{CreatedAt: now}}
-		s.setOrder([]*repository.Backup{{Manifest: repository.Manifest{CreatedAt: now.Add(ahead)}}}, now)
+		s.setOrder([]*repository.Backup{{CreatedAt: now.Add(ahead)}}, now)
 		if got := s.Manifest.Order(); !got.Equal(want) {
 			t.Errorf("after a backup that is %s ahead: got %s, want %s", ahead, got, want)
 		}

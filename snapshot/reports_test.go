@@ -164,7 +164,7 @@ func TestAMissingDeletePermissionIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err = retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+	_, err = retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Now: time.Now})
 	if !errors.Is(err, store.ErrDenied) {
 		t.Errorf("prune: %v, want ErrDenied", err)
 	}
@@ -214,7 +214,7 @@ func TestLocksKeepBackupsFromPruning(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+	pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Now: time.Now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -300,7 +300,7 @@ func TestPruneAbortsOnlyItsOwnStaleUploads(t *testing.T) {
 	}
 	prune := func(staleAfter time.Duration) []string {
 		t.Helper()
-		p, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, StaleAfter: staleAfter, Now: time.Now})
+		p, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, StaleAfter: staleAfter, Now: time.Now})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -89,7 +89,7 @@ func requestsAmong(t *testing.T, server *s3test.Server, n int) map[string][]stri
 	repo := w.open(t, store.Options{Endpoint: w.s3.URL})
 	prune := func(within time.Duration) func() error {
 		return func() error {
-			p, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Within: within}, DryRun: true, Now: time.Now})
+			p, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Within: within, DryRun: true, Now: time.Now})
 			if err == nil && len(p.Decisions) < n {
 				err = fmt.Errorf("%d decisions", len(p.Decisions))
 			}

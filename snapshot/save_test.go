@@ -288,7 +288,7 @@ func TestAnEncryptedBackupNeedsItsIdentity(t *testing.T) {
 	right, _ := age.GenerateX25519Identity()
 	wrong, _ := age.GenerateX25519Identity()
 	file := filepath.Join(t.TempDir(), "x.db.age")
-	opts := snapshot.SaveOptions{Codec: codec.Codec{Recipients: []age.Recipient{right.Recipient()}}}
+	opts := snapshot.SaveOptions{Recipients: []age.Recipient{right.Recipient()}}
 	if _, err := snapshot.SaveFile(t.Context(), source(c.Endpoints()...), file, opts); err != nil {
 		t.Fatal(err)
 	}

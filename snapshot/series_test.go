@@ -40,7 +40,7 @@ func (s *simulation) saveUnproven(repo store.Store, n int) (names []string) {
 
 // pruneHours keeps the backups of some hours, and returns the names of the deleted ones.
 func (s *simulation) pruneHours(repo store.Store, hours int) (deleted []string) {
-	p, err := retention.Prune(s.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Within: time.Duration(hours) * time.Hour}, Now: time.Now})
+	p, err := retention.Prune(s.Context(), repo, retention.PruneOptions{Within: time.Duration(hours) * time.Hour, Now: time.Now})
 	s.must(err)
 	for _, d := range p.Decisions {
 		if d.Deleted {

@@ -97,7 +97,7 @@ func TestAnUnreadableBackupDoesNotHideOthers(t *testing.T) {
 			if _, err := repository.Age(t.Context(), bent, "", time.Hour, 0, time.Now()); err != nil {
 				t.Errorf("%v of backup %d: age: %v", cause, i, err)
 			}
-			p, err := retention.Prune(t.Context(), bent, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, DryRun: true})
+			p, err := retention.Prune(t.Context(), bent, retention.PruneOptions{Last: 1, Now: time.Now, DryRun: true})
 			if err != nil || len(p.Decisions) != 3 || slices.ContainsFunc(p.Decisions, func(d *retention.Decision) bool { return d.Backup.Name == hidden.Name && !d.Keep }) {
 				t.Errorf("%v of backup %d: %+v, %v; want it kept", cause, i, p, err)
 			}

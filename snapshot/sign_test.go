@@ -137,7 +137,7 @@ func judgeAttacked(t *testing.T, repo store.Store, names []string) {
 	if err != nil || v.Result != repository.ResultBad {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
-	pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+	pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Now: time.Now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +244,7 @@ func TestASignatureIsStoredFirstAndDeletedWithItsRecord(t *testing.T) {
 		}
 	}
 	// Pruning without the key also deletes the signatures.
-	if _, err := retention.Prune(t.Context(), repo.Folder, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now}); err != nil {
+	if _, err := retention.Prune(t.Context(), repo.Folder, retention.PruneOptions{Last: 1, Now: time.Now}); err != nil {
 		t.Fatal(err)
 	}
 	there := objectKeys(t, repo.Folder)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/codec"
 
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
@@ -55,7 +54,7 @@ func TestAListedRecordThatCannotBeReadIsUnknown(t *testing.T) {
 			if tc.err != nil {
 				bent.broken = filepath.Base(records[0])
 			}
-			p, err := retention.Prune(t.Context(), bent, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, DryRun: true})
+			p, err := retention.Prune(t.Context(), bent, retention.PruneOptions{Last: 1, Now: time.Now, DryRun: true})
 			if err != nil || len(p.Decisions) != 2 || !p.Decisions[0].Keep || !p.Decisions[1].Keep {
 				t.Errorf("prune: %+v, %v; want both kept", p, err)
 			}
@@ -166,7 +165,7 @@ func TestCopyConfirmsThatTheBackupIsStored(t *testing.T) {
 func TestAKilledReplacementDoesNotBlockLaterOnes(t *testing.T) {
 	t.Parallel()
 	src, file := source(cluster(t, 1, 3).Endpoints()...), filepath.Join(t.TempDir(), "b.db")
-	zstd := snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}}
+	zstd := snapshot.SaveOptions{Compression: "zstd"}
 	save := func() {
 		_, err := snapshot.SaveFile(t.Context(), src, file, zstd)
 		fail(t, err)

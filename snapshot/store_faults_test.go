@@ -134,7 +134,7 @@ func TestPruneChecksTheLocksOfDataAndManifest(t *testing.T) {
 	}
 	for held, want := range map[string]bool{".db": true, ".json": true, "none": false} {
 		p, err := retention.Prune(t.Context(), &bentStore{Folder: folder, held: held},
-			retention.PruneOptions{Policy: retention.Policy{Last: 1}, DryRun: true, Now: time.Now})
+			retention.PruneOptions{Last: 1, DryRun: true, Now: time.Now})
 		if err != nil || len(p.Decisions) != 2 {
 			t.Fatalf("%+v, %v; want two decisions", p, err)
 		}

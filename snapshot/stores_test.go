@@ -75,7 +75,7 @@ func TestPruningInDifferentStores(t *testing.T) {
 		return w, newest
 	}
 	prune := func(t *testing.T, repo store.Store, left int) *retention.Pruned {
-		p, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+		p, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Now: time.Now})
 		if err != nil {
 			t.Fatal(err)
 		}

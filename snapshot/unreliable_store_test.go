@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/codec"
 
 	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -129,7 +128,7 @@ func TestARepositoryIsReadThroughLinks(t *testing.T) {
 	if err := os.Rename(elsewhere, elsewhere+".away"); err != nil {
 		t.Fatal(err)
 	}
-	p, err := retention.Prune(t.Context(), linked, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+	p, err := retention.Prune(t.Context(), linked, retention.PruneOptions{Last: 1, Now: time.Now})
 	if err != nil || len(p.Decisions) != 2 || !p.Decisions[0].Keep || !strings.Contains(p.Decisions[0].Reasons[0], "symbolic link") {
 		t.Errorf("%+v, %v; want that the backup behind the link is kept", p, err)
 	}
@@ -326,7 +325,7 @@ func TestASnapshotReplacesOnlyAnOlderOneOfItsCluster(t *testing.T) {
 		"nothing":      {func(*testing.T, string) {}, false, false},
 		"an older one": {func(t *testing.T, f string) { save(t, src, f, snapshot.SaveOptions{}) }, false, true},
 		"an older one, compressed": {func(t *testing.T, f string) {
-			save(t, src, f, snapshot.SaveOptions{Codec: codec.Codec{Compression: "zstd"}})
+			save(t, src, f, snapshot.SaveOptions{Compression: "zstd"})
 		}, false, true},
 		"an older one without manifest":    {func(t *testing.T, f string) { save(t, src, f, snapshot.SaveOptions{}); _ = os.Remove(f + ".json") }, false, true},
 		"another cluster's":                {func(t *testing.T, f string) { save(t, source(other.Endpoints()...), f, snapshot.SaveOptions{}) }, true, false},
@@ -401,7 +400,7 @@ func TestAKeptBackupIsNotPruned(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now}); err != nil {
+	if _, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Now: time.Now}); err != nil {
 		t.Fatal(err)
 	}
 	all, err := repository.List(t.Context(), repo, "")

@@ -100,7 +100,7 @@ func TestARebuiltDatabaseHasItsHistory(t *testing.T) {
 	l := newLogged(t, store.NewFolder(t.TempDir()))
 	last := l.write(10)
 	l.archive()
-	o, err := repository.OpenBackup(t.Context(), l.repo, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
+	o, err := repository.OpenBackup(t.Context(), l.repo, "", "latest", repository.OpenOptions{Revision: changelog.End})
 	if err != nil {
 		t.Fatal(err)
 	}

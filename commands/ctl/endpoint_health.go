@@ -203,15 +203,16 @@ func (h *endpointHealth) judgeLearner(facts cluster.Facts) {
 func (h *endpointHealth) fail(err error) { h.err, h.Error = err, err.Error() }
 
 func alarmText(r *clientv3.AlarmResponse) string {
-	text := "Active Alarm(s): "
+	var text strings.Builder
+	text.WriteString("Active Alarm(s): ")
 	for _, a := range r.Alarms {
 		name := "UNKNOWN"
 		if a.GetAlarm() == pb.AlarmType_NOSPACE || a.GetAlarm() == pb.AlarmType_CORRUPT {
 			name = a.GetAlarm().String()
 		}
-		text += name + " "
+		text.WriteString(name + " ")
 	}
-	return text
+	return text.String()
 }
 
 // judgeHealth returns an error if an endpoint is unhealthy or could not be queried.

@@ -139,13 +139,14 @@ func (o memberAddOptions) check(t *tree, args []string) error {
 		return badArgs("member name not provided")
 	}
 	if len(args) > 1 {
-		text := "too many arguments"
+		var text strings.Builder
+		text.WriteString("too many arguments")
 		for _, a := range args {
 			if strings.HasPrefix(strings.ToLower(a), "http") {
-				text += ", did you mean --peer-urls=" + a
+				text.WriteString(", did you mean --peer-urls=" + a)
 			}
 		}
-		return reworded(badArgs("%s", text), "too many arguments: want only the name of the member; set its URLs with --peer-urls")
+		return reworded(badArgs("%s", text.String()), "too many arguments: want only the name of the member; set its URLs with --peer-urls")
 	}
 	return t.checkPeerURLs(o.peerURLs)
 }

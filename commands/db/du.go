@@ -101,7 +101,7 @@ func usageOf(u *usage.Usage) usageView {
 	v := usageView{
 		Total: useOf(u.Total), Kubernetes: u.Kubernetes, Leases: u.Leases,
 		Prefixes: uses(u.Prefixes), Resources: uses(u.Resources), Namespaces: uses(u.Namespaces),
-		Largest: keyUses(u.Largest), MostRevised: keyUses(u.Revised), ReadRevisions: sources.ReadRevisions{First: u.First, Last: u.Last},
+		Largest: keyUses(u.Largest), MostRevised: keyUses(u.Revised), First: u.First, Last: u.Last,
 	}
 	v.Total.Name = "all"
 	if len(u.Kubernetes) > 0 {

@@ -87,10 +87,11 @@ type keyRevision struct {
 // keyViewOf returns the view of a key. Its size replaces a token that is the name of an
 // OpenShift object, unless the user has asked for exactly this key.
 func keyViewOf(k dbfile.KeyInfo, asked string) keyView {
-	v := keyView{Key: string(k.Key), keyRevision: keyRevision{
+	v := keyView{
+		Key:            string(k.Key),
 		CreateRevision: k.CreateRevision, ModRevision: k.ModRevision,
 		Version: k.Version, Lease: output.ID(uint64(k.Lease)), ValueBytes: k.ValueBytes,
-	}}
+	}
 	if v.Key != asked {
 		v.Key = kube.ShownKey(k.Key)
 	}

@@ -16,7 +16,7 @@ func TestATerminalEndsWithTheVerdict(t *testing.T) {
 	r := sampleDisk()
 	r.Path, r.Filesystem.Type, r.Method, r.Block = "/var/lib/etcd", "ext4", "fdatasync", 2300
 	r.Verdict, r.Class = disk.OK, disk.Large
-	r.Checks = []disk.Outcome{{Requirement: disk.Requirement{Metric: disk.P99, Limit: 0.01}, Got: 0.0048, OK: true, Source: disk.Documented}}
+	r.Checks = []disk.Outcome{{Metric: disk.P99, Limit: 0.01, Got: 0.0048, OK: true, Source: disk.Documented}}
 	screens.Check(t, "disk-check", diskResult(r, "", nil))
 }
 

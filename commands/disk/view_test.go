@@ -8,7 +8,7 @@ import (
 
 // An "ok" that is worth less says so in its own line.
 func TestVerdictWords(t *testing.T) {
-	unmet := []disk.Outcome{{Requirement: disk.Requirement{Metric: disk.P99, Limit: 0.01}, Got: 0.014}}
+	unmet := []disk.Outcome{{Metric: disk.P99, Limit: 0.01, Got: 0.014}}
 	doubts := []disk.Warning{{Name: "network"}, {Name: "unseen"}, {Name: "network"}}
 	for want, r := range map[string]*disk.Report{
 		"ok":             {Judgement: disk.Judgement{Verdict: disk.OK}},

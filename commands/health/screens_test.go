@@ -29,9 +29,9 @@ func TestScreens(t *testing.T) {
 
 // healthyCluster has three members, which are not in the order of their names.
 func healthyCluster() verdict.Report {
-	r := verdict.Report{Verdict: verdict.Healthy, Facts: cluster.Facts{Cluster: cluster.Cluster{
+	r := verdict.Report{Verdict: verdict.Healthy, Cluster: cluster.Cluster{
 		ID: 0x205599e4597a96bb, IDHex: "205599e4597a96bb", Leader: "m1", Voters: 3, Answering: 3, Alive: 3, Quorum: 2, CanLose: 1,
-	}}}
+	}}
 	p99, total := 0.0155, 0.0098
 	timing := &cluster.Timing{SampleP99Seconds: &p99, SampleCount: 60, TotalP99Seconds: &total, TotalCount: 4100}
 	for i, name := range []string{"m3", "m1", "m2"} {
@@ -65,7 +65,7 @@ func degradedCluster() verdict.Report {
 }
 
 func sampleHashes() content.Consistency {
-	c := content.Consistency{Hashes: cluster.Hashes{Revision: 4200, Result: cluster.HashesDiffer}}
+	c := content.Consistency{Revision: 4200, Result: cluster.HashesDiffer}
 	for i, name := range []string{"m1", "m2", "m3"} {
 		c.Members = append(c.Members, cluster.MemberHash{
 			Member: name, Endpoint: "https://etcd-" + name + ".example.com:2379", Hash: 0xcafe + uint32(i/2), Revision: 4200, CompactRevision: 4000,

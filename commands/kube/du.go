@@ -172,7 +172,7 @@ type largeObject struct {
 
 func kubeUsageOf(u *usage.Usage, size sources.DatabaseSize, f kubeDuFlags) kubeUsage {
 	v := kubeUsage{
-		Database: size, Prefixes: u.Kubernetes, By: f.by, Groups: []kubeUse{}, Largest: []largeObject{}, ReadRevisions: sources.ReadRevisions{First: u.First, Last: u.Last}, short: f.short,
+		Database: size, Prefixes: u.Kubernetes, By: f.by, Groups: []kubeUse{}, Largest: []largeObject{}, First: u.First, Last: u.Last, short: f.short,
 	}
 	v.Total = v.use(u.Total)
 	v.Total.Name = "all"

@@ -61,7 +61,7 @@ type eventsByTime struct {
 }
 
 func newEventsByTime(a *app.App, w objectsWriter) *eventsByTime {
-	return &eventsByTime{a: a, sortedObjects: sortedObjects{objectsWriter: w, list: order.List{By: byLastSeen()}}}
+	return &eventsByTime{a: a, objectsWriter: w, list: order.List{By: byLastSeen()}}
 }
 
 func (e *eventsByTime) Add(i *objects.Item) error {

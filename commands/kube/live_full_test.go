@@ -28,7 +28,7 @@ func TestKubeCommandsOfAnAPIServer(t *testing.T) {
 		}
 		return out
 	}
-	for _, resource := range strings.Split(c.NamespacedResources(t), ",") {
+	for resource := range strings.SplitSeq(c.NamespacedResources(t), ",") {
 		want := namesOf(c.Kubectl(t, "get -A -o name "+resource, ""))
 		if got := namesOf(live("get", resource, "-A", "-o", "name")); !slices.Equal(got, want) {
 			t.Errorf("kube get %s found %q, want %q", resource, got, want)
@@ -54,7 +54,7 @@ func TestKubeCommandsOfAnAPIServer(t *testing.T) {
 
 // namesOf returns the names in the output of get -o name, sorted.
 func namesOf(output string) (names []string) {
-	for _, line := range strings.Fields(output) {
+	for line := range strings.FieldsSeq(output) {
 		names = append(names, path.Base(line))
 	}
 	slices.Sort(names)

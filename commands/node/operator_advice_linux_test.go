@@ -186,12 +186,7 @@ func (r recovery) mostUrgentFirst() []*machine {
 }
 
 func (r recovery) followHealth(m *machine) (hasTyped bool) {
-	for _, next := range r.adviceIn(r.execute(order{on: m, line: "health"})) {
-		if r.follow(next) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.adviceIn(r.execute(order{on: m, line: "health"})), r.follow)
 }
 
 func (r recovery) followLastWay(m *machine) (hasTyped bool) {

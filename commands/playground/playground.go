@@ -81,7 +81,7 @@ SOURCE is damaged; 4 the SOURCE is unreadable. The exit code of COMMAND is used.
 
 // NewCmd returns the command "playground".
 func NewCmd(a *app.App) *cobra.Command {
-	opts := playgroundOptions{Database: sources.Database{App: a}}
+	opts := playgroundOptions{App: a}
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgFile, app.ArgMore).FlagTakes("members", app.ArgMemberCount).PrintsNoResult().
 			CommonFlags("members kubernetes from port quota"),

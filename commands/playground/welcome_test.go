@@ -6,7 +6,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
-	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/test/support/screens"
 )
 
@@ -14,6 +13,6 @@ func TestTheWelcomeFitsANarrowTerminal(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	a := app.New("etcdkit", cli.Native, &cli.Env{Out: &out, OutTTY: true, Width: 80, Environ: []string{"NO_COLOR=1"}})
-	(&playgroundOptions{Database: sources.Database{App: a}, members: 1}).welcome(nil, "/tmp/p", (&kubernetesContent{whole: 170}).advice("/tmp/p"))
+	(&playgroundOptions{App: a, members: 1}).welcome(nil, "/tmp/p", (&kubernetesContent{whole: 170}).advice("/tmp/p"))
 	screens.CheckWrapped(t, out.String(), a.Width)
 }

@@ -56,7 +56,7 @@ func isBeingWritten(f repository.Foreign) bool { return strings.HasSuffix(f.Name
 // judgeForeign reads a snapshot of another tool. If it is whole, it becomes the newest and the verified backup.
 func judgeForeign(ctx context.Context, a *app.App, repo store.Store, f repository.Foreign, age *repository.Freshness) error {
 	name := store.WithSlash(repo.URL()) + f.Name
-	file := &repository.Single{Store: repository.WithoutSigning(repo), Object: store.Object{Key: f.Name, Size: f.StoredBytes}}
+	file := &repository.Single{Store: repository.WithoutSigning(repo), Key: f.Name, Size: f.StoredBytes}
 	v, err := verify.Object(ctx, file, name, verify.Options{Level: repository.LevelDecoded, Now: a.Now})
 	if err == nil {
 		err = judgeVerified([]*repository.Verification{v})

@@ -98,7 +98,7 @@ func (g *generation) wantNoAlert() {
 func (g *generation) pruneAfterTheHold(other repository.Manifest) (stays bool) {
 	g.t.Helper()
 	folder := afterTheHold{Store: store.NewFolder(g.repo)}
-	opts := retention.PruneOptions{Policy: retention.Policy{Last: 1}, Force: true, Now: folder.now, Runs: repository.Runs{Dir: g.t.TempDir()}}
+	opts := retention.PruneOptions{Last: 1, Force: true, Now: folder.now, Runs: repository.Runs{Dir: g.t.TempDir()}}
 	if _, err := retention.Prune(g.t.Context(), folder, opts); err != nil {
 		g.t.Fatal(err)
 	}

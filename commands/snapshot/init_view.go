@@ -284,11 +284,12 @@ func (s *initRun) adviseJobs(r setupReport) string {
 	case len(s.job.missingChecks) == 0:
 		return "to see the results of the jobs:" + s.directory.Command("list")
 	}
-	next := "to check the backups regularly:"
+	var next strings.Builder
+	next.WriteString("to check the backups regularly:")
 	for _, name := range s.job.missingChecks {
-		next += s.directory.Command("set", name)
+		next.WriteString(s.directory.Command("set", name))
 	}
-	return next
+	return next.String()
 }
 
 // starterName returns what has to run for the job to start.

@@ -33,7 +33,9 @@ Exit codes: 0 created; 1 FILE could not be written; 2 wrong usage; 5 FILE
 exists.`,
 		Example: "  etcdkit snapshot keygen backup.key",
 		Args:    app.Named(cobra.ExactArgs(1)),
-		RunE:    a.Run(func(_ context.Context, args []string) error { return runSnapshotKeygen(a, args[0], keyKind(postQuantum)) }),
+		RunE: a.Run(func(_ context.Context, args []string) error {
+			return runSnapshotKeygen(a, args[0], keyKind(postQuantum))
+		}),
 	}
 	bindPostQuantum(cmd, &postQuantum)
 	return cmd

@@ -215,13 +215,14 @@ func prunedTotal(p *retention.Pruned) string {
 	if p.DryRun {
 		return fmt.Sprintf("Would delete %d of %s; this was a dry run", countDecisions(p, func(d *retention.Decision) bool { return !d.Keep }), all)
 	}
-	total := fmt.Sprintf("Pruned %d of %s", countDecisions(p, func(d *retention.Decision) bool { return d.Deleted }), all)
+	var total strings.Builder
+	fmt.Fprintf(&total, "Pruned %d of %s", countDecisions(p, func(d *retention.Decision) bool { return d.Deleted }), all)
 	for _, l := range p.Logs {
 		if l.Deleted && l.Objects > 0 {
-			total += fmt.Sprintf(", and the change log up to revision %d", l.UpTo)
+			fmt.Fprintf(&total, ", and the change log up to revision %d", l.UpTo)
 		}
 	}
-	return total
+	return total.String()
 }
 
 func countDecisions(p *retention.Pruned, matches func(*retention.Decision) bool) (n int) {

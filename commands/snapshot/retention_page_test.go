@@ -45,7 +45,7 @@ func TestTheExampleOfRetentionIsRealOutput(t *testing.T) {
 				t.Errorf("%v; the page lacks\n%s", err, want)
 			}
 		}
-		pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Within: 48 * time.Hour, Weekly: 2}, DryRun: true, Now: time.Now})
+		pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Within: 48 * time.Hour, Weekly: 2, DryRun: true, Now: time.Now})
 		if err := cmp.Or(listErr, err); err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,7 @@ func TestTheReasonsOfPruneFitANarrowTerminal(t *testing.T) {
 	var out strings.Builder
 	a := app.New("etcdkit", cli.Native, &cli.Env{Out: &out, OutTTY: true, Width: 80, Environ: []string{"NO_COLOR=1"}})
 	a.Format = output.Simple
-	b := &repository.Backup{Manifest: repository.Manifest{Name: "20261221-235414Z-0123456789abcdef"}}
+	b := &repository.Backup{Name: "20261221-235414Z-0123456789abcdef"}
 	kept := &retention.Decision{Backup: b, Keep: true, Reasons: []string{"last 1 of 1", "hourly 1 of 48", "newest good backup"}}
 	if err := a.Print(prunedResult(&retention.Pruned{DryRun: true, Decisions: []*retention.Decision{kept}})); err != nil {
 		t.Fatal(err)
@@ -49,10 +49,10 @@ func sampleBackups() []*repository.Backup {
 	var all []*repository.Backup
 	for i, name := range []string{"20261129T202239Z-9068250378499157-b6574f36", "20261130T202241Z-9068250378499157-0c1d2e3f"} {
 		at := time.Date(2026, 11, 29+i, 20, 22, 39+2*i, 0, time.UTC)
-		b := &repository.Backup{Manifest: repository.Manifest{
+		b := &repository.Backup{
 			Name: name, CreatedAt: at, ClusterID: "205599e4597a96bb", Quorum: true, Revision: int64(4200 + i), EtcdVersion: "3.7.3",
 			SnapshotBytes: 48 << 20, StoredBytes: int64(9+i) << 20, MemberName: "m1", MemberID: "9068250378499157", Endpoint: "https://10.0.0.1:2379",
-		}}
+		}
 		if i == 0 {
 			b.Verified = &repository.Verification{Level: repository.LevelDecoded, Result: repository.ResultOK, At: at.Add(time.Hour)}
 		}

@@ -117,7 +117,7 @@ type totals struct {
 }
 
 func dbStatus(r *mvccdb.Report) upstreamState {
-	return upstreamState{totals: totals{Hash: r.Hash, Revision: r.Last.Main, TotalKey: r.LiveRecords, TotalSize: r.Size}, Version: r.State.StorageVersion}
+	return upstreamState{Hash: r.Hash, Revision: r.Last.Main, TotalKey: r.LiveRecords, TotalSize: r.Size, Version: r.State.StorageVersion}
 }
 
 func (totals) header() []string { return []string{"hash", "revision", "total keys", "total size"} }

@@ -105,7 +105,7 @@ func (w world) oldMembers() []peerports.Peer {
 // dataOf returns what a node has stored.
 func (w world) dataOf(i int) peerports.Data {
 	self := factstest.PeerOf(i)
-	d := peerports.Data{Member: self.ID, Roster: etcd.Roster{Cluster: factstest.OldCluster, Members: []peerports.Peer{self}}, Status: &peerports.Status{Revision: 900, RaftIndex: 1000 + uint64(i%2)}}
+	d := peerports.Data{Member: self.ID, Cluster: factstest.OldCluster, Members: []peerports.Peer{self}, Status: &peerports.Status{Revision: 900, RaftIndex: 1000 + uint64(i%2)}}
 	switch w.nodes[i].data {
 	case noData:
 		return peerports.Data{}

@@ -22,7 +22,7 @@ func TestMeasureSeparatesTheSampleFromTheTotal(t *testing.T) {
 	want := &cluster.Metrics{
 		SampleSeconds:  1,
 		WALFsync:       &cluster.Timing{SampleP99Seconds: &worst, SampleCount: 10, TotalP99Seconds: &total, TotalCount: 110},
-		PeerRoundTrips: []cluster.Trip{{To: "a1", Timing: cluster.Timing{TotalP99Seconds: &trip, TotalCount: 4}}},
+		PeerRoundTrips: []cluster.Trip{{To: "a1", TotalP99Seconds: &trip, TotalCount: 4}},
 		LeaderChanges:  cluster.Count{Sample: 1, Total: 4},
 		QuotaBytes:     2 << 30,
 		Snapshots:      1,

@@ -29,17 +29,17 @@ func TestTheResultOfAComparison(t *testing.T) {
 		want       error
 		says, next string
 	}{
-		"all agree":                    {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesEqual}}, false, nil, "", ""},
-		"a single voter":               {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesSingle}}, false, nil, "", ""},
-		"one did not answer":           {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesEqual}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the compared members agree"},
-		"they differ":                  {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesDiffer, Revision: 9}}, false, ErrDiffers, "at revision 9", ""},
-		"one has more":                 {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesDiffer, Ahead: "b is ahead"}}, false, ErrDiffers, "b is ahead", "One member is corrupt"},
-		"none answered":                {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown}, Gaps: gaps}, true, ErrNotCompared, "no endpoint answered", "check the etcd log"},
-		"none returned a hash":         {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown, Members: failed}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the role root"},
-		"none was asked for a hash":    {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown}}, false, ErrNotCompared, "no two members", "try again"},
-		"one does not catch up":        {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown, Members: hashed, Behind: "b is behind"}, Gaps: gaps}, false, ErrNotCompared, "b is behind", "check that member"},
-		"one is ahead for a moment":    {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown, Members: hashed, Ahead: "b is ahead"}, Gaps: gaps}, false, ErrNotCompared, "b is ahead", "try again"},
-		"they were compacted meantime": {Consistency{Hashes: cluster.Hashes{Result: cluster.HashesUnknown, Members: hashed}, Gaps: gaps}, false, ErrNotCompared, "no two members", "try again"},
+		"all agree":                    {Consistency{Result: cluster.HashesEqual}, false, nil, "", ""},
+		"a single voter":               {Consistency{Result: cluster.HashesSingle}, false, nil, "", ""},
+		"one did not answer":           {Consistency{Result: cluster.HashesEqual, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the compared members agree"},
+		"they differ":                  {Consistency{Result: cluster.HashesDiffer, Revision: 9}, false, ErrDiffers, "at revision 9", ""},
+		"one has more":                 {Consistency{Result: cluster.HashesDiffer, Ahead: "b is ahead"}, false, ErrDiffers, "b is ahead", "One member is corrupt"},
+		"none answered":                {Consistency{Result: cluster.HashesUnknown, Gaps: gaps}, true, ErrNotCompared, "no endpoint answered", "check the etcd log"},
+		"none returned a hash":         {Consistency{Result: cluster.HashesUnknown, Members: failed, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the role root"},
+		"none was asked for a hash":    {Consistency{Result: cluster.HashesUnknown}, false, ErrNotCompared, "no two members", "try again"},
+		"one does not catch up":        {Consistency{Result: cluster.HashesUnknown, Members: hashed, Behind: "b is behind", Gaps: gaps}, false, ErrNotCompared, "b is behind", "check that member"},
+		"one is ahead for a moment":    {Consistency{Result: cluster.HashesUnknown, Members: hashed, Ahead: "b is ahead", Gaps: gaps}, false, ErrNotCompared, "b is ahead", "try again"},
+		"they were compacted meantime": {Consistency{Result: cluster.HashesUnknown, Members: hashed, Gaps: gaps}, false, ErrNotCompared, "no two members", "try again"},
 	} {
 		err := tc.result.err(cluster.Facts{Members: []cluster.Member{{Reachable: !tc.silent}}})
 		if !errors.Is(err, tc.want) || (err != nil && !strings.Contains(err.Error(), tc.says)) || !strings.Contains(hint.Of(err), tc.next) {
@@ -112,7 +112,7 @@ func TestWhichKeysDiffer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, clients := Consistency{Hashes: cluster.Hashes{Revision: 9}, cluster: 1}, map[string]ask.Client{}
+			c, clients := Consistency{Revision: 9, cluster: 1}, map[string]ask.Client{}
 			keys := map[string]bool{}
 			for i, words := range tc.keys {
 				member := cluster.Member{Name: fmt.Sprint("m", i), ID: uint64(i + 1), Endpoint: fmt.Sprint("e", i)}
@@ -242,7 +242,7 @@ func TestKeysAreComparedAtTheNewestRevisions(t *testing.T) {
 		"a member that is out of reach": {10, errDial, false},
 	} {
 		c := Consistency{
-			Hashes:  cluster.Hashes{Revision: 8, Ahead: "m1 is ahead", Members: []cluster.MemberHash{{Member: "m0", NewestRevision: 9}, {Member: "m1", NewestRevision: tc.newest}}},
+			Revision: 8, Ahead: "m1 is ahead", Members: []cluster.MemberHash{{Member: "m0", NewestRevision: 9}, {Member: "m1", NewestRevision: tc.newest}},
 			members: []cluster.Member{{Name: "m0", ID: 1, Endpoint: "e0"}, {Name: "m1", ID: 2, Endpoint: "e1"}}, cluster: 1,
 		}
 		access := ask.Access{Dial: func(_ context.Context, endpoint string) (ask.Client, error) {

@@ -10,7 +10,7 @@ import (
 
 func TestAFailedBackupJobIsANote(t *testing.T) {
 	t.Parallel()
-	e := &evidence{Examiner: &Examiner{}, Inputs: Inputs{FailedBackups: []FailedBackup{{Job: "nightly", Time: time.Unix(0, 0), Reason: "no such bucket", IsOfNode: true}}}}
+	e := &evidence{Examiner: &Examiner{}, FailedBackups: []FailedBackup{{Job: "nightly", Time: time.Unix(0, 0), Reason: "no such bucket", IsOfNode: true}}}
 	e.own = "m1"
 	if found := failedBackups(e); found != nil {
 		t.Errorf("without quorum, got %v", found)

@@ -12,7 +12,7 @@ import (
 )
 
 func twoMembers(at time.Time) verdict.Report {
-	r := verdict.Report{Verdict: verdict.Healthy, Facts: cluster.Facts{Time: at, Cluster: cluster.Cluster{Leader: "m1"}}}
+	r := verdict.Report{Verdict: verdict.Healthy, Time: at, Cluster: cluster.Cluster{Leader: "m1"}}
 	for i, name := range []string{"m1", "m2"} {
 		r.Members = append(r.Members, cluster.Member{
 			Name: name, ID: uint64(i + 1), Listed: true, Reachable: true, Status: &cluster.Status{Revision: 1, SizeBytes: 100, InUseBytes: int64(50 - i)},

@@ -39,7 +39,7 @@ func parse(t *testing.T, page string) cluster.Samples {
 }
 
 func report(seconds int, members ...cluster.Member) verdict.Report {
-	return verdict.Report{Facts: cluster.Facts{Time: noon.Add(time.Duration(seconds) * time.Second), Members: members, Cluster: cluster.Cluster{Leader: "m1"}}}
+	return verdict.Report{Time: noon.Add(time.Duration(seconds) * time.Second), Members: members, Cluster: cluster.Cluster{Leader: "m1"}}
 }
 
 func TestRevisionsAndGrowthAreThoseBetweenReports(t *testing.T) {

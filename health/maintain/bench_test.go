@@ -111,7 +111,7 @@ func during(b *testing.B, servers *etcdtest.Servers, work func()) []*writer {
 func benchTools(b *testing.B, servers *etcdtest.Servers) maintain.Tools {
 	b.Helper()
 	return maintain.Tools{
-		Doors:   ask.Access{Dial: func(ctx context.Context, ep string) (ask.Client, error) { return healthtest.Open(ctx, ep) }},
+		Dial:    func(ctx context.Context, ep string) (ask.Client, error) { return healthtest.Open(ctx, ep) },
 		Operate: func(_ context.Context, ep string) (maintain.Operator, error) { return healthtest.Open(b.Context(), ep) },
 		Lock: func(ctx context.Context, ttl time.Duration) (maintain.Lock, error) {
 			return maintain.AcquireLock(ctx, etcdtest.Client(b, servers.Endpoints()...), ttl)

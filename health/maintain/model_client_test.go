@@ -238,7 +238,7 @@ func (c *fakeClient) reconfigure(ctx context.Context, kind raftpb.ConfChangeType
 func (c *fakeClient) MemberAddAsLearner(ctx context.Context, peers []string) (*clientv3.MemberAddResponse, error) {
 	var list []*membership.Member
 	for _, s := range c.w.members {
-		list = append(list, &membership.Member{RaftAttributes: membership.RaftAttributes{IsLearner: s.m.IsLearner}})
+		list = append(list, &membership.Member{IsLearner: s.m.IsLearner})
 	}
 	if err := membership.ValidateMaxLearnerConfig(membership.DefaultMaxLearners, list, true); err != nil {
 		c.w.hurt("requested one learner too many")

@@ -246,14 +246,12 @@ func (w *serverWorld) tools() Tools {
 		return etcd.Dial(ctx, etcd.Config{Endpoints: endpoints, DialTimeout: time.Minute, FailFast: true})
 	}
 	return Tools{
-		Doors: ask.Access{
-			Dial:      func(ctx context.Context, url string) (ask.Client, error) { return open(ctx, url) },
-			Scrape:    ask.Scraper(http.DefaultClient, nil),
-			Handshake: ask.Handshaker(nil, new(net.Dialer).DialContext),
-			Ping:      ask.Pinger(nil, new(net.Dialer).DialContext),
-			AskPeer: func(ctx context.Context, url string) (etcd.Roster, error) {
-				return etcd.AskPeer(ctx, &http.Transport{DisableKeepAlives: true}, url)
-			},
+		Dial:      func(ctx context.Context, url string) (ask.Client, error) { return open(ctx, url) },
+		Scrape:    ask.Scraper(http.DefaultClient, nil),
+		Handshake: ask.Handshaker(nil, new(net.Dialer).DialContext),
+		Ping:      ask.Pinger(nil, new(net.Dialer).DialContext),
+		AskPeer: func(ctx context.Context, url string) (etcd.Roster, error) {
+			return etcd.AskPeer(ctx, &http.Transport{DisableKeepAlives: true}, url)
 		},
 		Operate: func(ctx context.Context, url string) (Operator, error) {
 			client, err := open(context.WithoutCancel(ctx), url)

@@ -15,7 +15,6 @@ import (
 	"go.etcd.io/raft/v3/quorum"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/cluster/ask"
@@ -101,7 +100,7 @@ func (w *world) change(kind raftpb.ConfChangeType, id uint64) (tracker.Config, e
 	for _, s := range w.members {
 		progress.Progress[s.m.ID] = &tracker.Progress{IsLearner: s.m.IsLearner, Inflights: tracker.NewInflights(1, 0), Next: 2, Match: 1}
 	}
-	cc := &raftpb.ConfChangeSingle{Type: kind.Enum(), NodeId: proto.Uint64(id)}
+	cc := &raftpb.ConfChangeSingle{Type: kind.Enum(), NodeId: new(id)}
 	after, _, err := confchange.Changer{Tracker: progress, LastIndex: 1}.Simple(cc)
 	return after, err
 }
@@ -171,7 +170,7 @@ func (w *world) pick(from []*fakeServer) *fakeServer {
 
 func (w *world) tools() Tools {
 	return Tools{
-		Doors:   ask.Access{Dial: func(_ context.Context, url string) (ask.Client, error) { return w.dial(url), nil }},
+		Dial:    func(_ context.Context, url string) (ask.Client, error) { return w.dial(url), nil },
 		Operate: func(_ context.Context, url string) (Operator, error) { return w.dial(url), nil },
 		Lock: func(context.Context, time.Duration) (Lock, error) {
 			return freeLock{}, nil

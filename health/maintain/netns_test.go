@@ -87,7 +87,7 @@ func (f *farAway) open(endpoints ...string) (*clientv3.Client, error) {
 
 func (f *farAway) tools() maintain.Tools {
 	return maintain.Tools{
-		Doors:   ask.Access{Dial: func(_ context.Context, ep string) (ask.Client, error) { return f.open(ep) }},
+		Dial:    func(_ context.Context, ep string) (ask.Client, error) { return f.open(ep) },
 		Operate: func(_ context.Context, ep string) (maintain.Operator, error) { return f.open(ep) },
 		Lock: func(ctx context.Context, ttl time.Duration) (maintain.Lock, error) {
 			client, err := f.open(f.endpoints()...)

@@ -30,7 +30,7 @@ func join(t *testing.T, name, peerURL, command string) {
 	cfg := embed.NewConfig()
 	cfg.Name, cfg.Dir = name, filepath.Join(t.TempDir(), name)
 	cfg.ClusterState = embed.ClusterStateFlagExisting
-	for _, line := range strings.Split(command, "\\\n") {
+	for line := range strings.SplitSeq(command, "\\\n") {
 		if rest, ok := strings.CutPrefix(strings.TrimSpace(line), "--initial-cluster "); ok {
 			cfg.InitialCluster = strings.TrimSpace(rest)
 		}

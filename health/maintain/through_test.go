@@ -11,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health/cluster"
-	"github.com/etcdkit/etcdkit/health/cluster/ask"
 )
 
 // endpointOperator answers for one member, or never.
@@ -88,7 +87,7 @@ func TestARequestSkipsAStoppedVoter(t *testing.T) {
 func TestAFailureToOperateIsExplainedAtItsEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tools := Tools{
-			Doors: ask.Access{Explain: func(_ context.Context, endpoint string, _ error) error { return errors.New(endpoint + ": expired") }},
+			Explain: func(_ context.Context, endpoint string, _ error) error { return errors.New(endpoint + ": expired") },
 			Operate: func(context.Context, string) (Operator, error) {
 				return &endpointOperator{silent: true}, nil
 			},

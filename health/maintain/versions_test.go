@@ -24,12 +24,10 @@ import (
 func serverTools(t *testing.T, endpoints []string) maintain.Tools {
 	t.Helper()
 	return maintain.Tools{
-		Doors: ask.Access{
-			Dial: func(ctx context.Context, endpoint string) (ask.Client, error) {
-				return healthtest.Open(ctx, endpoint)
-			},
-			Scrape: ask.Scraper(http.DefaultClient, nil),
+		Dial: func(ctx context.Context, endpoint string) (ask.Client, error) {
+			return healthtest.Open(ctx, endpoint)
 		},
+		Scrape: ask.Scraper(http.DefaultClient, nil),
 		Operate: func(_ context.Context, endpoint string) (maintain.Operator, error) {
 			return healthtest.Open(t.Context(), endpoint)
 		},

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/health/peerports"
-	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/test/support/factstest"
 )
 
@@ -18,7 +17,7 @@ func TestWhichKeysANewControlPlaneWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	pattern := peerports.NewKeys()
-	for _, key := range strings.Fields(string(written)) {
+	for key := range strings.FieldsSeq(string(written)) {
 		if !pattern.MatchString(key) {
 			t.Errorf("%s counts as data", key)
 		}
@@ -45,7 +44,7 @@ func TestWhichClustersAreEmpty(t *testing.T) {
 		"made by a restore":        {&peerports.Status{Revision: 300, RaftIndex: 4, IsNew: true}, false},
 		"without a status":         {nil, false},
 	} {
-		seen := peerports.Observation{Roster: etcd.Roster{Members: []peerports.Peer{factstest.PeerOf(0)}}, Status: tc.status}
+		seen := peerports.Observation{Members: []peerports.Peer{factstest.PeerOf(0)}, Status: tc.status}
 		if got := (peerports.Side{Nodes: peerports.Scan{seen}}).IsEmpty(); got != tc.isEmpty {
 			t.Errorf("%s: got %t", name, got)
 		}

@@ -73,7 +73,7 @@ func TestOnlyAKnownNodeGetsThePassword(t *testing.T) {
 func TestWhichAnswersComeFromAnotherCluster(t *testing.T) {
 	t.Parallel()
 	at := func(i int, cluster uint64, members ...peerports.Peer) peerports.Observation {
-		return peerports.Observation{Peer: factstest.PeerOf(i), Roster: etcd.Roster{Cluster: cluster, Members: members}}
+		return peerports.Observation{Peer: factstest.PeerOf(i), Cluster: cluster, Members: members}
 	}
 	twin := func(i int, listed string) peerports.Observation {
 		return at(i, 0xd, peerports.Peer{ID: etcd.DefaultMemberID, Name: factstest.PeerOf(i).Name, PeerURLs: []string{listed}})

@@ -173,7 +173,7 @@ func TestALongLogWithManyKeysKeepsItsSumsAndItsCulprit(t *testing.T) {
 	if r.Totals.SlowRequests != count || !r.Partial {
 		t.Errorf("%d requests, partial: %t", r.Totals.SlowRequests, r.Partial)
 	}
-	if want := (Range{Prefix: "/heavy/", Load: Load{Count: count / 10, Seconds: count / 10}}); r.Ranges[0] != want {
+	if want := (Range{Prefix: "/heavy/", Count: count / 10, Seconds: count / 10}); r.Ranges[0] != want {
 		t.Errorf("got %+v, want %+v", r.Ranges[0], want)
 	}
 }

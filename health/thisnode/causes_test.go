@@ -12,7 +12,7 @@ import (
 func TestADivergedMemberThatKnowsNoPeerIsToldToNameOne(t *testing.T) {
 	t.Parallel()
 	node := distro.Node{Etcd: distro.Service{Manager: distro.Kubelet}, DataDir: "/var/lib/etcd", PeerURLs: []string{"https://10.0.0.1:2380"}}
-	f := Facts{Known: Known{Node: node, State: Silent}, failure: failure{text: "found data inconsistency with peers"}}
+	f := Facts{Node: node, State: Silent, failure: failure{text: "found data inconsistency with peers"}}
 	own := f.ForOverview(advice.ThisNode{}, Judge(f))
 	steps := advice.Advise(advice.Overview{Node: node, Own: own})[0].Alternatives.Flat()
 	if steps[0].If != distro.ClusterRunsElsewhere || !strings.HasSuffix(steps[0].Command, "consistency") || !strings.HasSuffix(steps[1].Command, "--endpoints URL") {

@@ -131,7 +131,7 @@ func TestAllCopiedCertificatesAreNamedAndRepaired(t *testing.T) {
 	n.EtcdFlags["cert-file"], n.EtcdFlags["key-file"], n.EtcdFlags["trusted-ca-file"] = server["peer-cert-file"], server["peer-key-file"], server["peer-trusted-ca-file"]
 	n.Name, n.LocalURL, n.EtcdFlags["advertise-client-urls"] = distro.Kubeadm, "https://[::1]:2379", "https://127.0.0.2:2379"
 	judge := func(n distro.Node) []problem.Problem {
-		return Facts{Known: Known{Node: n, State: Answers, HasPeers: true}, leaves: readLeaves(root, n)}.foreignCertificates()
+		return Facts{Node: n, State: Answers, HasPeers: true, leaves: readLeaves(root, n)}.foreignCertificates()
 	}
 	follow := func(steps hint.Steps) {
 		if out, err := exec.Command("sh", "-ec", steps.Script()).CombinedOutput(); err != nil {

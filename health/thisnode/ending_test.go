@@ -46,7 +46,7 @@ func TestWhatSystemdSaysAboutAStoppedEtcd(t *testing.T) {
 			"signal (code=killed, status=9/KILL); it was restarted 5 times; systemd has stopped trying",
 		},
 	} {
-		f := Facts{Known: Known{State: Silent, Node: distro.Node{Journal: "etcd.service"}}, isStopped: true, failure: lastFailure(tc.runs), ending: endingOf(tc.runs, 0)}
+		f := Facts{State: Silent, Node: distro.Node{Journal: "etcd.service"}, isStopped: true, failure: lastFailure(tc.runs), ending: endingOf(tc.runs, 0)}
 		if got := fmt.Sprint(Judge(f)); !strings.Contains(got, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
@@ -58,7 +58,7 @@ func TestAKilledUnitHasItsTimeAndItsLimit(t *testing.T) {
 	root := machinetest.New(t, fstest.MapFS{"etc/systemd/system/etcd.service": {Data: []byte("[Service]\nMemoryMax=50M\n")}})
 	run := unitRun("Failed with result 'oom-kill'.")
 	run[0].Time = time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
-	f := Facts{Known: Known{State: Silent, Node: distro.Node{Etcd: distro.Service{Manager: distro.Systemd}}}, isStopped: true}
+	f := Facts{State: Silent, Node: distro.Node{Etcd: distro.Service{Manager: distro.Systemd}}, isStopped: true}
 	f.readEnding(t.Context(), root, []etcdlog.Run{run})
 	if got, want := Judge(f).Why, "etcd is stopped; systemd's result is oom-kill at 2026-01-02 03:00:00 UTC; its memory limit is 50M"; got != want {
 		t.Errorf("got %q, want %q", got, want)

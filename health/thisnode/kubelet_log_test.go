@@ -20,7 +20,7 @@ func TestTheKubeletOfRKE2HasItsOwnLog(t *testing.T) {
 	} {
 		root := machinetest.New(t, fstest.MapFS{log[1:]: {Data: []byte("\nE01\n" + line + "\n")}})
 		n := distro.Node{KubeletLog: log, SettingsFiles: []string{"/rke2/config"}}
-		f := Facts{Known: Known{Node: n, State: Silent, Now: time.Date(2027, 1, 4, 5, 0, 0, 0, time.UTC)}, isStopped: true}
+		f := Facts{Node: n, State: Silent, Now: time.Date(2027, 1, 4, 5, 0, 0, 0, time.UTC), isStopped: true}
 		f.readEnding(t.Context(), root, nil)
 		r := Judge(f)
 		if !strings.Contains(r.Why, want) || strings.Contains(r.Advice.String(), "/rke2/agent/images") != (want != "") {

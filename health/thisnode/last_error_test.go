@@ -59,7 +59,7 @@ func TestTheLastErrorOfAProgramIsQuoted(t *testing.T) {
 		}
 		root := machinetest.New(t, fstest.MapFS{"bin/journalctl": {Data: []byte("#!/bin/sh\n/bin/cat \"${0%/*}/$2\"\n"), Mode: 0o755}, "bin/" + unit: {Data: journal}})
 		t.Setenv("PATH", root.Path("/bin"))
-		f := Facts{Known: Known{Node: tc.node, State: Silent, Now: now}, isStopped: true}
+		f := Facts{Node: tc.node, State: Silent, Now: now, isStopped: true}
 		runs := readRuns(t.Context(), root, f.Known)
 		f.failure = lastFailure(runs)
 		f.readEnding(t.Context(), root, runs)

@@ -96,7 +96,7 @@ func TestWhatTheKubeletSaysAboutAStoppedEtcd(t *testing.T) {
 		}
 		root := machinetest.New(t, files)
 		t.Setenv("PATH", root.Path("/bin"))
-		f := Facts{Known: Known{Node: n, State: Silent, Now: now}, isStopped: true, manifest: manifest}
+		f := Facts{Node: n, State: Silent, Now: now, isStopped: true, manifest: manifest}
 		runs := readRuns(t.Context(), root, f.Known)
 		f.failure = lastFailure(runs)
 		f.readEnding(t.Context(), root, runs)

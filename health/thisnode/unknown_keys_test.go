@@ -34,7 +34,7 @@ socket-options: {reuse-address: true, reuse-port: true}`
 		{text: "of-the-future: 1", isGenerated: true},
 	} {
 		files := fstest.MapFS{"var/lib/etcd/etcd.yml": {Data: []byte("listen-client-urls: http://127.0.0.1:2379\n" + tc.text)}}
-		f := Facts{Known: Known{State: Answers, Node: podNode(t, "--config-file=/var/lib/etcd/etcd.yml", files)}}
+		f := Facts{State: Answers, Node: podNode(t, "--config-file=/var/lib/etcd/etcd.yml", files)}
 		f.Node.Advice = distro.Advice{OwnsMembers: tc.isGenerated}
 		f.Drift.configFile, f.Drift.unknownKeys = f.Node.UnknownKeys(files)
 		got := ""

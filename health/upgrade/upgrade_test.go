@@ -40,7 +40,7 @@ type upgradeCase struct {
 
 func (tc upgradeCase) check(t *testing.T) {
 	members := threeOf("3.5.26", "")
-	report := verdict.Report{Verdict: verdict.Healthy, Facts: cluster.Facts{Members: members}}
+	report := verdict.Report{Verdict: verdict.Healthy, Members: members}
 	evidence := Evidence{Stored: storedOf(members), Backup: &BackupAge{Where: "@main", Name: "b", Age: time.Hour}}
 	tc.change(&report, &evidence)
 	err := Judge(&report, tc.to, evidence)
@@ -108,7 +108,7 @@ func TestWhatBlocksAnUpgrade(t *testing.T) {
 	if err := Judge(&verdict.Report{}, "4.0", Evidence{}); err == nil {
 		t.Error("an unknown version is accepted")
 	}
-	report := verdict.Report{Verdict: verdict.Unknown, Facts: cluster.Facts{Members: threeOf("3.5.26", "")}}
+	report := verdict.Report{Verdict: verdict.Unknown, Members: threeOf("3.5.26", "")}
 	if err := Judge(&report, "3.6", Evidence{}); !errors.Is(err, verdict.ErrUnknown) {
 		t.Errorf("got %v, want ErrUnknown", err)
 	}
@@ -118,7 +118,7 @@ func TestABackupBeforeAnUpgradeIsADayOldAtMost(t *testing.T) {
 	t.Parallel()
 	for age, ready := range map[time.Duration]bool{24 * time.Hour: true, 24*time.Hour + time.Second: false} {
 		members := threeOf("3.5.26", "")
-		report := verdict.Report{Verdict: verdict.Healthy, Facts: cluster.Facts{Members: members}}
+		report := verdict.Report{Verdict: verdict.Healthy, Members: members}
 		evidence := Evidence{Stored: storedOf(members), Backup: &BackupAge{Where: "@main", Name: "b", Age: age}}
 		if err := Judge(&report, "3.6", evidence); (err == nil) != ready {
 			t.Errorf("%s old: got %v, want it ready: %t", age, err, ready)

@@ -155,7 +155,7 @@ func TestWhatTheErrorOfACheckSays(t *testing.T) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
-	if err := (Report{Verdict: Unknown, Facts: cluster.Facts{Cluster: cluster.Cluster{Answering: 1}}}).Err(false); strings.Contains(err.Error(), "no endpoint") {
+	if err := (Report{Verdict: Unknown, Cluster: cluster.Cluster{Answering: 1}}).Err(false); strings.Contains(err.Error(), "no endpoint") {
 		t.Errorf("a voter has answered: %v", err)
 	}
 }

@@ -45,7 +45,7 @@ func TestTheFirstAdviceForAMemberThatIsAlone(t *testing.T) {
 		j.facts.Cluster.ID = own
 		j.facts.Local.Node.Advice.Stop = "stop"
 		for peer := range strings.FieldsSeq(tc.peers) {
-			seen := peerports.Observation{Peer: peerports.Peer{Name: peer, PeerURLs: []string{"https://" + peer}}, State: peerports.Runs, Roster: roster}
+			seen := peerports.Observation{Name: peer, PeerURLs: []string{"https://" + peer}, State: peerports.Runs, Roster: roster}
 			if tc.status != nil {
 				seen.Status = &peerports.Status{HasLeader: tc.status.HasLeader, Revision: tc.status.Revision, Replaces: tc.otherReplaces}
 			}
@@ -78,7 +78,7 @@ func TestTheFirstAdviceForAMemberThatIsAlone(t *testing.T) {
 
 func TestAFormerPeerThatDoesNotAnswerInTimeIsListedAsNotChecked(t *testing.T) {
 	t.Parallel()
-	late := peerports.Observation{Peer: peerports.Peer{PeerURLs: []string{"https://b"}}, State: peerports.Hangs, Err: context.DeadlineExceeded}
+	late := peerports.Observation{PeerURLs: []string{"https://b"}, State: peerports.Hangs, Err: context.DeadlineExceeded}
 	j := &judge{facts: cluster.Facts{FormerPeers: peerports.Scan{late}, Past: distro.Past{Peers: []peerports.Peer{late.Peer}}}}
 	j.formerPeers()
 	j.require()

@@ -36,7 +36,7 @@ func TestWhichProblemsAreTroubles(t *testing.T) {
 		"the syncs are slow":               {warning(problem.SlowSyncs), nil, false},
 		"any critical problem":             {problem.New(problem.Critical, problem.AlarmCorrupt, "", ""), nil, true},
 	} {
-		report := Report{Problems: []problem.Problem{tc.problem}, Facts: cluster.Facts{Members: tc.members}}
+		report := Report{Problems: []problem.Problem{tc.problem}, Members: tc.members}
 		if got := len(report.Troubles()) > 0; got != tc.want {
 			t.Errorf("%s: got %t, want %t", name, got, tc.want)
 		}
@@ -56,7 +56,7 @@ func TestALearnerIsATroubleIfItsVoteAddsTolerance(t *testing.T) {
 			}
 			found := problem.New(problem.Info, problem.Learner, "", "")
 			found.Member = "new"
-			report := Report{Problems: []problem.Problem{found}, Facts: cluster.Facts{Members: members}}
+			report := Report{Problems: []problem.Problem{found}, Members: members}
 			if got := len(report.Troubles()) > 0; got != (want && applied == 9) {
 				t.Errorf("%d voters, and a learner at entry %d of 9: got %t", voters, applied, got)
 			}

@@ -262,7 +262,7 @@ func TestDiscover(t *testing.T) {
 }
 
 func TestNamesOfEarlierReleasesStillWork(t *testing.T) {
-	for _, name := range strings.Fields("k3s rke2 k0s openshift kops minikube kubeadm kubespray etcd.conf default") {
+	for name := range strings.FieldsSeq("k3s rke2 k0s openshift kops minikube kubeadm kubespray etcd.conf default") {
 		if _, err := distro.Discover(node(), name); !errors.Is(err, distro.ErrNothingFound) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -78,7 +78,7 @@ func (all *stretches) add(key, prefix, kind string) {
 		if n >= 2 && !(*all)[n-2].isLong() && !(*all)[n-1].isLong() {
 			(*all)[n-2].end, *all = (*all)[n-1].end, (*all)[:n-1]
 		}
-		*all = append(*all, stretch{keyRange: keyRange{from: key}, prefix: prefix})
+		*all = append(*all, stretch{from: key, prefix: prefix})
 	}
 	s := &(*all)[len(*all)-1]
 	if kind != s.lastKind && len(s.samples) < maxSamples {

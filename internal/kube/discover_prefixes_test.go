@@ -144,7 +144,7 @@ func (r *rounds) Get(ctx context.Context, key string, opts ...clientv3.OpOption)
 // Over a slow connection, each round costs time before a command prints its first line.
 func TestDiscoverAsksForManyDirectoriesAtOnce(t *testing.T) {
 	client := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
-	for _, resource := range strings.Fields(`clusterroles configmaps controllerrevisions daemonsets deployments endpointslices events jobs leases
+	for resource := range strings.FieldsSeq(`clusterroles configmaps controllerrevisions daemonsets deployments endpointslices events jobs leases
 		namespaces nodes persistentvolumes pods priorityclasses replicasets roles secrets serviceaccounts services statefulsets storageclasses`) {
 		if _, err := client.Put(t.Context(), "/registry/"+resource+"/a/b", storedPod); err != nil {
 			t.Fatal(err)
@@ -210,7 +210,7 @@ func TestDiscoverSkipsTheObjectsOfAControlPlane(t *testing.T) {
 	put := func(n int, value, format string) {
 		etcdtest.PutEach(t, client, n, value, func(i int) string { return fmt.Sprintf(format, i) })
 	}
-	for _, resource := range strings.Fields("configmaps deployments endpointslices events leases replicasets secrets services/specs") {
+	for resource := range strings.FieldsSeq("configmaps deployments endpointslices events leases replicasets secrets services/specs") {
 		put(150, storedPod, "/k8s/"+resource+"/ns-%d/a")
 	}
 	put(11_000, storedPod, "/k8s/pods/ns-%d/a")

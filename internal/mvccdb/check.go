@@ -186,7 +186,7 @@ func (c *checker) digest(b *Batch) (*batchDigest, error) {
 	if c.opts.Watch != nil {
 		c.opts.Watch(b)
 	}
-	d := &batchDigest{BucketInfo: BucketInfo{Name: b.Bucket, Elements: len(b.Elements), Pages: b.Pages}, first: b.First}
+	d := &batchDigest{Name: b.Bucket, Elements: len(b.Elements), Pages: b.Pages, first: b.First}
 	if c.opts.Collect != nil {
 		d.collect = c.opts.Collect(b)
 	}

@@ -27,7 +27,7 @@ func (s *scan) plan(ctx context.Context) error {
 }
 
 func (s *scan) planBucket(ctx context.Context, r *reader, b root) error {
-	p := &planner{s: s, reader: reader{db: r.db, reached: r.reached, bucket: b.name, loaded: r.loaded, warnings: r.takeWarnings()}, first: true}
+	p := &planner{s: s, db: r.db, reached: r.reached, bucket: b.name, loaded: r.loaded, warnings: r.takeWarnings(), first: true}
 	r.loaded = nil
 	if b.page == 0 {
 		inline, err := p.inlinePage(b)

@@ -266,7 +266,7 @@ func (r *reader) root(p *page, e element) (root, error) {
 // inlinePage returns the page of an inline bucket.
 func (r *reader) inlinePage(b root) (*page, error) {
 	p := &page{header: parseHeader(b.inline), offset: b.inside, data: b.inline}
-	at := &page{header: header{id: uint64(b.offset) / uint64(r.db.meta.pageSize)}, offset: b.offset}
+	at := &page{id: uint64(b.offset) / uint64(r.db.meta.pageSize), offset: b.offset}
 	_, f := p.check(true)
 	if f == nil {
 		f = p.checkKeys(nil, nil)

@@ -54,22 +54,23 @@ func workingForm(u *url.URL) string {
 }
 
 func (m Message) text() string {
-	text := fmt.Sprintf("etcdkit: job `%s` on `%s` ", inert(m.Job), inert(m.Host))
+	var text strings.Builder
+	fmt.Fprintf(&text, "etcdkit: job `%s` on `%s` ", inert(m.Job), inert(m.Host))
 	if m.Cluster != "" {
-		text += "(`" + inert(m.Cluster) + "`) "
+		text.WriteString("(`" + inert(m.Cluster) + "`) ")
 	}
-	text += m.Event
+	text.WriteString(m.Event)
 	if m.Cause != "" {
-		text += "\n```\n" + inert(m.Cause) + "\n```"
+		text.WriteString("\n```\n" + inert(m.Cause) + "\n```")
 	}
 	if m.Next != "" {
-		text += "\nNext step:\n```\n"
+		text.WriteString("\nNext step:\n```\n")
 		for line := range strings.Lines(shortened(m.Next)) { // each command keeps its own line
-			text += inert(line) + "\n"
+			text.WriteString(inert(line) + "\n")
 		}
-		text += "```"
+		text.WriteString("```")
 	}
-	return text
+	return text.String()
 }
 
 // fileEndings are not top-level domains, so a name that ends with one cannot become a link.

@@ -75,14 +75,14 @@ func (t *cronTable) edit(ctx context.Context, change func() []string) error {
 		return nil
 	}
 	t.lines = lines
-	content := ""
+	var content strings.Builder
 	for _, line := range lines {
-		content += line + "\n"
+		content.WriteString(line + "\n")
 	}
 	if t.path != "" {
-		return contents{t.path: content}.write()
+		return contents{t.path: content.String()}.write()
 	}
-	_, err := t.machine.run(ctx, content, "crontab", "-")
+	_, err := t.machine.run(ctx, content.String(), "crontab", "-")
 	return err
 }
 

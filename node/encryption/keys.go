@@ -76,15 +76,16 @@ func (r ring) covers(other ring) bool {
 }
 
 func (r ring) text() []byte {
-	text := fileHead
+	var text strings.Builder
+	text.WriteString(fileHead)
 	for _, k := range slices.Backward(r.keys[:r.writer()]) {
-		text += k.line()
+		text.WriteString(k.line())
 	}
-	text += identityLine
+	text.WriteString(identityLine)
 	for _, k := range r.keys[r.writer():] {
-		text += k.line()
+		text.WriteString(k.line())
 	}
-	return []byte(text)
+	return []byte(text.String())
 }
 
 // hash returns what an API server reports that has loaded the ring.

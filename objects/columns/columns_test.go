@@ -68,7 +68,7 @@ func compare(t *testing.T, cases, output []byte) {
 func compareCells(t *testing.T, input string, want printed) {
 	t.Helper()
 	r, name := resourceOf(t, input)
-	item := &objects.Item{Key: kube.Key{Group: r.Group, Resource: r.GroupResource.Resource, Name: name}, Record: &keyspace.Record{Key: []byte(name), Value: want.Value}}
+	item := &objects.Item{Group: r.Group, Resource: r.GroupResource.Resource, Name: name, Record: &keyspace.Record{Key: []byte(name), Value: want.Value}}
 	meta, err := item.Meta()
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,10 @@ import (
 )
 
 func widgets(paths ...string) objects.Resource {
-	r := objects.Resource{Custom: true}
-	r.GroupResource = kube.GroupResource{Group: "example.com", Resource: "widgets"}
+	r := objects.Resource{
+		Custom:        true,
+		GroupResource: kube.GroupResource{Group: "example.com", Resource: "widgets"},
+	}
 	for _, path := range paths {
 		r.Columns = append(r.Columns, objects.Column{Name: path, Path: path, Type: "string"})
 	}

@@ -198,7 +198,7 @@ func TestChangesDuringTheUploadOfABaseGetTheirTimes(t *testing.T) {
 	})
 	r.awaitArchived(end)
 	etcdtest.Until(t, "a later end of the log", func(context.Context) bool { return r.endOf().After(at) })
-	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: at}})
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Time: at})
 	fail(t, err)
 	defer o.Close()
 	if o.Revision != want || r.reported("clock") {

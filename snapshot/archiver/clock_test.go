@@ -110,7 +110,7 @@ func (lateBucket) Now(context.Context) (time.Time, error) {
 func TestARestoreToATimeNamesAWrongClock(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
-	o, err := repository.OpenBackup(t.Context(), lateBucket{r.Repository}, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: r.endOf()}})
+	o, err := repository.OpenBackup(t.Context(), lateBucket{r.Repository}, "", "latest", repository.OpenOptions{Time: r.endOf()})
 	fail(t, err)
 	defer o.Close()
 	if !strings.Contains(strings.Join(o.Notes, " "), "differ by 2 min") {

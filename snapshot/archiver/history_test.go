@@ -80,7 +80,7 @@ func TestLongARestoreComparesItsBaseWithTheLog(t *testing.T) {
 	fail(t, r.Repository.Delete(t.Context(), key)) // the archiver does not see this backup
 	r.once()
 	fail(t, repository.WriteRecord(t.Context(), r.Repository, key, lost))
-	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Revision: changelog.End})
 	fail(t, err)
 	defer o.Close()
 	opts := snapshottest.Single(filepath.Join(t.TempDir(), "restored"))
@@ -109,7 +109,7 @@ func TestLongARestoreToATimeComparesItsBackupWithTheLog(t *testing.T) {
 	fail(t, r.Repository.Delete(t.Context(), key)) // the archiver does not see this backup
 	r.once()
 	fail(t, repository.WriteRecord(t.Context(), r.Repository, key, lost))
-	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: at}})
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Time: at})
 	fail(t, err)
 	defer o.Close()
 	opts := snapshottest.Single(filepath.Join(t.TempDir(), "restored"))
@@ -205,7 +205,7 @@ func TestLongTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
 		}
 		printed, err := time.Parse(time.RFC3339, changelog.FormatTime(firstWindow().To))
 		fail(t, err)
-		o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: printed}})
+		o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Time: printed})
 		fail(t, err)
 		fail(t, o.Close())
 	}

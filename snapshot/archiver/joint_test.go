@@ -88,7 +88,7 @@ func TestARevisionAfterTheLogIsRestoredFromTheNextBackup(t *testing.T) {
 	missed := r.write(3)
 	r.write(3)
 	next := r.saveBackup()
-	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: missed}})
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Revision: missed})
 	fail(t, err)
 	defer o.Close()
 	if o.Manifest.Name != next.Name || o.Changes != nil {

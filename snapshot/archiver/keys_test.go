@@ -85,7 +85,7 @@ func TestARestoreUsesABaseThatItsIdentityFits(t *testing.T) {
 		r.awaitArchived(r.write(writes))
 		for _, optional := range []bool{false, true} {
 			o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{
-				Moment: repository.Moment{Revision: changelog.End}, LogOptional: optional, Identities: []age.Identity{id},
+				Revision: changelog.End, LogOptional: optional, Identities: []age.Identity{id},
 			})
 			fail(t, err)
 			fail(t, o.Close())
@@ -211,7 +211,7 @@ func TestABackupWithOtherKeysDoesNotReplaceTheLastBase(t *testing.T) {
 	r.checkBases("with a log", 1)
 	keepsBase := func(later time.Duration) bool {
 		now := func() time.Time { return time.Now().Add(later) }
-		pruned, err := retention.Prune(t.Context(), clockless{r.Repository}, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: now, Force: true, DryRun: true})
+		pruned, err := retention.Prune(t.Context(), clockless{r.Repository}, retention.PruneOptions{Last: 1, Now: now, Force: true, DryRun: true})
 		fail(t, err)
 		return slices.ContainsFunc(pruned.Decisions, func(d *retention.Decision) bool { return d.Keep && d.Backup.IsFromArchiver() })
 	}

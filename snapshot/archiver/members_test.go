@@ -31,7 +31,7 @@ func TestLongMembersRestoredBesideARunningArchiverFormOneCluster(t *testing.T) {
 		if i > 0 {
 			r.awaitNewBase()
 		}
-		o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: revision}})
+		o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Revision: revision})
 		fail(t, err)
 		opts := snapshottest.MemberOf(to, i)
 		opts.ToRevision = o.Revision

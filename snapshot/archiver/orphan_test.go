@@ -98,7 +98,7 @@ func TestLongAClockThatHasJumpedDeletesNoLog(t *testing.T) {
 	r.once()
 	r.saveBackup()
 	for _, force := range []bool{false, true} {
-		p, err := retention.Prune(t.Context(), yearAhead{r.Repository}, retention.PruneOptions{Policy: retention.Policy{Log: time.Hour}, Force: force, Now: inAYear})
+		p, err := retention.Prune(t.Context(), yearAhead{r.Repository}, retention.PruneOptions{Log: time.Hour, Force: force, Now: inAYear})
 		fail(t, err)
 		if kept := len(r.segments()) > 0; kept == force || kept != (len(p.Notes) > 0) {
 			t.Fatalf("with --force=%t, the log is kept: %t; %q", force, kept, p.Notes)

@@ -41,7 +41,7 @@ func (r *rig) once() {
 func (r *rig) checkEnd(atLeast int64) {
 	r.t.Helper()
 	ctx := r.t.Context()
-	o, err := repository.OpenBackup(ctx, r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
+	o, err := repository.OpenBackup(ctx, r.Repository, "", "latest", repository.OpenOptions{Revision: changelog.End})
 	fail(r.t, err)
 	defer o.Close()
 	if now := r.revision(); o.Revision < atLeast || o.Revision > now {
@@ -418,7 +418,7 @@ func (r *rig) pruneTheLog() int64 {
 	r.Repository = repo
 	r.write(2)
 	backup := r.saveBackup()
-	_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+	_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Last: 1, Now: time.Now})
 	fail(t, err)
 	if left := r.segments(); len(left) > 0 {
 		t.Fatalf("%d segments are left", len(left))

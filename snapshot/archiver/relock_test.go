@@ -65,7 +65,7 @@ func TestLongTheSpoolIsUsedAfterALostLock(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	r := newRig(t, 1)
-	repo, opts := &absent{unreliable: unreliable{Store: r.Repository}}, r.Options
+	repo, opts := &absent{Store: r.Repository}, r.Options
 	var segments atomic.Int64
 	opts.Repository, opts.Spool, opts.Observe = repo, t.TempDir(), func(s archiver.Status) { segments.Store(int64(s.Segments)) }
 	start(t, opts)
@@ -92,7 +92,7 @@ func TestAStandbyTakesOverWhileTheRepositoryIsAway(t *testing.T) {
 	stopActive := start(t, r.Options)
 	r.awaitLog()
 	r.awaitArchived(r.write(1))
-	repo, opts := &absent{unreliable: unreliable{Store: r.Repository}}, r.Options
+	repo, opts := &absent{Store: r.Repository}, r.Options
 	var spooled atomic.Int64
 	opts.Repository, opts.Spool, opts.Observe = repo, t.TempDir(), func(s archiver.Status) { spooled.Store(int64(s.SpoolSegments)) }
 	start(t, opts)
@@ -109,7 +109,7 @@ func TestAStandbyTakesOverWhileTheRepositoryIsAway(t *testing.T) {
 func TestRefusedChangesAreReportedAfterALostLock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
-	repo, opts := &absent{unreliable: unreliable{Store: r.Repository}}, r.Options
+	repo, opts := &absent{Store: r.Repository}, r.Options
 	opts.Repository = repo
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -57,7 +57,7 @@ func continueAWeek(t *testing.T, signing repository.Signing) {
 	r.write(1)
 	_, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
 	fail(t, err)
-	_, err = retention.Prune(t.Context(), r.Repository, retention.PruneOptions{Policy: retention.Policy{Last: 3}, Now: time.Now, Force: true})
+	_, err = retention.Prune(t.Context(), r.Repository, retention.PruneOptions{Last: 3, Now: time.Now, Force: true})
 	fail(t, err)
 	opts, continued := r.Options, new(atomic.Bool)
 	opts.Once, opts.Report = true, func(e archiver.Event) {

@@ -41,7 +41,7 @@ func (r *rig) checkRollback(when string, want bool) (advice string) {
 	if found != want || (!want && err != nil) {
 		r.t.Fatalf("%s: age returns %v; want a setback: %t", when, err, want)
 	}
-	o, err := repository.OpenBackup(r.t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
+	o, err := repository.OpenBackup(r.t.Context(), r.Repository, "", "latest", repository.OpenOptions{Revision: changelog.End})
 	fail(r.t, err)
 	defer o.Close()
 	if (o.Warning != "") != want {
@@ -295,7 +295,7 @@ func TestABackupThatMayBeNewerThanTheLogIsNeverIgnoredSilently(t *testing.T) {
 	r.loseTwoSegments()
 	r.saveWriteOnly()
 	r.storeLogLast()
-	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: changelog.End}})
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Revision: changelog.End})
 	fail(t, err)
 	defer o.Close()
 	if !strings.Contains(strings.Join(o.Notes, " "), "has a lower revision than the change log") {

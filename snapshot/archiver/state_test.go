@@ -18,7 +18,7 @@ import (
 func TestWhenABaseIsDue(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
-	end := watch.Position{Origin: changelog.Origin{Lineage: "l", First: 100}, Auth: mvccdb.Auth{AuthRevision: 5}}
+	end := watch.Position{Lineage: "l", First: 100, Auth: mvccdb.Auth{AuthRevision: 5}}
 	for name, tc := range map[string]struct {
 		age     time.Duration
 		lineage string // of the base
@@ -28,8 +28,8 @@ func TestWhenABaseIsDue(t *testing.T) {
 		"nothing new":               {time.Hour, "l", func(*state) {}, ""},
 		"a day later":               {24 * time.Hour, "l", func(*state) {}, "older than"},
 		"a base of another log":     {time.Hour, "x", func(*state) {}, "has no base"},
-		"a gap after the base":      {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Origin: changelog.Origin{Lineage: "l", First: 200}}) }, "has no base"},
-		"a log that begins with it": {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Origin: changelog.Origin{Lineage: "l", First: 51}}) }, ""},
+		"a gap after the base":      {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Lineage: "l", First: 200}) }, "has no base"},
+		"a log that begins with it": {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Lineage: "l", First: 51}) }, ""},
 		"a small log": {time.Hour, "l", func(s *state) {
 			s.apply(nil, segmentStored{&changelog.Manifest{Last: 100, StoredBytes: plan.LeastLog}})
 		}, ""},
@@ -77,7 +77,7 @@ func TestTheBacklogInABaseDoesNotRequireAnotherBase(t *testing.T) {
 func TestAFailureIsReportedOnceForAllSegments(t *testing.T) {
 	t.Parallel()
 	reports := 0
-	a := &archiver{Options: Options{Report: func(Event) { reports++ }}}
+	a := &archiver{Report: func(Event) { reports++ }}
 	for _, text := range []string{"08-14-7b777ce4-68a47fcc: denied", "08-19-7b777ce4-a554bf78: denied", "08-19-7b777ce4-599d6142: timed out"} {
 		a.reportFailure(errors.New(text), "retrying")
 	}
@@ -99,7 +99,7 @@ func TestSlowUploadsAreReportedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var reports atomic.Int64
-		o := &outbox{archiver: &archiver{Options: Options{Report: func(Event) { reports.Add(1) }}}}
+		o := &outbox{archiver: &archiver{Report: func(Event) { reports.Add(1) }}}
 		for i, upload := range []struct {
 			takes   time.Duration
 			reports int64

@@ -19,7 +19,7 @@ import (
 // possible where each log has a part that the other one lacks, and the two overlap. It skips what it cannot read, because Copy
 // reports that.
 func (l *Log) CheckCopy(ctx context.Context, to store.Store, sourceObjects, targetObjects []store.Object) error {
-	c := &logCopier{Log: l, CopyOptions: CopyOptions{To: to}}
+	c := &logCopier{Log: l, To: to}
 	source, target := completeSpans(l.ClusterID, sourceObjects), completeSpans(l.ClusterID, targetObjects)
 	onlyInTarget := without(target, source)
 	for _, s := range without(source, target) {

@@ -178,7 +178,7 @@ func TestListAndAgeShowAFork(t *testing.T) {
 			t.Errorf("%s an index: the update has found a fork: %t, %v", index, forked, err)
 		}
 	}
-	_, err := repository.OpenBackup(t.Context(), w.repo, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: start.Add(-24 * time.Hour)}})
+	_, err := repository.OpenBackup(t.Context(), w.repo, "", "latest", repository.OpenOptions{Time: start.Add(-24 * time.Hour)})
 	if !strings.Contains(hint.Of(err), "revisions 10 to 14") {
 		t.Errorf("%v, %q; want a hint with the window before the fork", err, hint.Of(err))
 	}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -180,8 +181,8 @@ func (e *encoder) add(w io.WriteCloser) { e.Writer, e.finish = w, append(e.finis
 
 // Close writes what the chain still holds.
 func (e *encoder) Close() error {
-	for i := len(e.finish) - 1; i >= 0; i-- {
-		if err := e.finish[i](); err != nil {
+	for _, v := range slices.Backward(e.finish) {
+		if err := v(); err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,9 @@ import (
 const postQuantumPrefix = "age1pq1"
 
 // IsPostQuantum reports whether a public key is a post-quantum one.
-func IsPostQuantum(name string) bool { return strings.HasPrefix(strings.TrimSpace(name), postQuantumPrefix) }
+func IsPostQuantum(name string) bool {
+	return strings.HasPrefix(strings.TrimSpace(name), postQuantumPrefix)
+}
 
 // RecipientName returns the public key of an identity, or "" if its type has none.
 func RecipientName(id age.Identity) string {

@@ -43,7 +43,7 @@ func TestAge(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				b := &Backup{Manifest: Manifest{Name: word, CreatedAt: now.Add(-d), Quorum: true}}
+				b := &Backup{Name: word, CreatedAt: now.Add(-d), Quorum: true}
 				if proven {
 					b.Verified = &Verification{Result: ResultOK, OK: true, Level: LevelDecoded}
 				}
@@ -64,7 +64,7 @@ func TestAge(t *testing.T) {
 func TestUnchangedRecordsCountForTheAge(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 3, 15, 12, 0, 0, 0, time.UTC)
-	all := []*Backup{{Manifest: Manifest{Name: "b", CreatedAt: now.Add(-50 * time.Hour), Quorum: true}}}
+	all := []*Backup{{Name: "b", CreatedAt: now.Add(-50 * time.Hour), Quorum: true}}
 	for ago, want := range map[time.Duration]error{time.Hour: nil, 30 * time.Hour: ErrTooOld, -30 * time.Hour: ErrClock} {
 		good, _ := datedBackups(all, &Seen{Backup: "b", At: now.Add(-ago)})
 		if j := judgeAge("good backup", good, 24*time.Hour, now); !errors.Is(j.err, want) {

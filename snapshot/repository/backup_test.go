@@ -9,7 +9,7 @@ import (
 
 // If only a backup without quorum exists, the error names it.
 func TestABackupWithoutQuorumIsNamed(t *testing.T) {
-	old := &Backup{Manifest: Manifest{Name: "20260101T000000Z-0000000000000001-00000001"}}
+	old := &Backup{Name: "20260101T000000Z-0000000000000001-00000001"}
 	_, err := Find([]*Backup{old}, "latest", false)
 	if !errors.Is(err, ErrNoBackup) || !strings.Contains(err.Error(), old.Name) {
 		t.Errorf("%v, want the name of the backup without quorum", err)
@@ -30,8 +30,8 @@ func TestWhichBackupsAreGoodAndProven(t *testing.T) {
 	}{
 		"never read":              {Backup{Manifest: plain}, true, false, ""},
 		"examined":                {Backup{Manifest: examined}, true, true, ""},
-		"with counted keys":       {Backup{Manifest: Manifest{Quorum: true, Keys: new(int64)}}, true, true, ""},
-		"without quorum":          {Backup{Manifest: Manifest{Examined: true}}, false, false, ""},
+		"with counted keys":       {Backup{Quorum: true, Keys: new(int64)}, true, true, ""},
+		"without quorum":          {Backup{Examined: true}, false, false, ""},
 		"without data":            {Backup{Manifest: examined, Problem: "missing"}, false, false, ""},
 		"unreadable":              {Backup{Manifest: examined, Problem: "timeout", Unreadable: true}, false, false, "timeout"},
 		"an unreadable record":    {Backup{Manifest: plain, unreadRecord: errors.New("denied")}, true, false, "denied"},

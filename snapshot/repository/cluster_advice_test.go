@@ -30,7 +30,7 @@ func TestEndpointsSelectAClusterOnlyWithoutDoubt(t *testing.T) {
 	} {
 		e := &AmbiguousError{Clusters: []string{"aa", "bb"}}
 		for i, endpoint := range strings.Fields(tc.a + " " + tc.b) {
-			e.backups = append(e.backups, &Backup{Manifest: Manifest{Schema: 1, ClusterID: e.Clusters[i], Endpoint: endpoint, Writer: Writer{Host: "here"}}})
+			e.backups = append(e.backups, &Backup{Schema: 1, ClusterID: e.Clusters[i], Endpoint: endpoint, Writer: Writer{Host: "here"}})
 		}
 		if got := e.SavedFrom([]string{tc.given}, tc.host); (got != nil) != tc.found {
 			t.Errorf("%s: got %+v", name, got)

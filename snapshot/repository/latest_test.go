@@ -67,7 +67,7 @@ func TestJoinedLineagesCountAsOne(t *testing.T) {
 		for word := range strings.FieldsSeq(backups) {
 			word, noQuorum := strings.CutSuffix(word, "!")
 			names := strings.Split(word, "+")
-			all = append(all, &repository.Backup{Manifest: repository.Manifest{Lineage: names[0], Joined: names[1:], Quorum: !noQuorum}})
+			all = append(all, &repository.Backup{Lineage: names[0], Joined: names[1:], Quorum: !noQuorum})
 		}
 		if got := strings.Join(repository.Lineages(all), " "); got != want {
 			t.Errorf("%s: got %q, want %q", backups, got, want)

@@ -449,10 +449,10 @@ func isFatal(ctx context.Context, err error) bool {
 
 // Assume returns a good backup of a lineage with the details that its name shows.
 func (l *Listing) Assume(o Object, lineage string) *Backup {
-	b := &Backup{Manifest: Manifest{
+	b := &Backup{
 		Schema: Schema, Name: o.Base, ClusterID: o.Cluster, CreatedAt: o.At, MemberID: o.Member,
-		Lineage: lineage, Quorum: true, Writer: Writer{Run: o.Run},
-	}, Assumed: true}
+		Lineage: lineage, Quorum: true, Writer: Writer{Run: o.Run}, Assumed: true,
+	}
 	_, b.listedFiles = l.Files[b.Key(o.Base+FilesSuffix)]
 	for _, ending := range dataEndings() {
 		if data, ok := l.Data[b.Key(o.Base+ending)]; ok {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -191,7 +190,7 @@ func TestUsersThatChangedAfterTheLastRevision(t *testing.T) {
 				}
 			})
 			since, until := changelog.Mark{Revision: 40, To: minute(40)}, changelog.Mark{Revision: 40, To: minute(55)}
-			l.must(changelog.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until, Auth: mvccdb.Auth{AuthRevision: 7}}.Store(t.Context(), l))
+			l.must(changelog.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until, AuthRevision: 7}.Store(t.Context(), l))
 			o, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: tc.moment})
 			l.must(err)
 			l.must(o.Close())

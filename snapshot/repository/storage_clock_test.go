@@ -84,7 +84,7 @@ func TestALateClockMakesNoBackupYounger(t *testing.T) {
 // A backup that could not be read may be the younger one that is missing.
 func TestAnUnreadBackupMakesABadAgeUncertain(t *testing.T) {
 	t.Parallel()
-	unread := []*Backup{{Manifest: Manifest{Name: "u"}, Problem: "input/output error", Unreadable: true}}
+	unread := []*Backup{{Name: "u", Problem: "input/output error", Unreadable: true}}
 	if j := (judged{err: ErrTooOld, problem: "old"}).withUnread(unread); !errors.Is(j.err, ErrUnread) || j.problem != j.note || j.note == "" {
 		t.Errorf("too old: got %+v, want it uncertain", j)
 	}

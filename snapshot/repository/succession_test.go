@@ -13,10 +13,10 @@ import (
 func TestOnlyARestoredClusterIsASuccessor(t *testing.T) {
 	t.Parallel()
 	backup := func(cluster string, at int64, index uint64) *Backup {
-		return &Backup{Manifest: Manifest{
+		return &Backup{
 			Schema: 1, ClusterID: cluster, CreatedAt: time.Unix(at, 0), Endpoint: "a:1", MemberName: "m1", Revision: 50, AppliedIndex: index,
 			Writer: Writer{Context: "prod"}, Fingerprint: &Fingerprint{Below: 51, Keys: []string{"2 9 3 a -", "4 4 1 b -"}},
-		}}
+		}
 	}
 	for name, change := range map[string]func(first, last *Backup){
 		"restored":                func(_, _ *Backup) {},

@@ -42,7 +42,7 @@ func (r *rescue) findBases(ctx context.Context) (all []*base, refuted []*file, e
 		}
 	}
 	if r.history.isFounded() {
-		all = append(all, &base{name: "an empty database", examined: examined{state: new(mvccdb.State), revision: 1}, isSummed: true})
+		all = append(all, &base{name: "an empty database", state: new(mvccdb.State), revision: 1, isSummed: true})
 	}
 	for _, b := range all {
 		b.continuation, err = r.continuationOf(b)

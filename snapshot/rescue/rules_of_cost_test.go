@@ -25,7 +25,7 @@ func TestAWindowIsLimited(t *testing.T) {
 	} {
 		h := new(history)
 		for i := range c.entries {
-			h.steps = append(h.steps, step{Entry: &wal.Entry{Position: wal.Position{Index: i + 1, Term: 2}, Size: c.size}})
+			h.steps = append(h.steps, step{Entry: &wal.Entry{Index: i + 1, Term: 2, Size: c.size}})
 		}
 		if window := h.windowAt(c.entries, 2); len(window) != c.want || window[c.want-1].Index != c.entries {
 			t.Errorf("%s: the window has %d entries, want the last %d", c.name, len(window), c.want)
@@ -54,7 +54,7 @@ func TestFreePagesAreSearchedOnlyIfTheLastRevisionHasNoRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		disk.isRead = false
-		c := &comparison{examined: examined{revision: revision, newest: mvccdb.Revision{Main: newest}}, content: &content{file: &file{DamagedFile: damagedDir}}}
+		c := &comparison{revision: revision, newest: mvccdb.Revision{Main: newest}, content: &content{file: &file{DamagedFile: damagedDir}}}
 		if fault, err := c.checkEnd(t.Context()); fault != "" || err != nil {
 			t.Fatalf("the fault is %q, and the error %v", fault, err)
 		}

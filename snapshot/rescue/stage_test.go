@@ -47,7 +47,7 @@ type rule struct {
 
 func perform(t *testing.T, etcd string, rules []rule) {
 	s := &stage{cluster: &cluster{
-		kind: kind{etcd: etcd, members: 1}, t: t, dir: t.TempDir(),
+		etcd: etcd, members: 1, t: t, dir: t.TempDir(),
 		clients: []string{porttest.Reserve(t)}, peers: []string{"http://" + porttest.Reserve(t)},
 		flags:   []string{"--snapshot-count", "100000"}, // so it can start with any older database
 		running: make([]*process.Process, 1), root: make([]*clientv3.Client, 1),

@@ -35,7 +35,7 @@ func TestWhereARestorePutsTheRevision(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &Restored{Kubernetes: tc.kubernetes, Copied: Copied{Report: &mvccdb.Report{Revision: 10}}}
+			r := &Restored{Kubernetes: tc.kubernetes, Report: &mvccdb.Report{Revision: 10}}
 			err := r.setRevision(tc.bump)
 			if r.Revision != tc.revision || r.Compacted != tc.compacted || (err != nil) != tc.refused {
 				t.Errorf("revision %d, compacted %t, %v; want %+v", r.Revision, r.Compacted, err, tc)
@@ -65,7 +65,7 @@ func TestWhichSourcesNeedAChecksum(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			err := (&Copied{Hashes: dbfile.Hashes{Trailer: tc.trailer, DatabaseSHA256: sum}}).checkTrailer(Source{Name: "s", Database: tc.database}, tc.skip)
+			err := (&Copied{Trailer: tc.trailer, DatabaseSHA256: sum}).checkTrailer(Source{Name: "s", Database: tc.database}, tc.skip)
 			_, wrong := errors.AsType[*ChecksumError](err)
 			_, wantWrong := tc.want.(*ChecksumError) //nolint:errorlint // the table's own value
 			if wrong != wantWrong || (!wantWrong && !errors.Is(err, tc.want)) {
@@ -79,7 +79,7 @@ func TestWhichSourcesNeedAChecksum(t *testing.T) {
 // counts as content.
 func TestTheTokenComesFromTheContent(t *testing.T) {
 	t.Parallel()
-	c := Copied{Hashes: dbfile.Hashes{DatabaseSHA256: sha256.Sum256([]byte("a"))}}
+	c := Copied{DatabaseSHA256: sha256.Sum256([]byte("a"))}
 	token := c.Token()
 	if !IsToken(token) {
 		t.Errorf("%s is not taken for a token", token)
@@ -253,7 +253,7 @@ func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
 func TestTokensStayTheSame(t *testing.T) {
 	t.Parallel()
 	var digest logDigest
-	digest.add(&mvccdb.Record{Element: mvccdb.Element{RawKey: []byte("a"), RawValue: []byte("bc")}})
+	digest.add(&mvccdb.Record{RawKey: []byte("a"), RawValue: []byte("bc")})
 	for want, c := range map[string]*Copied{
 		"etcdkit-000000000000": {},
 		"etcdkit-11f94b124ac2": {toRevision: 5, changes: digest.bytes()},

@@ -305,7 +305,7 @@ func TestABrokenLogMattersOnlyAfterTheSnapshot(t *testing.T) {
 
 func TestAPlanWithoutAnIdentityUsesTheManifest(t *testing.T) {
 	t.Parallel()
-	known := restore.Outline{Revision: 20, CompactRevision: 10, Auth: mvccdb.Auth{AuthRevision: 3}}
+	known := restore.Outline{Revision: 20, CompactRevision: 10, AuthRevision: 3}
 	for name, tc := range map[string]struct {
 		known        restore.Outline
 		to, oldUsers int64
@@ -320,7 +320,7 @@ func TestAPlanWithoutAnIdentityUsesTheManifest(t *testing.T) {
 		"a compacted revision": {known: known, to: 9, refused: true},
 		"a future revision":    {known: known, to: 21, refused: true},
 	} {
-		got, err := restore.PlanUnread(restore.Source{Auth: mvccdb.Auth{AuthRevision: tc.auth}}, tc.known, restore.Options{ToRevision: tc.to})
+		got, err := restore.PlanUnread(restore.Source{AuthRevision: tc.auth}, tc.known, restore.Options{ToRevision: tc.to})
 		if (err != nil) != tc.refused || got.OldUsers != tc.oldUsers {
 			t.Errorf("%s: got %+v, %v; want %+v", name, got, err, tc)
 		}

@@ -20,7 +20,7 @@ const (
 func TestClustersAreSortedByTheirRelationToABackup(t *testing.T) {
 	t.Parallel()
 	backup := func(cluster string, revision, created int64) *repository.Backup {
-		return &repository.Backup{Manifest: repository.Manifest{ClusterID: cluster, Revision: revision, CreatedAt: time.Unix(created, 0)}}
+		return &repository.Backup{ClusterID: cluster, Revision: revision, CreatedAt: time.Unix(created, 0)}
 	}
 	restored := backup("own", 10, 100)
 	found := &repository.Contents{

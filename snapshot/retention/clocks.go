@@ -38,12 +38,13 @@ func newDecisions(all []*repository.Backup, now time.Time) []*Decision {
 		if witness := witnesses[b]; witness != nil && witness.CreatedAt.After(notBefore) {
 			notBefore = witness.CreatedAt
 		}
-		decisions[i] = &Decision{Backup: b, clock: clock{
+		decisions[i] = &Decision{
+			Backup:    b,
 			future:    repository.InFuture(b.CreatedAt, now),
 			confirmed: b.Facts().IsTimeConfirmed(),
 			behind:    notBefore.After(b.CreatedAt),
 			notBefore: notBefore,
-		}}
+		}
 	}
 	return decisions
 }

@@ -71,7 +71,7 @@ func TestTheEvidenceOfAContradictionIsKept(t *testing.T) {
 		if !errors.Is(err, retention.ErrProtected) {
 			t.Errorf("deleting the evidence: got %v, want a refusal", err)
 		}
-		if _, err := retention.Prune(t.Context(), j, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Lineage: all[0].Lineage, Now: time.Now}); err != nil {
+		if _, err := retention.Prune(t.Context(), j, retention.PruneOptions{Last: 1, Lineage: all[0].Lineage, Now: time.Now}); err != nil {
 			t.Error(err)
 		}
 		j.want(22, 4, 45, 46)

@@ -182,7 +182,7 @@ func TestTheBackupsOfAnAbandonedClusterAreKept(t *testing.T) {
 			s.Add(t, time.Duration(days+60)*24*time.Hour, func(m *repository.Manifest) { m.ClusterID = "000000000000000d" })
 			s.Add(t, time.Duration(days+1)*time.Hour, nil)
 		}
-		p, err := Prune(t.Context(), s, PruneOptions{Policy: Policy{Last: 1}, Now: time.Now})
+		p, err := Prune(t.Context(), s, PruneOptions{Last: 1, Now: time.Now})
 		if err != nil || len(p.Notes) != 1 || !strings.Contains(p.Notes[0], "--keep-last 1 --cluster-id 000000000000000d --force") {
 			t.Fatalf("got %v, %+v; want a note about the cluster", err, p)
 		}
@@ -210,7 +210,7 @@ func TestAFailedDeletionIsListed(t *testing.T) {
 		if fails {
 			s.Errs["Delete "+data[1]], want = errStore, data[:2]
 		}
-		if _, err := Prune(t.Context(), s, PruneOptions{Policy: Policy{Last: 1}, Runs: runs, Now: time.Now}); errors.Is(err, errStore) != fails {
+		if _, err := Prune(t.Context(), s, PruneOptions{Last: 1, Runs: runs, Now: time.Now}); errors.Is(err, errStore) != fails {
 			t.Errorf("got %v, want an error: %t", err, fails)
 		}
 		var listed []string
@@ -248,7 +248,7 @@ func TestWhichHistoryIsPruned(t *testing.T) {
 	}{
 		"the newest":                             {nil, PruneOptions{}, "4h 3h 2h", nil},
 		"the one that was asked for":             {nil, PruneOptions{Lineage: "a"}, "6h", nil},
-		"an old one of which all stay":           {nil, PruneOptions{Lineage: "a", Policy: Policy{Last: 2}}, "", nil},
+		"an old one of which all stay":           {nil, PruneOptions{Lineage: "a", Last: 2}, "", nil},
 		"an unknown one":                         {nil, PruneOptions{Lineage: "x"}, "", repository.ErrNoBackup},
 		"that of the run's backup":               {nil, PruneOptions{Saved: &repository.Manifest{Lineage: "a"}}, "6h", nil},
 		"all, without a contradiction":           {func(_ *repositorytest.Memory, b []*repository.Manifest) { b[5].Apart = nil }, PruneOptions{}, "6h 5h 4h 3h 2h", nil},
@@ -340,7 +340,7 @@ func TestObsoleteUnchangedRecordsAreDeleted(t *testing.T) {
 		for _, age := range []time.Duration{3 * time.Hour, 2 * time.Hour, time.Hour} {
 			s.PutJSON(t, repositorytest.ClusterID+"/"+repository.BaseName(time.Now().Add(-age), 1, "00000002")+repository.SeenSuffix, repository.Seen{})
 		}
-		if _, err := Prune(t.Context(), s, PruneOptions{Policy: Policy{Last: 1}, Now: time.Now}); err != nil {
+		if _, err := Prune(t.Context(), s, PruneOptions{Last: 1, Now: time.Now}); err != nil {
 			t.Fatal(err)
 		}
 		if left := len(s.Objects) - 4; left != 2 {

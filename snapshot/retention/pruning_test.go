@@ -18,10 +18,10 @@ func TestThePrintedCommandHasTheWholePolicy(t *testing.T) {
 	if got := strings.Join(p.flags(), " "); got != want {
 		t.Errorf("got %s", got)
 	}
-	if got := strings.Join(PruneOptions{Policy: Policy{Daily: 3}, Lineage: "l"}.arguments("c"), " "); got != "--keep-daily 3 --cluster-id c --lineage l --force" {
+	if got := strings.Join(PruneOptions{Daily: 3, Lineage: "l"}.arguments("c"), " "); got != "--keep-daily 3 --cluster-id c --lineage l --force" {
 		t.Errorf("got %s", got)
 	}
-	if got := strings.Join(PruneOptions{Policy: Policy{Last: 1}}.arguments(""), " "); got != "--keep-last 1 --force" {
+	if got := strings.Join(PruneOptions{Last: 1}.arguments(""), " "); got != "--keep-last 1 --force" {
 		t.Errorf("got %s", got)
 	}
 }
@@ -65,7 +65,7 @@ func TestASilentClusterIsSpared(t *testing.T) {
 			p := &Pruned{}
 			for _, d := range []Decision{{Keep: false}, {Keep: false}, {Keep: true}} {
 				d.Reasons = []string{"not kept by any rule"}
-				d.Backup = &repository.Backup{Manifest: repository.Manifest{ClusterID: []string{"a", "b", "c"}[len(p.Decisions)]}}
+				d.Backup = &repository.Backup{ClusterID: []string{"a", "b", "c"}[len(p.Decisions)]}
 				p.Decisions = append(p.Decisions, &d)
 			}
 			if err := p.keepSilent(tc.silent); !errors.Is(err, tc.doubt) {

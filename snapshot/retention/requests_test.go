@@ -116,7 +116,7 @@ func TestAPruneAsksForLocksSideBySide(t *testing.T) {
 		h := newHourly(t, 2+store.AtOnce, nil)
 		h.Locks[repositorytest.ManifestKey(h.all[5])] = store.Lock{LegalHold: true}
 		start := time.Now()
-		_, err := retention.Prune(t.Context(), h, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+		_, err := retention.Prune(t.Context(), h, retention.PruneOptions{Last: 1, Now: time.Now})
 		if rounds := time.Since(start) / time.Second; err != nil || rounds != 4 || len(h.Objects) != 4 {
 			t.Errorf("%v, %d rounds and %d objects; want 4 rounds, and two backups", err, rounds, len(h.Objects))
 		}

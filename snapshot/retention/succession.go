@@ -36,7 +36,7 @@ func (o PruneOptions) deciders(ctx context.Context, l *repository.Listing, now t
 	}
 	slices.SortStableFunc(s, func(a, b timeline.Cluster) int { return b.Last.Compare(a.Last) })
 	add := func(id string) *decider {
-		d := &decider{PruneOptions: o, Listing: l.Of(id), cluster: id, now: now, legacy: legacy{hold: s.Hold(id, now)}}
+		d := &decider{PruneOptions: o, Listing: l.Of(id), cluster: id, now: now, hold: s.Hold(id, now)}
 		if d.hold != nil && d.Log > 0 {
 			d.Log = max(d.Log, now.Sub(changelog.Later(d.hold.From, d.Manifests[0].At)))
 		}

@@ -16,7 +16,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob"
@@ -63,12 +62,12 @@ func openAzure(ctx context.Context, l Location, opts Options) (Store, error) {
 	}
 	s.reason, s.endpoint, s.endpointFlag = s.explainResponse, account.endpoint, "--azure-endpoint"
 	s.origin = account.origin(opts)
-	client := &container.ClientOptions{ClientOptions: azcore.ClientOptions{
+	client := &container.ClientOptions{
 		Transport:       azureTransport{s.transport},
 		Retry:           policy.RetryOptions{MaxRetries: -1}, // retry repeats requests, with a time limit
 		PerCallPolicies: []policy.Policy{azureProtocol{}},
 		Telemetry:       policy.TelemetryOptions{ApplicationID: "etcdkit"},
-	}}
+	}
 	client.ExpectContinueBehavior.Mode = azblob.ExpectContinueModeOff // transport would not wait for the answer
 	s.container, err = account.connect(ctx, s.remote, client)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 // partsOf returns a log of the lineage a. Each word is a part; after it, ! means a fork, ? a lost part, and | a restart.
 func partsOf(drawing string) *Log {
 	log := &Log{Tag: Tag("a")}
-	for _, word := range strings.Fields(drawing) {
+	for word := range strings.FieldsSeq(drawing) {
 		var s Span
 		var kind string
 		_, _ = fmt.Sscanf(word, "%d-%d%s", &s.First, &s.Last, &kind) // the kind is optional

@@ -33,7 +33,7 @@ func draw(drawing string, logs ...*Log) Facts {
 }
 
 func logOf(lineage string, first, last int64, end time.Time) *Log {
-	return &Log{Tag: Tag(lineage), Spans: []Span{{first, last}}, Last: last, Stored: end, Touched: end, Ending: Ending{End: &Mark{Revision: last, At: end}}}
+	return &Log{Tag: Tag(lineage), Spans: []Span{{first, last}}, Last: last, Stored: end, Touched: end, End: &Mark{Revision: last, At: end}}
 }
 
 func names(all []*Backup) string {
@@ -157,7 +157,7 @@ func keepingLast(facts Facts, keepLog time.Duration) Pruning {
 	}
 	if keepLog > 0 {
 		bases := slices.DeleteFunc(slices.Clone(t.Backups), func(b *Backup) bool { return b.Lineage != "a" })
-		p.Windows = Windows{{Bases: bases, Span: Span{Last: facts.Logs[0].Last}, To: facts.Logs[0].Stored}}
+		p.Windows = Windows{{Bases: bases, Last: facts.Logs[0].Last, To: facts.Logs[0].Stored}}
 	}
 	return p
 }

@@ -36,7 +36,7 @@ func TestOwnKeysDoNotDisableTheGuardOfDel(t *testing.T) {
 func TestDelWithTwoKeysAsksOnATerminal(t *testing.T) {
 	t.Parallel()
 	s := clitest.NewSession(t)
-	for _, key := range strings.Fields("a b c d e f g h i") {
+	for key := range strings.FieldsSeq("a b c d e f g h i") {
 		s.Put(key, "")
 	}
 	for _, tc := range []struct {

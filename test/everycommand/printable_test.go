@@ -176,7 +176,7 @@ func unprintable(text string) string {
 	if !utf8.ValidString(text) {
 		return "bytes that are not UTF-8"
 	}
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		if line == "HEALTHY\\x0d" || line == "HEALTHY" {
 			return line
 		}

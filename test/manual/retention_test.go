@@ -90,7 +90,7 @@ func keptOfADay(t *testing.T, rules [][2]string) (kept int) {
 	t.Helper()
 	given := sources.Inputs{Settings: settings.Layer{}}
 	for _, r := range rules {
-		given.Settings[r[0]] = settings.Value{FileSetting: settings.FileSetting{Values: []string{r[1]}}, Origin: settings.Origin{Source: settings.FromFlag}}
+		given.Settings[r[0]] = settings.Value{Values: []string{r[1]}, Origin: settings.Origin{Source: settings.FromFlag}}
 	}
 	repo, err := sources.Merge(given, sources.Configuration{}, "backups/")
 	if err != nil {

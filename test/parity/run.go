@@ -157,8 +157,7 @@ func exitCode(ctx context.Context, cmd *exec.Cmd, err error) int {
 	if ctx.Err() != nil {
 		return runsOn
 	}
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 			return -int(status.Signal())
 		}

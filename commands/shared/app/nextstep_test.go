@@ -59,7 +59,7 @@ func TestNextStepsAvoidAMemberThatIsCutOff(t *testing.T) {
 	cutOff := cluster.Member{Name: "m1\n  etcdkit db du", IDHex: "1", Endpoint: "cut:2379", Listed: true, Reachable: true, Status: &cluster.Status{}, Reads: &cluster.Reads{Error: "timeout"}}
 	alive := cluster.Member{Endpoint: "alive:2379", Listed: true, Reachable: true, Status: &cluster.Status{LeaderID: 2}, Reads: &cluster.Reads{Count: 1}}
 	for want, members := range map[string][]cluster.Member{"  etcdkit --endpoints=alive:2379 health": {cutOff, alive}, "  etcdkit health": {cutOff}} {
-		report := &verdict.Report{Facts: cluster.Facts{Members: members}}
+		report := &verdict.Report{Members: members}
 		if got := app.New("etcdkit", cli.Native, &cli.Env{}).AdviseNext(report, []string{"cut:2379"})("  etcdkit health"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -123,8 +124,8 @@ func widthOf(f *os.File) int {
 
 // Getenv returns the value of a variable. An empty variable counts as unset.
 func (e *Env) Getenv(name string) string {
-	for i := len(e.Environ) - 1; i >= 0; i-- {
-		if k, v, ok := strings.Cut(e.Environ[i], "="); ok && k == name {
+	for _, v := range slices.Backward(e.Environ) {
+		if k, v, ok := strings.Cut(v, "="); ok && k == name {
 			return v
 		}
 	}

@@ -20,13 +20,11 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/golden"
 )
 
-func ptr(f float64) *float64 { return &f }
-
 // threeMembers is a cluster of three members, of which one does not answer.
 func threeMembers() Data {
 	trips := func(to ...string) (all []cluster.Trip) {
 		for _, id := range to {
-			all = append(all, cluster.Trip{To: id, Timing: cluster.Timing{TotalP99Seconds: ptr(0.0008)}})
+			all = append(all, cluster.Trip{To: id, TotalP99Seconds: new(0.0008)})
 		}
 		return all
 	}
@@ -48,12 +46,10 @@ func threeMembers() Data {
 			{Severity: problem.Warning, Member: "control-2", Group: problem.GroupReach, Evidence: "no answer at https://10.0.0.2:2379: connection refused", Next: "check the etcd log on that host; if the host is lost, replace the member:\n  etcdkit member replace control-2 --dry-run"},
 			{Severity: problem.Warning, Group: problem.GroupQuorum, Evidence: "no further voter may fail: 2 of 3 voters are alive", Next: "bring back the member that does not answer"},
 		},
-		Facts: cluster.Facts{
-			Time:    time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local),
-			Cluster: cluster.Cluster{IDHex: "205599e4597a96bb", Leader: "control-1", Voters: 3, Alive: 2, Quorum: 2},
-			Members: []cluster.Member{member("control-3", "00000000000000a3", 0xa3, 90208, "a1", "a2"), down, member("control-1", "00000000000000a1", 0xa1, 90210, "a2", "a3")},
-			Gaps:    []problem.Gap{{Member: "control-2", Group: problem.GroupCerts, Reason: "connection refused"}},
-		},
+		Time:    time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local),
+		Cluster: cluster.Cluster{IDHex: "205599e4597a96bb", Leader: "control-1", Voters: 3, Alive: 2, Quorum: 2},
+		Members: []cluster.Member{member("control-3", "00000000000000a3", 0xa3, 90208, "a1", "a2"), down, member("control-1", "00000000000000a1", 0xa1, 90210, "a2", "a3")},
+		Gaps:    []problem.Gap{{Member: "control-2", Group: problem.GroupCerts, Reason: "connection refused"}},
 	}
 	course := []float64{0.001, 0.002, 0.0015, 0.009, math.NaN(), 0.002, 0.0019}
 	load := live.Load{
@@ -62,7 +58,7 @@ func threeMembers() Data {
 		Watches:  live.Watches{Streams: 12, Watchers: 340, Pending: 3, Events: 61},
 		Leases:   live.Leases{Granted: 0.5, Renewed: 8},
 		Operations: []live.Operation{
-			{Name: "apply Txn", Rate: 31.2, P99: ptr(0.0004), Slow: 2}, {Name: "range", Rate: 120},
+			{Name: "apply Txn", Rate: 31.2, P99: new(0.0004), Slow: 2}, {Name: "range", Rate: 120},
 		},
 	}
 	leader := load
@@ -71,7 +67,7 @@ func threeMembers() Data {
 		Repository: LocalRepository,
 		Tick: &live.Tick{
 			Report: report, Revision: 48123, RevisionRate: 31.5,
-			Growth: live.Growth{BytesPerSecond: 20480, QuotaSeconds: ptr(100000)},
+			Growth: live.Growth{BytesPerSecond: 20480, QuotaSeconds: new(float64(100000))},
 			Load:   []live.Load{load, {State: "no answer"}, leader},
 			Total:  load,
 			Course: []live.Moment{{Time: report.Time.Add(-4 * time.Second), Revisions: math.NaN(), Reads: 60, InUseBytes: 90 << 20}, {Revisions: 80, Reads: 240, ReadSeconds: 0.004, InUseBytes: 93 << 20}, {Time: report.Time, Revisions: 31.5, Reads: 120, ReadSeconds: 0.001, InUseBytes: 96 << 20}},

@@ -10,7 +10,7 @@ import (
 func TestAKeySelectsTheNextNamespace(t *testing.T) {
 	t.Parallel()
 	d, s := threeMembers(), Screen{Columns: 40, Rows: 24}
-	d.List = &browse.List{Query: browse.Query{Group: "pods"}, Title: "pods", Columns: []browse.Column{{Title: "namespace"}}}
+	d.List = &browse.List{Group: "pods", Title: "pods", Columns: []browse.Column{{Title: "namespace"}}}
 	for _, name := range []string{"shop", "kube-system", "monitoring", "shop"} {
 		d.List.Rows = append(d.List.Rows, browse.Row{Key: name, Cells: []browse.Cell{{Text: name}}})
 	}

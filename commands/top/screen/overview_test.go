@@ -98,7 +98,7 @@ func TestAListDoesNotDenyAMatchWhileItIsSearched(t *testing.T) {
 	t.Parallel()
 	d, v := threeMembers(), viewState{Panel: Objects, scope: &scope{name: "pods"}, filter: "late"}
 	for filter, want := range map[string]string{"": "Searching.", "late": "No row matches"} {
-		d.List = &browse.List{Query: browse.Query{Group: "pods", Filter: filter}, Columns: d.List.Columns}
+		d.List = &browse.List{Group: "pods", Filter: filter, Columns: d.List.Columns}
 		if lines, _ := drawScreen(d, v, Screen{Columns: 80, Rows: 24}); !strings.Contains(strings.Join(lines, "\n"), want) {
 			t.Errorf("want %q in\n%s", want, strings.Join(lines, "\n"))
 		}
@@ -162,7 +162,7 @@ func TestADiskTimeIsNotMorePreciseThanItsMetric(t *testing.T) {
 func TestAShortListShowsTheSelectedObjectAndTheMembers(t *testing.T) {
 	t.Parallel()
 	d, large := threeMembers(), Screen{Columns: 120, Rows: 40}
-	d.List = &browse.List{Query: browse.Query{Group: "configmaps"}, Columns: []browse.Column{{Title: "name"}}, Rows: []browse.Row{
+	d.List = &browse.List{Group: "configmaps", Columns: []browse.Column{{Title: "name"}}, Rows: []browse.Row{
 		{Name: "a", Key: "/a", Cells: []browse.Cell{{Text: "a"}}}, {Name: "b", Key: "/b", Cells: []browse.Cell{{Text: "b"}}},
 	}}
 	d.Object = &Object{Key: "/a", Facts: [][2]string{{"size", "7 B"}}, YAML: "data: hidden", Patch: "+hidden"}
@@ -208,7 +208,7 @@ func TestWideNamesThatDifferInTheirMiddleStayApart(t *testing.T) {
 
 func TestAFailingObjectIsCountedAndRed(t *testing.T) {
 	t.Parallel()
-	l := &browse.List{Query: browse.Query{Group: "pods"}, Columns: []browse.Column{{Title: "name"}, {Title: "status"}}}
+	l := &browse.List{Group: "pods", Columns: []browse.Column{{Title: "name"}, {Title: "status"}}}
 	for _, status := range []string{"Running", "CrashLoopBackOff", "Pending"} {
 		l.Rows = append(l.Rows, browse.Row{Key: "/" + status, Failing: status == "CrashLoopBackOff", Cells: []browse.Cell{{Text: "web"}, {Text: status}}})
 	}

@@ -17,7 +17,7 @@ const BalancerTries = 5
 // askPastLearner replaces the answer of a learner, which lacks the member list, if a new connection to the same endpoint reaches a voter.
 func (p *probe) askPastLearner(ctx context.Context, access Access, opts cluster.Options) {
 	for try := 1; try < BalancerTries && p.listRefused; try++ {
-		other := &probe{Member: cluster.Member{Endpoint: p.Endpoint}}
+		other := &probe{Endpoint: p.Endpoint}
 		other.ask(ctx, access, opts)
 		if other.list != nil {
 			*p, *other = *other, *p
@@ -100,9 +100,9 @@ func (p *probe) reachesCutOff(ctx context.Context, opts cluster.Options) bool {
 
 // elsewhere returns the result of asking a member at its URLs, except that of a load balancer.
 func (p *probe) elsewhere(ctx context.Context, access Access, balancer string, clusterID uint64, opts cluster.Options) *probe {
-	member := &probe{Member: cluster.Member{
+	member := &probe{
 		Name: p.Name, ID: p.ID, IDHex: p.IDHex, PeerURLs: p.PeerURLs, ClientURLs: p.ClientURLs, Listed: true, Learner: p.Learner, UniqueLabel: p.UniqueLabel,
-	}}
+	}
 	if p.home != nil && p.home.Error != "" && !cluster.HasURL(p.ClientURLs, balancer) {
 		member.adopt(p.home)
 		return member
@@ -120,7 +120,7 @@ func (p *probe) asBalancer(clusterID uint64) *probe {
 	if own, ok := client.(*identifiedClient); ok {
 		client = &identifiedClient{own.Client, own.url, who}
 	}
-	return &probe{Member: cluster.Member{Endpoint: p.Endpoint, Balancer: true, Reachable: true, Status: p.Status}, who: who, client: client}
+	return &probe{Endpoint: p.Endpoint, Balancer: true, Reachable: true, Status: p.Status, who: who, client: client}
 }
 
 // markBalancers keeps the answer of a known load balancer from counting as that of a member, in a check without a member list. f can be nil.

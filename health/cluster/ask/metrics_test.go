@@ -50,7 +50,7 @@ func TestEarlierMetricsBeginTheSample(t *testing.T) {
 		read++
 		return factstest.Page(t, factstest.PageBefore), nil
 	}}
-	p := &probe{Member: cluster.Member{ID: 7}}
+	p := &probe{ID: 7}
 	first, err := p.scrape(t.Context(), access, cluster.Options{Sample: time.Millisecond})
 	if err != nil || read != 2 {
 		t.Fatalf("%d readings, %v", read, err)

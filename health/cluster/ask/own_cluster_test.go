@@ -42,7 +42,7 @@ func TestAClusterOfItsOwn(t *testing.T) {
 		gatherPeers(t, &f, atA)
 		if tc.listed != "" {
 			twin := etcd.Roster{Cluster: f.Cluster.ID, Members: []etcd.RosterMember{{ID: tc.id, Name: m.Name, PeerURLs: []string{tc.listed}}}}
-			f.FormerPeers = peerports.Scan{{Peer: peerports.Peer{PeerURLs: []string{atB}}, URL: atB, State: peerports.Runs, Roster: twin, IsUnrelated: true}}
+			f.FormerPeers = peerports.Scan{{PeerURLs: []string{atB}, URL: atB, State: peerports.Runs, Roster: twin, IsUnrelated: true}}
 		}
 		got := verdict.Judge(f, cluster.Options{}).Problems
 		switch {

@@ -65,7 +65,7 @@ func TestAQuorumThatHasLeftTheListIsStillAsked(t *testing.T) {
 		if got := strings.Join(nextEndpoints(last, []string{"m1"}), " "); got != want {
 			t.Errorf("%d voters left: asked %s, want %s", left, got, want)
 		}
-		if silent := withoutFormerMembers(last, []*probe{{Member: cluster.Member{Endpoint: "m3"}}}); left == 1 && len(silent) > 0 {
+		if silent := withoutFormerMembers(last, []*probe{{Endpoint: "m3"}}); left == 1 && len(silent) > 0 {
 			t.Error("a silent former member is a problem")
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
@@ -21,7 +20,7 @@ func TestOnlyAStalledHandshakeNamesTheMTU(t *testing.T) {
 		return etcd.Diagnose(ctx, etcd.Config{}.At(endpoint), err)
 	}}
 	for scheme, namesMTU := range map[string]bool{"https://": true, "http://": false} {
-		p := probe{Member: cluster.Member{Listed: true, Endpoint: scheme + silent.Addr().String()}}
+		p := probe{Listed: true, Endpoint: scheme + silent.Addr().String()}
 		p.explain(t.Context(), access, context.DeadlineExceeded)
 		if !strings.HasSuffix(p.Next(), etcd.HungNext) || strings.Contains(p.Next(), "MTU") != namesMTU {
 			t.Errorf("%s: the next step is %q", scheme, p.Next())

@@ -57,11 +57,11 @@ func TestCounters(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			report := verdict.Report{Facts: cluster.Facts{Time: noon, Cluster: cluster.Cluster{Voters: tc.voters}, Members: []cluster.Member{
+			report := verdict.Report{Time: noon, Cluster: cluster.Cluster{Voters: tc.voters}, Members: []cluster.Member{
 				{Name: "m1", Metrics: &cluster.Metrics{LeaderChanges: cluster.Count{Total: 2}}},
 				{Name: "m2", Metrics: &cluster.Metrics{LeaderChanges: cluster.Count{Total: tc.leaders}, SlowApplies: cluster.Count{Total: tc.slowApplies}, Last: page}},
 				{Name: "m3"},
-			}}}
+			}}
 			wantProblems(t, Counters(report), tc.want)
 		})
 	}

@@ -28,7 +28,7 @@ func TestOpenAccess(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			report := verdict.Report{Facts: cluster.Facts{Members: []cluster.Member{{Name: "m1", ClientURLs: []string{tc.advertised}, Reads: tc.reads}}}}
+			report := verdict.Report{Members: []cluster.Member{{Name: "m1", ClientURLs: []string{tc.advertised}, Reads: tc.reads}}}
 			wantProblems(t, OpenAccess(report, "m1", distro.Settings{"listen-client-urls": tc.listen}), tc.want)
 		})
 	}

@@ -9,7 +9,7 @@ import (
 
 func TestWhatComesAfterAFailureIsDiscarded(t *testing.T) {
 	f, late, discarded := NewFailure(), make(chan struct{}), make(chan int)
-	fail := func() { f.OnWrite(&zapcore.CheckedEntry{Entry: zapcore.Entry{Message: "disk full"}}, nil) }
+	fail := func() { f.OnWrite(&zapcore.CheckedEntry{Message: "disk full"}, nil) }
 	go fail() // which ends its goroutine
 	_, err := Guard(f, func() (int, error) { <-late; return 7, nil }, func(n int) { discarded <- n })
 	if err == nil || err.Error() != "etcd: disk full" {

@@ -53,7 +53,7 @@ func begin(t *testing.T, c *clientv3.Client, base []byte) (*logged, watch.Positi
 	t.Helper()
 	status, err := c.Status(t.Context(), c.Endpoints()[0])
 	fail(t, err)
-	l := &logged{t: t, client: c, Log: changelog.Log{Repository: store.NewFolder(t.TempDir()), ClusterID: hexID(status.Header.GetClusterId()), Lineage: "l"}}
+	l := &logged{t: t, client: c, Repository: store.NewFolder(t.TempDir()), ClusterID: hexID(status.Header.GetClusterId()), Lineage: "l"}
 	db, err := mvccdb.Open(bytes.NewReader(base), int64(len(base)))
 	fail(t, err)
 	state, err := db.State(t.Context())
@@ -64,7 +64,7 @@ func begin(t *testing.T, c *clientv3.Client, base []byte) (*logged, watch.Positi
 	if last != nil {
 		revision = max(revision, last.Rev.Main)
 	}
-	return l, watch.Position{Origin: changelog.Origin{ClusterID: l.ClusterID, Lineage: l.Lineage, First: revision + 1}}
+	return l, watch.Position{ClusterID: l.ClusterID, Lineage: l.Lineage, First: revision + 1}
 }
 
 // follow runs a Follower while fn writes, until the last revision is stored.

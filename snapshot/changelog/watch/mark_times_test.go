@@ -28,7 +28,7 @@ func TestAClockThatWasAheadIsCorrected(t *testing.T) {
 		t.Helper()
 		s.addPuts(t, rev, 0)
 		at := noon.Add((minutes + ahead) * time.Minute)
-		if err := s.addReading(t.Context(), reading{Mark: changelog.Mark{Revision: rev, From: at, To: at}}); err != nil {
+		if err := s.addReading(t.Context(), reading{Revision: rev, From: at, To: at}); err != nil {
 			t.Fatal(err)
 		}
 		rev++
@@ -123,7 +123,7 @@ func TestASmallStepBackIsReported(t *testing.T) {
 	s.addPuts(t, 5, 0)
 	for _, second := range []int64{100, 70} {
 		at := time.Unix(second, 0)
-		if err := s.addReading(t.Context(), reading{Mark: changelog.Mark{Revision: 5, From: at, To: at}, readAt: time.Unix(1, 0)}); err != nil {
+		if err := s.addReading(t.Context(), reading{Revision: 5, From: at, To: at, readAt: time.Unix(1, 0)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -145,7 +145,7 @@ func TestAClockThatIsSetBackMakesNoChangeOlder(t *testing.T) {
 			clock = clock.Add(-step)
 		}
 		s = s.begin(s.end)
-		if err := s.addReading(t.Context(), reading{Mark: changelog.Mark{Revision: 4, From: clock, To: clock}, readAt: right}); err != nil {
+		if err := s.addReading(t.Context(), reading{Revision: 4, From: clock, To: clock, readAt: right}); err != nil {
 			t.Fatal(err)
 		}
 		m := marks[len(marks)-1]

@@ -231,7 +231,7 @@ func recordOf(e *mvccpb.Event, rev mvccdb.Revision) (*mvccdb.Record, error) {
 // AfterIdle returns the position at the end of a log that has no segment after its base, or whose segments were pruned.
 func AfterIdle(i *changelog.Idle) Position {
 	return Position{
-		Origin:          changelog.Origin{ClusterID: i.ClusterID, Lineage: i.Lineage, First: i.Until.Revision + 1, Previous: i.Previous},
+		ClusterID: i.ClusterID, Lineage: i.Lineage, First: i.Until.Revision + 1, Previous: i.Previous,
 		LastTransaction: i.LastTransaction, LastContent: i.LastContent, Proof: i.ContentProof,
 	}
 }

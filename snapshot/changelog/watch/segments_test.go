@@ -57,7 +57,7 @@ const fromEtcd = 1 << 48
 // newSegments returns an empty log that begins at revision 5.
 func newSegments(f Follower) *segments {
 	f.Writer.Run = "0123abcd"
-	return f.begin(Position{Origin: changelog.Origin{ClusterID: "00000000000000aa", Lineage: "l", First: 5}})
+	return f.begin(Position{ClusterID: "00000000000000aa", Lineage: "l", First: 5})
 }
 
 // putsOf returns a transaction that creates a key for each lease. Lease 0 means none.
@@ -230,7 +230,7 @@ func TestMarksHaveOnlyTheWallClock(t *testing.T) {
 	s := newSegments(Follower{})
 	s.addPuts(t, 5, 0)
 	now := time.Now()
-	if err := s.addReading(t.Context(), reading{Mark: changelog.Mark{Revision: 5, From: now, To: now}}); err != nil || s.end.LastMark == nil {
+	if err := s.addReading(t.Context(), reading{Revision: 5, From: now, To: now}); err != nil || s.end.LastMark == nil {
 		t.Fatalf("no mark was written: %v", err)
 	}
 	if m := s.end.LastMark; strings.Contains(m.From.String()+m.To.String(), " m=") {
@@ -358,7 +358,7 @@ func TestAMarkFromBeforeTheEndOfTheLogIsNoWrongClock(t *testing.T) {
 		}
 	}})
 	for _, at := range []time.Time{time.Now(), time.Now().Add(-time.Minute)} {
-		if err := s.addReading(t.Context(), reading{Mark: changelog.Mark{Revision: 1, From: at, To: at}, readAt: at}); err != nil {
+		if err := s.addReading(t.Context(), reading{Revision: 1, From: at, To: at, readAt: at}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -179,9 +179,9 @@ func (a *Applier) SetMembers(members []mvccdb.Member) {
 	tx.Unlock()
 	for _, m := range members {
 		stored.MustSaveMemberToBackend(&membership.Member{
-			ID:             types.ID(m.ID),
-			RaftAttributes: membership.RaftAttributes{PeerURLs: m.PeerURLs, IsLearner: m.Learner},
-			Attributes:     membership.Attributes{Name: m.Name, ClientURLs: m.ClientURLs},
+			ID:       types.ID(m.ID),
+			PeerURLs: m.PeerURLs, IsLearner: m.Learner,
+			Name: m.Name, ClientURLs: m.ClientURLs,
 		})
 		if m.Learner {
 			conf.Learners = append(conf.Learners, m.ID)

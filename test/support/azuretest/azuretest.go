@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob"
 
@@ -41,7 +40,7 @@ func Start(t testing.TB) *Server {
 	s := &Server{URL: "http://" + addr + "/" + Account, Key: base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
 	key, err := azblob.NewSharedKeyCredential(Account, s.Key)
 	if err == nil {
-		s.Client, err = azblob.NewClientWithSharedKeyCredential(s.URL, key, &azblob.ClientOptions{ClientOptions: azcore.ClientOptions{Retry: policy.RetryOptions{MaxRetries: -1}}})
+		s.Client, err = azblob.NewClientWithSharedKeyCredential(s.URL, key, &azblob.ClientOptions{Retry: policy.RetryOptions{MaxRetries: -1}})
 	}
 	if err != nil {
 		t.Fatal(err)

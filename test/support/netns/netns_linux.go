@@ -65,11 +65,12 @@ func (n *Net) host(i int) string { return fmt.Sprint(n.name, "-", i) }
 // group does this when a pipe closes.
 func (n *Net) watch() {
 	n.t.Helper()
-	script := "cat >/dev/null; ip netns del " + n.hub()
+	var script strings.Builder
+	script.WriteString("cat >/dev/null; ip netns del " + n.hub())
 	for i := range n.hosts {
-		script += "; ip netns del " + n.host(i)
+		script.WriteString("; ip netns del " + n.host(i))
 	}
-	janitor := exec.Command("sh", "-c", script)
+	janitor := exec.Command("sh", "-c", script.String())
 	janitor.SysProcAttr = &unix.SysProcAttr{Setsid: true}
 	alive, err := janitor.StdinPipe()
 	if err != nil {

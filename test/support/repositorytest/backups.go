@@ -29,10 +29,10 @@ func Backups(t *testing.T, now time.Time, drawing string) []*repository.Backup {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, &repository.Backup{Manifest: repository.Manifest{
+		all = append(all, &repository.Backup{
 			Schema: 1, Name: word, CreatedAt: now.Add(-d), Quorum: !bad, MemberID: member, StoredBytes: 100, Lineage: "a", ClusterID: "c",
-			Revision: number(t, revision), Examined: examined,
-		}, Verified: v})
+			Revision: number(t, revision), Examined: examined, Verified: v,
+		})
 	}
 	return all
 }

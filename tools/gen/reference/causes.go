@@ -25,15 +25,16 @@ func causesTable(dir string) error {
 		return fmt.Errorf("%s lacks %q", errorsFile, marker)
 	}
 	_, after, _ := strings.Cut(rest, "\n\n")
-	table := tableHead
+	var table strings.Builder
+	table.WriteString(tableHead)
 	for _, c := range thisnode.Causes() {
-		table += row(c.Messages, c.What, cell(c.Next))
+		table.WriteString(row(c.Messages, c.What, cell(c.Next)))
 	}
 	before, err = withSymptoms(before)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, errorsFile), []byte(before+marker+table+"\n"+after), 0o644)
+	return os.WriteFile(filepath.Join(dir, errorsFile), []byte(before+marker+table.String()+"\n"+after), 0o644)
 }
 
 // withSymptoms replaces the table with which the section of each symptom begins.
