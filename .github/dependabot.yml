@@ -7,7 +7,6 @@ updates:
     cooldown:
       default-days: 7
     ignore:
-      - dependency-name: github.com/Azure/azure-sdk-for-go/sdk/storage/azblob # see go.mod
       - dependency-name: github.com/spf13/pflag # see go.mod
     groups:
       etcd:

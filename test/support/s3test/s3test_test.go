@@ -48,7 +48,7 @@ func TestAnObjectUnderRetentionCannotBeRemoved(t *testing.T) {
 	s := s3test.Start(t, s3test.Options{Versioning: true})
 	bucket, c := s.LockedBucket(t), s.Client(t)
 	info, err := c.PutObject(t.Context(), bucket, "a", bytes.NewReader(nil), 0, minio.PutObjectOptions{
-		Mode: minio.Governance, RetainUntilDate: time.Now().Add(time.Hour),
+		Mode: minio.Governance, RetainUntilDate: time.Now().Add(time.Hour), SendContentMd5: true, // S3 requires a checksum with a lock
 	})
 	if err != nil {
 		t.Fatal(err)
