@@ -34,9 +34,8 @@ root, they go to ~/.config/etcdkit, and with --config to the directory of that f
 The defaults are --compress zstd, --node-files on a node, and for a repository
 without backups --keep-within 24h --keep-hourly 48 --keep-daily 14
 --keep-weekly 8 --keep-log 7d. A --keep-* rule adds to them, unless --max-size
-is set; 0 removes one. If there is a public key, no key is created, and
-the drill runs only with its secret key. If memory or disk space is short, the
-backup is verified without a drill.
+is set; 0 removes one. Given a public key, it creates no key. Without the secret
+key, or if memory or disk space is short, it runs no drill.
 
 Exit codes: 0 set up; 1 a step failed; 2 wrong usage or configuration; 3 the
 store lacks a permission, or the backup is damaged; 4 no quorum, or the drill
