@@ -13,7 +13,6 @@
 // [Check] takes the first two steps for the members alone. Package examine takes all three, with all the evidence, for
 // the command health. Package live repeats a check, and package maintain changes the cluster. Package content compares
 // the data of the members, etcdlog reads etcd's log, and slowlog finds its slow periods.
-// docs/dev/architecture.md follows a check through the files.
 //
 // Other programs can rely on what the example of [Check] uses.
 // All else may change in any release.

@@ -14,11 +14,12 @@ concurrency:
 
 jobs:
   check:
-    name: all checks (${{ matrix.runner }})
+    name: ${{ matrix.stage }} (${{ matrix.runner }})
     strategy:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        stage: [check, test, long, nodes, race]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
@@ -32,11 +33,15 @@ jobs:
       - uses: actions/cache@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: ~/.cache/etcdkit/reference
-          key: reference-${{ runner.arch }}-${{ hashFiles('test/support/reference/**') }}
-      - run: .ci/run
+          key: reference-${{ runner.arch }}-${{ matrix.stage }}-${{ hashFiles('test/support/reference/**') }}
+      - run: .ci/run ${{ matrix.stage }}
 
   as-root: # the tests of node, and all others that need namespaces or mounts
-    name: tests as root
+    name: ${{ matrix.target }} as root
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test-all, test-long, compat]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -48,7 +53,7 @@ jobs:
           go-version-file: go.mod
           cache: false
       - run: sudo cp -r . /root/etcdkit
-      - run: sudo -H env PATH="$PATH" make -k -C /root/etcdkit test-all test-long compat PRIVILEGED=1
+      - run: sudo -H env PATH="$PATH" make -C /root/etcdkit ${{ matrix.target }} PRIVILEGED=1
 
   other-systems:
     name: build and try (${{ matrix.runner }})

@@ -42,7 +42,7 @@ func wantVoters(t *testing.T, state string, all ...*machine) {
 	}
 }
 
-func TestRestoreOfThreeNodes(t *testing.T) { restoreThreeNodes(t, reference.Etcd37) }
+func TestTourOfNodeRestoreAndNodeRejoin(t *testing.T) { restoreThreeNodes(t, reference.Etcd37) }
 
 func TestLongRestoreOfThreeNodesWithEtcd35(t *testing.T) {
 	need.SecondTier(t)
@@ -213,7 +213,7 @@ func TestTheKeysOfANewControlPlaneAreNotTheRightData(t *testing.T) {
 	wantVoters(t, "first", all...)
 }
 
-func TestStopAndStartOfAllNodes(t *testing.T) {
+func TestTourOfNodeStopAndNodeStart(t *testing.T) {
 	if !isolated(t) {
 		return
 	}

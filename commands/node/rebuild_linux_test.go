@@ -25,7 +25,7 @@ version*) echo v1.34.3 ;;
 esac
 `
 
-func TestARebuildFinishesAfterARebootAtEachStep(t *testing.T) {
+func TestTourOfNodeRebuildWithARebootAtEachStep(t *testing.T) {
 	if !isolated(t) {
 		return
 	}

@@ -30,7 +30,7 @@ const (
 	theLock = "get --prefix etcdkit/lock/"
 )
 
-func TestARestartKeepsTheQuorum(t *testing.T) {
+func TestTourOfNodeRestartThatKeepsTheQuorum(t *testing.T) {
 	if !isolated(t) {
 		return
 	}

@@ -56,7 +56,7 @@ func (n *mockNode) configureByHand(content string) {
 	n.loaded, n.hasFlag = []byte(content), true
 }
 
-func TestEncryptAndRotateFromOneTerminal(t *testing.T) {
+func TestTourOfSecretsEncryptAndRotateFromOneTerminal(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
 		c := newCluster(t, size)

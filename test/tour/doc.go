@@ -6,4 +6,7 @@
 // the scripts of one family:
 //
 //	go test ./test/tour -run TestScripts/snapshot
+//
+// A command that needs machines of its own has a test beside its rig instead, whose name begins with TestTourOf and has
+// the command, such as TestTourOfNodeRestart. "make test" runs all tests with such a name.
 package tour

@@ -2,8 +2,11 @@ package tour_test
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -53,7 +56,7 @@ func setUp(env *testscript.Env, upstreamEtcdutl string) error {
 	return err
 }
 
-func TestEveryCommandIsInAScript(t *testing.T) {
+func TestEveryCommandIsInTheTour(t *testing.T) {
 	t.Parallel()
 	var scripts []byte
 	for _, path := range glob(t, "testdata/*/*.txtar") {
@@ -63,10 +66,10 @@ func TestEveryCommandIsInAScript(t *testing.T) {
 		}
 		scripts = append(scripts, script...)
 	}
+	elsewhere := testsOfTheTour(t)
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
-		// These commands need machines of their own. The Makefile names the tests that run them.
-		if cmd.Hidden || cmd.Name() == "node" || cmd.CommandPath() == "etcdkit secrets encrypt" {
+		if cmd.Hidden {
 			return
 		}
 		for _, child := range cmd.Commands() {
@@ -76,11 +79,22 @@ func TestEveryCommandIsInAScript(t *testing.T) {
 		call := regexp.QuoteMeta(cmd.CommandPath())
 		works := regexp.MustCompile(`(?m)^((exec|exits [03|]+|eventually) ` + call + `( |$)|! exec ` + call + ` .*&$)`)
 		isLeaf := cmd.Runnable() && !cmd.HasSubCommands()
-		if isLeaf && !works.Match(scripts) {
-			t.Errorf("no script runs %q", cmd.CommandPath())
+		name := regexp.MustCompile(`(Of|And)(?i:` + strings.NewReplacer("etcdkit ", "", " ", "", "-", "").Replace(cmd.CommandPath()) + `)([A-Z]|$)`)
+		if isLeaf && !works.Match(scripts) && !slices.ContainsFunc(elsewhere, name.MatchString) {
+			t.Errorf("no script runs %q, and no TestTourOf... has its name", cmd.CommandPath())
 		}
 	}
 	visit(commands.Tree("etcdkit", &cli.Env{}))
+}
+
+// testsOfTheTour returns the names of the tests in other packages that make test runs.
+func testsOfTheTour(t *testing.T) []string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), "grep", "-rho", "--include=*_test.go", `^func TestTour[[:alnum:]]*`, "../..").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Fields(string(out))
 }
 
 func glob(t *testing.T, pattern string) []string {

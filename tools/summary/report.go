@@ -17,7 +17,6 @@ const module = "github.com/etcdkit/etcdkit/"
 
 type options struct {
 	isPrivileged bool // the run is meant to have all privileges
-	passedDir    string
 	failedFile   string
 }
 
@@ -43,7 +42,7 @@ type report struct {
 	failedPackages int
 	hasMatch       bool // a passed package has a test that the flags select
 	hasCrash       bool // a package has failed before its last test had ended
-	passed         []testID
+	passed         int
 	failed         []testID
 	skipped        map[string][]testID // by reason
 }
@@ -58,7 +57,7 @@ func summarize(in io.Reader, out io.Writer, opts options) error {
 		r.add(e)
 	}
 	r.printTotals(out)
-	return errors.Join(r.listPassed(opts.passedDir), r.listFailed(opts.failedFile), r.verdict(opts))
+	return errors.Join(r.listFailed(opts.failedFile), r.verdict(opts))
 }
 
 func (r *report) add(e event) {
@@ -78,7 +77,7 @@ func (r *report) add(e event) {
 func (r *report) endTest(e event) {
 	switch e.Action {
 	case "pass":
-		r.passed = append(r.passed, e.id())
+		r.passed++
 	case "fail":
 		r.failed = append(r.failed, e.id())
 	case "skip":
@@ -124,7 +123,7 @@ func (r *report) printTotals(out io.Writer) {
 		fmt.Fprintf(out, "%4d skipped: %s\n", len(tests), reason)
 		fmt.Fprintf(out, "     such as %s\n", tests[0])
 	}
-	fmt.Fprintf(out, "%d passed, %d failed, %d skipped\n", len(r.passed), len(r.failed), skipped)
+	fmt.Fprintf(out, "%d passed, %d failed, %d skipped\n", r.passed, len(r.failed), skipped)
 }
 
 func (r *report) verdict(opts options) error {

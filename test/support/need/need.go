@@ -1,10 +1,6 @@
 // Package need skips the tests that a run does not want, or that the machine cannot run.
 //
-// There are three sizes of a run:
-//
-//   - go test -short starts no server and builds no other program.
-//   - go test, like make test-all, runs the first tier. make test runs a selection from it.
-//   - The second tier runs only if -run selects its tests. make test-long does that, and "-run ." selects both tiers.
+// CONTRIBUTING.md explains the tiers of the tests.
 //
 // The reason of a skip says what the test lacks, and not what it checks, so that the summary of a run can count the tests
 // for each reason.
