@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs/jobfile"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
+	"github.com/etcdkit/etcdkit/snapshot/codec"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -177,7 +178,7 @@ func describeFileChange(setting, was, is string) string {
 func describeChange(name, was, is string, isSecret bool) string {
 	switch {
 	case !isSecret:
-		return output.Change(name, was, is)
+		return codec.Abbreviate(output.Change(name, was, is))
 	case is == "":
 		return name + " is gone"
 	case was == "":

@@ -3,6 +3,7 @@ package settings
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 )
@@ -49,6 +50,9 @@ func (f filledList) String() string {
 }
 
 func (f filledList) Set(value string) error {
+	if f.Type() == "stringSlice" && strings.Contains(strings.TrimSpace(value), "\n") { // pflag would drop all but the first line
+		return errors.New("it has several lines: join an item that is broken, and separate items with commas")
+	}
 	if slices.Contains(splitList(value), "") {
 		return errBlank
 	}

@@ -89,6 +89,8 @@ func Dump(w io.Writer, fs *pflag.FlagSet) {
 func redactValue(flag, value string) string {
 	user, _, hasPassword := strings.Cut(value, ":")
 	switch {
+	case RefuseKey(value) != nil: // someone has put it into the file by hand
+		return "<redacted>"
 	case IsEndpointFlag(flag) && strings.Contains(value, "?"): // a SAS token
 		address, _, _ := strings.Cut(value, "?")
 		return redactValue(flag, address) + "?<redacted>"

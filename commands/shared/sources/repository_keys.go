@@ -111,7 +111,8 @@ func (r *Repo) ReadRecipients(a *app.App) ([]age.Recipient, error) {
 			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %s contains a secret key", value), "use its public key:%s", hint.Command("--encrypt-to", own[len(own)-1])))
 		}
 		if err != nil {
-			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "%s", createAgeKey))
+			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %s", codec.Abbreviate(err.Error())),
+				"copy the whole public key from the comment in the file of its secret key; %s", createAgeKey))
 		}
 		all = append(all, some...)
 	}
