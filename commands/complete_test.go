@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -49,7 +50,7 @@ func TestNoCompletionMeansAnythingToAShell(t *testing.T) {
 	var each func(cmd *cobra.Command, path []string)
 	each = func(cmd *cobra.Command, path []string) {
 		for _, sub := range cmd.Commands() {
-			each(sub, append(path[:len(path):len(path)], sub.Name()))
+			each(sub, append(slices.Clip(path), sub.Name()))
 		}
 		if cmd.Runnable() && len(path) > 0 {
 			complete(append(path, "")...)

@@ -3,6 +3,7 @@ package columns
 import (
 	"encoding/base64"
 	"encoding/json"
+	"reflect"
 	"strings"
 	"time"
 
@@ -58,7 +59,7 @@ func customCell(path *jsonpath.JSONPath, typ string) cell {
 			return ""
 		}
 		value := found[0][0]
-		text, isText := value.Interface().(string)
+		text, isText := reflect.TypeAssert[string](value)
 		switch {
 		case typ == "date" && isText:
 			at, err := time.Parse(time.RFC3339, text)

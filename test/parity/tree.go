@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 )
 
@@ -35,7 +36,7 @@ func tree(ctx context.Context, program string, path []string) (Command, error) {
 	c := Command{Path: path}
 	names := c.parse(string(out))
 	for _, name := range names {
-		sub, err := tree(ctx, program, append(path[:len(path):len(path)], name))
+		sub, err := tree(ctx, program, append(slices.Clip(path), name))
 		if err != nil {
 			return c, err
 		}
