@@ -66,7 +66,7 @@ func TestOnlyAKnownNodeGetsThePassword(t *testing.T) {
 	}
 	ports.Inquire(t.Context(), s)
 	if len(s.Answered()) != 3 || len(dialed) != 1 || <-dialed != factstest.PeerOf(0).ClientURLs[0] {
-		t.Errorf("the survey is %+v, and not only cp1 was dialed", s)
+		t.Errorf("the scan is %+v, and not only cp1 was dialed", s)
 	}
 }
 

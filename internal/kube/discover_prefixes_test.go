@@ -175,7 +175,7 @@ func TestDiscoverHasABudget(t *testing.T) {
 
 			found, incomplete, err := kube.Discover(t.Context(), client)
 			if err != nil || !slices.Equal(found, prefixes[1:]) || !strings.Contains(incomplete, "/app/") {
-				t.Errorf("got %q, %q, %v; want %q, and /app/ as unjudged", found, incomplete, err, prefixes[1:])
+				t.Errorf("got %q, %q, %v; want %q, and /app/ as incomplete", found, incomplete, err, prefixes[1:])
 			}
 			if requests, counted := cost.Take(); requests > 600 || counted > 6*keys {
 				t.Errorf("the search took %d requests, for which etcd counted %d keys", requests, counted)

@@ -39,13 +39,13 @@ func (r *rig) checkRollback(when string, want bool) (advice string) {
 	_, err := repository.Age(r.t.Context(), r.Repository, "", time.Hour, 0, time.Now())
 	lost, found := errors.AsType[repository.Loss](err)
 	if found != want || (!want && err != nil) {
-		r.t.Fatalf("%s: age returns %v; want a setback: %t", when, err, want)
+		r.t.Fatalf("%s: age returns %v; want a rollback: %t", when, err, want)
 	}
 	o, err := repository.OpenBackup(r.t.Context(), r.Repository, "", "latest", repository.OpenOptions{Revision: changelog.End})
 	fail(r.t, err)
 	defer o.Close()
 	if (o.Warning != "") != want {
-		r.t.Errorf("%s: a restore warns %q; want a setback: %t", when, o.Warning, want)
+		r.t.Errorf("%s: a restore warns %q; want a rollback: %t", when, o.Warning, want)
 	}
 	if !found {
 		return ""

@@ -23,7 +23,7 @@ func TestTheExampleOfThePackageComment(t *testing.T) {
 		facts := draw(tc.drawing, logOf("a", 6, 70, hour(6)), logOf("b", 101, 350, hour(2)))
 		p := keepingLast(facts, tc.keepLog)
 		if s := p.History.Rollback(false); s == nil || s.Own.Revision != 70 || s.Earlier.Archived != 350 {
-			t.Errorf("%s: got the setback %+v, want one from 350 to 70", tc.drawing, s)
+			t.Errorf("%s: got the rollback %+v, want one from 350 to 70", tc.drawing, s)
 		}
 		plan := p.Plan()
 		kept := slices.DeleteFunc(slices.Clone(facts.Backups), func(b *Backup) bool { return plan.ToDelete[b] })

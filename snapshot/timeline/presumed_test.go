@@ -80,7 +80,7 @@ func TestWhenARestoreUnderTheSameIDLacksTheKeys(t *testing.T) {
 		"the full one is restored":        {before: []counted{full, empty}, after: []counted{full}},
 		"the loss is accepted":            {before: []counted{full, empty}, after: []counted{empty, {oldest: 900, isAccepted: true}}},
 		"other data is restored":          {before: []counted{full}, after: []counted{empty}, want: true},
-		"a setback has its own alert":     {before: []counted{full}, after: []counted{empty}, goesBack: true},
+		"a rollback has its own alert":    {before: []counted{full}, after: []counted{empty}, goesBack: true},
 		"a flood of keys is undone":       {before: []counted{full, flooded}, after: []counted{full}},
 	} {
 		facts := historyOf(slices.Concat(tc.before, tc.after)).t.facts
