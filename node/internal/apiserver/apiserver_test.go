@@ -163,15 +163,16 @@ func TestWhichSecretsAConfigurationCannotRead(t *testing.T) {
 	t.Parallel()
 	const plain, key, shop = `{"apiVersion":"v1","kind":"Secret"}`, "0123456789abcdef", "/registry/secrets/shop/"
 	block, _ := aes.NewCipher([]byte(key))
-	gcm, _ := cipher.NewGCMWithRandomNonce(block)
-	encrypted := func(name string) string {
-		return "k8s:enc:aesgcm:v1:key1:" + string(gcm.Seal(nil, nil, []byte(plain), []byte(shop+name)))
+	gcm, _ := cipher.NewGCM(block)
+	encrypted := func(name, nonce string) string {
+		return "k8s:enc:aesgcm:v1:key1:" + string(gcm.Seal([]byte(nonce), []byte(nonce), []byte(plain), []byte(shop+name)))
 	}
 	samples, err := Samples(t.Context(), stored{values: map[string]string{
-		shop + "a": encrypted("a"), shop + "b": encrypted("b"), shop + "old": plain,
-		shop + "kms": "k8s:enc:kms:v1:vault:\x00\x04" + strings.Repeat("x", 100),
+		shop + "a": encrypted("a", "\x00a----------"), shop + "b": encrypted("b", "\x00b----------"), shop + "old": plain,
+		shop + "unclear": encrypted("unclear", "c:\x00---------"), // its key could be key1:c, so it is a sample of its own
+		shop + "kms":     "k8s:enc:kms:v1:vault:\x00\x04" + strings.Repeat("x", 100),
 	}}, "/registry")
-	if err != nil || len(samples) != 3 {
+	if err != nil || len(samples) != 4 {
 		t.Fatalf("%d samples, %v", len(samples), err)
 	}
 	aesgcm := func(name, secret string) string {

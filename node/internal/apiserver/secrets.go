@@ -34,14 +34,20 @@ func (s Sample) Provider() string {
 	case strings.HasPrefix(s.Storage.Provider, kube.KMS): // the plugin knows its keys
 		return output.Printable(s.Storage.Provider)
 	}
-	return output.Printable(s.Storage.Provider + " " + s.Storage.Key)
+	return output.Printable(strings.TrimSpace(s.Storage.Provider + " " + s.Storage.Key))
 }
 
 // Providers lists what some Secrets need.
 func Providers(samples []Sample) string {
 	var names []string
 	for _, s := range samples {
-		names = append(names, s.Provider())
+		// About one ciphertext in 600 begins like the rest of a name with a colon, so its key is unclear.
+		isNamed := func(other Sample) bool {
+			return other.Storage.Provider == s.Storage.Provider && other.Storage.Key != ""
+		}
+		if isNamed(s) || !slices.ContainsFunc(samples, isNamed) {
+			names = append(names, s.Provider())
+		}
 	}
 	slices.Sort(names)
 	return strings.Join(slices.Compact(names), ", ")
