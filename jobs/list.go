@@ -269,7 +269,7 @@ func (d Directory) addSettings(r *Report, file *jobfile.File, status scheduler.S
 	}
 	r.Repository, r.Cluster, r.clusterName = s.repository(), s.cluster(), s.selector().shownValue()
 	if s.kind.Traits().UsesCluster && r.Cluster == "" {
-		r.Cluster, r.clusterName = localCluster, "local"
+		r.Cluster, r.clusterName = localCluster, "this node"
 	}
 	r.MetricsFile = d.Machine.MetricsFile(d.job(r.Name))
 	r.Settings = map[string]string{}

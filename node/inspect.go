@@ -62,9 +62,5 @@ func (m *Machine) leadsTo(ctx context.Context, host string, listener net.IP) boo
 	if !listener.IsUnspecified() {
 		return slices.ContainsFunc(targets, listener.Equal)
 	}
-	addresses, _ := net.InterfaceAddrs() // without them, nothing is known to lead here
-	return slices.ContainsFunc(addresses, func(address net.Addr) bool {
-		own, ok := address.(*net.IPNet)
-		return ok && slices.ContainsFunc(targets, own.IP.Equal)
-	})
+	return slices.ContainsFunc(targets, distro.IsAddressOfHost)
 }

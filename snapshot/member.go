@@ -46,6 +46,9 @@ type Source struct {
 	Dial      func(ctx context.Context, endpoint string) (Client, error)
 	// Avoid is the ID of a member with other work. It is only used if no other member is as healthy.
 	Avoid uint64
+	// Presumed, if set, is the ID of a cluster that only may be the one that the user means. Save refuses it unless the
+	// repository is empty, or has backups of it.
+	Presumed uint64
 	// Explain, if set, returns an error that explains why a member cannot be used.
 	Explain func(ctx context.Context, endpoint string, err error) error
 	// Defragmenting, if set, reports whether a member is currently being defragmented.

@@ -8,12 +8,14 @@ import (
 	"io"
 	"io/fs"
 	"regexp"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/codec"
@@ -192,6 +194,11 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	}
 	if k.listing != nil {
 		k.logs, k.clusters = k.listing.Logs, k.listing.Clusters()
+	}
+	if id := output.ID(src.Presumed); src.Presumed != 0 && !slices.Contains(k.clusters, id) && (k.listing == nil || len(k.clusters) > 0) {
+		k.run.End()
+		return nil, hint.With(fmt.Errorf("save snapshot: no endpoint answers, and the repository shows no backup of %s, the cluster of this node's peers", id),
+			"if the endpoint is a tunnel, open it; otherwise, add the other members to --endpoints")
 	}
 	saved, err := src.capture(ctx, opts, k.run.ID, k.sink(ctx))
 	if errors.Is(err, store.ErrSendAgain) {

@@ -49,7 +49,7 @@ func runAuthEnable(ctx context.Context, t *tree, args []string) error {
 	apiEndpoint := "" // if the API server of this node uses the cluster
 	err := t.switchAuth(ctx, args, "enable", "Authentication Enabled", func(ctx context.Context, client *clientv3.Client) error {
 		if !t.upstream() {
-			node = t.Node()
+			node = t.Global.Node() // its API server may also use a cluster of which it has no member
 			apiEndpoint = thisnode.APIEndpointIn(ctx, client, node)
 		}
 		if apiEndpoint != "" && !t.Global.Force {

@@ -133,7 +133,7 @@ func (t *tree) guardDefrag(ctx context.Context, all bool) error {
 	if t.upstream() {
 		return nil
 	}
-	guard := t.DefragGuard()
+	guard := t.DefragGuard(ctx)
 	if guard == nil {
 		return nil
 	}

@@ -38,7 +38,7 @@ type memberCommand struct {
 	dry     bool                                                 // only show the effect on the quorum
 	before  func(context.Context, cluster.Facts, cluster.Member) // prepares the change; it may be nil
 	do      func(ctx context.Context, c *clientv3.Client, id uint64) (result, error)
-	after   func(cluster.Member) // says what remains to be done; it may be nil
+	after   func(context.Context, cluster.Member) // says what remains to be done; it may be nil
 }
 
 func (t *tree) runMember(ctx context.Context, args []string, m memberCommand) error {
@@ -104,7 +104,7 @@ func (t *tree) runNativeMember(ctx context.Context, arg string, m memberCommand)
 		return t.printed(m.do(ctx, client, member.ID))
 	})
 	if err == nil && m.after != nil {
-		m.after(member)
+		m.after(ctx, member)
 	}
 	return err
 }

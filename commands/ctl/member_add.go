@@ -67,7 +67,7 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 		if err != nil {
 			return err
 		}
-		defer t.adviseNewMember(args[0], opts.peerURLs, (*pb.MemberAddResponse)(resp))
+		defer t.adviseNewMember(ctx, args[0], opts.peerURLs, (*pb.MemberAddResponse)(resp))
 		return t.print(t.memberAddResult(args[0], opts.peerURLs, (*pb.MemberAddResponse)(resp)))
 	}
 	if t.upstream() {
@@ -183,11 +183,11 @@ func (t *tree) memberAddResult(name, peerURLs string, r *pb.MemberAddResponse) r
 //
 // etcd refuses to start if it gets a setting both as a variable and as a flag. So somebody who sees
 // the variables of the result gets no command with the same settings.
-func (t *tree) adviseNewMember(name, peerURLs string, r *pb.MemberAddResponse) {
+func (t *tree) adviseNewMember(ctx context.Context, name, peerURLs string, r *pb.MemberAddResponse) {
 	if t.upstream() || t.Global.Quiet {
 		return
 	}
-	urls, node := splitURLs(peerURLs), t.Global.Found
+	urls, node := splitURLs(peerURLs), t.OwnNode(ctx)
 	var steps string
 	switch {
 	case node.Name != "":

@@ -93,8 +93,8 @@ func (t *tree) handOver(ctx context.Context, facts cluster.Facts, m cluster.Memb
 }
 
 // noteRestOfRemoval says what a kubeadm node still runs after its member was removed.
-func (t *tree) noteRestOfRemoval(m cluster.Member) {
-	if steps := t.Global.Found.ToRetire(output.Printable(m.Label())); steps != nil && m.Life().Alive {
+func (t *tree) noteRestOfRemoval(ctx context.Context, m cluster.Member) {
+	if steps := t.OwnNode(ctx).ToRetire(output.Printable(m.Label())); steps != nil && m.Life().Alive {
 		t.Note("the kubelet of that node keeps starting etcd, which now ends at once, and its API server no longer works\n%s", steps)
 	}
 }

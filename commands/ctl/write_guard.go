@@ -69,7 +69,7 @@ func newWriteCheck(client *clientv3.Client, timeout time.Duration, known []strin
 }
 
 func (t *tree) writeCheck(client *clientv3.Client) *writeCheck {
-	return newWriteCheck(client, t.Global.CommandTimeout, t.Global.Found.KeyPrefixes)
+	return newWriteCheck(client, t.Global.CommandTimeout, t.Global.Discovered.KeyPrefixes)
 }
 
 // questions returns what to ask before those of ops that are dangerous.

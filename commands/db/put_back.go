@@ -174,10 +174,10 @@ func (o *putBackOptions) open(ctx context.Context, a *app.App, source string) (*
 // knownPrefixes returns the prefixes of Kubernetes that this node and a stored source have.
 func knownPrefixes(ctx context.Context, a *app.App, from *sources.Keyspace) ([]string, error) {
 	if from.Live != nil || a.Global.Force {
-		return a.Global.Found.KeyPrefixes, nil
+		return a.OwnNode(ctx).KeyPrefixes, nil
 	}
 	found, _, err := from.Kubernetes(ctx) // the plan also judges the keys themselves
-	return slices.Concat(a.Global.Found.KeyPrefixes, found), err
+	return slices.Concat(a.OwnNode(ctx).KeyPrefixes, found), err
 }
 
 // checkPlan refuses a source without the keys, and keys of Kubernetes.

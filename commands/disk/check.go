@@ -172,8 +172,7 @@ func (f diskFlags) options(a *app.App, args []string) (disk.Options, error) {
 		opts.Dir = args[0]
 		return opts, nil
 	}
-	_, _ = a.Settings() // only to discover the data directory of this node, which it skips if endpoints are set
-	opts.Dir = cmp.Or(a.Global.Found.DataDir, a.Global.Node().DataDir, a.Machine.Path(cmp.Or(distro.PlannedDataDir(a.Machine), usualDataDir)))
+	opts.Dir = cmp.Or(a.Global.Node().DataDir, a.Machine.Path(cmp.Or(distro.PlannedDataDir(a.Machine), usualDataDir)))
 	return opts, nil
 }
 

@@ -54,7 +54,7 @@ func metricsClient(a *app.App) (*http.Client, []string) {
 	guesses := []string{"http://127.0.0.1:2381"} // kubeadm's
 	conn, err := a.Connection()
 	if err == nil {
-		guesses = slices.Concat(a.Global.Found.MetricsURLs, guesses, conn.Endpoints)
+		guesses = slices.Concat(a.Global.Node().MetricsURLs, guesses, conn.Endpoints)
 		if cfg, err := conn.Client(); err == nil {
 			transport.TLSClientConfig = cfg.TLS
 		}

@@ -47,7 +47,7 @@ differ; 4 not all members could be compared.`,
 				return context.Cause(ctx)
 			}
 			for i, suspect := range found.Suspects {
-				if node := a.Global.Found; node.ReplacesMembers() {
+				if node := a.OwnNode(ctx); node.ReplacesMembers() {
 					found.Suspects[i].Next = "replace it; " + node.ToReplace(suspect.Member).String()
 				}
 				found.Suspects[i].Next = a.NextStep(found.Suspects[i].Next)

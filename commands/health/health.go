@@ -106,7 +106,7 @@ UNKNOWN. Other missing evidence is listed, and changes the verdict only with
 --require.
 
 Exit codes: 0 healthy, or degraded without --strict; 2 wrong usage; 3 unhealthy,
-degraded with --strict, not ready with --upgrade-to, or the etcd found on this
+degraded with --strict, not ready with --upgrade-to, or the member on this
 node is down; 4 required evidence is missing, or no endpoint answered.`,
 		Example: "  etcdkit health\n  etcdkit health --hash --require metrics,certs --strict -o json\n  etcdkit health --wait 5m\n  etcdkit health --watch 30s\n  etcdkit health --logs m1.log m2.log\n  etcdkit health --upgrade-to 3.6 --snapshot now.db --repository @main",
 		Args:    logPaths,
@@ -196,12 +196,13 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if err != nil {
 		return err
 	}
-	opts.examiner, err = healthcheck.New(a, opts.upgrade.repo)
+	opts.examiner, err = healthcheck.New(ctx, a, opts.upgrade.repo)
 	if err != nil {
 		return err
 	}
 	opts.examiner.IsDeciding, opts.examiner.UpgradeTo, opts.examiner.IsLive = opts.judgesOnlyPresent(), opts.upgrade.to, opts.watch > 0
-	a.NoteOtherEtcds("health")
+	a.NoteOtherEtcds(ctx, "health")
+	noteUncheckedNode(ctx, a)
 	if opts.watch > 0 {
 		return watchHealth(ctx, a, access, endpoints, opts)
 	}
@@ -211,7 +212,7 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	}
 	watched := a.OneTTY && a.Format == output.Simple
 	shown, _ := shownProblems(report, a.Wide())
-	if watched && errors.Is(err, verdict.ErrUnknown) && foundNoCluster(report) && len(shown) == 1 && opts.metricsFile == "" {
+	if watched && errors.Is(err, verdict.ErrUnknown) && foundNoCluster(report) && len(shown) == 1 && opts.metricsFile == "" && opts.examiner.Unread == "" {
 		p := shown[0] // one error says everything
 		where := contextClause(a.Global.ReachedContext()) + p.Member
 		return cli.CannotTell(a.NameDefault(hint.With(fmt.Errorf("%w: %s: %s", verdict.ErrUnknown, where, p.Evidence), "%s", p.Next)))
@@ -225,6 +226,19 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 		return &cli.ChildExit{Code: app.ExitVerdict} // the report is on the same terminal
 	}
 	return errors.Join(printErr, app.Judged(err))
+}
+
+// noteUncheckedNode says that the report is not about the etcd of this node. A job, and a run for one of several contexts, have no reader for that.
+func noteUncheckedNode(ctx context.Context, a *app.App) {
+	node := a.Relation(ctx).Other
+	if node.LocalURL == "" || a.Witness != nil {
+		return
+	}
+	state := "was not checked, because it is not known to belong to this cluster; to check it"
+	if node.IsDown(ctx) {
+		state = "is down, and is not known to belong to this cluster; to find the cause"
+	}
+	a.Note("the etcd of this node %s, run:%s", state, hint.Command("etcdkit", "--discover", node.Name, "health"))
 }
 
 // isShown reports whether the report of an unhealthy cluster contains everything that err says.

@@ -89,7 +89,7 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 	if _, err := a.Settings(); err != nil {
 		return err
 	}
-	node := a.Global.Found
+	node := a.OwnNode(ctx)
 	if node.Advice.OwnsMembers {
 		return cli.Guard(hint.With(fmt.Errorf("%w: %s adds, names and starts its members itself", maintain.ErrRefused, node.Name),
 			"%s\n%s", distro.BeforeReplacing(), node.Advice.Replace))

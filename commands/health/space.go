@@ -48,10 +48,10 @@ func freeSpace(diskFree, dataDirs []string) (map[string]int64, error) {
 	return free, nil
 }
 
-// addLocalSpace adds the free disk space of the member that discovery found on this host. It asks
+// addLocalSpace adds the free disk space of the member on this host. It asks
 // the member for its ID, because several members can advertise its URL.
 func addLocalSpace(ctx context.Context, a *app.App, access ask.Access, free map[string]int64) {
-	node := a.Global.Found
+	node := a.OwnNode(ctx)
 	if node.DataDir == "" || node.LocalURL == "" {
 		return
 	}

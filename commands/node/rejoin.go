@@ -96,7 +96,7 @@ func addConnection(a *app.App, m *node.Machine) error {
 	}
 	m.Client.Endpoints = given.Endpoints
 	if m.Client.TLS.Cert == m.TLS.Cert { // printed commands repeat --endpoints, and would then lack the certificates of the node
-		a.Global.Found.TLS = m.TLS
+		a.Global.Discovered.TLS = m.TLS
 	}
 	return cli.Usage(m.Client.CheckEndpoints())
 }

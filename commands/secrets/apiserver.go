@@ -20,14 +20,13 @@ var errNoConfig = errors.New("objects are encrypted, but the API server of this 
 
 // judgeAPIServer compares the scan of a live cluster with the API server of this node, and changes the next steps.
 func judgeAPIServer(ctx context.Context, a *app.App, r *secrets.Report) error {
-	node := a.Global.Found
+	node := a.OwnNode(ctx)
 	isLive := func(k secrets.KeyUse) bool { return k.Counts[secrets.Live] > 0 }
 	ownPrefixes := node.KeyPrefixes
 	if ownPrefixes == nil {
 		ownPrefixes = []string{"/registry"}
 	}
 	switch {
-	case a.Global.Typed("endpoints"): // it may be another cluster
 	case node.LacksEncryption() && slices.Equal(r.Prefixes, ownPrefixes) && slices.ContainsFunc(r.Keys, isLive):
 		r.Next = []secrets.Step{{
 			Goal:    "give the API server its encryption configuration back",
@@ -50,7 +49,7 @@ func judgeAPIServer(ctx context.Context, a *app.App, r *secrets.Report) error {
 // checkLoaded says whether the API server of this node runs with its configuration. The proof is the hash that it reports.
 // Without one, as before Kubernetes 1.34, only a start after the last change of the file counts.
 func checkLoaded(ctx context.Context, a *app.App, r *secrets.Report) {
-	node := a.Global.Found
+	node := a.OwnNode(ctx)
 	isLoaded, isBehind := node.HasLoadedEncryption(a.Machine), node.HasUnloadedEncryption(a.Machine)
 	reported, _ := encryption.Loaded(ctx, a.Machine, node, a.Global.CommandTimeout) // without an answer, there is no hash
 	text, err := regular.ReadFile(a.Machine.Path(node.EncryptionConfig), maxConfigBytes)

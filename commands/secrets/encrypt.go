@@ -135,10 +135,7 @@ func (f *encryptFlags) run(ctx context.Context, a *app.App) error {
 		v.Reason, v.WaitingFor, v.Next = left.Reason, append(v.WaitingFor, left.Nodes...), append(v.Next, left.Next...)
 		return a.Print(v.as(v.unfinished))
 	}
-	if a.Global.Found.Name == "" { // a context has selected the same cluster
-		a.Global.Found = m.Node
-	}
-	scan, verdict := finalScan(ctx, a, encryption.File, outcome.IsRotation)
+	scan, verdict := finalScan(ctx, a, m.Node, encryption.File, outcome.IsRotation)
 	v.Done = true
 	if report, isScanned := scan.JSON.(scanResult); isScanned {
 		v.Scan = &report

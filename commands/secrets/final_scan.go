@@ -8,14 +8,15 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/secrets"
 )
 
 // finalScan scans the cluster of this node after a rewrite with configFile, and returns the report with the commands that
 // remove the old copies. The error is the verdict. If the scan itself has failed, the result has no JSON.
-func finalScan(ctx context.Context, a *app.App, configFile string, isRotation bool) (output.Result, error) {
-	f, node := &secretsFlags{}, a.Global.Found
+func finalScan(ctx context.Context, a *app.App, node distro.Node, configFile string, isRotation bool) (output.Result, error) {
+	f := &secretsFlags{}
 	node.EncryptionConfig = configFile // it may be newer than the discovery
 	config, err := sources.FoundEncryptionConfig(a, node)
 	if err != nil {

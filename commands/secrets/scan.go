@@ -173,7 +173,7 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	case isLiveAndClean && isKine(a):
 		a.Note("the database behind kine was not scanned, and can still contain older values")
 	case isLiveAndClean:
-		scan := secrets.Step{Command: hint.ShellLine("etcdkit", "secrets", "scan", cmp.Or(a.Global.Found.DataDir, "/var/lib/etcd"))}
+		scan := secrets.Step{Command: hint.ShellLine("etcdkit", "secrets", "scan", cmp.Or(a.OwnNode(ctx).DataDir, "/var/lib/etcd"))}
 		a.Note("a running cluster does not show all that it stores; to scan the rest, name the data directory on the host of a member:\n%s", hint.Indent+f.commandOf(a, scan))
 	}
 	return errors.Join(printErr, a.Shown(verdict), metricsErr)
@@ -251,7 +251,7 @@ func (f *secretsFlags) options(ctx context.Context, a *app.App, source string) (
 	if err := f.checkSource(source, opts.Places, failOn); err != nil {
 		return opts, nil, err
 	}
-	found, err := sources.NodeOf(a, source)
+	found, err := sources.NodeOf(ctx, a, source)
 	if err != nil {
 		return opts, nil, err
 	}
@@ -260,7 +260,7 @@ func (f *secretsFlags) options(ctx context.Context, a *app.App, source string) (
 	if found.Advice.Encrypt != nil || hasOwnSteps {
 		opts.Distribution = found.Name
 	}
-	if !a.Global.Typed("endpoints") && found.APIFlags != nil {
+	if found.APIFlags != nil {
 		opts.KeyFiles = secrets.FindKeyFiles(a.Machine, found)
 		opts.CanEncrypt = func() bool {
 			isOwn := f.prefixes == nil && (f.config == "" || f.config == found.EncryptionConfig)

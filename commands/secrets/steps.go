@@ -30,8 +30,8 @@ func (f *secretsFlags) fitSteps(ctx context.Context, a *app.App, r *secrets.Repo
 	dataDir := ""
 	if from.Kind == sources.DataDir {
 		dataDir = from.Path
-	} else if isLive && !a.Global.Typed("endpoints") {
-		dataDir = a.Global.Found.DataDir
+	} else if isLive {
+		dataDir = a.OwnNode(ctx).DataDir
 	}
 	fill := func(placeholder, value string) {
 		for i, step := range r.Next {

@@ -173,7 +173,7 @@ func (f *archiveFlags) archive(ctx context.Context, a *app.App, located *sources
 		return lock
 	}
 	done := f.report(a, d, &opts)
-	opts.Source, err = f.source(ctx, a)
+	opts.Source, err = f.source(ctx, a, allMembers)
 	if err == nil {
 		opts.FollowMembers = f.cluster && !f.Once
 		if f.cluster { // one list of members may be wrong, or become outdated

@@ -67,7 +67,7 @@ func (s *initRun) save(ctx context.Context, job jobView, repo store.Store, isTes
 	if isTest {
 		opts.Labels = map[string]string{timeline.TestLabel: "true"}
 	}
-	src, err := clusterSource(ctx, job.App, true, nil)
+	src, err := clusterSource(ctx, job.App, presumedMembers, nil)
 	if err != nil {
 		return nil, err
 	}

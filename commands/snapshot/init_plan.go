@@ -231,19 +231,10 @@ func (s *initRun) probe(ctx context.Context, job jobView) error {
 		return s.report(err)
 	}
 	s.job.findLastBackup(ctx, s.plan.Listing())
-	node := s.a.Global.Node()
-	if node.Name == "" || s.isInPlayground() { // the files of this node belong to another cluster
-		return s.report(nil)
+	if relation := job.Relation(ctx); !s.isInPlayground() { // otherwise the files of this node belong to another cluster
+		warnOfOtherFiles(s.a, relation)
+		s.plan.AddNodeFiles(s.a.Machine, relation.Own, relation.Other.Name != "" && !s.isFurther())
 	}
-	cluster := setup.Cluster{Endpoints: node.Endpoints, IsFurther: s.isFurther()}
-	if conn, err := job.Connection(); err == nil && s.context != "" {
-		cluster.Endpoints = conn.Endpoints
-		members, _ := job.ListMembers(ctx, conn) // the first backup needs them, too
-		for _, m := range members {
-			cluster.PeerURLs = append(cluster.PeerURLs, m.PeerURLs...)
-		}
-	}
-	s.plan.AddNodeFiles(s.a.Machine, node, cluster)
 	return s.report(nil)
 }
 

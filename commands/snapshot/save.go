@@ -138,7 +138,7 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err != nil {
 		return err
 	}
-	src, err := f.source(ctx, a)
+	src, err := f.source(ctx, a, presumedMembers)
 	if err != nil {
 		return err
 	}

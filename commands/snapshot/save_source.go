@@ -7,16 +7,30 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/peers"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/snapshot"
 )
 
-// source returns the cluster that the flags select.
-func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, error) {
-	return clusterSource(ctx, a, f.cluster, f.metrics)
+// A reach says which members a command may use.
+type reach int
+
+const (
+	onlyEndpoints reach = iota
+	allMembers
+	// presumedMembers is allMembers for a save, which can check the members that only this node knows against its repository.
+	presumedMembers
+)
+
+// source returns the cluster that the flags select. widest is the reach with --cluster.
+func (f *saveFlags) source(ctx context.Context, a *app.App, widest reach) (snapshot.Source, error) {
+	if !f.cluster {
+		widest = onlyEndpoints
+	}
+	return clusterSource(ctx, a, widest, f.metrics)
 }
 
 // clusterSource returns the selected endpoints, or all members of their cluster.
-func clusterSource(ctx context.Context, a *app.App, allMembers bool, metricsURLs []string) (snapshot.Source, error) {
+func clusterSource(ctx context.Context, a *app.App, r reach, metricsURLs []string) (snapshot.Source, error) {
 	conn, err := a.Connection()
 	if err != nil {
 		return snapshot.Source{}, err
@@ -24,7 +38,8 @@ func clusterSource(ctx context.Context, a *app.App, allMembers bool, metricsURLs
 	if err := a.OneCluster(ctx, conn); err != nil {
 		return snapshot.Source{}, err
 	}
-	a.NoteOtherEtcds("snapshot", "save", "REPO")
+	a.NoteOtherEtcds(ctx, "snapshot", "save", "REPO")
+	warnOfOtherFiles(a, a.Relation(ctx))
 	access, endpoints, err := a.Access(ctx, metricsURLs)
 	if err != nil {
 		return snapshot.Source{}, err
@@ -40,15 +55,20 @@ func clusterSource(ctx context.Context, a *app.App, allMembers bool, metricsURLs
 			return page.Defragmenting(), err
 		},
 	}
-	if !allMembers {
+	if r == onlyEndpoints {
 		return src, nil
 	}
 	members, err := a.ListMembers(ctx, conn)
-	if err != nil && !access.Final(err) {
+	isPresumed := a.Relation(ctx).Proof == distro.ByPlainAddress
+	if err != nil && !access.Final(err) && (!isPresumed || r == presumedMembers) {
 		if others := peers.Endpoints(ctx, a); len(others) > 0 {
 			a.Warn("the etcd of this node does not answer; asking the other members")
 			conn, endpoints = conn.At(others...), others
 			members, err = a.ListMembers(ctx, conn)
+			if isPresumed && err == nil {
+				a.Redirect(others)
+				src.Presumed, err = a.AskClusterID(ctx)
+			}
 		}
 	}
 	if err != nil {
@@ -63,4 +83,11 @@ func clusterSource(ctx context.Context, a *app.App, allMembers bool, metricsURLs
 		src.Endpoints = append(src.Endpoints, endpoints...)
 	}
 	return src, nil
+}
+
+// warnOfOtherFiles warns if the user asks for the files of this node in the backup of a cluster that may not be its own.
+func warnOfOtherFiles(a *app.App, r app.Relation) {
+	if a.Global.IsTypedOn("node-files") && r.Other.Name != "" {
+		a.Warn("--node-files stores the files of this node, although its etcd is not known to belong to this cluster")
+	}
 }

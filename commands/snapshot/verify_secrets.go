@@ -44,7 +44,7 @@ func noteSecrets(ctx context.Context, a *app.App, results []*repository.Verifica
 
 // describeKeysOfNode returns the note for a node whose API server lacks keys that the tried configuration has, or "".
 func describeKeysOfNode(ctx context.Context, a *app.App, v *repository.Verification) string {
-	config, isKnown := node.EncryptionOf(a.Machine, a.Node())
+	config, isKnown := node.EncryptionOf(a.Machine, a.Global.Node())
 	var missing []string
 	for _, key := range verify.KeysMissingIn(ctx, config, v) {
 		missing = append(missing, describeKey(key))

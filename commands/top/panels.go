@@ -64,7 +64,7 @@ func (s *panelSource) connectKeys(ctx context.Context, a *app.App, given []strin
 	if err != nil {
 		return nil, nil, err
 	}
-	keys := sources.LiveKeys(a, client)
+	keys := sources.LiveKeys(ctx, a, client)
 	keys.Live.Serializable = stored
 	if err := s.findPrefixes(ctx, keys, given, time.Now); err != nil {
 		return nil, nil, errors.Join(err, keys.Close())

@@ -160,7 +160,7 @@ func (o Options) monitor(ctx context.Context, a *app.App) (*live.Monitor, error)
 	if err != nil {
 		return nil, err
 	}
-	x, err := healthcheck.New(a, nil)
+	x, err := healthcheck.New(ctx, a, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -14,5 +14,5 @@ type Local struct {
 
 // Serves reports whether a member was asked at the local endpoint.
 func (l Local) Serves(m Member) bool {
-	return l.Endpoint != "" && HasURL([]string{l.Endpoint}, m.Endpoint)
+	return (l.Endpoint != "" && HasURL([]string{l.Endpoint}, m.Endpoint)) || l.Node.IsLocal(m.Endpoint)
 }

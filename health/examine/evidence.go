@@ -32,7 +32,7 @@ type evidence struct {
 	members verdict.Report // what the members have answered, with the problems that verdict.Judge finds in it
 	own     string         // the label of this node's member, or ""
 	known   thisnode.Known
-	// ownOutage is the failure of an examination that had to ask the other members, whatever they say.
+	// ownOutage is the failure of an examination in which only other members have answered, whatever they say.
 	ownOutage error
 	// before and after are the process of this node's etcd at both ends of the time that the examination covers.
 	before, after lookback.Process
@@ -121,7 +121,7 @@ func (e *evidence) askMembers(ctx context.Context, access ask.Access, endpoints 
 	facts, err := ask.Gather(ctx, access, endpoints, opts)
 	if err == nil && !opts.Only && !HasAnswer(facts) && len(facts.Listed()) == 0 && e.UsesEtcdOfNode {
 		if others := e.servingPeers(ctx, access, opts); len(others) > 0 {
-			e.ownOutage = ownMemberDown{endpoints[0]}
+			e.ownOutage = ownMemberDown{e.Node.LocalURL}
 			opts.Previous = nil
 			facts, err = ask.Gather(ctx, access, others, opts)
 		}
@@ -177,7 +177,7 @@ func (e *evidence) explainedOutage() error {
 // findOwnMember notes what the answers of the members say about this node.
 func (e *evidence) findOwnMember(opts cluster.Options) {
 	k := thisnode.Known{
-		Now: e.Now(), CertExpiry: cmp.Or(opts.Limits.CertExpiry, cluster.DefaultLimits().CertExpiry),
+		Node: e.Node, Now: e.Now(), CertExpiry: cmp.Or(opts.Limits.CertExpiry, cluster.DefaultLimits().CertExpiry),
 		CAFile: e.CAFile, ShowsNodeCertificate: e.ShowsNodeCertificate,
 		HasPeers: len(e.members.Members) > 1, HasQuorum: cluster.ReadsServed(e.members.Facts),
 	}
@@ -185,7 +185,7 @@ func (e *evidence) findOwnMember(opts cluster.Options) {
 		for _, c := range m.Certs {
 			k.Presented = append(k.Presented, thisnode.Certificate{Subject: c.Subject, Issuer: c.Issuer, NotAfter: c.NotAfter})
 		}
-		isOwn := cluster.WithoutScheme(m.Endpoint) == cluster.WithoutScheme(e.Node.LocalURL) || cluster.SharesURL(m.PeerURLs, e.Node.PeerURLs)
+		isOwn := e.Node.IsLocal(m.Endpoint) || cluster.SharesURL(m.PeerURLs, e.Node.PeerURLs)
 		if e.Node.LocalURL == "" || !isOwn || !m.Asked() || k.State == thisnode.Answers {
 			continue
 		}
@@ -198,8 +198,8 @@ func (e *evidence) findOwnMember(opts cluster.Options) {
 			k.InUseBytes = m.Status.InUseBytes
 		}
 	}
-	if e.own != "" || !e.MayBeOtherCluster {
-		k.Node = e.Node
+	if k.State == thisnode.Silent && HasAnswer(e.members.Facts) && !opts.Only {
+		e.ownOutage = ownMemberDown{e.Node.LocalURL}
 	}
 	e.known = k
 }
@@ -207,8 +207,11 @@ func (e *evidence) findOwnMember(opts cluster.Options) {
 // readNode reads the files of this node, and the data of its member if that is silent.
 func (e *evidence) readNode(ctx context.Context, opts cluster.Options, drift thisnode.Drift) {
 	known := e.known
-	if known.Node.Name != "" { // otherwise the member of this node does not belong to the cluster
+	if known.Node.Name != "" {
 		known.Drift = drift
+	}
+	if e.Unread != "" {
+		e.gap("", problem.GroupNode, e.Unread)
 	}
 	if known.State == thisnode.Silent {
 		known.Data, known.Backups = e.readData(ctx, opts), e.Backups

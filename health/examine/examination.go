@@ -31,13 +31,14 @@ import (
 // An Examiner examines one cluster, once or repeatedly. Its examinations run one at a time.
 type Examiner struct {
 	Root machine.Root
-	Node distro.Node // the etcd that was found on this machine, or the zero value
+	Node distro.Node // the etcd of this machine, or the zero value unless it belongs to the cluster
 	Now  func() time.Time
 
-	// MayBeOtherCluster means that the caller has named the endpoints. Node then counts only if its member is found there.
-	MayBeOtherCluster    bool
+	// Unread is why the files of the etcd on this machine could not be read, or "".
+	Unread string
+
 	IsAnonymous          bool   // the caller shows no credentials
-	UsesEtcdOfNode       bool   // discovery has selected the endpoint, so the peers of Node may answer in its place
+	UsesEtcdOfNode       bool   // an endpoint is the member of Node, so its peers may answer in its place
 	ShowsNodeCertificate bool   // the caller logs in only with the certificate of Node
 	CAFile               string // the CA that this run trusts for the certificates of the servers
 	// HTTP reaches the client ports of the members.

@@ -16,8 +16,8 @@ import (
 // ErrNothingFound means that no description fits the node.
 var ErrNothingFound = errors.New("no etcd found on this node")
 
-// errOtherStore means that a distribution is installed, but does not use etcd.
-var errOtherStore = errors.New("the cluster keeps its data in another store than etcd")
+// ErrOtherStore means that a distribution is installed, but does not use etcd.
+var ErrOtherStore = errors.New("the cluster keeps its data in another store than etcd")
 
 // description is all that is known about a distribution. The flags of the node's etcd and API
 // server override its defaults.
@@ -150,7 +150,7 @@ func Discover(root fs.FS, name string) (Node, error) {
 			err = fmt.Errorf("discover etcd: %s: %w", d.name, err)
 		}
 		switch {
-		case errors.Is(err, errOtherStore):
+		case errors.Is(err, ErrOtherStore):
 			missing = err // an etcd may run beside it
 		case name == "" && d.name == running && h.isDefaultTaken(node):
 		default:

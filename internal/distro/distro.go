@@ -71,6 +71,8 @@ type Node struct {
 
 	// FoundOn is the machine of the node, if it is the one on which this process runs.
 	FoundOn machine.Root
+
+	aliases []string // other URLs by which a connection knows LocalURL, see Recognize
 }
 
 // On returns the node of a machine, with the paths at which this process can open its data and its certificates.
@@ -110,7 +112,7 @@ const usualMetrics = "http://127.0.0.1:2381"
 // MetricsOf returns where the member at a client URL may serve its metrics, if not at this URL.
 // The members of a cluster use the same ports, each on its own host.
 func (n Node) MetricsOf(clientURL string) []string {
-	if n.LocalURL != "" && etcd.HostPort(clientURL) == etcd.HostPort(n.LocalURL) {
+	if n.IsLocal(clientURL) {
 		return n.MetricsURLs
 	}
 	host, port, err := net.SplitHostPort(etcd.HostPort(clientURL))

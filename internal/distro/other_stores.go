@@ -17,10 +17,10 @@ type Kine struct {
 	Node Node
 }
 
-func (k *Kine) Error() string { return errOtherStore.Error() + ": kine, over " + k.Database }
+func (k *Kine) Error() string { return ErrOtherStore.Error() + ": kine, over " + k.Database }
 
-// Is makes it an errOtherStore.
-func (k *Kine) Is(target error) bool { return target == errOtherStore }
+// Is makes it an ErrOtherStore.
+func (k *Kine) Is(target error) bool { return target == ErrOtherStore }
 
 // externalEtcd is an etcd that a distribution uses, but does not run.
 type externalEtcd struct {
@@ -48,5 +48,5 @@ func (h *host) findWithoutMember(d description) (Node, error) {
 		d.kine.Node = n
 		return Node{}, d.kine
 	}
-	return Node{}, fmt.Errorf("%w: %s", errOtherStore, d.otherStore)
+	return Node{}, fmt.Errorf("%w: %s", ErrOtherStore, d.otherStore)
 }

@@ -124,3 +124,19 @@ func (t TLS) tidyConfig() (*tls.Config, error) {
 	_, err := cfg.GetClientCertificate(nil)
 	return cfg, err
 }
+
+// SharesCA reports whether both trust one certificate, or neither names a CA.
+func (t TLS) SharesCA(other TLS) bool {
+	certificates := func(path string) (all []string) {
+		content, _ := regular.ReadFile(path, maxCAFile) // a connection reports the error
+		for block, rest := pem.Decode(text.Trimmed(content)); block != nil; block, rest = pem.Decode(rest) {
+			all = append(all, string(block.Bytes))
+		}
+		return all
+	}
+	if t.CACert == other.CACert {
+		return true
+	}
+	trusted := certificates(other.CACert)
+	return slices.ContainsFunc(certificates(t.CACert), func(c string) bool { return slices.Contains(trusted, c) })
+}

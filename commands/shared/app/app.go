@@ -63,6 +63,7 @@ type App struct {
 	timeLayout string // of the time before each message, "" for no time
 
 	discovery *discovery
+	relation  relation
 
 	selected selection
 	waiting  sync.Once

@@ -40,7 +40,7 @@ func (a *App) Access(ctx context.Context, metricsURLs []string) (ask.Access, []s
 	if err != nil {
 		return ask.Access{}, nil, etcd.Diagnose(ctx, conn, err)
 	}
-	found := a.Global.Found
+	found := a.OwnNode(ctx)
 	past := sync.OnceValue(func() distro.Past { return ondisk.Files{Root: a.Machine, Node: found}.Past(ctx) }) // few checks need it
 	return ask.Access{
 		Dial: func(ctx context.Context, endpoint string) (ask.Client, error) {
@@ -196,7 +196,7 @@ func (a *App) Tools(ctx context.Context, metricsURLs []string) (maintain.Tools, 
 			return clientLock{lock, client}, nil
 		},
 		GuardDefrag: func(m cluster.Member) error { // it looks again each time
-			if guard := a.DefragGuard(); guard != nil {
+			if guard := a.DefragGuard(lasting); guard != nil {
 				return guard(m)
 			}
 			return nil

@@ -16,14 +16,21 @@ import (
 // NextStep adds the connection flags that the user typed to the commands of a next step, so
 // that a pasted command reaches the same cluster. All hints, notes and reports pass through
 // this function.
-func (a *App) NextStep(text string) string { return a.nextStepVia(text, nil) }
+func (a *App) NextStep(text string) string { return a.nextStepVia(text, route{}) }
+
+// A route is what a report knows about the way to its cluster.
+type route struct {
+	members []string // the client URLs of all members
+	serving []string // if set, they replace the endpoints of the user
+}
 
 // AdviseNext applies Advise to the problems of a report. If the member at the given
 // endpoints has stopped, is cut off or was removed, the commands name the members that still serve. The function that it returns does the same for other texts.
 func (a *App) AdviseNext(r *verdict.Report, endpoints []string) (nextStep func(string) string) {
-	var serving, answering []string
+	var members, serving, answering []string
 	lost, reached, alive := slices.ContainsFunc(endpoints, r.HasLeft), false, false
 	for _, m := range r.Members {
+		members = append(append(members, m.Endpoint), m.ClientURLs...)
 		given := slices.ContainsFunc(endpoints, func(e string) bool { return cluster.WithoutScheme(e) == cluster.WithoutScheme(m.Endpoint) })
 		lost, reached, alive = lost || !m.Reachable, reached || (given && m.Reachable), alive || (given && m.Life().Alive)
 		if !m.Learner && m.Reachable && m.Life().Alive {
@@ -44,9 +51,9 @@ func (a *App) AdviseNext(r *verdict.Report, endpoints []string) (nextStep func(s
 		if source := a.Global.PasswordSource(); source != "" && p.Code == problem.LoginRefused && p.Member != "" {
 			p.Advice = hint.Text("if the password has changed: " + source + "\n" + p.Advice.String())
 		}
-		r.Problems[i] = a.problemVia(p, serving)
+		r.Problems[i] = a.problemVia(p, route{members, serving})
 	}
-	return func(text string) string { return a.nextStepVia(text, serving) }
+	return func(text string) string { return a.nextStepVia(text, route{members, serving}) }
 }
 
 // ListsEndpointsInContext reports whether the endpoints of this run are a list in a context, which new members outdate.
@@ -67,14 +74,14 @@ func (a *App) ContextUpdate(members []cluster.Member) string {
 }
 
 // Advise renders the advice of a problem with the flags of NextStep.
-func (a *App) Advise(p problem.Problem) problem.Problem { return a.problemVia(p, nil) }
+func (a *App) Advise(p problem.Problem) problem.Problem { return a.problemVia(p, route{}) }
 
-func (a *App) problemVia(p problem.Problem, endpoints []string) problem.Problem {
+func (a *App) problemVia(p problem.Problem, via route) problem.Problem {
 	p.Advice = p.Advice.WithCommands(func(s hint.Step) string {
-		if s.Where.Scope == hint.NamedNodes && a.Global.Found.LocalURL == "" { // the files of this host are not there, and a node finds its own
+		if s.Where.Scope == hint.NamedNodes && a.Global.Discovered.LocalURL == "" { // the files of this host are not there, and a node finds its own
 			return s.Command
 		}
-		return a.commandVia(s.Command, endpoints)
+		return a.commandVia(s.Command, via)
 	})
 	return p.Rendered()
 }
@@ -83,41 +90,47 @@ func (a *App) problemVia(p problem.Problem, endpoints []string) problem.Problem 
 func (a *App) nextSteps(steps hint.Steps) hint.Steps {
 	steps = slices.Clone(steps)
 	for i, step := range steps {
-		steps[i].Why, steps[i].Command = a.NextStep(step.Why), a.commandVia(step.Command, nil) // prose can contain commands
+		steps[i].Why, steps[i].Command = a.NextStep(step.Why), a.commandVia(step.Command, route{}) // prose can contain commands
 	}
 	return steps
 }
 
-func (a *App) nextStepVia(text string, endpoints []string) string {
+func (a *App) nextStepVia(text string, via route) string {
 	if !hasOwnCommand(text) {
 		return text
 	}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		if hint.IsCommand(line) {
-			lines[i] = a.commandVia(line, endpoints)
+			lines[i] = a.commandVia(line, via)
 		}
 	}
 	return strings.Join(lines, "\n")
 }
 
-// commandVia adds the flags of this run to one suggested command. If there are endpoints, they replace those of the user.
-func (a *App) commandVia(command string, endpoints []string) string {
+// commandVia adds the flags of this run to one suggested command.
+func (a *App) commandVia(command string, via route) string {
 	call := strings.TrimSpace(command)
 	if !strings.Contains(call, "etcdkit ") {
 		return command
 	}
-	if len(endpoints) > 0 && strings.HasPrefix(call, "etcdkit health") && a.UsesEtcdOfNode() { // it finds the other members by itself, and examines the node on which it runs
-		endpoints = nil
+	if strings.HasPrefix(call, "etcdkit health") && a.knownRelation().UsesEtcdOfNode() { // it finds the other members by itself
+		via.serving = nil
 	}
-	store := append(a.Global.BucketArgs(), a.StoredAccess...)
-	return nextstep.Flags{Connection: a.connectionVia(endpoints), Context: a.Global.ImpliedContext(), Store: store, Tree: a.Tree}.Complete(command)
+	flags := a.flagsVia(via)
+	flags.Store = append(a.Global.BucketArgs(), a.StoredAccess...)
+	return flags.Complete(command)
 }
 
-// UsesEtcdOfNode reports whether discovery has selected the endpoint.
-func (a *App) UsesEtcdOfNode() bool {
-	conn, err := a.Connection()
-	return err == nil && !a.Global.Typed("endpoints") && slices.Equal(conn.Endpoints, []string{a.Global.Found.LocalURL})
+func (a *App) flagsVia(via route) nextstep.Flags {
+	own := slices.Concat(a.Global.ContextEndpoints(), via.members)
+	if a.conn != nil {
+		own = append(own, a.conn.Endpoints...)
+	}
+	return nextstep.Flags{
+		Connection: a.connectionVia(via.serving), Tree: a.Tree,
+		Context: a.Global.ImpliedContext(), IsContextTyped: a.Global.Typed("context"), Endpoints: own,
+	}
 }
 
 // hasOwnCommand reports whether a next step has a command of etcdkit. Only its text can show that, because the steps of a run for
@@ -125,9 +138,7 @@ func (a *App) UsesEtcdOfNode() bool {
 func hasOwnCommand(next string) bool { return strings.Contains(next, hint.Indent+"etcdkit ") }
 
 // Connected is NextStep for a command line.
-func (a *App) Connected(line string) string {
-	return nextstep.Flags{Connection: a.connectionVia(nil), Context: a.Global.ImpliedContext(), Tree: a.Tree}.Complete(line)
-}
+func (a *App) Connected(line string) string { return a.flagsVia(route{}).Complete(line) }
 
 // connectionVia returns the connection flags that the user typed. If there are endpoints, they replace those of the user.
 func (a *App) connectionVia(endpoints []string) []string {
@@ -139,10 +150,10 @@ func (a *App) connectionVia(endpoints []string) []string {
 		args = slices.DeleteFunc(args, func(arg string) bool {
 			return strings.HasPrefix(arg, "--endpoints=") || strings.HasPrefix(arg, "--discovery-srv")
 		})
-		args = append(args, "--endpoints="+strings.Join(endpoints, ","))
+		args = slices.Concat(args, []string{"--endpoints=" + strings.Join(endpoints, ",")}, a.Global.ArgsAgainstDroppedLogin())
 	}
 	turnsDiscoveryOff := len(endpoints) > 0 || (a.Global.Typed("endpoints") && !a.Global.Typed("discover"))
-	if found := a.Global.Found.TLS; turnsDiscoveryOff && found.Cert != "" {
+	if found := a.Global.Discovered.TLS; turnsDiscoveryOff && found.Cert != "" {
 		args = append(args, "--cacert="+found.CACert, "--cert="+found.Cert, "--key="+found.Key)
 	}
 	return args

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // otherPortTimeout limits the first request to a port for metrics, which a firewall may hide.
@@ -37,7 +36,7 @@ func scraper(client *http.Client, metricsURLs []string, node distro.Node) func(c
 		}
 		for _, page := range pages {
 			once, cancel := context.WithTimeout(ctx, otherPortTimeout)
-			if clientURL == node.LocalURL {
+			if node.IsLocal(clientURL) {
 				once = ctx
 			}
 			samples, otherErr := usual(once, page)
@@ -50,22 +49,9 @@ func scraper(client *http.Client, metricsURLs []string, node distro.Node) func(c
 		switch {
 		case node.Name == "":
 			return nil, fmt.Errorf("%w; if they are on another port, pass --metrics-urls", err)
-		case clientURL == node.LocalURL:
+		case node.IsLocal(clientURL):
 			return nil, fmt.Errorf("%w; %s does not return them either", err, strings.Join(pages, " or "))
 		}
 		return nil, errors.New("its metrics cannot be read from this node")
-	}
-}
-
-// NoteOtherEtcds names the other clusters of this node, because each needs its own backup.
-// Call Connection first.
-func (a *App) NoteOtherEtcds(command ...string) {
-	node := a.Global.Found
-	if a.Global.Typed("endpoints") { // the user has chosen the cluster
-		return
-	}
-	for _, other := range node.Others {
-		line := append([]string{"etcdkit", "--discover", node.Name, "--endpoints", other}, command...)
-		a.Note("this node uses a second etcd, usually for events; it needs its own checks and backups:%s", hint.Command(line...))
 	}
 }

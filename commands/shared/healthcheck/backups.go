@@ -40,7 +40,7 @@ func (x *Examiner) failedBackups() (all []examine.FailedBackup) {
 		hasSameDomain := failed.Domain != "" && strings.EqualFold(failed.Domain, x.a.Global.DiscoverySRV)
 		all = append(all, examine.FailedBackup{
 			Job: failed.Job, Time: failed.Run.Start, Reason: failed.Run.Error, Endpoints: failed.Endpoints, IsOfNode: isOfNode,
-			IsSelected: hasSameDomain || (isOfNode && !x.a.Global.ClusterSelected()),
+			IsSelected: hasSameDomain || (isOfNode && (x.Node.Name != "" || !x.a.Global.ClusterSelected())),
 		})
 	}
 	return all

@@ -3,6 +3,8 @@ package healthcheck
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
@@ -14,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/node"
 )
 
@@ -32,7 +35,7 @@ type Examiner struct {
 
 // New returns an examiner of the selected cluster. store has the command's flags for the default repository. If it is
 // nil, only variables and the configuration file apply.
-func New(a *app.App, store *sources.RepoFlags) (*Examiner, error) {
+func New(ctx context.Context, a *app.App, store *sources.RepoFlags) (*Examiner, error) {
 	conn, err := a.Connection()
 	if err != nil {
 		return nil, err
@@ -41,13 +44,14 @@ func New(a *app.App, store *sources.RepoFlags) (*Examiner, error) {
 	if err != nil {
 		return nil, err
 	}
+	relation := a.Relation(ctx)
 	x := &examine.Examiner{
-		Root: a.Machine, Node: a.Global.Found, Now: a.Now,
-		MayBeOtherCluster:    a.Global.Typed("endpoints"),
+		Root: a.Machine, Node: relation.Own, Now: a.Now,
+		Unread:               describeUnread(relation.Unread),
 		IsAnonymous:          conn.Auth == etcd.Auth{} && conn.TLS.Cert == "",
-		ShowsNodeCertificate: conn.Auth == etcd.Auth{} && conn.TLS.Cert == a.Global.Found.TLS.Cert,
+		ShowsNodeCertificate: conn.Auth == etcd.Auth{} && conn.TLS.Cert == relation.Own.TLS.Cert,
 		CAFile:               conn.TLS.CACert,
-		UsesEtcdOfNode:       a.UsesEtcdOfNode(),
+		UsesEtcdOfNode:       relation.UsesEtcdOfNode(),
 		HTTP:                 app.HTTPClient(conn, cfg.TLS),
 	}
 	if a.DefaultEndpoint() != "" { // discovery may have failed
@@ -57,6 +61,16 @@ func New(a *app.App, store *sources.RepoFlags) (*Examiner, error) {
 		}
 	}
 	return &Examiner{x, a, store}, nil
+}
+
+func describeUnread(err error) string {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, fs.ErrPermission):
+		return "the etcd of this node, whose files only root can read: run health with sudo"
+	}
+	return "the etcd of this node: " + output.Printable(err.Error())
 }
 
 // Examine returns the report and its verdict as an error. App.AdviseNext renders its advice.
@@ -81,7 +95,7 @@ func Once(ctx context.Context, a *app.App) (verdict.Report, error) {
 	if err != nil {
 		return verdict.Report{}, err
 	}
-	x, err := New(a, nil)
+	x, err := New(ctx, a, nil)
 	if err != nil {
 		return verdict.Report{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -15,6 +16,10 @@ import (
 type Flags struct {
 	Connection, Store []string
 	Context           string // in use, although it was not typed
+	// IsContextTyped means that the user has typed the --context of Connection.
+	IsContextTyped bool
+	// Endpoints are known to belong to the cluster of this run.
+	Endpoints []string
 	// Tree returns all commands. If it is nil, each command counts as one that connects.
 	Tree func() *cobra.Command
 }
@@ -79,14 +84,32 @@ func (f Flags) connectionFor(words []string) []string {
 	return f.withContextFor(words, reach)
 }
 
-// withContextFor returns the connection flags for a call with this reach. They name a context that was not typed only
-// if the call has endpoints, because the context is left out unless it lists them.
+// withContextFor returns the connection flags for a call with this reach. They name an implied context only if the call
+// has endpoints, because the context is left out unless it lists them.
 func (f Flags) withContextFor(words []string, reach Reach) []string {
 	args := slices.DeleteFunc(slices.Clone(f.Connection), func(arg string) bool { return !reach.needs(flagName(arg)) })
+	if !f.IsContextTyped && f.mayLeaveCluster(words) { // the login of a context goes elsewhere only on request
+		return slices.DeleteFunc(args, func(arg string) bool { return flagName(arg) == "context" })
+	}
 	if f.Context == "" || !reach.needs("endpoints") || hasFlag(words, "context") || !hasFlag(slices.Concat(args, words), "endpoints", "discovery-srv") {
 		return args
 	}
 	return slices.Insert(args, 0, "--context="+f.Context)
+}
+
+// mayLeaveCluster reports whether a call names an endpoint that is not known to belong to the cluster of this run.
+func (f Flags) mayLeaveCluster(words []string) bool {
+	at := slices.IndexFunc(words, func(word string) bool { return flagName(word) == "endpoints" })
+	if at < 0 {
+		return hasFlag(words, "discovery-srv")
+	}
+	_, list, hasValue := strings.Cut(words[at], "=")
+	if !hasValue && at+1 < len(words) {
+		list = words[at+1]
+	}
+	return slices.ContainsFunc(strings.Split(list, ","), func(endpoint string) bool {
+		return !slices.ContainsFunc(f.Endpoints, func(own string) bool { return etcd.HostPort(own) == etcd.HostPort(endpoint) })
+	})
 }
 
 func hasFlag(words []string, names ...string) bool {

@@ -10,13 +10,13 @@ import (
 	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 )
 
-// Endpoints returns the client URLs of the other members that answer. It returns nil unless discovery has selected the member of this node.
+// Endpoints returns the client URLs of the other members that answer. It returns nil unless an endpoint is the member of this node.
 func Endpoints(ctx context.Context, a *app.App) []string {
 	conn, err := a.Connection()
-	if err != nil || !a.UsesEtcdOfNode() {
+	if err != nil || !a.Relation(ctx).UsesEtcdOfNode() {
 		return nil
 	}
-	return ondisk.Files{Root: a.Machine, Node: a.Global.Found}.ServingPeers(ctx, func(endpoint string) ([]*pb.Member, error) {
+	return ondisk.Files{Root: a.Machine, Node: a.OwnNode(ctx)}.ServingPeers(ctx, func(endpoint string) ([]*pb.Member, error) {
 		return a.ListMembers(ctx, conn.At(endpoint))
 	})
 }

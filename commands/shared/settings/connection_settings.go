@@ -36,6 +36,8 @@ type ConnectionSettings struct {
 	needsTLS bool   // the login belongs to a context with TLS
 	origins  map[string]Origin
 
+	hasDroppedLogin bool // --discover has replaced the cluster of the variables or of a context
+
 	isOfTarget bool   // the repository has selected another cluster than other commands use
 	overruled  string // the current context, if that is not the cluster of the repository
 }

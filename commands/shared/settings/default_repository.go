@@ -104,13 +104,15 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 		choose, hint.Command("etcdkit", "config", "set-context", name, "--repository", "NAME"))
 }
 
-// usesNode reports whether the run is about the etcd that commands find on this machine.
+// usesNode reports whether the run is about the etcd that commands find on this machine. It compares only settings,
+// because the repository can select the connection, and must be found while the cluster is down.
 func (f *Flags) usesNode() bool {
 	if (f.ActsOnNode && !f.Typed("context")) || f.addressOrigin().Source == FromDefault {
 		return !f.IgnoreContext || f.context == ""
 	}
-	node := ConnectionSettings{Conn: etcd.Config{Endpoints: f.Node().Endpoints}}
-	return f.ReachedContext() == "" && node.includes(&f.ConnectionSettings)
+	node := ConnectionSettings{Conn: etcd.Config{Endpoints: f.Node().ClientURLs()}}
+	isOfNode := func(endpoint string) bool { return node.lists([]string{endpoint}) }
+	return f.ReachedContext() == "" && f.DiscoverySRV == "" && slices.ContainsFunc(f.Conn.Endpoints, isOfNode)
 }
 
 // isOfAnotherContext reports whether this run uses a context, and the file assigns location to another cluster.

@@ -48,6 +48,7 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 		return err
 	}
 	in.File, in.IgnoreContext, in.SecondCluster = file, f.IgnoreContext, f.SecondCluster
+	in.NamesLayout = f.namesLayout() && !f.ActsOnNode // the node commands choose among the credentials themselves
 	in.ReadSecret = func(file *File, context, setting string) (string, error) {
 		if f.outer != nil { // the login is already known
 			return "", nil

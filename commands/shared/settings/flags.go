@@ -37,10 +37,12 @@ type Flags struct {
 	SecondCluster bool
 	FindTarget    TargetFinder // nil if no repository selects the cluster
 
-	Root  machine.Root // where discovery looks
-	Found distro.Node  // what discovery found, after Connection
-	Kine  *distro.Kine // set if Found is kine, and not etcd
-	// Discovery describes Found for a note, if it has selected the endpoint. It is "" inside another command.
+	Root machine.Root // where discovery looks
+	// Discovered has given the connection its endpoints or its certificates, after Connection. For what a command knows
+	// of this node, see App.OwnNode.
+	Discovered distro.Node
+	Kine       *distro.Kine // set if Discovered is kine, and not etcd
+	// Discovery describes Discovered for a note, if it has selected the endpoint. It is "" inside another command.
 	Discovery string
 
 	discoveryErr error // why the etcd of this node cannot be used
@@ -122,7 +124,7 @@ func (f *Flags) bindNative(fs *pflag.FlagSet, cluster *ConnectionSettings) {
 	fs.BoolVar(&f.Force, "force", false, "override safety checks, such as those that protect quorum")
 	fs.BoolVarP(&f.Quiet, "quiet", "q", false, "print no progress and no notes, and no confirmation of a success")
 	fs.BoolVar(&f.NoJournal, "no-journal", false, "do not record commands that change a cluster in the command journal")
-	fs.StringVar(&f.Discover, "discover", discoverAuto, "how to find the etcd of this node if no endpoints are set: auto, none, "+strings.Join(distro.Names(), ", "))
+	fs.StringVar(&f.Discover, "discover", discoverAuto, "how to find the etcd of this node; a name overrides the variables and the current context: auto, none, "+strings.Join(distro.Names(), ", "))
 	fs.StringSliceVar(&cluster.Resolve, "resolve", nil, "HOST:PORT=ADDRESS:PORT: connect to ADDRESS:PORT instead of HOST:PORT, for example through a tunnel; repeatable")
 	fs.StringVar(&f.Color, "color", f.Color, "use colors: auto (on a terminal, unless NO_COLOR is set), always or never")
 	Env(fs, "config", "context", "password-file", "discover", "resolve", "color")

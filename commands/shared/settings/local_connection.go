@@ -30,15 +30,16 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 		return nil
 	}
 	onlyCertificates := f.wantsLocalCertificates()
-	if isDirected := f.addressOrigin().Source != FromDefault || f.hasCertificates(); isDirected && !onlyCertificates {
-		return f.refuseIgnoredDiscovery()
+	if isDirected := f.addressOrigin().Source != FromDefault || f.HasCertificates(); isDirected && !onlyCertificates {
+		if f.namesLayout() && f.Typed("context") && f.ContextInUse() != "" {
+			return cli.Usage(hint.With(fmt.Errorf("--discover %s selects the etcd of this node, but --context %s selects a cluster too", f.Discover, f.context), "omit one of the two"))
+		}
+		return nil
 	}
 	found, err := distro.Find(f.Root, f.Discover)
 	isNamed := f.Discover != discoverAuto && f.Discover != ""
 	if kine, isKine := errors.AsType[*distro.Kine](err); isKine && !onlyCertificates {
-		f.Kine, found, err = kine, kine.Node.On(f.Root), nil
-		scheme, socket, _ := strings.Cut(found.Endpoints[0], "://")
-		found.Endpoints = []string{scheme + "://" + f.Root.Path(socket)}
+		f.Kine, found, err = kine, f.nodeOf(kine), nil
 	}
 	switch {
 	case errors.Is(err, distro.ErrNothingFound) && !isNamed:
@@ -54,7 +55,7 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 	case err != nil:
 		return cli.Usage(hint.With(err, "use --discover auto to search for all layouts, or set --endpoints"))
 	}
-	f.Found = found
+	f.Discovered = found
 	c.TLS.CACert, c.TLS.Cert, c.TLS.Key = found.TLS.CACert, found.TLS.Cert, found.TLS.Key
 	if onlyCertificates {
 		return nil
@@ -69,17 +70,16 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 // wantsLocalCertificates reports whether the command line has both --discover NAME and the
 // endpoints of another member, and no setting names certificates.
 func (f *Flags) wantsLocalCertificates() bool {
-	named := f.Typed("discover") && f.Discover != discoverAuto && f.Discover != discoverNone
-	return named && f.Typed("endpoints") && f.onlyEndpointsSet()
+	return f.namesLayout() && f.Typed("endpoints") && f.onlyEndpointsSet()
 }
 
 // onlyEndpointsSet reports whether a flag or a variable sets the endpoints, without a context or certificates from any source.
 func (f *Flags) onlyEndpointsSet() bool {
-	return f.origins["endpoints"].Source != FromDefault && !f.hasCertificates() && f.context == ""
+	return f.origins["endpoints"].Source != FromDefault && !f.HasCertificates() && f.context == ""
 }
 
-// hasCertificates reports whether a flag, a variable or a context sets a file for TLS.
-func (c *ConnectionSettings) hasCertificates() bool {
+// HasCertificates reports whether a flag, a variable or a context sets a file for TLS.
+func (c *ConnectionSettings) HasCertificates() bool {
 	return cmp.Or(c.origins["cacert"], c.origins["cert"], c.origins["key"]).Source != FromDefault
 }
 
@@ -112,21 +112,15 @@ func (f *Flags) ReachNext() string {
 	return ""
 }
 
-// refuseIgnoredDiscovery returns an error if the user asks for the etcd of this node, but a setting
-// outside the command line selects the cluster.
-func (f *Flags) refuseIgnoredDiscovery() error {
-	source := f.addressOrigin()
-	if !f.Typed("discover") || f.Discover == discoverAuto || f.Typed("endpoints") || source.Source == FromFlag || source.Source == FromDefault {
-		return nil
-	}
-	return cli.Usage(hint.With(fmt.Errorf("--discover %s selects the etcd of this node, but the %s selects a cluster too", f.Discover, source),
-		"omit --discover, or use --config none and unset the connection variables"))
+// HasDiscoveredEndpoints reports whether discovery has chosen the whole connection. Call Connection first.
+func (f *Flags) HasDiscoveredEndpoints() bool {
+	return f.addressOrigin().Source == FromDefault && f.Discovered.Name != ""
 }
 
 // DefaultEndpoint reports whether neither a setting nor discovery selected an endpoint.
 // Call Connection first.
 func (f *Flags) DefaultEndpoint() bool {
-	return f.addressOrigin().Source == FromDefault && f.Found.Name == ""
+	return f.addressOrigin().Source == FromDefault && f.Discovered.Name == ""
 }
 
 // NodeAt returns the etcd of this node if dataDir is its data directory, and otherwise the zero Node.
@@ -156,9 +150,36 @@ func (f *Flags) Node() distro.Node {
 	if f.Discover == discoverNone {
 		return distro.Node{}
 	}
-	found, err := distro.Find(f.Root, "")
+	found, err := distro.Find(f.Root, f.Discover)
 	if err != nil {
 		return distro.Node{}
 	}
+	return found
+}
+
+// FindNode is Node for a command that works with a cluster, which may also be kine. The error says why an etcd that is
+// there cannot be used.
+func (f *Flags) FindNode() (distro.Node, error) {
+	if f.Discover == discoverNone {
+		return distro.Node{}, nil
+	}
+	found, err := distro.Find(f.Root, f.Discover)
+	if kine, isKine := errors.AsType[*distro.Kine](err); isKine {
+		return f.nodeOf(kine), nil
+	}
+	if errors.Is(err, distro.ErrNothingFound) || errors.Is(err, distro.ErrOtherStore) {
+		return distro.Node{}, nil
+	}
+	if err != nil {
+		return distro.Node{}, err
+	}
+	return found, nil
+}
+
+// nodeOf returns the node of kine, with the socket at which this process reaches it.
+func (f *Flags) nodeOf(kine *distro.Kine) distro.Node {
+	found := kine.Node.On(f.Root)
+	scheme, socket, _ := strings.Cut(found.Endpoints[0], "://")
+	found.Endpoints = []string{scheme + "://" + f.Root.Path(socket)}
 	return found
 }

@@ -25,6 +25,8 @@ type Inputs struct {
 	IgnoreContext bool
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool
+	// NamesLayout means that the command line asks for the etcd of this node, with --discover NAME.
+	NamesLayout bool
 }
 
 // A Layer has the settings from one source, by the name of their flag.
@@ -64,8 +66,9 @@ type merge struct {
 //
 // A flag overrides a variable, and a variable overrides the context. But a context is one cluster: it is left out if the
 // typed endpoints are not its own, it is never mixed with a cluster in the variables, and a typed --context overrides those.
-// A login is one setting, see login.
+// So does a typed --discover NAME. A login is one setting, see login.
 func MergeConnection(in Inputs) (c ConnectionSettings, err error) {
+	in, dropsLogin := in.besideLayout()
 	m := merge{Inputs: in, shell: in.Variables}
 	isOfTarget, err := m.useClusterOfTarget()
 	if !isOfTarget {
@@ -95,7 +98,7 @@ func MergeConnection(in Inputs) (c ConnectionSettings, err error) {
 			return c, fmt.Errorf("invalid --%s: %w", name, err)
 		}
 	}
-	c.context, c.leftOut, c.reached = m.name, leftOut, m.own.includes(&c)
+	c.context, c.leftOut, c.reached, c.hasDroppedLogin = m.name, leftOut, m.own.includes(&c), dropsLogin
 	if current := in.currentContext(); isOfTarget {
 		c.isOfTarget = current != m.name || in.File != in.Target.File
 		if current != m.name {
@@ -109,6 +112,22 @@ func MergeConnection(in Inputs) (c ConnectionSettings, err error) {
 		return c, nil
 	}
 	return c, m.keepTLS(&c, isOfContext)
+}
+
+// besideLayout returns the inputs without what --discover NAME replaces. A login goes with the cluster to which it
+// belongs, and stays if nothing selects another one.
+func (in Inputs) besideLayout() (_ Inputs, dropsLogin bool) {
+	if !in.NamesLayout || in.Typed.has("context", "endpoints", "discovery-srv") {
+		return in, false
+	}
+	certificates := []string{"cacert", "cert", "key"}
+	context := in.File.Contexts[in.currentContext()].layer()
+	if !in.Variables.has("endpoints", "discovery-srv") && !context.has(append(certificates, "endpoints", "discovery-srv")...) {
+		in.Variables = in.Variables.without(certificates...)
+		return in, false
+	}
+	in.File, in.Variables = in.File.withoutCurrent(), in.Variables.without(append(clusterSettings(), "context")...)
+	return in, true
 }
 
 // settingsOf parses layers, of which a later one overrides an earlier one.

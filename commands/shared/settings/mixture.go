@@ -145,16 +145,31 @@ func (m *merge) refuseMixture() error {
 			variables = append(variables, m.Variables[flag].Origin.Variable)
 		}
 	}
-	ignore := hint.ShellLine("--context", m.name)
 	if variables != nil && ofContext != nil {
 		return cli.Usage(hint.With(fmt.Errorf("refusing to mix settings of two clusters: %s from the environment, and %s from context %s of %s",
 			strings.Join(variables, ", "), strings.Join(ofContext, ", "), m.name, m.File.Path),
-			"use %s to ignore the environment, or unset %s", ignore, strings.Join(variables, " ")))
+			"%sunset %s", m.toIgnoreVariables(), strings.Join(variables, " ")))
 	}
 	if variables != nil && m.Variables.has("context") && m.variableHasOtherEndpoints() { // neither is more likely to be the cluster that the user means
 		return cli.Usage(hint.With(fmt.Errorf("%s selects context %s of %s, but %s selects another cluster",
 			m.Variables["context"].Origin.Variable, m.name, m.File.Path, m.Variables["endpoints"].Origin.Variable),
-			"use %s to ignore the environment, or unset one of the two", ignore))
+			"%sunset one of the two", m.toIgnoreVariables()))
 	}
 	return nil
+}
+
+// toIgnoreVariables returns the first half of a next step, or "". It names the context of the repository, because another
+// one would send its cluster there.
+func (m *merge) toIgnoreVariables() string {
+	args := []string{"--context", m.name}
+	if t := m.Target; t.Name != "" {
+		if t.Context == "" {
+			return ""
+		}
+		args[1] = t.Context
+		if t.File.Path != m.File.Path {
+			args = append(args, "--config", t.File.Path)
+		}
+	}
+	return "use " + hint.ShellLine(args...) + " to ignore the environment, or "
 }

@@ -35,3 +35,8 @@ func (f *Flags) Typed(flag string) bool { return f.Origin(flag).Source == FromFl
 
 // Variable returns the name of the variable that has set a flag, or "". Call Fill first.
 func (f *Flags) Variable(flag string) string { return f.Origin(flag).Variable }
+
+// IsTypedOn reports whether the command line turns on a flag that needs no value. Call Fill first.
+func (f *Flags) IsTypedOn(flag string) bool {
+	return f.Typed(flag) && f.filled.Lookup(flag).Value.String() == "true"
+}

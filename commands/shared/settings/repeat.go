@@ -58,6 +58,24 @@ func (f *Flags) ImpliedContext() string {
 	return f.context
 }
 
+// ContextEndpoints returns the endpoints that the selected context lists. Call Fill first.
+func (f *Flags) ContextEndpoints() []string {
+	if f.File == nil {
+		return nil
+	}
+	return f.File.Contexts[f.context].endpoints()
+}
+
+// ArgsAgainstDroppedLogin returns the empty flags that keep a login which --discover has dropped from typed endpoints.
+func (f *Flags) ArgsAgainstDroppedLogin() (args []string) {
+	for _, name := range []string{"user", "auth-jwt-token"} {
+		if f.hasDroppedLogin && f.inputs.Variables.has(name) && !f.Typed(name) {
+			args = append(args, "--"+name+"=")
+		}
+	}
+	return args
+}
+
 // BucketArgs returns the arguments with which another command reaches the same S3 service. It returns
 // nil for a command with two services. Call Fill first.
 func (f *Flags) BucketArgs() (args []string) {

@@ -62,12 +62,11 @@ func parseEncryptionConfig(file io.ReadCloser, name string) (*kube.EncryptionCon
 	return c, nil
 }
 
-// NodeOf discovers the etcd and the API server of this node, if the source is the
-// etcd of this node.
-func NodeOf(a *app.App, source string) (distro.Node, error) {
+// NodeOf returns this node if the source is its data directory, or its running cluster.
+func NodeOf(ctx context.Context, a *app.App, source string) (distro.Node, error) {
 	if source == "" {
 		_, err := a.Settings()
-		return a.Global.Found, err
+		return a.OwnNode(ctx), err
 	}
 	return a.Global.NodeAt(source), nil
 }

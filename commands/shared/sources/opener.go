@@ -22,11 +22,7 @@ func EncryptionConfigOf(a *app.App, config string) (*kube.EncryptionConfig, erro
 	if config != AutoConfig {
 		return ReadEncryptionConfig(a, config)
 	}
-	node := a.Global.Found // --discover can select one of several distributions
-	if node.EncryptionConfig == "" {
-		node = a.Global.Node()
-	}
-	parsed, err := FoundEncryptionConfig(a, node)
+	parsed, err := FoundEncryptionConfig(a, a.Global.Node())
 	if err == nil && parsed == nil {
 		err = errNoConfig
 	}

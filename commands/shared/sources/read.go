@@ -167,7 +167,7 @@ func (f *Flags) KeysOf(ctx context.Context, a *app.App, source *Source) (*Keyspa
 		if err != nil {
 			return nil, err
 		}
-		keys := LiveKeys(a, client)
+		keys := LiveKeys(ctx, a, client)
 		keys.Live.Serializable = f.Consistency == "s"
 		if keys.Live.Serializable {
 			a.Warn("the result may be outdated: with --consistency s, a member answers without asking the others")
@@ -193,8 +193,8 @@ func (f *Flags) SavedBy(k *Keyspace) string {
 }
 
 // LiveKeys returns the keys of a running cluster. Closing them closes the client.
-func LiveKeys(a *app.App, client *clientv3.Client) *Keyspace {
-	live := &keyspace.Cluster{Client: client, Timeout: a.Global.CommandTimeout, Stall: WatchStall, Likely: a.Global.Found.KeyPrefixes}
+func LiveKeys(ctx context.Context, a *app.App, client *clientv3.Client) *Keyspace {
+	live := &keyspace.Cluster{Client: client, Timeout: a.Global.CommandTimeout, Stall: WatchStall, Likely: a.OwnNode(ctx).KeyPrefixes}
 	return &Keyspace{Source: live, From: &Source{Kind: Live}, Live: live, Name: strings.Join(client.Endpoints(), ","), Taken: a.Now(), Close: client.Close}
 }
 
