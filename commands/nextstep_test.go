@@ -18,6 +18,7 @@ func TestASuggestedCommandGetsTheFlagsThatItNeeds(t *testing.T) {
 	flags := nextstep.Flags{
 		Connection: []string{"--config=c", "--context=$a", "--endpoints=e", "--expect-cluster-id=1"},
 		Store:      []string{"--s3-endpoint=s"},
+		Endpoints:  []string{"e", "member:2379"},
 		Tree:       func() *cobra.Command { return root },
 	}
 	added := strings.NewReplacer("{config}", "--config=c", "{context}", "--config=c '--context=$a'", "{store}", "--s3-endpoint=s",
@@ -35,7 +36,8 @@ func TestASuggestedCommandGetsTheFlagsThatItNeeds(t *testing.T) {
 		"etcdkit snapshot restore @main/latest --config other",
 		"etcdkit {config} config get-contexts",
 		"etcdkit {all} db du", "etcdkit {context} db keys latest", "etcdkit db info file.db",
-		"etcdkit {context} --endpoints=other health", "etcdkit --endpoints=other --cert=c user list", "etcdkit --discover=k3s --endpoints=other health",
+		"etcdkit {context} --endpoints=https://member:2379 health", "etcdkit --endpoints=other health", "etcdkit --endpoints=e,other health",
+		"etcdkit --endpoints=other --cert=c user list", "etcdkit --discover=k3s --endpoints=other health",
 		"etcdkit help exit-codes", "etcdkit options", "etcdkit disk check", "chown etcdkit file",
 	} {
 		want := added.Replace(line)
@@ -44,6 +46,19 @@ func TestASuggestedCommandGetsTheFlagsThatItNeeds(t *testing.T) {
 		}
 		if again := flags.Complete(want); again != want {
 			t.Errorf("completed twice: %s", again)
+		}
+	}
+}
+
+func TestOnlyATypedContextGoesToUnknownEndpoints(t *testing.T) {
+	t.Parallel()
+	for want, flags := range map[string]nextstep.Flags{
+		"etcdkit health --endpoints other":                {Context: "prod", Endpoints: []string{"e"}},
+		"etcdkit --context=prod health --endpoints e":     {Context: "prod", Endpoints: []string{"e"}},
+		"etcdkit --context=prod health --endpoints other": {Connection: []string{"--context=prod"}, IsContextTyped: true},
+	} {
+		if got := flags.Complete(strings.Replace(want, " --context=prod", "", 1)); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
 }

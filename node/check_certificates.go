@@ -15,13 +15,11 @@ import (
 // hasUsableCertificates refuses a procedure that would change the node, and then wait in vain for its start. The
 // refusal does not mention --force, which cannot make the start succeed.
 func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
-	n := m.Node
-	n.TLS = m.Client.TLS
-	faults, repair := thisnode.UnusableCertificates(ctx, m.Root, n, m.Now())
-	if faults == nil {
+	faults := m.startFaults(ctx, p)
+	if faults.Certificates == nil {
 		return nil
 	}
-	evidence := "this node cannot work with its certificates: " + strings.Join(faults, "; ")
+	evidence := "this node cannot work with its certificates: " + strings.Join(faults.Certificates, "; ")
 	if m.forcesStart(p) {
 		p.warn("%s", evidence)
 		return nil
@@ -29,9 +27,9 @@ func (m *Machine) hasUsableCertificates(ctx context.Context, p *Plan) error {
 	next := hint.Steps{{Why: "then check the cluster, which may need no " + string(p.Job.Procedure), Command: checkHealth().Command}}
 	if name := string(p.Job.Procedure); p.Job.Procedure == Start || p.Job.Procedure == Restart {
 		repeat := hint.Steps{{Where: hint.On(hint.ThisNode), Why: "repeat the " + name, Command: hint.ShellLine("etcdkit", "node", name)}}
-		next = append(repeat, thisnode.AfterReissue(ctx, m.Root, n)...)
+		next = append(repeat, thisnode.AfterReissue(ctx, m.Root, m.withClientTLS())...)
 	}
-	return hint.WithSteps(refuse("%s", evidence), append(repair, next...)...)
+	return hint.WithSteps(refuse("%s", evidence), slices.Concat(faults.Reissue, next)...)
 }
 
 // adviseOnTLS adds the next step to a refusal if a member runs, but has failed the TLS handshake. No restore repairs that.

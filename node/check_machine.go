@@ -21,10 +21,24 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
+// startFaults reads the node once for each plan.
+func (m *Machine) startFaults(ctx context.Context, p *Plan) thisnode.StartFaults {
+	if p.faults == nil {
+		p.faults = new(thisnode.FindStartFaults(ctx, m.Root, m.withClientTLS(), m.Now()))
+	}
+	return *p.faults
+}
+
+// withClientTLS returns the node with the certificates that this run will show to its member.
+func (m *Machine) withClientTLS() distro.Node {
+	n := m.Node
+	n.TLS = m.Client.TLS
+	return n
+}
+
 // kubeletRuns refuses to rely on a kubelet that would start no pod.
-func (m *Machine) kubeletRuns(ctx context.Context, _ *Plan) error {
-	hasPods := m.Etcd.Manager == distro.Kubelet || m.APIServer.Manager == distro.Kubelet
-	if !hasPods || !thisnode.IsKubeletInactive(ctx, m.Root) {
+func (m *Machine) kubeletRuns(ctx context.Context, p *Plan) error {
+	if !m.startFaults(ctx, p).IsKubeletInactive {
 		return nil
 	}
 	return hint.With(refuse("the kubelet does not run, so it would start no static pod"),

@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/files/owner"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
@@ -50,10 +50,7 @@ func (m *Machine) HighestRevision(ctx context.Context) (highest int64) {
 }
 
 // hasWAL reports whether etcd continues from its data. Otherwise it follows --initial-cluster.
-func (m *Machine) hasWAL() bool {
-	segments, _ := regular.WithEnding(m.data().WAL(m.WALDir), ".wal") // etcd also takes an error for none
-	return len(segments) > 0
-}
+func (m *Machine) hasWAL() bool { return thisnode.CheckWAL(m.Node) == nil }
 
 func (m *Machine) isDataInUse() bool { return datadir.IsInUse(m.data().Database()) }
 

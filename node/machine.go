@@ -94,8 +94,8 @@ func (m *Machine) await(ctx context.Context, try func(context.Context) error) er
 }
 
 // refuseForcedCluster refuses to start an etcd that would leave its cluster.
-func (m *Machine) refuseForcedCluster(context.Context, *Plan) error {
-	if !m.ForcesNewCluster {
+func (m *Machine) refuseForcedCluster(ctx context.Context, p *Plan) error {
+	if !m.startFaults(ctx, p).ForcesNewCluster {
 		return nil
 	}
 	return hint.With(refuse("etcd has the setting force-new-cluster, with which each start makes a cluster of its own"),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -29,6 +30,7 @@ type Plan struct {
 	// EndsQuorum means that the cluster serves no requests while this node restarts.
 	EndsQuorum bool
 
+	faults *thisnode.StartFaults // see Machine.startFaults
 	// apiServers are the hosts that have an API server of the cluster to restore, but no member.
 	apiServers []string
 	// lacksQuorum means that etcd has started, but needs further nodes. The API server cannot become ready until they run.

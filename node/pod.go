@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"os"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -113,7 +113,7 @@ func (m *Machine) checkPods(p *Plan) error {
 	if m.Etcd.Manager != distro.Kubelet && m.APIServer.Manager != distro.Kubelet {
 		return nil
 	}
-	if copies := slices.Concat(m.APIServer.Copies(m.Root), m.Etcd.Copies(m.Root)); len(copies) > 0 {
+	if copies := thisnode.PodCopies(m.Root, m.Node); len(copies) > 0 {
 		return hint.WithSteps(refuse("the kubelet would start the pod again from %s", strings.Join(copies, ", ")), distro.MoveCopies(copies))
 	}
 	if distro.KubeletOf(m.Root).Manager != distro.Systemd {

@@ -4,17 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"slices"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -127,36 +125,18 @@ func (r *restarting) canStartAPIServer(ctx context.Context, p *Plan) error {
 	if r.APIServer.Manager == distro.Unmanaged || r.ping(ctx, r.APIAddress) != listening {
 		return nil
 	}
-	if err := r.checkEncryptionFile(); err != nil {
+	if err := r.startFaults(ctx, p).Encryption; err != nil {
 		if r.Force {
 			p.warn("the API server may not start again: %v", err)
 			return nil
 		}
 		return hint.With(refuse("the API server would not start again: %v", err),
-			"correct that file, or copy it from another control-plane node, and run the command again\n--force restarts anyway")
+			thisnode.ToRepairEncryption+", and run the command again\n--force restarts anyway")
 	}
 	if r.planned.serving == nil || r.Change.do != nil { // a change can give it other keys
 		return nil
 	}
 	return r.canReadSecretsAt(ctx, p, r.lock.through)
-}
-
-// checkEncryptionFile returns an error if the API server names a file that is missing or invalid.
-func (m *Machine) checkEncryptionFile() error {
-	if m.EncryptionConfig == "" {
-		return nil
-	}
-	raw, err := m.readFile(m.EncryptionConfig)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("its encryption configuration %s is missing", m.EncryptionConfig)
-	}
-	if err == nil {
-		_, err = kube.ParseEncryptionConfig(raw)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", m.EncryptionConfig, err)
-	}
-	return nil
 }
 
 // awaitTurn waits for the maintenance lock, and then checks the quorum anew, because the plan may be minutes old.

@@ -41,8 +41,8 @@ func (m *Machine) noteSilence(p *Plan, silent []Peer) {
 
 // refuseSecondCluster returns an error unless the member would start in the cluster of its peers.
 func (m *Machine) refuseSecondCluster(ctx context.Context, p *Plan, k peerports.Known, own peerports.Data) error {
-	if !m.hasWAL() && !m.forcesStart(p) {
-		return hint.With(refuse("%s has no WAL, so etcd could start a new, empty cluster", m.DataDir),
+	if err := m.startFaults(ctx, p).WAL; err != nil && !m.forcesStart(p) {
+		return hint.With(refuse("%v, so etcd could start a new, empty cluster", err),
 			"if the cluster runs, then %s\notherwise, restore it; %s", m.ToReplace("this node"), startAnyway(p))
 	}
 	own.Members = ondisk.PeersOf(m.files().Members(ctx))

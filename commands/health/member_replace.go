@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -94,14 +95,17 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		return cli.Guard(hint.With(fmt.Errorf("%w: %s adds, names and starts its members itself", maintain.ErrRefused, node.Name),
 			"%s\n%s", distro.BeforeReplacing(), node.Advice.Replace))
 	}
-	if node.Operable() {
-		a.Note("if the member keeps its machine, one command does everything; %s", node.ToReplace("that node"))
-	}
-	if node.Advice.Replace != nil {
-		a.Note("this command replaces only the member; %s can replace the whole node:\n%s", node.Name, node.ToReplaceMachine())
-	}
 	if opts.Name == "" || len(opts.PeerURLs) == 0 {
-		return cli.Usagef("--name and --peer-urls of the new member are required")
+		err := errors.New("--name and --peer-urls of the new member are required")
+		if others := otherReplacements(node); others != nil {
+			err = hint.With(err, "%s", strings.Join(others, "\n"))
+		}
+		return cli.Usage(err)
+	}
+	if opts.DryRun { // a run that acts offers no alternatives
+		for _, other := range otherReplacements(node) {
+			a.Note("%s", other)
+		}
 	}
 	opts.PeerURLs = cluster.CleanURLs(opts.PeerURLs)
 	if err := app.CheckPeerURLs(opts.PeerURLs); err != nil {
@@ -150,6 +154,17 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		noteStaleContext(ctx, a, tools.Doors, endpoints)
 	}
 	return errors.Join(printErr, app.Judged(err))
+}
+
+// otherReplacements returns what the node offers in place of this command.
+func otherReplacements(node distro.Node) (all []string) {
+	if node.Operable() {
+		all = append(all, "if the member keeps its machine, one command does everything; "+node.ToReplace("that node").String())
+	}
+	if node.Advice.Replace != nil {
+		all = append(all, fmt.Sprintf("this command replaces only the member; %s can replace the whole node:\n%s", node.Name, node.ToReplaceMachine()))
+	}
+	return all
 }
 
 // noteStaleContext says how to update a context that has an endpoint of no member. The replacement is done, so it ignores errors.

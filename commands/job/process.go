@@ -64,7 +64,7 @@ func call(ctx context.Context, a *app.App, configFile string, line jobs.CommandL
 	env.Environ = scheduler.Environ(line.Variables)
 	inner := app.New(a.Name, a.Dialect, env)
 	inner.Global.IgnoreCurrent = true
-	inner.HowToCreate = line.HowToCreate
+	inner.IsJob, inner.HowToCreate = true, line.HowToCreate
 
 	ended := make(chan int, 1)
 	go func() { ended <- a.RunWith(ctx, inner, line.Args) }()

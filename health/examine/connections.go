@@ -24,6 +24,9 @@ func (e *evidence) askOwnPeerPort(ctx context.Context, access ask.Access, opts c
 	if e.known.State == thisnode.Answers && (n.Operable() || hasPeerCA(n)) && access.AskPeer != nil && len(n.PeerURLs) > 0 {
 		e.ownPeerPort = e.ports(access, opts).Ask(ctx, peerports.Peer{Name: e.own, PeerURLs: n.PeerURLs})
 	}
+	if e.ownPeerPort != nil && hasPeerCA(n) && etcd.IsCertificateAlert(e.ownPeerPort[0].Err) { // the advice depends on who else has the old CA
+		e.otherPeerPorts = e.ports(access, opts).Ask(ctx, peerports.Others(n, e.listed())...)
+	}
 }
 
 // hasPeerCA reports whether the peer port can reject a certificate that the client port accepts.
@@ -38,11 +41,13 @@ func (e *evidence) findRejections() {
 	}
 	peers := e.overview.Scan
 	if e.ownPeerPort != nil && hasPeerCA(e.known.Node) {
-		peers = e.ownPeerPort
+		peers = slices.Concat(e.ownPeerPort, e.otherPeerPorts)
 	}
-	e.known.Rejections.AtPeerPort = slices.ContainsFunc(peers, func(seen peerports.Observation) bool {
-		return seen.Tie.IsKnown() && etcd.IsTLSAlert(seen.Err)
-	})
+	for _, seen := range peers {
+		if seen.Tie.IsKnown() && etcd.IsCertificateAlert(seen.Err) {
+			e.known.Rejections.AtPeerPort = append(e.known.Rejections.AtPeerPort, seen.Name)
+		}
+	}
 }
 
 // withLocalCause returns a problem of package verdict. That package cannot read the files of a node, so its steps for

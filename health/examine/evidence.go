@@ -56,6 +56,7 @@ type slowEvidence struct {
 	gaps      []problem.Gap
 
 	ownPeerPort     peerports.Scan // nil unless the member of this node answers
+	otherPeerPorts  peerports.Scan // nil unless that port has rejected the certificate of this node
 	isAPIServerHeld bool
 	yetToJoin       []peerports.Peer // after a restore on this node
 }

@@ -12,6 +12,7 @@ package examine
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -24,7 +25,9 @@ import (
 	"github.com/etcdkit/etcdkit/health/thisnode/ondisk"
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -51,6 +54,8 @@ type Examiner struct {
 	IsDeciding bool
 	// UpgradeTo, if set, is the minor version with which the settings and the WAL of the node are compared.
 	UpgradeTo string
+	// IsJob means that the report goes to people who may not know what an operator is doing on the node.
+	IsJob bool
 	// IsLive means that a person watches repeated examinations. They renew the slow evidence only now and then.
 	IsLive bool
 
@@ -84,5 +89,18 @@ func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []s
 	}
 	report.Problems, report.Gaps = advise(e, find(e)), append(report.Gaps, e.gaps...)
 	report.Conclude()
-	return report, cmp.Or(report.Err(opts.Strict), e.explainedOutage())
+	failure := cmp.Or(report.Err(opts.Strict), e.explainedOutage())
+	if x.IsJob && failure != nil && e.known.State == thisnode.Silent && e.files().WasStopped(x.Node.Etcd) {
+		failure = e.leaveToOperator(&report, failure)
+	}
+	return report, failure
+}
+
+// leaveToOperator replaces all advice for a node that was stopped on purpose. A start could spoil a restore.
+func (e *evidence) leaveToOperator(report *verdict.Report, failure error) error {
+	const next = "change nothing while somebody works on the cluster; if nobody does, run health on this node"
+	for i := range report.Problems {
+		report.Problems[i].Advice = hint.Text(next)
+	}
+	return hint.Replace(fmt.Errorf(`this node was stopped on purpose, by "node stop" at %s: %w`, output.Time(e.files().StoppedAt(e.Node.Etcd)), failure), next)
 }

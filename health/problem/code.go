@@ -104,6 +104,7 @@ const (
 	DataDirReset              Code = "data-dir-reset"
 	KubeadmConfigLacks        Code = "kubeadm-config-lacks"
 	DatabaseHidden            Code = "database-hidden"
+	CannotRestart             Code = "cannot-restart"
 	NoVolume                  Code = "data-on-no-volume"
 	DiskFull                  Code = "disk-full"
 	DiskNearlyFull            Code = "disk-nearly-full"

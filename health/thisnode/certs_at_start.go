@@ -13,9 +13,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// UnusableCertificates returns the faults in the dates and addresses of a node's certificates with which its start is
+// unusableCertificates returns the faults in the dates and addresses of a node's certificates with which its start is
 // sure to fail, and the steps that repair them. n.TLS is how the caller will connect to the member.
-func UnusableCertificates(ctx context.Context, root fs.FS, n distro.Node, now time.Time) (faults []string, repair hint.Steps) {
+func unusableCertificates(ctx context.Context, root fs.FS, n distro.Node, now time.Time) (faults []string, repair hint.Steps) {
 	f := Facts{Node: n, Now: now, leaves: readLeaves(root, n)}
 	verified := f.selectLeaves(f.isVerified)
 	for _, ca := range readCertificates(root, f.Known) {
@@ -46,7 +46,7 @@ func UnusableCertificates(ctx context.Context, root fs.FS, n distro.Node, now ti
 	return faults, repair
 }
 
-// AfterReissue returns what remains to do when a node has started after the repair of UnusableCertificates. Call it
+// AfterReissue returns what remains to do when a node has started after StartFaults.Reissue. Call it
 // before that repair, which removes the evidence of a new address.
 func AfterReissue(ctx context.Context, root fs.FS, n distro.Node) hint.Steps {
 	f := Facts{Node: n, leaves: readLeaves(root, n)}

@@ -20,6 +20,7 @@ import (
 
 // Drift is where a node differs from what should run on it. Reading it needs no answer of etcd, so it can run beside a check.
 type Drift struct {
+	startFaults    StartFaults
 	copies         []string // further manifests of etcd
 	unappliedFlags []string
 	kubelet        kubelet
@@ -37,14 +38,15 @@ func ReadDrift(ctx context.Context, root machine.Root, n distro.Node, now time.T
 	d := Drift{undecryptable: undecryptable(ctx, root, n.APIServer, now), restored: restoreSinceAPIServer(root, n)}
 	d.missingDisk, d.movedAPIServer = FindMissingDisk(root, n), n.MovedAPIServer(root)
 	d.configFile, d.unknownKeys = n.UnknownKeys(root)
+	d.startFaults = FindStartFaults(ctx, root, n, now)
 	if n.Etcd.Manager == distro.Kubelet {
-		d.copies, d.unappliedFlags, d.kubelet = n.Etcd.Copies(root), n.UnappliedFlags(root, now), readKubelet(ctx, root, now)
+		d.copies, d.unappliedFlags, d.kubelet = n.Etcd.Copies(root), n.UnappliedFlags(root, now), readKubelet(ctx, root, now, d.startFaults.IsKubeletInactive)
 	}
 	return d
 }
 
 // undecryptable reads the end of the API server's messages. While one object cannot be decrypted, the API server tries
-// to list its resource about once a second. The texts are those of k8s.io/apiserver/pkg/storage/value.
+// to list its resource about once a second.
 func undecryptable(ctx context.Context, root machine.Root, api distro.Service, now time.Time) (what string) {
 	const window = 30 * time.Second
 	if api.Manager == distro.Unmanaged {
@@ -55,8 +57,7 @@ func undecryptable(ctx context.Context, root machine.Root, api distro.Service, n
 		return ""
 	}
 	for _, l := range runs[len(runs)-1] {
-		lacksKey := containsAny(l.Text, []string{"no matching key was found", "no matching prefix found", "identity transformer tried to read encrypted data"})
-		if now.Sub(l.Time) > window || (!lacksKey && !strings.Contains(l.Text, "unable to transform key")) {
+		if now.Sub(l.Time) > window || !containsAny(l.Text, failedDecryption().Messages) {
 			continue
 		}
 		if strings.Contains(strings.ToLower(l.Text), "secret") {
@@ -114,7 +115,7 @@ func JudgeDrift(f Facts) (all []problem.Problem) {
 	if !f.isBlockedByDrift() {
 		all = f.driftOfEtcd()
 	}
-	return slices.Concat(f.forcedCluster(), all, f.stoppedKubelet(), f.unappliedManifest(), f.unknownSettings(), f.movedAPIServer(), f.apiCrashes(), f.undecryptableObjects(), f.outdatedAPIServer())
+	return slices.Concat(f.forcedCluster(), all, f.secondAPIManifest(), f.stoppedKubelet(), f.unappliedManifest(), f.unknownSettings(), f.movedAPIServer(), f.apiCrashes(), f.undecryptableObjects(), f.outdatedAPIServer())
 }
 
 // forcedCluster reports a flag that is meant for one start.
@@ -140,6 +141,15 @@ func (f Facts) secondManifest() []problem.Problem {
 	}
 	return advise(problem.Warning, problem.SecondManifest, steps, "%s also defines the pod of etcd, so the kubelet may ignore %s",
 		shown(strings.Join(copies, ", ")), f.Node.Etcd.Manifest())
+}
+
+func (f Facts) secondAPIManifest() []problem.Problem {
+	copies := slices.DeleteFunc(slices.Clone(f.Drift.startFaults.PodCopies), func(file string) bool { return slices.Contains(f.Drift.copies, file) })
+	if len(copies) == 0 {
+		return nil
+	}
+	return advise(problem.Warning, problem.SecondManifest, hint.Steps{distro.MoveCopies(copies)}, "%s also defines the pod of the API server, so the kubelet may ignore %s",
+		shown(strings.Join(copies, ", ")), f.Node.APIServer.Manifest())
 }
 
 // unappliedManifest leaves the advice to the problem that explains it, if there is one.

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/etcdlog"
 	"github.com/etcdkit/etcdkit/health/peerports"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
@@ -81,11 +82,13 @@ type Facts struct {
 	disks            []disk
 	oldData          oldData
 	hidden           *problem.Problem // etcd has another database open than that of its data directory
+	seesData         bool             // the data directory is that of the host, and not an empty one of a container
 	denied           []string         // files that etcd's user cannot open
 
-	certificates []certificateFile
-	apiFault     string // why etcd cannot accept the certificate of the API server
-	isAPIAstray  bool   // nothing listens at the endpoints of the API server
+	certificates   []certificateFile
+	apiFault       string // why etcd cannot accept the certificate of the API server
+	isAPIListening bool
+	isAPIAstray    bool // nothing listens at the endpoints of the API server
 
 	leaves              []leaf
 	trust               trust
@@ -126,6 +129,8 @@ func Gather(ctx context.Context, root machine.Root, known Known) Facts {
 		if n.Operable() {
 			f.outdatedControllers = distro.OutdatedControllers(root, known.Now)
 		}
+		f.seesData = known.Drift.startFaults.WAL != nil && (datadir.IsInUse(datadir.At(n.DataDir).Database()) || len(n.PIDs(root, n.Etcd)) > 0)
+		f.isAPIListening = known.Drift.startFaults.Encryption != nil && !refuses(ctx, n.APIAddress)
 		if shouldRun(root, n.APIServer) && refuses(ctx, n.APIAddress) {
 			f.apiCrash = readAPICrash(ctx, root, n.APIServer)
 		}
@@ -138,7 +143,7 @@ func Gather(ctx context.Context, root machine.Root, known Known) Facts {
 	}
 	if n.Etcd.Manager == distro.Kubelet {
 		text, _ := readEnd(root, n.Etcd.Manifest()) // it is elsewhere after a stop
-		f.manifest, f.isKubeletStopped = string(text), IsKubeletInactive(ctx, root)
+		f.manifest, f.isKubeletStopped = string(text), isKubeletInactive(ctx, root)
 	}
 	return f
 }

@@ -54,6 +54,17 @@ type failedHandshakes struct {
 	example string // the last error
 }
 
+// otherFault stands for the errors of a connection that nothing else explains, such as that of a proxy.
+func otherFault() handshakeFault {
+	return handshakeFault{what: "etcd cannot connect to its peers", next: "repair that cause; check the peer URLs, and the proxy variables of etcd, such as HTTPS_PROXY"}
+}
+
+// isUnexplained reports whether the error of a connection says more than that a peer is silent, or has just ended.
+func isUnexplained(failure string) bool {
+	what, _ := explainPeerError(failure)
+	return failure != "" && what == failedPeerConnection && !containsAny(failure, []string{"EOF", "connection reset", "broken pipe", "context canceled"})
+}
+
 const (
 	// handshakeWindow is how far back the warnings count.
 	handshakeWindow = time.Minute
@@ -61,6 +72,8 @@ const (
 	minRejections = 60
 	// minProbes is for the member's own attempts. It reports two for each peer every 5 seconds.
 	minProbes = 3
+
+	proberWarning = "prober detected unhealthy status"
 )
 
 // failedHandshakesIn reads the latest run. It ignores errors that only mean that a peer is silent.
@@ -68,7 +81,7 @@ func failedHandshakesIn(runs []etcdlog.Run, now time.Time) failedHandshakes {
 	if len(runs) == 0 {
 		return failedHandshakes{}
 	}
-	faults := handshakeFaults()
+	faults := append(handshakeFaults(), otherFault())
 	rejections, probes := make([]failedHandshakes, len(faults)), make([]failedHandshakes, len(faults))
 	for _, l := range runs[len(runs)-1] {
 		if now.Sub(l.Time) > handshakeWindow {
@@ -76,11 +89,14 @@ func failedHandshakesIn(runs []etcdlog.Run, now time.Time) failedHandshakes {
 		}
 		entry := etcdlog.Parse(l.Text)
 		i := slices.IndexFunc(faults, func(f handshakeFault) bool { return containsAny(entry.Field("error"), f.errors) })
+		if i < 0 && entry.Text == proberWarning && isUnexplained(entry.Field("error")) {
+			i = len(faults) - 1
+		}
 		switch {
 		case i < 0:
 		case entry.Text == "rejected connection on peer endpoint":
 			rejections[i] = failedHandshakes{faults[i], rejections[i].count + 1, entry.Field("error")}
-		case entry.Text == "prober detected unhealthy status":
+		case entry.Text == proberWarning:
 			probes[i] = failedHandshakes{faults[i], probes[i].count + 1, entry.Field("error")}
 		}
 	}
@@ -107,6 +123,10 @@ func (f Facts) peerConnections() []problem.Problem {
 	if h.count == 0 || f.isDown() || isExplained {
 		return nil
 	}
+	attempt := "failed handshake"
+	if h.errors == nil {
+		attempt = "failed connection"
+	}
 	return find(problem.Warning, problem.PeerHandshakes, h.next, "%s: in the last minute, etcd has logged %s with its peers: %s",
-		h.what, output.Count(h.count, "failed handshake"), shown(h.example))
+		h.what, output.Count(h.count, attempt), shown(h.example))
 }

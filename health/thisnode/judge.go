@@ -60,6 +60,7 @@ func Judge(f Facts) (r Result) {
 	r.Findings, r.RenewCA = f.expiry()
 	r.Findings = slices.Concat(f.noVolume(), f.missingDisk(), f.hiddenDatabase(), f.copiedData(), f.earlyCertificates(), r.Findings,
 		f.oldCA(), f.foreignCertificates(), f.unusablePeerCertificate(), f.unfinishedRenewal(), obstacles, f.peerConnections(), f.membership(), f.apiServer(), f.apiAccess(), f.littleSpace(), f.restart())
+	r.Findings = append(r.Findings, f.cannotRestart(r.Findings)...)
 	return r
 }
 

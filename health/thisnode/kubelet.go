@@ -24,7 +24,7 @@ type kubelet struct {
 	deadSocket string // of its container runtime, if nothing listens there
 }
 
-func readKubelet(ctx context.Context, root machine.Root, now time.Time) (k kubelet) {
+func readKubelet(ctx context.Context, root machine.Root, now time.Time, isInactive bool) (k kubelet) {
 	service := distro.KubeletOf(root)
 	if service.Manager != distro.Systemd || !exists(root, "/run/systemd/system") { // a container may see only some files of its node
 		return k
@@ -32,7 +32,7 @@ func readKubelet(ctx context.Context, root machine.Root, now time.Time) (k kubel
 	if socket := distro.RuntimeSocket(root); socket != "" && isDeadSocket(ctx, root.Path(socket)) {
 		k.deadSocket = socket
 	}
-	k.booted, k.isInactive = machine.Booted(root), IsKubeletInactive(ctx, root)
+	k.booted, k.isInactive = machine.Booted(root), isInactive
 	if !k.isInactive {
 		return k
 	}
@@ -75,11 +75,11 @@ func (f Facts) kubeletFault() []problem.Problem {
 	return nil
 }
 
-// stoppedKubelet is only a note, because an upgrade stops the kubelet, too.
+// stoppedKubelet does not hold up a script that waits for the verdict, because an upgrade stops the kubelet, too.
 func (f Facts) stoppedKubelet() []problem.Problem {
-	if !f.Drift.kubelet.isInactive || f.State != Answers || f.kubeletFault() != nil {
+	if !f.Drift.startFaults.IsKubeletInactive || f.State != Answers || f.kubeletFault() != nil {
 		return nil
 	}
-	return advise(problem.Info, problem.KubeletDown, hint.Steps{{Why: "start it", Command: "systemctl start kubelet"}},
-		"the kubelet does not run, so nothing would start etcd again")
+	return advise(problem.Warning, problem.KubeletDown, hint.Steps{{Why: "start it", Command: "systemctl start kubelet"}},
+		"the kubelet does not run, so nothing would start the static pods again")
 }

@@ -41,7 +41,7 @@ func (s *LogTracker) addPlain(l *etcdlog.Line) {
 		}
 	case l.Fatal() != "":
 		e := s.episodeAt(l, l.Fatal())
-		isOfEtcd := strings.Contains(l.Program, "etcd") || followsMessage || (!isHost && !s.followsOtherProgram)
+		isOfEtcd := strings.Contains(l.Program, "etcd") || followsMessage || (!isHost && !s.followsOtherProgram && !isErrorOfClient(e.text))
 		isDamageOfHost := s.isHosted && (isUnreadable(e.text) || strings.Contains(e.text, "freepages"))
 		if isOfEtcd || isDamageOfHost {
 			s.addFailure(e)

@@ -176,5 +176,7 @@ func explainPeerError(failure string) (what, next string) {
 	case containsAny(failure, []string{"timeout", "timed out", "deadline exceeded", "no route to host", "unreachable"}):
 		return "a peer does not answer", "check that its machine runs, and that no firewall blocks the peer port"
 	}
-	return "the connection to a peer fails", "read the log of that peer"
+	return failedPeerConnection, "read the log of that peer"
 }
+
+const failedPeerConnection = "the connection to a peer fails"

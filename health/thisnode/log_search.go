@@ -108,7 +108,7 @@ func (s *LogTracker) Search(number int64, line string, isOfEtcd bool) {
 			continue
 		}
 		m := &t.mentions[n.mention]
-		isNamed := t.isOfEtcd || namesEtcd(string(t.text[min(t.begin, from+at):]))
+		isNamed := t.isOfEtcd || m.code == problem.APIServerCannotDecrypt || namesEtcd(string(t.text[min(t.begin, from+at):]))
 		isNamed = isNamed && m.What != noAccess().What // a client lacks access to etcd's certificates in the same words
 		if isNamed || !m.namesEtcd {
 			m.Quote, m.message, m.position, m.namesEtcd = Quote{File: s.File, Line: number}, n.message, t.lines, isNamed

@@ -20,8 +20,8 @@ import (
 // programTime limits a question to another program of the node.
 const programTime = 5 * time.Second
 
-// IsKubeletInactive reports whether systemd says that the kubelet of the node below root does not run.
-func IsKubeletInactive(ctx context.Context, root machine.Root) bool {
+// isKubeletInactive reports whether systemd says that the kubelet of the node below root does not run.
+func isKubeletInactive(ctx context.Context, root machine.Root) bool {
 	const inactive = 3
 	kubelet := distro.KubeletOf(root)
 	if kubelet.Manager != distro.Systemd {

@@ -1,6 +1,9 @@
 package thisnode
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -52,6 +55,7 @@ func Symptoms() []Symptom {
 			silence, "outage.md#there-are-two-clusters", problem.Critical, problem.LogOtherCluster,
 		},
 		unlistedServer(),
+		failedDecryption(),
 		note(silence, "etcd is not running on that host", "find out why it has ended", "#etcd-does-not-start", "connection refused"),
 		note(silence, "the member hangs or has no quorum, a firewall drops packets, or the scheme is wrong",
 			"check the cluster with the endpoints and certificates of that client", "", "context deadline exceeded"),
@@ -93,4 +97,20 @@ func unlistedServer() Symptom {
 		"give the node its old address and name again; otherwise, remove the node and join it again, or run --cluster-reset if it is the only server",
 		silence, "", problem.Critical, problem.LogNotAMember,
 	}
+}
+
+// failedDecryption has the texts of k8s.io/apiserver/pkg/storage/value.
+func failedDecryption() Symptom {
+	return Symptom{
+		Messages: []string{"no matching key was found", "no matching prefix found", "identity transformer tried to read encrypted data", "unable to transform key"},
+		What:     "an API server cannot decrypt stored objects",
+		Next:     "on its node, find the key that it lacks:" + hint.Command("etcdkit", "secrets", "scan", "--decrypt-check"),
+		severity: problem.Warning, code: problem.APIServerCannotDecrypt,
+	}
+}
+
+// isErrorOfClient reports whether a text has an answer of etcd, with which a client may end, and no reason for etcd to do so.
+func isErrorOfClient(text string) bool {
+	isAnswer := strings.Contains(text, "etcdserver: ") && !isKnown(text)
+	return isAnswer && slices.ContainsFunc(Symptoms(), func(s Symptom) bool { return containsAny(text, s.Messages) })
 }

@@ -19,8 +19,7 @@ import (
 
 // Rejections are the handshakes in which a member has rejected a certificate of this node.
 type Rejections struct {
-	AtClientPort []string // the labels of the members
-	AtPeerPort   bool
+	AtClientPort, AtPeerPort []string // the labels of the members
 }
 
 // trust is what the files of a node say about its next handshakes.
@@ -101,7 +100,7 @@ func (f Facts) unloadedCA() string {
 	case f.hasExpiredCA():
 	case f.Rejections.AtClientPort != nil && f.trust.passesAsClient && !limitsCallers(flags, false):
 		return flags["trusted-ca-file"]
-	case f.Rejections.AtPeerPort && f.trust.passesAsPeer && !limitsCallers(flags, true):
+	case f.Rejections.AtPeerPort != nil && f.trust.passesAsPeer && !limitsCallers(flags, true):
 		return flags["peer-trusted-ca-file"]
 	}
 	return ""
@@ -138,9 +137,14 @@ func (f Facts) LoadCA() hint.Steps {
 		Why:   "restart etcd, and go on to the next node while it waits; the cluster has no quorum for a moment, until most members have restarted",
 	}
 	command := distro.ForcedRestartCommand
-	if behind := f.Rejections.AtClientPort; f.HasQuorum && behind != nil { // most members have the new CA
-		restart.Where, restart.Why = hint.OnNodes(behind...), "restart etcd"
-		command = distro.RestartCommand
+	switch r := f.Rejections; {
+	case f.HasQuorum && r.AtClientPort != nil: // most members have the new CA
+		restart.Where, restart.Why, command = hint.OnNodes(r.AtClientPort...), "restart etcd", distro.RestartCommand
+	case len(r.AtPeerPort) > 1, !f.Node.Operable():
+	case r.AtPeerPort != nil && r.AtClientPort == nil: // one error does not justify the end of a quorum
+		restart.Where, restart.Why, command = hint.OnNodes(r.AtPeerPort...), "restart etcd", distro.RestartCommand
+	default:
+		restart.Why, command = "restart etcd, one node at a time", distro.RestartCommand
 	}
 	if f.Node.Operable() {
 		restart.Command = command

@@ -67,9 +67,13 @@ func (j *judge) waiting(m cluster.Member) {
 func (j *judge) waitingAmongPeers(m cluster.Member) {
 	const evidence = servesNoClients + ", although its peers answer this host"
 	local := j.facts.Local
-	isOnOtherNode := m.Listed && local.Node.Operable() && !local.Serves(m) && !cluster.SharesURL(m.PeerURLs, local.PeerURLs)
-	if !isOnOtherNode || j.mayLackQuorum() {
-		j.find(problem.Warning, m.Label(), problem.ServesNoClients, peersNext+"; on its node, health reads that log\n"+connectionsNext, evidence)
+	isHere := local.Serves(m) || cluster.SharesURL(m.PeerURLs, local.PeerURLs)
+	if isOnOtherNode := m.Listed && local.Node.Operable() && !isHere; !isOnOtherNode || j.mayLackQuorum() {
+		next := peersNext
+		if !isHere {
+			next += "; on its node, health reads that log"
+		}
+		j.find(problem.Warning, m.Label(), problem.ServesNoClients, next+"\n"+connectionsNext, evidence)
 		return
 	}
 	node := cluster.OneLine(m.InRoster().Node(j.facts.Roster().Members))

@@ -30,6 +30,7 @@ const (
 	NodeIsNew            hint.Condition = "the node is new, or was reset"
 	NodeWasReset         hint.Condition = "a node was reset"
 	NodeStartedEmpty     hint.Condition = "a node has started empty"
+	ManifestIsLost       hint.Condition = "the manifest is lost"
 	DiskExists           hint.Condition = "the disk still exists"
 	DiskIsGone           hint.Condition = "the disk is permanently gone"
 	IsRestoring          hint.Condition = "you are restoring the cluster"

@@ -41,6 +41,8 @@ type description struct {
 	otherEtcds []string
 	// hasServices means that the kubelet or systemd starts etcd, and no program of the distribution.
 	hasServices bool
+	// writeManifest is the command that writes the manifest of etcd anew, or "".
+	writeManifest string
 
 	defaults Node // Files may name paths that do not exist
 }

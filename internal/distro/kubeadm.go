@@ -22,6 +22,7 @@ func kubeadm(h *host) description {
 		certs = path.Dir(dir) // certificatesDir
 	}
 	d := h.staticPods(certs, "/var/lib/etcd")
+	d.writeManifest = "kubeadm init phase etcd local"
 	d.defaults.Advice.Renew, d.defaults.Advice.RenewStopped = h.kubeadmRenewal(certs)
 	d.defaults.Advice.Join = hint.Steps{
 		{ // without them, kubeadm asks the internet for a version, and ignores certificatesDir

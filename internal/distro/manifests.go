@@ -115,10 +115,17 @@ func moveBack(program string, files []string, folder string) hint.Step {
 func (n Node) LacksManifest() bool { return n.Obstacle.Why != "" && n.EtcdFlags[keyUnmapped] == "" }
 
 // missingManifest returns the obstacle of a node whose etcd is usually a static pod, and has no manifest.
-func (h *host) missingManifest() Obstacle {
+func (h *host) missingManifest(d description, n Node) Obstacle {
 	files := h.strayManifests(Service{Program: programEtcd})
 	if len(files) == 0 && !h.exists(manifests) {
 		return Obstacle{} // nothing shows that a kubelet has run etcd here
 	}
-	return Obstacle{"the manifest of etcd is neither in " + manifests + " nor in " + StoppedManifests, hint.Steps{moveBack(programEtcd, files, StoppedManifests)}}
+	next := hint.Steps{moveBack(programEtcd, files, StoppedManifests)}
+	// The new manifest lists only this member. etcd ignores that list if it has a WAL, and else starts an empty cluster.
+	if segments, _ := fs.Glob(h.root, inRoot(path.Join(n.DataDir, "member/wal/*.wal"))); files == nil && segments != nil && d.writeManifest != "" {
+		next = append(next, hint.Step{
+			If: ManifestIsLost, Why: "write it again, without your own changes; add the --config with which the node was installed, if it had one", Command: d.writeManifest,
+		})
+	}
+	return Obstacle{"the manifest of etcd is neither in " + manifests + " nor in " + StoppedManifests, next}
 }

@@ -187,7 +187,7 @@ func (h *host) obstacle(d description, n Node) Obstacle {
 			hint.Steps{{Why: "mount that path from a directory of the node, or work without the node commands"}},
 		}
 	case isUsuallyAPod && n.Etcd.Manager == Unmanaged && n.LocalURL != "":
-		return h.missingManifest()
+		return h.missingManifest(d, n)
 	}
 	return Obstacle{}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"strings"
 )
 
 // handshakeError is the explanation of a TLS error.
@@ -23,6 +24,13 @@ func IsTLSError(err error) bool {
 func IsTLSAlert(err error) bool {
 	operation, ok := errors.AsType[*net.OpError](err)
 	return ok && operation.Op == "remote error" // crypto/tls does not export the type of an alert
+}
+
+// IsCertificateAlert reports whether the server has rejected the certificate of the caller. A server that has lost its own
+// sends another alert.
+func IsCertificateAlert(err error) bool {
+	operation, ok := errors.AsType[*net.OpError](err)
+	return ok && IsTLSAlert(err) && strings.Contains(operation.Err.Error(), "certificate")
 }
 
 // explainHandshake is explainTLS with a result that IsTLSError still recognizes.

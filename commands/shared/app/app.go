@@ -46,6 +46,8 @@ type App struct {
 
 	// StoredAccess has the flags that repeat how the configuration file reaches the store of this command, for next steps.
 	StoredAccess []string
+	// IsJob means that a scheduled job runs this command, so nobody is at the node.
+	IsJob bool
 	// HowToCreate is the next step for a missing repository if a job runs this command, and else "".
 	HowToCreate string
 

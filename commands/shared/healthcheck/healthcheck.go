@@ -46,7 +46,7 @@ func New(ctx context.Context, a *app.App, store *sources.RepoFlags) (*Examiner, 
 	}
 	relation := a.Relation(ctx)
 	x := &examine.Examiner{
-		Root: a.Machine, Node: relation.Own, Now: a.Now,
+		Root: a.Machine, Node: relation.Own, Now: a.Now, IsJob: a.IsJob,
 		Unread:               describeUnread(relation.Unread),
 		IsAnonymous:          conn.Auth == etcd.Auth{} && conn.TLS.Cert == "",
 		ShowsNodeCertificate: conn.Auth == etcd.Auth{} && conn.TLS.Cert == relation.Own.TLS.Cert,

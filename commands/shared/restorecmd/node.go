@@ -32,15 +32,35 @@ func (o *restoreOptions) nodeWithSteps(a *app.App) distro.Node {
 	if isDefault := o.dataDir == "" || o.dataDir == o.member.Name+".etcd"; !isDefault {
 		node = a.Global.NodeAt(o.dataDir)
 	}
-	notInNodeRestore := []string{
-		"name", "initial-cluster", "initial-advertise-peer-urls", "initial-cluster-token", "wal-dir", "owner",
-		"bump-revision", "to-revision", "to-time", "unknown-lease-ttl", "compact", "disable-auth",
-	}
-	isPlain := o.flags == nil || !slices.ContainsFunc(notInNodeRestore, o.flags.Changed)
+	isPlain := !o.hasAny(memberFlags()...) && !o.hasAny(beyondNodeRestore()...)
 	if node.Advice.Restore != nil || (node.Operable() && isPlain) {
 		return node
 	}
 	return distro.Node{}
+}
+
+func memberFlags() []string {
+	return []string{"name", "initial-cluster", "initial-advertise-peer-urls", "initial-cluster-token"}
+}
+
+// beyondNodeRestore returns the flags whose effect the steps of a node would lack.
+func beyondNodeRestore() []string {
+	return []string{"wal-dir", "owner", "bump-revision", "to-revision", "to-time", "unknown-lease-ttl", "compact", "disable-auth"}
+}
+
+func (o *restoreOptions) hasAny(flags ...string) bool {
+	return o.flags != nil && slices.ContainsFunc(flags, o.flags.Changed)
+}
+
+// stepsInstead returns how the node commands restore the source, if it has gone into a directory that the etcd of this node does
+// not use. Most tutorials do that, and then edit the manifest. It returns nil if the flags ask for something else.
+func (o *restoreOptions) stepsInstead(a *app.App, src *source, members int) hint.Steps {
+	node := a.Global.Node()
+	isOwnMember := !o.hasAny(memberFlags()...) || (o.member.Name == node.MemberName && members == 1)
+	if !node.Operable() || o.node.DataDir != "" || !isOwnMember || o.hasAny(beyondNodeRestore()...) || src.from.Text == "-" {
+		return nil
+	}
+	return node.ToRestore(o.sourceArgs(src)...)
 }
 
 // sourceArgs returns SOURCE with the given flags that open it and select its data.

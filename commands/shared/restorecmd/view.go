@@ -62,6 +62,7 @@ type restoredView struct {
 
 	replayed      *restore.Replayed
 	node          distro.Node // if the data directory is that of its etcd
+	instead       hint.Steps  // restore the etcd of this node, which does not use the data directory
 	pod           *distro.Pod // if the member runs in a StatefulSet
 	start         etcd.Start
 	connection    []string // see connectionTo
@@ -171,6 +172,11 @@ func (v restoredView) nextSteps(w io.Writer) {
 	}
 	if v.node.Advice.Restore != nil {
 		step("Follow the steps of " + v.node.Name + " in the warning above, and do not start etcd by hand.")
+		return
+	}
+	if v.instead != nil {
+		output.Text(w, 0, "To restore the cluster of this node, use these steps in place of that directory:")
+		printSteps(w, v.instead)
 		return
 	}
 	if v.members > 1 {

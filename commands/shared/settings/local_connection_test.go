@@ -78,7 +78,7 @@ func TestTheDiscoveryNoteIsOneLineOfTheOuterCommand(t *testing.T) {
 		t.Errorf("got %q, %v; want one line of at most 80 columns", outer.Discovery, err)
 	}
 	inner.Inherit(outer, etcd.Auth{})
-	if notice, err := connectOn(t, inner, ""); err != nil || notice+inner.Discovery != "" || inner.Found.Name != "kubeadm" {
-		t.Errorf("inside another command: found %q, printed %q, %v", inner.Found.Name, notice+inner.Discovery, err)
+	if notice, err := connectOn(t, inner, ""); err != nil || notice+inner.Discovery != "" || inner.Discovered.Name != "kubeadm" {
+		t.Errorf("inside another command: found %q, printed %q, %v", inner.Discovered.Name, notice+inner.Discovery, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/etcdkit/etcdkit/health/advice"
 	"github.com/etcdkit/etcdkit/health/peerports"
@@ -171,4 +172,18 @@ func (f Files) IsHeld(s distro.Service) bool {
 // WasStopped reports whether "node stop" holds a service, as opposed to a manifest that somebody else has moved.
 func (f Files) WasStopped(s distro.Service) bool {
 	return (f.has(s.StoppedManifest()) || f.has(s.StopFile())) && f.IsHeld(s)
+}
+
+// StoppedAt returns when "node stop" began to hold a service. A manifest keeps its time when it is moved, but its new
+// directory does not.
+func (f Files) StoppedAt(s distro.Service) time.Time {
+	mark := s.StopFile()
+	if s.Manager == distro.Kubelet {
+		mark = distro.StoppedManifests
+	}
+	info, err := os.Stat(f.Root.Path(mark))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
 }
