@@ -15,6 +15,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	healthcluster "github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
@@ -149,7 +151,7 @@ func TestLongPrintedCommandsKeepTheContext(t *testing.T) {
 	s.run(0, append(flags, "user", "list")...)
 }
 
-func TestCommandsWithEndpointsKeepTheContext(t *testing.T) {
+func TestCommandsWithEndpointsOfMembersKeepTheContext(t *testing.T) {
 	t.Parallel()
 	cluster, root := withPasswords(t, 1)
 	s, endpoint := newShell(t), cluster.Endpoints()[0]
@@ -160,11 +162,15 @@ func TestCommandsWithEndpointsKeepTheContext(t *testing.T) {
 	if err := a.Global.Fill(fs, env); err != nil {
 		t.Fatal(err)
 	}
+	report := verdict.Report{Members: []healthcluster.Member{{Endpoint: endpoint}}}
+	afterReport := a.AdviseNext(&report, nil)
 	for _, command := range []string{"etcdkit user list --endpoints " + endpoint, "etcdkit --endpoints " + endpoint + " snapshot save " + t.TempDir() + "/split.db"} {
-		s.run(0, clitest.ShellWords(a.NextStep(hint.Indent + command))[1:]...)
+		s.run(0, clitest.ShellWords(afterReport(hint.Indent + command))[1:]...)
 	}
-	for _, command := range []string{"etcdkit user list", "etcdkit --endpoints a:1 --cert c --key k user list", "etcdkit user list --endpoints a:1 --context lab"} {
-		if got := a.NextStep(hint.Indent + command); got != hint.Indent+command {
+	for _, command := range []string{
+		"etcdkit user list", "etcdkit user list --endpoints a:1", "etcdkit --endpoints a:1 --cert c --key k user list", "etcdkit user list --endpoints a:1 --context lab",
+	} {
+		if got := afterReport(hint.Indent + command); got != hint.Indent+command {
 			t.Errorf("%s has become %s", command, got)
 		}
 	}

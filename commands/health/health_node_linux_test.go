@@ -77,7 +77,8 @@ func TestHealthSaysWhyEtcdIsDown(t *testing.T) {
 		n.want(3, lenient+" --upgrade-to 3.7", "NOT READY", "with --memory-mlock", "!cannot be seen")
 		n.want(3, lenient+" --upgrade-to v3.7.1", "with --memory-mlock")
 		n.want(2, lenient+" --upgrade-to 3.70", "invalid --upgrade-to")
-		if _, out := n.run(lenient + " --upgrade-to 3.7 --endpoints 127.0.0.1:2379"); !strings.Contains(out, "flags cannot be seen") {
+		n.want(3, lenient+" --upgrade-to 3.7 --endpoints 127.0.0.1:2379", "with --memory-mlock")
+		if _, out := n.run(lenient + " --upgrade-to 3.7 --discover none"); !strings.Contains(out, "flags cannot be seen") {
 			t.Error(out)
 		}
 		n.must(syscall.Mount("none", "/data", "", syscall.MS_REMOUNT, "size=150m"))

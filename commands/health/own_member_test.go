@@ -107,7 +107,8 @@ func TestTheVotersAreAskedOnTheNodeOfALearner(t *testing.T) {
 	describe, run := nodeOf(t, own)
 	describe(own.PeerURL)
 	run(0, "member list", voter.PeerURL)
-	run(1, "member list --endpoints "+own.Endpoint, "a learner has answered")
+	run(0, "member list --endpoints "+own.Endpoint, voter.PeerURL)
+	run(1, "member list --discover none --endpoints "+own.Endpoint, "a learner has answered")
 	etcdtest.EnableAuth(t, client, "secret")
 	run(0, "member promote "+own.Name+" --wait --user root:secret", "promoted in")
 }
@@ -122,7 +123,14 @@ func TestTheOtherMembersAreAskedIfThatOfTheNodeIsDown(t *testing.T) {
 	own.Stop()
 	run(0, "snapshot save x.db --cluster", "asking the other members")
 	run(1, "snapshot save x.db", own.Endpoint)
-	run(1, "snapshot save x.db --cluster --discover default --endpoints "+own.Endpoint, "connection refused")
+	run(1, "snapshot save x.db --cluster --discover none --endpoints "+own.Endpoint, "connection refused")
+
+	// Without TLS, the endpoint could also be a closed tunnel to another cluster.
+	typed := " --cluster --endpoints " + own.Endpoint
+	run(0, "snapshot save own/"+typed, "asking the other members")
+	run(0, "snapshot save own/"+typed, "asking the other members")
+	run(0, "snapshot save other/ --endpoints "+etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0].Endpoint, "Saved")
+	run(1, "snapshot save other/"+typed, "the repository shows no backup of")
 	run(3, "health --sample 0", servers.Members[2].Name)
 	run(4, "health --only-endpoints", "no endpoint answered")
 

@@ -49,7 +49,7 @@ func TestAManifestInAnUnknownPlace(t *testing.T) {
 	m.reboot()
 	// Without its manifest, nothing names the address of this member.
 	m.write(manifests+"kube-apiserver.yaml", pod("kube-apiserver", "bind-address="+m.address, "etcd-servers=https://127.0.0.1:2379"))
-	m.want(4, "health", "find the manifest of etcd", "mv FILE")
+	m.want(4, "health", "find the manifest of etcd", "mv FILE", "kubeadm init phase etcd local")
 	code, _, out := m.run(start)
 	advice := regexp.MustCompile(`mkdir .*?etcd\.yaml`).FindString(out)
 	if code != 5 || advice == "" {

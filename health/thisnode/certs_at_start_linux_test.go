@@ -68,7 +68,7 @@ func TestOnlyACertificateThatMustFailIsUnusable(t *testing.T) {
 	} {
 		n := nodeWithPeerCertificate(t, tc.change)
 		n.PeerURLs = strings.Fields(tc.urls)
-		faults, _ := UnusableCertificates(t.Context(), os.DirFS("/"), n, time.Now().Add(tc.later))
+		faults, _ := unusableCertificates(t.Context(), os.DirFS("/"), n, time.Now().Add(tc.later))
 		if got := strings.Join(faults, "; "); !strings.Contains(got, tc.want) || (got == "") != (tc.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
@@ -105,12 +105,12 @@ func TestTheAdvisedCertificateKeepsItsNamesAndUsages(t *testing.T) {
 			if tc.appended == "peer-key-file" {
 				n.EtcdFlags[tc.appended] = file
 			}
-			_, repair := UnusableCertificates(t.Context(), root, n, time.Now())
+			_, repair := unusableCertificates(t.Context(), root, n, time.Now())
 			pastedTwice := repair.Script() + "\n" + repair.Script()
 			if out, err := exec.Command("sh", "-ec", pastedTwice).CombinedOutput(); err != nil {
 				t.Fatalf("%s\n%v\n%s", repair, err, out)
 			}
-			if faults, _ := UnusableCertificates(t.Context(), root, n, time.Now()); faults != nil || !reflect.DeepEqual(identity(n), want) {
+			if faults, _ := unusableCertificates(t.Context(), root, n, time.Now()); faults != nil || !reflect.DeepEqual(identity(n), want) {
 				t.Errorf("the certificate has other names or usages, or the faults %q, after:\n%s", faults, repair)
 			}
 			if pair, err := tls.LoadX509KeyPair(file, n.EtcdFlags["peer-key-file"]); err != nil || len(pair.Certificate) != tc.chain {
@@ -147,7 +147,7 @@ func TestAllCopiedCertificatesAreNamedAndRepaired(t *testing.T) {
 	if found := judge(n); len(found) != 1 || strings.Contains(found[0].Evidence, "peer certificate") {
 		t.Errorf("want only the server certificate in %+v", found)
 	}
-	if faults, _ := UnusableCertificates(t.Context(), root, n, time.Now()); faults != nil {
+	if faults, _ := unusableCertificates(t.Context(), root, n, time.Now()); faults != nil {
 		t.Errorf("a start does not need the advertised address: %q", faults)
 	}
 	other := n

@@ -72,7 +72,8 @@ type Node struct {
 	// FoundOn is the machine of the node, if it is the one on which this process runs.
 	FoundOn machine.Root
 
-	aliases []string // other URLs by which a connection knows LocalURL, see Recognize
+	// Aliases are the other URLs by which a connection knows LocalURL; see Recognize.
+	Aliases []string
 }
 
 // On returns the node of a machine, with the paths at which this process can open its data and its certificates.

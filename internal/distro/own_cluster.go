@@ -38,7 +38,7 @@ func (n Node) Recognize(ctx context.Context, conn etcd.Config, members func() []
 	if proof == NoProof {
 		return Node{}, proof
 	}
-	n.aliases = slices.DeleteFunc(slices.Concat(conn.Endpoints, n.EtcdFlags.list("advertise-client-urls")), func(url string) bool {
+	n.Aliases = slices.DeleteFunc(slices.Concat(conn.Endpoints, n.EtcdFlags.list("advertise-client-urls")), func(url string) bool {
 		return !slices.ContainsFunc(conn.Addresses(ctx, url), func(address string) bool { return n.listensAt(ctx, address) })
 	})
 	return n, proof
@@ -85,7 +85,7 @@ func (n Node) hasEndpointOf(ctx context.Context, conn etcd.Config) bool {
 
 // IsLocal reports whether a client URL leads to the member of the node.
 func (n Node) IsLocal(url string) bool {
-	return n.LocalURL != "" && slices.ContainsFunc(append([]string{n.LocalURL}, n.aliases...), func(own string) bool { return etcd.HostPort(own) == etcd.HostPort(url) })
+	return n.LocalURL != "" && slices.ContainsFunc(append([]string{n.LocalURL}, n.Aliases...), func(own string) bool { return etcd.HostPort(own) == etcd.HostPort(url) })
 }
 
 // IsDown reports whether the node has a member, and nothing listens at its client URL.

@@ -82,3 +82,22 @@ func TestTheDiscoveryNoteIsOneLineOfTheOuterCommand(t *testing.T) {
 		t.Errorf("inside another command: found %q, printed %q, %v", inner.Discovered.Name, notice+inner.Discovery, err)
 	}
 }
+
+func TestANamedLayoutReplacesTheClusterOfTheShell(t *testing.T) {
+	t.Parallel()
+	variable := func(text string) settings.Value {
+		return settings.Value{Values: []string{text}, Origin: settings.Origin{Source: settings.FromVariable}}
+	}
+	for name, tc := range map[string]struct {
+		variables settings.Layer
+		wantUser  string
+	}{
+		"endpoints":    {settings.Layer{"endpoints": variable("staging:1"), "cacert": variable("ca"), "user": variable("staging")}, ""},
+		"certificates": {settings.Layer{"cacert": variable("ca"), "user": variable("ops")}, "ops"},
+	} {
+		c, err := settings.MergeConnection(settings.Inputs{Variables: tc.variables, File: &settings.File{}, NamesLayout: true})
+		if err != nil || c.HasCertificates() || c.EndpointSource() != "" || c.Conn.Auth.User != tc.wantUser {
+			t.Errorf("%s: got the endpoints %q and the user %q, %v", name, c.Conn.Endpoints, c.Conn.Auth.User, err)
+		}
+	}
+}
