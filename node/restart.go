@@ -45,7 +45,7 @@ func (m *Machine) PlanRestart(ctx context.Context, opts RestartOptions) (*Plan, 
 	}
 	r := &restarting{Machine: m, RestartOptions: opts, plan: p, lock: m.maintenanceLock(p, "node restart")}
 	p.release = r.lock.release
-	if err := p.require(ctx, m.canStop, r.checkCluster, r.canStartAPIServer); err != nil {
+	if err := p.require(ctx, m.canStop, r.keepsDatabase, r.checkCluster, r.canStartAPIServer); err != nil {
 		return nil, err
 	}
 	turn := Step{distro.TakeLock, "take the maintenance lock", r.awaitTurn}
@@ -66,6 +66,14 @@ func (m *Machine) PlanRestart(ctx context.Context, opts RestartOptions) (*Plan, 
 }
 
 func (r *restarting) stopsEtcd() bool { return r.Operable() && !r.OnlyAPIServer }
+
+// keepsDatabase refuses to stop an etcd that works only because it has opened its database before that was removed.
+func (r *restarting) keepsDatabase(ctx context.Context, p *Plan) error {
+	if err := r.startFaults(ctx, p).Database; err != nil && r.stopsEtcd() {
+		return hint.WithSteps(refuse("%v, so etcd could not start again", err), hint.Step{Where: hint.On(hint.ThisNode), Why: "print the repair", Command: checkHealth().Command})
+	}
+	return nil
+}
 
 // checkCluster applies the guard for the plan. While another node restarts, the cluster cannot spare this one, but it
 // can when that node is done. So the plan only warns then, and the guard under the lock decides.

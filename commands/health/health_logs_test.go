@@ -195,7 +195,8 @@ func TestALogIsReadByItsKindOfEnding(t *testing.T) {
 		"a panic of a client": {"panic: etcdserver: mvcc: database space exceeded\n\ngoroutine 1 [running]:\nmain.main()\n", 3, []string{"alarm recover", "!etcd has ended"}},
 		"a failed decryption": {
 			`E0301 12:00:00.000000 1 cacher.go:478] cacher (secrets): unexpected ListAndWatch error: unable to transform key "/registry/secrets/a/b": no matching prefix found` + "\n",
-			3, []string{"cannot decrypt", "secrets scan"},
+			3,
+			[]string{"cannot decrypt", "secrets scan"},
 		},
 		"a kill":                   {ready + unit(killed), 3, []string{"killed from outside"}},
 		"a kill for memory":        {ready + unit(killed) + unit("Failed with result 'oom-kill'."), 3, []string{"run out of memory"}},

@@ -126,11 +126,11 @@ func TestTheOtherMembersAreAskedIfThatOfTheNodeIsDown(t *testing.T) {
 	run(1, "snapshot save x.db --cluster --discover none --endpoints "+own.Endpoint, "connection refused")
 
 	// Without TLS, the endpoint could also be a closed tunnel to another cluster.
-	typed := " --cluster --endpoints " + own.Endpoint
-	run(0, "snapshot save own/"+typed, "asking the other members")
-	run(0, "snapshot save own/"+typed, "asking the other members")
-	run(0, "snapshot save other/ --endpoints "+etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0].Endpoint, "Saved")
-	run(1, "snapshot save other/"+typed, "the repository shows no backup of")
+	typed, mine, other := " --cluster --endpoints "+own.Endpoint, t.TempDir()+"/", t.TempDir()+"/"
+	run(0, "snapshot save "+mine+typed, "asking the other members")
+	run(0, "snapshot save "+mine+typed, "asking the other members")
+	run(0, "snapshot save "+other+" --endpoints "+etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0].Endpoint, "Saved")
+	run(1, "snapshot save "+other+typed, "the repository shows no backup of")
 	run(3, "health --sample 0", servers.Members[2].Name)
 	run(4, "health --only-endpoints", "no endpoint answered")
 

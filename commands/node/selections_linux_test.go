@@ -55,7 +55,7 @@ type use struct {
 	undo  string   // a command line
 }
 
-// A faultyState is a fault of the first node, with the commands that must notice it. The states follow each other.
+// A faultyState is a fault of one node, with the commands that must notice it. The states follow each other.
 type faultyState struct {
 	cause func(m *machine)
 	uses  []use
@@ -75,8 +75,8 @@ func faultyStates() []faultyState {
 			{line: "node restart --dry-run", code: 5, texts: []string{"force-new-cluster"}},
 			{line: "node start --dry-run", code: 5, texts: []string{"force-new-cluster"}},
 			{line: "node stop --dry-run", texts: []string{"stop etcd"}},
-			{line: "defrag-all --dry-run --all --members cp1 -o json", texts: []string{`"disk": "enough"`}},
-			{line: "member replace cp2", code: 2, texts: []string{"etcdkit node rejoin", "kubeadm token create"}},
+			{line: "defrag-all --dry-run --all --members cp2 -o json", texts: []string{`"disk":"enough"`}},
+			{line: "member replace cp1", code: 2, texts: []string{"etcdkit node rejoin", "kubeadm token create"}},
 			{line: "member add new --learner --peer-urls " + newMember, texts: []string{"etcdkit node rejoin"}, undo: "member remove --yes " + newMember},
 			{line: "snapshot init /var/lib/new/ --dry-run", texts: []string{"node-files"}},
 		}},
@@ -145,7 +145,7 @@ func TestCommandsLookAtTheirNodeInEachSelection(t *testing.T) {
 		return
 	}
 	all := newCluster(t, 3, false)
-	m := all[0]
+	m := all[1] // the settings of the first node name no peers
 	selections := m.selections(all)
 	for _, state := range faultyStates() {
 		state.cause(m)
@@ -188,8 +188,10 @@ func TestTheNodeOfAnotherClusterChangesNoVerdict(t *testing.T) {
 	m.setFlag("force-new-cluster", "true")
 	m.await(quickHealth, "the etcd of this node was not checked", wayBack, "!force-new-cluster")
 	m.await(quickHealth+" --all-contexts", "!this node")
-	m.want(0, "snapshot keygen /var/lib/key")
-	m.want(0, "snapshot save /var/lib/lab/ --node-files --encrypt-to /var/lib/key.pub", "--node-files stores the files of this node, although")
+	key := regexp.MustCompile(`age1\w+`).FindString(m.want(0, "snapshot keygen /var/lib/key"))
+	m.want(0, "snapshot save /var/lib/lab/ --node-files --encrypt-to "+key, "--node-files stores the files of this node, although")
+	m.want(0, "snapshot restore /var/lib/lab/latest --identity /var/lib/key --data-dir /var/lib/rehearsal", "!node restore")
+	m.want(5, "node stop", "requires --yes", "!context lab")
 	m.want(0, "--discover kubeadm get state", "first")
 	m.want(2, "--discover kubeadm --context lab get state", "omit one of the two")
 	m.want(0, "--discover auto get state", "other")
@@ -204,7 +206,7 @@ func TestTheNodeOfAnotherClusterChangesNoVerdict(t *testing.T) {
 		t.Error("ETCDKIT_DISCOVER=none has looked at the node")
 	}
 
-	m.write("/etc/etcdkit/jobs.yaml", "jobs:\n  health: {kind: health, sample: 0s}\n")
+	m.write("/etc/etcdkit/jobs.yaml", "jobs:\n  health: {kind: health}\n")
 	m.write("/etc/etcdkit/backup.env", "AWS_EC2_METADATA_DISABLED=true\n")
 	m.want(4, "job run health", `this node was stopped on purpose, by "node stop" at 2`, "!node start")
 }

@@ -27,6 +27,10 @@ func TestANodeThatCannotRestartIsNotHealthy(t *testing.T) {
 	m.write(apiServer, "metadata: {name: kube-apiserver}\n"+m.read(apiServer))
 	etcdManifest, apiManifest := m.read(m.settings()), m.read(apiServer)
 	remove := func(file string) func() { return func() { must(t, os.Remove(m.root+file)) } }
+	rejoin := func() {
+		m.await(quickHealth, "etcdkit snapshot save "+distro.SavedBeforeRestart, distro.RejoinCommand)
+		m.want(0, "node rejoin --yes")
+	}
 	faults := map[string]struct { // by the field of StartFaults
 		cause, repair func()
 		text          string
@@ -47,10 +51,8 @@ func TestANodeThatCannotRestartIsNotHealthy(t *testing.T) {
 			must(t, m.ca.Issue(expired, m.root+kubeletCertificate, m.root+"/kubelet.key"))
 			m.write("/etc/kubernetes/kubelet.conf", kubeletCertificate)
 		}, remove("/etc/kubernetes/kubelet.conf"), kubeletCertificate},
-		"WAL": {m.deleteWAL, func() {
-			m.want(0, quickHealth, "etcdkit snapshot save "+distro.SavedBeforeRestart, distro.RejoinCommand)
-			m.want(0, "node rejoin --yes")
-		}, "has no WAL"},
+		"WAL":      {m.deleteWAL, rejoin, "has no WAL"},
+		"Database": {remove("/var/lib/etcd/member/snap/db"), rejoin, "has no database"},
 	}
 	for field := range reflect.TypeFor[thisnode.StartFaults]().Fields() {
 		fault, isKnown := faults[field.Name]
@@ -82,16 +84,22 @@ func TestTheOnlyMemberIsRepairedByThePrintedSteps(t *testing.T) {
 	m.setFlag("peer-key-file", pki+"peer.key")
 	m.want(5, "node restart --dry-run", "peer.crt is not valid for")
 	m.want(3, quickHealth+" --strict", "could not start again", "peer.crt is not valid for")
+	must(t, os.Remove(m.root+pki+"peer.key"))
+	m.want(5, "node restart --dry-run", "peer.key is missing")
+	m.want(3, quickHealth+" --strict", "peer.key is missing")
 	m.write(m.settings(), manifest)
+
+	ca := m.read(pki + "ca.crt")
+	must(t, os.Remove(m.root+pki+"ca.crt"))
+	m.want(4, quickHealth, pki+"ca.crt, which the flags of etcd name, is missing; do not restart etcd", "!set --endpoints")
+	m.write(pki+"ca.crt", ca)
 
 	m.deleteWAL()
 	m.want(0, "put state second")
-	steps := []string{"snapshot save " + distro.SavedBeforeRestart, "node restore " + distro.SavedBeforeRestart}
-	m.want(3, quickHealth, append(steps, "its WAL is missing")...)
-	for _, step := range steps {
-		m.want(0, step+" --yes")
-	}
-	m.await(quickHealth, "!WAL is missing")
+	m.want(3, quickHealth, "has no WAL", "snapshot save "+distro.SavedBeforeRestart, "node restore "+distro.SavedBeforeRestart)
+	m.want(0, "snapshot save /var/lib/"+distro.SavedBeforeRestart) // the current directory is that of the test
+	m.want(0, "node restore --yes /var/lib/"+distro.SavedBeforeRestart)
+	m.await(quickHealth, "!has no WAL")
 	m.want(0, "get state", "second")
 
 	m.want(0, "snapshot save /var/lib/tutorial.db")

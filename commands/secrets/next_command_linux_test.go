@@ -84,7 +84,7 @@ func TestTheNextStepIsOneCommandWhereThatApplies(t *testing.T) {
 	wantSteps(scan)
 	n.install("v1.34.3")
 	wantOnly(3, scan, encrypt)
-	wantOnly(3, scan+" --endpoints "+n.Endpoint, "etcdkit --endpoints="+n.Endpoint+" secrets encrypt")
+	wantOnly(3, scan+" --endpoints "+n.Endpoint, encrypt)
 	wantSteps(scan + " --discover none --endpoints " + n.Endpoint)
 
 	n.Put("/registry/secrets/shop/db", "k8s:enc:secretbox:v1:key1:"+strings.Repeat("\x01", 64))

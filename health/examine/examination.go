@@ -98,7 +98,7 @@ func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []s
 
 // leaveToOperator replaces all advice for a node that was stopped on purpose. A start could spoil a restore.
 func (e *evidence) leaveToOperator(report *verdict.Report, failure error) error {
-	const next = "change nothing while somebody works on the cluster; if nobody does, run health on this node"
+	const next = "change nothing while that work goes on; if it has ended, run health on this node"
 	for i := range report.Problems {
 		report.Problems[i].Advice = hint.Text(next)
 	}

@@ -130,7 +130,7 @@ func Table() []Row {
 		{DataDirReset, GroupNode, "kubeadm upgrade has reset the data directory, and the data is still in the former one", nil},
 		{KubeadmConfigLacks, GroupNode, "a manifest has a data directory or encryption flags that kubeadm-config lacks, so an upgrade drops them", nil},
 		{DatabaseHidden, GroupNode, "etcd runs with another database than the one in its data directory", nil},
-		{CannotRestart, GroupNode, "the node works, but its WAL, a certificate or its encryption configuration would make the next start fail", nil},
+		{CannotRestart, GroupNode, "the node works, but its data directory, a certificate or its encryption configuration would make the next start fail", nil},
 		{NoVolume, GroupNode, "the data directory is inside the container of etcd, so the next restart deletes it", nil},
 		{DiskFull, GroupNode, "the disk has no room for the next WAL file, or no free inodes", nil},
 		{DiskNearlyFull, GroupNode, "the disk has no room for a defragmentation", nil},

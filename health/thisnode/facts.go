@@ -82,7 +82,7 @@ type Facts struct {
 	disks            []disk
 	oldData          oldData
 	hidden           *problem.Problem // etcd has another database open than that of its data directory
-	seesData         bool             // the data directory is that of the host, and not an empty one of a container
+	seesData         bool             // the data directory without a WAL is that of the host, and not an empty one of a container
 	denied           []string         // files that etcd's user cannot open
 
 	certificates   []certificateFile

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -30,6 +32,8 @@ type StartFaults struct {
 	PodCopies         []string
 	// WAL is why the data directory has no WAL. etcd could then start a new, empty cluster.
 	WAL error
+	// Database is set if the data directory has a WAL, but no database. etcd can rebuild only a young one from its WAL.
+	Database error
 	// Encryption is why the API server cannot load its encryption configuration.
 	Encryption error
 }
@@ -44,10 +48,34 @@ func FindStartFaults(ctx context.Context, root machine.Root, n distro.Node, now 
 	}
 	if n.Operable() { // otherwise --wal-dir may be unknown
 		s.WAL = CheckWAL(n)
+		if _, err := os.Stat(datadir.At(n.DataDir).Database()); s.WAL == nil && errors.Is(err, fs.ErrNotExist) { // etcd replaces it by renaming
+			s.Database = fmt.Errorf("%s has no database", n.DataDir)
+		}
 	}
 	s.ForcesNewCluster = n.ForcesNewCluster
+	if s.Certificates = missingTLSFiles(root, n); s.Certificates != nil {
+		s.Reissue = hint.Prose("do not restart etcd yet; put that file back, or issue the certificate again")
+		return s
+	}
 	s.Certificates, s.Reissue = unusableCertificates(ctx, root, n, now)
 	return s
+}
+
+// missingTLSFiles ignores a directory that is missing as a whole, because systemd or a container may provide it only to etcd.
+func missingTLSFiles(root fs.FS, n distro.Node) (faults []string) {
+	for _, flag := range []string{"cert-file", "key-file", "trusted-ca-file", "peer-cert-file", "peer-key-file", "peer-trusted-ca-file"} {
+		file, urls := n.EtcdFlags[flag], []string{n.LocalURL}
+		if strings.HasPrefix(flag, "peer-") {
+			urls = n.PeerURLs
+		}
+		if !n.Operable() || !path.IsAbs(file) || !allUseTLS(urls...) || !exists(root, path.Dir(file)) {
+			continue
+		}
+		if _, err := fs.Stat(root, file[1:]); errors.Is(err, fs.ErrNotExist) && !slices.Contains(faults, file+" is missing") {
+			faults = append(faults, file+" is missing")
+		}
+	}
+	return faults
 }
 
 // PodCopies returns the further manifests of a node, from which the kubelet would start a stopped pod again.
@@ -92,7 +120,7 @@ func (f Facts) cannotRestart(found []problem.Problem) (all []problem.Problem) {
 	if f.State != Answers {
 		return nil
 	}
-	all = f.missingWAL()
+	all = f.missingData()
 	if s.Certificates != nil && f.Node.Operable() && !slices.ContainsFunc(found, func(p problem.Problem) bool { return p.Group == problem.GroupCerts }) {
 		all = append(all, advise(problem.Warning, problem.CannotRestart, s.Reissue, "this node could not start again: %s", strings.Join(s.Certificates, "; "))...)
 	}
@@ -106,12 +134,16 @@ func (f Facts) cannotRestart(found []problem.Problem) (all []problem.Problem) {
 // ToRepairEncryption is the next step for StartFaults.Encryption.
 const ToRepairEncryption = "correct that file, or copy it from another control-plane node"
 
-// missingWAL is critical unless the other members have the data. It leaves a directory that etcd does not use to the
+// missingData is critical unless the other members have the data. It leaves a directory that etcd does not use to the
 // problem that says so.
-func (f Facts) missingWAL() []problem.Problem {
+func (f Facts) missingData() []problem.Problem {
 	d := f.Drift
 	isElsewhere := f.hidden != nil || d.missingDisk.Point != "" || slices.Contains(d.unappliedFlags, "--data-dir")
-	if d.startFaults.WAL == nil || errors.Is(d.startFaults.WAL, fs.ErrPermission) || !f.seesData || isElsewhere {
+	fault := d.startFaults.Database
+	if f.seesData && !errors.Is(d.startFaults.WAL, fs.ErrPermission) {
+		fault = d.startFaults.WAL
+	}
+	if fault == nil || isElsewhere {
 		return nil
 	}
 	save := distro.SaveBeforeRestart()
@@ -123,5 +155,5 @@ func (f Facts) missingWAL() []problem.Problem {
 	case f.HasQuorum:
 		severity, then = problem.Warning, f.toJoin()
 	}
-	return advise(severity, problem.CannotRestart, append(hint.Steps{save}, then...), "its WAL is missing, so etcd could not start again: %v", d.startFaults.WAL)
+	return advise(severity, problem.CannotRestart, append(hint.Steps{save}, then...), "%v, so etcd could not start again", fault)
 }

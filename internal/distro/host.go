@@ -101,7 +101,7 @@ func (h *host) firstTLS(cas []string, clients []pair) (etcd.TLS, error) {
 	for _, ca := range cas {
 		for _, client := range clients {
 			found := etcd.TLS{CACert: ca, Cert: client.cert, Key: client.key}
-			if err := h.checkReadable(found); !errors.Is(err, fs.ErrNotExist) {
+			if _, err := h.checkReadable(found); !errors.Is(err, fs.ErrNotExist) {
 				return found, err
 			}
 		}
@@ -109,16 +109,17 @@ func (h *host) firstTLS(cas []string, clients []pair) (etcd.TLS, error) {
 	return etcd.TLS{}, fs.ErrNotExist
 }
 
-func (h *host) checkReadable(files etcd.TLS) error {
+// checkReadable returns the first file that cannot be read, with its error.
+func (h *host) checkReadable(files etcd.TLS) (string, error) {
 	for _, name := range []string{files.CACert, files.Cert, files.Key} {
 		if name == "" {
 			continue
 		}
 		if _, err := h.read(name); err != nil {
-			return err
+			return name, err
 		}
 	}
-	return nil
+	return "", nil
 }
 
 // listedTLS returns the certificates that the flags name: those of clients if there are any,
@@ -137,9 +138,10 @@ func (h *host) listedTLS(member, api Settings) (etcd.TLS, error) {
 		best := candidates[max(0, slices.IndexFunc(candidates, func(p pair) bool { return !h.isOnlyForServers(p.cert) }))]
 		found.Cert, found.Key = best.cert, best.key
 	}
-	err := h.checkReadable(found)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("a file that the flags of etcd name is missing: %v", err) //nolint:errorlint // it must not count as "nothing found"
+	file, err := h.checkReadable(found)
+	if errors.Is(err, fs.ErrNotExist) { // it must not count as "nothing found"
+		err = hint.With(fmt.Errorf("%s, which the flags of etcd name, is missing", file),
+			"do not restart etcd without it; put it back from a backup of this node, or copy the CA from another node and issue the certificates again")
 	}
 	return found, err
 }

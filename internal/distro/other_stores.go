@@ -42,7 +42,8 @@ func (h *host) findWithoutMember(d description) (Node, error) {
 	switch {
 	case d.external != nil:
 		n.Endpoints, n.TLS, n.Files = d.external.endpoints, d.external.tls, h.existing(append(d.defaults.Files, n.EncryptionConfig))
-		return n, h.checkReadable(n.TLS)
+		_, err := h.checkReadable(n.TLS)
+		return n, err
 	case d.kine != nil:
 		n.Endpoints, n.TLS = d.kine.Node.Endpoints, d.kine.Node.TLS
 		d.kine.Node = n

@@ -36,6 +36,20 @@ func TestDamagedFirstNode(t *testing.T) {
 	s.cp1.run(block(t, disasterGuide, "check consistency"))
 }
 
+func TestWipedMemberInAShellOfEtcdctl(t *testing.T) {
+	beforeARelease(t)
+	const shell = "export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt " +
+		"ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key\n"
+	s := useSite(t)
+	mark := s.mark()
+	s.cp2.run("etcdkit node stop --yes; rm -r /var/lib/etcd/member")
+	s.cp2.run(shell + "etcdkit snapshot save --cluster /root/from-a-peer.db")
+
+	r := beginRecovery(t)
+	r.run(s.cp2, shell+advised(t, r.wantExit(badVerdict, s.cp2, shell+"etcdkit health", "has stored nothing"), "etcdkit node "))
+	s.wantOneCluster(mark)
+}
+
 func TestRestoreOfThreeNodes(t *testing.T) {
 	s := useSite(t)
 	step := func(text string) string { return block(t, restoreGuide, text) }

@@ -24,7 +24,7 @@ func (a *App) Confirm(question string) error {
 	if a.changesCluster {
 		a.NoteDiscovery()
 	}
-	if name := a.Global.ContextInUse(); name != "" {
+	if name := a.Global.ContextInUse(); name != "" && (!a.Global.ActsOnNode || a.Global.Typed("context")) {
 		question = fmt.Sprintf("context %s: %s", name, question)
 	}
 	question = output.PrintableLines(question)

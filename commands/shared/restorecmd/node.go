@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -54,10 +55,11 @@ func (o *restoreOptions) hasAny(flags ...string) bool {
 
 // stepsInstead returns how the node commands restore the source, if it has gone into a directory that the etcd of this node does
 // not use. Most tutorials do that, and then edit the manifest. It returns nil if the flags ask for something else.
-func (o *restoreOptions) stepsInstead(a *app.App, src *source, members int) hint.Steps {
+func (o *restoreOptions) stepsInstead(a *app.App, src *source, members int, old []mvccdb.Member) hint.Steps {
 	node := a.Global.Node()
 	isOwnMember := !o.hasAny(memberFlags()...) || (o.member.Name == node.MemberName && members == 1)
-	if !node.Operable() || o.node.DataDir != "" || !isOwnMember || o.hasAny(beyondNodeRestore()...) || src.from.Text == "-" {
+	isOwnCluster := slices.ContainsFunc(old, func(m mvccdb.Member) bool { return m.Name == node.MemberName }) // node restore refuses another one
+	if !node.Operable() || o.node.DataDir != "" || !isOwnMember || !isOwnCluster || o.hasAny(beyondNodeRestore()...) || src.from.Text == "-" {
 		return nil
 	}
 	return node.ToRestore(o.sourceArgs(src)...)

@@ -224,7 +224,7 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	v := restoredViewOf(r)
 	v.start = restoreplan.StartHere(opts, &r.Report.State)
 	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
-	v.node, v.instead = a.Global.NodeAt(opts.DataDir), o.stepsInstead(a, src, v.members)
+	v.node, v.instead = a.Global.NodeAt(opts.DataDir), o.stepsInstead(a, src, v.members, r.Report.State.Members)
 	v.pod = distro.PodOf(v.start.PeerURLs, a.Getenv)
 	v.alone = o.isAloneByDefault(&r.Report.State)
 	v.connection, v.addTLS = connectionTo(a, v.start.Endpoints())

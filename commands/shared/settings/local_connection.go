@@ -92,16 +92,21 @@ func (f *Flags) ReachNext() string {
 	if errors.Is(f.discoveryErr, fs.ErrPermission) {
 		return useSudo
 	}
+	if next := hint.Of(f.discoveryErr); next != "" {
+		return f.discoveryErr.Error() + "; " + next
+	}
 	if f.discoveryErr != nil {
 		return "set --endpoints, or correct this first: " + f.discoveryErr.Error()
 	}
-	if f.Discover != discoverAuto || !f.onlyEndpointsSet() {
+	if f.Discover != discoverAuto || !f.onlyEndpointsSet() || schemeOf(f.Conn.Endpoints[0]) == "http" {
 		return ""
 	}
 	found, err := distro.Find(f.Root, "")
 	flags := "--discover " + found.Name
 	if variable := f.Variable("endpoints"); variable != "" { // only typed endpoints get the certificates
 		flags += ` --endpoints "$` + variable + `"`
+	} else if namesOtherEndpoints(f.inputs.Variables["endpoints"], slices.Concat(f.Conn.Endpoints, found.ClientURLs())) {
+		flags = strings.Join(append([]string{flags}, f.argsAgainstLoginOfShell()...), " ")
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):

@@ -31,7 +31,7 @@ func withoutRoot(t *testing.T) machine.Root {
 }
 
 // connectOn returns what a command line prints while it finds its connection.
-func connectOn(t *testing.T, f *settings.Flags, args string) (string, error) {
+func connectOn(t *testing.T, f *settings.Flags, args string, environ ...string) (string, error) {
 	t.Helper()
 	set := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.Bind(set, cli.Native)
@@ -39,7 +39,7 @@ func connectOn(t *testing.T, f *settings.Flags, args string) (string, error) {
 		t.Fatal(err)
 	}
 	var stderr strings.Builder
-	env := &cli.Env{Err: &stderr, Environ: []string{"ETCDKIT_CONFIG=none"}}
+	env := &cli.Env{Err: &stderr, Environ: append(environ, "ETCDKIT_CONFIG=none")}
 	if err := f.Fill(set, env); err != nil {
 		t.Fatal(err)
 	}
@@ -57,6 +57,7 @@ func TestTheNextStepLeadsToTheCertificatesOfTheNode(t *testing.T) {
 		"no root, by name":             {withoutRoot(t), "--discover kubeadm", "with sudo"},
 		"another member":               {kubeadmNode(t), "--endpoints a:1", "add --discover kubeadm"},
 		"another member, without root": {withoutRoot(t), "--endpoints a:1", "sudo and --discover kubeadm"},
+		"an endpoint without TLS":      {kubeadmNode(t), "--endpoints http://a:1", ""},
 		"certificates are set":         {kubeadmNode(t), "--endpoints a:1 --cacert x", ""},
 		"not a node":                   {machinetest.New(t), "--endpoints a:1", ""},
 	} {
@@ -68,6 +69,19 @@ func TestTheNextStepLeadsToTheCertificatesOfTheNode(t *testing.T) {
 		}
 		if !strings.Contains(next, tc.want) || (next == "") != (tc.want == "") {
 			t.Errorf("%s: got %q, want %q", name, next, tc.want)
+		}
+	}
+}
+
+func TestTheCertificatesOfTheNodeComeWithoutTheLoginOfAnotherCluster(t *testing.T) {
+	for shell, want := range map[string]string{"lab:2379": "--discover kubeadm --user=", "127.0.0.1:2379": "--discover kubeadm"} {
+		environ := []string{"ETCDCTL_ENDPOINTS=" + shell, "ETCDCTL_USER=root:secret"}
+		f, advised := &settings.Flags{Root: kubeadmNode(t)}, &settings.Flags{Root: kubeadmNode(t)}
+		if _, err := connectOn(t, f, "--endpoints a:1", environ...); err != nil || !strings.HasSuffix(f.ReachNext(), want) {
+			t.Errorf("%s: got %q, %v", shell, f.ReachNext(), err)
+		}
+		if _, err := connectOn(t, advised, "--endpoints a:1 "+want, environ...); err != nil || (advised.Conn.Auth.User == "") != strings.HasSuffix(want, "=") {
+			t.Errorf("%s: the advice has the wrong login, or fails: %v", shell, err)
 		}
 	}
 }

@@ -67,9 +67,16 @@ func (f *Flags) ContextEndpoints() []string {
 }
 
 // ArgsAgainstDroppedLogin returns the empty flags that keep a login which --discover has dropped from typed endpoints.
-func (f *Flags) ArgsAgainstDroppedLogin() (args []string) {
+func (f *Flags) ArgsAgainstDroppedLogin() []string {
+	if !f.hasDroppedLogin {
+		return nil
+	}
+	return f.argsAgainstLoginOfShell()
+}
+
+func (f *Flags) argsAgainstLoginOfShell() (args []string) {
 	for _, name := range []string{"user", "auth-jwt-token"} {
-		if f.hasDroppedLogin && f.inputs.Variables.has(name) && !f.Typed(name) {
+		if f.inputs.Variables.has(name) && !f.Typed(name) {
 			args = append(args, "--"+name+"=")
 		}
 	}
