@@ -22,7 +22,7 @@ func TestLongAClusterWithThePackagedEtcd34(t *testing.T) {
 	cp1.want(1, "auth status", "needs etcd 3.5")
 	cp1.want(0, save)
 	cp1.want(0, "snapshot verify /var/lib/backups/ --level restored")
-	cp1.want(0, "snapshot restore /var/lib/backups/latest --data-dir /var/lib/copy", "etcd 3.4 or 3.5")
+	cp1.want(0, "snapshot restore /var/lib/backups/latest --data-dir /var/lib/copy --name copy", "etcd 3.4 or 3.5")
 	cp1.want(0, "del state")
 	cp1.await("defrag-all --all --yes")
 

@@ -34,7 +34,7 @@ nodes that have yet to join, and changes nothing.`
 func newRejoinCmd(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)),
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).ActsOnNode(),
 		Use:         "rejoin", Short: "Set this node's data aside, and join the running cluster", Long: rejoinHelp + sharedHelp,
 		Example: "  etcdkit node rejoin --dry-run\n  etcdkit node rejoin --endpoints https://10.0.0.2:2379",
 		Args:    cobra.NoArgs,

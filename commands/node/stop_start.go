@@ -44,7 +44,7 @@ func newStopCmd(a *app.App) *cobra.Command {
 	var o options
 	var abandon bool
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)),
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).ActsOnNode(),
 		Use:         "stop", Short: "Stop the API server and etcd on this machine", Long: stopHelp + sharedHelp,
 		Example: "  etcdkit node stop --dry-run\n  etcdkit node stop --yes",
 		Args:    cobra.NoArgs,
@@ -60,7 +60,7 @@ func newStopCmd(a *app.App) *cobra.Command {
 func newStartCmd(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0, app.Guarded),
+		Annotations: app.Changes(0, app.Guarded).ActsOnNode(),
 		Use:         "start", Short: "Start etcd and the API server on this machine", Long: startHelp + sharedHelp,
 		Example: "  etcdkit node start --dry-run\n  etcdkit node start --yes",
 		Args:    cobra.NoArgs,
@@ -75,7 +75,7 @@ func newStartCmd(a *app.App) *cobra.Command {
 func newRestartCmd(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)),
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).ActsOnNode(),
 		Use:         "restart", Short: "Restart etcd and the API server on this machine", Long: restartHelp + sharedHelp,
 		Example: "  etcdkit node restart --dry-run\n  etcdkit node restart --yes",
 		Args:    cobra.NoArgs,

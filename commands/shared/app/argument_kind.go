@@ -76,7 +76,7 @@ const (
 	onNodeMark         = "etcdkit_on_node"
 )
 
-// ActsOnNode declares that the command uses its SOURCE for the etcd of this node, whatever cluster the repository has.
+// ActsOnNode declares that the command changes the etcd of this node, whatever cluster a context or its SOURCE has.
 func (m Marks) ActsOnNode() Marks {
 	m[onNodeMark] = "true"
 	return m
