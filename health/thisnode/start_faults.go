@@ -53,7 +53,8 @@ func FindStartFaults(ctx context.Context, root machine.Root, n distro.Node, now 
 		}
 	}
 	s.ForcesNewCluster = n.ForcesNewCluster
-	if s.Certificates = missingTLSFiles(root, n); s.Certificates != nil {
+	s.Certificates = missingTLSFiles(root, n)
+	if s.Certificates != nil {
 		s.Reissue = hint.Prose("do not restart etcd yet; put that file back, or issue the certificate again")
 		return s
 	}

@@ -1,8 +1,10 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -23,9 +25,8 @@ type Relation struct {
 
 // relation holds the Relation of a run.
 type relation struct {
-	mu      sync.Mutex
-	isKnown bool
-	Relation
+	finding sync.Mutex
+	known   atomic.Pointer[Relation]
 }
 
 // OwnNode returns the etcd of this machine if it belongs to the selected cluster, and otherwise the zero Node. It
@@ -36,12 +37,12 @@ func (a *App) OwnNode(ctx context.Context) distro.Node { return a.Relation(ctx).
 // one request.
 func (a *App) Relation(ctx context.Context) Relation {
 	r := &a.relation
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.isKnown {
-		r.Relation, r.isKnown = a.findRelation(ctx), true
+	r.finding.Lock()
+	defer r.finding.Unlock()
+	if r.known.Load() == nil {
+		r.known.Store(new(a.findRelation(ctx)))
 	}
-	return r.Relation
+	return *r.known.Load()
 }
 
 func (a *App) findRelation(ctx context.Context) (r Relation) {
@@ -78,13 +79,7 @@ func (a *App) findRelation(ctx context.Context) (r Relation) {
 func (r Relation) UsesEtcdOfNode() bool { return r.Proof > distro.ByMember && r.Own.LocalURL != "" }
 
 // knownRelation is Relation for a caller that must not wait. It is empty unless the command has asked before.
-func (a *App) knownRelation() Relation {
-	if !a.relation.mu.TryLock() {
-		return Relation{}
-	}
-	defer a.relation.mu.Unlock()
-	return a.relation.Relation
-}
+func (a *App) knownRelation() Relation { return *cmp.Or(a.relation.known.Load(), &Relation{}) }
 
 // NoteOtherEtcds names the other clusters of this node, because each needs its own backup.
 func (a *App) NoteOtherEtcds(ctx context.Context, command ...string) {
