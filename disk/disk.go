@@ -84,6 +84,7 @@ func Check(ctx context.Context, opts Options) (*Report, error) {
 	}
 	report.warnOfIOLimits(limits, ownIOLimits(opts))
 	report.warn()
+	report.warnOfStalls()
 	return report, report.judge(opts.Require)
 }
 

@@ -24,7 +24,7 @@ const atFullSpeed = "to measure at full speed, stop the etcd of this node and om
 // blamesPauses reports whether the pauses of reduced load may be why a limit was missed. A disk
 // that has been idle answers later, but not by as much as etcd's limit.
 func blamesPauses(o Outcome) bool {
-	return !o.OK && (!o.Metric.isLatency() || o.Got < syncLimit)
+	return !o.OK && o.Metric != Stalls && (!o.Metric.isLatency() || o.Got < syncLimit)
 }
 
 // pauseAfter is how long a gentle measurement rests after a write that took so long.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -38,6 +39,8 @@ type Report struct {
 	Bandwidth *Bandwidth `json:"bandwidth,omitempty"`
 	// Histogram counts the syncs of all rounds, in buckets 1 % wide.
 	Histogram []Bucket `json:"histogram"`
+	// Stalls is the number of syncs that took more than a second, in all rounds and in the warm-up.
+	Stalls int64 `json:"stalls,omitempty"`
 
 	Judgement
 	Warnings []Warning `json:"warnings"`
@@ -49,8 +52,9 @@ type Report struct {
 	// Compared is the comparison with an older report.
 	Compared *Comparison `json:"compared,omitempty"`
 
-	quoted  Round
-	stopped bool // a gentle measurement has passed its bound
+	longestStall float64 // seconds
+	quoted       Round
+	stopped      bool // a gentle measurement has passed its bound
 }
 
 // The methods.
@@ -107,6 +111,9 @@ func (r *Report) measure(ctx context.Context, opts Options) error {
 		err := fmt.Errorf("not enough space in %s: need %s, only %s free", opts.Dir, output.Bytes(need), output.Bytes(r.Filesystem.FreeBytes))
 		return hint.With(err, "free some space, or reduce --size")
 	}
+	if err := freespace.Keep(ctx, opts.Dir, opts.space()); err != nil {
+		return hint.Replace(err, "free some space, or reduce --size")
+	}
 	if !opts.Pattern.syncs() {
 		return r.measureBulk(ctx, opts)
 	}
@@ -134,6 +141,7 @@ func (r *Report) measureSyncs(ctx context.Context, opts Options) error {
 		if err != nil {
 			return err
 		}
+		r.countStalls(sync)
 		flushRemovals(ctx, opts.at)
 		if i == 0 && !r.stopped {
 			continue
@@ -215,7 +223,7 @@ func (r *Report) probeBandwidth(ctx context.Context, opts Options) error {
 		r.addWarning("bandwidth", "bandwidth was not measured, so the disk gets no class")
 		return nil
 	}
-	if fs := r.Filesystem; fs.TotalBytes > 0 && fs.FreeBytes < 4*probeSize {
+	if fs := r.Filesystem; fs.TotalBytes > 0 && fs.FreeBytes < 4*probeSize || freespace.Keep(ctx, opts.Dir, probeSize) != nil {
 		r.addWarning("bandwidth", "bandwidth was not measured because only %s are free, so the disk gets no class", output.Bytes(fs.FreeBytes))
 		return nil
 	}

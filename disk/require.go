@@ -27,6 +27,8 @@ const (
 	IOPS      Metric = "iops"  // writes with their sync in a second
 	WriteRate Metric = "write" // bytes written in a second, in large blocks
 	ReadRate  Metric = "read"  // bytes read back in a second
+	// Stalls is the number of syncs that took more than a second. No requirement can name it.
+	Stalls Metric = "stalls"
 )
 
 // Requirement is a limit: latencies must be below it, rates must reach it.
@@ -76,8 +78,10 @@ func metricNamed(name string) (Metric, bool) {
 	return "", false
 }
 
-func (m Metric) isLatency() bool { return m != IOPS && !m.isRate() }
+func (m Metric) isLatency() bool { return m != IOPS && m != Stalls && !m.isRate() }
 func (m Metric) isRate() bool    { return m == WriteRate || m == ReadRate }
+
+func (m Metric) isLowerBetter() bool { return m.isLatency() || m == Stalls }
 
 func (m Metric) parse(s string) (float64, error) {
 	switch {
@@ -134,7 +138,7 @@ func digits3(v float64) string {
 }
 
 func (r Requirement) metBy(got float64) bool {
-	if r.Metric.isLatency() {
+	if r.Metric.isLowerBetter() {
 		return got < r.Limit
 	}
 	return got >= r.Limit
@@ -142,14 +146,14 @@ func (r Requirement) metBy(got float64) bool {
 
 // isWorse reports whether one value is farther from meeting the limit.
 func (r Requirement) isWorse(got, other float64) bool {
-	if r.Metric.isLatency() {
+	if r.Metric.isLowerBetter() {
 		return got > other
 	}
 	return got < other
 }
 
 func (r Requirement) wording() string {
-	if r.Metric.isLatency() {
+	if r.Metric.isLowerBetter() {
 		return "below " + r.Metric.Format(r.Limit)
 	}
 	return "at least " + r.Metric.Format(r.Limit)
@@ -179,6 +183,8 @@ func (o Options) refuseUnmeasured() error {
 func (r *Report) value(m Metric) (float64, bool) {
 	synced := r.Fsync.Count > 0
 	switch m {
+	case Stalls:
+		return float64(r.Stalls), synced
 	case P50:
 		return r.Fsync.P50Seconds, synced
 	case P90:

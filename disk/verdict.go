@@ -70,6 +70,9 @@ type Outcome struct {
 
 // String returns the value and its limit: "p99 3.1 ms, must be below 10 ms".
 func (o Outcome) String() string {
+	if o.Metric == Stalls {
+		return fmt.Sprintf("%.0f syncs took more than %s, must be %s", o.Got, FormatSeconds(stallTime.Seconds()), o.wording())
+	}
 	return fmt.Sprintf("%s %s, must be %s", o.Metric, o.Metric.Format(o.Got), o.Requirement.wording())
 }
 
@@ -119,10 +122,12 @@ func (r *Report) isSlowInEverySync(required Requirements) bool {
 // judge fills in the judgement. What decides is required, or etcd's minimum
 // when nothing is.
 func (r *Report) judge(required Requirements) error {
-	if r.Pattern.syncs() && r.Fsync.Count < minSyncs && !r.isSlowInEverySync(required) {
+	stalls := r.checkStalls()
+	isDecided := r.isSlowInEverySync(required) || (len(stalls) > 0 && len(required) == 0)
+	if r.Pattern.syncs() && r.Fsync.Count < minSyncs && !isDecided {
 		return fmt.Errorf("%w: %d syncs are too few to judge the disk; at least %d are needed", ErrCannotMeasure, r.Fsync.Count, minSyncs)
 	}
-	minimum := r.checkLimits(documentedMinimum(), Documented)
+	minimum := append(r.checkLimits(documentedMinimum(), Documented), stalls...)
 	r.Checks, r.Class = minimum, Unknown
 	if r.Pattern.syncs() {
 		r.LeastElectionTimeout = electionTimeout(r.slowest())
@@ -170,6 +175,8 @@ func (r *Report) Caveat() string {
 	case r.Verdict != OK:
 	case r.stopped:
 		return "the check stopped early at a sync of " + FormatSeconds(r.slowest()) + ", so the disk may be too slow"
+	case r.Stalls > 0:
+		return r.describeStalls()
 	case r.slowSyncsOfEtcd() > 0:
 		return "the running etcd has itself measured a p99 above " + FormatSeconds(r.slowSyncsOfEtcd()) + " since it started"
 	case len(missed) > 0:
@@ -287,7 +294,7 @@ func failed(outcomes []Outcome) []Outcome {
 // slowest returns the slowest sync of all rounds: an election does not care
 // which round was the median.
 func (r *Report) slowest() float64 {
-	slowest := r.Fsync.MaxSeconds
+	slowest := max(r.Fsync.MaxSeconds, r.longestStall)
 	for _, round := range r.Rounds {
 		slowest = max(slowest, round.Fsync.MaxSeconds)
 	}

@@ -56,7 +56,7 @@ func (l *warningRecorder) Warn(format string, args ...any) {
 
 // testRun runs a job without its lasting effects. A backup is stored, but no retention rule counts it.
 func (r runner) testRun(ctx context.Context, s jobSettings, isDraft bool) error {
-	if err := r.checkMonitoring(s); err != nil {
+	if err := r.checkMonitoring(ctx, s); err != nil {
 		return invalid(err)
 	}
 	if err := r.exportVariables(s); err != nil {
@@ -97,7 +97,7 @@ func (r runner) testRun(ctx context.Context, s jobSettings, isDraft bool) error 
 }
 
 // checkMonitoring checks what a test run does not use.
-func (d Directory) checkMonitoring(s jobSettings) error {
+func (d Directory) checkMonitoring(ctx context.Context, s jobSettings) error {
 	if err := d.checkURLs(s); err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (d Directory) checkMonitoring(s jobSettings) error {
 	if path == "" {
 		return nil
 	}
-	probe, err := scratch.NewFile(filepath.Dir(path), "etcdkit-test-")
+	probe, err := scratch.NewFile(ctx, filepath.Dir(path), "etcdkit-test-")
 	if err != nil {
 		return fmt.Errorf("%s: %w", jobfile.KeyMetricsFile, err)
 	}

@@ -172,7 +172,7 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 // stream encodes the snapshot of a member and passes it to put.
 func (c *candidate) stream(ctx context.Context, opts SaveOptions, m *repository.Manifest, put sink) (*stream.Checked, error) {
 	if opts.Stage != "" && !opts.Compressed() {
-		if err := freespace.Require(opts.Stage, c.status.DbSize, "--stage"); err != nil {
+		if err := freespace.Require(ctx, opts.Stage, c.status.DbSize, "--stage"); err != nil {
 			return nil, err
 		}
 	}
@@ -195,7 +195,7 @@ func (c *candidate) stream(ctx context.Context, opts SaveOptions, m *repository.
 	received := opts.copied(source, c.status.DbSize)
 	var full *fullCheck
 	if opts.examineFile {
-		full = startFullCheck()
+		full = startFullCheck(ctx)
 	}
 	if full != nil {
 		defer full.Close()

@@ -128,7 +128,7 @@ func backupHasSecrets(ctx context.Context, repo store.Store, b *repository.Backu
 	defer plain.Close()
 	unpacked := &stream.Copy{Flag: "TMPDIR"}
 	defer unpacked.Remove()
-	if err := unpacked.Fill(plain); err != nil {
+	if err := unpacked.Fill(ctx, plain); err != nil {
 		return false, err
 	}
 	return fileHasSecrets(ctx, unpacked, b.SnapshotBytes)

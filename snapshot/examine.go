@@ -19,8 +19,8 @@ type fullCheck struct {
 }
 
 // startFullCheck returns nil if there is no usable folder for temporary files.
-func startFullCheck() *fullCheck {
-	stubs, err := scratch.NewFile("", "etcdkit-scratch-")
+func startFullCheck(ctx context.Context) *fullCheck {
+	stubs, err := scratch.NewFile(ctx, "", "etcdkit-scratch-")
 	if err != nil {
 		return nil
 	}

@@ -56,7 +56,7 @@ func Import(ctx context.Context, src *repository.Opened, repo store.Store, opts 
 	unpacked := &stream.Copy{Flag: "TMPDIR"}
 	defer unpacked.Remove()
 	plain := stream.NewChecked(src)
-	if err := unpacked.Fill(plain); err != nil {
+	if err := unpacked.Fill(ctx, plain); err != nil {
 		return nil, err
 	}
 	if i := slices.IndexFunc(existing, func(b *repository.Backup) bool { return b.Good() && b.SnapshotSHA256 == plain.Sum }); i >= 0 {
@@ -173,7 +173,7 @@ func storeImported(ctx context.Context, repo store.Store, m *repository.Manifest
 		return err
 	}
 	stored := stream.NewCounted(encoded)
-	_, err = repo.Put(ctx, m.ClusterID+"/"+m.Data, stored, store.PutOptions{Size: m.SnapshotBytes})
+	_, err = repo.Put(ctx, m.ClusterID+"/"+m.Data, stored, store.PutOptions{Size: m.SnapshotBytes, MayShrink: c.Compressed()})
 	if err := errors.Join(err, encoded.Close()); err != nil {
 		return err
 	}

@@ -95,7 +95,7 @@ func (k *keeper) storeFiles(ctx context.Context, saved *Saved) {
 	name := m.Name + repository.FilesSuffix
 	encoded, err := encodeFiles(c.files, codec.Codec{Compression: "zstd", Recipients: k.opts.Recipients})
 	if err == nil {
-		_, err = k.repo.Put(ctx, m.ClusterID+"/"+name, bytes.NewReader(encoded), store.PutOptions{Size: int64(len(encoded))})
+		_, err = k.repo.Put(ctx, m.ClusterID+"/"+name, bytes.NewReader(encoded), store.PutOptions{Size: int64(len(encoded)), IsRecord: len(encoded) < 1<<20})
 	}
 	if err != nil {
 		saved.Omitted = append(saved.Omitted, fmt.Errorf("store the files: %w", err))

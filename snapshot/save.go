@@ -272,7 +272,7 @@ func (o SaveOptions) copied(src io.Reader, size int64) io.Reader {
 // putOptions returns the options for the upload of a snapshot. size is the size of the
 // database in bytes.
 func (o SaveOptions) putOptions(m *repository.Manifest, size int64) store.PutOptions {
-	return store.PutOptions{Size: size, PartSize: o.PartSize, Parallel: o.Parallel, Metadata: map[string]string{
+	return store.PutOptions{Size: size, MayShrink: o.Compressed(), PartSize: o.PartSize, Parallel: o.Parallel, Metadata: map[string]string{
 		"etcd-version": m.EtcdVersion, "etcd-cluster-id": m.ClusterID, "etcd-member-id": m.MemberID,
 		"etcd-revision-before": fmt.Sprint(m.RevisionBefore), "etcdkit-name": m.Name,
 	}}

@@ -21,7 +21,7 @@ func (o SaveOptions) staged(ctx context.Context, src io.Reader, put func(context
 	}
 	file := &stream.Copy{Dir: o.Stage, Flag: "--stage"}
 	defer file.Remove()
-	if err := file.Fill(src); err != nil {
+	if err := file.Fill(ctx, src); err != nil {
 		return fmt.Errorf("write temporary copy in %s: %w", o.Stage, err)
 	}
 	return put(ctx, o.limited(ctx, io.NewSectionReader(file.File, 0, file.Size)))

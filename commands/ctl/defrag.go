@@ -58,12 +58,13 @@ current member and stops. "etcdkit defrag-all" also checks the cluster's health
 between members, and defragments the leader last.
 
 On a node, the command refuses if a mount hides the database that etcd has open,
-because etcd would overwrite the other database in its data directory.
+because etcd would overwrite the other database in its data directory (--force
+overrides that). It also refuses if the copy does not fit on the member's disk.
 
   etcdkit defrag --endpoints https://10.0.0.1:2379
 
 Exit codes: 0 all members defragmented, 1 a member failed, 2 wrong usage,
-5 refused (--force overrides).`
+5 refused.`
 
 func newDefragCmd(t *tree) *cobra.Command {
 	var opts defragOptions
@@ -133,9 +134,9 @@ func (t *tree) guardDefrag(ctx context.Context, all bool) error {
 	if t.upstream() {
 		return nil
 	}
-	guard := t.DefragGuard(ctx)
-	if guard == nil {
-		return nil
+	guards, err := t.defragGuards(ctx)
+	if len(guards) == 0 {
+		return err
 	}
 	facts, err := t.facts(ctx)
 	if err != nil {
@@ -143,11 +144,36 @@ func (t *tree) guardDefrag(ctx context.Context, all bool) error {
 	}
 	mayReachAny := all || slices.ContainsFunc(facts.Members, func(m cluster.Member) bool { return m.Balancer })
 	for _, m := range facts.Members {
-		if err := guard(m); err != nil && (mayReachAny || !m.FromList) {
-			return app.Judged(err)
+		for _, guard := range guards {
+			if err := guard(m); err != nil && (mayReachAny || !m.FromList) {
+				return app.Judged(err)
+			}
 		}
 	}
 	return nil
+}
+
+// defragGuards returns the checks that may refuse the member of this node.
+func (t *tree) defragGuards(ctx context.Context) (guards []func(cluster.Member) error, _ error) {
+	if guard := t.DefragGuard(ctx); guard != nil {
+		guards = append(guards, guard)
+	}
+	if t.OwnNode(ctx).DataDir == "" {
+		return guards, nil
+	}
+	access, _, err := t.Access(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	if disk := t.OwnDisk(ctx, access); disk != nil && disk.Free < disk.InUse {
+		guards = append(guards, func(m cluster.Member) error {
+			if m.ID != disk.MemberID {
+				return nil
+			}
+			return hint.With(maintain.GuardDisk(m, disk.Free), "free space on the disk of %s; etcd would fill it, and stop", disk.Dir)
+		})
+	}
+	return guards, nil
 }
 
 // longestDefrag limits one member's defragmentation, even if the member shows signs

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
@@ -29,7 +31,8 @@ compacted, the command compares all keys again.
 
 Keys that exist only at the destination are kept, unless --delete-extra is set.
 The command asks for confirmation before it overwrites the whole keyspace or
-Kubernetes objects at the destination.
+Kubernetes objects at the destination. It refuses a first copy that does not fit
+the quota of the destination (--ignore-space overrides that).
 
 Each transaction of the source is one transaction at the destination. If it has
 more than --max-txn-ops changes, or more than 1 MiB, it is split and no longer
@@ -41,8 +44,8 @@ If a cluster does not answer, the command reconnects and resumes. It fails after
   etcdkit make-mirror --prefix /app/ --checkpoint app.mirror https://other:2379
 
 Exit codes: 1 failed; 2 wrong usage; 5 refused: wrong checkpoint, restored
-source, or not confirmed; 129, 130, 131, 143 ended by a signal, checkpoint
-written.`
+source, too little quota, or not confirmed; 129, 130, 131, 143 ended by a
+signal, checkpoint written.`
 
 // nativeMirror contains the options that upstream's make-mirror lacks.
 type nativeMirror struct {
@@ -98,12 +101,23 @@ func runNativeMirror(ctx context.Context, t *tree, args []string, opts mirrorOpt
 	if err != nil {
 		return mirrorError(err)
 	}
+	if m.CopiesFirst() {
+		if err := t.guardMirrorQuota(ctx, m, dest); err != nil {
+			return mirrorError(err)
+		}
+	}
 	if !resumes {
 		if err := t.guardMirror(ctx, to, opts.target()); err != nil {
 			return err
 		}
 	}
-	return mirrorError(m.Run(ctx))
+	err = m.Run(ctx)
+	if errors.Is(err, rpctypes.ErrNoSpace) { // only the destination gets writes
+		repair := slices.Concat([]string{"etcdkit"}, t.destinationFlags(dest), []string{"alarm", "recover", "--dry-run"})
+		return hint.With(errors.New("the destination has raised alarm NOSPACE, and refuses all writes: "+rpctypes.ErrNoSpace.Error()),
+			"free space there and disarm the alarm, then run this command again:%s", hint.Command(repair...))
+	}
+	return mirrorError(err)
 }
 
 func (o *mirrorOptions) check() error {

@@ -19,7 +19,7 @@ func newOptionsCmd(t *tree) *cobra.Command {
 			FlagGroup("Certificates", "cacert cert key insecure-transport insecure-skip-tls-verify").
 			FlagGroup("User", "user password-file password auth-jwt-token").
 			FlagGroup("Output", "output write-out quiet color hex debug").
-			FlagGroup("Safety", "yes force no-journal").
+			FlagGroup("Safety", "yes force ignore-space no-journal").
 			FlagGroup("Limits", "command-timeout dial-timeout keepalive-time keepalive-timeout max-request-bytes max-recv-bytes"),
 		Use: "options", Short: "Show the global flags", GroupID: groupUtility,
 		Long: t.details(`Lists the flags that all commands accept, and those of all commands that work

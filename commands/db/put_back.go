@@ -5,15 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/mirror"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -34,7 +38,8 @@ If SOURCE is from another cluster than the one that other commands use, you must
 select one of the two, with --context or --endpoints.
 
 Keys of Kubernetes are refused without --force, because they would bypass the API
-server: use "etcdkit kube extract".
+server: use "etcdkit kube extract". Keys that do not fit the quota of etcd are
+refused without --ignore-space.
 
 ` + sources.Help + `
 SOURCE can also be "live" with --rev, or a file from "get -o json".
@@ -52,7 +57,7 @@ type putBackOptions struct {
 func newDBPutBackCmd(a *app.App) *cobra.Command {
 	var o putBackOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(1, app.Guarded).Takes(app.ArgSourceOrLive).FlagTakes("prefix", app.ArgSourceKey).FlagTakes("save-to", app.ArgFile).
+		Annotations: app.Changes(1, app.Guarded).Recovers().Takes(app.ArgSourceOrLive).FlagTakes("prefix", app.ArgSourceKey).FlagTakes("save-to", app.ArgFile).
 			CommonFlags("prefix rev dry-run overwrite"),
 		Use: "put-back SOURCE --prefix PREFIX", Short: "Write deleted keys back into the live cluster", Long: putBackHelp,
 		Example: "  etcdkit db put-back @main/latest --prefix /app/ --dry-run\n  etcdkit db put-back live --rev 4711 --prefix /app/\n" +
@@ -120,7 +125,7 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command
 		if replaced.path == "" {
 			replaced.path = "replaced-" + a.Now().UTC().Format("20060102T150405.000Z") + ".json"
 		}
-		p.SaveReplaced = replaced.add
+		p.SaveReplaced = func(key *keyspace.Record) error { return replaced.add(ctx, key) }
 	}
 	if err := p.Plan(ctx); err != nil {
 		return sources.JudgeSource(err)
@@ -129,6 +134,9 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command
 		sources.NoteLog(ctx, a, from.File)
 	}
 	if err := o.checkPlan(ctx, a, source, p, known); err != nil {
+		return err
+	}
+	if err := checkQuota(ctx, a, p.Load); err != nil {
 		return err
 	}
 	if o.dryRun || p.Created+p.Replaced == 0 {
@@ -141,7 +149,12 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command
 	if err != nil {
 		return err
 	}
-	err = hint.With(p.Write(ctx), "run the command again to write the other keys")
+	err = p.Write(ctx)
+	if etcd.Is(err, rpctypes.ErrNoSpace) {
+		err = hint.With(fmt.Errorf("etcd has raised alarm NOSPACE, and refuses all writes: %w", err),
+			"free space and disarm the alarm, then run this command again to write the other keys:%s", hint.Command("etcdkit", "alarm", "recover", "--dry-run"))
+	}
+	err = hint.With(err, "run the command again to write the other keys")
 	return errors.Join(a.Print(putBackResult(a, p, false, saved)), err)
 }
 
@@ -203,6 +216,18 @@ func (o *putBackOptions) checkPlan(ctx context.Context, a *app.App, source strin
 		"a write to etcd bypasses the API server; write the objects to files for kubectl apply instead:%s", hint.Command(append(extract, sources.AccessFlags(o.FlagSet)...)...)))
 }
 
+// checkQuota refuses writes that do not fit the quota.
+func checkQuota(ctx context.Context, a *app.App, load etcd.Load) error {
+	if load.Bytes == 0 {
+		return nil
+	}
+	quota, err := a.Quota(ctx)
+	if err != nil {
+		return err
+	}
+	return quota.Admit(load)
+}
+
 // replacedKeys is the file for what --overwrite replaces. It appears only before the first write.
 type replacedKeys struct {
 	path    string
@@ -211,7 +236,7 @@ type replacedKeys struct {
 	dump    *keyspace.DumpWriter
 }
 
-func (r *replacedKeys) add(key *keyspace.Record) (err error) {
+func (r *replacedKeys) add(ctx context.Context, key *keyspace.Record) (err error) {
 	if r.discard {
 		return nil
 	}
@@ -223,7 +248,7 @@ func (r *replacedKeys) add(key *keyspace.Record) (err error) {
 		if err != nil {
 			return hint.With(fmt.Errorf("save the keys that would be replaced: %v", err), "name another file with --save-to") //nolint:errorlint // not about SOURCE
 		}
-		r.dump = keyspace.NewDumpWriter(r.file)
+		r.dump = keyspace.NewDumpWriter(freespace.NewMeter(ctx, filepath.Dir(r.path)).Writer(r.file))
 	}
 	return r.dump.Add(key)
 }

@@ -31,7 +31,7 @@ func printBrief(w io.Writer, r *disk.Report, next string) {
 		printNeighbour(w, n)
 	}
 	for _, warning := range r.Warnings {
-		if inVerdict := warning.Name == "stopped" && r.Caveat() != ""; !inVerdict {
+		if inVerdict := (warning.Name == "stopped" && r.Caveat() != "") || warning.Text == r.Caveat(); !inVerdict {
 			output.Text(w, 2, "warning: "+warning.Text)
 		}
 	}

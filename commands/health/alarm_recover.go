@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -45,7 +46,7 @@ func NewAlarmRecoverCmd(a *app.App) *cobra.Command {
 	)
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).FlagTakes("data-dir", app.ArgMemberFolder).
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).Recovers().FlagTakes("data-dir", app.ArgMemberFolder).
 			CommonFlags("dry-run keep pause data-dir"),
 		Use:     "recover",
 		Short:   "Free space and disarm the NOSPACE alarm",
@@ -87,7 +88,9 @@ func runAlarmRecover(ctx context.Context, a *app.App, opts maintain.RecoverOptio
 	if err != nil {
 		return err
 	}
-	addLocalSpace(ctx, a, tools.Doors, opts.Defrag.DiskFree)
+	if disk := addLocalSpace(ctx, a, tools.Doors, opts.Defrag.DiskFree); disk != nil {
+		_ = freespace.Keep(ctx, disk.Dir, disk.InUse) // in a recovery, it only warns
+	}
 	report := newOutcomeReport(a)
 	report.endWith(opts.DryRun, recoveryConclusion)
 	report.follow(&tools)

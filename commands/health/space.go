@@ -48,25 +48,11 @@ func freeSpace(diskFree, dataDirs []string) (map[string]int64, error) {
 	return free, nil
 }
 
-// addLocalSpace adds the free disk space of the member on this host. It asks
-// the member for its ID, because several members can advertise its URL.
-func addLocalSpace(ctx context.Context, a *app.App, access ask.Access, free map[string]int64) {
-	node := a.OwnNode(ctx)
-	if node.DataDir == "" || node.LocalURL == "" {
-		return
+// addLocalSpace adds the free disk space of the member on this host, and returns its disk, or nil.
+func addLocalSpace(ctx context.Context, a *app.App, access ask.Access, free map[string]int64) *app.OwnDisk {
+	disk := a.OwnDisk(ctx, access)
+	if disk != nil {
+		free[output.ID(disk.MemberID)] = disk.Free
 	}
-	n, err := freespace.Of(node.DataDir)
-	if err != nil {
-		return
-	}
-	ctx, cancel := a.Timeout(ctx)
-	defer cancel()
-	client, err := access.Dial(ctx, node.LocalURL)
-	if err != nil {
-		return // the plan reports the member, and its disk as not checked
-	}
-	defer client.Close()
-	if status, err := client.Status(ctx, node.LocalURL); err == nil {
-		free[output.ID(status.Header.GetMemberId())] = int64(n)
-	}
+	return disk
 }

@@ -41,7 +41,7 @@ usage, or no etcd on this node; 5 refused or not confirmed, also with --dry-run.
 func NewCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("node", "Stop, start, restart or recover the etcd of this machine",
 		newStopCmd(a), newStartCmd(a), newRestartCmd(a), newRestoreCmd(a), newRejoinCmd(a), newRebuildCmd(a))
-	cmd.Long = groupHelp
+	cmd.Long, cmd.Annotations = groupHelp, app.Marks{}.Recovers()
 	cmd.Example = "  etcdkit node restore @main/latest --dry-run\n  etcdkit node rejoin"
 	return cmd
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -161,7 +162,7 @@ func (o *playgroundOptions) run(ctx context.Context, command []string) (err erro
 		if o.port > 0 && strings.Contains(err.Error(), "address already in use") {
 			err = hint.With(err, "select another port with --port, or omit it to use a free one")
 		}
-		return fmt.Errorf("playground: %w", err)
+		return fmt.Errorf("playground: %w", freespace.SuggestFlag(err, "--scratch"))
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
 	for _, l := range cluster.LeftAlone {

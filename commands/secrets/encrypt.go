@@ -37,7 +37,8 @@ It ends by rewriting and scanning all Secrets, and prints the commands that
 remove the old copies.
 
 It refuses Kubernetes before 1.34, KMS, a configuration that etcdkit has not
-written, minikube, kubespray and Cluster API. There, follow "secrets scan".
+written, minikube, kubespray and Cluster API. There, follow "secrets scan". It
+also refuses if the new Secrets do not fit the quota (--ignore-space overrides).
 
 Exit codes: 0 done, or ended by --no-wait; 1 failed, or a wait has exceeded
 --deadline; 2 wrong usage; 3 the scan found a Secret without the key; 4 the scan
@@ -111,6 +112,7 @@ func (f *encryptFlags) run(ctx context.Context, a *app.App) error {
 	}
 	v := encryptResult{DryRun: f.dryRun, File: encryption.File, Warnings: []string{}, WaitingFor: []string{}, Next: hint.Steps{}}
 	f.talkTo(a, &v)
+	f.CheckQuota = func(ctx context.Context, key string) error { return checkQuota(ctx, a, m.Node, key) }
 	p, err := m.PlanEncrypt(ctx, f.Options)
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -172,7 +173,8 @@ func (f *archiveFlags) archive(ctx context.Context, a *app.App, located *sources
 		}
 		return lock
 	}
-	done := f.report(a, d, &opts)
+	advise := func(err error) error { return adviseRoom(ctx, a, err, &f.RepoFlags, located) }
+	done := f.report(a, d, &opts, advise)
 	opts.Source, err = f.source(ctx, a, allMembers)
 	if err == nil {
 		opts.FollowMembers = f.cluster && !f.Once
@@ -184,7 +186,7 @@ func (f *archiveFlags) archive(ctx context.Context, a *app.App, located *sources
 		archiver.UploadSpool(ctx, opts)
 	}
 	done()
-	return err
+	return advise(err)
 }
 
 // explainArchive adds the exit code and the next step to the error of a run.
@@ -200,14 +202,17 @@ func explainArchive(err error, location string) error {
 }
 
 // report sets the functions that tell the user and the monitoring what happens. Call done at the end.
-func (f *archiveFlags) report(a *app.App, d destination, opts *archiver.Options) (done func()) {
+func (f *archiveFlags) report(a *app.App, d destination, opts *archiver.Options, adviseRoom func(error) error) (done func()) {
 	if !f.Once {
 		a.TimeMessages()
 	}
 	opts.Report = func(e archiver.Event) {
-		if e.Warning {
+		switch {
+		case errors.Is(e.Cause, freespace.ErrTooLittle):
+			a.Warn("%s\n%s", e.Text, hint.Of(adviseRoom(e.Cause)))
+		case e.Warning:
 			a.Warn("%s", e.Text)
-		} else {
+		default:
 			a.Note("%s", e.Text)
 		}
 	}

@@ -45,7 +45,7 @@ func runExport(ctx context.Context, a *app.App, f *sources.RepoFlags, from *sour
 	for _, note := range src.Notes {
 		a.Note("%s", note)
 	}
-	size, err := writePlainSnapshot(src, to.Path)
+	size, err := writePlainSnapshot(ctx, src, to.Path)
 	if repo := src.Repository(from.Text); repo != "" && verify.IsDamage(err) {
 		return hint.With(err, "this backup is damaged; to choose another one, run:%s", hint.Command("etcdkit", "snapshot", "list", repo))
 	}
@@ -81,12 +81,12 @@ func selectOneBackup(from *sources.Source, to sources.Target, names []string, cl
 
 // writePlainSnapshot creates a file with mode 0600 that has its name only when it is complete and correct. Until then, it
 // is in a temporary folder, so that the next run removes the decrypted data of a killed one.
-func writePlainSnapshot(src *repository.Opened, path string) (size int64, err error) {
+func writePlainSnapshot(ctx context.Context, src *repository.Opened, path string) (size int64, err error) {
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(parent); err != nil {
 		return 0, hint.With(err, "create the directory or correct the path")
 	}
-	if err := freespace.Require(parent, src.Size, ""); err != nil {
+	if err := freespace.Require(ctx, parent, src.Size, ""); err != nil {
 		return 0, hint.Replace(err, "free some space, or write the file to another directory")
 	}
 	folder, err := sources.TemporaryFolder(parent)
@@ -94,5 +94,5 @@ func writePlainSnapshot(src *repository.Opened, path string) (size int64, err er
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, folder.Remove()) }()
-	return folder.Publish(path, func(w io.Writer) error { return codec.Copy(w, src) })
+	return folder.Publish(ctx, path, func(w io.Writer) error { return codec.Copy(w, src) })
 }

@@ -40,6 +40,7 @@ func (s *initRun) saveAndDrill(ctx context.Context, job jobView) error {
 		}
 	}
 	s.backup = repository.ShortID(saved.Name)
+	s.plan.CheckRoom(ctx, s.name, job.located.Keep, saved, s.job.Scheduled().Interval())
 	canVerify := s.plan.Finish(ctx, saved.ClusterID)
 	if err := s.report(nil); err != nil || !canVerify {
 		return err
@@ -48,7 +49,7 @@ func (s *initRun) saveAndDrill(ctx context.Context, job jobView) error {
 	if on, err := disk.StatFilesystem(room.Scratch); err == nil {
 		room.IsInMemory = on.Type == "tmpfs"
 	}
-	s.level = s.plan.AffordableLevel(saved.SnapshotBytes, room)
+	s.level = s.plan.AffordableLevel(ctx, saved.SnapshotBytes, room)
 	if err := sources.Unreachable(s.verify(ctx, job, repo, saved)); err != nil {
 		return fmt.Errorf("verify the first backup: %w", err)
 	}

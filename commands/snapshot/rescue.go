@@ -55,7 +55,7 @@ func newSnapshotRescueCmd(a *app.App) *cobra.Command {
 	var o rescueOptions
 	o.IgnoreLog = true // a WAL continues a backup, but not a database that was rebuilt from the change log
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSource, app.ArgMore).FlagTakes("to", app.ArgFile).CommonFlags("to accept newest wal-dir data-dir"),
+		Annotations: app.ChangesNothing().Recovers().Takes(app.ArgSource, app.ArgMore).FlagTakes("to", app.ArgFile).CommonFlags("to accept newest wal-dir data-dir"),
 		Use:         "rescue DIR [SOURCE...] [--to FILE]", Short: "Recover the data of an etcd that does not start", Long: rescueHelp,
 		Example: `  etcdkit snapshot rescue /var/lib/etcd --to rescued.db
   etcdkit snapshot rescue /mnt/m1 /mnt/m2 @main --to rescued.db --accept earlier`,

@@ -138,9 +138,7 @@ func planDefrag(facts cluster.Facts, opts DefragOptions) ([]Action, error) {
 			refusals = append(refusals, err)
 		}
 		if a.Disk == diskTooLittle {
-			refusals = append(refusals, hint.With(fmt.Errorf("%w: the defragmented copy of %s needs %s, but its disk has only %s free",
-				ErrRefused, a.Member, output.Bytes(a.NeedBytes), output.Bytes(choice.free[m.ID])),
-				"free space on that disk, or select the other members with --members"))
+			refusals = append(refusals, hint.With(GuardDisk(m, choice.free[m.ID]), "free space on that disk, or select the other members with --members"))
 		}
 		if m.ID == leader {
 			last = append(last, a)
@@ -282,7 +280,7 @@ func judgeWorth(m cluster.Member, leads bool, opts DefragOptions, choice chosen)
 		a.ReclaimBytes = max(0, m.Status.SizeBytes-m.Status.InUseBytes)
 		a.PauseSeconds = forecast(m.Status.InUseBytes).Seconds()
 		a.NeedBytes = m.Status.InUseBytes
-		a.Disk = choice.diskRoom(m, a.NeedBytes)
+		a.Disk = choice.diskRoom(m)
 		a.dependsOnUse = a.Disk == diskTooLittle
 		return a, true
 	}
@@ -310,13 +308,22 @@ const (
 	diskNotChecked = "not checked"
 )
 
-// diskRoom reports whether the disk has space for the copy that a defragmentation writes
-// (etcd-io/etcd#15001).
-func (c chosen) diskRoom(m cluster.Member, need int64) string {
+// GuardDisk returns ErrRefused if a disk with this many free bytes lacks space for the copy that a defragmentation
+// writes (etcd-io/etcd#15001).
+func GuardDisk(m cluster.Member, free int64) error {
+	if m.Status == nil || free >= m.Status.InUseBytes {
+		return nil
+	}
+	return fmt.Errorf("%w: the defragmented copy of %s needs %s, but its disk has only %s free",
+		ErrRefused, m.Label(), output.Bytes(m.Status.InUseBytes), output.Bytes(free))
+}
+
+// diskRoom returns the result of GuardDisk for a plan.
+func (c chosen) diskRoom(m cluster.Member) string {
 	switch have, known := c.free[m.ID]; {
 	case !known:
 		return diskNotChecked
-	case have < need:
+	case GuardDisk(m, have) != nil:
 		return diskTooLittle
 	default:
 		return diskEnough

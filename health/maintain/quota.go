@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/etcdkit/etcdkit/health/cluster"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -33,4 +34,30 @@ func GuardLoad(facts cluster.Facts, loadBytes int64) error {
 			ErrRefused, output.Bytes(loadBytes), m.Label(), output.Bytes(inUse), kind, output.Bytes(quota))
 	}
 	return nil
+}
+
+// GuardQuota returns ErrRefused if writes do not fit the quota of a member. Free pages count as room, because etcd uses
+// them again. If that quota is only assumed, it returns a warning instead.
+func GuardQuota(facts cluster.Facts, load etcd.Load) (warning string, _ error) {
+	for _, m := range facts.Members {
+		s := m.Status
+		if s == nil || s.QuotaBytes < 0 || load.Bytes == 0 {
+			continue
+		}
+		quota := cmp.Or(s.QuotaBytes, defaultQuota)
+		var lack string
+		switch {
+		case s.InUseBytes+load.Need() > quota:
+			lack = fmt.Sprintf("the writes need about %s, but %s has room for only %s", output.Bytes(load.Need()), m.Label(), output.Bytes(quota-s.InUseBytes))
+		case s.SizeBytes+load.Largest >= quota: // etcd compares each request with the size of the file
+			lack = fmt.Sprintf("the largest write has %s, but the database file of %s may grow by only %s", output.Bytes(load.Largest), m.Label(), output.Bytes(quota-s.SizeBytes))
+		default:
+			continue
+		}
+		if s.QuotaBytes > 0 && !s.QuotaAssumed {
+			return "", fmt.Errorf("%w: %s within its quota of %s, so etcd would raise alarm NOSPACE", ErrRefused, lack, output.Bytes(quota))
+		}
+		warning = cmp.Or(warning, fmt.Sprintf("%s within its assumed quota of %s; if that is its real quota, etcd will raise alarm NOSPACE", lack, output.Bytes(quota)))
+	}
+	return warning, nil
 }

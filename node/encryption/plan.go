@@ -37,6 +37,8 @@ type Options struct {
 	Deadline time.Duration // of one wait
 	Interval time.Duration // between two looks while it waits
 
+	// CheckQuota, if set, returns an error if the rewrite of the Secrets with a key does not fit the quota of etcd.
+	CheckQuota func(ctx context.Context, key string) error
 	// AskStored asks whether a key is stored outside the cluster, for which there is a step. Without an operator, it returns false.
 	AskStored func(key string, how hint.Step) (bool, error)
 	// Starting is called before each step, and Waiting whenever the reason of a wait changes.
@@ -165,7 +167,14 @@ func (p *Plan) planFrom(ctx context.Context, s state) error {
 		p.Warn(ReceivedFile + " is not private; the command keeps the key with the mode 0600, and deletes this copy")
 	}
 	p.Steps = append(p.Steps, p.laterSteps(s, d.target)...)
-	if err := p.checkKeyStored(p.Key); err != nil || !s.mayRestart(d.target) {
+	if err := p.checkKeyStored(p.Key); err != nil {
+		return err
+	}
+	key := p.Key
+	if d.action == CreateKey {
+		key = ""
+	}
+	if err := p.checkQuota(ctx, key); err != nil || !s.mayRestart(d.target) {
 		return err
 	}
 	return p.host.CanRestart(ctx)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -68,6 +70,8 @@ func (a api) rewriteSecrets(ctx context.Context, pause time.Duration) (done int,
 		switch status := apiserver.StatusOf(err); {
 		case err == nil:
 			done++
+		case isNoSpace(err): // only the known text, because an admission webhook can quote the Secret
+			return done, fmt.Errorf("rewrite the Secrets: %w", rpctypes.ErrNoSpace)
 		case status == 0:
 			return done, fmt.Errorf("rewrite the Secrets: %w", err)
 		case status != http.StatusNotFound || a.exists(ctx, path): // a missing namespace has that status, too

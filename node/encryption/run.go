@@ -66,6 +66,10 @@ func (p *Plan) Run(ctx context.Context) (Outcome, error) {
 }
 
 func (r *run) adviseResuming(err error) error {
+	if isNoSpace(err) {
+		err = hint.Replace(fmt.Errorf("etcd has raised alarm NOSPACE, and refuses all writes: %w", err),
+			"free space and disarm the alarm:%s", hint.Command("etcdkit", "alarm", "recover", "--dry-run"))
+	}
 	if l, _ := readLocal(r.root, r.node); l.isStopped { // the error has been seen, or does not matter here
 		return hint.Keep(err, "the API server of this node is stopped; this starts it, and continues:\n%s", hint.Indent+EncryptCommand)
 	}
@@ -324,6 +328,9 @@ func (r *run) confirm(ctx context.Context, s state, target ring) (_ *Waiting, er
 // rewrite is called twice, so that the run ends only if all API servers still encrypt with the key afterwards.
 func (r *run) rewrite(ctx context.Context, s state) (err error) {
 	if !r.isRewritten {
+		if err := r.checkQuota(ctx, s.own.name()); err != nil { // the plan may be hours old
+			return err
+		}
 		r.begin(Rewrite, "")
 		r.outcome.Secrets, err = r.api.rewriteSecrets(ctx, r.Interval)
 		r.isRewritten = err == nil

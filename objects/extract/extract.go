@@ -98,7 +98,7 @@ func Run(ctx context.Context, reader *objects.Reader, catalog *objects.Catalog, 
 	if opts.IncludeSecrets || reader.Opener != nil { // what is encrypted in etcd stays private
 		perm = 0o600
 	}
-	x.folder, err = openFolder(dir, perm)
+	x.folder, err = openFolder(ctx, dir, perm)
 	if err != nil {
 		return nil, err
 	}

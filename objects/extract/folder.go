@@ -1,6 +1,7 @@
 package extract
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -31,6 +33,7 @@ type folder struct {
 	path    string
 	dir     *dirfd.Dir
 	perm    fs.FileMode // of the files
+	meter   *freespace.Meter
 	created bool
 	made    map[string]bool // the folders in it that this run has made
 }
@@ -39,12 +42,12 @@ type folder struct {
 func dirPerm(files fs.FileMode) fs.FileMode { return files | files&0o444>>2 }
 
 // openFolder opens or creates an empty folder.
-func openFolder(path string, perm fs.FileMode) (*folder, error) {
+func openFolder(ctx context.Context, path string, perm fs.FileMode) (*folder, error) {
 	err := os.Mkdir(path, dirPerm(perm))
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	f := &folder{path: path, perm: perm, created: err == nil, made: make(map[string]bool)}
+	f := &folder{path: path, perm: perm, meter: freespace.NewMeter(ctx, path), created: err == nil, made: make(map[string]bool)}
 	f.dir, err = dirfd.Open(path)
 	if err != nil {
 		return nil, err
@@ -80,6 +83,10 @@ func (f *folder) write(k kube.Key, o *objects.Object, custom bool) (err error) {
 	text, err := output.MarshalYAML(o.Fields)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", nameOf(k), err)
+	}
+	const block = 4096 // a file takes whole blocks
+	if err := f.meter.Add((len(text)/block + 1) * block); err != nil {
+		return err
 	}
 	step, name := place(k, custom)
 	if k.Namespace != "" && !custom && hasRepeatedKeys(o.Fields) {

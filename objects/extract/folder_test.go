@@ -92,7 +92,7 @@ func TestAFailedRunKeepsTheFilesOfAnother(t *testing.T) {
 	}
 	var runs [2]*folder
 	for i := range runs {
-		runs[i], err = openFolder(dir, 0o644)
+		runs[i], err = openFolder(t.Context(), dir, 0o644)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -47,6 +47,7 @@ type Client interface {
 type Event struct {
 	Text    string
 	Warning bool
+	Cause   error // of a warning about a failed write; else nil
 }
 
 // Options says how to archive a cluster.
@@ -167,6 +168,11 @@ func (a *archiver) note(format string, args ...any) {
 
 func (a *archiver) warn(format string, args ...any) {
 	a.Report(Event{Text: fmt.Sprintf(format, args...), Warning: true})
+}
+
+// warnOf is warn for a failure whose next step the user may need.
+func (a *archiver) warnOf(cause error, format string, args ...any) {
+	a.Report(Event{Text: fmt.Sprintf(format, args...), Warning: true, Cause: cause})
 }
 
 // Run archives a cluster until ctx is done. It then stores what it has received, and returns nil if that

@@ -57,7 +57,7 @@ func (a *archiver) save(ctx context.Context, task plan.Action, copied *databaseC
 			opts.Base = changelog.FirstBase
 		}
 	case plan.CatchUp:
-		opts.Copy = copied.create
+		opts.Copy = func(size int64) io.Writer { return copied.create(ctx, size) }
 		opts.Continues = func(string) string {
 			a.compareEnd(ctx, copied, task.FromOwnBase)
 			return a.state().continued("")
@@ -239,10 +239,10 @@ type databaseCopy struct {
 }
 
 // create begins a new copy of a database with this size.
-func (c *databaseCopy) create(size int64) io.Writer {
+func (c *databaseCopy) create(ctx context.Context, size int64) io.Writer {
 	c.close()
-	if c.err = freespace.Require(c.dir, size, "--spool"); c.err == nil {
-		c.file, c.err = scratch.NewFile(c.dir, "etcdkit-base-")
+	if c.err = freespace.Require(ctx, c.dir, size, "--spool"); c.err == nil {
+		c.file, c.err = scratch.NewFile(ctx, c.dir, "etcdkit-base-")
 	}
 	return c
 }
@@ -329,7 +329,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 			return
 		}
 		if err := cmp.Or(err, a.lockBases(ctx)); err != nil && ctx.Err() == nil {
-			a.warn("%v", err)
+			a.warnOf(err, "%v", err)
 			failed, wait = time.Now(), min(max(2*wait, time.Second), retryBase)
 		} else {
 			wait = 0

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot/archiver/plan"
@@ -32,8 +33,12 @@ func (a *archiver) reportFailure(err error, next string) {
 		o.since = time.Now()
 	}
 	o.unstored = errors.Is(err, errStore)
-	if text := withoutSegmentNames(err.Error()); !slices.Contains(o.reported, text) {
-		a.warn("%s; %s", oneLine(err), next)
+	text := withoutSegmentNames(err.Error())
+	if refusal, ok := errors.AsType[*freespace.ReserveError](err); ok { // its figures change with each attempt
+		text = refusal.Dir
+	}
+	if !slices.Contains(o.reported, text) {
+		a.warnOf(err, "%s; %s", oneLine(err), next)
 		o.reported = append(o.reported, text)
 	}
 }

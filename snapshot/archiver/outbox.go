@@ -116,7 +116,7 @@ func (o *outbox) put(ctx context.Context, m *changelog.Manifest, data []byte) er
 func (o *outbox) bypass(ctx context.Context, m *changelog.Manifest, data []byte, cause error) error {
 	_ = o.spool.Delete(ctx, m.DataKey()) // it may be there without its manifest
 	if err := o.store(ctx, m, data); err != nil {
-		return errors.Join(fmt.Errorf("write to the spool: %w", cause), err)
+		return errors.Join(err, fmt.Errorf("write to the spool: %w", cause)) // the next step is that of the first one
 	}
 	if !o.bypassed {
 		o.warn("write to the spool: %v; new segments are stored in the repository directly, and cannot wait if it fails", cause)

@@ -58,7 +58,7 @@ func (o *outbox) upload(ctx context.Context) {
 				break
 			}
 			if !failing {
-				o.warn("%v; new segments wait in %s", err, o.spool.URL())
+				o.warnOf(err, "%v; new segments wait in %s", err, o.spool.URL())
 			}
 			failing = true
 			o.stopped.Store(true)

@@ -39,6 +39,9 @@ func Defragment(ctx context.Context, dataDir string, wait time.Duration, log *za
 	if free, lacks := freespace.Lacks(dataDir, uint64(info.Size())); lacks {
 		return nil, hint.With(fmt.Errorf("%w: %s has %d MiB free, but %d MiB may be needed", freespace.ErrTooLittle, dataDir, free>>20, info.Size()>>20), "free some space first")
 	}
+	if err := freespace.Keep(ctx, dataDir, info.Size()); err != nil { // another etcd may use this disk
+		return nil, hint.Replace(err, "free some space first")
+	}
 	if log == nil {
 		log = zap.NewNop()
 	}

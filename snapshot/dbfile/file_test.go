@@ -137,7 +137,7 @@ func TestADecodedBackupIsNotCalledBroken(t *testing.T) {
 	t.Parallel()
 	path := savedAs(t, []byte("compressed data"))
 	fail(t, os.WriteFile(path+".json", []byte(`{"snapshotSHA256":"00"}`), 0o600))
-	file, err := scratch.NewFile(t.TempDir(), "decoded-")
+	file, err := scratch.NewFile(t.Context(), t.TempDir(), "decoded-")
 	fail(t, err)
 	_, err = file.Write(snapshottest.Kubernetes())
 	fail(t, err)

@@ -72,14 +72,14 @@ func (f *File) copyOnce(ctx context.Context, temp string) (_ *scratch.File, err 
 	if err != nil {
 		return nil, err
 	}
-	if err := freespace.Require(temp, info.Size(), "--scratch"); err != nil {
+	if err := freespace.Require(ctx, temp, info.Size(), "--scratch"); err != nil {
 		return nil, err
 	}
 	db, err := mvccdb.Open(f.Handle, info.Size())
 	if err != nil {
 		return nil, &FileError{f.Path, err}
 	}
-	file, err := scratch.NewFile(temp, "etcdkit-copy-")
+	file, err := scratch.NewFile(ctx, temp, "etcdkit-copy-")
 	if err != nil {
 		return nil, fmt.Errorf("copy %s: %w", f.Path, err)
 	}

@@ -236,7 +236,7 @@ func (x *indexed) save(ctx context.Context, cluster, newest string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*indexRequestTime)
 	defer cancel()
-	_, err = x.Put(ctx, indexKey(cluster), bytes.NewReader(raw), store.PutOptions{Size: int64(len(raw))})
+	_, err = x.Put(ctx, indexKey(cluster), bytes.NewReader(raw), store.PutOptions{Size: int64(len(raw)), IsRecord: true})
 	if errors.Is(err, store.ErrProtected) { // readers ask for what the old index lacks
 		return nil
 	}

@@ -70,6 +70,9 @@ func (r *rescue) create(ctx context.Context, b *base, size int64, write func(io.
 	if free, lacks := freespace.Lacks(r.folder.Through(), uint64(size)); lacks {
 		return nil, fmt.Errorf("%w: %s has %d MiB free, but the rescue needs %d MiB more", freespace.ErrTooLittle, filepath.Dir(r.folder.Path()), free>>20, size>>20)
 	}
+	if err := freespace.Keep(ctx, filepath.Dir(r.folder.Path()), size); err != nil {
+		return nil, err
+	}
 	r.built++
 	o := &outcome{base: b, name: strconv.Itoa(r.built) + ".db", doubt: b.doubt}
 	f, err := r.folder.Dir().OpenFile(o.name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)

@@ -278,7 +278,7 @@ func TestWhenAPlanCopiesItsSource(t *testing.T) {
 		"an earlier revision":      {opts: Options{ToRevision: 5}, want: true},
 		"a file":                   {src: Source{At: strings.NewReader("")}, opts: Options{ToRevision: 5}},
 	} {
-		kept := newPlanCopy(tc.src, tc.opts)
+		kept := newPlanCopy(t.Context(), tc.src, tc.opts)
 		if (kept.File != nil) != tc.want {
 			t.Errorf("%s: got %v, want a copy: %t", name, kept.File, tc.want)
 		}

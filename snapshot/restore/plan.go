@@ -70,7 +70,7 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 	if err := src.checkBeginning(); err != nil {
 		return f, err
 	}
-	kept := newPlanCopy(src, opts)
+	kept := newPlanCopy(ctx, src, opts)
 	defer func() { kept.remove() }()
 	c, err := readForPlan(ctx, src, &kept)
 	if err != nil {
@@ -191,14 +191,14 @@ type planCopy struct{ *scratch.File }
 
 // newPlanCopy creates a copy if the plan must read the database, and src is a
 // stream.
-func newPlanCopy(src Source, opts Options) planCopy {
+func newPlanCopy(ctx context.Context, src Source, opts Options) planCopy {
 	if (opts.Served == 0 && opts.ToRevision == 0 && !opts.PlanState) || src.At != nil {
 		return planCopy{}
 	}
 	if _, lacks := freespace.Lacks(os.TempDir(), uint64(max(src.Size, 0))); lacks {
 		return planCopy{}
 	}
-	file, err := scratch.NewFile("", "etcdkit-scratch-")
+	file, err := scratch.NewFile(ctx, "", "etcdkit-scratch-")
 	if err != nil {
 		return planCopy{}
 	}

@@ -13,7 +13,7 @@ import (
 // are not mistaken for those of an interrupted one.
 func TestStagesAreMadeBesideSweepers(t *testing.T) {
 	dir, wal := t.TempDir(), filepath.Join(t.TempDir(), "wal")
-	open := func() (*stagedDir, error) { return openStagedDir(Options{DataDir: dir, WALDir: wal}, 0) }
+	open := func() (*stagedDir, error) { return openStagedDir(t.Context(), Options{DataDir: dir, WALDir: wal}, 0) }
 	sweepers.Beside(t, sweepers.Load{Starters: 2, Sweepers: 1, Starts: 60}, func(int) error {
 		target, err := open()
 		if err != nil {

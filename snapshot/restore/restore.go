@@ -153,7 +153,7 @@ func Run(ctx context.Context, src Source, opts Options) (*Restored, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := openStagedDir(opts, src.spaceNeeded())
+	t, err := openStagedDir(ctx, opts, src.spaceNeeded())
 	if err != nil {
 		return nil, err
 	}

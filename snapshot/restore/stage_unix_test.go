@@ -21,7 +21,7 @@ func stageBesideMember(t *testing.T) (*stagedDir, Options) {
 	if err := os.MkdirAll(filepath.Join(opts.DataDir, "member", "old"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	stage, err := openStagedDir(opts, 0)
+	stage, err := openStagedDir(t.Context(), opts, 0)
 	if err == nil {
 		t.Cleanup(func() { _ = stage.close() })
 		err = os.Mkdir(stage.stagedWAL(), 0o700)
@@ -82,7 +82,7 @@ func TestATargetThatDisappearsIsReported(t *testing.T) {
 	t.Parallel()
 	for removed, want := range map[string]string{"data": "directory in the data directory", "logs": "directory beside the WAL directory"} {
 		root := t.TempDir()
-		stage, err := openStagedDir(Options{DataDir: filepath.Join(root, "data"), WALDir: filepath.Join(root, "logs", "wal")}, 0)
+		stage, err := openStagedDir(t.Context(), Options{DataDir: filepath.Join(root, "data"), WALDir: filepath.Join(root, "logs", "wal")}, 0)
 		if err == nil {
 			err = os.RemoveAll(filepath.Join(root, removed))
 		}
@@ -103,7 +103,7 @@ func TestATargetBehindABrokenLinkIsReported(t *testing.T) {
 	if err := os.Symlink("disk/etcd", link); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openStagedDir(Options{DataDir: link}, 0); err == nil || !strings.HasPrefix(err.Error(), "create the data directory") {
+	if _, err := openStagedDir(t.Context(), Options{DataDir: link}, 0); err == nil || !strings.HasPrefix(err.Error(), "create the data directory") {
 		t.Errorf("got %v, want an error about the data directory", err)
 	}
 }

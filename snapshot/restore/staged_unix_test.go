@@ -63,7 +63,7 @@ func filesIn(t *testing.T, root string) string {
 // stageMember builds a member of empty files.
 func stageMember(t *testing.T, opts Options) *stagedDir {
 	t.Helper()
-	d, err := openStagedDir(opts, 0)
+	d, err := openStagedDir(t.Context(), opts, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestWhichTargetsAreRefused(t *testing.T) {
 	} {
 		root, opts := stagedIn(t, tc.wal, tc.files)
 		opts.MoveAside = tc.moveAside
-		d, err := openStagedDir(opts, tc.size)
+		d, err := openStagedDir(t.Context(), opts, tc.size)
 		if err == nil {
 			err = d.close()
 		}
@@ -115,7 +115,7 @@ func TestARunningMemberIsNotMovedAside(t *testing.T) {
 	}
 	defer db.Close()
 	opts.MoveAside = true
-	if _, err := openStagedDir(opts, 0); !errors.Is(err, ErrInUse) {
+	if _, err := openStagedDir(t.Context(), opts, 0); !errors.Is(err, ErrInUse) {
 		t.Errorf("got %v, want ErrInUse", err)
 	}
 }

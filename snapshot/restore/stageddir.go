@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -59,7 +60,7 @@ type stagedDir struct {
 
 // openStagedDir checks the target and creates a stage in it. size is the number
 // of bytes that the restore writes.
-func openStagedDir(opts Options, size int64) (_ *stagedDir, err error) {
+func openStagedDir(ctx context.Context, opts Options, size int64) (_ *stagedDir, err error) {
 	t := &stagedDir{dir: opts.DataDir, wal: opts.WALDir, noWAL: opts.NoWAL}
 	if t.wal == "" {
 		t.wal = filepath.Join(t.dir, dbfile.MemberDir, "wal")
@@ -87,7 +88,7 @@ func openStagedDir(opts Options, size int64) (_ *stagedDir, err error) {
 	if err := t.sweepStages(); err != nil {
 		return nil, err
 	}
-	if err := t.checkFreeSpace(size); err != nil {
+	if err := t.checkFreeSpace(ctx, size); err != nil {
 		return nil, err
 	}
 	return t, t.named(t.makeStage())
@@ -221,28 +222,28 @@ func (t *stagedDir) checkEmpty(moveAside bool) error {
 
 // checkFreeSpace returns an error if size bytes and the write-ahead log do not
 // fit.
-func (t *stagedDir) checkFreeSpace(size int64) error {
+func (t *stagedDir) checkFreeSpace(ctx context.Context, size int64) error {
 	need := uint64(max(size, 0))
 	if t.noWAL {
-		return ensureFree(t.dir, need)
+		return ensureFree(ctx, t.dir, need)
 	}
 	if t.walAt == nil {
-		return ensureFree(t.dir, need+walSpace)
+		return ensureFree(ctx, t.dir, need+walSpace)
 	}
-	if err := ensureFree(t.dir, need); err != nil {
+	if err := ensureFree(ctx, t.dir, need); err != nil {
 		return err
 	}
-	return ensureFree(t.walAt.Path(), walSpace)
+	return ensureFree(ctx, t.walAt.Path(), walSpace)
 }
 
 // ensureFree returns an error if the filesystem of dir has fewer than need bytes
-// free.
-func ensureFree(dir string, need uint64) error {
+// free, besides the reserve of a running etcd.
+func ensureFree(ctx context.Context, dir string, need uint64) error {
 	if free, lacks := freespace.Lacks(dir, need); lacks {
 		return hint.With(fmt.Errorf("%w: %s has %d MiB free, but %d MiB are needed", freespace.ErrTooLittle, dir, free>>20, need>>20),
 			"free some space, or restore to another filesystem")
 	}
-	return nil
+	return freespace.Keep(ctx, dir, int64(need))
 }
 
 // sweepStages removes the stages of interrupted restores.

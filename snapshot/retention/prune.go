@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -40,7 +41,8 @@ type Pruned struct {
 	Logs  []changelog.Trimmed `json:"logs,omitempty"`
 	Notes []string            `json:"notes,omitempty"`
 
-	keptSilent []string // clusters whose backups are kept because they have not been saved for a long time
+	keptSilent    []string // clusters whose backups are kept because they have not been saved for a long time
+	isTimeInDoubt bool     // only Force would delete something
 }
 
 // Backups returns all backups of the repository that were considered.
@@ -74,6 +76,7 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 	if unsure == nil && !opts.Force {
 		unsure = p.keepSilent(silent)
 	}
+	p.isTimeInDoubt = unsure != nil || slices.ContainsFunc(clusters, func(d *decider) bool { return silent[d.cluster] != nil })
 	if err := p.confirm(ctx, repo, clusters, now, unsure == nil); err != nil {
 		return p, err
 	}
@@ -238,9 +241,9 @@ func (p Policy) flags() (args []string) {
 		{"--keep-weekly", int64(p.Weekly), strconv.Itoa(p.Weekly)},
 		{"--keep-monthly", int64(p.Monthly), strconv.Itoa(p.Monthly)},
 		{"--keep-yearly", int64(p.Yearly), strconv.Itoa(p.Yearly)},
-		{"--keep-within", int64(p.Within), p.Within.String()},
-		{"--keep-log", int64(p.Log), p.Log.String()},
-		{"--max-size", p.MaxSize, strconv.FormatInt(p.MaxSize, 10)},
+		{"--keep-within", int64(p.Within), durationFlag(p.Within)},
+		{"--keep-log", int64(p.Log), durationFlag(p.Log)},
+		{"--max-size", p.MaxSize, sizeFlag(p.MaxSize)},
 	} {
 		if f.value > 0 {
 			args = append(args, f.name, f.text)

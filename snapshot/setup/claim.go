@@ -40,7 +40,7 @@ func (p *Plan) claimKey(ctx context.Context) (err error) {
 			p.releaseClaim(ctx)
 		}
 	}()
-	if _, err := p.store.Put(ctx, p.claim, strings.NewReader("snapshot init is creating a key\n"), store.PutOptions{}); err != nil {
+	if _, err := p.store.Put(ctx, p.claim, strings.NewReader("snapshot init is creating a key\n"), store.PutOptions{IsRecord: true}); err != nil {
 		return err
 	}
 	if err := p.awaitOtherClaims(ctx); err != nil {

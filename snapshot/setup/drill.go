@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
@@ -17,15 +18,15 @@ type Room struct {
 }
 
 // AffordableLevel returns how far a database of this size can be verified without starving the etcd of this node.
-func (p *Plan) AffordableLevel(size int64, room Room) repository.Level {
+func (p *Plan) AffordableLevel(ctx context.Context, size int64, room Room) repository.Level {
 	const spare = 256 << 20
 	// A drill writes two copies and a WAL. Its server reads one of them, and builds an index that can be as large.
-	shortage := room.shortage(2*size+spare, 2*size+spare)
+	shortage := room.shortage(ctx, 2*size+spare, 2*size+spare)
 	if shortage == "" {
 		return repository.LevelRestored
 	}
 	// Decoding needs little memory, and a copy only if the stream leaves a doubt.
-	if room.shortage(spare/2, size+spare/2) == "" {
+	if room.shortage(ctx, spare/2, size+spare/2) == "" {
 		p.AddUnproven("that etcd starts from the backup, because " + shortage)
 		return repository.LevelDecoded
 	}
@@ -34,9 +35,12 @@ func (p *Plan) AffordableLevel(size int64, room Room) repository.Level {
 }
 
 // shortage says which of these amounts of memory and of temporary files is lacking, or returns "".
-func (r Room) shortage(memory, files int64) string {
+func (r Room) shortage(ctx context.Context, memory, files int64) string {
 	if free, lacks := freespace.Lacks(r.Scratch, uint64(files)); lacks {
 		return fmt.Sprintf("a drill needs %s in %s, which has %s free (TMPDIR selects another directory)", output.Bytes(files), r.Scratch, output.Bytes(int64(free)))
+	}
+	if freespace.Keep(ctx, r.Scratch, files) != nil {
+		return fmt.Sprintf("a drill needs %s in %s, which would leave too little for the etcd on that disk (TMPDIR selects another directory)", output.Bytes(files), r.Scratch)
 	}
 	if r.IsInMemory {
 		memory += files

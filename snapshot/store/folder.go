@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -46,7 +47,7 @@ func (f *Folder) path(key string) string { return filepath.Join(f.root, filepath
 
 // Put implements Store: a temporary file beside the final one is written,
 // synced and renamed.
-func (f *Folder) Put(ctx context.Context, key string, src io.Reader, _ PutOptions) (n int64, err error) {
+func (f *Folder) Put(ctx context.Context, key string, src io.Reader, opts PutOptions) (n int64, err error) {
 	final := f.path(key)
 	defer func() { err = explainFile("write "+final, err) }()
 	at, err := f.place(key, true)
@@ -62,6 +63,10 @@ func (f *Folder) Put(ctx context.Context, key string, src io.Reader, _ PutOption
 	if info, err := at.Lstat(at.name); err == nil && !info.Mode.IsRegular() {
 		return 0, fmt.Errorf("%w and is not a regular file", fs.ErrExist)
 	}
+	meter, err := meterFor(ctx, filepath.Dir(final), key, opts)
+	if err != nil {
+		return 0, err
+	}
 	id := make([]byte, 4)
 	_, _ = rand.Read(id) // never fails, by its contract
 	temp := tempName(at.name, hex.EncodeToString(id))
@@ -69,7 +74,7 @@ func (f *Folder) Put(ctx context.Context, key string, src io.Reader, _ PutOption
 	if err != nil {
 		return 0, err
 	}
-	n, err = writeFile(ctx, file, src)
+	n, err = writeFile(ctx, file, meter, src)
 	if err == nil {
 		err = at.Rename(temp, at.Dir, at.name)
 	}
@@ -79,11 +84,25 @@ func (f *Folder) Put(ctx context.Context, key string, src io.Reader, _ PutOption
 	return n, at.Sync()
 }
 
+// meterFor returns the meter for an object, or an error if its size already shows that it would take the reserve of
+// etcd. Small data counts, too, because a repository only grows. Manifests, records and their signatures are always
+// written: without them, the data that is stored already would be useless, and no prune could run.
+func meterFor(ctx context.Context, dir, key string, opts PutOptions) (*freespace.Meter, error) {
+	if opts.IsRecord || slices.Contains([]string{".json", ".minisig", ".sha256"}, path.Ext(key)) {
+		return freespace.NewMeter(freespace.WithReserve(ctx, nil), dir), nil
+	}
+	meter := freespace.NewMeter(ctx, dir)
+	if opts.MayShrink {
+		return meter, meter.Expect(0)
+	}
+	return meter, meter.Expect(opts.Size)
+}
+
 // tempName is the name of an unfinished file.
 func tempName(name, id string) string { return "." + name + "." + id + partSuffix }
 
 // writeFile copies src into file, syncs and closes it.
-func writeFile(ctx context.Context, file *os.File, src io.Reader) (total int64, err error) {
+func writeFile(ctx context.Context, file *os.File, meter *freespace.Meter, src io.Reader) (total int64, err error) {
 	var syncing errgroup.Group // Linux reports a failed write to only one sync, so the error of each one counts
 	syncing.SetLimit(1)
 	defer func() { err = errors.Join(err, syncing.Wait(), file.Close()) }()
@@ -96,7 +115,7 @@ func writeFile(ctx context.Context, file *os.File, src io.Reader) (total int64, 
 		if err := ctx.Err(); err != nil {
 			return total, context.Cause(ctx)
 		}
-		m, err := file.Write(buf[:n])
+		m, err := meter.Writer(file).Write(buf[:n])
 		total += int64(m)
 		if err != nil {
 			return total, err

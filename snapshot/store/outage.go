@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 )
 
 // errFailing means that a request has used up its retries, and that those for several other objects have failed since.
@@ -22,7 +24,7 @@ func IsFull(err error) bool {
 	if resp, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		return resp.StatusCode == http.StatusInsufficientStorage || resp.Code == "QuotaExceeded" || resp.Code == "XMinioAdminBucketQuotaExceeded"
 	}
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, freespace.ErrTooLittle)
 }
 
 // failingObjects is the number of further objects that must fail in a row before the whole store counts as failing. Some stores

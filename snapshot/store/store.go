@@ -63,10 +63,12 @@ type Upload struct {
 
 // PutOptions guides one upload. The zero value suits small objects.
 type PutOptions struct {
-	Size     int64             // about how many bytes will come, 0 if unknown
-	PartSize int64             // of a multipart upload; 0 means chosen from Size
-	Parallel int               // parts under way at once; 0 means DefaultParallel
-	Metadata map[string]string // stored beside the object where the store can
+	Size      int64             // about how many bytes will come, 0 if unknown
+	MayShrink bool              // Size is from before a compression, so far fewer bytes may come
+	IsRecord  bool              // the object describes other data, so a folder stores it without regard to the reserve of etcd
+	PartSize  int64             // of a multipart upload; 0 means chosen from Size
+	Parallel  int               // parts under way at once; 0 means DefaultParallel
+	Metadata  map[string]string // stored beside the object where the store can
 }
 
 // Lock protects an object from deletion.

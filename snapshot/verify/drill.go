@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -50,7 +51,7 @@ func (v verifier) drill(ctx context.Context, from *stream.Copy, opts Options) (e
 		v.add("restore", repository.ResultBad, err.Error(), opts.Now().Sub(start))
 		return nil
 	case err != nil:
-		return fmt.Errorf("restore %s for the drill: %w", v.Name, err)
+		return fmt.Errorf("restore %s for the drill: %w", v.Name, freespace.SuggestFlag(err, "--scratch"))
 	}
 	v.add("restore", repository.ResultOK, "to a temporary data directory", opts.Now().Sub(start))
 	if reason := whyTooNew(restored.Report.State); reason != "" {

@@ -23,7 +23,7 @@ func (s subject) canStream(opts Options) bool {
 
 // newStreamedExamination returns an examination of the bytes that are written to its stream. Its result may be errNeedsCopy.
 func newStreamedExamination(ctx context.Context, size int64, opts Options) (*examination, error) {
-	stubs, err := scratch.NewFile(opts.Scratch, "etcdkit-scratch-")
+	stubs, err := scratch.NewFile(ctx, opts.Scratch, "etcdkit-scratch-")
 	if err != nil {
 		return nil, errNeedsCopy // which reports an unusable folder
 	}

@@ -189,7 +189,11 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 	if err != nil {
 		return nil, fmt.Errorf("verify %s: clean the directory for temporary files: %w", s.name, err)
 	}
-	if err := freespace.Require(opts.Scratch, s.scratchBytes(opts), "--scratch"); err != nil {
+	checked := ctx
+	if s.canStream(opts) { // it rarely needs the copy, which then keeps the reserve while it is written
+		checked = freespace.WithReserve(ctx, nil)
+	}
+	if err := freespace.Require(checked, opts.Scratch, s.scratchBytes(opts), "--scratch"); err != nil {
 		return nil, fmt.Errorf("verify %s: %w", s.name, err)
 	}
 	v, err := verifyOnce(ctx, s, opts, s.canStream(opts))
@@ -271,7 +275,7 @@ func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *s
 	}
 	defer func() { err = errors.Join(err, body.Close()) }()
 	stored := &storedData{Counted: stream.NewCounted(stream.WithContext(ctx, body)), size: size}
-	plain, decodeErr := s.decode(stored, opts, to, exam)
+	plain, decodeErr := s.decode(ctx, stored, opts, to, exam)
 	if decodeErr != nil && to.Err != nil {
 		return false, to.Err
 	}
@@ -302,7 +306,7 @@ func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *s
 
 // decode reads the snapshot to its end. It copies it into to, unless the stream or the local file can be
 // examined itself, or only the stored bytes are checked.
-func (s subject) decode(stored *storedData, opts Options, to *stream.Copy, exam *examination) (*stream.Checked, error) {
+func (s subject) decode(ctx context.Context, stored *storedData, opts Options, to *stream.Copy, exam *examination) (*stream.Checked, error) {
 	decoded, encoded, err := s.manifest.Decoder()(stored, opts.Identities)
 	if err != nil {
 		return nil, err
@@ -333,11 +337,11 @@ func (s subject) decode(stored *storedData, opts Options, to *stream.Copy, exam 
 		return plain, codec.Copy(io.Discard, plain)
 	}
 	if s.manifest == nil { // otherwise verify has checked the space
-		if to.Err = freespace.Require(opts.Scratch, size, "--scratch"); to.Err != nil {
+		if to.Err = freespace.Require(ctx, opts.Scratch, size, "--scratch"); to.Err != nil {
 			return plain, to.Err
 		}
 	}
-	return plain, to.Fill(plain)
+	return plain, to.Fill(ctx, plain)
 }
 
 // storedData counts and hashes the bytes as they are stored.

@@ -76,7 +76,7 @@ type restoreOptions struct {
 func NewCmd(a *app.App) *cobra.Command {
 	o := restoreOptions{from: &Flags{}}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesStoredDataWith("move-aside").Takes(app.ArgSource).
+		Annotations: app.ChangesStoredDataWith("move-aside").Recovers().Takes(app.ArgSource).
 			CommonFlags("data-dir dry-run name initial-cluster identity move-aside").
 			FlagGroup("New member", "data-dir name initial-cluster initial-advertise-peer-urls dry-run move-aside owner wal-dir").
 			FlagGroup("What to restore", "to-revision to-time files-to any-quorum older-ok source-wal-dir identity trust").

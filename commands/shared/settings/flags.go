@@ -25,6 +25,7 @@ type Flags struct {
 	AllContexts     bool
 	ExpectClusterID string
 	Yes, Force      bool
+	IgnoreSpace     bool
 	Quiet           bool
 	NoJournal       bool
 	Discover        string
@@ -109,8 +110,8 @@ func (f *Flags) bindUpstream(fs *pflag.FlagSet, cluster *ConnectionSettings) {
 		"cert", "key", "cacert", "auth-jwt-token", "user", "password", "discovery-srv", "discovery-srv-name")
 }
 
-// bindNative defines the flags that etcdkit adds. Variables can never set --yes and
-// --force, because these flags disable safety checks.
+// bindNative defines the flags that etcdkit adds. Variables can never set --yes,
+// --force and --ignore-space, because these flags disable safety checks.
 func (f *Flags) bindNative(fs *pflag.FlagSet, cluster *ConnectionSettings) {
 	fs.Lookup("write-out").Usage = "same as --output"
 	fs.Lookup("password").Usage += "; prefer --password-file"
@@ -122,6 +123,7 @@ func (f *Flags) bindNative(fs *pflag.FlagSet, cluster *ConnectionSettings) {
 	fs.StringVar(&f.ExpectClusterID, "expect-cluster-id", "", "fail unless the cluster has this ID (hexadecimal)")
 	fs.BoolVarP(&f.Yes, "yes", "y", false, "answer yes to all questions")
 	fs.BoolVar(&f.Force, "force", false, "override safety checks, such as those that protect quorum")
+	fs.BoolVar(&f.IgnoreSpace, "ignore-space", false, "write even if that takes the disk space that a running etcd needs, or may exceed its quota")
 	fs.BoolVarP(&f.Quiet, "quiet", "q", false, "print no progress and no notes, and no confirmation of a success")
 	fs.BoolVar(&f.NoJournal, "no-journal", false, "do not record commands that change a cluster in the command journal")
 	fs.StringVar(&f.Discover, "discover", discoverAuto, "how to find the etcd of this node; a name overrides the variables and the current context: auto, none, "+strings.Join(distro.Names(), ", "))

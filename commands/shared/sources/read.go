@@ -101,10 +101,10 @@ func (f *Flags) decodeOpened(ctx context.Context, a *app.App, source *Source, ba
 	if omitted := backup.Omitted(ctx); omitted != nil {
 		f.warnLaterChanges(a, source, backup, omitted)
 	}
-	if err := freespace.Require(f.Scratch, backup.Size, "--scratch"); err != nil {
+	if err := freespace.Require(ctx, f.Scratch, backup.Size, "--scratch"); err != nil {
 		return nil, fmt.Errorf("decode backup %s: %w", backup.Name, err)
 	}
-	file, err = scratch.NewFile(f.Scratch, "etcdkit-backup-")
+	file, err = scratch.NewFile(ctx, f.Scratch, "etcdkit-backup-")
 	if err == nil {
 		_, err = io.Copy(file, backup)
 	}

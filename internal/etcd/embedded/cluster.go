@@ -18,11 +18,13 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded/ports"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/latemetrics"
 )
@@ -122,6 +124,11 @@ func start(ctx context.Context, opts Options) (c *Cluster, err error) {
 	}()
 	if err := c.openDir(opts); err != nil {
 		return c, fmt.Errorf("start cluster: %w", err)
+	}
+	if opts.Dir == "" { // whoever has filled a directory has checked its space
+		if err := freespace.Keep(ctx, filepath.Dir(c.scratch.Path()), int64(opts.Members)*2*wal.SegmentSizeBytes); err != nil {
+			return c, err
+		}
 	}
 	if opts.Prepare != nil {
 		if err := opts.Prepare(c.dir.Through()); err != nil {

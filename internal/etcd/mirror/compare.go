@@ -55,15 +55,59 @@ func (m *Mirror) streamPairs(ctx context.Context, client *clientv3.Client, prefi
 	return s
 }
 
+// CopiesFirst reports whether Run begins with a copy of the keys. Call Prepare first.
+func (m *Mirror) CopiesFirst() bool { return m.check.Revision == 0 && m.Rev == 0 }
+
+// MostLoad returns an upper bound of Measure from the size of the source, if that is known. It reads no keys.
+func (m *Mirror) MostLoad(ctx context.Context) (_ etcd.Load, isKnown bool) {
+	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
+	defer cancel()
+	status, err := pb.NewMaintenanceClient(m.From.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
+	if err != nil || status.DbSizeInUse == 0 {
+		return etcd.Load{}, false
+	}
+	const smallestRecord = 32
+	growth := 2 + int64(max(0, len(m.DestPrefix)-len(m.Prefix)))/smallestRecord // pages may be half full, and keys longer
+	return etcd.Load{Bytes: growth * status.DbSizeInUse, Largest: status.DbSizeInUse}, true
+}
+
+// Measure returns what the first copy would add to the destination, and changes nothing.
+func (m *Mirror) Measure(ctx context.Context) (load etcd.Load, err error) {
+	_, err = m.differences(ctx, func(key, value []byte) error {
+		load.Add(len(key) + len(value))
+		return nil
+	}, func([]byte) {})
+	return load, err
+}
+
 // compare makes the destination equal to the source at one revision. It writes keys that are missing
 // or differ. Keys that exist only at the destination are deleted or counted.
 func (m *Mirror) compare(ctx context.Context) error {
+	writes := m.batch()
+	var extra [][]byte
+	rev, err := m.differences(ctx,
+		func(key, value []byte) error { return writes.add(ctx, clientv3.OpPut(string(key), string(value))) },
+		func(key []byte) { extra = append(extra, key) })
+	if err != nil {
+		return err
+	}
+	if err := writes.flush(ctx); err != nil {
+		return err
+	}
+	if err := m.dropExtra(ctx, extra); err != nil {
+		return err
+	}
+	m.Note("the destination is complete up to revision %d; wrote %s", rev, output.Count(writes.done, "key"))
+	return m.reached(rev)
+}
+
+// differences calls write for each pair that the destination lacks, and extra for each key that only the destination
+// has. It returns the revision of the source.
+func (m *Mirror) differences(ctx context.Context, write func(key, value []byte) error, extra func(key []byte)) (rev int64, _ error) {
 	from := m.streamPairs(ctx, m.From, m.Prefix)
 	defer from.stop()
 	to := m.streamPairs(ctx, m.To, m.DestPrefix)
 	defer to.stop()
-	writes := m.batch()
-	var extra [][]byte
 	s, more := from.next()
 	d, dMore := to.next()
 	for more || dMore {
@@ -75,12 +119,12 @@ func (m *Mirror) compare(ctx context.Context) error {
 			order = bytes.Compare(m.rename(s.Key), d.Key)
 		}
 		if order < 0 || (order == 0 && !bytes.Equal(s.Value, d.Value)) {
-			if err := writes.add(ctx, clientv3.OpPut(string(m.rename(s.Key)), string(s.Value))); err != nil {
-				return err
+			if err := write(m.rename(s.Key), s.Value); err != nil {
+				return 0, err
 			}
 		}
 		if order > 0 {
-			extra = append(extra, d.Key)
+			extra(d.Key)
 		}
 		if order <= 0 {
 			s, more = from.next()
@@ -89,17 +133,7 @@ func (m *Mirror) compare(ctx context.Context) error {
 			d, dMore = to.next()
 		}
 	}
-	if err := errors.Join(m.explainRead("source", from.err), m.explainRead("destination", to.err)); err != nil {
-		return err
-	}
-	if err := writes.flush(ctx); err != nil {
-		return err
-	}
-	if err := m.dropExtra(ctx, extra); err != nil {
-		return err
-	}
-	m.Note("the destination is complete up to revision %d; wrote %s", from.rev, output.Count(writes.done, "key"))
-	return m.reached(from.rev)
+	return from.rev, errors.Join(m.explainRead("source", from.err), m.explainRead("destination", to.err))
 }
 
 // patience is how long a read waits for data; 0 means no limit.

@@ -18,7 +18,7 @@ const maxQueuedKeys, maxQueuedBytes = 1024, 8 << 20
 // leaseQueue collects keys, so that their leases can be looked up together. It keeps their order.
 type leaseQueue struct {
 	cluster *keyspace.Cluster
-	decide  func(key string, now *keyspace.Record, isLeaseGone bool) error
+	decide  func(k queuedKey, isLeaseGone bool) error
 	isAlive map[int64]bool // of the leases that were looked up
 
 	keys      []queuedKey
@@ -28,6 +28,7 @@ type leaseQueue struct {
 
 type queuedKey struct {
 	key   string
+	bytes int // of the key and its value in the source
 	lease int64
 	now   *keyspace.Record // in the cluster, nil if it is missing
 }
@@ -38,7 +39,7 @@ func (q *leaseQueue) add(ctx context.Context, old, now *keyspace.Record) error {
 		now.Key, now.Value = bytes.Clone(now.Key), bytes.Clone(now.Value)
 		q.bytes += len(now.Value)
 	}
-	q.keys = append(q.keys, queuedKey{string(old.Key), old.Lease, now})
+	q.keys = append(q.keys, queuedKey{string(old.Key), len(old.Key) + len(old.Value), old.Lease, now})
 	if len(q.keys) < maxQueuedKeys && q.bytes < maxQueuedBytes {
 		return nil
 	}
@@ -63,7 +64,7 @@ func (q *leaseQueue) flush(ctx context.Context) error {
 		q.isAlive[id] = answers[i].TTL > 0
 	}
 	for _, k := range q.keys {
-		if err := q.decide(k.key, k.now, !q.isAlive[k.lease]); err != nil {
+		if err := q.decide(k, !q.isAlive[k.lease]); err != nil {
 			return err
 		}
 	}

@@ -27,6 +27,9 @@ type PutBack struct {
 	// SaveReplaced, if set, makes keys with another value be replaced. Plan passes it the present state of each.
 	SaveReplaced func(*keyspace.Record) error
 
+	// Load is what the planned writes add to the database.
+	Load etcd.Load
+
 	planned map[string]int64 // the keys to write, each with its revision in the cluster, 0 if it is missing
 	finder  kube.Finder      // has the keys that Plan has read
 	Outcome
@@ -126,12 +129,14 @@ func (p *PutBack) countBelow(prefixes []string) (count int, last string) {
 	return count, last
 }
 
-// plan records that a key will be written, unless its lease is gone. now is nil if the key does not exist.
-func (p *PutBack) plan(key string, now *keyspace.Record, isLeaseGone bool) error {
+// plan records that a key will be written, unless its lease is gone.
+func (p *PutBack) plan(k queuedKey, isLeaseGone bool) error {
+	key, now := k.key, k.now
 	if isLeaseGone {
 		p.NoLease = append(p.NoLease, key)
 		return nil
 	}
+	p.Load.Add(k.bytes)
 	if now == nil {
 		p.planned[key] = 0
 		p.Created++

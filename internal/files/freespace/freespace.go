@@ -1,9 +1,10 @@
 // Package freespace returns the free space of a filesystem, and an error if
-// something would not fit. It does not reserve space.
+// something would not fit. Its [Reserve] leaves a running etcd the space that it needs.
 package freespace
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -21,10 +22,13 @@ func Lacks(dir string, need uint64) (free uint64, lacks bool) {
 	return free, err == nil && free < need
 }
 
-// Require returns an error if a folder has less free space than is needed. An empty dir is
+// Require returns an error if a folder has less free space than is needed, besides the reserve. An empty dir is
 // the system's folder for temporary files. The hint names the flag that chooses the folder.
-func Require(dir string, need int64, flag string) error {
+func Require(ctx context.Context, dir string, need int64, flag string) error {
 	dir = cmp.Or(dir, os.TempDir())
+	if err := Keep(ctx, dir, need); err != nil {
+		return SuggestFlag(err, flag)
+	}
 	free, lacks := Lacks(dir, uint64(max(need, 0)))
 	if !lacks {
 		return nil

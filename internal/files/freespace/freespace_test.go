@@ -21,7 +21,7 @@ func TestAFolderHasRoomAndOneThatIsNotThereHasNone(t *testing.T) {
 
 func TestTheMessageHasTheRoundedSize(t *testing.T) {
 	for need, want := range map[int64]string{math.MaxInt64: "but 8796093022208 MiB are needed", math.MaxInt64 - 1<<20: "but 8796093022207 MiB are needed"} {
-		if err := freespace.Require(t.TempDir(), need, "--scratch"); err == nil || !strings.Contains(err.Error(), want) {
+		if err := freespace.Require(t.Context(), t.TempDir(), need, "--scratch"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%d bytes: %v; want %q", need, err, want)
 		}
 	}

@@ -7,10 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tryLock locks a file for this open file alone, as etcd locks its own.
+// tryLock locks a file for this open file alone. It locks only the first byte, because package etcddisk takes the lock
+// of a whole file for a sign of etcd. That still conflicts with a lock of the whole file.
 func tryLock(f *os.File) error {
-	whole := unix.Flock_t{Type: unix.F_WRLCK}
-	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &whole)
+	first := unix.Flock_t{Type: unix.F_WRLCK, Len: 1}
+	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &first)
 	if errors.Is(err, unix.EINVAL) { // a kernel without these locks
 		return tryFlock(f)
 	}

@@ -126,7 +126,7 @@ func TestFoldersWithoutAMarker(t *testing.T) {
 
 func TestATemporaryFileHasNoName(t *testing.T) {
 	dir := t.TempDir()
-	f, err := NewFile(dir, "etcdkit-test-")
+	f, err := NewFile(t.Context(), dir, "etcdkit-test-")
 	if err != nil {
 		t.Fatal(err)
 	}

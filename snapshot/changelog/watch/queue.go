@@ -2,6 +2,7 @@ package watch
 
 import (
 	"cmp"
+	"context"
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
@@ -27,9 +28,9 @@ const (
 
 // queue contains the responses of a watch that were not read yet: the oldest ones in memory, the others in a temporary file.
 type queue struct {
-	dir     string
-	maxFile int64
-	ready   chan struct{} // has a value if pop has something to return
+	open  func() (*queueFile, error)
+	dir   string
+	ready chan struct{} // has a value if pop has something to return
 
 	mu     sync.Mutex
 	memory []*etcdserverpb.WatchResponse
@@ -38,8 +39,9 @@ type queue struct {
 	err    error      // why the queue has ended
 }
 
-func newQueue(dir string, maxFile int64) *queue {
-	return &queue{dir: cmp.Or(dir, os.TempDir()), maxFile: maxFile, ready: make(chan struct{}, 1)}
+func newQueue(ctx context.Context, dir string, maxFile int64) *queue {
+	dir = cmp.Or(dir, os.TempDir())
+	return &queue{open: func() (*queueFile, error) { return newQueueFile(ctx, dir, maxFile) }, dir: dir, ready: make(chan struct{}, 1)}
 }
 
 func memoryOf(r *etcdserverpb.WatchResponse) (size int) {
@@ -59,7 +61,7 @@ func (q *queue) push(r *etcdserverpb.WatchResponse) (err error) {
 		return nil
 	}
 	if q.file == nil {
-		q.file, err = newQueueFile(q.dir, q.maxFile)
+		q.file, err = q.open()
 		if err != nil {
 			return err
 		}
@@ -138,7 +140,7 @@ type queueFile struct {
 
 // newQueueFile creates a file that takes at most limit bytes, and at most a quarter of the free space: the disk may be that
 // of the spool, or of etcd.
-func newQueueFile(dir string, limit int64) (*queueFile, error) {
+func newQueueFile(ctx context.Context, dir string, limit int64) (*queueFile, error) {
 	f := &queueFile{dir: dir, limit: limit}
 	if free, err := freespace.Of(dir); err == nil {
 		f.limit = min(limit, int64(free/4))
@@ -148,7 +150,7 @@ func newQueueFile(dir string, limit int64) (*queueFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.File, err = scratch.NewFile(dir, "etcdkit-changes-")
+	f.File, err = scratch.NewFile(ctx, dir, "etcdkit-changes-")
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 // The temporary file would otherwise have Secrets in clear text. Its key is only in memory.
 func TestWaitingChangesKeepTheirOrderAndAreEncrypted(t *testing.T) {
 	t.Parallel()
-	q := newQueue(t.TempDir(), 1<<30)
+	q := newQueue(t.Context(), t.TempDir(), 1<<30)
 	defer q.clear()
 	events := []*mvccpb.Event{{Kv: &mvccpb.KeyValue{Value: bytes.Repeat([]byte("a secret"), queueMemory/32)}}}
 	pushed, popped := int64(0), int64(0)

@@ -96,7 +96,7 @@ func followUntilSignal(t *testing.T, store func(context.Context) error) (Positio
 		return store(ctx)
 	}})
 	s.Interval = time.Second
-	w := &Watch{from: 5, queue: newQueue("", 0), ended: make(chan struct{})}
+	w := &Watch{from: 5, queue: newQueue(t.Context(), "", 0), ended: make(chan struct{})}
 	w.cancel = w.queue.end
 	close(w.ended)
 	_ = w.queue.push(&etcdserverpb.WatchResponse{Events: putsOf(5, 0)})
@@ -132,7 +132,7 @@ func TestAFailureAfterASignalIsReported(t *testing.T) {
 func TestSlowUploadsDoNotSplitTheWaitingChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := &Watch{queue: newQueue("", 0)}
+		w := &Watch{queue: newQueue(t.Context(), "", 0)}
 		s := newSegments(Follower{UpTo: 200, Store: func(_ context.Context, m *changelog.Manifest, _ []byte) error {
 			if m.Last%10 != 5 {
 				t.Fatalf("a segment has the revisions %d to %d, want 10 revisions", m.First, m.Last)
@@ -243,7 +243,7 @@ func TestManyLeasesDoNotDelayTheLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for want, c := range map[int]*leaseClient{1000: {delay: 50 * time.Millisecond}, 0: {delay: leaseTimeout, err: context.DeadlineExceeded}} {
-			s, w, started := newSegments(Follower{Client: c, Interval: time.Hour}), &Watch{queue: newQueue("", 0)}, time.Now()
+			s, w, started := newSegments(Follower{Client: c, Interval: time.Hour}), &Watch{queue: newQueue(t.Context(), "", 0)}, time.Now()
 			for i := range int64(1000) {
 				_ = w.queue.push(&etcdserverpb.WatchResponse{Events: putsOf(5+i, fromEtcd+i)})
 			}
@@ -329,7 +329,7 @@ func TestAnAnswerDoesNotApplyToChangesThatAreReceivedLater(t *testing.T) {
 func TestNoLeaseIsReadAfterTheWatchHasLostItsMember(t *testing.T) {
 	t.Parallel()
 	s := newSegments(Follower{Client: &leaseClient{}})
-	s.watch = &Watch{queue: newQueue("", 0)}
+	s.watch = &Watch{queue: newQueue(t.Context(), "", 0)}
 	s.watch.broken.Store(true)
 	s.addPuts(t, 5, fromEtcd)
 	if s.leases.ids[fromEtcd] || !s.end.unreadLeases[fromEtcd] {

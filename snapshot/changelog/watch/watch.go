@@ -60,7 +60,7 @@ func (f *Follower) openWatch(ctx context.Context, at Position, withLast bool) (*
 		return nil, err
 	}
 	w := &Watch{
-		clusterID: at.ClusterID, member: member, from: at.First, maxBacklog: f.MaxBacklog, queue: newQueue(f.Temp, f.MaxTemp),
+		clusterID: at.ClusterID, member: member, from: at.First, maxBacklog: f.MaxBacklog, queue: newQueue(ctx, f.Temp, f.MaxTemp),
 		answered: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 	if withLast {

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -41,16 +43,16 @@ func (s *Copy) Use(name string) (err error) {
 
 // Fill copies a snapshot into a temporary file. If it returns an error but s.Err is nil,
 // reading the snapshot failed.
-func (s *Copy) Fill(src io.Reader) error {
-	if err := s.create(); err != nil {
+func (s *Copy) Fill(ctx context.Context, src io.Reader) error {
+	if err := s.create(ctx); err != nil {
 		return err
 	}
 	return codec.Copy(scratchWriter{s}, src)
 }
 
 // create creates the temporary file.
-func (s *Copy) create() error {
-	file, err := scratch.NewFile(s.Dir, "etcdkit-scratch-")
+func (s *Copy) create(ctx context.Context) error {
+	file, err := scratch.NewFile(ctx, s.Dir, "etcdkit-scratch-")
 	if err != nil {
 		s.Err = hint.With(fmt.Errorf("create a temporary copy: %w", err), "use %s to select another directory", s.Flag)
 		return s.Err
@@ -67,8 +69,8 @@ func (w scratchWriter) Write(p []byte) (int, error) {
 	w.Size += int64(n)
 	if err != nil {
 		w.Err = fmt.Errorf("create a temporary copy: %w", err)
-		if errors.Is(err, syscall.ENOSPC) {
-			w.Err = hint.With(w.Err, "use %s to select a directory with more free space", w.Flag)
+		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, freespace.ErrTooLittle) {
+			w.Err = hint.Replace(w.Err, "use %s to select a directory with more free space", w.Flag)
 		}
 		return n, w.Err
 	}
@@ -78,7 +80,7 @@ func (w scratchWriter) Write(p []byte) (int, error) {
 // write appends p. Zeros become a hole, because a small compressed file can contain very many.
 func (w scratchWriter) write(p []byte) (int, error) {
 	if len(p) == 0 || slices.ContainsFunc(p, func(b byte) bool { return b != 0 }) {
-		return w.File.Write(p)
+		return w.temp.Write(p)
 	}
 	end, err := w.File.Seek(int64(len(p)), io.SeekCurrent)
 	if err != nil {

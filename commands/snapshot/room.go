@@ -1,0 +1,86 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/store"
+)
+
+// adviseRoom gives the way out if the reserve of etcd's disk has stopped a write to a repository. Only a save that succeeds
+// prunes, so the refusal would repeat for ever. It returns other errors unchanged.
+func adviseRoom(ctx context.Context, a *app.App, err error, f *sources.RepoFlags, located *sources.Repo) error {
+	refusal, ok := errors.AsType[*freespace.ReserveError](err)
+	if !ok || store.IsRemote(located.Path) {
+		return err
+	}
+	below, relErr := filepath.Rel(located.Path, refusal.Dir)
+	if relErr != nil || !filepath.IsLocal(below) {
+		return err
+	}
+	cluster, _, _ := strings.Cut(filepath.ToSlash(below), "/")
+	if next := pruneAdvice(ctx, a, f, located, cluster, refusal); next != "" {
+		return hint.Replace(err, "%s\nor keep the backups on another disk, or in a bucket", next)
+	}
+	next := "free space on that disk, or keep the backups on another disk, or in a bucket"
+	if located.Name != "" {
+		next += ":" + sources.ConfigCommand(a, "set-repository", located.Name, "URL")
+	}
+	return hint.Replace(err, "%s", next)
+}
+
+// pruneAdvice returns the commands that make room by pruning the backups of a cluster, or "" if that does not help.
+func pruneAdvice(ctx context.Context, a *app.App, f *sources.RepoFlags, located *sources.Repo, cluster string, refusal *freespace.ReserveError) string {
+	repo, err := located.OpenTarget(ctx, a)
+	if err != nil || f.Rules == sources.RulesNever {
+		return ""
+	}
+	listing, err := repository.ReadListing(ctx, repo, "")
+	if err != nil || !slices.Contains(listing.Clusters(), cluster) {
+		return ""
+	}
+	opts := retention.PruneOptions{Policy: located.Keep, Continued: true, Runs: repository.Runs{Dir: sources.RunsDir(a)}, Now: a.Now}
+	prune := []string{"etcdkit", "snapshot", "prune", repository.PlaceOf(repo)}
+	if located.Name != "" {
+		prune[3] = "@" + located.Name
+	}
+	if len(listing.Clusters()) > 1 {
+		opts.Cluster, opts.Continued = cluster, false
+		prune = append(prune, "--cluster-id", cluster)
+	}
+	room := retention.PlanRoom(ctx, repo, opts, refusal.Free-freespace.ReserveBytes, refusal.Need)
+	if room == nil {
+		return ""
+	}
+	hasOnlyStored := located.Name != "" && !slices.ContainsFunc(strings.Fields(retention.RuleNames), f.FlagSet.Changed)
+	switch {
+	case hasOnlyStored:
+		prune = append(prune, room.Changed...)
+	case located.Name != "":
+		prune = slices.Concat(prune, room.All, []string{"--ignore-stored-rules"})
+	default:
+		prune = append(prune, room.All...)
+	}
+	next := fmt.Sprintf("delete the oldest backups, which frees %s; --dry-run lists them:%s", output.Bytes(room.Frees), hint.Command(prune...))
+	if slices.Contains(prune, "--force") {
+		next += "\nthat needs --force because the last backup is old; first check the clock with: date -u"
+	}
+	switch {
+	case len(room.Rules) == 0:
+		return next
+	case hasOnlyStored:
+		return next + "\nthen store the limit, so that later backups fit:" + sources.ConfigCommand(a, slices.Concat([]string{"set-repository", located.Name}, room.Rules)...)
+	}
+	return next + "\nthen add " + hint.ShellLine(room.Rules...) + " to the command or job that prunes these backups, so that later ones fit"
+}
