@@ -165,15 +165,22 @@ func (t *tree) defragGuards(ctx context.Context) (guards []func(cluster.Member) 
 	if err != nil {
 		return nil, err
 	}
-	if disk := t.OwnDisk(ctx, access); disk != nil && disk.Free < disk.InUse {
-		guards = append(guards, func(m cluster.Member) error {
-			if m.ID != disk.MemberID {
-				return nil
-			}
-			return hint.With(maintain.GuardDisk(m, disk.Free), "free space on the disk of %s; etcd would fill it, and stop", disk.Dir)
-		})
+	disk := t.OwnDisk(ctx, access)
+	if disk == nil || disk.Free >= disk.InUse {
+		return guards, nil
 	}
-	return guards, nil
+	conn, err := t.Connection()
+	if err != nil {
+		return nil, err
+	}
+	t.RefreshSizes(ctx, conn)
+	return append(guards, func(m cluster.Member) error {
+		if m.ID != disk.MemberID {
+			return nil
+		}
+		return hint.With(maintain.GuardDisk(m, disk.Free), "free space on the disk of %s, or compact first; with alarm NOSPACE, this does all steps:%s",
+			disk.Dir, hint.Command("etcdkit", "alarm", "recover", "--dry-run"))
+	}), nil
 }
 
 // longestDefrag limits one member's defragmentation, even if the member shows signs

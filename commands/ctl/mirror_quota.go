@@ -10,18 +10,21 @@ import (
 
 // guardMirrorQuota refuses a first copy that does not fit the quota of the destination.
 func (t *tree) guardMirrorQuota(ctx context.Context, m *mirror.Mirror, dest etcd.Config) error {
+	if t.Global.IgnoreSpace {
+		return nil
+	}
 	quota, err := t.QuotaOf(ctx, dest, t.destinationFlags(dest))
 	if err != nil {
 		return aboutDestination(err)
 	}
-	if most, isKnown := m.MostLoad(ctx); t.Global.IgnoreSpace || (isKnown && quota.Fits(most)) { // no need to read all keys twice
+	if most, isKnown := m.MostLoad(ctx); isKnown && quota.Fits(most) { // no need to read all keys twice
 		return nil
 	}
 	load, err := m.Measure(ctx)
 	if err != nil {
 		return err
 	}
-	return quota.Admit(load)
+	return quota.Admit(ctx, load)
 }
 
 // destinationFlags returns the flags with which another command reaches the destination. They have no password.

@@ -225,7 +225,7 @@ func checkQuota(ctx context.Context, a *app.App, load etcd.Load) error {
 	if err != nil {
 		return err
 	}
-	return quota.Admit(load)
+	return quota.Admit(ctx, load)
 }
 
 // replacedKeys is the file for what --overwrite replaces. It appears only before the first write.

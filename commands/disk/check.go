@@ -72,10 +72,10 @@ p90, p95, p99, p99.9, max, mean) and minimum rates (iops, write, read). An "ok"
 is borderline if any other round misses a limit; the exit code stays 0.
 
 Exit codes: 0 fast enough; 1 failed; 2 wrong usage; 3 below etcd's minimum (p99
-below 10 ms, 50 IOPS, 10 MB/s) or below a --require limit; 4 DIR cannot be
-measured, its disk is not mounted, or a limit needs full speed or other flags; 5
-a running etcd uses the disk, or may use it and --pattern or --jobs does not
-allow a reduced load.`,
+below 10 ms, at most one sync above 1 s, 50 IOPS, 10 MB/s) or below a --require
+limit; 4 DIR cannot be measured, its disk is not mounted, or a limit needs full
+speed or other flags; 5 a running etcd uses the disk, or may use it and
+--pattern or --jobs does not allow a reduced load.`,
 		Example: "  etcdkit disk check /var/lib/etcd\n" +
 			"  etcdkit disk check /mnt/new --require p99=10ms,iops=500 -o json",
 		Args: app.Named(cobra.MaximumNArgs(1)),

@@ -25,9 +25,12 @@ func checkQuota(ctx context.Context, a *app.App, node distro.Node, key string) (
 	if err != nil {
 		return fmt.Errorf("measure the Secrets: %w", err)
 	}
+	if load.Bytes == 0 {
+		return nil
+	}
 	quota, err := a.Quota(ctx)
 	if err != nil {
 		return err
 	}
-	return quota.Admit(load)
+	return quota.Admit(ctx, load)
 }

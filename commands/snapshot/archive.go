@@ -173,7 +173,7 @@ func (f *archiveFlags) archive(ctx context.Context, a *app.App, located *sources
 		}
 		return lock
 	}
-	advise := func(err error) error { return adviseRoom(ctx, a, err, &f.RepoFlags, located) }
+	advise := func(err error) error { return adviseRoom(ctx, a, err, located, f.hasTypedRules()) }
 	done := f.report(a, d, &opts, advise)
 	opts.Source, err = f.source(ctx, a, allMembers)
 	if err == nil {

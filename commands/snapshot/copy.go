@@ -94,7 +94,7 @@ that this machine has stored there (--force overrides that).`,
 				defer d.recordCopy(ctx, a, folder)
 			}
 			if src.Kind.Has(sources.Files) {
-				return explainClearText(a, adviseRoom(ctx, a, runImport(ctx, a, &from, src, located, args, opts), &to, located), target.Text)
+				return explainClearText(a, adviseRoom(ctx, a, runImport(ctx, a, &from, src, located, args, opts), located, false), target.Text)
 			}
 			if from.FlagSet.Changed("encrypt-to") || from.FlagSet.Changed("identity") {
 				return cli.Usagef("--encrypt-to and --identity require a file as FROM or TO: backups are copied as they are stored")
@@ -107,7 +107,7 @@ that this machine has stored there (--force overrides that).`,
 			if src.Backup != "" {
 				opts.Names = append(opts.Names, src.Backup)
 			}
-			err = adviseRoom(ctx, a, runSnapshotCopy(ctx, a, src, dst, opts), &to, located)
+			err = adviseRoom(ctx, a, runSnapshotCopy(ctx, a, src, dst, opts), located, false)
 			return sources.StoreKind(repository.AdviseCluster(err, src.Text))
 		}),
 	}

@@ -76,7 +76,7 @@ func (s *initRun) save(ctx context.Context, job jobView, repo store.Store, isTes
 	o, err := snapshot.Backup(ctx, src, repo, snapshot.BackupOptions{SaveOptions: opts, FailsWithoutQuorum: true})
 	end(o.Saved)
 	if err != nil {
-		return nil, sources.StoreKind(err)
+		return nil, sources.StoreKind(adviseRoom(ctx, job.App, err, job.located, false))
 	}
 	d := destinationOf(s.named(), repo)
 	d.expectsNew = true

@@ -20,7 +20,7 @@ import (
 
 // adviseRoom gives the way out if the reserve of etcd's disk has stopped a write to a repository. Only a save that succeeds
 // prunes, so the refusal would repeat for ever. It returns other errors unchanged.
-func adviseRoom(ctx context.Context, a *app.App, err error, f *sources.RepoFlags, located *sources.Repo) error {
+func adviseRoom(ctx context.Context, a *app.App, err error, located *sources.Repo, hasTypedRules bool) error {
 	refusal, ok := errors.AsType[*freespace.ReserveError](err)
 	if !ok || store.IsRemote(located.Path) {
 		return err
@@ -30,7 +30,7 @@ func adviseRoom(ctx context.Context, a *app.App, err error, f *sources.RepoFlags
 		return err
 	}
 	cluster, _, _ := strings.Cut(filepath.ToSlash(below), "/")
-	if next := pruneAdvice(ctx, a, f, located, cluster, refusal); next != "" {
+	if next := pruneAdvice(ctx, a, located, hasTypedRules, cluster, refusal); next != "" {
 		return hint.Replace(err, "%s\nor keep the backups on another disk, or in a bucket", next)
 	}
 	next := "free space on that disk, or keep the backups on another disk, or in a bucket"
@@ -40,10 +40,15 @@ func adviseRoom(ctx context.Context, a *app.App, err error, f *sources.RepoFlags
 	return hint.Replace(err, "%s", next)
 }
 
+// hasTypedRules reports whether flags change the retention rules that are stored.
+func (f *saveFlags) hasTypedRules() bool {
+	return f.noPrune || slices.ContainsFunc(strings.Fields(retention.RuleNames), f.FlagSet.Changed)
+}
+
 // pruneAdvice returns the commands that make room by pruning the backups of a cluster, or "" if that does not help.
-func pruneAdvice(ctx context.Context, a *app.App, f *sources.RepoFlags, located *sources.Repo, cluster string, refusal *freespace.ReserveError) string {
+func pruneAdvice(ctx context.Context, a *app.App, located *sources.Repo, hasTypedRules bool, cluster string, refusal *freespace.ReserveError) string {
 	repo, err := located.OpenTarget(ctx, a)
-	if err != nil || f.Rules == sources.RulesNever {
+	if err != nil || (hasTypedRules && located.Keep.IsZero()) { // the user wants no pruning
 		return ""
 	}
 	listing, err := repository.ReadListing(ctx, repo, "")
@@ -59,11 +64,11 @@ func pruneAdvice(ctx context.Context, a *app.App, f *sources.RepoFlags, located 
 		opts.Cluster, opts.Continued = cluster, false
 		prune = append(prune, "--cluster-id", cluster)
 	}
-	room := retention.PlanRoom(ctx, repo, opts, refusal.Free-freespace.ReserveBytes, refusal.Need)
+	room := retention.PlanRoom(ctx, repo, opts, refusal)
 	if room == nil {
 		return ""
 	}
-	hasOnlyStored := located.Name != "" && !slices.ContainsFunc(strings.Fields(retention.RuleNames), f.FlagSet.Changed)
+	hasOnlyStored := located.Name != "" && !hasTypedRules
 	switch {
 	case hasOnlyStored:
 		prune = append(prune, room.Changed...)

@@ -226,7 +226,7 @@ func (f *saveFlags) backUp(ctx context.Context, a *app.App, src snapshot.Source,
 	o, err = snapshot.Backup(ctx, src, repo, opts)
 	end(o.Saved)
 	if err != nil {
-		return o, "", adviseRoom(ctx, a, err, &f.RepoFlags, located)
+		return o, "", adviseRoom(ctx, a, err, located, f.hasTypedRules())
 	}
 	if isFileInBucket(f.Target) && o.NewRepository {
 		f.adviseOneRepository(a, located)

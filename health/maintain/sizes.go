@@ -27,9 +27,14 @@ func (r *maintenance) refreshSizes(ctx context.Context, facts cluster.Facts) err
 	if r.dry {
 		return r.observeWrites(ctx, facts)
 	}
+	return RefreshSizes(ctx, func(write func(context.Context, Operator) error) { r.staleCause = r.through(ctx, facts, write) })
+}
+
+// RefreshSizes is refreshSizes for a caller that runs each write with a client of its own.
+func RefreshSizes(ctx context.Context, run func(write func(context.Context, Operator) error)) error {
 	const commits = 4
 	for range commits {
-		r.staleCause = r.through(ctx, facts, func(ctx context.Context, client Operator) error {
+		run(func(ctx context.Context, client Operator) error {
 			lease, err := client.Grant(ctx, probeSeconds)
 			if err != nil {
 				return err

@@ -59,6 +59,7 @@ type mockCluster struct {
 	maps       map[string]configMap
 	secrets    map[string]string // the name of the key of each Secret; "" is clear text
 	denied     string            // a Secret that a webhook protects
+	isFull     bool              // etcd has the alarm NOSPACE
 	storedKeys []string
 	annotation string // of the Node objects
 	seen       strings.Builder
@@ -261,6 +262,8 @@ func (n *mockNode) answer(r *http.Request, body []byte) (status int, answer any)
 		return n.configMap(r.Method, filepath.Base(path), body)
 	case path == "/api/v1/secrets":
 		return n.secretPage(r.URL.Query().Get("continue"))
+	case strings.Contains(path, "/secrets/") && n.isFull:
+		return http.StatusInternalServerError, object{"message": "etcdserver: mvcc: database space exceeded"}
 	case strings.Contains(path, "/secrets/") && filepath.Base(path) == n.denied:
 		return http.StatusForbidden, object{"message": "denied, because its value is hunter2"}
 	case strings.Contains(path, "/secrets/") && r.Method == http.MethodPatch && string(body) == "{}\n":

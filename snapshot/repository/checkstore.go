@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -60,6 +61,9 @@ func CheckStore(ctx context.Context, repo store.Store, now func() time.Time) ([]
 		err := cmp.Or(repo.Delete(ctx, c.key), repo.Delete(ctx, c.key+"-large"))
 		return tolerate(err, errors.Is(err, store.ErrProtected), "pruning keeps each backup, and the objects of this check, until the store allows deleting them")
 	})
+	if errors.Is(c.err, freespace.ErrTooLittle) {
+		return c.checks, errors.Join(c.err, repo.Delete(ctx, c.key), repo.Delete(ctx, c.key+"-large"))
+	}
 	if c.err != nil {
 		return c.checks, c.err
 	}
@@ -118,7 +122,7 @@ type storeCheck struct {
 	key    string
 	checks []Check
 	bad    bool
-	err    error // set if the store cannot be reached
+	err    error // set if the store cannot be reached, or the check would take the reserve of etcd
 }
 
 func (c *storeCheck) step(name string, do func() error) {
@@ -128,7 +132,7 @@ func (c *storeCheck) step(name string, do func() error) {
 	start := c.now()
 	err := do()
 	check := Check{Name: name, Result: ResultOK, TookSeconds: c.now().Sub(start).Seconds()}
-	if errors.Is(err, store.ErrUnreachable) || errors.Is(err, store.ErrNoBucket) || store.IsTransientRead(err) || c.ctx.Err() != nil {
+	if errors.Is(err, store.ErrUnreachable) || errors.Is(err, store.ErrNoBucket) || store.IsTransientRead(err) || errors.Is(err, freespace.ErrTooLittle) || c.ctx.Err() != nil {
 		c.err = err
 		return
 	}

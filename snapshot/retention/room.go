@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
@@ -19,9 +21,9 @@ type Room struct {
 	Frees   int64    // bytes
 }
 
-// PlanRoom looks for a prune after which the next backup fits, and returns nil if no dry run frees enough. spare is how
-// many bytes may be written now, and can be negative. need is the least size of the next write.
-func PlanRoom(ctx context.Context, repo store.Store, opts PruneOptions, spare, need int64) *Room {
+// PlanRoom looks for a prune after which the next backup fits, and returns nil if no dry run frees enough. If no backup
+// can fit, room for the refused write is enough, as for a segment of the change log.
+func PlanRoom(ctx context.Context, repo store.Store, opts PruneOptions, refusal *freespace.ReserveError) *Room {
 	const unlimited = 1 << 60
 	stored := opts.Policy
 	opts.DryRun = true
@@ -34,16 +36,22 @@ func PlanRoom(ctx context.Context, repo store.Store, opts PruneOptions, spare, n
 		return pruned
 	}
 	all := dryRun(Policy{MaxSize: unlimited}, false)
-	if all == nil || len(all.Decisions) == 0 {
+	listing, err := repository.ReadListing(ctx, repo, opts.Cluster)
+	if err != nil || all == nil || len(all.Decisions) == 0 {
 		return nil
 	}
 	var total int64
 	for _, d := range all.Decisions {
 		total += d.Backup.StoredBytes
 	}
-	next := max(need, all.Decisions[len(all.Decisions)-1].Backup.StoredBytes)
-	for _, margin := range []int64{next + next/4, next / 4, 0} { // for growth, and for a backup that no limit deletes
-		for _, rules := range stored.tighter(total+spare-next-margin, next, margin) {
+	spare := refusal.Free - freespace.ReserveBytes
+	next := max(refusal.Need, all.Decisions[len(all.Decisions)-1].Backup.StoredBytes)
+	margins := []int64{next + next/4, next / 4, 0} // for growth, and for a backup that no limit deletes
+	if !refusal.IsPartial && refusal.Need < next {
+		margins = append(margins, refusal.Need-next)
+	}
+	for _, margin := range margins {
+		for _, rules := range stored.tighter(total+spare-next-margin, next, max(0, margin), len(listing.Logs) > 0) {
 			once := rules
 			if all.isTimeInDoubt {
 				once = rules.withRoomForOne(next, dryRun(rules, true))
@@ -60,18 +68,21 @@ func PlanRoom(ctx context.Context, repo store.Store, opts PruneOptions, spare, n
 	return nil
 }
 
-// tighter returns policies under which the backups take at most limit bytes, the mildest first. If the disk has other
-// data than they, only a shorter change log can help.
-func (p Policy) tighter(limit, next, margin int64) (all []Policy) {
+// tighter returns policies under which the backups take at most limit bytes, the mildest first. A change log takes room,
+// too, and holds the backups that it needs.
+func (p Policy) tighter(limit, next, margin int64, hasLog bool) (all []Policy) {
 	least := roundUp(next + min(margin, next)) // a limit below one backup deletes nothing
 	limit = max(least, roundDown(limit))
 	if p.MaxSize >= least {
 		limit = min(limit, p.MaxSize)
 	}
-	for _, log := range []time.Duration{p.Log, 24 * time.Hour, 6 * time.Hour, time.Hour} {
-		if log != p.Log && p.Log > 0 && log > p.Log {
-			continue
+	logs := []time.Duration{p.Log}
+	for _, log := range []time.Duration{24 * time.Hour, 6 * time.Hour, time.Hour} {
+		if hasLog && (p.Log == 0 || log < p.Log) {
+			logs = append(logs, log)
 		}
+	}
+	for _, log := range logs {
 		for _, size := range slices.Compact([]int64{limit, max(least, roundDown(limit/2)), least}) {
 			tight := p
 			tight.MaxSize, tight.Log = size, log

@@ -59,6 +59,7 @@ type App struct {
 	ran  bool            // the command's own code has started
 
 	changesCluster bool // see Changes
+	isDryRun       bool
 
 	allColumns bool // of tables, for --write-out wide
 	endless    bool // the user ends the command with Ctrl-C
@@ -173,8 +174,8 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 		if err := a.enforceReadOnly(cmd); err != nil {
 			return err
 		}
-		a.changesCluster = cmd.Annotations[changesMark] != ""
-		if dryRun(cmd) || a.Wide() || a.Global.Debug {
+		a.changesCluster, a.isDryRun = cmd.Annotations[changesMark] != "", dryRun(cmd)
+		if a.isDryRun || a.Wide() || a.Global.Debug {
 			a.NoteDiscovery()
 		}
 		if len(a.Global.Several) > 0 {
