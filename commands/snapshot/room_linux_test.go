@@ -18,7 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/smalldisk"
 )
 
-// onSmallDisk is a member with 2 MB of data, and the commands on its machine.
+// onSmallDisk is a member with 8 MB of data, and the commands on its machine.
 type onSmallDisk struct {
 	*smalldisk.Disk
 	*clitest.Session
@@ -35,7 +35,7 @@ func newOnSmallDisk(t *testing.T) *onSmallDisk {
 	if err := os.WriteFile(s.config, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 20_000)
+	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 80_000)
 	for i := range 100 {
 		_, _ = random.Read(value) // never fails
 		s.Put(fmt.Sprint("/app/", i), string(value))
@@ -67,13 +67,13 @@ func (s *onSmallDisk) succeed(args ...string) string {
 func TestTheAdviceOfARefusedSaveMakesAllLaterOnesSucceed(t *testing.T) {
 	t.Parallel()
 	s := newOnSmallDisk(t)
-	s.Leave(freespace.ReserveBytes + 20<<20)
+	s.Leave(freespace.ReserveBytes + 80<<20)
 	if out := s.succeed("snapshot", "init", s.repo); !strings.Contains(out, "the retention rules will not fit beside etcd") {
 		t.Errorf("init does not warn:\n%s", out)
 	}
 	metrics := filepath.Join(s.Dir, "backup.prom")
 	code, out := 0, ""
-	for i := 0; i < 12 && code == 0; i++ {
+	for i := 0; i < 20 && code == 0; i++ {
 		code, out = s.run("snapshot", "save", "@main", "--metrics-file", metrics)
 	}
 	written, _ := os.ReadFile(metrics) // the comparison fails without it
