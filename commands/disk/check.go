@@ -59,7 +59,6 @@ data directory of the etcd, k3s or RKE2 on this node, or ` + usualDataDir + `.
 
 The check needs neither etcd nor fio. It runs the same test as
 fio --rw=write --ioengine=sync --fdatasync=1 --bs=2300 --size=22m.
-
 If DIR is missing or not writable, the check uses another directory on its disk.
 
 If a running etcd uses the disk, the check refuses to run (exit code 5) without

@@ -118,6 +118,9 @@ func (f *encryptFlags) run(ctx context.Context, a *app.App) error {
 		return err
 	}
 	defer p.Close()
+	if err := p.GuardQuota(ctx); err != nil {
+		return err
+	}
 	for _, warning := range jobsWithoutKey(ctx, a) {
 		f.Warn(warning)
 	}

@@ -16,10 +16,11 @@ func checkQuota(ctx context.Context, a *app.App, node distro.Node, key string) (
 	if a.Global.IgnoreSpace {
 		return nil
 	}
-	live, err := new(sources.Flags).OpenKeys(ctx, a, "")
+	client, err := a.Client(ctx)
 	if err != nil {
 		return err
 	}
+	live := sources.LiveKeys(ctx, a, client)
 	defer func() { err = errors.Join(err, live.Close()) }()
 	load, err := encryption.RewriteLoad(ctx, live.Source, node.KeyPrefixes, key)
 	if err != nil {

@@ -167,14 +167,7 @@ func (p *Plan) planFrom(ctx context.Context, s state) error {
 		p.Warn(ReceivedFile + " is not private; the command keeps the key with the mode 0600, and deletes this copy")
 	}
 	p.Steps = append(p.Steps, p.laterSteps(s, d.target)...)
-	if err := p.checkKeyStored(p.Key); err != nil {
-		return err
-	}
-	key := p.Key
-	if d.action == CreateKey {
-		key = ""
-	}
-	if err := p.checkQuota(ctx, key); err != nil || !s.mayRestart(d.target) {
+	if err := p.checkKeyStored(p.Key); err != nil || !s.mayRestart(d.target) {
 		return err
 	}
 	return p.host.CanRestart(ctx)

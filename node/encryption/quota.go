@@ -34,6 +34,14 @@ func RewriteLoad(ctx context.Context, from keyspace.Source, prefixes []string, k
 	return load, nil
 }
 
+// GuardQuota is the last check before a run. It does not hold up the start of an API server that is stopped.
+func (p *Plan) GuardQuota(ctx context.Context) error {
+	if p.Node == "" {
+		return nil
+	}
+	return p.checkQuota(ctx, p.Key)
+}
+
 // checkQuota calls Options.CheckQuota.
 func (o Options) checkQuota(ctx context.Context, key string) error {
 	if o.CheckQuota == nil {

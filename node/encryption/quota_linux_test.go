@@ -18,20 +18,30 @@ func TestTheQuotaIsCheckedBeforeTheKeyAndBeforeTheRewrite(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	opts := c.stores()
-	opts.CheckQuota = func(context.Context, string) error { return refuse("no room") }
-	c.nodes[0].wantRefusal(opts, "no room")
-
+	var asked []string
 	opts.CheckQuota = func(_ context.Context, key string) error {
-		if key == "" {
-			return nil
-		}
-		return refuse("no room any more")
+		asked = append(asked, key)
+		return refuse("no room")
 	}
-	if _, err := c.nodes[0].try(t.Context(), opts); !errors.Is(err, maintain.ErrRefused) || c.secrets["a"] != "" {
-		t.Fatalf("got %v, and %v", err, c.secrets)
+	wantRefusal := func(opts Options) {
+		t.Helper()
+		before := c.fingerprint()
+		p, err := c.nodes[0].plan(t.Context(), opts)
+		must(t, err)
+		defer p.Close()
+		if err := p.GuardQuota(t.Context()); !errors.Is(err, maintain.ErrRefused) || c.fingerprint() != before || asked[len(asked)-1] != "" {
+			t.Fatalf("got %v for the keys %q, or something has changed", err, asked)
+		}
+	}
+	wantRefusal(opts)
+	outcome, err := c.nodes[0].try(t.Context(), opts) // as if the room were used up after the plan
+	if !errors.Is(err, maintain.ErrRefused) || c.secrets["a"] != "" || asked[1] != outcome.Key {
+		t.Fatalf("got %v for the keys %q, and %v", err, asked, c.secrets)
 	}
 	c.nodes[0].step(c.stores())
 	c.wantEncrypted(1)
+	opts.Rotate = true // all Secrets lack the next key
+	wantRefusal(opts)
 }
 
 func TestNoSpaceIsNotBlamedOnAWebhook(t *testing.T) {

@@ -241,8 +241,8 @@ func (p Policy) flags() (args []string) {
 		{"--keep-weekly", int64(p.Weekly), strconv.Itoa(p.Weekly)},
 		{"--keep-monthly", int64(p.Monthly), strconv.Itoa(p.Monthly)},
 		{"--keep-yearly", int64(p.Yearly), strconv.Itoa(p.Yearly)},
-		{"--keep-within", int64(p.Within), durationFlag(p.Within)},
-		{"--keep-log", int64(p.Log), durationFlag(p.Log)},
+		{"--keep-within", int64(p.Within), p.Within.String()},
+		{"--keep-log", int64(p.Log), p.Log.String()},
 		{"--max-size", p.MaxSize, sizeFlag(p.MaxSize)},
 	} {
 		if f.value > 0 {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
@@ -157,14 +156,6 @@ func sizeFlag(size int64) string {
 		}
 	}
 	return strconv.FormatInt(size, 10)
-}
-
-// durationFlag returns a duration exactly, in hours if it has only those.
-func durationFlag(d time.Duration) string {
-	if hours, ok := strings.CutSuffix(d.String(), "h0m0s"); ok {
-		return hours + "h"
-	}
-	return d.String()
 }
 
 // Bytes returns about how much the backups that a policy keeps take in the end, if one of this size is saved at each
