@@ -27,6 +27,9 @@ func processOf(a *app.App, d jobs.Directory) jobs.Process {
 
 // runLine runs the command of a job with the caller's format. A quiet run holds its output back, because cron mails it.
 func runLine(ctx context.Context, a *app.App, configFile string, line jobs.CommandLine) jobs.Outcome {
+	if a.Global.IgnoreSpace {
+		line.Args = append(line.Args, "--ignore-space")
+	}
 	if line.IsSilent {
 		return call(ctx, a, configFile, line, io.Discard, io.Discard)
 	}

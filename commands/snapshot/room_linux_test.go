@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
@@ -23,6 +24,7 @@ type onSmallDisk struct {
 	*smalldisk.Disk
 	*clitest.Session
 	config, repo string
+	ago          time.Duration // by which the clock of a command is behind
 }
 
 func newOnSmallDisk(t *testing.T) *onSmallDisk {
@@ -46,6 +48,8 @@ func newOnSmallDisk(t *testing.T) *onSmallDisk {
 func (s *onSmallDisk) runIn(ctx context.Context, out *clitest.LockedBuffer, args ...string) int {
 	env := clitest.NewEnv(s.T, args, out, out)
 	env.Machine, env.Environ = s.Machine, slices.Concat(env.Environ, s.Disk.Environ(), []string{"ETCDKIT_CONFIG=" + s.config, "ETCDCTL_ENDPOINTS=" + s.Endpoint})
+	ago := s.ago
+	env.Now = func() time.Time { return time.Now().Add(-ago) }
 	return commands.Main(ctx, append([]string{"etcdkit"}, args...), env)
 }
 
@@ -64,6 +68,36 @@ func (s *onSmallDisk) succeed(args ...string) string {
 	return out
 }
 
+// followAdviceAndSave runs the commands of an error, and then more saves than the disk could hold.
+func (s *onSmallDisk) followAdviceAndSave(messages string) {
+	s.T.Helper()
+	for line := range strings.Lines(messages) {
+		if hint.IsCommand(line) {
+			s.succeed(clitest.ShellWords(strings.TrimSpace(line))[1:]...)
+		}
+	}
+	for range 10 {
+		s.succeed("snapshot", "save", "@main")
+	}
+}
+
+func TestTheAdviceAlsoWorksAfterAWeekOfRefusals(t *testing.T) {
+	t.Parallel()
+	s := newOnSmallDisk(t)
+	s.succeed("config", "set-repository", "main", s.repo, "--keep-hourly", "48", "--keep-within", "24h")
+	for i := range 8 {
+		s.ago = time.Duration(7*24-i) * time.Hour
+		s.succeed("snapshot", "save", "@main")
+	}
+	s.ago = 0
+	s.Leave(freespace.ReserveBytes + 1<<20)
+	code, out := s.run("snapshot", "save", "@main")
+	if code != 1 || !strings.Contains(out, "--force") {
+		t.Fatalf("exit code %d\n%s", code, out)
+	}
+	s.followAdviceAndSave(out)
+}
+
 func TestTheAdviceOfARefusedSaveMakesAllLaterOnesSucceed(t *testing.T) {
 	t.Parallel()
 	s := newOnSmallDisk(t)
@@ -80,14 +114,7 @@ func TestTheAdviceOfARefusedSaveMakesAllLaterOnesSucceed(t *testing.T) {
 	if code != 1 || !strings.Contains(out, "must stay free") || !strings.Contains(string(written), "etcdkit_backup_success 0") || s.Free() < freespace.ReserveBytes {
 		t.Fatalf("exit code %d, %d bytes free\n%s\n%s", code, s.Free(), out, written)
 	}
-	for line := range strings.Lines(out) {
-		if hint.IsCommand(line) {
-			s.succeed(clitest.ShellWords(strings.TrimSpace(line))[1:]...)
-		}
-	}
-	for range 10 {
-		s.succeed("snapshot", "save", "@main")
-	}
+	s.followAdviceAndSave(out)
 	if out := s.succeed("snapshot", "init", s.repo); strings.Contains(out, "will not fit") {
 		t.Errorf("init still warns:\n%s", out)
 	}
