@@ -57,7 +57,11 @@ func pruneAdvice(ctx context.Context, a *app.App, located *sources.Repo, hasType
 	}
 	opts := retention.PruneOptions{Policy: located.Keep, Continued: true, Runs: repository.Runs{Dir: sources.RunsDir(a)}, Now: a.Now}
 	prune := []string{"etcdkit", "snapshot", "prune", repository.PlaceOf(repo)}
-	if located.Name != "" {
+	switch {
+	case located.Name == "":
+	case a.IsJob: // a chat message changes each @, so the command could not be pasted
+		prune = append(prune, "--config", a.Global.File.Path)
+	default:
 		prune[3] = "@" + located.Name
 	}
 	if len(listing.Clusters()) > 1 {
