@@ -223,7 +223,7 @@ func (r *Report) probeBandwidth(ctx context.Context, opts Options) error {
 		r.addWarning("bandwidth", "bandwidth was not measured, so the disk gets no class")
 		return nil
 	}
-	if fs := r.Filesystem; fs.TotalBytes > 0 && fs.FreeBytes < 4*probeSize || freespace.Keep(ctx, opts.Dir, probeSize) != nil {
+	if fs := r.Filesystem; (fs.TotalBytes > 0 && fs.FreeBytes < 4*probeSize) || freespace.Keep(ctx, opts.Dir, probeSize) != nil {
 		r.addWarning("bandwidth", "bandwidth was not measured because only %s are free, so the disk gets no class", output.Bytes(fs.FreeBytes))
 		return nil
 	}

@@ -168,8 +168,12 @@ func (p Policy) Bytes(size int64, interval time.Duration) int64 {
 		period time.Duration
 		count  int
 	}{
-		{interval, max(p.Last, int(p.Within/interval))}, {time.Hour, p.Hourly}, {day, p.Daily},
-		{7 * day, p.Weekly}, {30 * day, p.Monthly}, {365 * day, p.Yearly},
+		{interval, max(p.Last, int(p.Within/interval))},
+		{time.Hour, p.Hourly},
+		{day, p.Daily},
+		{7 * day, p.Weekly},
+		{30 * day, p.Monthly},
+		{365 * day, p.Yearly},
 	} {
 		period := max(r.period, interval)
 		if more := int64(r.count) - int64(covered/period); more > 0 {

@@ -48,8 +48,12 @@ func TestPolicyBytes(t *testing.T) {
 		interval time.Duration
 		want     int64
 	}{
-		{usual, time.Hour, 670}, {usual, 24 * time.Hour, 510}, {Policy{Last: 3}, time.Hour, 40},
-		{Policy{Hourly: 48, MaxSize: 100}, time.Hour, 110}, {Policy{MaxSize: 100}, time.Hour, 110}, {Policy{}, time.Hour, 0},
+		{usual, time.Hour, 670},
+		{usual, 24 * time.Hour, 510},
+		{Policy{Last: 3}, time.Hour, 40},
+		{Policy{Hourly: 48, MaxSize: 100}, time.Hour, 110},
+		{Policy{MaxSize: 100}, time.Hour, 110},
+		{Policy{}, time.Hour, 0},
 	} {
 		if got := tc.policy.Bytes(10, tc.interval); got != tc.want {
 			t.Errorf("%+v every %s: got %d, want %d", tc.policy, tc.interval, got, tc.want)

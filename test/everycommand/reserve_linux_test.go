@@ -178,9 +178,12 @@ func TestEtcdSurvivesEachCommandThatWritesToItsSmallDisk(t *testing.T) {
 		}
 	}
 	for _, c := range [][2]string{
-		{"etcdkit", "snapshot save ignoring.db --ignore-space"}, {"etcdctl", "snapshot save upstream.db"},
+		{"etcdkit", "snapshot save ignoring.db --ignore-space"},
+		{"etcdctl", "snapshot save upstream.db"},
 		{"etcdkit", "job run backup --config SAFE/job/config.yaml --ignore-space"},
-		{"etcdkit", "snapshot verify SAFE/repo/latest"}, {"etcdkit", "snapshot save SAFE/repo/"}, {"etcdkit", "kube extract few configmaps c1 -n shop"},
+		{"etcdkit", "snapshot verify SAFE/repo/latest"},
+		{"etcdkit", "snapshot save SAFE/repo/"},
+		{"etcdkit", "kube extract few configmaps c1 -n shop"},
 	} {
 		b.Leave(freespace.ReserveBytes - spare)
 		if code, out := b.run(c[0], c[1]); code != 0 || strings.Contains(out, "must stay free") {
