@@ -59,6 +59,7 @@ data directory of the etcd, k3s or RKE2 on this node, or ` + usualDataDir + `.
 
 The check needs neither etcd nor fio. It runs the same test as
 fio --rw=write --ioengine=sync --fdatasync=1 --bs=2300 --size=22m.
+
 If DIR is missing or not writable, the check uses another directory on its disk.
 
 If a running etcd uses the disk, the check refuses to run (exit code 5) without
@@ -68,13 +69,14 @@ reduced load, the disk gets no class.
 
 --require replaces etcd's minimum with your own limits: maximum latencies (p50,
 p90, p95, p99, p99.9, max, mean) and minimum rates (iops, write, read). An "ok"
-is borderline if any other round misses a limit; the exit code stays 0.
+is borderline if any other round misses a limit; the exit code stays 0. Without
+--require, a disk is also too slow if two syncs take more than a second.
 
 Exit codes: 0 fast enough; 1 failed; 2 wrong usage; 3 below etcd's minimum (p99
-below 10 ms, at most one sync above 1 s, 50 IOPS, 10 MB/s) or below a --require
-limit; 4 DIR cannot be measured, its disk is not mounted, or a limit needs full
-speed or other flags; 5 a running etcd uses the disk, or may use it and
---pattern or --jobs does not allow a reduced load.`,
+below 10 ms, 50 IOPS, 10 MB/s) or below a --require limit; 4 DIR cannot be
+measured, its disk is not mounted, or a limit needs full speed or other flags; 5
+a running etcd uses the disk, or may use it and --pattern or --jobs does not
+allow a reduced load.`,
 		Example: "  etcdkit disk check /var/lib/etcd\n" +
 			"  etcdkit disk check /mnt/new --require p99=10ms,iops=500 -o json",
 		Args: app.Named(cobra.MaximumNArgs(1)),
