@@ -74,9 +74,9 @@ func pruneAdvice(ctx context.Context, a *app.App, located *sources.Repo, hasType
 	}
 	hasOnlyStored := located.Name != "" && !hasTypedRules
 	switch {
-	case hasOnlyStored:
+	case hasOnlyStored && !a.IsJob:
 		prune = append(prune, room.Changed...)
-	case located.Name != "":
+	case located.Name != "": // typed and stored rules would combine in another way than in the dry run
 		prune = slices.Concat(prune, room.All, []string{"--ignore-stored-rules"})
 	default:
 		prune = append(prune, room.All...)
