@@ -36,6 +36,11 @@ func (t *tree) destinationFlags(dest etcd.Config) []string {
 			flags = append(flags, "--"+flag[0]+"="+flag[1])
 		}
 	}
+	for _, name := range []string{"user", "password", "password-file", "auth-jwt-token"} {
+		if t.Global.Variable(name) != "" && (name != "user" || user == "") { // the empty flag keeps out the login of the source
+			flags = append(flags, "--"+name+"=")
+		}
+	}
 	if !dest.TLS.InsecureTransport {
 		flags = append(flags, "--insecure-transport=false")
 	}
