@@ -81,7 +81,7 @@ func pruneAdvice(ctx context.Context, a *app.App, located *sources.Repo, hasType
 	default:
 		prune = append(prune, room.All...)
 	}
-	next := fmt.Sprintf("delete the oldest backups, which frees %s; --dry-run lists them:%s", output.Bytes(room.Frees), hint.Command(prune...))
+	next := fmt.Sprintf("a backup takes about %s; delete old ones, which frees %s; --dry-run lists them:%s", output.Bytes(room.Backup), output.Bytes(room.Frees), hint.Command(prune...))
 	if slices.Contains(prune, "--force") {
 		next += "\nthat needs --force because the last backup is old; first check the clock with: date -u"
 	}
@@ -89,7 +89,9 @@ func pruneAdvice(ctx context.Context, a *app.App, located *sources.Repo, hasType
 	case len(room.Rules) == 0:
 		return next
 	case hasOnlyStored:
-		return next + "\nthen store the limit, so that later backups fit:" + sources.ConfigCommand(a, slices.Concat([]string{"set-repository", located.Name}, room.Rules)...)
+		next += "\nthen store the limit, so that later backups fit:" + sources.ConfigCommand(a, slices.Concat([]string{"set-repository", located.Name}, room.Rules)...)
+	default:
+		next += "\nthen add " + hint.ShellLine(room.Rules...) + " to the command or job that prunes these backups, so that later ones fit"
 	}
-	return next + "\nthen add " + hint.ShellLine(room.Rules...) + " to the command or job that prunes these backups, so that later ones fit"
+	return next + "\nthat limit keeps only about " + output.Count(room.Holds, "backup") + ", whatever the other rules say; to keep more, move the repository to another disk"
 }

@@ -18,6 +18,8 @@ type Room struct {
 	Changed []string // flags of the prune, if the repository has the other rules
 	All     []string // flags of the prune with all rules
 	Frees   int64    // bytes
+	Backup  int64    // about the bytes of the next one
+	Holds   int      // how many of those the new limit keeps
 }
 
 // PlanRoom looks for a prune after which the next backup fits, and returns nil if no dry run frees enough. If no backup
@@ -57,6 +59,7 @@ func PlanRoom(ctx context.Context, repo store.Store, opts PruneOptions, refusal 
 			}
 			if p := dryRun(once, all.isTimeInDoubt); p != nil && spare+p.freed() >= next+margin {
 				r := &Room{Rules: rules.flagsUnlike(stored), Changed: once.flagsUnlike(stored), All: once.flags(), Frees: p.freed()}
+				r.Backup, r.Holds = next, int(rules.MaxSize/max(1, next))
 				if all.isTimeInDoubt {
 					r.Changed, r.All = append(r.Changed, "--force"), append(r.All, "--force")
 				}

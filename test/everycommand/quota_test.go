@@ -101,6 +101,16 @@ func TestWritesThatDoNotFitTheQuotaAreRefusedUntilTheAdviceIsFollowed(t *testing
 		followFirstStep(s, refused.Err)
 		wantOutcome(t, s.Run(putBack...), 0)
 	})
+	t.Run("no compaction is advised in vain", func(t *testing.T) {
+		t.Parallel()
+		large := clitest.NewSession(t)
+		etcdtest.Fill(t, large.Client, "/app/", 2000, 10<<10)
+		refused := mirrorOnce(large, withSmallQuota(t))
+		wantOutcome(t, refused, 5, "not even an empty database")
+		if strings.Contains(refused.Err, "--compact") {
+			t.Error(refused.Err)
+		}
+	})
 	t.Run("free pages are room", func(t *testing.T) {
 		t.Parallel()
 		s := withHistory(t)

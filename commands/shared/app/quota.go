@@ -94,11 +94,16 @@ func (q *Quota) Admit(ctx context.Context, load etcd.Load) error {
 	if err == nil {
 		return nil
 	}
+	if slices.ContainsFunc(q.facts.Members, func(m cluster.Member) bool {
+		return m.Status != nil && 0 < m.Status.QuotaBytes && m.Status.QuotaBytes < load.Need()
+	}) {
+		return cli.Guard(hint.With(err, "not even an empty database has that room: select fewer keys, or raise --quota-backend-bytes on all members; --ignore-space writes anyway"))
+	}
 	repair := []string{"defrag-all", "--compact", "--keep", "0", "--all"}
 	if slices.ContainsFunc(q.facts.Members, func(m cluster.Member) bool { return m.Status != nil && len(m.Status.Alarms) > 0 }) {
 		repair = []string{"alarm", "recover", "--keep", "0"}
 	}
-	err = hint.With(err, "make room by discarding all old revisions; if you still need them, save a snapshot first:%s\n"+
+	err = hint.With(err, "if old revisions take the room, discard them all; if you still need them, save a snapshot first:%s\n"+
 		"or delete keys, or raise --quota-backend-bytes on all members; --ignore-space writes anyway", hint.Command(slices.Concat(q.program, repair)...))
 	if q.a.isDryRun {
 		err = hint.Append(err, "etcd counts the room that a compaction has freed only after a write, which a dry run does not make")
