@@ -22,11 +22,13 @@ type class struct {
 	Provider string
 	Key      string
 	open     openResult
-	rules    string // names of the rules that found a possible credential
-	number   uint32 // unique for each judge, starting at 1
+	// hasWrongKey means that the configuration has keys with the name of Key, but they do not decrypt the version.
+	hasWrongKey bool
+	rules       string // names of the rules that found a possible credential
+	number      uint32 // unique for each judge, starting at 1
 }
 
-// openResult is the result of the decrypt check.
+// openResult is the result of a decryption that counts for the verdict.
 type openResult struct {
 	checked  bool
 	reason   string // why the value cannot be decrypted; "" if it can
@@ -42,7 +44,7 @@ func (c *class) worthNaming() bool {
 type stored struct {
 	etcdKey, value []byte
 	complete       bool // value includes the end
-	opened         bool // the decrypt check includes it
+	opened         bool // the keys are tried on it
 	served         bool // it is a current value of a live cluster, which the API server must be able to read
 	stamp
 }
@@ -71,7 +73,8 @@ type named struct {
 type judge struct {
 	opts  Options
 	scope *scope
-	rules []rule // to find credentials; nil if they are not requested
+	keys  *kube.Opener // has the keys of the configuration, and asks no KMS plugin; nil without a configuration
+	rules []rule       // to find credentials; nil if they are not requested
 
 	mu      sync.Mutex
 	classes map[class]*class
@@ -79,6 +82,9 @@ type judge struct {
 
 func newJudge(opts Options, s *scope) *judge {
 	j := &judge{opts: opts, scope: s, classes: make(map[class]*class)}
+	if opts.Config != nil {
+		j.keys = kube.NewOpener(opts.Config, nil)
+	}
 	if opts.Detect {
 		j.rules = rules()
 	}
@@ -95,11 +101,8 @@ func (j *judge) value(ctx context.Context, k kube.Key, v stored) (judged version
 	c := class{Resource: gr.String()}
 	if isAccepted := s.Format.Plain() && isExempt(j.opts.Config, gr); j.scope.judges(gr) && !isAccepted {
 		c.State, c.Provider, c.Key = j.state(gr, s), s.Provider, s.Key
-		switch {
-		case v.served && c.State == Stale && lacksKey(j.opts.Config, c.Resource, c.Provider, c.Key) && j.usesConfig(v.etcdKey):
-			c.open = openResult{checked: true, reason: keyName(c.Provider, c.Key) + " is missing"}
-		case j.opts.Opener != nil && v.opened && s.Format == kube.Encrypted && !hasOtherAPIServer(j.opts.Config, gr):
-			c.open = j.decrypt(ctx, k, v)
+		if v.opened && s.Format == kube.Encrypted && !hasOtherAPIServer(j.opts.Config, gr) {
+			j.tryKeys(ctx, &c, k, v)
 		}
 	}
 	if j.rules != nil && s.Format.Plain() && isSearched(gr, k.Name) {
@@ -117,14 +120,33 @@ func (j *judge) version(c class, etcdKey []byte, at stamp) version {
 	return v
 }
 
-// decrypt tests whether a value can be decrypted, and discards the result.
-func (j *judge) decrypt(ctx context.Context, k kube.Key, v stored) openResult {
-	plain, err := j.opts.Opener.Open(ctx, k, v.etcdKey, v.value)
-	clear(plain)
-	if err == nil {
-		return openResult{checked: true}
+// tryKeys adds to the class of an encrypted version whether it can be decrypted. Without Options.Opener, a failure counts
+// only if an API server must be able to read the version.
+func (j *judge) tryKeys(ctx context.Context, c *class, k kube.Key, v stored) {
+	isNeeded := v.served && j.usesConfig(v.etcdKey)
+	isMissing := lacksKey(j.opts.Config, c.Resource, c.Provider, c.Key)
+	isOfPlugin := strings.HasPrefix(c.Provider, kube.KMS)
+	opener := j.opts.Opener
+	switch {
+	case isNeeded && isMissing:
+		c.open = openResult{checked: true, reason: keyName(c.Provider, c.Key) + " is missing"}
+		return
+	case opener == nil && (j.keys == nil || isMissing || isOfPlugin):
+		return
+	case opener == nil:
+		opener = j.keys
 	}
-	return openResult{checked: true, reason: err.Error(), noAnswer: errors.Is(err, kube.ErrPlugin)}
+	needsLaterKey, err := opener.Test(ctx, k, v.etcdKey, v.value)
+	if needsLaterKey {
+		c.State = Stale
+	}
+	c.hasWrongKey = err != nil && j.keys != nil && !isMissing && !isOfPlugin
+	switch {
+	case err == nil:
+		c.open.checked = j.opts.Opener != nil
+	case isNeeded || j.opts.Opener != nil:
+		c.open = openResult{checked: true, reason: err.Error(), noAnswer: errors.Is(err, kube.ErrPlugin)}
+	}
 }
 
 func (j *judge) intern(c class) *class {

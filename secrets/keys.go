@@ -35,8 +35,14 @@ func (j *judge) usesConfig(etcdKey []byte) bool {
 
 // missingKeys returns the keys that objects in a place need and the configuration lacks, and the number of those objects.
 func missingKeys(r *Report, config *kube.EncryptionConfig, place Place) (names []string, objects int) {
-	for _, c := range r.Summary {
-		if c.Place == place && lacksKey(config, c.Resource, c.Provider, c.Key) {
+	hasKey := func(c Count) bool { return !lacksKey(config, c.Resource, c.Provider, c.Key) }
+	return keysIn(slices.DeleteFunc(slices.Clone(r.Summary), hasKey), place)
+}
+
+// keysIn returns the keys that some counts have in a place, and the number of their objects.
+func keysIn(counts []Count, place Place) (names []string, objects int) {
+	for _, c := range counts {
+		if c.Place == place {
 			names, objects = append(names, keyName(c.Provider, c.Key)), objects+c.Count
 		}
 	}
@@ -44,7 +50,7 @@ func missingKeys(r *Report, config *kube.EncryptionConfig, place Place) (names [
 	return slices.Compact(names), objects
 }
 
-// keyWarnings names the missing keys that do not fail the scan.
+// keyWarnings names the missing and the wrong keys that do not fail the scan.
 func keyWarnings(r *Report, config *kube.EncryptionConfig) (warnings []string) {
 	if r.NotOpened > 0 {
 		return nil
@@ -53,6 +59,9 @@ func keyWarnings(r *Report, config *kube.EncryptionConfig) (warnings []string) {
 		if names, objects := missingKeys(r, config, place); objects > 0 {
 			warnings = append(warnings, fmt.Sprintf("the configuration lacks %s, so it cannot decrypt %s", joinWithCommas(names), output.Count(objects, noun)))
 		}
+		if names, objects := keysIn(r.wrongKeys, place); objects > 0 {
+			warnings = append(warnings, fmt.Sprintf("the configuration has %s, but it cannot decrypt %s with that key name", joinWithCommas(names), output.Count(objects, noun)))
+		}
 	}
 	warn(Live, "object")
 	warn(History, "old revision")
@@ -60,13 +69,15 @@ func keyWarnings(r *Report, config *kube.EncryptionConfig) (warnings []string) {
 }
 
 // keySteps say how to make the current objects readable again.
-func keySteps(r *Report, config *kube.EncryptionConfig) []Step {
-	names, _ := missingKeys(r, config, Live)
-	if len(names) == 0 {
-		return nil
+func keySteps(r *Report, config *kube.EncryptionConfig) (steps []Step) {
+	const then = ", after the current key, and restart the API servers one at a time; until then, they cannot read or list these objects"
+	if names, _ := missingKeys(r, config, Live); len(names) > 0 {
+		steps = append(steps, Step{Why: "add " + joinWithCommas(names) + " back to the configuration" + then})
 	}
-	return []Step{{Why: "add " + joinWithCommas(names) + " back to the configuration, after the current key, and restart the API servers one at a time; " +
-		"until then, they cannot read or list these objects"}}
+	if names, _ := keysIn(r.wrongKeys, Live); len(names) > 0 {
+		steps = append(steps, Step{Why: "if " + joinWithCommas(names) + " was replaced, add the earlier key back to the configuration under the same name" + then})
+	}
+	return steps
 }
 
 // keyName describes a key in use.

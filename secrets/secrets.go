@@ -1,6 +1,6 @@
 // Package secrets reports which Kubernetes objects are encrypted at rest and
 // which are in clear text, judged by the stored bytes of a live cluster, a
-// snapshot or a data directory. It reads keys and the first bytes of values. The
+// snapshot or a data directory. If it has the keys, it tests them on each value. The
 // content of an object never appears in a result, an error or a log.
 //
 // Other programs can rely on what the examples of [ScanCluster] and [ScanDataDir] use.
@@ -96,7 +96,8 @@ type Options struct {
 	// CurrentKeys are the IDs of the current keys by provider name, as reported
 	// by the KMS plugins.
 	CurrentKeys map[string]string
-	// Opener, if set, decrypts every value in Live and History as a test.
+	// Opener, if set, must decrypt every value in Live and History. Without it, the scan tries the keys in Config,
+	// which must decrypt only the current values of a live cluster.
 	Opener *kube.Opener
 	// Detect also looks for credentials in all Kubernetes objects in clear text,
 	// except in Secrets that are not Helm releases.
@@ -236,7 +237,7 @@ type Report struct {
 	// number of values that were decrypted, that failed, and whose KMS plugin did
 	// not answer.
 	Opened     int        `json:"opened,omitempty"`    // with --decrypt-check: values that were decrypted
-	NotOpened  int        `json:"notOpened,omitempty"` // values that could not be decrypted; in a live cluster, also current ones whose key is missing
+	NotOpened  int        `json:"notOpened,omitempty"` // values that could not be decrypted; in a live cluster, also without --decrypt-check if they are current
 	CannotTell int        `json:"cannotTell,omitempty"`
 	Unopened   []Unopened `json:"unopened,omitempty"` // those that failed or got no answer, at most MostNamed for each place
 	// Credentials and Detected are the results of Detect. Detected has at most
@@ -252,7 +253,7 @@ type Report struct {
 	ChangedWhileReading bool `json:"changedWhileReading,omitempty"`
 	// Weaknesses fail the scan only if FailOn lists them. New writes in clear text count as the state that they will have.
 	Weaknesses []Weakness `json:"weaknesses,omitempty"`
-	// Warnings name what does not fail the scan yet: missing keys of old revisions, files and backups.
+	// Warnings name what does not fail the scan yet: missing or wrong keys of old revisions, files and backups.
 	Warnings []string `json:"warnings,omitempty"`
 	// Notes name the entries of the configuration that are exempt, misspelled or unknown, and its weaknesses.
 	Notes []string `json:"notes,omitempty"`
@@ -260,6 +261,8 @@ type Report struct {
 	Next []Step `json:"next,omitempty"`
 	// Done is set if the scan has shown that no step is left. It names what only has to age out.
 	Done string `json:"done,omitempty"`
+
+	wrongKeys []Count // the versions that the configured keys with their key's name do not decrypt
 }
 
 // Step is a recommended action.

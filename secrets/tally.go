@@ -155,6 +155,9 @@ func (t *tally) addCounts() {
 		if c.State.worthNaming() {
 			r.NotNamed += n
 		}
+		if c.hasWrongKey {
+			r.wrongKeys = append(r.wrongKeys, Count{Place: p.place, Provider: c.Provider, Key: c.Key, Count: n})
+		}
 		switch {
 		case !c.open.checked:
 		case c.open.reason == "":
@@ -165,6 +168,9 @@ func (t *tally) addCounts() {
 			r.NotOpened += n
 		}
 	}
+	slices.SortFunc(r.wrongKeys, func(a, b Count) int {
+		return cmp.Or(cmp.Compare(a.Place, b.Place), cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Count, b.Count))
+	})
 	for line, n := range lines {
 		line.Count = n
 		r.Summary = append(r.Summary, line)

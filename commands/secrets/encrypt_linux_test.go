@@ -192,7 +192,7 @@ func TestTheStepsThatEncryptHaveABeginningAndAnEnd(t *testing.T) {
 	two.sh(0, useKey)
 	two.restart(endpoint)
 
-	s.Put("/registry/secrets/shop/db", "k8s:enc:secretbox:v1:key1:"+strings.Repeat("\x01", 64))
+	s.Put("/registry/secrets/shop/db", sealedWith(key))
 	scanFiles := wantCommands(t, one.sh(0, scan), scan+" /", "scp ", "grep ")[0]
 	one.sh(0, "etcdkit snapshot save @main", config) // also commits the database
 	const before, after = "/etc/kubernetes/tmp/kubeadm-backup-etcd-2026-01-02-03-04-05", "/etc/kubernetes/tmp/kubeadm-backup-etcd-2026-02-02-03-04-05"

@@ -1,16 +1,35 @@
 package secrets_test
 
 import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/base64"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"golang.org/x/crypto/nacl/secretbox"
+
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 )
 
+// encryptedWith returns a Secret that the keys of providersWith decrypt.
 func encryptedWith(key string) string {
-	return "k8s:enc:aescbc:v1:" + key + ":" + strings.Repeat("\x01", 32)
+	const secret = `{"apiVersion":"v1","kind":"Secret"}`
+	block, _ := aes.NewCipher([]byte("\x00\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f")) // it has a valid length
+	padding := aes.BlockSize - len(secret)%aes.BlockSize
+	iv, data := bytes.Repeat([]byte{1}, aes.BlockSize), append([]byte(secret), bytes.Repeat([]byte{byte(padding)}, padding)...)
+	cipher.NewCBCEncrypter(block, iv).CryptBlocks(data, data)
+	return "k8s:enc:aescbc:v1:" + key + ":" + string(iv) + string(data)
+}
+
+// sealedWith returns a Secret under the secretbox key "key1", which is given in base64. Its nonce begins like the rest of a name.
+func sealedWith(key string) string {
+	raw, _ := base64.StdEncoding.DecodeString(key) // the conversion below checks it
+	nonce := [24]byte{'x', ':'}
+	return "k8s:enc:secretbox:v1:key1:" + string(secretbox.Seal(nonce[:], []byte(`{"apiVersion":"v1","kind":"Secret"}`), &nonce, (*[32]byte)(raw)))
 }
 
 // providersWith returns the line of a configuration that lists these keys.
@@ -53,4 +72,38 @@ func TestAMissingKeyFailsOnlyForCurrentObjectsOfALiveCluster(t *testing.T) {
 	s.Put("/tenant/secrets/shop/db", encryptedWith("theirs"))
 	want(0, `WARNING: the configuration lacks key "theirs"`, onlyNew)
 	want(3, "BAD", providersWith("theirs"))
+}
+
+func TestTheScanTriesEveryKeyOfAName(t *testing.T) {
+	t.Parallel()
+	s, backup := clitest.NewSession(t), filepath.Join(t.TempDir(), "backup.db")
+	original, replacement := strings.Repeat("A", 43)+"=", strings.Repeat("B", 42)+"A="
+	want := func(code int, text, providers string, args ...string) {
+		t.Helper()
+		got := s.Run(append([]string{"secrets", "scan", "--encryption-config", fileWith(t, clearConfig+"  providers: ["+providers+"]\n")}, args...)...)
+		isDone := strings.Contains(got.Out, "done: ")
+		if got.Code != code || !strings.Contains(strings.Join(strings.Fields(got.Out+got.Err), " "), text) || isDone != (text == "done: ") {
+			t.Errorf("want exit code %d and %q, got %+v", code, text, got)
+		}
+	}
+	provider := func(keys ...string) string {
+		return "{secretbox: {keys: [{name: key1, secret: " + strings.Join(keys, "}, {name: key1, secret: ") + "}]}}"
+	}
+	s.Put("/registry/secrets/shop/db", sealedWith(original))
+	if got := s.Run("snapshot", "save", backup); got.Code != 0 {
+		t.Fatalf("%+v", got)
+	}
+	want(0, "done: ", provider(original))
+	want(3, "add the earlier key back", provider(replacement))
+	want(0, `WARNING: the configuration has key "key1" of secretbox, but it cannot decrypt 1 object`, provider(replacement), backup)
+	want(3, "do not decrypt 1 stored value", provider(replacement), backup, "--decrypt-check")
+
+	// The advice of the scan, in both of its forms. The object still needs the earlier key.
+	for _, both := range []string{provider(replacement, original), provider(replacement) + ", " + provider(original)} {
+		want(0, "stale (1)", both)
+		want(0, "decrypted 1 value, 0 failed", both, "--decrypt-check")
+	}
+	s.Put("/registry/secrets/shop/db", sealedWith(replacement))
+	want(0, "done: ", provider(replacement))
+	want(0, "cannot decrypt 1 old revision", provider(replacement), "--place", "live,history")
 }

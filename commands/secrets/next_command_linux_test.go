@@ -87,10 +87,11 @@ func TestTheNextStepIsOneCommandWhereThatApplies(t *testing.T) {
 	wantOnly(3, scan+" --endpoints "+n.Endpoint, encrypt)
 	wantSteps(scan + " --discover none --endpoints " + n.Endpoint)
 
-	n.Put("/registry/secrets/shop/db", "k8s:enc:secretbox:v1:key1:"+strings.Repeat("\x01", 64))
+	n.Put("/registry/secrets/shop/db", sealedWith(published))
 	wantCommands(t, n.sh(3, scan), scan+" --decrypt-check", "kubectl ") // the API server has lost its configuration
 	n.configure(published)
 	wantOnly(0, scan, encrypt+" --rotate")
+	n.Put("/registry/secrets/shop/db", sealedWith(first))
 	n.configure(second, first)
 	wantOnly(0, scan, encrypt)
 }
@@ -99,7 +100,7 @@ func TestTheScanConfirmsAReloadByItsHash(t *testing.T) {
 	t.Parallel()
 	const scan = "etcdkit secrets scan -o wide"
 	n := newReportingNode(t)
-	n.Put("/registry/secrets/shop/db", "k8s:enc:secretbox:v1:key1:"+strings.Repeat("\x01", 64))
+	n.Put("/registry/secrets/shop/db", sealedWith(strings.Repeat("A", 43)+"="))
 	text := n.configure(strings.Repeat("A", 43) + "=")
 	n.loaded.Store("an earlier file")
 	out := n.sh(0, scan)

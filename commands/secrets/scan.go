@@ -70,11 +70,11 @@ In a live cluster, the scan can read only live (the default) and history.
 
 With --encryption-config, the scan checks every resource that the file lists,
 and whether its objects use the first provider and key. On a control-plane node,
-the scan finds this file itself. --decrypt-check also decrypts every value with
-the keys of the file, or with its KMS plugin. A missing key fails the scan if a
-current object of the live cluster needs it; otherwise it is a warning. With
-identity as the first provider, the next write is in clear text, which counts as
-plain-as-configured even while all stored objects are encrypted.
+the scan finds this file itself. It tries the keys on every value. A missing or
+wrong key fails the scan if a current object of the live cluster needs it;
+otherwise it is a warning. With --decrypt-check, it always fails the scan, and
+KMS plugins are asked to decrypt, too. With identity as the first provider, the
+next write is in clear text, which counts as plain-as-configured.
 
 --detect also looks for credentials, such as tokens and private keys, in all
 other objects in clear text and in Helm releases.
@@ -107,7 +107,7 @@ func (f *secretsFlags) bind(cmd *cobra.Command) {
 	fs.StringVar(&f.walDir, "wal-dir", "", "directory of the write-ahead log if it is outside the data directory")
 	fs.Var(&f.rate, "rate-limit", "maximum number of bytes to read from a live cluster per second, such as 10MiB")
 	fs.IntVar(&f.limit, "limit", defaultLimit, "maximum number of objects to list for each state, by default fewer on a terminal; 0 lists all")
-	fs.BoolVar(&f.decrypt, "decrypt-check", false, "check that the keys in the encryption configuration decrypt every value")
+	fs.BoolVar(&f.decrypt, "decrypt-check", false, "fail unless every value can be decrypted, also by KMS plugins, in old revisions and in files")
 	fs.BoolVar(&f.detect, "detect", false, "also look for credentials in other objects in clear text and in Helm releases")
 }
 

@@ -56,8 +56,9 @@ func TestAGoodVerdictSaysHowFarTheKeysWereChecked(t *testing.T) {
 	used := map[secrets.Place]int{secrets.Live: 1}
 	for ending, report := range map[string]secrets.Report{
 		"--encryption-config FILE --decrypt-check": {Places: live, Keys: []secrets.KeyUse{{Counts: used}}},
-		"add --decrypt-check":                      {Places: live, Keys: []secrets.KeyUse{{Counts: used, Configured: true}}},
-		"(scanned: live)":                          {Places: live, Keys: []secrets.KeyUse{{Counts: used, Configured: true}}, Opened: 1},
+		"add --decrypt-check":                      {Places: live, Keys: []secrets.KeyUse{{Provider: "kms:v2:vault", Counts: used, Configured: true}}},
+		"encryption (scanned: live)":               {Places: live, Keys: []secrets.KeyUse{{Provider: "aescbc", Counts: used, Configured: true}}},
+		"(scanned: live)":                          {Places: live, Keys: []secrets.KeyUse{{Provider: "kms:v2:vault", Counts: used, Configured: true}}, Opened: 1},
 	} {
 		if got := verdictLine(&report, secrets.DefaultFailOn(), nil); !strings.HasSuffix(got, ending) {
 			t.Errorf("%q does not end with %q", got, ending)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/secrets"
 )
@@ -52,11 +53,14 @@ func waitsForWAL(r *secrets.Report, failOn secrets.FailOn) string {
 func uncheckedKeys(r *secrets.Report) string {
 	isUsed := func(k secrets.KeyUse) bool { return len(k.Counts) > 0 }
 	isConfigured := func(k secrets.KeyUse) bool { return k.Configured }
-	switch {
+	isOfPlugin := func(k secrets.KeyUse) bool { return isUsed(k) && strings.HasPrefix(k.Provider, kube.KMS) }
+	switch hasConfig := slices.ContainsFunc(r.Keys, isConfigured); {
 	case r.Opened > 0, !slices.ContainsFunc(r.Keys, isUsed):
 		return ""
-	case slices.ContainsFunc(r.Keys, isConfigured):
-		return "; the keys were compared only by name: to test them, add --decrypt-check"
+	case hasConfig && slices.ContainsFunc(r.Keys, isOfPlugin):
+		return "; the keys of KMS were compared only by name: to test them, add --decrypt-check"
+	case hasConfig:
+		return ""
 	}
 	return "; the keys were not checked: to test them, add --encryption-config FILE --decrypt-check"
 }

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"bytes"
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
@@ -46,54 +47,78 @@ func NewOpener(config *EncryptionConfig, plugins map[string]*Plugin) *Opener {
 // Open returns the decrypted value. It needs the value's etcd key, because some
 // ciphers authenticate it. Errors never contain content.
 func (o *Opener) Open(ctx context.Context, key Key, etcdKey, value []byte) ([]byte, error) {
+	plain, _, err := o.open(ctx, key, etcdKey, value)
+	return plain, err
+}
+
+// Test decrypts an encrypted value, and discards the result. needsLaterKey means that the first key with its name does not decrypt it,
+// but a later one does.
+func (o *Opener) Test(ctx context.Context, key Key, etcdKey, value []byte) (needsLaterKey bool, err error) {
+	plain, failures, err := o.open(ctx, key, etcdKey, value)
+	if bytes.HasPrefix(value, []byte(encryptedMagic)) { // otherwise plain is the value itself
+		clear(plain)
+	}
+	return err == nil && failures > 0, err
+}
+
+// open tries each key whose name begins the value, like prefixTransformers in k8s.io/apiserver. It counts those that fail.
+func (o *Opener) open(ctx context.Context, key Key, etcdKey, value []byte) (plain []byte, failures int, err error) {
 	s := o.config.Classify(value, true)
 	if s.Format.Plain() {
-		return value, nil
+		return value, 0, nil
 	}
 	if s.Format != Encrypted {
-		return nil, fmt.Errorf("decrypt value: unknown format: %w", errOpen)
+		return nil, 0, fmt.Errorf("decrypt value: unknown format: %w", errOpen)
 	}
-	_, sealed := o.config.split(value, true)
 	providers, _ := o.config.Providers(GroupResource{Group: key.Group, Resource: key.Resource})
-	known := false
+	hasProvider := false
 	for _, p := range providers {
 		if p.Name() != s.Provider {
 			continue
 		}
-		known = true
-		plain, err := o.openWith(ctx, p, s, etcdKey, sealed)
-		if !errors.Is(err, errNoKey) {
-			return plain, err
+		if p.KMS != nil {
+			plain, err = o.openWithPlugin(ctx, s.Provider, etcdKey, value)
+			return plain, 0, err
+		}
+		hasProvider = true
+		for _, k := range p.Keys {
+			sealed, isNamed := bytes.CutPrefix(value[len(encryptedMagic):], []byte(p.Kind+":v1:"+k.Name+":"))
+			if !isNamed {
+				continue
+			}
+			plain, err = openWithKey(p.Kind, k.secret(), etcdKey, sealed)
+			if err == nil {
+				return plain, failures, nil
+			}
+			failures++
 		}
 	}
-	if known {
-		return nil, fmt.Errorf("decrypt value with %s key %s: %w", s.Provider, shownKeyName(s.Key), errNoKey)
+	switch {
+	case failures > 0:
+		return nil, failures, err
+	case hasProvider:
+		return nil, 0, fmt.Errorf("decrypt value with %s key %s: %w", s.Provider, shownKeyName(s.Key), errNoKey)
 	}
-	return nil, fmt.Errorf("decrypt value with %s: %w", s.Provider, errNoKey)
+	return nil, 0, fmt.Errorf("decrypt value with %s: %w", s.Provider, errNoKey)
 }
 
-func (o *Opener) openWith(ctx context.Context, p Provider, s Storage, etcdKey, sealed []byte) ([]byte, error) {
-	if p.KMS != nil {
-		plugin := o.plugins[p.Name()]
-		if plugin == nil {
-			return nil, fmt.Errorf("decrypt value with %s: %w", s.Provider, ErrPlugin)
-		}
-		return plugin.decryptValue(ctx, etcdKey, sealed)
+func (o *Opener) openWithPlugin(ctx context.Context, provider string, etcdKey, value []byte) ([]byte, error) {
+	plugin := o.plugins[provider]
+	if plugin == nil {
+		return nil, fmt.Errorf("decrypt value with %s: %w", provider, ErrPlugin)
 	}
-	for _, k := range p.Keys {
-		if k.Name != s.Key {
-			continue
-		}
-		switch p.Kind {
-		case AESCBC:
-			return openCBC(k.secret(), sealed)
-		case AESGCM:
-			return openGCM(k.secret(), etcdKey, sealed)
-		case Secretbox:
-			return openSecretbox(k.secret(), sealed)
-		}
+	_, sealed := o.config.split(value, true)
+	return plugin.decryptValue(ctx, etcdKey, sealed)
+}
+
+func openWithKey(kind string, key, etcdKey, sealed []byte) ([]byte, error) {
+	switch kind {
+	case AESCBC:
+		return openCBC(key, sealed)
+	case AESGCM:
+		return openGCM(key, etcdKey, sealed)
 	}
-	return nil, errNoKey
+	return openSecretbox(key, sealed)
 }
 
 // openCBC decrypts AES-CBC with PKCS #7 padding. The first block is the
