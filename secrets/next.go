@@ -90,10 +90,7 @@ func nextSteps(r *Report, opts Options) []Step {
 	return endWithWorkingCopy(opts, steps)
 }
 
-// EncryptCommand does the work of the steps that encrypt and rewrite.
-const EncryptCommand = "etcdkit secrets encrypt"
-
-// commandStep returns EncryptCommand as a step, if it has work to do and applies to the cluster.
+// commandStep returns distro.EncryptCommand as a step, if it has work to do and applies to the cluster.
 func commandStep(r *Report, opts Options) (step Step, applies bool) {
 	const then = "; it prints what to run on the other control-plane nodes"
 	switch {
@@ -102,11 +99,11 @@ func commandStep(r *Report, opts Options) (step Step, applies bool) {
 	case opts.Config == nil && len(inState(r, Live, Encrypted)) > 0: // a new key cannot read them
 		return step, false
 	case usesExampleKey(opts.Config, "secrets"):
-		step = Step{Why: "replace the example key, as root on this node" + then, Command: EncryptCommand + " --rotate"}
+		step = Step{Why: "replace the example key, as root on this node" + then, Command: distro.EncryptCommand + " --rotate"}
 	case len(inState(r, Live, Plain, PlainAsConfigured))+len(writtenInClearText(r, opts.Config)) > 0:
-		step = Step{Why: "encrypt the Secrets, as root on this node" + then, Command: EncryptCommand}
+		step = Step{Why: "encrypt the Secrets, as root on this node" + then, Command: distro.EncryptCommand}
 	case len(inState(r, Live, Stale)) > 0:
-		step = Step{Why: "finish the rotation of the key, as root on this node" + then, Command: EncryptCommand}
+		step = Step{Why: "finish the rotation of the key, as root on this node" + then, Command: distro.EncryptCommand}
 	default:
 		return step, false
 	}

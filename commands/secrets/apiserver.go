@@ -66,7 +66,7 @@ func checkLoaded(ctx context.Context, a *app.App, r *secrets.Report) {
 	a.Warn("the API server of this node has not loaded %s since its last change", node.EncryptionConfig)
 	load := secrets.Step{Why: "restart the API server, which has not loaded this configuration; first check that the file has every key in use, and that the other API servers know its first key"}
 	switch {
-	case slices.ContainsFunc(r.Next, func(s secrets.Step) bool { return strings.HasPrefix(s.Command, secrets.EncryptCommand) }):
+	case slices.ContainsFunc(r.Next, func(s secrets.Step) bool { return strings.HasPrefix(s.Command, distro.EncryptCommand) }):
 		return // it waits for the API server, or restarts it
 	case reported != "" && node.APIFlags.IsOn("encryption-provider-config-automatic-reload"):
 		load.Why = "wait a minute for the API server to reload the file, and scan again; if it does not, its log says why"

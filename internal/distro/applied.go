@@ -9,9 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/staticpod"
 )
 
 // kubeletTime is how long a kubelet can take to replace a static pod: it reads the manifests every 20 seconds, and
@@ -53,11 +52,10 @@ func (n Node) UnappliedFlags(root fs.FS, now time.Time) (names []string) {
 // literalFlags returns the flags of a static pod as its container gets them, or nil if a shell or a wrapper stands between.
 func (h *host) literalFlags(s Service) Settings {
 	raw, _ := h.read(s.Manifest()) // an unreadable manifest has no container
-	var p pod
-	_ = yaml.Unmarshal(raw, &p) // discovery reports an invalid one
+	p, _ := staticpod.Parse(raw)   // discovery reports an invalid one
 	for _, c := range p.Spec.Containers {
 		if len(c.Command) > 0 && path.Base(c.Command[0]) == s.Program {
-			return parseFlags(slices.Concat(c.Command, c.Args))
+			return parseFlags(c.Words())
 		}
 	}
 	return nil

@@ -1,7 +1,6 @@
 package distro
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/staticpod"
 )
 
 // The flags that decide what etcd does with an empty data directory.
@@ -108,7 +108,7 @@ func (h *host) setFlag(s Service, name, value string) error {
 	if !regexp.MustCompile(`^[\w.,:/=@+\[\]-]+$`).MatchString(value) { // other members choose their names
 		return errors.New("the value has characters that need quoting")
 	}
-	setKey := func(file *yaml.Node) { *child(file, name) = *scalar(value) }
+	setKey := func(d *staticpod.Document) { d.Set(staticpod.Ensure(d.Root, name, yaml.ScalarNode), value) }
 	if s.Manager == Systemd {
 		u := h.readUnit(programEtcd)
 		if file := u.configFile(); file != "" {
@@ -125,7 +125,7 @@ func (h *host) setFlag(s Service, name, value string) error {
 	if file := flags["config-file"]; file != "" {
 		return h.editYAML(file, setKey)
 	}
-	return h.editYAML(manifest, func(pod *yaml.Node) { setInPod(pod, name, value) })
+	return h.editYAML(manifest, func(d *staticpod.Document) { d.SetFlag(programEtcd, name, variableOf(name), value) })
 }
 
 // setInUnit changes a setting where it stands, because etcd refuses a flag beside its variable.
@@ -171,84 +171,17 @@ func (u unit) placeFor(assignment string) (file, line string) {
 	return file, "[Service]\nEnvironment=" + assignment
 }
 
-// setInPod changes a setting of the container etcd where it stands, or adds a flag.
-func setInPod(pod *yaml.Node, name, value string) {
-	for _, c := range child(child(pod, "spec"), "containers").Content {
-		if child(c, "name").Value != programEtcd {
-			continue
-		}
-		var last *yaml.Node
-		found := false
-		for i := 0; i+1 < len(c.Content); i += 2 {
-			switch c.Content[i].Value {
-			case "command", "args":
-				last = c.Content[i+1]
-				found = replaceFlag(last.Content, name, value) || found
-			case "env":
-				found = replaceVariable(c.Content[i+1].Content, variableOf(name), value) || found
-			}
-		}
-		if last != nil && !found {
-			last.Content = append(last.Content, scalar("--"+name+"="+value))
-		}
-	}
-}
-
-func replaceFlag(words []*yaml.Node, name, value string) (found bool) {
-	for i, word := range words {
-		switch {
-		case strings.HasPrefix(word.Value, "--"+name+"="):
-			word.Value, found = "--"+name+"="+value, true
-		case word.Value == "--"+name && i+1 < len(words):
-			words[i+1].Value, found = value, true
-		}
-	}
-	return found
-}
-
-func replaceVariable(variables []*yaml.Node, name, value string) (found bool) {
-	for _, variable := range variables {
-		if child(variable, "name").Value == name {
-			variable.Content = []*yaml.Node{scalar("name"), scalar(name), scalar("value"), scalar(value)}
-			found = true
-		}
-	}
-	return found
-}
-
 // editYAML changes a file, and keeps its comments and its order.
-func (h *host) editYAML(file string, change func(root *yaml.Node)) error {
+func (h *host) editYAML(file string, change func(*staticpod.Document)) error {
 	raw, err := h.read(file)
 	if err != nil {
 		return err
 	}
-	var document yaml.Node
-	if yaml.Unmarshal(raw, &document) != nil || len(document.Content) == 0 { // the error can quote a token
-		return fmt.Errorf("read %s: invalid YAML", file)
+	d, err := staticpod.ParseDocument(raw)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", file, err)
 	}
-	change(document.Content[0])
-	document.Content[0].Style = 0 // the kubelet takes a file that begins with a brace for JSON
-	var text bytes.Buffer
-	encoder := yaml.NewEncoder(&text)
-	encoder.SetIndent(2)
-	encoder.CompactSeqIndent()
-	err = errors.Join(encoder.Encode(&document), encoder.Close())
-	h.edited[file] = text.Bytes()
+	change(d)
+	h.edited[file], err = d.Bytes()
 	return err
-}
-
-// child returns the value of a key in a mapping. It adds a missing key.
-func child(mapping *yaml.Node, key string) *yaml.Node {
-	for i := 0; i+1 < len(mapping.Content); i += 2 {
-		if mapping.Content[i].Value == key {
-			return mapping.Content[i+1]
-		}
-	}
-	value := scalar("")
-	mapping.Content = append(mapping.Content, scalar(key), value)
-	return value
-}
-
-func scalar(text string) *yaml.Node {
-	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 }

@@ -10,6 +10,9 @@ import (
 
 const flagEncryption = "encryption-provider-config"
 
+// EncryptCommand encrypts the Secrets of a kubeadm cluster, and finishes a change of their key.
+const EncryptCommand = "etcdkit secrets encrypt"
+
 // EncryptionSetup says how the API servers of a distribution get their first encryption configuration.
 type EncryptionSetup struct {
 	File string     // where it belongs on each node

@@ -6,11 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/staticpod"
 )
 
 // WantsRestoredData holds if the operator has meant etcd to use the data that a restore has written to a new directory.
@@ -47,14 +46,13 @@ func (h *host) noVolume(n Node) NoVolume {
 	}
 	manifest := n.SettingsFiles[0]
 	raw, _ := h.read(manifest) // discovery has just read it
-	var p pod
-	_ = yaml.Unmarshal(raw, &p)
-	at := slices.IndexFunc(p.Spec.Containers, func(c container) bool { return c.runs(programEtcd) })
+	p, _ := staticpod.Parse(raw)
+	at := slices.IndexFunc(p.Spec.Containers, func(c staticpod.Container) bool { return c.Runs(programEtcd) })
 	if at < 0 {
 		return NoVolume{}
 	}
 	var withData mounts
-	for _, m := range p.mountsOf(p.Spec.Containers[at]) {
+	for _, m := range mountsOf(p, p.Spec.Containers[at]) {
 		if !m.isEmptyDir && (machine.IsWithin(path.Clean(dir), path.Clean(m.at)) || machine.IsWithin(path.Clean(m.at), path.Clean(dir))) {
 			return NoVolume{}
 		}

@@ -7,10 +7,9 @@ import (
 	"path"
 	"slices"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/staticpod"
 )
 
 // StoppedManifests has the manifests of the static pods that are stopped.
@@ -88,11 +87,9 @@ func (s Service) Copies(root fs.FS) (files []string) {
 	type identity struct{ Name, Namespace string }
 	h := &host{root: root}
 	podIn := func(file string) identity {
-		var pod struct{ Metadata identity }
-		if raw, err := h.read(file); err == nil {
-			_ = yaml.Unmarshal(raw, &pod) // the kubelet skips such a file too
-		}
-		return pod.Metadata
+		raw, _ := h.read(file) // the kubelet skips an unreadable or invalid file too
+		p, _ := staticpod.Parse(raw)
+		return identity{p.Metadata.Name, p.Metadata.Namespace}
 	}
 	own := cmp.Or(podIn(s.Manifest()), podIn(s.StoppedManifest()), podIn(h.movedManifest(s)))
 	if own.Name == "" {
@@ -114,11 +111,10 @@ func (n Node) MemoryLimit(root fs.FS) string {
 		return h.readUnit(programEtcd).memoryLimit
 	}
 	for _, file := range h.existing(h.podFiles(programEtcd)) {
-		raw, _ := h.read(file) // an unreadable manifest has no container
-		var p pod
-		_ = yaml.Unmarshal(raw, &p) // discovery reports an invalid one
-		if at := slices.IndexFunc(p.Spec.Containers, func(c container) bool { return c.Name == programEtcd }); at >= 0 {
-			return p.Spec.Containers[at].Resources.Limits.Memory
+		raw, _ := h.read(file)       // an unreadable manifest has no container
+		p, _ := staticpod.Parse(raw) // discovery reports an invalid one
+		if c, exists := p.Container(programEtcd); exists {
+			return c.Resources.Limits["memory"]
 		}
 	}
 	return ""

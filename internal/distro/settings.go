@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/staticpod"
 )
 
 // The programs whose flags are read.
@@ -187,50 +188,17 @@ func (h *host) readYAML(name string) (Settings, error) {
 	return s, nil
 }
 
-// pod is the part of a Pod that discovery reads.
-type pod struct {
-	Spec struct {
-		Containers []container `json:"containers"`
-		Volumes    []struct {
-			Name     string `json:"name"`
-			HostPath struct {
-				Path string `json:"path"`
-			} `json:"hostPath"`
-			EmptyDir *struct{} `json:"emptyDir"`
-		} `json:"volumes"`
-	} `json:"spec"`
-}
-
-type container struct {
-	Name    string                         `json:"name"`
-	Command []string                       `json:"command"`
-	Args    []string                       `json:"args"`
-	Env     []struct{ Name, Value string } `json:"env"`
-	Mounts  []struct {
-		Name      string `json:"name"`
-		MountPath string `json:"mountPath"`
-		SubPath   string `json:"subPath"`
-	} `json:"volumeMounts"`
-	Resources struct {
-		Limits struct{ Memory string }
-	} `json:"resources"`
-}
-
-func (c container) runs(program string) bool {
-	return c.Name == program || (len(c.Command) > 0 && path.Base(c.Command[0]) == program)
-}
-
 // parsePod returns the flags of the container that is called program or runs it, with the paths of the node.
 func parsePod(raw []byte, program string) (Settings, mounts, error) {
-	var p pod
-	if err := yaml.Unmarshal(raw, &p); err != nil {
+	p, err := staticpod.Parse(raw)
+	if err != nil {
 		return nil, nil, err
 	}
 	for _, c := range p.Spec.Containers {
-		if !c.runs(program) {
+		if !c.Runs(program) {
 			continue
 		}
-		line := slices.Concat(c.Command, c.Args)
+		line := c.Words()
 		if i := slices.Index(line, "-c"); i >= 0 && i+1 < len(line) { // a shell starts the program
 			line = words(line[i+1])
 		}
@@ -241,22 +209,15 @@ func parsePod(raw []byte, program string) (Settings, mounts, error) {
 			}
 		}
 		maps.Copy(s, parseFlags(line))
-		s.moveToNode(p.mountsOf(c))
-		return s, p.mountsOf(c), nil
+		s.moveToNode(mountsOf(p, c))
+		return s, mountsOf(p, c), nil
 	}
 	return nil, nil, fmt.Errorf("no container runs %s: %w", program, fs.ErrNotExist)
 }
 
-func (p pod) mountsOf(c container) (all mounts) {
-	for _, used := range c.Mounts {
-		m := mount{at: used.MountPath}
-		for _, v := range p.Spec.Volumes {
-			if v.Name == used.Name && v.HostPath.Path != "" {
-				m.source = path.Join(v.HostPath.Path, used.SubPath)
-			}
-			m.isEmptyDir = m.isEmptyDir || (v.Name == used.Name && v.EmptyDir != nil)
-		}
-		all = append(all, m)
+func mountsOf(p staticpod.Pod, c staticpod.Container) (all mounts) {
+	for _, m := range c.Mounts {
+		all = append(all, mount{at: m.MountPath, source: p.Source(m), isEmptyDir: p.Volume(m.Name).EmptyDir != nil})
 	}
 	return all
 }
@@ -276,16 +237,8 @@ func words(text string) (all []string) {
 // parseFlags reads --name=value and --name value, also with one dash. It skips other words.
 func parseFlags(words []string) Settings {
 	s := Settings{}
-	for i := 0; i < len(words); i++ {
-		if !strings.HasPrefix(words[i], "-") {
-			continue
-		}
-		name, value, inline := strings.Cut(strings.TrimLeft(words[i], "-"), "=")
-		if !inline && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
-			i++
-			value = words[i]
-		}
-		s[name], s["--"+name] = value, ""
+	for name, values := range staticpod.Flags(words) {
+		s[name], s["--"+name] = values[len(values)-1], ""
 	}
 	return s
 }

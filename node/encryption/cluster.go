@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/staticpod"
 	"github.com/etcdkit/etcdkit/node/internal/apiserver"
 )
 
@@ -25,7 +26,7 @@ const (
 
 // api reaches the API servers as an administrator.
 type api struct {
-	*apiserver.Session
+	*apiserver.Client
 	own string // the address of the one on this node, which gets all requests for objects
 }
 
@@ -193,7 +194,7 @@ func (a api) mirrorPods(ctx context.Context) ([]server, error) {
 	_, port, _ := net.SplitHostPort(a.own)
 	all := []server{{address: a.own}}
 	for _, pod := range pods.Items {
-		s := server{name: pod.Spec.NodeName, address: cmp.Or(pod.Metadata.Annotations[addressAnnotation], net.JoinHostPort(pod.Status.HostIP, port))}
+		s := server{name: pod.Spec.NodeName, address: cmp.Or(pod.Metadata.Annotations[staticpod.AddressAnnotation], net.JoinHostPort(pod.Status.HostIP, port))}
 		for _, c := range pod.Spec.Containers {
 			s.hasFlag = s.hasFlag || strings.Contains(strings.Join(slices.Concat(c.Command, c.Args), " "), "--"+flagFile)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -123,7 +124,7 @@ func (s state) decideWithFile() decision {
 		return s.gate(s.own, s.own.active(), Activate)
 	case behind != nil:
 		return waitFor(s.own, behind, "the key "+s.own.name()+" does not encrypt yet on %s", hint.Step{
-			Where: placeOf(behind), Why: "go on, unless the command still runs there; a reload takes up to a minute", Command: EncryptCommand,
+			Where: placeOf(behind), Why: "go on, unless the command still runs there; a reload takes up to a minute", Command: distro.EncryptCommand,
 		})
 	}
 	return decision{action: Rewrite, target: s.own}
@@ -279,7 +280,7 @@ func shortCause(err error) string {
 // checkSettled refuses a further key while the API servers differ.
 func (s state) checkSettled() error {
 	if slices.ContainsFunc(s.servers, func(one server) bool { return one.hash != s.own.hash() }) {
-		return hint.With(refuse("not all API servers encrypt with the key %s yet", s.own.name()), "first finish that, on each control-plane node:\n%s", hint.Indent+EncryptCommand)
+		return hint.With(refuse("not all API servers encrypt with the key %s yet", s.own.name()), "first finish that, on each control-plane node:\n%s", hint.Indent+distro.EncryptCommand)
 	}
 	return nil
 }
@@ -293,7 +294,7 @@ func (s state) awaitKey(target ring, lacking []server) decision {
 	for _, other := range lacking {
 		steps = append(steps, hint.Step{Why: "copy the file to " + other.name + ", unless you already have", Command: copyCommand(other)})
 	}
-	run := hint.Step{Where: placeOf(lacking), Why: "run this; a script adds --yes, and --key-stored " + target.name() + " once the key is stored", Command: EncryptCommand}
+	run := hint.Step{Where: placeOf(lacking), Why: "run this; a script adds --yes, and --key-stored " + target.name() + " once the key is stored", Command: distro.EncryptCommand}
 	return waitFor(target, lacking, "the key "+target.name()+" is not loaded yet on %s", append(steps, run)...)
 }
 

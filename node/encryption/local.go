@@ -13,8 +13,6 @@ package encryption
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -33,9 +31,6 @@ import (
 )
 
 const (
-	// EncryptCommand runs this package.
-	EncryptCommand = "etcdkit secrets encrypt"
-
 	directory = "/etc/kubernetes/encryption"
 	// File is the configuration of the API server.
 	File = directory + "/config.yaml"
@@ -46,7 +41,7 @@ const (
 	// workingCopy is where the steps of "secrets scan" create a key.
 	workingCopy = "/root/encryption-config.new.yaml"
 
-	adminFile    = "/etc/kubernetes/admin.conf"
+	adminFile    = apiserver.AdminFile
 	maxFileBytes = 1 << 20
 )
 
@@ -190,20 +185,14 @@ func writeRing(root machine.Root, name string, r ring) error {
 
 // connect returns the administrator's access to the API servers. It does not use the load balancer.
 func connect(root machine.Root, m manifest, timeout time.Duration) (api, error) {
-	admin, err := apiserver.ReadUser(adminFile, func(name string) ([]byte, error) { return read(root, name) })
+	client, err := apiserver.NewAdminClient(func(name string) ([]byte, error) { return read(root, name) }, m.flags["client-ca-file"], timeout)
 	if err != nil {
 		return api{}, refuse("cannot log in to the API servers: %v", err)
 	}
-	ca, err := read(root, m.flags["client-ca-file"])
-	if err != nil {
-		return api{}, refuse("read the --client-ca-file of the API server: %v", err)
-	}
-	config := &tls.Config{Certificates: []tls.Certificate{admin.Certificate}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
-	config.RootCAs.AppendCertsFromPEM(ca)
-	return api{Session: apiserver.NewSession(config, timeout), own: m.address}, nil
+	return api{Client: client, own: m.address}, nil
 }
 
-// Applies returns nil if EncryptCommand can encrypt the Secrets of a node's cluster, now or as soon as its API servers answer.
+// Applies returns nil if distro.EncryptCommand can encrypt the Secrets of a node's cluster, now or as soon as its API servers answer.
 // Otherwise it says why not. It changes nothing.
 func Applies(ctx context.Context, root machine.Root, n distro.Node, timeout time.Duration) error {
 	l, err := readLocal(root, n)

@@ -29,6 +29,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/internal/staticpod"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
@@ -286,7 +287,7 @@ func (n *mockNode) list(kind string) object {
 			})
 		case !each.isDown:
 			items = append(items, object{
-				"metadata": object{"annotations": object{addressAnnotation: each.address}}, "spec": object{"nodeName": each.name}, "addresses": []string{each.host()},
+				"metadata": object{"annotations": object{staticpod.AddressAnnotation: each.address}}, "spec": object{"nodeName": each.name}, "addresses": []string{each.host()},
 			})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -71,12 +72,12 @@ func (r *run) adviseResuming(err error) error {
 			"free space and disarm the alarm:%s", hint.Command("etcdkit", "alarm", "recover", "--dry-run"))
 	}
 	if l, _ := readLocal(r.root, r.node); l.isStopped { // the error has been seen, or does not matter here
-		return hint.Keep(err, "the API server of this node is stopped; this starts it, and continues:\n%s", hint.Indent+EncryptCommand)
+		return hint.Keep(err, "the API server of this node is stopped; this starts it, and continues:\n%s", hint.Indent+distro.EncryptCommand)
 	}
 	if errors.Is(err, maintain.ErrRefused) {
 		return err
 	}
-	return hint.Keep(err, "it is safe to continue at any time, on this node:\n%s", hint.Indent+EncryptCommand)
+	return hint.Keep(err, "it is safe to continue at any time, on this node:\n%s", hint.Indent+distro.EncryptCommand)
 }
 
 // advance takes one step, or returns what it must wait for.

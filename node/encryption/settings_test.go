@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/staticpod"
 )
 
 func TestBothFormsOfKubeadmConfig(t *testing.T) {
@@ -48,7 +49,7 @@ func FuzzParseRing(f *testing.F) {
 
 func FuzzEditSettings(f *testing.F) {
 	f.Add("apiVersion: kubeadm.k8s.io/v1beta4\napiServer: {extraArgs: [a], extraVolumes: [b]}")
-	f.Add("metadata: {annotations: {" + addressAnnotation + ": 'a:1'}}\nspec: {containers: [{name: kube-apiserver, command: [kube-apiserver]}]}")
+	f.Add("metadata: {annotations: {" + staticpod.AddressAnnotation + ": 'a:1'}}\nspec: {containers: [{name: kube-apiserver, command: [kube-apiserver]}]}")
 	f.Fuzz(func(_ *testing.T, text string) {
 		_, _ = withEncryption(text)
 		_, _ = parseManifest([]byte(text))

@@ -3,29 +3,11 @@ package kubeadm
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"net"
-	"path"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/node/internal/apiserver"
 )
-
-// adminClient returns the administrator's client of this node's API server. It does not use the load balancer.
-func (c *ControlPlane) adminClient() (apiserver.Client, error) {
-	admin, err := apiserver.ReadUser(home+"/admin.conf", c.read)
-	if err != nil {
-		return apiserver.Client{}, err
-	}
-	ca, err := c.read(path.Join(c.config.CertificatesDir, "ca.crt"))
-	if err != nil {
-		return apiserver.Client{}, err
-	}
-	config := &tls.Config{Certificates: []tls.Certificate{admin.Certificate}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
-	config.RootCAs.AppendCertsFromPEM(ca)
-	return apiserver.Client{Address: c.apiAddress(), TLS: config}, nil
-}
 
 // Endpoint returns the host and the port through which the nodes reach the control plane, or "" if it has none.
 func (c *ControlPlane) Endpoint() string {

@@ -69,7 +69,7 @@ func (c *ControlPlane) restored() []string {
 	mounted := []string{c.config.CertificatesDir}
 	for _, p := range c.pods {
 		for _, v := range p.Spec.Volumes {
-			mounted = append(mounted, v.Host.Path)
+			mounted = append(mounted, v.HostPath.Path)
 		}
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.files)), func(file string) bool {
@@ -165,8 +165,8 @@ func (c *ControlPlane) findMissing(p *pod) {
 		}
 	}
 	for _, v := range p.Spec.Volumes {
-		if v.Host.Type != "" && !strings.HasSuffix(v.Host.Type, "OrCreate") {
-			need(path.Clean(v.Host.Path), "mounted by "+p.main.Name)
+		if v.HostPath.Type != "" && !strings.HasSuffix(v.HostPath.Type, "OrCreate") {
+			need(path.Clean(v.HostPath.Path), "mounted by "+p.main.Name)
 		}
 	}
 }

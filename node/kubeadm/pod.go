@@ -1,8 +1,6 @@
 package kubeadm
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -12,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/etcdkit/etcdkit/internal/staticpod"
 )
 
 // The static pods of a control plane.
@@ -27,65 +25,23 @@ func components() []string {
 
 // pod is the manifest of a component.
 type pod struct {
-	Metadata struct{ Annotations map[string]string }
-	Spec     struct {
-		Containers []container
-		Volumes    []volume
-	}
+	staticpod.Pod
 
 	raw   []byte
-	main  container
+	main  staticpod.Container
 	flags map[string][]string // of main; a flag can be repeated
 }
 
-type container struct {
-	Name          string
-	Command, Args []string
-	Mounts        []mount        `yaml:"volumeMounts"`
-	Other         map[string]any `yaml:",inline"`
-}
-
-type mount struct {
-	Name    string
-	Path    string `yaml:"mountPath"`
-	SubPath string `yaml:"subPath"`
-}
-
-type volume struct {
-	Name string
-	Host struct{ Path, Type string } `yaml:"hostPath"`
-}
-
 func parsePod(name string, raw []byte) (*pod, error) {
-	p := &pod{raw: raw, flags: map[string][]string{}}
-	if yaml.Unmarshal(raw, p) != nil { // the error can quote a token
+	parsed, err := staticpod.Parse(raw)
+	if err != nil { // the error can quote a token
 		return nil, fmt.Errorf("the manifest of %s is invalid", name)
 	}
-	i := slices.IndexFunc(p.Spec.Containers, func(c container) bool { return c.Name == name })
-	if i < 0 {
+	main, exists := parsed.Container(name)
+	if !exists {
 		return nil, fmt.Errorf("the manifest of %s has no container of that name", name)
 	}
-	p.main = p.Spec.Containers[i]
-	for words := slices.Concat(p.main.Command, p.main.Args); len(words) > 0; {
-		flag, value, n := firstFlag(words)
-		if flag != "" {
-			p.flags[flag] = append(p.flags[flag], value)
-		}
-		words = words[n:]
-	}
-	return p, nil
-}
-
-// firstFlag parses the flag in the first n words. name is "" for another word.
-func firstFlag(words []string) (name, value string, n int) {
-	if !strings.HasPrefix(words[0], "-") {
-		return "", "", 1
-	}
-	name, value, hasValue := strings.Cut(strings.TrimLeft(words[0], "-"), "=")
-	if !hasValue && len(words) > 1 && !strings.HasPrefix(words[1], "-") {
-		return name, words[1], 2
-	}
-	return name, value, 1
+	return &pod{Pod: parsed, raw: raw, main: main, flags: staticpod.Flags(main.Words())}, nil
 }
 
 // flag returns the last value of a flag, or "".
@@ -98,7 +54,7 @@ func (p *pod) flag(name string) string {
 
 // address returns the IP address of the node of an API server.
 func (p *pod) address() string {
-	host, _, err := net.SplitHostPort(p.Metadata.Annotations["kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint"])
+	host, _, err := net.SplitHostPort(p.Metadata.Annotations[staticpod.AddressAnnotation])
 	if err != nil {
 		return p.flag("advertise-address")
 	}
@@ -109,15 +65,13 @@ func (p *pod) address() string {
 func (p *pod) onHost(inside string) (outside string) {
 	inside, longest := path.Clean(inside), 0
 	for _, m := range p.main.Mounts {
-		at := path.Clean(m.Path)
+		at := path.Clean(m.MountPath)
 		if !isWithin(inside, at) || len(at) < longest {
 			continue
 		}
 		outside, longest = "", len(at)
-		for _, v := range p.Spec.Volumes {
-			if v.Name == m.Name && v.Host.Path != "" {
-				outside = path.Join(v.Host.Path, m.SubPath, inside[len(at):])
-			}
+		if source := p.Source(m); source != "" {
+			outside = path.Join(source, inside[len(at):])
 		}
 	}
 	return outside
@@ -137,63 +91,34 @@ type move struct {
 // moved returns the manifest for another machine. Only addresses at which the node listens change:
 // the same address in the issuer of tokens, for example, must stay.
 func (p *pod) moved(m move) (*pod, error) {
-	var document yaml.Node
-	if err := yaml.Unmarshal(p.raw, &document); err != nil {
+	d, err := staticpod.ParseDocument(p.raw)
+	if err != nil {
+		return nil, fmt.Errorf("the manifest of %s is invalid", p.main.Name)
+	}
+	d.RewriteValues(m.value)
+	d.RewriteFlags(p.main.Name, m.flag)
+	text, err := d.Bytes()
+	if err != nil {
 		return nil, err
 	}
-	m.apply(&document, p.main.Name)
-	document.Content[0].Style = 0 // the kubelet takes a file that begins with a brace for JSON
-	var text bytes.Buffer
-	encoder := yaml.NewEncoder(&text)
-	encoder.SetIndent(2)
-	encoder.CompactSeqIndent()
-	if err := errors.Join(encoder.Encode(&document), encoder.Close()); err != nil {
-		return nil, err
-	}
-	return parsePod(p.main.Name, text.Bytes())
+	return parsePod(p.main.Name, text)
 }
 
-func (m move) apply(n *yaml.Node, component string) {
-	fields := map[string]*yaml.Node{}
-	for i, child := range n.Content {
-		m.apply(child, component)
-		if n.Kind == yaml.MappingNode && i%2 == 1 {
-			fields[n.Content[i-1].Value] = child
-		}
+// value moves the host of a probe, and the annotations of kubeadm.
+func (m move) value(key, old string) string {
+	if key == "host" || strings.HasPrefix(key, "kubeadm.kubernetes.io/") {
+		return m.address(old)
 	}
-	isMain := fields["name"] != nil && fields["name"].Value == component
-	for key, value := range fields {
-		switch {
-		case key == "host" || strings.HasPrefix(key, "kubeadm.kubernetes.io/"):
-			value.Value = m.address(value.Value)
-		case isMain && (key == "command" || key == "args"):
-			value.Content = m.words(value.Content)
-		}
-	}
+	return old
 }
 
-func (m move) words(nodes []*yaml.Node) (kept []*yaml.Node) {
-	var words []string
-	for _, n := range nodes {
-		words = append(words, n.Value)
+func (m move) flag(name, old string) (value string, isSet bool) {
+	value, isSet = m.flags[name]
+	if !isSet && (name == "etcd-servers" || strings.HasSuffix(name, "-address") || strings.HasSuffix(name, "-urls")) {
+		value = m.address(old)
+		isSet = value != old
 	}
-	for at := 0; at < len(words); {
-		name, old, n := firstFlag(words[at:])
-		value, isSet := m.flags[name]
-		if !isSet && (name == "etcd-servers" || strings.HasSuffix(name, "-address") || strings.HasSuffix(name, "-urls")) {
-			value = m.address(old)
-			isSet = value != old
-		}
-		switch {
-		case !isSet:
-			kept = append(kept, nodes[at:at+n]...)
-		case value != "":
-			nodes[at].Value = "--" + name + "=" + value
-			kept = append(kept, nodes[at])
-		}
-		at += n
-	}
-	return kept
+	return value, isSet
 }
 
 // address replaces the old address in a list of hosts or URLs.
@@ -218,15 +143,19 @@ func (p *pod) edits(plain *pod) (all []string) {
 		}
 	}
 	for _, m := range p.main.Mounts {
-		isSame := slices.Contains(plain.main.Mounts, m) && p.onHost(m.Path) == plain.onHost(m.Path)
-		if !isSame && !isSystemCA(m.Path) {
-			all = append(all, "mount "+m.Path)
+		isSame := slices.Contains(plain.main.Mounts, m) && p.onHost(m.MountPath) == plain.onHost(m.MountPath)
+		if !isSame && !isSystemCA(m.MountPath) {
+			all = append(all, "mount "+m.MountPath)
 		}
 	}
-	for _, field := range []string{"image", "env", "resources"} {
-		if !reflect.DeepEqual(p.main.Other[field], plain.main.Other[field]) {
-			all = append(all, field)
-		}
+	if p.main.Image != plain.main.Image {
+		all = append(all, "image")
+	}
+	if !reflect.DeepEqual(p.main.Env, plain.main.Env) {
+		all = append(all, "env")
+	}
+	if !reflect.DeepEqual(p.main.Resources, plain.main.Resources) {
+		all = append(all, "resources")
 	}
 	for _, c := range p.Spec.Containers {
 		if c.Name != p.main.Name {

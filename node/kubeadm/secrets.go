@@ -3,10 +3,12 @@ package kubeadm
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -118,16 +120,19 @@ const (
 func (c *ControlPlane) CheckSecrets(ctx context.Context, live keyspace.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
-	api, err := c.adminClient()
+	api, err := apiserver.NewAdminClient(c.read, path.Join(c.config.CertificatesDir, "ca.crt"), checkTime)
 	if err != nil {
 		return err
 	}
+	defer api.Close()
 	if err := c.checkReading(ctx, api, live); err != nil {
 		return fmt.Errorf("the API server does not read the encrypted Secrets: %w", err)
 	}
 	const secrets = namespaces + "kube-system/secrets"
-	_ = api.Send(ctx, http.MethodDelete, secrets+"/"+probeName, "") // an interrupted run can leave it
-	if err := api.Send(ctx, http.MethodPost, secrets, `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"`+probeName+`"}}`); err != nil {
+	create := apiserver.Request{Method: http.MethodPost, Path: secrets, Body: json.RawMessage(`{"apiVersion":"v1","kind":"Secret","metadata":{"name":"` + probeName + `"}}`)}
+	remove := apiserver.Request{Method: http.MethodDelete, Path: secrets + "/" + probeName}
+	_ = api.Do(ctx, c.apiAddress(), remove, nil) // an interrupted run can leave it
+	if err := api.Do(ctx, c.apiAddress(), create, nil); err != nil {
 		return fmt.Errorf("create a Secret to check its encryption: %w", err)
 	}
 	verdict := errors.New("the API server does not write to the restored etcd")
@@ -138,17 +143,17 @@ func (c *ControlPlane) CheckSecrets(ctx context.Context, live keyspace.Source) e
 		}
 		return nil
 	})
-	return errors.Join(cmp.Or(err, verdict), api.Send(ctx, http.MethodDelete, secrets+"/"+probeName, ""))
+	return errors.Join(cmp.Or(err, verdict), api.Do(ctx, c.apiAddress(), remove, nil))
 }
 
 // checkReading takes its samples from the live cluster, because Kubernetes deletes expired tokens as soon as it runs.
-func (c *ControlPlane) checkReading(ctx context.Context, api apiserver.Client, live keyspace.Source) error {
+func (c *ControlPlane) checkReading(ctx context.Context, api *apiserver.Client, live keyspace.Source) error {
 	samples, err := c.samples(ctx, live)
 	if err != nil {
 		return err
 	}
 	for _, s := range samples {
-		if err = api.Send(ctx, http.MethodGet, namespaces+s.Object.Namespace+"/secrets/"+s.Object.Name, ""); err == nil {
+		if err = api.Get(ctx, c.apiAddress(), namespaces+s.Object.Namespace+"/secrets/"+s.Object.Name, nil); err == nil {
 			break
 		}
 	}

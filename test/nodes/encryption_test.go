@@ -9,11 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/node/encryption"
 )
 
 const (
-	encrypt     = encryption.EncryptCommand + " --yes"
+	encrypt     = distro.EncryptCommand + " --yes"
 	earlySecret = "in-clear-text"
 
 	// client reads and updates Secrets through each API server in turn, until the file "end" exists.
@@ -108,13 +109,13 @@ func TestEncryptionToTheLastBackup(t *testing.T) {
 	s := plainSite(t)
 	r := beginRecovery(t)
 	s.cp1.job("backup")
-	s.cp1.begin(advised(t, r.wantExit(badVerdict, s.cp1, "etcdkit secrets scan"), encryption.EncryptCommand) + " --yes")
+	s.cp1.begin(advised(t, r.wantExit(badVerdict, s.cp1, "etcdkit secrets scan"), distro.EncryptCommand) + " --yes")
 	out := s.cp1.screen("Ctrl-C")
 	r.run(s.cp1, strings.Replace(advised(t, out, "scp "), "HOST", s.vault.name, 1))
 	r.run(s.cp1, advised(t, out, "ssh 10.99.0.12 "))
 	r.run(s.cp1, advised(t, out, "ssh 10.99.0.13 "))
-	s.cp2.begin(advised(t, out, encryption.EncryptCommand) + " --yes")
-	s.cp3.begin(advised(t, out, encryption.EncryptCommand) + " --yes --key-stored " + keyIn(t, out))
+	s.cp2.begin(advised(t, out, distro.EncryptCommand) + " --yes")
+	s.cp3.begin(advised(t, out, distro.EncryptCommand) + " --yes --key-stored " + keyIn(t, out))
 	s.cp3.end("Done")
 	s.cp2.end("Done")
 	out = s.cp1.end("Done", "secretbox")
@@ -164,7 +165,7 @@ func (r *recovery) handOver(m *machine) string {
 	r.t.Helper()
 	result := r.turn(m, "")
 	for _, step := range result.Next {
-		if step.Command != encryption.EncryptCommand {
+		if step.Command != distro.EncryptCommand {
 			r.run(m, strings.Replace(step.Command, "HOST", "vault", 1))
 		}
 	}
@@ -237,7 +238,7 @@ func TestEncryptionOfOneNodeWithAPassword(t *testing.T) {
 	beforeARelease(t)
 	m, _ := singleNode(t)
 	r := beginRecovery(t)
-	const dryRun, noWarning = encryption.EncryptCommand + " --dry-run", "out=$(" + encryption.EncryptCommand + " --dry-run 2>&1); ! grep -e --node-files <<<$out"
+	const dryRun, noWarning = distro.EncryptCommand + " --dry-run", "out=$(" + distro.EncryptCommand + " --dry-run 2>&1); ! grep -e --node-files <<<$out"
 	m.run("etcdkit snapshot init /var/backups/etcd/ --schedule daily; " + noWarning)
 	m.run("etcdkit job set backup -- --node-files=false")
 	r.run(m, advised(t, r.run(m, dryRun, "the job backup lacks --node-files"), "etcdkit job set")+"; "+noWarning)
@@ -247,7 +248,7 @@ func TestEncryptionOfOneNodeWithAPassword(t *testing.T) {
 		for user in root kube-apiserver-etcd-client; do etcdkit user grant-role $user root --yes; done; etcdkit auth enable --yes`)
 	r.wantExit(refused, m, encrypt, "add --user")
 	m.session = "export ETCDKIT_USER=root:made-up; "
-	r.run(m, `printf 'y\ny\n' | script -qec '`+encryption.EncryptCommand+`' /dev/null`, "Is the key key1 stored", "Done")
+	r.run(m, `printf 'y\ny\n' | script -qec '`+distro.EncryptCommand+`' /dev/null`, "Is the key key1 stored", "Done")
 	m.run("[ $(stat -c %a " + encryption.File + ") = 600 ]; kubectl -n shop get secret db")
 	rig(t, "wipe", "cp4")
 }

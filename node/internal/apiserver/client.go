@@ -1,92 +1,119 @@
-// Package apiserver finds out whether an API server of Kubernetes works: whether one answers at an address, whether
-// it is ready, and whether its encryption configuration opens the stored Secrets. It never returns the content of an object.
+// Package apiserver talks to the API servers of Kubernetes. It also finds out whether one works: whether it answers at an
+// address, whether it is ready, and whether its encryption configuration opens the stored Secrets.
 package apiserver
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
-	"strings"
-
-	"github.com/etcdkit/etcdkit/internal/output"
+	"time"
 )
 
-// maxAnswerBytes limits what is read of the answer to a failed request.
-const maxAnswerBytes = 64 << 10
+// AdminFile is the kubeconfig file of the administrator on a node of kubeadm.
+const AdminFile = "/etc/kubernetes/admin.conf"
 
-// Client sends requests to one API server. It uses no proxy, and follows no redirection.
+// keptConnections is the number of idle connections to one API server that a Client keeps.
+const keptConnections = 8
+
+// Client sends requests to any API server of one cluster. It uses no proxy, follows no redirection, and keeps its
+// connections until Close.
 type Client struct {
-	Address string // host and port
-	TLS     *tls.Config
+	transport *http.Transport
+	timeout   time.Duration // of one request; with 0, only its context ends it
 }
 
-// statusError is the answer to a request that has failed.
-type statusError struct {
-	Code   int
-	Reason string // can be ""
+func newClient(config *tls.Config, timeout time.Duration) *Client {
+	return &Client{transport: &http.Transport{TLSClientConfig: config, MaxIdleConnsPerHost: keptConnections}, timeout: timeout}
 }
 
-func (e *statusError) Error() string {
-	status := fmt.Sprint(e.Code, " ", http.StatusText(e.Code))
-	if e.Reason == "" {
-		return status
+// NewAdminClient returns the client of the user in AdminFile, which trusts the authorities in caFile. timeout limits each request.
+func NewAdminClient(read func(file string) ([]byte, error), caFile string, timeout time.Duration) (*Client, error) {
+	admin, err := ReadUser(AdminFile, read)
+	if err != nil {
+		return nil, err
 	}
-	return status + ": " + output.Printable(e.Reason)
-}
-
-// StatusOf returns the HTTP status of a failed request, or 0 if it has none.
-func StatusOf(err error) int {
-	if status, ok := errors.AsType[*statusError](err); ok {
-		return status.Code
+	ca, err := read(caFile)
+	if err != nil {
+		return nil, fmt.Errorf("read the CA of the API servers: %w", err)
 	}
-	return 0
+	config := &tls.Config{Certificates: []tls.Certificate{admin.Certificate}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	config.RootCAs.AppendCertsFromPEM(ca)
+	return newClient(config, timeout), nil
 }
 
-// Send sends a request. It reads only the answer to a failed one, and returns that as a *statusError.
-func (c Client) Send(ctx context.Context, method, path, body string) error {
-	response, err := c.roundTrip(ctx, method, path, body)
+// Close closes the connections.
+func (c *Client) Close() { c.transport.CloseIdleConnections() }
+
+// Request is one request of a Client.
+type Request struct {
+	Method, Path string
+	Accept       string // "" accepts anything
+	Body         any    // sent as JSON, or as a merge patch; can be nil
+}
+
+// Do sends a request to the API server at an address. It passes a successful answer to read, which can be nil.
+func (c *Client) Do(ctx context.Context, address string, r Request, read func(io.Reader) error) error {
+	if c.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.timeout)
+		defer cancel()
+	}
+	response, err := c.roundTrip(ctx, address, r)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
-	return failureIn(response)
-}
-
-// failureIn returns a *statusError, unless the response is a success.
-func failureIn(response *http.Response) error {
-	if response.StatusCode < http.StatusMultipleChoices {
-		return nil
+	if err := failureIn(response); err != nil {
+		return err
 	}
-	text, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes)) // the code says enough
-	return &statusError{Code: response.StatusCode, Reason: reasonIn(text)}
+	if read != nil {
+		err = read(response.Body)
+	}
+	_, _ = io.Copy(io.Discard, response.Body) // only so that the connection can be used again
+	return err
 }
 
-func (c Client) roundTrip(ctx context.Context, method, path, body string) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, method, "https://"+c.Address+path, strings.NewReader(body))
+func (c *Client) roundTrip(ctx context.Context, address string, r Request) (*http.Response, error) {
+	var body bytes.Buffer
+	if r.Body != nil {
+		if err := json.NewEncoder(&body).Encode(r.Body); err != nil {
+			return nil, err
+		}
+	}
+	request, err := http.NewRequestWithContext(ctx, r.Method, "https://"+address+r.Path, &body)
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Content-Type", "application/json")
-	return (&http.Transport{TLSClientConfig: c.TLS.Clone(), DisableKeepAlives: true}).RoundTrip(request)
+	if r.Method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
+	if r.Accept != "" {
+		request.Header.Set("Accept", r.Accept)
+	}
+	return c.transport.RoundTrip(request)
 }
 
-// reasonIn returns the message of a Status object, or the checks that /readyz lists as failed.
-func reasonIn(answer []byte) string {
-	var status struct{ Message string }
-	if json.Unmarshal(answer, &status) == nil {
-		return status.Message
+// Get decodes the JSON at a path into answer, or discards it if answer is nil.
+func (c *Client) Get(ctx context.Context, address, path string, answer any) error {
+	var read func(io.Reader) error
+	if answer != nil {
+		read = Into(answer)
 	}
-	var failed []string
-	for _, found := range regexp.MustCompile(`(?m)^\[-\](\S+) failed`).FindAllSubmatch(answer, -1) {
-		failed = append(failed, string(found[1]))
+	return c.Do(ctx, address, Request{Method: http.MethodGet, Path: path}, read)
+}
+
+// Into returns a reader for Do that decodes JSON.
+func Into(answer any) func(io.Reader) error {
+	return func(body io.Reader) error {
+		if err := json.NewDecoder(body).Decode(answer); err != nil {
+			return fmt.Errorf("read the answer: %w", err)
+		}
+		return nil
 	}
-	if failed == nil {
-		return ""
-	}
-	return "it waits for " + strings.Join(failed, ", ")
 }

@@ -13,8 +13,9 @@ import (
 // answers with an error of its own, such as 502 or 503.
 func Probe(ctx context.Context, address, serverName string) (certificate []byte, answers bool) {
 	// The API server of any cluster counts, and the request carries nothing.
-	anonymous := Client{Address: address, TLS: &tls.Config{ServerName: serverName, InsecureSkipVerify: true}}
-	response, err := anonymous.roundTrip(ctx, http.MethodGet, readyPath, "")
+	anonymous := newClient(&tls.Config{ServerName: serverName, InsecureSkipVerify: true}, 0)
+	defer anonymous.Close()
+	response, err := anonymous.roundTrip(ctx, address, Request{Method: http.MethodGet, Path: readyPath})
 	if err != nil {
 		return nil, false
 	}

@@ -19,7 +19,7 @@ const (
 // kubeconfigs returns the files whose users may read Secrets, on the nodes of kubeadm, kubespray and minikube.
 // The last two do not depend on a role binding of kubeadm, which restored data can lack.
 func kubeconfigs() []string {
-	return []string{"/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf", "/etc/kubernetes/controller-manager.conf"}
+	return []string{AdminFile, "/etc/kubernetes/super-admin.conf", "/etc/kubernetes/controller-manager.conf"}
 }
 
 // Verdict says how much is known about an API server that has shown no fault.
@@ -45,8 +45,7 @@ func Check(ctx context.Context, address string, read func(file string) ([]byte, 
 			}
 			continue
 		}
-		client := localClient(address, &user.Certificate)
-		err = client.Send(ctx, http.MethodGet, readyPath, "")
+		err = getLocally(ctx, address, readyPath, &user.Certificate)
 		if StatusOf(err) == http.StatusUnauthorized {
 			obstacles = append(obstacles, "it rejects the certificate in "+file)
 			continue
@@ -55,7 +54,7 @@ func Check(ctx context.Context, address string, read func(file string) ([]byte, 
 			return Verdict{}, notReady(err)
 		}
 		isReady = true
-		err = client.Send(ctx, http.MethodGet, firstSecretPath, "")
+		err = getLocally(ctx, address, firstSecretPath, &user.Certificate)
 		if StatusOf(err) == http.StatusForbidden {
 			obstacles = append(obstacles, "the user in "+file+" may not list Secrets")
 			continue
@@ -82,7 +81,7 @@ func isMissing(err error, file string) bool {
 }
 
 func askAnonymously(ctx context.Context, address string, verdict Verdict) (Verdict, error) {
-	err := localClient(address, &tls.Certificate{}).Send(ctx, http.MethodGet, readyPath, "")
+	err := getLocally(ctx, address, readyPath, &tls.Certificate{})
 	switch {
 	case err == nil:
 		verdict.IsReady = true
@@ -96,11 +95,13 @@ func askAnonymously(ctx context.Context, address string, verdict Verdict) (Verdi
 
 func notReady(err error) error { return fmt.Errorf("the API server is not ready: %w", err) }
 
-// localClient does not verify the server, whose certificate is not for loopback. It sends its own certificate even if
+// getLocally does not verify the server, whose certificate is not for loopback. It sends its own certificate even if
 // the server names other authorities: otherwise the request would pass as an anonymous one.
-func localClient(address string, certificate *tls.Certificate) Client {
-	return Client{Address: address, TLS: &tls.Config{
+func getLocally(ctx context.Context, address, path string, certificate *tls.Certificate) error {
+	client := newClient(&tls.Config{
 		InsecureSkipVerify:   true,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificate, nil },
-	}}
+	}, 0)
+	defer client.Close()
+	return client.Get(ctx, address, path, nil)
 }
