@@ -3,14 +3,19 @@ package node
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 	encrypt "github.com/etcdkit/etcdkit/node/encryption"
+	"github.com/etcdkit/etcdkit/secrets"
 )
 
 // PlanEncrypt plans to encrypt the Secrets of the cluster, or to change their key. The caller does not hold the Lock: the
@@ -91,6 +96,22 @@ func (h encrypting) Members(ctx context.Context) (members []encrypt.Member, err 
 		}
 	}
 	return members, own.Err
+}
+
+func (h encrypting) Outdated(ctx context.Context, config *kube.EncryptionConfig) (map[encrypt.Secret]string, error) {
+	opts := secrets.Options{Config: config, Prefixes: []string{h.keyPrefix("")}, Places: []secrets.Place{secrets.Live}, MostNamed: math.MaxInt}
+	found := map[encrypt.Secret]string{}
+	err := withClient(ctx, h.Client, func(client *clientv3.Client) error {
+		report, err := secrets.ScanCluster(ctx, client, secrets.ClusterOptions{Options: opts, Timeout: h.Timeout})
+		if err != nil {
+			return err
+		}
+		for _, f := range report.Findings {
+			found[encrypt.Secret{Namespace: f.Namespace, Name: f.Name}] = f.Key
+		}
+		return nil
+	})
+	return found, err
 }
 
 // alone calls work while no other node command runs on this machine. It waits for one that does.

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/jobs/scheduler"
 	"github.com/etcdkit/etcdkit/node"
 	"github.com/etcdkit/etcdkit/node/encryption"
@@ -33,8 +34,8 @@ outside the cluster. --yes does not confirm that; a script uses --key-stored.
 No key is printed, sent to etcd, or removed.
 
 It also edits the ConfigMap kubeadm-config, so that upgrades keep the settings.
-It ends by rewriting and scanning all Secrets, and prints the commands that
-remove the old copies.
+It rewrites the Secrets that lack the key, names those that the API server
+refuses, and ends with a scan and the commands that remove the old copies.
 
 It refuses Kubernetes before 1.34, KMS, a configuration that etcdkit has not
 written, minikube, kubespray and Cluster API. There, follow "secrets scan". It
@@ -46,6 +47,12 @@ was incomplete; 5 refused or not confirmed, also with --dry-run.`
 
 // encryptInterval is the pause between two looks at the API servers, each of which makes them print all their metrics.
 const encryptInterval = 2 * time.Second
+
+// rewritePatience is how long a rewrite goes on while all its requests fail or hang.
+const rewritePatience = 2 * time.Minute
+
+// progressInterval is the time between two lines about a rewrite.
+const progressInterval = 10 * time.Second
 
 type encryptFlags struct {
 	encryption.Options
@@ -110,7 +117,7 @@ func (f *encryptFlags) run(ctx context.Context, a *app.App) error {
 	if err != nil {
 		return err
 	}
-	v := encryptResult{DryRun: f.dryRun, File: encryption.File, Warnings: []string{}, WaitingFor: []string{}, Next: hint.Steps{}}
+	v := encryptResult{DryRun: f.dryRun, File: encryption.File, Warnings: []string{}, WaitingFor: []string{}, Next: hint.Steps{}, NotRewritten: []encryption.NotRewritten{}}
 	f.talkTo(a, &v)
 	f.CheckQuota = func(ctx context.Context, key string) error { return checkQuota(ctx, a, m.Node, key) }
 	p, err := m.PlanEncrypt(ctx, f.Options)
@@ -141,7 +148,10 @@ func (f *encryptFlags) run(ctx context.Context, a *app.App) error {
 		return a.Print(v.as(v.unfinished))
 	}
 	scan, verdict := finalScan(ctx, a, m.Node, encryption.File, outcome.IsRotation)
-	v.Done = true
+	v.Done = verdict == nil
+	if left := outcome.NotRewritten; left != nil && !v.Done {
+		v.NotRewritten, v.Next = left, encryption.StepsFor(left)
+	}
 	if report, isScanned := scan.JSON.(scanResult); isScanned {
 		v.Scan = &report
 	}
@@ -155,6 +165,18 @@ func (f *encryptFlags) talkTo(a *app.App, v *encryptResult) {
 	f.Warn = func(text string) {
 		v.Warnings = append(v.Warnings, text)
 		a.Warn("%s", text)
+	}
+	var told time.Time
+	f.Patience = rewritePatience
+	f.Rewriting = func(p encryption.Progress) {
+		switch now := a.Now(); {
+		case p.Rewritten+p.Failed == 0:
+			told = now
+			a.Note("patching %s", output.Count(p.Total, "Secret"))
+		case now.Sub(told) >= progressInterval:
+			told = now
+			a.Note("patched %d %% of %s; %d failed", 100*(p.Rewritten+p.Failed)/p.Total, output.Count(p.Total, "Secret"), p.Failed)
+		}
 	}
 	shown := map[string]bool{}
 	f.Waiting = func(w encryption.Waiting) {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -72,7 +73,7 @@ type claim struct {
 	key, node string // the names of the key, and of the node that has announced it
 	hash      string // of the file in which the key is staged; "" if there is no claim
 	isStored  bool   // the operator has confirmed that the key is stored outside the cluster
-	isDone    bool   // the Secrets have been rewritten
+	isDone    bool   // a rewrite has ended, even if it has left some Secrets
 	version   string // of the ConfigMap; "" if that does not exist
 }
 
@@ -237,6 +238,19 @@ func (a api) eachNode(ctx context.Context, add func(name, host string)) error {
 		add(node.Metadata.Name, host)
 	}
 	return nil
+}
+
+// checkListing returns an error unless the API server can read all Secrets. No answer has their data.
+func (a api) checkListing(ctx context.Context) error {
+	const onlyMetadataList = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+	for next := ""; ; {
+		var page struct{ Metadata struct{ Continue string } }
+		request := apiserver.Request{Method: http.MethodGet, Path: "/api/v1/secrets?limit=500&continue=" + url.QueryEscape(next), Accept: onlyMetadataList}
+		if err := a.Do(ctx, a.own, request, apiserver.Into(&page)); err != nil || page.Metadata.Continue == "" {
+			return err
+		}
+		next = page.Metadata.Continue
+	}
 }
 
 func (a api) readClaim(ctx context.Context) (claim, error) {

@@ -213,11 +213,13 @@ func (s state) awaitFile() decision {
 			{Where: hint.OnNodes(from), Why: "copy its file to this node; if that lacks the key, first repeat the command there", Command: copyCommand(s.servers[0])},
 		},
 	}}
-	if !slices.ContainsFunc(s.servers[1:], func(other server) bool { return other.name == from && other.err == nil }) {
+	switch creator := s.othersWhere(func(other server) bool { return other.name == from }); {
+	case creator == nil:
 		d.wait.Next = d.wait.Next.Or(hint.Step{
-			If: hint.Condition("no node has that key any more"), Why: "withdraw it, and start over",
-			Command: "kubectl --kubeconfig " + adminFile + " -n kube-system delete configmap " + claimName,
+			If: hint.Condition("no node has that key any more"), Why: "withdraw it, and start over", Command: kubectl("-n", "kube-system", "delete", "configmap", claimName),
 		})
+	case creator[0].err != nil: // it is usually restarting with the key
+		d.wait.Next = d.wait.Next.Or(forgetSteps(creator)...)
 	}
 	problem := s.receivedErr
 	switch {
@@ -253,9 +255,8 @@ func (s state) awaitServers(target ring, creates bool) (d decision, isHeld bool)
 			d.wait.Reason += fmt.Sprintf("; cannot use %s: %v", ReceivedFile, s.receivedErr)
 		}
 	case silent != nil:
-		d = waitFor(target, silent, "cannot ask the API server of %s", hint.Step{
-			Where: placeOf(silent), Why: "unless it is only restarting, bring it back; if the machine is permanently gone, remove its member and its Node", Command: "etcdkit health",
-		})
+		next := hint.Steps{{Where: placeOf(silent), Why: "unless it is only restarting, bring it back", Command: "etcdkit health"}}
+		d = waitFor(target, silent, "cannot ask the API server of %s", next.Or(forgetSteps(silent)...)...)
 		d.wait.atFirst = d.wait.Reason + ", which may be restarting"
 		d.wait.Reason += ": " + shortCause(silent[0].err)
 		if !creates { // another run may be restarting it
@@ -266,6 +267,16 @@ func (s state) awaitServers(target ring, creates bool) (d decision, isHeld bool)
 	}
 	d.obstacle = hint.WithSteps(refuse("%s", d.wait.Reason), d.wait.Next...)
 	return d, true
+}
+
+// forgetSteps remove machines that are gone from the lists of the API servers.
+func forgetSteps(gone []server) (steps hint.Steps) {
+	if named := slices.DeleteFunc(slices.Clone(gone), func(s server) bool { return s.name == s.host() }); len(named) > 0 {
+		steps = hint.Steps{{Where: hint.On(hint.ThisNode), Why: "delete its Node", Command: kubectl(append([]string{"delete", "node"}, placeOf(named).Nodes...)...)}}
+	}
+	steps = append(steps, hint.Step{Where: hint.On(hint.ThisNode), Why: "remove its member, if this still lists it", Command: "etcdkit health"})
+	steps[0].If = distro.MachineIsGone
+	return steps
 }
 
 // shortCause drops the addresses of a connection, which differ at each attempt.

@@ -18,6 +18,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/maintain"
@@ -41,7 +42,6 @@ const (
 	// workingCopy is where the steps of "secrets scan" create a key.
 	workingCopy = "/root/encryption-config.new.yaml"
 
-	adminFile    = apiserver.AdminFile
 	maxFileBytes = 1 << 20
 )
 
@@ -88,6 +88,9 @@ func readLocal(root machine.Root, n distro.Node) (l local, err error) {
 	}
 	if file := l.manifest.flags[flagFile]; file != "" && file != File {
 		return l, notUnderstood(root, file)
+	}
+	if strings.Contains(","+l.manifest.flags["etcd-servers-overrides"], ",/secrets#") {
+		return l, unsupported("--etcd-servers-overrides puts the Secrets into another etcd, which this command does not scan")
 	}
 	err = l.readOwn(root)
 	return l, err

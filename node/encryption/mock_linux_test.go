@@ -30,6 +30,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/staticpod"
+	"github.com/etcdkit/etcdkit/node/internal/apiserver"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 )
 
@@ -58,9 +59,10 @@ type mockCluster struct {
 
 	sync.Mutex
 	maps       map[string]configMap
-	secrets    map[string]string // the name of the key of each Secret; "" is clear text
-	denied     string            // a Secret that a webhook protects
-	isFull     bool              // etcd has the alarm NOSPACE
+	secrets    map[string]string           // the name of the key of each Secret; "" is clear text
+	patchOf    map[string]http.HandlerFunc // answers for a Secret in place of the API server, as a webhook does
+	patched    []string                    // the Secrets that have got a patch
+	isFull     bool                        // etcd has the alarm NOSPACE
 	storedKeys []string
 	annotation string // of the Node objects
 	seen       strings.Builder
@@ -89,7 +91,7 @@ func must(t *testing.T, err error) {
 }
 
 func newCluster(t *testing.T, size int) *mockCluster {
-	c := &mockCluster{t: t, secrets: map[string]string{"a": "", "b": "", "c": ""}, onEvent: func() {}}
+	c := &mockCluster{t: t, secrets: map[string]string{"a": "", "b": "", "c": ""}, patchOf: map[string]http.HandlerFunc{}, onEvent: func() {}}
 	c.maps = map[string]configMap{"kubeadm-config": {metadata{Name: "kubeadm-config", ResourceVersion: "1"}, map[string]string{"ClusterConfiguration": plainKubeadm}}}
 	listeners := listenAtOnePort(size)
 	template := &x509.Certificate{NotAfter: time.Now().Add(24 * time.Hour)}
@@ -107,7 +109,7 @@ func newCluster(t *testing.T, size int) *mockCluster {
 		base64.StdEncoding.EncodeToString(certificate), base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})))
 	for i, l := range listeners {
 		n := &mockNode{mockCluster: c, name: fmt.Sprint("cp", i+1), address: l.Addr().String(), version: "v1.34.3", root: machinetest.New(t), onLock: func() {}}
-		n.write(adminFile, admin)
+		n.write(apiserver.AdminFile, admin)
 		n.write("/etc/kubernetes/pki/ca.crt", string(certificate))
 		n.write(n.node().APIServer.Manifest(), strings.Replace(plainManifest, "ADDRESS", n.address, 1))
 		server := &httptest.Server{Listener: l, Config: &http.Server{Handler: n, ErrorLog: log.New(io.Discard, "", 0)}}
@@ -230,6 +232,10 @@ func (n *mockNode) start() {
 func (n *mockNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	n.see(r.URL, string(body))
+	if webhook := n.notePatch(r); webhook != nil {
+		webhook(w, r)
+		return
+	}
 	n.Lock()
 	defer n.Unlock()
 	for _, each := range n.nodes {
@@ -245,6 +251,18 @@ func (n *mockNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	} else {
 		_ = json.NewEncoder(w).Encode(answer)
 	}
+}
+
+// notePatch records the patch of a Secret, and returns what answers in place of the API server, or nil.
+func (c *mockCluster) notePatch(r *http.Request) http.HandlerFunc {
+	if !strings.Contains(r.URL.Path, "/secrets/") {
+		return nil
+	}
+	c.Lock()
+	defer c.Unlock()
+	name := filepath.Base(r.URL.Path)
+	c.patched = append(c.patched, name)
+	return c.patchOf[name]
 }
 
 type object = map[string]any
@@ -265,8 +283,6 @@ func (n *mockNode) answer(r *http.Request, body []byte) (status int, answer any)
 		return n.secretPage(r.URL.Query().Get("continue"))
 	case strings.Contains(path, "/secrets/") && n.isFull:
 		return http.StatusInternalServerError, object{"message": "etcdserver: mvcc: database space exceeded"}
-	case strings.Contains(path, "/secrets/") && filepath.Base(path) == n.denied:
-		return http.StatusForbidden, object{"message": "denied, because its value is hunter2"}
 	case strings.Contains(path, "/secrets/") && r.Method == http.MethodPatch && string(body) == "{}\n":
 		n.secrets[filepath.Base(path)] = keysIn(n.loaded)[0]
 		return http.StatusOK, ""
@@ -330,6 +346,18 @@ func (c *mockCluster) configMap(method, name string, body []byte) (int, any) {
 func (n *mockNode) Members(context.Context) ([]Member, error) { return n.members, nil }
 func (n *mockNode) CanRestart(context.Context) error          { return nil }
 
+func (n *mockNode) Outdated(_ context.Context, config *kube.EncryptionConfig) (map[Secret]string, error) {
+	n.Lock()
+	defer n.Unlock()
+	found := map[Secret]string{}
+	for name, key := range n.secrets {
+		if key != config.Rules[0].Providers[0].Keys[0].Name {
+			found[Secret{"shop", name}] = key
+		}
+	}
+	return found, nil
+}
+
 // Locked takes no lock of the cluster, so that the tests show that the claim alone keeps out a second key.
 func (n *mockNode) Locked(ctx context.Context, change func(context.Context) error) error {
 	n.onLock()
@@ -371,6 +399,12 @@ func (n *mockNode) plan(ctx context.Context, opts Options) (*Plan, error) {
 	opts.Timeout, opts.Interval = time.Minute, time.Millisecond
 	if opts.Deadline == 0 {
 		opts.Deadline = 2 * time.Minute
+	}
+	if opts.Patience == 0 {
+		opts.Patience = 2 * time.Minute
+	}
+	if opts.Rewriting == nil {
+		opts.Rewriting = func(Progress) {}
 	}
 	if opts.AskStored == nil {
 		opts.AskStored = func(string, hint.Step) (bool, error) { return false, nil }
@@ -427,11 +461,13 @@ func (n *mockNode) handOver() {
 	}
 }
 
-// finish visits all nodes from a single terminal, as often as the guide says.
+// finish visits all nodes from a single terminal, as often as the guide says. It counts the rewritten Secrets of all runs.
 func (c *mockCluster) finish() (last Outcome) {
 	c.t.Helper()
 	for _, n := range slices.Concat(c.nodes, c.nodes) {
+		before := last.Secrets
 		last = n.step(c.stores())
+		last.Secrets += before
 	}
 	if last.Left != nil {
 		c.t.Fatalf("it still waits: %s", last.Left.Reason)

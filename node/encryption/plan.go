@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/node/internal/apiserver"
 )
@@ -18,6 +19,9 @@ import (
 type Host interface {
 	// Members returns the members of etcd if they run on the control-plane nodes, and otherwise nil.
 	Members(ctx context.Context) ([]Member, error)
+	// Outdated scans etcd for the Secrets that lack the first key of a configuration. It returns the name of the key that
+	// each one has instead, or "".
+	Outdated(ctx context.Context, config *kube.EncryptionConfig) (map[Secret]string, error)
 	// Locked calls change under the maintenance lock and the lock of the machine.
 	Locked(ctx context.Context, change func(context.Context) error) error
 	// CanRestart makes the checks of Restart, and changes nothing.
@@ -36,6 +40,7 @@ type Options struct {
 	Timeout  time.Duration // of one request
 	Deadline time.Duration // of one wait
 	Interval time.Duration // between two looks while it waits
+	Patience time.Duration // how long a rewrite goes on without a successful request
 
 	// CheckQuota, if set, returns an error if the rewrite of the Secrets with a key does not fit the quota of etcd.
 	CheckQuota func(ctx context.Context, key string) error
@@ -45,6 +50,8 @@ type Options struct {
 	Starting func(Step)
 	Waiting  func(Waiting)
 	Warn     func(text string)
+	// Rewriting is called before each round of a rewrite, and after each of its requests.
+	Rewriting func(Progress)
 }
 
 // Step is one thing that a run does.
@@ -120,7 +127,7 @@ func (p *Plan) planWithoutAPIServer(ctx context.Context, l local, cause error) e
 	status := apiserver.StatusOf(cause)
 	switch {
 	case status == http.StatusUnauthorized:
-		return hint.With(refuse("the API server rejects %s: %v", adminFile, cause), "check whether it has expired:%s", hint.Command("kubeadm", "certs", "check-expiration"))
+		return hint.With(refuse("the API server rejects %s: %v", apiserver.AdminFile, cause), "check whether it has expired:%s", hint.Command("kubeadm", "certs", "check-expiration"))
 	case l.own.isEmpty() && l.isStopped:
 		return hint.With(refuse("the API server of this node is stopped"), "start it:%s", hint.Command("etcdkit", "node", "start"))
 	case !l.isStopped && (l.own.isEmpty() || l.manifest.edited != nil):
@@ -179,7 +186,7 @@ func (p *Plan) checkCreation(ctx context.Context, s state) error {
 		return hint.With(refuse("%s exists, but no node of this cluster has announced its key", ReceivedFile),
 			"if it comes from a node of this cluster, run the command there first; otherwise move it away")
 	}
-	if _, err := p.api.listSecrets(ctx); err != nil {
+	if err := p.api.checkListing(ctx); err != nil {
 		return hint.With(refuse("the API server cannot list the Secrets: %v", err), "they may need a key that it lacks; find out with:%s", hint.Command("etcdkit", "secrets", "scan"))
 	}
 	return nil
@@ -236,6 +243,6 @@ func describe(action Action, name string) Step {
 		Restart:        "add the file to the manifest of the API server, and restart that",
 		EditKubeadm:    "add the file to the ConfigMap kubeadm-config, so that upgrades keep it",
 		Activate:       "encrypt with " + key + " on this node",
-		Rewrite:        "rewrite all Secrets",
+		Rewrite:        "rewrite all Secrets that lack " + key,
 	}[action]}
 }

@@ -30,7 +30,9 @@ type Outcome struct {
 	Key        string
 	IsRotation bool   // the file has older keys
 	Steps      []Step // that this run has taken
-	Secrets    int    // how many it has rewritten, or found current
+	Secrets    int    // how many it has rewritten
+	// NotRewritten are the Secrets that the last scan has found without the key.
+	NotRewritten []NotRewritten
 	// Left is what remains if Options.NoWait has ended the run, and otherwise nil.
 	Left *Waiting
 }
@@ -48,7 +50,7 @@ type run struct {
 	topicSince time.Time // zero once the operator knows all about it
 }
 
-// Run takes one safe step after the other, until all Secrets are encrypted with the key.
+// Run takes one safe step after the other, until all API servers encrypt with the key, and the Secrets are rewritten.
 func (p *Plan) Run(ctx context.Context) (Outcome, error) {
 	r := &run{Plan: p, outcome: Outcome{Key: p.Key}}
 	for !r.isDone && r.outcome.Left == nil {
@@ -189,7 +191,9 @@ func (r *run) take(ctx context.Context, s state, d decision) (*Waiting, error) {
 	case ConfirmStored:
 		return r.confirm(ctx, s, d.target)
 	case Rewrite:
-		return nil, r.rewrite(ctx, s)
+		if r.isRewritten {
+			return nil, r.finish(ctx, s)
+		}
 	case Restart:
 		return nil, r.host.Restart(ctx, again, r.editManifest)
 	}
@@ -212,6 +216,8 @@ func (r *run) edit(ctx context.Context, s state, d decision) error {
 		return r.announce(ctx, s, d.target)
 	case EditKubeadm:
 		return r.api.writeKubeadm(ctx, s.cluster)
+	case Rewrite:
+		return r.rewrite(ctx, s.own)
 	case StageKey:
 		return r.install(d.target.staged())
 	case Activate:
@@ -326,17 +332,20 @@ func (r *run) confirm(ctx context.Context, s state, target ring) (_ *Waiting, er
 	return nil, hint.WithSteps(refuse("%s", w.Reason), w.Next...)
 }
 
-// rewrite is called twice, so that the run ends only if all API servers still encrypt with the key afterwards.
-func (r *run) rewrite(ctx context.Context, s state) (err error) {
-	if !r.isRewritten {
-		if err := r.checkQuota(ctx, s.own.name()); err != nil { // the plan may be hours old
-			return err
-		}
-		r.begin(Rewrite, "")
-		r.outcome.Secrets, err = r.api.rewriteSecrets(ctx, r.Interval)
-		r.isRewritten = err == nil
+// rewrite runs under the lock, so that the runs on the other nodes find only what it has left.
+func (r *run) rewrite(ctx context.Context, own ring) error {
+	if err := r.checkQuota(ctx, own.name()); err != nil { // the plan may be hours old
 		return err
 	}
+	rewritten, left, err := r.rewriteSecrets(ctx, own)
+	r.outcome.Secrets += rewritten
+	r.outcome.NotRewritten, r.isRewritten = left, err == nil
+	return err
+}
+
+// finish is a step of its own, so that the run ends only if all API servers still encrypt with the key after the rewrite.
+// Secrets that were not rewritten do not keep the claim open: their key stays, and a leaked one must be replaceable.
+func (r *run) finish(ctx context.Context, s state) error {
 	if !s.claim.isDone {
 		s.claim.isDone = true
 		if err := r.api.writeClaim(ctx, s.claim); err != nil {

@@ -346,21 +346,6 @@ func TestAfterARestore(t *testing.T) {
 	c.wantEncrypted(3)
 }
 
-func TestADeniedSecretDoesNotHoldUpTheOthers(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1)
-	c.denied = "a"
-	_, err := c.nodes[0].try(t.Context(), c.stores())
-	if err == nil || !strings.Contains(err.Error(), "shop/a (403") || strings.Contains(err.Error(), "hunter2") || c.secrets["c"] == "" {
-		t.Fatalf("got %v, and %v", err, c.secrets)
-	}
-	c.denied = ""
-	opts := c.stores()
-	opts.Rotate = true // it first finishes this key
-	c.nodes[0].step(opts)
-	c.wantEncrypted(1)
-}
-
 func TestRefusalsBeforeAnyChange(t *testing.T) {
 	t.Parallel()
 	const kms = fileHead + "  - kms: {apiVersion: v2, name: vault, endpoint: 'unix:///run/kms'}\n"
@@ -378,6 +363,9 @@ func TestRefusalsBeforeAnyChange(t *testing.T) {
 		{"only a configuration that it has written", func(n *mockNode) { n.configureByHand(activeByHand + "# mine\n") }, false},
 		{"uses /etc/enc.yaml", func(n *mockNode) { n.editManifest("    image:", "    - --"+flagFile+"=/etc/enc.yaml\n    image:") }, false},
 		{"that file is missing", func(n *mockNode) { n.configureByHand(activeByHand); _ = os.Remove(n.root.Path(File)) }, false},
+		{"into another etcd", func(n *mockNode) {
+			n.editManifest("    image:", "    - --etcd-servers-overrides=/events#https://a,/secrets#https://b\n    image:")
+		}, false},
 		{"kubespray manages", func(n *mockNode) { n.write("/etc/kubernetes/kubelet.env", "") }, false},
 		{"Cluster API manages", func(n *mockNode) { n.write("/run/cluster-api/placeholder", "") }, false},
 		{"Cluster API manages", func(n *mockNode) { n.annotation = "cluster.x-k8s.io/machine" }, false},

@@ -7,7 +7,9 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -19,6 +21,8 @@ const maxAnswerBytes = 64 << 10
 type statusError struct {
 	Code   int
 	Reason string // can be ""
+	// retryAfter is how long the client must wait before it repeats the request, or 0.
+	retryAfter time.Duration
 }
 
 func (e *statusError) Error() string {
@@ -37,13 +41,30 @@ func StatusOf(err error) int {
 	return 0
 }
 
+// ReasonOf returns the message of the answer to a failed request, or "". It can quote the object of the request.
+func ReasonOf(err error) string {
+	if status, ok := errors.AsType[*statusError](err); ok {
+		return status.Reason
+	}
+	return ""
+}
+
+// RetryAfter returns the pause for which the answer to a failed request asks, or 0.
+func RetryAfter(err error) time.Duration {
+	if status, ok := errors.AsType[*statusError](err); ok {
+		return status.retryAfter
+	}
+	return 0
+}
+
 // failureIn returns a *statusError, unless the response is a success.
 func failureIn(response *http.Response) error {
 	if response.StatusCode < http.StatusMultipleChoices {
 		return nil
 	}
-	text, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes)) // the code says enough
-	return &statusError{Code: response.StatusCode, Reason: reasonIn(text)}
+	text, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))        // the code says enough
+	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // an API server never sends a date
+	return &statusError{Code: response.StatusCode, Reason: reasonIn(text), retryAfter: time.Duration(seconds) * time.Second}
 }
 
 // reasonIn returns the message of a Status object, or the checks that /readyz lists as failed.
