@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
+	encrypt "github.com/etcdkit/etcdkit/node/encryption"
 	"github.com/etcdkit/etcdkit/node/internal/apiserver"
 )
 
@@ -63,6 +64,15 @@ func (m *Machine) canReadSource(source Source) precondition {
 		whereIsKey := func(unreadable []apiserver.Sample) string { return source.Contents.whereIsKey(ctx, unreadable) }
 		return m.encryption().judge(ctx, p, m.Force, source.Contents.secrets, whereIsKey)
 	}
+}
+
+// encryptAgain returns the step that follows a restore of Secrets in clear text, on a node that "secrets encrypt" has set up.
+func (m *Machine) encryptAgain(source Source) hint.Steps {
+	isPlain := func(s apiserver.Sample) bool { return !s.IsEncrypted() }
+	if source.Contents == nil || !slices.ContainsFunc(source.Contents.secrets, isPlain) || !encrypt.IsInUse(m.Root, m.Node) {
+		return nil
+	}
+	return hint.Steps{{Where: hint.On(hint.ThisNode), Why: "encrypt the restored Secrets, which are in clear text, as soon as all API servers run", Command: distro.EncryptCommand}}
 }
 
 // canReadCluster checks that the API server will be able to read the Secrets of the cluster that the node joins.

@@ -154,6 +154,15 @@ func (h encrypting) CanRestart(ctx context.Context) error {
 	return err
 }
 
+func (h encrypting) SharesKeys(ctx context.Context) error {
+	p := &Plan{Job: &Job{root: h.Root, Procedure: Start}}
+	err := p.require(ctx, h.sharesKeys(h.servingMembers))
+	for _, warning := range p.Warnings {
+		h.tell(warning)
+	}
+	return err
+}
+
 func (h encrypting) planRestart(ctx context.Context, edit func(context.Context) error) (*Plan, error) {
 	return h.PlanRestart(ctx, RestartOptions{Change: Step{distro.Configure, "edit the manifest of the API server", edit}, OnlyAPIServer: true, NeedsQuorum: true})
 }

@@ -11,6 +11,7 @@
 //   - Would there be two clusters? guardNewCluster and guardStart before the start of etcd, lookAfterStart after it.
 //   - Can the cluster spare this member? guardReplacement, with the guards and under the lock of package maintain.
 //     For a restart: restarting.guard, under the same lock.
+//   - Can the API servers read each other's Secrets? Machine.sharesKeys. A restore or a rebuild has no other one that runs.
 //   - May an unfinished job go on? Job.whyOutdated.
 package node
 

@@ -44,6 +44,7 @@ func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
 		j.reachesOwnPeerPort,
 		j.canHoldCluster,
 		j.canReadCluster,
+		m.sharesKeys(func(context.Context) []string { return j.voters.Endpoints }),
 	)
 	if err != nil {
 		return nil, err

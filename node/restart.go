@@ -45,7 +45,7 @@ func (m *Machine) PlanRestart(ctx context.Context, opts RestartOptions) (*Plan, 
 	}
 	r := &restarting{Machine: m, RestartOptions: opts, plan: p, lock: m.maintenanceLock(p, "node restart")}
 	p.release = r.lock.release
-	if err := p.require(ctx, m.canStop, r.keepsDatabase, r.checkCluster, r.canStartAPIServer); err != nil {
+	if err := p.require(ctx, m.canStop, r.keepsDatabase, r.checkCluster, r.canStartAPIServer, r.keepsSharingKeys); err != nil {
 		return nil, err
 	}
 	turn := Step{distro.TakeLock, "take the maintenance lock", r.awaitTurn}
@@ -145,6 +145,14 @@ func (r *restarting) canStartAPIServer(ctx context.Context, p *Plan) error {
 		return nil
 	}
 	return r.canReadSecretsAt(ctx, p, r.lock.through)
+}
+
+// keepsSharingKeys leaves the comparison to a change, which can give the API server other keys.
+func (r *restarting) keepsSharingKeys(ctx context.Context, p *Plan) error {
+	if r.Change.do != nil {
+		return nil
+	}
+	return r.sharesKeys(func(context.Context) []string { return r.planned.serving })(ctx, p)
 }
 
 // awaitTurn waits for the maintenance lock, and then checks the quorum anew, because the plan may be minutes old.

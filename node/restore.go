@@ -78,7 +78,7 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 		{distro.StartEtcd, "start etcd", func(ctx context.Context) error { return m.startRestored(ctx, p) }},
 	}, m.controllerSteps(p), m.apiServerSteps(p))
 	p.Next = m.afterRestore(job, m.RejoinThroughThisNode())
-	p.Next = slices.Insert(p.Next, len(p.Next)-1, m.startAPIServers(ctx, p)...)
+	p.Next = slices.Insert(p.Next, len(p.Next)-1, append(m.startAPIServers(ctx, p), m.encryptAgain(source)...)...)
 	if len(job.Peers) == 0 && len(source.Members) == 0 && len(m.files().Members(ctx)) == 0 {
 		p.warn("no other node was checked, because neither this node nor the source lists the members")
 	}

@@ -77,7 +77,16 @@ func (m *Machine) lookBeforeStop(ctx context.Context, p *Plan) hint.Steps {
 }
 
 // PlanStart plans to start the node with the data that it has.
-func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) { return m.planStart(ctx, Start) }
+func (m *Machine) PlanStart(ctx context.Context) (*Plan, error) {
+	p, err := m.planStart(ctx, Start)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.require(ctx, m.sharesKeys(m.servingMembers)); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
 
 // planStart plans a start, or the second half of a restart.
 func (m *Machine) planStart(ctx context.Context, procedure Procedure) (*Plan, error) {

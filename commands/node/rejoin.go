@@ -27,9 +27,10 @@ node, answer for two clusters, or do not let this user change members, and if
 this node cannot connect to its own peer port. Without --force, it also refuses
 if etcd would accept no new member while another voter is down, if the cluster
 lacks the oldest keys of this node, like a cluster that has started empty, if
-the rejoin would undo a restore on this node, and if the certificates of this
-node have expired or lack its address. On the node of a restore, it names the
-nodes that have yet to join, and changes nothing.`
+the rejoin would undo a restore on this node, if the certificates of this node
+have expired or lack its address, and if a running API server does not share its
+encryption key. On the node of a restore, it names the nodes that have yet to
+join, and changes nothing.`
 
 func newRejoinCmd(a *app.App) *cobra.Command {
 	var o options

@@ -459,10 +459,11 @@ func (m *machine) reconcile() {
 // unready is a file that keeps the API server from becoming ready.
 const unready = "/run/unready"
 
-func (m *machine) readyz(w http.ResponseWriter, _ *http.Request) {
+func (m *machine) readyz(w http.ResponseWriter, r *http.Request) {
 	if m.glob(unready) != nil {
 		w.WriteHeader(http.StatusInternalServerError)
 	}
+	m.reportKeys(w, r)
 }
 
 // events returns the starts and stops since the last call.

@@ -27,8 +27,9 @@ manifest.
 It refuses if a peer answers for another cluster, as after a restore: then use
 "node rejoin". If that cluster appears during the start, etcd is stopped again.
 Without --force, it also refuses an empty data directory, a member that its
-peers do not know, another cluster on a former peer, and certificates that have
-expired or lack the address of this node.`
+peers do not know, another cluster on a former peer, certificates that have
+expired or lack the address of this node, and an encryption key that a running
+API server does not share.`
 
 const restartHelp = `Stops the API server and etcd on this machine, and starts them again. It returns
 when both serve, so you can run it on one node after the other. It holds the
@@ -38,7 +39,8 @@ lock, and returns as "node start" does.
 Before it stops anything, it makes the checks of "node start", which --force
 does not override. Without --force, it also refuses to end the quorum of three
 or more voters, and to stop an API server that could not start again with its
-encryption configuration. If etcd requires a user, the lock needs --user.`
+encryption configuration, or would change to a key that another one lacks. If
+etcd requires a user, the lock needs --user.`
 
 func newStopCmd(a *app.App) *cobra.Command {
 	var o options

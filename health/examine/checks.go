@@ -43,6 +43,7 @@ func checks() []check {
 		{advises, nodesYetToJoin}, // after the members, because an old cluster that still runs comes first
 		{advises, wasteFillsQuota},
 		{advises, lockedOut},
+		{advises, differentKeys},
 		{advises, lostData}, // after the members, whose problems may lead to one that still has the data
 		{blocks, memoryLimit},
 		{advises, pastTrouble},
@@ -90,6 +91,13 @@ func answersElsewhere(e *evidence) []problem.Problem {
 func nodeDrift(e *evidence) []problem.Problem { return e.ofOwnMember(thisnode.JudgeDrift(e.node)) }
 
 func lockedOut(e *evidence) []problem.Problem { return e.ofOwnMember(thisnode.JudgeLockout(e.node)) }
+
+func differentKeys(e *evidence) []problem.Problem {
+	if e.keys.Evidence == "" {
+		return nil
+	}
+	return e.ofOwnMember([]problem.Problem{problem.New(problem.Warning, problem.APIServerKeysDiffer, e.keys.Evidence, "").WithSteps(e.keys.Repair...)})
+}
 
 // ofOwnMember gives problems to the member of this node.
 func (e *evidence) ofOwnMember(problems []problem.Problem) []problem.Problem {

@@ -53,6 +53,7 @@ type slowEvidence struct {
 	looks     failedLooks
 	quota     quotaUse
 	edits     manifestEdits
+	keys      KeyMismatch
 	gaps      []problem.Gap
 
 	ownPeerPort     peerports.Scan // nil unless the member of this node answers
@@ -245,6 +246,7 @@ func (e *evidence) readData(ctx context.Context, opts cluster.Options) thisnode.
 // earlyEvidence is read while the members are asked, because it does not depend on their answers.
 type earlyEvidence struct {
 	drift  chan thisnode.Drift
+	keys   chan KeyMismatch       // nil if the keys of the API servers do not count
 	recent func() lookback.Recent // nil if the messages of this node's etcd do not count
 	backup *pendingComparison     // nil if the backups do not count
 }
@@ -255,6 +257,10 @@ func (e *evidence) beginEarly(ctx context.Context, access ask.Access, endpoint s
 	if e.Node.LocalURL != "" && !e.IsDeciding {
 		early.recent = lookback.StartRecent(ctx, e.Root, e.Node, e.Now())
 	}
+	if e.CompareKeys != nil && !e.IsDeciding {
+		early.keys = make(chan KeyMismatch, 1)
+		go func() { early.keys <- e.CompareKeys(ctx) }()
+	}
 	if e.OpenBackups != nil {
 		early.backup = e.beginComparison(ctx, access, endpoint, opts)
 	}
@@ -262,6 +268,9 @@ func (e *evidence) beginEarly(ctx context.Context, access ask.Access, endpoint s
 }
 
 func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence, opts cluster.Options) {
+	if early.keys != nil && e.known.HasQuorum { // without it, no API server serves Secrets, and the answers can take long
+		e.keys = <-early.keys
+	}
 	if early.backup != nil {
 		e.compareWithBackups(ctx, early.backup, opts)
 	}

@@ -70,9 +70,17 @@ type Inputs struct {
 	Backups thisnode.Backups
 	// FailedBackups are the backup jobs of this node whose last run has failed.
 	FailedBackups []FailedBackup
+	// CompareKeys, if set, compares the encryption keys of this node's API server with those of the others.
+	CompareKeys func(context.Context) KeyMismatch
 	// OpenBackups opens their store, which can take as long as any request to it. It is nil without a repository,
 	// and if IsDeciding. withRole allows a request to the metadata service of a cloud.
 	OpenBackups func(ctx context.Context, withRole bool) (store.Store, error)
+}
+
+// KeyMismatch says that an API server cannot read the Secrets that another one writes. In the zero value, none is known.
+type KeyMismatch struct {
+	Evidence string
+	Repair   hint.Steps
 }
 
 // Examine is health.Check with all the evidence, but leaves it to the caller to render the advice. The report is complete

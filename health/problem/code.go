@@ -128,6 +128,7 @@ const (
 	APIServerRefused          Code = "api-server-refused"
 	APIServerCrashes          Code = "api-server-crashes"
 	APIServerCannotDecrypt    Code = "api-server-cannot-decrypt"
+	APIServerKeysDiffer       Code = "api-server-keys-differ"
 	APIServerOlderThanRestore Code = "api-server-older-than-restore"
 	APIServerHeld             Code = "api-server-held"
 	APIServerMoved            Code = "api-server-moved"

@@ -25,6 +25,8 @@ const (
 	hashMetric = "apiserver_encryption_config_controller_last_config_info"
 )
 
+var errNoMetric = errors.New("it has --" + flagFile + ", but lacks the metric " + hashMetric)
+
 // api reaches the API servers as an administrator.
 type api struct {
 	*apiserver.Client
@@ -112,7 +114,7 @@ func (a api) ask(ctx context.Context, s *server) (err error) {
 	}
 	s.hash, err = a.loaded(ctx, s.address)
 	if err == nil && s.hash == "" && s.hasFlag {
-		return errors.New("it has --" + flagFile + ", but lacks the metric " + hashMetric)
+		return errNoMetric
 	}
 	return err
 }

@@ -104,14 +104,14 @@ func (s state) decideWithFile() decision {
 	needsReload := !isLoaded || !s.own.isActive
 	switch {
 	case s.manifest.edited != nil && needsReload:
-		if s.own.isActive && !isLoaded && s.lacking(s.own, len(s.own.keys)) != nil { // somebody has moved the key to the front too early
+		if s.own.isActive && !isLoaded && s.unproven(s.own, len(s.own.keys)) != nil { // somebody has moved the key to the front too early
 			return s.gate(s.own, s.own.staged(), StageKey)
 		}
 		return s.gate(s.own, s.own, Restart)
 	case !isLoaded:
 		return decision{action: Wait, target: s.own, wait: Waiting{Reason: "the API server of this node has not loaded the file yet, which takes up to a minute", isBrief: true}}
 	}
-	if lacking := s.lacking(s.own, len(s.own.keys)); lacking != nil {
+	if lacking := s.unproven(s.own, len(s.own.keys)); lacking != nil {
 		return s.awaitKey(s.own, lacking)
 	}
 	behind := s.othersWhere(func(other server) bool { return other.hash != s.own.hash() })
@@ -138,7 +138,7 @@ func (s state) gate(target, form ring, action Action) decision {
 	if writer == 0 || writer == loaded.writer() {
 		return decision{action: action, target: target}
 	}
-	if lacking := s.lacking(target, writer); lacking != nil {
+	if lacking := s.unproven(target, writer); lacking != nil {
 		return s.awaitKey(target, lacking)
 	}
 	if !s.claim.isStored {
@@ -147,12 +147,12 @@ func (s state) gate(target, form ring, action Action) decision {
 	return decision{action: action, target: target}
 }
 
-// lacking returns the other API servers that have not proven that they have the first keys of a ring.
-func (s state) lacking(r ring, keys int) []server {
-	return s.othersWhere(func(other server) bool {
-		loaded, _ := r.recognize(other.hash)
-		return other.err != nil || len(loaded.keys) < keys
-	})
+// unproven returns the other API servers that have not proven that they have the key of a ring with a number, from 1.
+// A key encrypts only after such proof, while the start of an API server is refused only on evidence: see Compare.
+func (s state) unproven(r ring, number int) []server {
+	key := ring{keys: r.keys[:number]}.active().keySet()[0]
+	lacking, unknown := r.catalog().without(key, s.servers[1:])
+	return append(lacking, unknown...)
 }
 
 func (s state) othersWhere(matches func(server) bool) (found []server) {

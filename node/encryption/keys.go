@@ -101,14 +101,20 @@ func hashOf(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// recognize returns the ring with a hash, if that is r in one of its two forms, or an earlier stage of it.
-func (r ring) recognize(hash string) (found ring, isKnown bool) {
+// stages returns r in its two forms, and all rings from which it has come. The first one is empty.
+func (r ring) stages() (all []ring) {
 	for n := range len(r.keys) + 1 {
 		earlier := ring{keys: r.keys[:n]}
-		for _, form := range []ring{earlier, earlier.active()} {
-			if form.hash() == hash {
-				return form, true
-			}
+		all = append(all, earlier, earlier.active())
+	}
+	return all
+}
+
+// recognize returns the stage of r with a hash.
+func (r ring) recognize(hash string) (found ring, isKnown bool) {
+	for _, stage := range r.stages() {
+		if stage.hash() == hash {
+			return stage, true
 		}
 	}
 	return ring{}, false

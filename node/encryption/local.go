@@ -7,11 +7,13 @@
 //
 //   - Which key? The claim names it. It is a ConfigMap without a secret, which only one of two runs can write.
 //   - May this node encrypt with it? state.gate, which runs again under the locks, right before the change.
+//   - May an API server start? Compare, which the node commands and health share. It reads the same hashes as state.gate.
 //   - Is a key ever lost? A file is only replaced by one that covers it.
 package encryption
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -216,18 +218,32 @@ func Applies(ctx context.Context, root machine.Root, n distro.Node, timeout time
 // Loaded returns the SHA-256 of the configuration that the API server of a kubeadm node has loaded, in hexadecimal. It is
 // "" if the server has none, or is older than 1.34.
 func Loaded(ctx context.Context, root machine.Root, n distro.Node, timeout time.Duration) (string, error) {
-	raw, err := read(root, n.APIServer.Manifest())
-	if err != nil {
-		return "", err
-	}
-	m, _ := parseManifest(raw) // what keeps it from being changed does not matter here
-	if m.address == "" {
-		return "", errors.New("the manifest of the API server is not from kubeadm")
-	}
-	cluster, err := connect(root, m, timeout)
+	cluster, err := connectAsNode(root, n, timeout)
 	if err != nil {
 		return "", err
 	}
 	defer cluster.Close()
-	return cluster.loaded(ctx, m.address)
+	return cluster.loaded(ctx, cluster.own)
+}
+
+// connectAsNode is connect for any node of kubeadm, also if it is stopped, or if this package could not change it.
+func connectAsNode(root machine.Root, n distro.Node, timeout time.Duration) (api, error) {
+	raw, err := read(root, n.APIServer.Manifest())
+	if errors.Is(err, fs.ErrNotExist) {
+		raw, err = read(root, cmp.Or(n.APIServer.MovedManifest(root), n.APIServer.StoppedManifest()))
+	}
+	if err != nil {
+		return api{}, err
+	}
+	m, _ := parseManifest(raw) // what keeps it from being changed does not matter here
+	if m.address == "" {
+		return api{}, errors.New("the manifest of the API server is not from kubeadm")
+	}
+	return connect(root, m, timeout)
+}
+
+// IsInUse reports whether the API server of a node has a configuration that this package has written.
+func IsInUse(root machine.Root, n distro.Node) bool {
+	own, _ := readRing(root, File) // the ring of another form is empty
+	return n.EncryptionConfig == File && !own.isEmpty()
 }

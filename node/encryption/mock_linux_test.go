@@ -346,6 +346,13 @@ func (c *mockCluster) configMap(method, name string, body []byte) (int, any) {
 func (n *mockNode) Members(context.Context) ([]Member, error) { return n.members, nil }
 func (n *mockNode) CanRestart(context.Context) error          { return nil }
 
+func (n *mockNode) SharesKeys(context.Context) error {
+	if found := n.compare(); found.Evidence != "" {
+		return refuse("%s", found.Evidence)
+	}
+	return nil
+}
+
 func (n *mockNode) Outdated(_ context.Context, config *kube.EncryptionConfig) (map[Secret]string, error) {
 	n.Lock()
 	defer n.Unlock()

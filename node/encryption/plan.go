@@ -26,6 +26,8 @@ type Host interface {
 	Locked(ctx context.Context, change func(context.Context) error) error
 	// CanRestart makes the checks of Restart, and changes nothing.
 	CanRestart(ctx context.Context) error
+	// SharesKeys refuses if Compare finds a mismatch.
+	SharesKeys(ctx context.Context) error
 	// Restart takes both locks, calls check, stops the API server, calls edit, and waits until the server works again.
 	Restart(ctx context.Context, check, edit func(context.Context) error) error
 }
@@ -140,6 +142,11 @@ func (p *Plan) planWithoutAPIServer(ctx context.Context, l local, cause error) e
 	if l.isStopped {
 		p.Steps = []Step{describe(StartAPIServer, "")}
 		if err := p.host.CanRestart(ctx); err != nil {
+			return err
+		}
+	}
+	if l.isStopped && l.manifest.edited == nil { // otherwise the run goes on to give it the file
+		if err := p.host.SharesKeys(ctx); err != nil {
 			return err
 		}
 	}

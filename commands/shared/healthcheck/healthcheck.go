@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
@@ -75,11 +76,16 @@ func describeUnread(err error) string {
 
 // Examine returns the report and its verdict as an error. App.AdviseNext renders its advice.
 func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options) (verdict.Report, error) {
-	given := examine.Inputs{Job: x.machine().Unfinished(ctx), Backups: x.backups(), FailedBackups: x.failedBackups()}
+	given := examine.Inputs{Job: x.machine().Unfinished(ctx), Backups: x.backups(), FailedBackups: x.failedBackups(), CompareKeys: x.compareKeys}
 	if given.Backups.Repository != "" && !x.IsDeciding {
 		given.OpenBackups = x.storeOpener(given.Backups.Repository)
 	}
 	return x.Examiner.Examine(ctx, access, endpoints, opts, given)
+}
+
+func (x *Examiner) compareKeys(ctx context.Context) examine.KeyMismatch {
+	found := x.machine().CompareKeys(ctx)
+	return examine.KeyMismatch{Evidence: found.Evidence, Repair: slices.Concat(found.Repair, found.Afterward)}
 }
 
 // machine returns this machine as the node commands see it.

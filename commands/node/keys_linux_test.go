@@ -1,0 +1,85 @@
+package node_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+const (
+	encryptionFile = "/etc/kubernetes/encryption/config.yaml"
+	// loadedKeys is a file with the encryption configuration that the API server reports.
+	loadedKeys = "/run/loaded-keys"
+)
+
+// reportKeys answers as an API server of Kubernetes 1.34, if it has loadedKeys.
+func (m *machine) reportKeys(w http.ResponseWriter, r *http.Request) {
+	switch loaded := m.read(loadedKeys); {
+	case loaded == "":
+	case r.URL.Path == "/version":
+		fmt.Fprint(w, `{"gitVersion": "v1.34.3"}`)
+	case r.URL.Path == "/metrics":
+		fmt.Fprintf(w, "apiserver_encryption_config_controller_last_config_info{hash=\"sha256:%x\"} 1\n", sha256.Sum256([]byte(loaded)))
+	}
+}
+
+// withKeys returns a file of "secrets encrypt", whose first key encrypts.
+func withKeys(letters ...string) string {
+	text := "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources: [secrets]\n  providers:\n"
+	for _, letter := range letters {
+		text += "  - secretbox: {keys: [{name: key-" + letter + ", secret: " + strings.Repeat(letter, 42) + "A=}]}\n"
+	}
+	return text + "  - identity: {}\n"
+}
+
+// encryptWith gives the API server a configuration, and the node an administrator.
+func (m *machine) encryptWith(text string) {
+	m.write(encryptionFile, text)
+	m.write(loadedKeys, text)
+	m.write("/etc/kubernetes/admin.conf", "users: [{user: {client-certificate: "+pki+"server.crt, client-key: "+pki+"server.key}}]")
+	m.write(apiManifest, "metadata: {annotations: {kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint: '"+m.address+":6443'}}\n"+
+		m.read(apiManifest)+"    - --client-ca-file="+pki+"ca.crt\n    - --encryption-provider-config="+encryptionFile+"\n")
+}
+
+func TestNoAPIServerStartsWithAKeyThatAnotherOneLacks(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	for _, m := range all {
+		m.encryptWith(withKeys("A"))
+	}
+	m := all[1]
+	const lacks, dryRun = "lacks the key key-B", " --dry-run"
+	m.want(0, restart+dryRun, "!lacks")
+
+	m.write(encryptionFile, withKeys("B", "A"))
+	m.refuses(restart, lacks, "sed -i", "etcdkit secrets encrypt")
+	m.want(0, restart+dryRun+" --force", lacks)
+	m.write(loadedKeys, withKeys("B", "A")) // the harm is done, and a restart adds none
+	m.want(0, restart+dryRun, lacks)
+	m.refuses(rejoin, lacks)
+	if _, _, out := m.run("health --sample 0 -o json"); !hasAll(out, []string{"api-server-keys-differ", lacks}) {
+		t.Error("health does not report the key")
+	}
+
+	m.want(0, stop)
+	all[2].write(loadedKeys, "a configuration that the other nodes do not know")
+	m.refuses(start, "server of cp1 "+lacks, "ssh 10.0.0.1 ")
+	all[2].powerOff()
+	m.want(0, start+dryRun+" --command-timeout 3s", lacks) // the cluster has no quorum
+}
+
+func TestARestoreOfClearTextEndsWithTheEncryption(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := newCluster(t, 1, false)[0]
+	m.want(0, `put --yes /registry/secrets/shop/db {"apiVersion":"v1","kind":"Secret"}`)
+	m.want(0, save)
+	m.want(0, restore+" --dry-run -o json", "!secrets encrypt")
+	m.encryptWith(withKeys("A"))
+	m.want(0, restore, "etcdkit secrets encrypt")
+}

@@ -1,0 +1,61 @@
+package encryption
+
+import (
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
+)
+
+// This file has the repairs of a Mismatch. "secrets encrypt" cannot make them, because it waits until all API servers run.
+
+// installReceived replaces File with ReceivedFile, unless that lacks one of its lines.
+const installReceived = "grep -qvxFf " + ReceivedFile + " " + File + " || mv " + ReceivedFile + " " + File
+
+// shareKey repairs API servers that lack the key with which this one writes.
+func (c comparison) shareKey(lacking []server) Mismatch {
+	where := placeOf(lacking)
+	first, hasEarlierStage := c.own.recognize(lacking[0].hash)
+	switch {
+	case len(lacking) == 1 && hasEarlierStage && !first.isEmpty(): // it may write with the key at once, because no other one lacks it
+		return Mismatch{Repair: hint.Steps{
+			{Where: hint.On(hint.ThisNode), Why: "copy the file to " + lacking[0].name, Command: copyCommand(lacking[0])},
+			{Where: where, Why: "put it in place; this drops no key", Command: installReceived},
+			{Where: where, Why: "load it; with automatic reload, you can wait a minute instead", Command: distro.RestartCommand},
+		}}
+	case c.own.isActive && c.canRead(lacking, c.own.staged()):
+		line := "/name: " + c.own.name() + ",/"
+		return Mismatch{
+			Repair: hint.Steps{{
+				Where: hint.On(hint.ThisNode), Why: "move that key to the end, where it only decrypts",
+				Command: "sed -i '" + line + "{$!{h;d}};${" + line + "!G}' " + File,
+			}},
+			Afterward: hint.Steps{{Where: hint.On(hint.ThisNode), Why: "when all API servers run, bring the key to the others, and encrypt with it", Command: distro.EncryptCommand}},
+		}
+	}
+	return Mismatch{Repair: hint.Steps{{
+		Where: where, Command: distro.RestartCommand,
+		Why: "add the providers in " + c.file + " of this node to the end of the API server's --" + flagFile + ", or after identity in a new file; then restart one node at a time",
+	}}}
+}
+
+// canRead reports whether some API servers, whose configurations are known, have the key with which a ring writes.
+func (c comparison) canRead(servers []server, r ring) bool {
+	lacking, _ := c.known.without(r.keySet()[0], servers)
+	return lacking == nil
+}
+
+// takeKey gives the API server of this node the key with which another one writes.
+func (c comparison) takeKey(key kube.KeyID) hint.Steps {
+	step := hint.Step{Where: hint.On(hint.ThisNode)}
+	switch source := c.fileWith[key]; {
+	case key.Provider == kube.Identity:
+		step.Why = "add `- identity: {}` as the last provider for Secrets in " + c.file
+	case c.file == "":
+		step.Why = "give the API server --" + flagFile + "=" + source + ", and a mount of that directory"
+	case source == ReceivedFile && !c.own.isEmpty() && c.received.covers(c.own):
+		step.Why, step.Command = "put the received file in place; this drops no key", installReceived
+	default:
+		step.Why = "add that key, which is in " + source + ", to the end of " + c.file
+	}
+	return hint.Steps{step}
+}
