@@ -44,9 +44,14 @@ func plainSite(t *testing.T) *site {
 	s.cp1.await("pods=$(" + s.cp1.kubectl("get pods -n kube-system -o yaml") + "); ! grep -e --encryption-provider-config <<<$pods")
 	s.cp1.run("for name in db busy early; do " + s.cp1.kubectl("create secret generic $name --from-literal a="+earlySecret) + "; done")
 	s.cp1.run(s.cp1.kubectl(`patch secret early -p '{"immutable":true}'`))
+	s.beginClient()
+	return s
+}
+
+func (s *site) beginClient() {
+	s.t.Helper()
 	s.cp1.write("/root/client", client)
 	s.cp1.run("touch written failed; systemd-run --unit client bash /root/client")
-	return s
 }
 
 // endClient checks that the client has lost no write, and that no API server has ever lacked a key.
