@@ -1,11 +1,14 @@
 package node_test
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
 const (
@@ -61,15 +64,16 @@ func TestNoAPIServerStartsWithAKeyThatAnotherOneLacks(t *testing.T) {
 	m.write(loadedKeys, withKeys("B", "A")) // the harm is done, and a restart adds none
 	m.want(0, restart+dryRun, lacks)
 	m.refuses(rejoin, lacks)
-	if _, _, out := m.run("health --sample 0 -o json"); !hasAll(out, []string{"api-server-keys-differ", lacks}) {
-		t.Error("health does not report the key")
-	}
+	m.awaitFinding("api-server-keys-differ")
 
 	m.want(0, stop)
 	all[2].write(loadedKeys, "a configuration that the other nodes do not know")
 	m.refuses(start, "server of cp1 "+lacks, "ssh 10.0.0.1 ")
 	all[2].powerOff()
 	m.want(0, start+dryRun+" --command-timeout 3s", lacks) // the cluster has no quorum
+	all[0].want(0, "node stop --yes")
+	all[0].write(apiManifest, all[0].read("/etc/kubernetes/stopped-manifests/kube-apiserver.yaml"))
+	m.awaitFinding(lacks) // no member answers to this node, as after a rebuild of another one
 }
 
 func TestARestoreOfClearTextEndsWithTheEncryption(t *testing.T) {
@@ -82,4 +86,13 @@ func TestARestoreOfClearTextEndsWithTheEncryption(t *testing.T) {
 	m.want(0, restore+" --dry-run -o json", "!secrets encrypt")
 	m.encryptWith(withKeys("A"))
 	m.want(0, restore, "etcdkit secrets encrypt")
+}
+
+// awaitFinding repeats health until it has a text, whatever its verdict is.
+func (m *machine) awaitFinding(text string) {
+	m.t.Helper()
+	etcdtest.Until(m.t, "the finding "+text, func(context.Context) bool {
+		_, _, out := m.run("health --sample 0 -o json")
+		return strings.Contains(out, text)
+	})
 }

@@ -268,7 +268,8 @@ func (e *evidence) beginEarly(ctx context.Context, access ask.Access, endpoint s
 }
 
 func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence, opts cluster.Options) {
-	if early.keys != nil && e.known.HasQuorum { // without it, no API server serves Secrets, and the answers can take long
+	// Without quorum, no API server serves Secrets, and the answers can take long. A stopped node may not see the quorum.
+	if early.keys != nil && (e.known.HasQuorum || e.known.State == thisnode.Silent) {
 		e.keys = <-early.keys
 	}
 	if early.backup != nil {
