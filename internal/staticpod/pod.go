@@ -15,42 +15,49 @@ const AddressAnnotation = "kubeadm.kubernetes.io/kube-apiserver.advertise-addres
 // Pod is the part of a manifest that etcdkit reads.
 type Pod struct {
 	Metadata struct {
-		Name, Namespace string
-		Annotations     map[string]string
-	}
+		Name        string            `json:"name"`
+		Namespace   string            `json:"namespace"`
+		Annotations map[string]string `json:"annotations"`
+	} `json:"metadata"`
 	Spec struct {
-		Containers      []Container
-		Volumes         []Volume
-		SecurityContext SecurityContext
-	}
+		Containers      []Container     `json:"containers"`
+		Volumes         []Volume        `json:"volumes"`
+		SecurityContext SecurityContext `json:"securityContext"`
+	} `json:"spec"`
 }
 
 // Container is a container of a Pod.
 type Container struct {
-	Name, Image   string
-	Command, Args []string
-	Env           []struct {
+	Name    string   `json:"name"`
+	Image   string   `json:"image"`
+	Command []string `json:"command"`
+	Args    []string `json:"args"`
+	Env     []struct {
 		Name, Value string
 		ValueFrom   any
-	}
+	} `json:"env"`
 	Mounts    []Mount `json:"volumeMounts"`
 	Resources struct {
 		Limits, Requests map[string]string
-	}
-	SecurityContext SecurityContext
+	} `json:"resources"`
+	SecurityContext SecurityContext `json:"securityContext"`
 }
 
 // SecurityContext has the user of a Pod or a Container.
 type SecurityContext struct{ RunAsUser int64 }
 
 // Mount puts a Volume into a Container.
-type Mount struct{ Name, MountPath, SubPath string }
+type Mount struct {
+	Name      string `json:"name"`
+	MountPath string `json:"mountPath"`
+	SubPath   string `json:"subPath"`
+}
 
 // Volume is a volume of a Pod.
 type Volume struct {
-	Name     string
-	HostPath struct{ Path, Type string }
-	EmptyDir *struct{}
+	Name     string                      `json:"name"`
+	HostPath struct{ Path, Type string } `json:"hostPath"`
+	EmptyDir *struct{}                   `json:"emptyDir"`
 }
 
 // Parse reads a manifest with the library of the kubelet. Its error can quote a token.
