@@ -56,13 +56,13 @@ of a configured repository. The archive consists of backups, called bases, and a
 log of all changes after them. The command runs until it is stopped, and
 continues where the last run ended. If several runs archive one cluster,
 one is active and the others are on standby. A run follows changes of the
-repository's location and keys in the configuration file.
+repository's location and keys, and of its context, in the configuration file.
 
 "etcdkit snapshot list REPO" shows what can be restored. The archive grows until
 you delete its old parts: add --keep-log 7d to the rules of "snapshot prune".
 
 Without a public key, it refuses to follow an encrypted backup of the cluster,
-and to store Kubernetes Secrets in a bucket without an unencrypted backup of the
+and to store the data of Kubernetes in a bucket without an unencrypted backup of the
 cluster. --allow-clear-text overrides both.
 
 ` + sources.DefaultRepositoryHelp + `
@@ -154,7 +154,8 @@ func (f *archiveFlags) archive(ctx context.Context, a *app.App, located *sources
 	if err != nil {
 		return err
 	}
-	d.archive, opts.IsOutdated = true, f.outdatedCheck(a, located)
+	d.archive = true
+	f.watchSettings(a, located, &opts)
 	conn, err := a.Connection()
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 // lastRestartPause is the longest time between two attempts to start with new settings.
 const lastRestartPause = 10 * time.Second
 
-// followSettings starts a run again whenever the settings of its repository have changed. err is the result of the first run.
+// followSettings starts a run again whenever the settings of its repository or its context have changed. err is the result of the first run.
 // Later ones are retried unless a guard refuses them, because there may be no supervisor.
 func (f *archiveFlags) followSettings(ctx context.Context, a *app.App, err error) error {
 	if !errors.Is(err, archiver.ErrOutdated) {
@@ -52,13 +52,13 @@ func isRefusal(err error) bool {
 	return errors.Is(err, cli.ErrGuard) || errors.Is(err, snapshot.ErrClearText) || errors.Is(err, snapshot.ErrNotLocked)
 }
 
-// outdatedCheck returns the value for archiver.Options.IsOutdated. A single run keeps the settings of its start.
-func (f *archiveFlags) outdatedCheck(a *app.App, located *sources.Repo) func() bool {
+// watchSettings makes a run notice new settings. A single run keeps the settings of its start.
+func (f *archiveFlags) watchSettings(a *app.App, located *sources.Repo, opts *archiver.Options) {
 	if f.Once {
-		return nil
+		return
 	}
 	if f.settings == nil {
 		f.settings = f.Watch(a, f.Target, located)
 	}
-	return f.settings.HasChanged
+	opts.IsOutdated, opts.IsMoved = f.settings.HasChanged, f.settings.IsMoved
 }

@@ -78,9 +78,11 @@ type Options struct {
 	MaxSpool int64  // maximum size of the spool in bytes; 0 selects defaultMaxSpool
 	Temp     string // folder for a temporary copy of a base, and for changes that wait for an upload; "" means that of the system
 
-	// IsOutdated, if set, reports whether Repository or Save must no longer be used. It is called every second, and before each
+	// IsOutdated, if set, reports whether Source, Repository or Save must no longer be used. It is called every second, and before each
 	// segment and base. The run then uploads its spool, and returns ErrOutdated.
 	IsOutdated func() bool
+	// IsMoved, if set, reports whether Source is outdated, so that the next run may find another cluster.
+	IsMoved func() bool
 
 	Report func(Event)
 	Saved  func(*snapshot.Saved) // called with each base

@@ -38,6 +38,10 @@ func (a *archiver) admitSegment(ctx context.Context, client Client, m *changelog
 	if outdated == nil {
 		return nil
 	}
+	if a.IsMoved != nil && a.IsMoved() {
+		a.note("storing %s with the previous settings, because the new endpoints may belong to another cluster", changelog.Revisions(m.First, m.Last))
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	_, err := client.Get(ctx, probeKey, clientv3.WithCountOnly(), clientv3.WithRev(m.First-1))

@@ -335,6 +335,12 @@ func (a *App) noteTarget() {
 // Redirect sends the rest of the run to other endpoints of the same cluster. Connection must have succeeded.
 func (a *App) Redirect(endpoints []string) { a.conn.Endpoints = endpoints }
 
+// Reconnect replaces the settings, and forgets all that the run knows about its cluster. Nothing else may use a meanwhile.
+func (a *App) Reconnect(next *settings.Flags) {
+	a.Global, a.conn, a.checked, a.lists.all = *next, nil, false, nil
+	a.relation.known.Store(nil)
+}
+
 // RemindOfOverride warns if a variable sends commands to other endpoints than those of the selected context.
 func (a *App) RemindOfOverride() {
 	if variable := a.Global.OverridingVariable(); variable != "" {
