@@ -70,7 +70,7 @@ func TestOnlyALostBeginningOfTheLogIsAGap(t *testing.T) {
 	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
 	intact := func(repo string) {
 		t.Helper()
-		do(0, "snapshot verify DIR/"+repo+" --chain", `\nOK: [^\n]*\n$`)
+		do(0, "snapshot verify DIR/"+repo+" --chain", `\nOK: [^\n]*\netcdkit: looking for backups of [^\n]*\n$`)
 		do(0, "snapshot verify DIR/"+repo+" --chain --quiet", "^$")
 		if out := do(0, "snapshot list DIR/"+repo, "1 window"); strings.Contains(out, "GAP") {
 			t.Errorf("%s has no gap:\n%s", repo, out)

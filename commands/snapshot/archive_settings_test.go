@@ -60,7 +60,13 @@ func (r *runningArchiver) configure(settings string) {
 
 func (r *runningArchiver) start(line string) {
 	r.t.Helper()
-	args := strings.Fields(strings.ReplaceAll("etcdkit snapshot archive --config DIR/config.yaml --endpoints "+r.Endpoint+" "+line, "DIR", r.dir))
+	r.startConfigured("--endpoints " + r.Endpoint + " " + line)
+}
+
+// startConfigured leaves the endpoints to the configuration file.
+func (r *runningArchiver) startConfigured(line string) {
+	r.t.Helper()
+	args := strings.Fields(strings.ReplaceAll("etcdkit snapshot archive --config DIR/config.yaml "+line, "DIR", r.dir))
 	env := clitest.NewEnv(r.t, args, io.Discard, &r.printed)
 	ctx, stop := context.WithCancel(r.t.Context())
 	go func() {
@@ -252,4 +258,77 @@ func TestTheSpoolIsUploadedAfterAChangeOfTheKey(t *testing.T) {
 	proxy.Clear()
 	r.awaitKey(end+" --identity DIR/new", "after")
 	r.awaitKey(fmt.Sprintf("%s@%d --s3-endpoint %s --identity DIR/old", repo, spooled, server.URL), "spooled")
+}
+
+func TestARunningArchiverFollowsItsContext(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct{ link, line, move string }{
+		"of the repository": {", context: prod", "@main", "set-context prod --endpoints NEW"},
+		"the current one":   {"", "DIR/repo/", "set-context prod --endpoints NEW"},
+		"a typed one":       {"", "DIR/repo/ --context prod", "set-context prod --endpoints NEW"},
+		"a renamed one":     {", context: prod", "@main", "rename-context prod next; set-context next --endpoints NEW"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, next := newRunningArchiver(t), etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]
+			kit := func(line string) {
+				t.Helper()
+				line = strings.NewReplacer("DIR", r.dir, "NEW", next).Replace(line + " --config DIR/config.yaml")
+				code, out, errs := clitest.Kit(t, strings.Fields(line)...)
+				if code != 0 {
+					t.Fatalf("%s: exit code %d\n%s%s", line, code, out, errs)
+				}
+			}
+			r.write("config.yaml", fmt.Sprintf("context: prod\ncontexts: {prod: {endpoints: [%q]}}\n"+
+				"repositories: {main: {url: DIR/repo/%s}}\n", r.Endpoint, tc.link))
+			r.startConfigured(tc.line + " --interval 1h")
+			old := filepath.Base(must(filepath.Glob(r.dir + "/repo/[0-9a-f]*"))(t)[0])
+			r.put("last")
+			for command := range strings.SplitSeq(tc.move, ";") {
+				kit("config " + command)
+			}
+			etcdtest.Until(t, "a base of the new cluster", func(context.Context) bool { return strings.Count(r.printed.String(), "saved base") == 2 })
+			if !strings.Contains(r.printed.String(), "from "+next) {
+				t.Errorf("the second base is not from %s", next)
+			}
+			kit("db get DIR/repo/" + old + "/@end last") // the new cluster cannot send it again
+		})
+	}
+}
+
+func TestARunningArchiverIgnoresANewCurrentContext(t *testing.T) {
+	t.Parallel()
+	r, other := newRunningArchiver(t), etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]
+	contexts := fmt.Sprintf("contexts: {prod: {endpoints: [%q]}, lab: {endpoints: [%q]}}\n", r.Endpoint, other)
+	r.write("config.yaml", "context: prod\n"+contexts+"repositories: {main: {url: DIR/repo/}}")
+	r.startConfigured("@main --interval 50ms")
+	r.write("config.yaml", "context: lab\n"+contexts+"repositories: {main: {url: DIR/moved/}}")
+	r.put("of-prod")
+	r.awaitKey("DIR/moved/@end", "of-prod")
+
+	r.write("config.yaml", "repositories: {main: {url: DIR/again/}}")
+	r.awaitMessage("keeping the previous settings")
+	r.awaitKey("DIR/again/@end", "of-prod")
+}
+
+func TestTheChainIsThatOfTheSelectedCluster(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	old := lineChecker(t, dir, etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0])
+	moved := lineChecker(t, dir, etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0])
+	archive := func(do func(int, string, string) string) {
+		for _, line := range []string{"snapshot archive DIR/ --once", "put a 1", "snapshot archive DIR/ --once"} {
+			do(0, line, "")
+		}
+	}
+	archive(old)
+	moved(4, "snapshot verify DIR/ --chain", "no change log")
+	moved(0, "snapshot save DIR/", "")
+	moved(4, "snapshot verify DIR/ --chain", "no change log")
+	old(0, "snapshot verify DIR/ --chain", "OK: ")
+	if code, _, errs := clitest.Kit(t, "snapshot", "verify", dir+"/", "--chain"); code != 4 || !strings.Contains(errs, "add --context") {
+		t.Errorf("without a selected cluster: exit code %d\n%s", code, errs)
+	}
+	archive(moved)
+	moved(0, "snapshot verify DIR/ --chain", "OK: ")
 }

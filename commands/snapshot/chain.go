@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,11 +10,27 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
+
+// verifyChain verifies the log of the cluster that snapshot age would check. That of another one must not pass in its place.
+func (f *verifyFlags) verifyChain(ctx context.Context, a *app.App, source *sources.Source, opts verify.Options) (links []*verify.Link, err error) {
+	if err := f.AskCluster(ctx, a, &f.cluster); err != nil {
+		return nil, err
+	}
+	err = f.WithOneCluster(ctx, a, source.Text, &f.cluster, func() (err error) {
+		links, err = verify.Log(ctx, source.Store, f.cluster, opts)
+		return err
+	})
+	if errors.Is(err, repository.ErrNoLog) && f.cluster != "" {
+		err = hint.With(fmt.Errorf("%w of cluster %s", err, f.cluster), "make sure that snapshot archive is running for this cluster; to verify another one, add --cluster-id")
+	}
+	return links, err
+}
 
 // reportChain prints the links of the logs. The last line is the verdict: OK, or the returned error. err says why
 // the verification has ended early.

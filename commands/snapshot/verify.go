@@ -50,6 +50,7 @@ one of these levels:
 
 --chain verifies the change log instead: it replays the change log from each backup
 to the next one, and compares all keys. A gap in the change log counts as damage.
+It selects the cluster as snapshot age does.
 
 The result is recorded beside the backup, for list, show and age. An encrypted
 backup requires its secret key in --identity, except with --level stored.
@@ -146,7 +147,7 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 		names = append(names, name)
 	}
 	if f.chain {
-		links, err := verify.Log(ctx, repo, f.cluster, opts)
+		links, err := f.verifyChain(ctx, a, source, opts)
 		meter.Done()
 		if err != nil {
 			err = source.ExplainEmpty(ctx, a, err)

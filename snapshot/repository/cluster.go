@@ -35,6 +35,15 @@ func (e *AmbiguousError) Error() string {
 
 func (e *AmbiguousError) Unwrap() error { return ErrAmbiguous }
 
+// Others returns the clusters except one. The one with the newest backup comes first.
+func (e *AmbiguousError) Others(cluster string) []string {
+	others := slices.DeleteFunc(slices.Clone(e.Clusters), func(id string) bool { return id == cluster })
+	slices.SortStableFunc(others, func(a, b string) int {
+		return slices.Index(e.backups, lastOf(e.backups, b)) - slices.Index(e.backups, lastOf(e.backups, a))
+	})
+	return others
+}
+
 // OneCluster returns an AmbiguousError if some backups, oldest first, belong to several clusters.
 func OneCluster(all []*Backup) error {
 	clusters := Clusters(all)
@@ -63,6 +72,15 @@ func (l *Listing) oneCluster(ctx context.Context) error {
 		e.first = l.firstOfEach(ctx)
 	}
 	return e
+}
+
+// ReadOneCluster is ReadListing, but returns an AmbiguousError if cluster is "" and the repository has several.
+func ReadOneCluster(ctx context.Context, repo store.Store, cluster string) (*Listing, error) {
+	l, err := ReadListing(ctx, repo, cluster)
+	if err != nil {
+		return nil, err
+	}
+	return l, l.oneCluster(ctx)
 }
 
 // LastOfEach returns the last backup of each cluster, or nil if they cannot be read.

@@ -32,11 +32,8 @@ func (e *NoLogError) Nearest() *Backup { return cmp.Or(e.Before, e.After) }
 
 // RequireLog returns a *NoLogError for a time if a cluster has no change log. cluster may be "" for the only one.
 func RequireLog(ctx context.Context, repo store.Store, cluster string, at time.Time) error {
-	l, err := ReadListing(ctx, repo, cluster)
-	if err != nil {
-		return err
-	}
-	if err := l.oneCluster(ctx); err != nil || len(l.Logs) > 0 {
+	l, err := ReadOneCluster(ctx, repo, cluster)
+	if err != nil || len(l.Logs) > 0 {
 		return err
 	}
 	var r route

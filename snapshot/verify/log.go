@@ -36,13 +36,13 @@ type Link struct {
 // ResultGap is the result of a link whose revisions are missing. Everything before and after it can be restored.
 const ResultGap repository.Result = "gap"
 
-// Log checks the logs of a repository. It replays the log after each backup up to the next one, and compares
+// Log checks the log of a cluster, or for "" of the only one. It replays the log after each backup up to the next one, and compares
 // all changes. Each backup thereby proves the log before it. For the rest of the log, it reads the
 // last backup and all segments. It returns repository.ErrBase if a log has lost all its bases. Any other error means that
 // the verification was not possible.
 func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([]*Link, error) {
 	_, _ = drills().Sweep(opts.Scratch) // a killed run leaves decrypted data; inScratch reports an unusable folder
-	l, err := repository.ReadListing(ctx, repo, cluster)
+	l, err := repository.ReadOneCluster(ctx, repo, cluster)
 	if err != nil {
 		return nil, err
 	}
