@@ -76,6 +76,10 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 	if unsure == nil && !opts.Force {
 		unsure = p.keepSilent(silent)
 	}
+	if pause, isPause := errors.AsType[pauseError](unsure); isPause && opts.Saved != nil {
+		p.postpone(pause)
+		return p, nil
+	}
 	p.isTimeInDoubt = unsure != nil || slices.ContainsFunc(clusters, func(d *decider) bool { return silent[d.cluster] != nil })
 	if err := p.confirm(ctx, repo, clusters, now, unsure == nil); err != nil {
 		return p, err
@@ -120,8 +124,7 @@ func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOp
 		found = found || d.history() != nil || len(d.cuts) > 0
 		p.Decisions = append(p.Decisions, d.decisions...)
 		p.Notes = append(p.Notes, opts.sizeNotes(d.decisions)...)
-		running := cmp.Or(d.heir, d)
-		silent[d.cluster] = checkSilence(running.cluster, running.runTimes(), now, shortSilence)
+		silent[d.cluster] = cmp.Or(d.heir, d).checkPause(opts.Saved != nil)
 	}
 	if opts.Lineage != "" && !found {
 		err = fmt.Errorf("prune: %w in lineage %s", repository.ErrNoBackup, opts.Lineage)

@@ -173,6 +173,28 @@ func TestPruningNeedsTheTime(t *testing.T) {
 	})
 }
 
+// Each pause is more than twice the one before it, so none of them becomes usual.
+func TestASavePostponesPruningAtMostTwice(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := repositorytest.New()
+		for hours := range 12 {
+			s.Add(t, time.Duration(hours)*time.Hour, nil)
+		}
+		for i, days := range []time.Duration{3, 7, 30} {
+			time.Sleep(days * 24 * time.Hour)
+			m := s.Add(t, 0, nil)
+			p, err := Prune(t.Context(), s, PruneOptions{Last: 1, Saved: m, Own: m.Name, Now: time.Now})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if isPostponed := i < 2; (len(p.Notes) == 1) != isPostponed || dooms(p.Decisions) == isPostponed || (len(s.Objects) > 2) != isPostponed {
+				t.Errorf("after %d days: %d objects, notes %q", days, len(s.Objects), p.Notes)
+			}
+		}
+	})
+}
+
 // The backups of a cluster that is no longer saved are kept, with the command that deletes them.
 func TestTheBackupsOfAnAbandonedClusterAreKept(t *testing.T) {
 	t.Parallel()

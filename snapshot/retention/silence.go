@@ -51,8 +51,35 @@ func checkSilence(cluster string, times []time.Time, now time.Time, tolerated ti
 	if cluster != "" {
 		of = " of cluster " + cluster
 	}
-	return hint.With(fmt.Errorf("%w: before this run, the newest backup%s was %s old%s", repository.ErrUnsureTime, of, output.Duration(silence.Round(time.Second)), often),
+	return hint.With(pauseError(fmt.Sprintf("before this run, the newest backup%s was %s old%s", of, output.Duration(silence.Round(time.Second)), often)),
 		"check the clock of this machine with: date -u")
+}
+
+// pauseError describes a long time without a backup. It matches repository.ErrUnsureTime.
+type pauseError string
+
+func (e pauseError) Error() string { return repository.ErrUnsureTime.Error() + ": " + string(e) }
+func (e pauseError) Unwrap() error { return repository.ErrUnsureTime }
+
+// checkPause is checkSilence for the runs of a cluster. A save accepts a pause if the two runs before it came
+// after one, too: the schedule has then changed, and pruning must not wait for ever.
+func (d *decider) checkPause(isSave bool) error {
+	times := slices.DeleteFunc(d.runTimes(), func(t time.Time) bool { return repository.InFuture(t, d.now) })
+	followsPause := func(i int) bool { return i > 0 && checkSilence("", times[:i], times[i], shortSilence) != nil }
+	if n := len(times); isSave && followsPause(n-1) && followsPause(n-2) {
+		return nil
+	}
+	return checkSilence(d.cluster, times, d.now, shortSilence)
+}
+
+// postpone keeps all backups, because a save after a pause is no failure.
+func (p *Pruned) postpone(pause pauseError) {
+	for _, d := range p.Decisions {
+		if !d.Keep {
+			d.keepFor("pruning is postponed")
+		}
+	}
+	p.Notes = append(p.Notes, "pruning is postponed to a later save: "+string(pause)+"; unless the job has paused, check the clock with: date -u")
 }
 
 // silences maps each cluster to the reason why its backups may only seem old because of a

@@ -32,11 +32,6 @@ if has_lab; then
   chmod 700 /var/backups/sealed{,/*}
 fi
 
-# The recorded backups are as old as their release. After such a gap, a job doubts the clock and does not prune.
-for repository in /var/backups/{etcd,copy}/; do
-  etcdkit snapshot save "$repository" --config none --encrypt-to "$(public_key)"
-done
-
 # saves checks that a job stores an encrypted backup of the present state.
 saves() {
   local job=$1 repository=$2 state=$RANDOM
