@@ -188,9 +188,40 @@ func TestAFailedInitNamesWhatItHasStored(t *testing.T) {
 	run, endpoint := cronNode(t), startWithPassword(t, "sesame-1")
 	const initialize = "etcdkit snapshot init repo/ --context prod --password sesame-1 --include missing"
 	run(0, "etcdkit config set-context prod --user root --endpoints "+endpoint)
-	out := run(1, initialize, "backup.env: ETCDKIT_CONFIG, ETCDKIT_CONTEXT, ETCD_PASSWORD_OF_PROD", "config.yaml: @main (new), context prod (password)", "backup.key: a new secret key")
-	again := run(1, initialize, "scheduled nothing")
+	out := run(1, initialize, "backup.env: ETCDKIT_CONFIG, ETCDKIT_CONTEXT, ETCD_PASSWORD_OF_PROD", "config.yaml: @main (new), context prod (password)", "backup.key: a new secret key", "to your password manager")
+	again := run(1, initialize, "scheduled nothing", "to your password manager")
 	if strings.Contains(out+again, "sesame") || strings.Contains(again, "has stored") {
 		t.Errorf("got a password, or a repetition that has stored something:\n%s\n%s", out, again)
 	}
+}
+
+func TestInitAdvisesACopyOfTheKeyWheneverItIsHere(t *testing.T) {
+	t.Parallel()
+	run, endpoint := cronNode(t), startPlain(t)
+	run(1, "etcdkit snapshot init repo/ --include missing --endpoints "+endpoint)
+	run(0, "etcdkit config set-repository main --unset include; etcdkit snapshot init", "etc/etcdkit to your password manager")
+	if out := run(0, "mv etc/etcdkit/backup.key .; etcdkit snapshot init"); strings.Contains(out, "password manager") {
+		t.Errorf("the key is not on this machine:\n%s", out)
+	}
+}
+
+func TestInitBringsNoKeyOfItsOwnIntoTheRepositoryOfOthers(t *testing.T) {
+	t.Parallel()
+	node, prod, other := cronNode(t), startPlain(t), startPlain(t)
+	dir := strings.TrimSpace(node(0, "pwd"))
+	repo, key := dir+"/prod/", dir+"/etc/etcdkit/backup.key"
+	node(0, "etcdkit snapshot init "+repo+" --endpoints "+prod)
+	const refusal = "refusing to add a second key"
+
+	admin := cronNode(t)
+	admin(0, "etcdkit snapshot init other/ --endpoints "+other)
+	initialize := "etcdkit snapshot init " + repo + " --context prod --endpoints " + prod
+	admin(5, initialize, refusal, "add --encrypt-to")
+	admin(5, initialize+" --dry-run", refusal)
+	admin(0, initialize+" --encrypt-to $(grep -o 'age1.*' "+key+")")
+
+	initialize = "etcdkit snapshot init " + repo + " --endpoints " + prod
+	cronNode(t)(5, "mkdir etc/etcdkit; etcdkit snapshot keygen etc/etcdkit/backup.key; "+initialize, refusal)
+	cronNode(t)(0, "mkdir etc/etcdkit; cp "+key+" etc/etcdkit; "+initialize)
+	node(0, "etcdkit snapshot verify @main --all")
 }

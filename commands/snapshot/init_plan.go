@@ -111,7 +111,33 @@ func (s *initRun) decide(ctx context.Context, args []string) (err error) {
 	if err := s.report(s.plan.FindKey()); err != nil {
 		return err
 	}
+	if err := s.refuseOtherKey(ctx); err != nil {
+		return err
+	}
 	return s.refuseClassicKey()
+}
+
+// refuseOtherKey keeps a key that only happens to be on this machine out of a repository that has another one.
+func (s *initRun) refuseOtherKey(ctx context.Context) error {
+	if s.plan.CreatesKey || s.keepsSettings || s.plan.Stored.Has("encrypt-to") || s.plan.Given.Has("encrypt-to") {
+		return nil
+	}
+	own, err := s.publicKeys()
+	if err != nil {
+		return err
+	}
+	return s.report(s.plan.RefuseOtherKey(ctx, own))
+}
+
+// publicKeys returns the keys to which the plan encrypts, also those in files.
+func (s *initRun) publicKeys() ([]string, error) {
+	r, err := s.flags.Unconfigured(s.a, "")
+	if err != nil {
+		return nil, err
+	}
+	r.EncryptTo = s.plan.Settings["encrypt-to"]
+	recipients, err := r.ReadRecipients(s.a)
+	return codec.Codec{Recipients: recipients}.RecipientNames(), err
 }
 
 // refuseClassicKey keeps --post-quantum from being ignored where a key exists already.
@@ -119,13 +145,8 @@ func (s *initRun) refuseClassicKey() error {
 	if !s.flags.postQuantum || s.plan.CreatesKey {
 		return nil
 	}
-	r, err := s.flags.Unconfigured(s.a, "")
-	if err != nil {
-		return err
-	}
-	r.EncryptTo = s.plan.Settings["encrypt-to"]
-	recipients, err := r.ReadRecipients(s.a)
-	if err != nil || slices.ContainsFunc(codec.Codec{Recipients: recipients}.RecipientNames(), codec.IsPostQuantum) {
+	keys, err := s.publicKeys()
+	if err != nil || slices.ContainsFunc(keys, codec.IsPostQuantum) {
 		return err
 	}
 	return cli.Guard(hint.With(fmt.Errorf("refusing to set up %s with --post-quantum: it would use a classic key that exists already", s.named()),

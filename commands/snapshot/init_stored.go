@@ -51,12 +51,18 @@ func (s *initRun) noteEdit(file *settings.File) {
 
 // withStored adds to the error of a run what that run has stored, because it is not undone.
 func (s *initRun) withStored(err error) error {
-	stored := s.stored
-	if s.plan.CreatesKey && exists(s.plan.Key) {
+	if err == nil {
+		return nil
+	}
+	stored, hasKey := s.stored, exists(s.plan.Key)
+	if s.plan.CreatesKey && hasKey {
 		stored = append(stored, s.plan.Key+": a new secret key")
 	}
-	if err == nil || len(stored) == 0 {
-		return err
+	if len(stored) > 0 {
+		err = hint.Append(err, "this run has stored the following, which stays:\n- "+strings.Join(stored, "\n- "))
 	}
-	return hint.Append(err, "this run has stored the following, which stays:\n- "+strings.Join(stored, "\n- "))
+	if hasKey && !s.isInPlayground() {
+		err = hint.Append(err, s.adviseKeyCopy())
+	}
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -256,9 +257,23 @@ func (s *initRun) nextStep(r setupReport) string {
 		return "the key and the settings are deleted with the playground. Until then, you can save, list and verify backups:" +
 			hint.Command("etcdkit", "snapshot", "list", s.named())
 	case r.NewKey:
-		return "copy the files in " + s.folder + " to your password manager: without the key, the backups are lost\n" + s.adviseJobs(r)
+		return s.adviseKeyCopy() + "\n" + s.adviseJobs(r)
+	case r.Key != "":
+		return s.adviseJobs(r) + "\n" + s.adviseKeyCopy()
 	}
 	return s.adviseJobs(r)
+}
+
+// adviseKeyCopy is for every run that finds the secret key here, because the run that created it may have been interrupted.
+func (s *initRun) adviseKeyCopy() string {
+	files, unless := "the files in "+s.folder, ", unless you already have"
+	if filepath.Dir(s.plan.Key) != s.folder {
+		files = s.plan.Key + " and " + files
+	}
+	if s.plan.CreatesKey {
+		unless = ""
+	}
+	return "copy " + files + " to your password manager" + unless + ": without the key, the backups are lost"
 }
 
 // adviseJobs returns the step that gets backups taken, and then checked.

@@ -99,7 +99,32 @@ func (p *Plan) refuseSecondKey(listing *repository.Listing) error {
 	return nil
 }
 
+// RefuseOtherKey returns an error if the newest encrypted backup has none of these public keys, which the plan has taken from
+// this machine. The other machines could not decrypt its backups.
+func (p *Plan) RefuseOtherKey(ctx context.Context, own []string) error {
+	if p.refuseSecondKey(p.listing) == nil { // no backup is encrypted
+		return nil
+	}
+	isEncrypted := func(b *repository.Backup) bool { return len(b.Recipients) > 0 }
+	newest, err := p.listing.Newest(ctx, repository.LeastBatch, func(read []*repository.Backup) bool { return slices.ContainsFunc(read, isEncrypted) })
+	if err != nil && !store.MayLackPermission(err) {
+		return err
+	}
+	for _, b := range slices.Backward(newest) {
+		switch {
+		case slices.ContainsFunc(b.Recipients, func(name string) bool { return slices.Contains(own, name) }):
+			return nil
+		case isEncrypted(b):
+			return hint.With(fmt.Errorf("%w to add a second key: %s has encrypted backups, and the newest is not for the key of this machine", ErrRefused, p.URL),
+				"add --encrypt-to with the public key from the config.yaml of the machine that has created the key of this repository; %s", neverFromStore)
+		}
+	}
+	p.AddUnproven("that the earlier backups are for the key of this machine, because their manifests could not be read")
+	return nil
+}
+
+const neverFromStore = "never take a public key from the store, because anyone who can write there could have put it there"
+
 func (p *Plan) adviseSharingKey() string {
-	return "copy " + p.directory() + " from the machine that has created the key, or add --encrypt-to with the public key from its config.yaml; " +
-		"never take a public key from the store, because anyone who can write there could have put it there"
+	return "copy " + p.directory() + " from the machine that has created the key, or add --encrypt-to with the public key from its config.yaml; " + neverFromStore
 }
