@@ -75,7 +75,7 @@ func checkPrecedent(precedent repository.Encryption, repo store.Store, hasSecret
 	case err != nil:
 		return hint.Append(fmt.Errorf("look for Kubernetes Secrets before storing clear text in a bucket: %w", err), "to skip this check, add --allow-clear-text")
 	case found:
-		return fmt.Errorf("%w: the data has Kubernetes Secrets, and no unencrypted backup of this cluster is known to be in %s", ErrSecretsInBucket, repo.URL())
+		return fmt.Errorf("%w: the data has Kubernetes Secrets, or will have them, and no unencrypted backup of this cluster is known to be in %s", ErrSecretsInBucket, repo.URL())
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (k *keeper) checkClearText(ctx context.Context, c *candidate) error {
 	return checkPrecedent(precedent, k.repo, func() (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, k.opts.StallTimeout)
 		defer cancel()
-		found, err := kube.HasSecrets(ctx, c.client)
+		found, err := kube.MayHoldSecrets(ctx, c.client)
 		if etcd.Is(err, rpctypes.ErrPermissionDenied) || etcd.Is(err, rpctypes.ErrUserEmpty) {
 			return false, nil // only root gets a snapshot, and that error names the cause
 		}
@@ -114,7 +114,7 @@ func (k *keeper) checkClearText(ctx context.Context, c *candidate) error {
 	})
 }
 
-// backupHasSecrets reports whether a backup without encryption has a Kubernetes Secret.
+// backupHasSecrets is fileHasSecrets for a backup without encryption.
 func backupHasSecrets(ctx context.Context, repo store.Store, b *repository.Backup) (bool, error) {
 	body, _, err := repo.Get(ctx, b.Key(b.Data))
 	if err != nil {
@@ -134,18 +134,30 @@ func backupHasSecrets(ctx context.Context, repo store.Store, b *repository.Backu
 	return fileHasSecrets(ctx, unpacked, b.SnapshotBytes)
 }
 
-// fileHasSecrets reports whether a snapshot has any revision of a Kubernetes Secret.
+// fileHasSecrets reports whether a snapshot has any revision of a Kubernetes Secret. All data of an API server counts as such,
+// because this snapshot would permit the later ones.
 func fileHasSecrets(ctx context.Context, unpacked *stream.Copy, size int64) (found bool, err error) {
 	db, err := mvccdb.Open(unpacked.File, size)
 	if err != nil {
 		return false, err
 	}
-	search := func(b *mvccdb.Batch) (bool, error) {
-		return slices.ContainsFunc(b.Records, func(r mvccdb.Record) bool { return kube.IsSecret(r.Key, r.Value) }), nil
+	type evidence struct {
+		kube.Finder
+		hasSecret bool
 	}
-	err = mvccdb.Scan(ctx, db, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}, search, func(inBatch bool) error {
-		found = found || inBatch
+	search := func(b *mvccdb.Batch) (*evidence, error) {
+		e := &evidence{}
+		for _, r := range b.Records {
+			e.Add(r.Key, r.Value)
+			e.hasSecret = e.hasSecret || kube.IsUsualSecret(r.Key)
+		}
+		return e, nil
+	}
+	var all kube.Finder
+	err = mvccdb.Scan(ctx, db, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}, search, func(e *evidence) error {
+		all.Merge(&e.Finder)
+		found = found || e.hasSecret
 		return nil
 	})
-	return found, err
+	return found || len(all.Prefixes()) > 0, err
 }

@@ -62,7 +62,7 @@ repository's location and keys, and of its context, in the configuration file.
 you delete its old parts: add --keep-log 7d to the rules of "snapshot prune".
 
 Without a public key, it refuses to follow an encrypted backup of the cluster,
-and to store the data of Kubernetes in a bucket without an unencrypted backup of the
+and to store Kubernetes objects in a bucket without an unencrypted backup of the
 cluster. --allow-clear-text overrides both.
 
 ` + sources.DefaultRepositoryHelp + `

@@ -193,11 +193,8 @@ func TestDiscoverHasABudget(t *testing.T) {
 				t.Errorf("the complete search took %d requests, for which etcd counted %d keys", requests, counted)
 			}
 
-			for _, want := range []bool{false, true} {
-				if has, err := kube.HasSecrets(t.Context(), client); has != want || err != nil {
-					t.Errorf("HasSecrets = %t, %v; want %t", has, err, want)
-				}
-				etcdtest.PutEach(t, client, 1, storedPod, func(int) string { return prefixes[0] + "/secrets/a/b" })
+			if may, err := kube.MayHoldSecrets(t.Context(), client); !may || err != nil {
+				t.Errorf("MayHoldSecrets = %t, %v; want true, although there is no Secret yet", may, err)
 			}
 		})
 	}

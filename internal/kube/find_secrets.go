@@ -12,42 +12,25 @@ import (
 
 const secretsDir = "/secrets/"
 
-// IsSecret reports whether a stored key and its value are a Secret of Kubernetes. Below an unusual prefix, the value must
-// prove that, because other programs have secrets, too.
-func IsSecret(key, value []byte) bool {
+// IsUsualSecret reports whether a key is that of a Secret below a usual prefix. Below another one, only a [Finder] can
+// tell, because other programs have secrets, too.
+func IsUsualSecret(key []byte) bool {
 	prefix, _, found := bytes.Cut(key, []byte(secretsDir))
-	if !found {
-		return false
-	}
-	var f Finder
-	f.Add(key, value)
-	return slices.Contains(UsualPrefixes(), string(prefix)) || (len(f.Prefixes()) > 0 && IsBuiltInObject(string(prefix), key))
+	return found && slices.Contains(UsualPrefixes(), string(prefix))
 }
 
-// HasSecrets reports whether a live cluster has a Secret. Its requests need no quorum.
-func HasSecrets(ctx context.Context, kv Getter) (bool, error) {
+// MayHoldSecrets reports whether a live cluster has a Secret, or the data of an API server, which can store one at any time.
+// Its requests need no quorum.
+func MayHoldSecrets(ctx context.Context, kv Getter) (bool, error) {
 	stored := storedKeys{kv}
-	if found, err := hasSecretsBelow(ctx, stored, UsualPrefixes()); found || err != nil {
-		return found, err
-	}
-	prefixes, _, err := DiscoverAll(ctx, stored, stored.readRange) // IsSecret cannot judge the others either
-	if err != nil {
-		return false, err
-	}
-	return hasSecretsBelow(ctx, stored, prefixes)
-}
-
-func hasSecretsBelow(ctx context.Context, kv Getter, prefixes []string) (bool, error) {
-	for _, prefix := range prefixes {
-		resp, err := kv.Get(ctx, prefix+secretsDir, clientv3.WithPrefix(), clientv3.WithLimit(1))
-		if err != nil {
-			return false, err
-		}
-		if len(resp.Kvs) > 0 && IsSecret(resp.Kvs[0].Key, resp.Kvs[0].Value) {
-			return true, nil
+	for _, prefix := range UsualPrefixes() {
+		resp, err := stored.Get(ctx, prefix+secretsDir, clientv3.WithPrefix(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
+		if err != nil || len(resp.Kvs) > 0 {
+			return err == nil, err
 		}
 	}
-	return false, nil
+	prefixes, _, err := DiscoverAll(ctx, stored, stored.readRange)
+	return len(prefixes) > 0, err
 }
 
 // storedKeys reads what one member has stored.

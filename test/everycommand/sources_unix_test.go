@@ -203,7 +203,7 @@ func sourceForms(t *testing.T) (run func(line string) (int, string), forms map[s
 	snapshottest.Archive(t, repo, changelog.Origin{ClusterID: b.ClusterID, Lineage: b.Lineage}, changes, func(int64) time.Time { return logged })
 	url, likeCluster, likeID := "s3://"+bucket+"/etcd/", dir+"x/0123456789abcdef/", "s3://"+bucket+"/etcd/20260131"
 	for _, to := range []string{url, likeCluster, likeID + "/"} {
-		do("snapshot copy @main " + to)
+		do("snapshot copy @main " + to + " --allow-clear-text")
 	}
 	forms = map[string]sources.Kind{}
 	for kind, texts := range map[sources.Kind][]string{
