@@ -9,16 +9,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // ErrChanged means that an object was replaced while it was being read.
 var ErrChanged = errors.New("the object was replaced while it was being read")
 
-// maxResumes limits how often the download of one object resumes after its
-// connection broke.
 const (
-	maxResumes = 50
+	// leastRate is the bytes per second that a download must reach while it keeps breaking, on average over Options.RetryFor.
+	leastRate = 32 << 10
+	// resumeWait is the pause after a connection that has brought less than leastRate bytes.
 	resumeWait = 300 * time.Millisecond
 )
 
@@ -33,25 +35,31 @@ type download struct {
 	// reopen returns the rest of the same object.
 	reopen func(off int64) (io.ReadCloser, error)
 
-	off     int64
-	resumes int
-	since   time.Time // of the first break after which nothing came, zero if something did
+	off      int64
+	reopened int64 // the offset at which the body begins
+
+	// A series of breaks ends when enough has arrived. Its time leaves out that in which the caller processes the data.
+	isBreaking bool
+	firstBreak int64 // its offset
+	spent      time.Duration
 }
 
 func (d *download) Read(p []byte) (int, error) {
 	for {
+		start := time.Now()
 		n, err := d.body.Read(p)
 		d.off += int64(n)
-		if n > 0 {
-			d.since = time.Time{}
-		}
+		d.spent += time.Since(start)
 		if err == nil || (d.off >= d.size && err == io.EOF) { // the bare EOF is the end
 			return n, err
 		}
 		if n > 0 { // the next read returns the error
 			return n, nil
 		}
-		if !d.mayResume() {
+		if d.ctx.Err() != nil || d.off >= d.size {
+			return 0, err
+		}
+		if err := d.checkProgress(err); err != nil {
 			return 0, err
 		}
 		if d.opts.Retrying != nil {
@@ -63,23 +71,32 @@ func (d *download) Read(p []byte) (int, error) {
 	}
 }
 
-// mayResume reports whether to resume after a break. It waits first if nothing
-// arrived since the last break.
-func (d *download) mayResume() bool {
-	now := time.Now()
-	if d.since.IsZero() {
-		d.since = now
-	} else {
-		_ = sleep.For(d.ctx, resumeWait)
+// checkProgress notes a break, and returns an error if too little has arrived for Options.RetryFor.
+func (d *download) checkProgress(cause error) error {
+	arrived := d.off - d.firstBreak
+	if !d.isBreaking || float64(arrived) >= leastRate*d.opts.RetryFor.Seconds() {
+		d.isBreaking, d.firstBreak, d.spent = true, d.off, 0
 	}
-	d.resumes++
-	return d.ctx.Err() == nil && d.off < d.size && d.resumes <= maxResumes && now.Sub(d.since) <= d.opts.RetryFor
+	if d.spent <= d.opts.RetryFor {
+		return nil
+	}
+	if errors.Is(cause, io.ErrUnexpectedEOF) || errors.Is(cause, io.EOF) {
+		cause = ErrTruncated
+	}
+	return hint.With(fmt.Errorf("read %s: %w: the download kept breaking, and only %s arrived in %s",
+		d.URL()+d.key, cause, output.Bytes(arrived), output.Duration(d.spent.Round(time.Second))),
+		"check the network and the proxies between this machine and the store")
 }
 
 // resume asks for the rest of the object.
 func (d *download) resume() error {
+	defer func(start time.Time) { d.spent += time.Since(start) }(time.Now())
 	_ = d.body.Close() // it is broken
-	d.body = http.NoBody
+
+	if d.spent > 0 && d.off-d.reopened < leastRate { // the first break of a series has no pause
+		_ = sleep.For(d.ctx, resumeWait) // the request sees the end of ctx
+	}
+	d.body, d.reopened = http.NoBody, d.off
 	body, err := d.reopen(d.off)
 	if err == nil {
 		d.body = body

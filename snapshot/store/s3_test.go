@@ -308,7 +308,7 @@ func TestNothingIsCompressedOnTheWayAndAShortBodyIsAnError(t *testing.T) {
 			t.Error("compression was offered to the store")
 		}
 		w.Header().Set("Content-Length", "1000")
-		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+		w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
 		_, _ = w.Write(make([]byte, 400)) // the server closes: 600 are missing
 	}))
 	defer srv.Close()

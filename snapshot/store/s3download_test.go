@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,6 +47,7 @@ func TestADownloadGoesOnWhereItBroke(t *testing.T) {
 		"cut once":                 {{Method: http.MethodGet, Path: "/x", CutBody: 1 << 20, Times: 1}},
 		"cut at once":              {{Method: http.MethodGet, Path: "/x", CutBody: faultproxy.AtOnce, Times: 1}},
 		"cut again and again":      {{Method: http.MethodGet, Path: "/x", CutBody: 400 << 10, Times: 6}},
+		"cut each time":            {{Method: http.MethodGet, Path: "/x", CutBody: 40 << 10}},
 		"cut, then 503 for a time": {{Method: http.MethodGet, Path: "/x", CutBody: 1 << 20, Times: 1}, {Method: http.MethodGet, Path: "/x", Skip: 1, Status: 503, Times: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -77,6 +80,34 @@ func TestADownloadThatAlwaysBreaksEnds(t *testing.T) {
 	}
 	if n := len(proxy.Requests()); n > 200 {
 		t.Errorf("%d requests for one object", n)
+	}
+}
+
+func TestADownloadThatStallsAfterAFewBytesEnds(t *testing.T) {
+	const size = 1 << 20
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		off := 0
+		_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &off) // the first request has none
+		w.Header().Set("ETag", `"same"`)
+		w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
+		w.Header().Set("Content-Length", fmt.Sprint(size-off))
+		if off > 0 {
+			w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", off, size-1, size))
+			w.WriteHeader(http.StatusPartialContent)
+		}
+		_, _ = w.Write(make([]byte, 100))
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	}))
+	defer server.Close()
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	s := open(t, "s3://bucket/", store.Options{Endpoint: server.URL, Region: "us-east-1", StallTimeout: 200 * time.Millisecond, RetryFor: time.Second})
+	_, err := get(s, t.Context(), "x")
+	if err == nil || !strings.Contains(err.Error(), "stalled") || requests.Load() > 10 {
+		t.Errorf("got %v after %d requests, want a stall after a few", err, requests.Load())
 	}
 }
 

@@ -27,7 +27,7 @@ func (s *S3) getOptions() minio.GetObjectOptions {
 }
 
 // Get implements Store. If the connection breaks, the download resumes. It fails
-// after RetryFor without a byte.
+// after RetryFor without enough progress.
 func (s *S3) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
 	var body io.ReadCloser
 	var info minio.ObjectInfo
