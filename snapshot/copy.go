@@ -123,7 +123,7 @@ func (c *copier) run(ctx context.Context, from, to store.Store) (_ []CopiedBacku
 		failed = append(failed, refused...)
 	}
 	results, errs := c.copyEach(ctx, wanted)
-	return results, errors.Join(append(failed, errs...)...)
+	return results, errors.Join(append(failed, repository.JoinByCause(errs))...)
 }
 
 // copyEach copies backups side by side. The newest one is the most important, so it goes first, and alone. There is no result

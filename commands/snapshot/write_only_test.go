@@ -33,3 +33,22 @@ func TestAWriteOnlyJobIsQuietAndItsBackupsArePruned(t *testing.T) {
 		t.Errorf("got %q, want two backups", names)
 	}
 }
+
+func TestOneCauseForManyBackupsIsReportedOnce(t *testing.T) {
+	server := s3test.Start(t, s3test.Options{})
+	server.Setenv(t)
+	proxy := faultproxy.NewHTTP(t, server.URL)
+	proxy.Add(faultproxy.Rule{Method: http.MethodPut, Status: http.StatusForbidden, Code: "AccessDenied"})
+	m, bucket := newWithMain(t, "DIR/repo/"), "s3://"+server.Bucket(t)
+	for range 5 {
+		m.must("snapshot save @main")
+	}
+	m.must("snapshot copy @main " + bucket + "/a/ --to-s3-endpoint " + server.URL)
+	for _, line := range []string{"copy @main " + bucket + "/b/ --to-s3-endpoint ", "verify " + bucket + "/a/ --all --s3-endpoint "} {
+		got := m.run("snapshot " + line + proxy.URL)
+		_, message, _ := strings.Cut(got.Err, "error: ")
+		if got.Code == 0 || strings.Count(message, "permission denied") != 1 || !strings.Contains(message, "the same for 4 more backups") {
+			t.Errorf("%s: exit code %d\n%s", line, got.Code, got.Err)
+		}
+	}
+}

@@ -3,7 +3,6 @@ package verify
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 
@@ -51,5 +50,5 @@ func Backups(ctx context.Context, repo store.Store, all []*repository.Backup, op
 	if i := slices.IndexFunc(errs, isFinal); i >= 0 {
 		errs = append(errs[:i+1], slices.DeleteFunc(errs[i+1:], isFinal)...) // they have the same cause
 	}
-	return slices.DeleteFunc(results, func(v *repository.Verification) bool { return v == nil }), errors.Join(errs...)
+	return slices.DeleteFunc(results, func(v *repository.Verification) bool { return v == nil }), repository.JoinByCause(errs)
 }
