@@ -111,7 +111,7 @@ func (t *Timeline) windowsOf(lineage string) (all Windows) {
 		if len(all) == 0 {
 			t.findBeginning(w, bases)
 		} else {
-			w.Before = w.Bases[0].GapFrom(all[len(all)-1].Last + 1)
+			w.Before = w.gapSince(all[len(all)-1])
 		}
 		w.Before.Fork = w.log.forkIn(Span{w.First - w.Before.Missing, w.First - 1})
 		t.findSizeAndTime(w)
@@ -123,6 +123,20 @@ func (t *Timeline) windowsOf(lineage string) (all Windows) {
 		w.MissingAfter = max(0, bases[len(bases)-1].Latest-w.Last-1)
 	}
 	return all
+}
+
+// gapSince returns the gap between an earlier window and this one. If the log begins anew at the end of that window, a prune has
+// deleted the base there. The parts after it are still stored, so a later gap does not grow by them.
+func (w *Window) gapSince(before *Window) Gap {
+	base, last := w.Bases[0], before.Last
+	if slices.Contains(before.log.Restarts, last) {
+		for _, s := range joinParts(before.log.Parts, nil) {
+			if s.Has(last+1) && s.Last+1 < base.Latest {
+				return base.GapFrom(s.Last + 1)
+			}
+		}
+	}
+	return base.GapFrom(last + 1)
 }
 
 // groupByReach puts each base, sorted by revision, into the window of the one before it if the log leads there.
@@ -227,7 +241,7 @@ func (w *Window) loggedAfter(bases []*Backup) (revision int64, mayBeOlder bool) 
 // be compared with earlier backups. Only a contradiction shows that the revisions between both logs never existed.
 func (t *Timeline) addGapBetweenLineages(before, w *Window) {
 	base := w.Bases[0]
-	gap := base.GapFrom(before.Last + 1)
+	gap := w.gapSince(before)
 	mayContinue := base.isLaterBase() && base.Unproven && !slices.Contains(base.Apart, before.Lineage)
 	if mayContinue && gap.Missing > w.Before.Missing && t.facts.Records.Pruned[w.Lineage] == 0 {
 		gap.Fork = w.Before.Fork
