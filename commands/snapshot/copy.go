@@ -137,7 +137,9 @@ func runSnapshotCopy(ctx context.Context, a *app.App, source *sources.Source, to
 			return err
 		}
 		a.Note("no backups in %s", from.URL())
-		noteForeign(ctx, a, from)
+		if countForeign(ctx, a, from) > 0 {
+			a.Warn("snapshots of other tools were not copied; to import one, name it as FROM. To see them, run:%s", hint.Command("etcdkit", "snapshot", "list", from.URL()))
+		}
 	}
 	var logs []*changelog.CopiedLog
 	var logErr error

@@ -63,15 +63,13 @@ func findForeign(ctx context.Context, a *app.App, found *repository.Contents) []
 	return append([]repository.Foreign{}, foreign...)
 }
 
-// noteForeign says that a copy has left out the snapshots of other tools, if there are any.
-func noteForeign(ctx context.Context, a *app.App, from store.Store) {
-	found, err := repository.ReadContents(ctx, from, "")
+// countForeign returns the number of the snapshots of other tools in a repository.
+func countForeign(ctx context.Context, a *app.App, repo store.Store) int {
+	found, err := repository.ReadContents(ctx, repo, "")
 	if err != nil {
-		return // the copy reports what it cannot read
+		return 0 // the command reports what it cannot read
 	}
-	if len(findForeign(ctx, a, found)) > 0 {
-		a.Warn("snapshots of other tools were not copied; to import one, name it as FROM. To see them, run:%s", hint.Command("etcdkit", "snapshot", "list", from.URL()))
-	}
+	return len(findForeign(ctx, a, found))
 }
 
 // writeForeign lists the snapshots of other tools.

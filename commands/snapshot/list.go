@@ -77,6 +77,9 @@ usage or configuration.`,
 			for _, lost := range slices.Concat(warnings, found.VanishedWarnings(location, a.Now())) {
 				a.Warn("%s", lost)
 			}
+			if advice := adviseUnpruned(ctx, found, repo.Location); advice != "" && err == nil {
+				a.Note("%s", advice)
+			}
 			stays := findExemptions(ctx, repo.Store, found, cluster, a.Now())
 			return errors.Join(a.Print(listResult(found, stays, foreign, repo.Folder(), a.Now())), unreadBackups(found.Backups), sources.StoreKind(err))
 		}),
@@ -352,7 +355,7 @@ func backupState(b *repository.Backup) string {
 func verifiedAgo(b *repository.Backup, now time.Time) string {
 	v := b.Verified
 	if v == nil {
-		return "never"
+		return unverified(b)
 	}
 	found := string(v.Result)
 	if v.Result == repository.ResultOK {
@@ -361,9 +364,17 @@ func verifiedAgo(b *repository.Backup, now time.Time) string {
 	return output.Roughly(now.Sub(v.At)) + ", " + found
 }
 
+// unverified describes a backup for which no verification counts.
+func unverified(b *repository.Backup) string {
+	if b.HasLostData() {
+		return "none"
+	}
+	return "never"
+}
+
 func verified(b *repository.Backup) string {
 	if b.Verified == nil {
-		return "never"
+		return unverified(b)
 	}
 	return fmt.Sprintf("%s %s, %s", levelName(b.Verified.Level), b.Verified.Result, output.Time(b.Verified.At))
 }

@@ -117,6 +117,13 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 	}
 	opts.Runs = repository.Runs{Dir: sources.RunsDir(a)}
 	pruned, err := retention.Prune(ctx, repo, opts)
+	if err == nil && len(pruned.Decisions) == 0 {
+		a.Note("no backups in %s", target)
+		if n := countForeign(ctx, a, repo); n > 0 {
+			a.Warn("kept %s of other tools: prune deletes only the backups that etcdkit has saved to a repository. To see them, run:%s",
+				output.Count(n, "snapshot"), hint.Command("etcdkit", "snapshot", "list", target))
+		}
+	}
 	if pruned != nil {
 		reportPruning(ctx, a, repo, pruned)
 		err = errors.Join(a.Print(prunedResult(pruned)), err)

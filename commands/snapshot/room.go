@@ -18,9 +18,41 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// adviseRoom gives the way out if the reserve of etcd's disk has stopped a write to a repository. Only a save that succeeds
-// prunes, so the refusal would repeat for ever. It returns other errors unchanged.
+// adviseRoom gives the way out if a repository has no room for a write. It returns other errors unchanged.
 func adviseRoom(ctx context.Context, a *app.App, err error, located *sources.Repo, hasTypedRules bool) error {
+	if !store.IsFull(err) {
+		return err
+	}
+	err = adviseReserve(ctx, a, err, located, hasTypedRules)
+	repo, openErr := located.OpenTarget(ctx, a)
+	if openErr != nil {
+		return err
+	}
+	found, readErr := repository.ReadContents(ctx, repo, "")
+	if readErr != nil || found.LoadSuccessions(ctx) != nil {
+		return err
+	}
+	location, flags := nameInAdvice(a, located, repo)
+	if advice := adviseUnpruned(ctx, found, location, flags...); advice != "" {
+		return hint.Append(err, advice)
+	}
+	return err
+}
+
+// nameInAdvice returns how a printed command names a repository, and the flags that it then needs.
+func nameInAdvice(a *app.App, located *sources.Repo, repo store.Store) (location string, flags []string) {
+	switch {
+	case located.Name == "":
+		return repository.PlaceOf(repo), nil
+	case a.IsJob: // a chat message changes each @, so the command could not be pasted
+		return repository.PlaceOf(repo), []string{"--config", a.Global.File.Path}
+	}
+	return "@" + located.Name, nil
+}
+
+// adviseReserve gives the way out if the reserve of etcd's disk has stopped a write to a repository. Only a save that succeeds
+// prunes, so the refusal would repeat for ever. It returns other errors unchanged.
+func adviseReserve(ctx context.Context, a *app.App, err error, located *sources.Repo, hasTypedRules bool) error {
 	refusal, ok := errors.AsType[*freespace.ReserveError](err)
 	if !ok || store.IsRemote(located.Path) {
 		return err
@@ -56,14 +88,8 @@ func pruneAdvice(ctx context.Context, a *app.App, located *sources.Repo, hasType
 		return ""
 	}
 	opts := retention.PruneOptions{Policy: located.Keep, Continued: true, Runs: repository.Runs{Dir: sources.RunsDir(a)}, Now: a.Now}
-	prune := []string{"etcdkit", "snapshot", "prune", repository.PlaceOf(repo)}
-	switch {
-	case located.Name == "":
-	case a.IsJob: // a chat message changes each @, so the command could not be pasted
-		prune = append(prune, "--config", a.Global.File.Path)
-	default:
-		prune[3] = "@" + located.Name
-	}
+	location, flags := nameInAdvice(a, located, repo)
+	prune := append([]string{"etcdkit", "snapshot", "prune", location}, flags...)
 	if len(listing.Clusters()) > 1 {
 		opts.Cluster, opts.Continued = cluster, false
 		prune = append(prune, "--cluster-id", cluster)

@@ -147,3 +147,19 @@ func TestAnArchiverWithoutRoomKeepsItsSpoolAndResumes(t *testing.T) {
 		return strings.Contains(value, "kept")
 	})
 }
+
+func TestTheErrorForAFullDiskNamesTheBackupsOfReplacedClusters(t *testing.T) {
+	t.Parallel()
+	s, old := newOnSmallDisk(t), etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]
+	s.succeed("config", "set-repository", "main", s.repo, "--keep-last", "1")
+	s.succeed("put", "/app/0", "v", "--endpoints", old)
+	for _, endpoint := range []string{old, s.Endpoint} {
+		s.succeed("config", "set-context", "staging", "--endpoints", endpoint)
+		s.succeed("snapshot", "save", "@main", "--context", "staging")
+	}
+	s.Leave(freespace.ReserveBytes + 1<<20)
+	code, out := s.run("snapshot", "save", "@main", "--context", "staging")
+	if code != 1 || !strings.Contains(out, "1 backup of 1 replaced cluster") || !strings.Contains(out, "snapshot delete @main/") {
+		t.Errorf("exit code %d\n%s", code, out)
+	}
+}

@@ -28,7 +28,8 @@ type Backup struct {
 	Manifest
 	// Problem says why the backup cannot be used. It is "" if no problem is known.
 	Problem string `json:"problem,omitempty"`
-	// Verified is the verification that counts: a bad one until one of at least its depth succeeds, otherwise the deepest good one.
+	// Verified is the verification that counts: a bad one until one of at least its depth succeeds, otherwise the deepest good one,
+	// unless its data is now missing or truncated.
 	Verified *Verification `json:"verified,omitempty"`
 
 	// Unreadable is true if the manifest or the data could not be read, so the backup may be good.
@@ -57,6 +58,9 @@ func (b *Backup) Good() bool { return b.Quorum && b.isIntact() }
 func (b *Backup) isIntact() bool {
 	return b.Problem == "" && (b.Verified == nil || b.Verified.Result != ResultBad)
 }
+
+// HasLostData reports whether the data of a valid manifest is missing, or has another size.
+func (b *Backup) HasLostData() bool { return b.Schema != 0 && b.Problem != "" && !b.Unreadable }
 
 // LacksData reports whether the store has said that the data object does not exist.
 func (b *Backup) LacksData() bool { return b.lacksData }

@@ -398,6 +398,9 @@ func (l *Listing) backup(ctx context.Context, o Object) (*Backup, error) {
 		return nil, err
 	}
 	b.Verified, b.unreadRecord, err = readStanding(ctx, l.Repo, b.records)
+	if b.HasLostData() && b.Verified != nil && b.Verified.Result == ResultOK { // that is no longer the data that was verified
+		b.Verified = nil
+	}
 	return b, err
 }
 

@@ -34,9 +34,13 @@ func (f *RepoFlags) Open(ctx context.Context, a *app.App, s *Source, opts reposi
 		return nil, hint.With(fmt.Errorf("%s: %w: it has neither the member/snap of a data directory nor the backups of a repository", s.Text, repository.ErrNoBackup),
 			"name the directory in etcd's --data-dir flag, or a file; to see if other tools have stored snapshots here, run:%s", hint.Command("etcdkit", "snapshot", "list", s.Text))
 	case s.Store != nil:
-		o, err = f.openBackup(ctx, a, s, opts)
+		var leftOut []string
+		o, leftOut, err = f.openBackup(ctx, a, s, opts)
 		if err != nil {
 			err = f.adviseTime(a, s, s.ExplainEmpty(ctx, a, err))
+		}
+		if len(leftOut) > 0 && lacksMoment(err) {
+			err = f.nameLeftOut(a, s, opts.Moment, leftOut, err)
 		}
 	case s.Single != nil:
 		o, err = s.Single.Open(ctx, s.Path, opts)
@@ -60,25 +64,31 @@ func (f *RepoFlags) Open(ctx context.Context, a *app.App, s *Source, opts reposi
 }
 
 // openBackup opens a backup of the cluster that the source names, or else of the one that the user has selected.
-func (f *RepoFlags) openBackup(ctx context.Context, a *app.App, s *Source, opts repository.OpenOptions) (*repository.Opened, error) {
+// leftOut are the other clusters, if it has selected one of several for a moment.
+func (f *RepoFlags) openBackup(ctx context.Context, a *app.App, s *Source, opts repository.OpenOptions) (o *repository.Opened, leftOut []string, err error) {
 	name := cmp.Or(s.Backup, Latest)
 	opts.Typed = repository.Place{Repository: store.WithSlash(s.Location), Cluster: s.Cluster, Name: s.Backup}
 	if s.listed != nil {
-		return s.listed.OpenWithNotes(ctx, s.Store, opts)
+		o, err = s.listed.OpenWithNotes(ctx, s.Store, opts)
+		return o, nil, err
 	}
-	o, err := repository.OpenBackup(ctx, s.Store, s.Cluster, name, opts)
+	o, err = repository.OpenBackup(ctx, s.Store, s.Cluster, name, opts)
 	ambiguous, ok := errors.AsType[*repository.AmbiguousError](err)
 	if !ok {
 		if isMissing := errors.Is(err, repository.ErrNoBackup) || errors.Is(err, repository.ErrBase) || errors.Is(err, repository.ErrMoment); isMissing || err == nil {
 			WarnOfHidden(ctx, a, s.Store, s.Cluster, isMissing)
 		}
-		return o, err
+		return o, nil, err
 	}
 	cluster, askErr := f.selectedCluster(ctx, a, ambiguous, opts.Moment.Time)
 	if cluster == "" {
-		return nil, cmp.Or(askErr, err)
+		return nil, nil, cmp.Or(askErr, err)
 	}
-	return repository.OpenBackup(ctx, s.Store, cluster, name, opts)
+	if opts.Moment.IsSet() && !opts.LogOptional {
+		leftOut = ambiguous.Others(cluster)
+	}
+	o, err = repository.OpenBackup(ctx, s.Store, cluster, name, opts)
+	return o, leftOut, err
 }
 
 // Taken returns when the data of an opened source was current. Without a manifest, that is the last change of its file.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -37,15 +38,45 @@ func (f *RepoFlags) adviseRefusedTime(ctx context.Context, a *app.App, s *Source
 	}
 	typedCluster, _ := f.cmd.Flags().GetString("cluster-id") // "" if the command lacks the flag
 	err := repository.RequireLog(ctx, s.Store, cmp.Or(s.Cluster, typedCluster), s.Moment.Time)
+	var leftOut []string
 	if several, found := errors.AsType[*repository.AmbiguousError](err); found {
 		if cluster, _ := f.selectedCluster(ctx, a, several, s.Moment.Time); cluster != "" {
-			err = repository.RequireLog(ctx, s.Store, cluster, s.Moment.Time)
+			leftOut, err = several.Others(cluster), repository.RequireLog(ctx, s.Store, cluster, s.Moment.Time)
 		}
 	}
 	if noLog, found := errors.AsType[*repository.NoLogError](err); found && noLog.Nearest() != nil {
-		return hint.Replace(refusal, "%s", f.offerBackups(a, s, noLog))
+		refusal = hint.Replace(refusal, "%s", f.offerBackups(a, s, noLog))
+	}
+	if len(leftOut) > 0 && lacksMoment(err) {
+		return f.nameLeftOut(a, s, s.Moment, leftOut, refusal)
 	}
 	return refusal
+}
+
+// lacksMoment reports whether an error says that a cluster has nothing for a moment.
+func lacksMoment(err error) bool {
+	if noLog, found := errors.AsType[*repository.NoLogError](err); found {
+		return noLog.Before == nil
+	}
+	return errors.Is(err, repository.ErrNoLog) || errors.Is(err, repository.ErrMoment) || errors.Is(err, repository.ErrNoBackup)
+}
+
+// nameLeftOut adds the clusters that were not searched for a moment to an error, with the commands that search the newest of them.
+func (f *RepoFlags) nameLeftOut(a *app.App, s *Source, m repository.Moment, clusters []string, err error) error {
+	const most = 3
+	shown := clusters[:min(len(clusters), most)]
+	names := strings.Join(shown, ", ")
+	var next strings.Builder
+	next.WriteString("to search the other backups:")
+	for _, cluster := range shown {
+		next.WriteString(f.repeatWith(a, s, s.In(cluster).At(m).String()))
+	}
+	if len(clusters) > most {
+		names += " and " + output.Count(len(clusters)-most, "earlier cluster")
+		next.WriteString("\nto see all clusters:" + hint.Command("etcdkit", "snapshot", "list", s.Folder()))
+	}
+	err = fmt.Errorf("%w; only one cluster was searched, and the repository also has backups of %s", err, names)
+	return hint.Replace(err, "%s", strings.TrimSpace(next.String()+"\n"+hint.Of(err)))
 }
 
 // offerBackups names the backups around a time, with the command for the one that comes nearest.
@@ -75,7 +106,7 @@ func (f *RepoFlags) repeatWith(a *app.App, s *Source, backup string) string {
 		args = JoinBackup(args)
 	}
 	flags := slices.DeleteFunc(OwnFlags(f.cmd), func(flag string) bool {
-		return strings.HasPrefix(flag, "--to-time=") || strings.HasPrefix(flag, "--unknown-lease-ttl=")
+		return strings.HasPrefix(flag, "--to-time=") || strings.HasPrefix(flag, "--to-revision=") || strings.HasPrefix(flag, "--unknown-lease-ttl=")
 	})
 	if i := slices.Index(flags, "--from="+s.typed); i >= 0 {
 		flags[i] = "--from=" + backup
