@@ -31,7 +31,7 @@ type Outcome struct {
 	*Saved
 	Pruned  *retention.Pruned // nil if the run has not pruned
 	Failure error             // the backup has a flaw, or pruning has failed
-	Loss    error             // a repository.ErrLoss for as long as the age check reports it, or a repository.ErrUnchecked
+	Loss    error             // a repository.ErrLoss for as long as the age check reports it, a *repository.DestroyedError, or a repository.ErrUnchecked
 }
 
 // Backup saves a snapshot in a repository, and judges it. It prunes only if the backup passes, because a flawed one must
@@ -56,6 +56,9 @@ func Backup(ctx context.Context, src Source, repo store.Store, opts BackupOption
 	}
 	if (o.before != nil || !o.isWriteOnly) && !o.NewRepository && ctx.Err() == nil {
 		o.checkLoss(ctx, repo, opts.Now())
+	}
+	if err := o.CheckValues(); err != nil && !errors.Is(o.Loss, repository.ErrLoss) {
+		o.Loss = fmt.Errorf("the backup was saved, but %w", err)
 	}
 	return o, nil
 }

@@ -74,6 +74,8 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 		m, err := c.save(ctx, opts, run, put)
 		if err == nil {
 			saved.Manifest, saved.after, saved.replaced, saved.flawless = m, c.after, c.replaced, c.flawless
+			saved.zeroed = c.zeroed
+			saved.judgeZeros(nil)
 			saved.warn(c)
 			return saved, nil
 		}
@@ -158,6 +160,7 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 		return nil, err
 	}
 	m.SnapshotBytes, m.SnapshotSHA256 = plain.Size, plain.Sum
+	c.dropReplaced(ctx)
 	if put.stored != nil {
 		put.stored(ctx, c, m)
 	}
@@ -225,6 +228,13 @@ func (c *candidate) stream(ctx context.Context, opts SaveOptions, m *repository.
 	}
 	if err == nil && full != nil {
 		c.flawless, _ = full.Finish(ctx) // otherwise, the file is examined
+	}
+	switch {
+	case err != nil:
+	case c.flawless != nil:
+		c.zeroed = c.flawless.Origins.Zeroed
+	case content.found != nil:
+		c.zeroed = content.found.Origins.Zeroed
 	}
 	m.StoredBytes, m.StoredSHA256 = stored.N, plain.Sum
 	if !opts.Plain() {

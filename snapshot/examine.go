@@ -49,16 +49,22 @@ func (s *Saved) examine(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("check the snapshot: %w", err)
 	}
-	return examineDatabase(ctx, m, db)
+	zeroed, err := examineDatabase(ctx, m, db)
+	if err == nil {
+		s.zeroed, err = dropReplacedIn(ctx, db, zeroed)
+	}
+	return err
 }
 
-func examineDatabase(ctx context.Context, m *repository.Manifest, db *mvccdb.DB) error {
+// examineDatabase sets the manifest's details, and returns the values with zeros.
+func examineDatabase(ctx context.Context, m *repository.Manifest, db *mvccdb.DB) (*mvccdb.ZeroedValues, error) {
 	var origins mvccdb.OriginScan
 	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: origins.Watch})
 	if err != nil {
-		return fmt.Errorf("check the snapshot: %w", err)
+		return nil, fmt.Errorf("check the snapshot: %w", err)
 	}
-	return recordReport(m, report, origins.Oldest(report.Revision))
+	found := origins.Oldest(report.Revision)
+	return found.Zeroed, recordReport(m, report, found)
 }
 
 // recordReport sets the manifest's details after a full check. It returns an error if the snapshot must not become a backup.

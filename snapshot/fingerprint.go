@@ -37,6 +37,9 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 		if slices.Contains(found.Transient, p.Created) || isBelow("etcdkit") || string(o.Key) == "compact_rev_key" {
 			f.Transient = append(f.Transient, p.Created)
 		}
+		if o.Leased && o.Version > 1 { // a key that was created with its lease has never been lasting
+			f.Leased = append(f.Leased, p.Created)
+		}
 		f.Kubernetes = f.Kubernetes || slices.ContainsFunc(kube.UsualPrefixes(), isBelow)
 	}
 	return f

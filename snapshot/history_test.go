@@ -288,7 +288,7 @@ func TestABackupFromTheFutureIsNotTheLatest(t *testing.T) {
 			t.Errorf("list: %v; want %s last", err, want.Name)
 		}
 		age, err := repository.Age(t.Context(), repo, "", time.Hour, 0, time.Now())
-		if err != nil || age.Newest != want.Name {
+		if !errors.Is(err, repository.ErrLoss) || age.Newest != want.Name { // the cluster lacks the keys of the old one
 			t.Errorf("age: %+v, %v; want %s", age, err, want.Name)
 		}
 		again, err := snapshot.Save(t.Context(), fromCurrent, repo, snapshot.SaveOptions{SkipUnchanged: true})

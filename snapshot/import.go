@@ -120,7 +120,7 @@ func (i *Imported) describe(ctx context.Context, unpacked *stream.Copy, existing
 		m.ClusterID, i.Derived = output.ID(newClusterID(ids)), true
 	}
 	m.MemberID, m.EtcdVersion, m.StorageVersion = output.ID(ids[0]), state.ClusterVersion, state.StorageVersion
-	if err := examineDatabase(ctx, m, db); err != nil {
+	if _, err := examineDatabase(ctx, m, db); err != nil {
 		return 0, err
 	}
 	m.RevisionBefore, m.RevisionAfter = m.Revision, m.Revision

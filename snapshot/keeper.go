@@ -172,7 +172,8 @@ func (k *keeper) serves(b *repository.Backup) bool {
 	lacksKeep := k.opts.Keep && !b.Keep
 	isOnlyATest := b.Labels[timeline.TestLabel] != k.opts.Labels[timeline.TestLabel] // the next prune may delete it
 	lacksSignature := repository.IsSigning(k.repo) && !b.IsSigned()
-	return !isOnlyATest && !lacksKeep && !lacksSignature && slices.Equal(b.Recipients, k.opts.RecipientNames())
+	mayBeRepaired := b.Destroyed() != nil // by another member, or without a write
+	return !mayBeRepaired && !isOnlyATest && !lacksKeep && !lacksSignature && slices.Equal(b.Recipients, k.opts.RecipientNames())
 }
 
 // extendLock locks an earlier backup for as long as this run would lock a new one.
@@ -237,6 +238,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		err = saved.setLineage(k.earlier)
 	}
 	if err == nil {
+		saved.judgeZeros(saved.previousOf(k.earlier.backups))
 		k.storeFiles(ctx, saved)
 		err = repository.WriteRecord(ctx, k.repo, m.ClusterID+"/"+m.Name+repository.ManifestSuffix, m)
 	}

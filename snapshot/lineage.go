@@ -90,7 +90,7 @@ func (s *Saved) setUndisputed(all []*repository.Backup) {
 	s.Manifest.UndisputedSince = cmp.Or(t.UndisputedSince(), s.Manifest.Name)
 }
 
-// noteVanishedKeys records that the oldest keys of the previous backup are all gone, and says so unless the save has warned already.
+// noteVanishedKeys records that the oldest keys of the previous backup are gone, and says so unless the save has warned already.
 func (s *Saved) noteVanishedKeys(all []*repository.Backup, warned bool) {
 	_, own := s.timelineAfter(all)
 	last, isUsual := own.KeysBefore()
@@ -99,7 +99,7 @@ func (s *Saved) noteVanishedKeys(all []*repository.Backup, warned bool) {
 	}
 	s.Manifest.Fingerprint.VanishedAfter = last.Name
 	if id := repository.ShortID(last.Name); !isUsual && !warned {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s, which stays for %s; if that was a mistake, restore it:%s",
+		s.Warnings = append(s.Warnings, fmt.Sprintf("the oldest keys have vanished after backup %s, which stays for %s; if that was a mistake, restore it:%s",
 			id, output.Duration(timeline.Grace), hint.Command("etcdkit", "snapshot", "restore", store.WithSlash(s.target)+id, "--dry-run")))
 	}
 }
@@ -267,7 +267,11 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 	m.Lineage = newLineage()
 	last := heads(all)
 	for i, b := range slices.Backward(last) {
-		switch found, why := s.relationTo(b, answers); {
+		found, why := s.relationTo(b, answers)
+		if i == 0 && found == another && b.Facts().IsOvertakenBy(m.Facts()) {
+			m.Overtaken = b.Lineage
+		}
+		switch {
 		case found == unproven:
 			m.Unproven = b.Name
 		case i == 0 && !s.acceptsAll && !slices.Contains(s.supersede, b.Lineage):

@@ -78,10 +78,11 @@ type candidate struct {
 	avoided  bool  // see Source.Avoid
 	err      error // why it cannot be used
 
-	unexamined string           // why its snapshot was not examined
-	flawless   *mvccdb.Flawless // set if its snapshot has passed a fullCheck
-	replaced   bool             // after the snapshot, it answered with older data, or for another cluster
-	after      position         // of the cluster, after the snapshot and after the earlier backups were read
+	unexamined string               // why its snapshot was not examined
+	flawless   *mvccdb.Flawless     // set if its snapshot has passed a fullCheck
+	zeroed     *mvccdb.ZeroedValues // the live values with zeros in its snapshot; nil if they are unknown
+	replaced   bool                 // after the snapshot, it answered with older data, or for another cluster
+	after      position             // of the cluster, after the snapshot and after the earlier backups were read
 }
 
 // candidates decides which member a save takes. It asks every endpoint, and returns the

@@ -26,7 +26,7 @@ type emptiedTruth struct {
 }
 
 func (e *emptiedTruth) add(name string, now *state, supersede []string) {
-	if e.state != nil && e.born != now.born && e.keys() > handful && 2*now.keys() < e.keys() {
+	if e.state != nil && e.born != now.born && e.keys()-now.keys() > handful && 4*now.keys() < e.keys() {
 		isReplaced := func(before string) bool { return before != e.after && 2*e.keys() >= e.states[before].keys() }
 		e.losses = append(slices.DeleteFunc(e.losses, isReplaced), e.previous)
 		if e.states == nil {

@@ -32,16 +32,17 @@ func TestLongModelOfLosses(t *testing.T) {
 // lossSimulation saves before and after each loss, so that the repository shows all of them.
 type lossSimulation struct {
 	*simulation
-	before []string // the last backup before each loss that was neither accepted nor restored
+	overtakes bool     // a new installation passes the old revision before it is saved
+	before    []string // the last backup before each loss that was neither accepted nor restored
 }
 
 func simulateLosses(t *testing.T, seed uint64) {
 	s := &lossSimulation{simulation: newSimulation(t, seed)}
-	s.ordinary = false
+	s.ordinary, s.overtakes = false, s.kubernetes && seed%4 == 0 // only the UIDs prove another history
 	s.saveByAnyWriter()
 	steps := []func(){
 		s.work, s.work, s.work, s.prune, s.prune, s.accept, s.restoreFirst,
-		func() { s.loseData(s.rollBack) }, func() { s.loseData(s.install) }, func() { s.loseData(s.deleteKeys) },
+		func() { s.loseData(s.rollBack) }, func() { s.loseData(s.loseDisk) }, func() { s.loseData(s.deleteKeys) },
 	}
 	for range 4 + s.IntN(10) {
 		time.Sleep([]time.Duration{time.Hour, 2 * month}[s.IntN(2)])
@@ -61,8 +62,21 @@ func (s *lossSimulation) work() {
 func (s *lossSimulation) loseData(accident func()) {
 	s.work()
 	s.before = append(s.before, s.emptied.previous)
+	old := s.now
 	accident()
+	if s.now.install != old.install && s.now.revision > old.revision { // only a writer that can read proves this loss
+		s.save(s.repo, SaveOptions{}, true)
+		return
+	}
 	s.saveByAnyWriter()
+}
+
+func (s *lossSimulation) loseDisk() {
+	old := s.now.revision
+	s.install()
+	for s.overtakes && s.now.revision <= old {
+		s.write()
+	}
 }
 
 // accept gives up the lost data, with the printed IDs or with "all".

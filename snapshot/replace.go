@@ -19,7 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// ErrOverwrite means that an existing file is not an older snapshot of the same cluster.
+// ErrOverwrite means that an existing file is not known to be a snapshot, or the manifest of one.
 var ErrOverwrite = errors.New("refusing to replace an existing file")
 
 // oldFile is the file that a new snapshot replaces.
@@ -30,6 +30,7 @@ type oldFile struct {
 	info   fs.FileInfo        // nil if the file does not exist
 	backup *repository.Backup // the snapshot in it; nil if there is nothing to compare with
 	asked  answer             // the member's answer about its content
+	doubt  *doubt             // why the new snapshot must not replace it; nil if inspect has found no reason
 }
 
 // isBetterThan reports whether m is from a corrupt member, and the file has other content than such a snapshot.
@@ -42,14 +43,14 @@ func (f *oldFile) isBetterThan(m *repository.Manifest) bool {
 	return err == nil && info.Size() > 0 && (old == nil || !old.Corrupt || old.StoredBytes != info.Size())
 }
 
-// inspect reads which snapshot the file contains. It returns an error if the new
-// snapshot, which m describes, must not replace the file.
+// inspect reads which snapshot the file contains, and compares it with the new one, which m describes. It returns an error
+// if the file may be something else.
 func (f *oldFile) inspect(ctx context.Context, m *repository.Manifest) error {
 	refuse := func(format string, args ...any) error {
 		return hint.With(fmt.Errorf("%w: %s", ErrOverwrite, fmt.Sprintf(format, args...)),
 			"choose another file name, or replace the file with --overwrite")
 	}
-	f.backup = nil
+	f.backup, f.doubt = nil, nil
 	if f.overwrite {
 		return nil
 	}
@@ -72,34 +73,41 @@ func (f *oldFile) inspect(ctx context.Context, m *repository.Manifest) error {
 	case missing:
 		return nil
 	case old == nil || old.StoredBytes != info.Size():
+		hadManifest := old != nil
 		old, err = describeFile(ctx, f.name, info, m.MemberID)
-		if err != nil {
+		if err != nil && !hadManifest && !errors.Is(err, errOtherMembers) && !errors.Is(err, mvccdb.ErrDamaged) {
 			return refuse("%s: %s", f.name, err)
 		}
+		if err != nil {
+			f.doubt = doubtAboutFile(err)
+			return nil
+		}
 	case old.ClusterID != m.ClusterID:
-		return refuse("%s is a snapshot of cluster %s, but the new snapshot is from cluster %s", f.name, old.ClusterID, m.ClusterID)
+		f.doubt = &doubt{ofOtherCluster, fmt.Sprintf("it is a snapshot of cluster %s, but the new snapshot is from cluster %s", old.ClusterID, m.ClusterID)}
+		return nil
 	}
 	if m.Corrupt && !old.Corrupt {
 		return refuse("%s is a good snapshot, but %s has the alarm CORRUPT", f.name, m.Endpoint)
 	}
 	if reached := max(m.RevisionBefore, m.Revision); old.EarliestRevision() > reached {
-		return refuse("%s has revision %d, but %s only has revision %d", f.name, old.EarliestRevision(), m.Endpoint, reached)
+		f.doubt = &doubt{ofLoss, fmt.Sprintf("it has revision %d, but %s only has revision %d", old.EarliestRevision(), m.Endpoint, reached)}
+		if !m.Quorum || old.CreatedAt.After(m.CreatedAt) {
+			f.doubt.kind = ofAge
+		}
+		return nil
 	}
 	f.backup = &repository.Backup{Manifest: *old}
 	return nil
 }
 
-// mayBecome returns an error if the new snapshot must not replace the file now.
-// Another save may have replaced it since it was inspected.
-func (f *oldFile) mayBecome(ctx context.Context, saved *Saved) error {
+// inspectAgain repeats inspect if another save has replaced the file since.
+func (f *oldFile) inspectAgain(ctx context.Context, m *repository.Manifest) error {
 	info, err := os.Stat(f.name)
 	if err == nil && (f.info == nil || !os.SameFile(info, f.info)) {
 		f.asked = answer{} // it was about another file
-		if err := f.inspect(ctx, saved.Manifest); err != nil {
-			return err
-		}
+		return f.inspect(ctx, m)
 	}
-	return f.checkSameHistory(saved)
+	return nil
 }
 
 // ask asks the member that served the new snapshot about the content of the file.
@@ -107,20 +115,6 @@ func (f *oldFile) ask(ctx context.Context, c *candidate, _ *repository.Manifest)
 	if f.backup != nil {
 		f.asked.relation, f.asked.why = c.askAbout(ctx, store.NewFolder(filepath.Dir(f.name)), filepath.Base(f.name), f.backup)
 	}
-}
-
-// checkSameHistory returns an error if the file has another history with the same cluster
-// ID: that of another cluster, or of this one before it was restored.
-func (f *oldFile) checkSameHistory(saved *Saved) error {
-	if f.backup == nil {
-		return nil
-	}
-	found, why := saved.relationTo(f.backup, map[string]answer{f.backup.Name: f.asked})
-	if found != another {
-		return nil
-	}
-	return hint.With(fmt.Errorf("%w: %s has a different history with the same cluster ID: %s", ErrOverwrite, f.name, why),
-		"choose another file name, or replace the file with --overwrite")
 }
 
 // replaced returns a note about the snapshot that was replaced.
@@ -156,6 +150,8 @@ func readSetAside(name string, info fs.FileInfo) *repository.Manifest {
 	return m
 }
 
+var errOtherMembers = errors.New("it is a snapshot of a cluster without the member")
+
 // describeFile examines a snapshot that has no manifest. It returns an error if the
 // snapshot's cluster does not have the member.
 func describeFile(ctx context.Context, name string, info fs.FileInfo, member string) (*repository.Manifest, error) {
@@ -172,6 +168,9 @@ func describeFile(ctx context.Context, name string, info fs.FileInfo, member str
 	if err != nil {
 		return nil, err
 	}
+	if len(state.Members) == 0 {
+		return nil, fmt.Errorf("%w: it lists no member", mvccdb.ErrDamaged)
+	}
 	for _, m := range state.Members {
 		if output.ID(m.ID) == member {
 			report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true})
@@ -181,5 +180,5 @@ func describeFile(ctx context.Context, name string, info fs.FileInfo, member str
 			return &repository.Manifest{CreatedAt: info.ModTime(), Revision: report.Revision, AppliedIndex: state.ConsistentIndex, RaftTerm: state.Term}, nil
 		}
 	}
-	return nil, errors.New("a snapshot of a cluster without the member " + member)
+	return nil, fmt.Errorf("%w %s", errOtherMembers, member)
 }

@@ -3,7 +3,6 @@ package snapshot_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -159,7 +158,7 @@ func TestASlowSaveReplacesNoNewerFile(t *testing.T) {
 			}
 		})
 	}
-	if _, err := snapshot.SaveFile(t.Context(), src, name, snapshot.SaveOptions{Progress: fast}); !errors.Is(err, snapshot.ErrOverwrite) {
+	if saved, err := snapshot.SaveFile(t.Context(), src, name, snapshot.SaveOptions{Progress: fast}); err != nil || saved.Doubt == nil {
 		t.Errorf("got %v, want the newer file kept", err)
 	}
 	if m, err := repository.ManifestOf(name); err != nil || m == nil || m.Revision != 11 {
@@ -195,7 +194,7 @@ func TestAFileOfAClusterWithTheSameIDIsNotReplaced(t *testing.T) {
 		before, _ := os.ReadFile(name)
 		saved, err := snapshot.SaveFile(t.Context(), tc.src, name, tc.opts)
 		after, _ := os.ReadFile(name)
-		if errors.Is(err, snapshot.ErrOverwrite) != tc.refused || (err != nil) != tc.refused || (tc.refused && !bytes.Equal(before, after)) {
+		if err != nil || (saved.Doubt != nil) != tc.refused || (tc.refused && !bytes.Equal(before, after)) {
 			t.Errorf("%v; want it refused: %t", err, tc.refused)
 		}
 		if tc.refused && len(saved.Notes) > 0 {

@@ -148,7 +148,7 @@ type Saved struct {
 	Cleaned   []retention.Leftover // leftovers of earlier runs
 	Included  int                  // number of files that were stored with the backup
 	Omitted   []error              // why some files of SaveOptions.Include were not stored
-	Emptied   error                // why SaveFile has kept a file whose keys the snapshot lacks
+	Doubt     error                // why SaveFile has kept the file, and has stored the snapshot with EmptiedSuffix
 
 	NewRepository     bool // the repository had no backups
 	ForeignRepository bool // it had only backups of other clusters, which this one does not seem to replace
@@ -163,6 +163,9 @@ type Saved struct {
 	apart     []string            // lineages whose logs of changes contradict the snapshot
 	logged    string              // lineage whose log of changes leads to the snapshot
 	lastBase  *repository.Backup  // see keeper.hiddenBase
+
+	zeroed       *mvccdb.ZeroedValues // see candidate
+	destroyedKey []byte               // that of the first destroyed value
 
 	acceptsAll  bool // supersede had timeline.AllLosses
 	isWriteOnly bool // the credentials cannot read the earlier backups

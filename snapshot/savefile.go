@@ -21,8 +21,8 @@ import (
 // SaveFile writes a snapshot to the file called name, and its manifest to name.json. An
 // existing file is only replaced after the new snapshot was examined. Temporary files that
 // killed runs left behind for the same name are removed first. The snapshot of a corrupt
-// member never replaces a better one: its name gets CorruptSuffix, as Manifest.Data shows.
-// That of an emptied cluster gets EmptiedSuffix.
+// member, or one with a destroyed value, never replaces a better one: its name gets CorruptSuffix,
+// as Manifest.Data shows. Any other doubtful one gets EmptiedSuffix.
 func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*Saved, error) {
 	if opts.Include.isSet() {
 		return nil, errIncludeTarget()
@@ -48,7 +48,7 @@ func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*
 	saved, err := src.capture(ctx, opts, run.ID, sink{stored: old.ask, put: func(ctx context.Context, m *repository.Manifest, r io.Reader, size int64) error {
 		old = oldFile{name: name, overwrite: opts.Overwrite}
 		if old.isBetterThan(m) {
-			old.name += CorruptSuffix
+			old = oldFile{name: name + CorruptSuffix, overwrite: true}
 		}
 		m.Data = filepath.Base(old.name)
 		if err := old.inspect(ctx, m); err != nil {
@@ -65,13 +65,10 @@ func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*
 	}
 	if err == nil {
 		err = withFolderLocked(ctx, filepath.Dir(name), func() error {
-			err := old.mayBecome(ctx, saved)
-			if err == nil {
-				err = old.stayIfEmptied(ctx, saved)
-			}
-			if err != nil {
+			if err := old.inspectAgain(ctx, saved.Manifest); err != nil {
 				return err
 			}
+			old.chooseName(saved)
 			return publish(ctx, folder, temp, saved.Manifest, opts.Signing)
 		})
 	}

@@ -347,7 +347,8 @@ func TestASnapshotReplacesOnlyAnOlderOneOfItsCluster(t *testing.T) {
 				t.Fatal(err)
 			}
 			saved, err := snapshot.SaveFile(t.Context(), src, file, snapshot.SaveOptions{})
-			if errors.Is(err, snapshot.ErrOverwrite) != tc.refused || (err == nil) == tc.refused {
+			isSnapshot := name == "another cluster's" || name == "a newer one" // the new one is then stored beside it
+			if isRefused := tc.refused && !isSnapshot; errors.Is(err, snapshot.ErrOverwrite) != isRefused || (err == nil) == isRefused || (saved.Doubt != nil) != isSnapshot {
 				t.Fatalf("%v; want it refused: %t", err, tc.refused)
 			}
 			if is, _ := os.ReadFile(file); tc.refused && !bytes.Equal(is, was) {

@@ -57,9 +57,9 @@ files. If one of them is the newest, it is read, and must not be damaged.
 ` + sources.DefaultRepositoryHelp + `
 
 Exit codes: 0 recent enough; 2 wrong usage or configuration; 3 too old or
-missing, or the cluster has lost data since an earlier backup; 4 unknown: REPO
-could not be read, or the only backup that may be recent enough is unreadable or
-has a date in the future.`,
+missing, or the cluster has lost data since an earlier backup, or has a
+destroyed value; 4 unknown: REPO could not be read, or the only backup that may
+be recent enough is unreadable or has a date in the future.`,
 		Example: "  etcdkit snapshot age @main\n  etcdkit snapshot age s3://backups/prod/ --max 26h --verified-max 8d",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotAge(ctx, a, &f, args) }),
@@ -147,11 +147,14 @@ func judgeAge(err error) error {
 	return sources.Unreachable(err)
 }
 
-// judgeLoss turns lost data into a verdict with the next steps. location is the repository as the user has named it.
+// judgeLoss turns lost data or a destroyed value into a verdict with the next steps. location is the repository as the user has named it.
 // It returns other errors as they are.
 func judgeLoss(err error, location string) error {
 	if loss, found := errors.AsType[repository.Loss](err); found {
 		return cli.Verdict(hint.With(err, "%s", loss.Advice(store.WithSlash(location))))
+	}
+	if e, found := errors.AsType[*repository.DestroyedError](err); found {
+		return cli.Verdict(hint.With(err, "%s", e.Advice(e.IntactIn(store.WithSlash(location)))))
 	}
 	if errors.Is(err, repository.ErrUnchecked) {
 		return cli.CannotTell(err)

@@ -200,10 +200,10 @@ func TestKeysThatWereDeletedBeforeAreNotTheOldest(t *testing.T) {
 			s.Put("/test/"+strconv.Itoa(i), "v")
 		}
 		must(s.Client.Delete(t.Context(), "/test/", clientv3.WithPrefix()))(t)
-		etcdtest.Fill(t, s.Client, "/old/", 200, 1)
+		etcdtest.Fill(t, s.Client, "/old/", 400, 1)
 		etcdtest.Fill(t, s.Client, "/new/", 100, 1)
 		if code == 0 {
-			etcdtest.Fill(t, s.Client, deleted, 400, 1)
+			etcdtest.Fill(t, s.Client, deleted, 2000, 1)
 		}
 		expectRun(t, 0, "snapshot", "save", repo, "--endpoints", s.Endpoint)
 		must(s.Client.Delete(t.Context(), deleted, clientv3.WithPrefix()))(t)

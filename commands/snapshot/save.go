@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -54,12 +55,13 @@ newer snapshot of its cluster. The ping reports success only for exit code 0.
 
 Exit codes: 0 saved; 1 not saved, or saved but a file could not be read, or
 pruning or locking failed; 2 wrong usage or configuration; 3 saved, but the
-cluster has lost data (as TARGET.emptied beside a file that has it); 4 saved,
-but without quorum or from a corrupt member (--require-quorum), as
-TARGET.corrupt beside a good file, or the store did not answer for the check for
-lost data; 5 refused: TARGET is a file that must not be replaced, a configured
-directory has lost its backups, pruning would be unsafe, or clear text would
-begin (--allow-clear-text).`
+cluster has lost data, or TARGET is a snapshot that this one must not replace
+(as TARGET.emptied), or a value is destroyed (as TARGET.corrupt); 4 saved, but
+without quorum or from a corrupt member (--require-quorum), as TARGET.corrupt
+beside a good file, or the store did not answer for the check for lost data;
+5 refused: TARGET is not a snapshot, a configured directory has lost its
+backups, pruning would be unsafe, or clear text would begin
+(--allow-clear-text).`
 
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
@@ -259,13 +261,20 @@ func saveSingle(ctx context.Context, a *app.App, src snapshot.Source, target *so
 		return o, err
 	}
 	o.Failure = o.Judge(opts.FailsWithoutQuorum)
+	destroyed, hasDestroyed := errors.AsType[*repository.DestroyedError](o.CheckValues())
+	isBeside := target.Kind == sources.File && o.Manifest.Data != filepath.Base(target.Path)
 	switch {
-	case o.Emptied != nil:
-		o.Failure = cli.Verdict(o.Emptied)
+	case o.Doubt != nil:
+		o.Failure = cli.Verdict(o.Doubt)
 		target.Path += snapshot.EmptiedSuffix
-	case target.Kind == sources.File && o.Manifest.Data != filepath.Base(target.Path):
+	case isBeside && o.Manifest.Corrupt:
 		o.Failure = fmt.Errorf("%s was not replaced: %w", target.Path, o.Judge(true))
 		target.Path += snapshot.CorruptSuffix
+	case isBeside:
+		o.Failure = cli.Verdict(hint.With(fmt.Errorf("%s was not replaced: %w", target.Path, destroyed), "%s", destroyed.Advice(target.Path)))
+		target.Path += snapshot.CorruptSuffix
+	case hasDestroyed:
+		o.Loss = destroyed
 	}
 	return o, nil
 }

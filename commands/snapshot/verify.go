@@ -138,7 +138,8 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 			err = hint.With(err, "use another copy or an older backup; if the cluster is running, save a new backup now")
 		}
 		if err == nil {
-			err = judgeUse(results)
+			m, _ := repository.ManifestOf(source.Path) // the verification has judged an unreadable one
+			err = cmp.Or(judgeLoss(m.CheckValues(), ""), judgeUse(results))
 		}
 		return reportVerified(ctx, a, results, err)
 	}
@@ -188,10 +189,10 @@ func verifySingle(ctx context.Context, file *sources.Source, opts verify.Options
 	return verify.File(ctx, file.Path, opts)
 }
 
-// checkLoss returns a verdict if the named or the latest backup is from after a loss, and warns if the latest one lacks files.
+// checkLoss returns a verdict if the named or the latest backup is from after a loss or has a destroyed value, and warns if the latest one lacks files.
 func (f *verifyFlags) checkLoss(ctx context.Context, a *app.App, source *sources.Source, chosen []*repository.Backup, isNamed bool) error {
 	if isNamed {
-		return judgeLoss(f.listing.CheckNamed(ctx, chosen[0], a.Now()), source.Location)
+		return judgeLoss(cmp.Or(f.listing.CheckNamed(ctx, chosen[0], a.Now()), chosen[0].CheckValues()), source.Location)
 	}
 	cluster := chosen[0].ClusterID
 	if len(repository.Clusters(chosen)) > 1 { // a restore leaves the emptied cluster behind under its old ID
@@ -209,7 +210,7 @@ func (f *verifyFlags) checkLoss(ctx context.Context, a *app.App, source *sources
 	for _, warning := range f.listing.View(cluster, f.read).FilesWarnings(ctx) {
 		a.Warn("%s", warning)
 	}
-	return judgeLoss(v.CheckLatest(ctx, latest), source.Location)
+	return judgeLoss(cmp.Or(v.CheckLatest(ctx, latest), latest.CheckValues()), source.Location)
 }
 
 // judgeUse returns an error if intact backups would not bring back their Secrets, or if a drill could not start etcd.

@@ -30,6 +30,7 @@ type Origin struct {
 	Version        int64
 	UID            []byte // the first random UUID in the value, nil if there is none
 	Shared         bool   // one transaction created several keys, and this is one of them
+	Leased         bool   // it exists, and has a lease
 }
 
 // Origins contains the oldest keys of a database, one for each create revision.
@@ -48,6 +49,8 @@ type Origins struct {
 	LastingSince []int64
 	// Sketch describes which keys Lasting has counted.
 	Sketch Sketch
+	// Zeroed is nil if the pages in use are unknown.
+	Zeroed *ZeroedValues
 }
 
 // originTable finds the oldest keys among records in any order, with limited
@@ -59,6 +62,7 @@ type originTable struct {
 	kept    int              // number of records after the last shrink
 	deleted map[uint64]int64 // the revision of the last deletion, by hash of the key; each stored record has an entry
 	sample  keySample
+	zeroed  zeroedTable
 }
 
 type originRecord struct {
@@ -84,10 +88,15 @@ func (t *originTable) noteDeletion(key []byte, revision int64) {
 	}
 }
 
-// isTransient reports whether a key has a lease, or is deleted at a revision. A free page of a stream can have a later deletion.
+// isTransient reports whether a key has a lease, or is deleted at a revision.
 func (t *originTable) isTransient(r originRecord, revision int64) bool {
+	return r.leased || t.isDeleted(r, revision)
+}
+
+// isDeleted reports whether a key is deleted at a revision. A free page of a stream can have a later deletion.
+func (t *originTable) isDeleted(r originRecord, revision int64) bool {
 	deleted := t.deleted[hashOfKey(r.Key)]
-	return r.leased || (r.ModRevision < deleted && deleted <= revision)
+	return r.ModRevision < deleted && deleted <= revision
 }
 
 func (t *originTable) wants(rec *Record) bool {
@@ -98,6 +107,7 @@ func (t *originTable) wants(rec *Record) bool {
 // add adds a record. Several goroutines may call it at the same time.
 func (t *originTable) add(rec *Record, page uint64) {
 	t.sample.add(rec, page)
+	t.zeroed.add(rec, page)
 	if !t.wants(rec) {
 		return
 	}
@@ -168,7 +178,7 @@ func (t *originTable) oldest(revision int64, used func(page uint64) bool) Origin
 	found := Origins{Below: revision + 1}
 	found.Lasting, found.LastingSince = t.sample.count(used)
 	if used != nil {
-		found.Sketch = t.sample.sketch()
+		found.Sketch, found.Zeroed = t.sample.sketch(), t.zeroed.inUse(used)
 	}
 	if cut := t.cut.Load(); cut > 0 {
 		found.Below = min(found.Below, cut)
@@ -194,6 +204,7 @@ func (t *originTable) oldest(revision int64, used func(page uint64) bool) Origin
 			found.Below = min(found.Below, r.CreateRevision)
 			return found.withCompleteness(used != nil)
 		default:
+			r.Leased = r.leased && !t.isDeleted(r, revision)
 			found.Oldest = append(found.Oldest, r.Origin)
 			if t.isTransient(r, revision) {
 				found.Transient = append(found.Transient, r.CreateRevision)

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -54,8 +55,8 @@ type Freshness struct {
 // verified backup with verifiedLimit; zero means no limit. If the repository has backups of
 // several clusters, cluster is required. The error is ErrTooOld if a limit is exceeded,
 // ErrClock if only a backup with a time in the future may be new enough, and ErrUnread if
-// only an unreadable backup may be new enough. It is a Loss if the cluster has lost data, and a *RivalsError if two
-// clusters share its ID.
+// only an unreadable backup may be new enough. It is a Loss if the cluster has lost data, a *RivalsError if two
+// clusters share its ID, and a *DestroyedError if the newest backup has a destroyed value.
 func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedLimit time.Duration, now time.Time) (*Freshness, error) {
 	l, err := readIndexed(ctx, repo, cluster)
 	if err != nil {
@@ -80,7 +81,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 		logEnd := f.readLogEnd(ctx, v, newest)
 		lost = v.checkLoss(ctx, newest)
 		if lost == nil {
-			lost = v.checkRivals(ctx)
+			lost = cmp.Or(v.checkRivals(ctx), newest.CheckValues())
 		}
 		good, proven, err = v.stampsOf(ctx, newest, verifiedLimit, now)
 		if err != nil {

@@ -23,9 +23,11 @@ type Fingerprint struct {
 	Keys []string `json:"keys"`
 	// Transient are the create revisions of those keys that are deleted already, have a lease, or only serve a tool.
 	Transient []int64 `json:"transient,omitempty"`
+	// Leased are those of them that exist, have a lease, and were written more than once.
+	Leased []int64 `json:"leased,omitempty"`
 	// Kubernetes means that Kubernetes objects are among the keys.
 	Kubernetes bool `json:"kubernetes,omitempty"`
-	// VanishedAfter is the name of the previous backup if none of its oldest keys is left.
+	// VanishedAfter is the name of the previous backup if its oldest keys have vanished.
 	VanishedAfter string `json:"vanishedAfter,omitempty"`
 	// KeyStats is missing if the database was too large to examine.
 	KeyStats *timeline.KeyStats `json:"census,omitempty"`
@@ -85,6 +87,6 @@ func (f *Fingerprint) keys() *timeline.Keys {
 	}
 	keys := timeline.NewKeys(f.Below, oldest)
 	keys.Transient, keys.Kubernetes, keys.VanishedAfter = f.Transient, f.Kubernetes, f.VanishedAfter
-	keys.KeyStats = f.KeyStats
+	keys.KeyStats, keys.Leased = f.KeyStats, f.Leased
 	return keys
 }

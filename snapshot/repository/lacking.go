@@ -3,6 +3,7 @@ package repository
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,11 +38,11 @@ func (o *Opened) warnOfVanishedKeys(ctx context.Context, location string) {
 func (v *View) describeVanishings(h *timeline.History, location string, now time.Time) (warnings []string) {
 	wipes := h.Wipes()
 	for _, vanished := range h.Vanishings(now) {
-		if wipes.Need(vanished.Last) {
+		if slices.ContainsFunc(wipes, func(e *timeline.Wipe) bool { return e.Last == vanished.Last }) {
 			continue
 		}
 		id := ShortID(vanished.Last.Name)
-		warnings = append(warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s (%s), which stays until %s; if that was a mistake, restore it:%s",
+		warnings = append(warnings, fmt.Sprintf("the oldest keys have vanished after backup %s (%s), which stays until %s; if that was a mistake, restore it:%s",
 			id, output.Time(vanished.Last.Created), vanished.Until.UTC().Format(time.DateOnly), hint.Command("etcdkit", "snapshot", "restore", location+id, "--dry-run")))
 	}
 	return warnings

@@ -29,7 +29,7 @@ type Loss interface {
 	Advice(location string) string
 	// Before returns the last state with the data, or nil if the repository no longer has one.
 	Before() *State
-	// IsRollback reports whether the revision has gone back.
+	// IsRollback reports whether the cluster lacks the writes of an earlier history.
 	IsRollback() bool
 }
 
@@ -40,6 +40,8 @@ type State struct {
 	Revision      int64 // up to which the change log continues the backup, or 0
 	// MayBeContinued means that a change log may have further writes from before the loss, up to an unknown revision.
 	MayBeContinued bool
+	// Fuller is the name of an earlier backup of the cluster with more keys, if their deletion may have begun after that one.
+	Fuller string
 }
 
 // CheckLoss returns a Loss if Age fails for lost data, and another error if it could not look. If the repository has backups of
@@ -115,7 +117,11 @@ func (v *View) stateBefore(ctx context.Context, e *lossError) *State {
 		if first.Last == nil {
 			return nil
 		}
-		return cmp.Or(v.stateOfClaimant(ctx, first.Last, first), v.listing.stateOf(first.Last))
+		last := v.listing.stateOf(first.Last)
+		if first.BeforeFall != nil {
+			last.Fuller = first.Fuller
+		}
+		return cmp.Or(v.stateOfClaimant(ctx, first.Last, first), last)
 	}
 	base := e.rollback.Earlier.Base
 	later := v.stateOfClaimant(ctx, e.rollback.Earlier.Latest, nil)

@@ -36,8 +36,11 @@ func (e *lossError) IsRollback() bool { return e.rollback != nil }
 func (e *lossError) evidence() string {
 	var parts []string
 	if e.rollback != nil {
-		parts = append(parts, fmt.Sprintf("its revision has gone back to %d, but an earlier history reached revision %d (last backup: %s)",
-			e.rollback.Revision, e.rollback.Earlier.Archived, output.Time(e.rollback.Earlier.Base.Created)))
+		format := "its revision has gone back to %d, but an earlier history reached revision %d (last backup: %s)"
+		if e.rollback.Revision >= e.rollback.Earlier.Archived {
+			format = "at revision %d, it lacked the writes of an earlier history, which reached revision %d (last backup: %s)"
+		}
+		parts = append(parts, fmt.Sprintf(format, e.rollback.Revision, e.rollback.Earlier.Archived, output.Time(e.rollback.Earlier.Base.Created)))
 	}
 	for _, each := range e.wipes {
 		if e.rollback == nil || each.Lineage == "" {
@@ -53,7 +56,11 @@ func DescribeWipe(e *timeline.Wipe) string {
 	if e.IsInherited() {
 		text += " of its earlier ID " + e.Cluster
 	}
-	return text + ", and " + DescribeKeysLeft(e)
+	text += ", and " + DescribeKeysLeft(e)
+	if e.BeforeFall != nil {
+		text += fmt.Sprintf("; their number began to fall after backup %s, which has %d", ShortID(e.Fuller), e.KeysOfFuller)
+	}
+	return text
 }
 
 // DescribeKeysLeft compares the keys of an emptied cluster with those that it had.
@@ -130,15 +137,18 @@ func (e *lossError) Advice(location string) string {
 	if strings.HasPrefix(repo, "@") {
 		target = strings.TrimSuffix(repo, "/")
 	}
-	const onPurpose = "if you deleted the keys, or restored or reinstalled the cluster on purpose, "
+	onPurpose := "if you deleted the keys, or restored or reinstalled the cluster on purpose, "
+	isOfKubernetes := slices.ContainsFunc(e.wipes, func(each *timeline.Wipe) bool { return each.Last != nil && each.Last.Keys.Kubernetes })
+	if isOfKubernetes { // their UIDs cannot be read
+		onPurpose += "or have put encrypted objects back, "
+	}
 	ids := strings.Join(e.accept, ",")
 	accept := onPurpose + "run this on a machine that saves it:" + // whose default endpoints may lead to another cluster
 		hint.Command("etcdkit", "snapshot", "save", target, "--expect-cluster-id", e.cluster, "--supersede", ids)
 	if e.isEncrypted && !strings.HasPrefix(repo, "@") { // that command would lack the key
 		accept = onPurpose + "add this flag to one snapshot save:\n" + hint.Indent + "--supersede " + ids
 	}
-	isOfKubernetes := func(each *timeline.Wipe) bool { return each.Last != nil && each.Last.Keys.Kubernetes }
-	if e.rollback == nil && !slices.ContainsFunc(e.wipes, isOfKubernetes) {
+	if e.rollback == nil && !isOfKubernetes {
 		accept += "\nif the cluster is only a queue, save it once with --queue to disable this alert"
 	}
 	return e.restoreAdvice(location) + "\n" + accept
@@ -157,6 +167,10 @@ func (e *lossError) restoreAdvice(location string) string {
 		args = append(args, "--to-revision", fmt.Sprint(before.Revision))
 	}
 	text := fmt.Sprintf("backup %s (%s) has the data, and stays; if the loss was an accident, restore it:%s", ShortID(before.Name), output.Time(before.Created), hint.Command(args...))
+	if before.Fuller != "" {
+		text += fmt.Sprintf("\nif the deletion began before that, restore backup %s, which stays, too:%s",
+			ShortID(before.Fuller), hint.Command("etcdkit", "snapshot", "restore", repo+ShortID(before.Fuller), "--dry-run"))
+	}
 	if before.MayBeContinued {
 		text += "\n" + AdviseBeforeDeletion(repo)
 	}

@@ -44,6 +44,8 @@ type Manifest struct {
 	UndisputedSince string `json:"undisputedSince,omitempty"`
 	// Supersedes are the lineages in Apart that the operator has replaced on purpose. They are not reported as lost data.
 	Supersedes []string `json:"supersedes,omitempty"`
+	// Overtaken is the lineage whose writes the cluster is proven to lack, although it has passed its revision.
+	Overtaken string `json:"overtaken,omitempty"`
 	// Continues are the clusters whose place this one claims, oldest first.
 	Continues []timeline.Claim `json:"continues,omitempty"`
 	// Ordered is set if clocks disagree. It is later than the times of all backups that
@@ -85,6 +87,8 @@ type Manifest struct {
 	CompactRevision *int64  `json:"compactRevision,omitempty"`
 
 	Fingerprint *Fingerprint `json:"fingerprint,omitempty"`
+	// Zeros is missing if the values were not searched for blocks of zeros.
+	Zeros *Zeros `json:"zeros,omitempty"`
 
 	SnapshotBytes  int64             `json:"snapshotBytes"`
 	SnapshotSHA256 string            `json:"snapshotSHA256"` // of the complete file, as printed by sha256sum

@@ -143,8 +143,12 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 			o, err = other, otherErr
 		}
 	}
-	if err != nil || !isLatest(name) {
+	if err != nil {
 		return o, err
+	}
+	defer o.warnOfDestroyed(opts.typedLocation(repo))
+	if !isLatest(name) {
+		return o, nil
 	}
 	if err := o.judgeLatest(ctx, opts); err != nil {
 		return nil, errors.Join(err, o.Close())

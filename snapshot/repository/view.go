@@ -200,7 +200,10 @@ func (b *Backup) Facts() *timeline.Backup {
 		Oldest: b.oldestRevision(), Earliest: b.EarliestRevision(), Latest: b.LatestRevision(), Keys: b.keys, UndisputedSince: b.UndisputedSince,
 		Host: b.Writer.Host, Created: b.CreatedAt, Completed: b.CompletedAt(), Order: b.Order(), Arrived: b.arrived, DataArrived: b.dataArrived,
 	}
-	f.Member, f.Address = b.MemberID, b.address()
+	f.Member, f.Address, f.Overtaken = b.MemberID, b.address(), b.Overtaken
+	if b.Zeros != nil {
+		f.Destroyed = b.Zeros.Destroyed
+	}
 	f.Offline = !f.Known && b.Archived()
 	if !b.OpenEnded() {
 		f.Reached = max(b.Revision, b.RevisionAfter)

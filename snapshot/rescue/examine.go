@@ -94,7 +94,7 @@ func (e examined) failed(err error) (examined, error) {
 func verdictOnPages(report *mvccdb.Report, c *content) verdict {
 	damage := slices.Concat(report.Damage, report.Warnings)
 	concernsKeys := slices.ContainsFunc(damage, func(d *mvccdb.Damage) bool { return d.Bucket == mvccdb.KeyBucket })
-	if c.zeros.showsDamage(len(c.zeroed)) {
+	if c.zeros.showsDamage() {
 		damage = append(damage, c.zeroed...)
 	}
 	var faults []string

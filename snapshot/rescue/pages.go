@@ -110,7 +110,7 @@ func (f *file) readRecords(ctx context.Context) (failed error) {
 		f.records = append(f.records, rec)
 	})
 	for _, i := range zeroed {
-		f.records[i].isTorn = zeros.showsDamage(len(zeroed))
+		f.records[i].isTorn = zeros.showsDamage()
 	}
 	return cmp.Or(err, failed)
 }

@@ -255,6 +255,9 @@ func protections(v *repository.View, toDelete []*repository.Backup) (lines []str
 		if wipes.Need(v.Facts(b)) {
 			reasons[b] = "the last backup before the cluster was emptied"
 		}
+		if latest := v.Timeline.Current().Latest(false); latest.IsIntactIn(b.Name) {
+			reasons[b] = "the last backup before a value was destroyed"
+		}
 		switch name := repository.ShortID(b.Name); {
 		case reasons[b] == "":
 		case b.Good():

@@ -42,6 +42,9 @@ type LostKeys struct {
 	Sketch     string `json:"sketch,omitempty"` // of that backup
 	// Lineage is that of the backup, if the keys were lost because the revision went back.
 	Lineage string `json:"lineage,omitempty"`
+	// Fuller is the name of an earlier backup, if the number of keys has fallen by a tenth or more in each one since.
+	Fuller       string `json:"fuller,omitempty"`
+	KeysOfFuller int64  `json:"keysOfFuller,omitempty"`
 }
 
 // SetOldest records the age of the counted keys from the create revisions of the oldest ones, which are in order.
@@ -62,8 +65,9 @@ func (c *KeyStats) keepsOldestOf(before *KeyStats) bool {
 // hasMostOf reports whether the backup has at least half of a number of keys.
 func (c *KeyStats) hasMostOf(keys int64) bool { return 2*c.Keys >= keys }
 
-// Wipe says that a cluster has lost most of its oldest keys between two backups, and also half of all keys, or three quarters
-// of its Kubernetes objects. Other clusters may replace all their keys in a deployment, so only their number counts.
+// Wipe says that a cluster has lost most of its oldest keys between two backups, and also three quarters of all keys, or of its
+// Kubernetes objects. Other clusters may replace all their keys in a deployment, so only their number counts. Between two
+// histories, half of the keys are enough, or else a reinstallation would pass.
 //
 // It ends when half of the same keys are back, with a restore of a backup from before it, or when an operator accepts it. Time and
 // other keys never end it. Without a sketch on both sides, or for a handful of keys, half as many keys do.
@@ -78,16 +82,18 @@ type Wipe struct {
 	KeysNow    int64
 	// Last is the newest good backup with most of the keys. That is After, unless it is damaged or deleted. It can be nil.
 	Last *Backup
-	// First is the backup after it. It is nil if a writer has passed the Wipe on.
+	// BeforeFall is the backup that Fuller names, if it is good. It never replaces Last: after a burst of keys, it is only older.
+	BeforeFall *Backup
+	// First is the backup after Last. It is nil if a writer has passed the Wipe on.
 	First *Backup
 }
 
 // Wipes are those that have not ended, oldest first. One that lasts must not hide the next.
 type Wipes []*Wipe
 
-// Need reports whether a backup is the last one with the keys of any of them.
+// Need reports whether a backup is the last one with the keys of any of them, or the one before their fall.
 func (all Wipes) Need(b *Backup) bool {
-	return b != nil && slices.ContainsFunc(all, func(e *Wipe) bool { return e.Last == b })
+	return b != nil && slices.ContainsFunc(all, func(e *Wipe) bool { return e.Last == b || e.BeforeFall == b })
 }
 
 // with adds a new one. To keep a backup for each would stop retention in a cluster that is emptied daily, so it replaces those of a
@@ -139,7 +145,7 @@ const (
 func (b *Backup) losesOldestIn(next *Backup) bool {
 	before, after := b.Keys.KeyStats, next.Keys.KeyStats
 	switch {
-	case before.Keys <= handful:
+	case before.Keys <= handful, b.Keys.getLeasesIn(next.Keys):
 		return false
 	case after.Step == 1 && !after.hasMostOf(min(before.Keys, oldestKeys)):
 		return true
@@ -168,8 +174,9 @@ func (b *Backup) wipeSince(earlier []*Backup) *Wipe {
 	var isLost bool
 	switch {
 	case last.History() == b.History():
-		isLost = last.losesOldestIn(b)
-	case last.Cluster == b.Cluster && b.Latest < last.Earliest:
+		isNearlyEmpty := 4*after.Keys < before.Keys && before.Keys-after.Keys > handful
+		isLost = (losesObjects || isNearlyEmpty) && last.losesOldestIn(b)
+	case last.Cluster == b.Cluster && (b.Latest < last.Earliest || last.History().Has(b.Overtaken)):
 		isLost, e.Lineage = usesSketch, last.Lineage
 	case usesSketch:
 		isLost = b.Latest < last.Earliest || !slices.ContainsFunc(earlier, b.isRestoredFrom)
@@ -179,18 +186,36 @@ func (b *Backup) wipeSince(earlier []*Backup) *Wipe {
 	if !isLost {
 		return nil
 	}
+	if fuller := beforeFall(earlier); fuller != last {
+		e.Fuller, e.KeysOfFuller = fuller.Name, fuller.Keys.KeyStats.Keys
+	}
 	return e
 }
 
+// beforeFall returns the backup after which each of the later ones has lost a tenth of the keys. That may be the last one.
+func beforeFall(all []*Backup) *Backup {
+	i := len(all) - 1
+	for ; i > 0; i-- {
+		before, after := all[i-1], all[i]
+		h := after.History()
+		hasFallen := 10*after.Keys.KeyStats.Keys <= 9*before.Keys.KeyStats.Keys
+		if !hasFallen || before.History() != h || len(h.t.unreadBetween(before.Name, after.Name)) > 0 {
+			break
+		}
+	}
+	return all[i]
+}
+
 // WipeAfter compares two snapshots of one history that are in no Timeline. It returns nil unless both are counted, and b lacks
-// the keys of the earlier one. wasLost means that a snapshot between them has lacked these keys.
+// the keys of the earlier one. wasLost means that a snapshot between them has lacked these keys. No Vanishing keeps the earlier
+// one, so half of the keys are enough.
 func (b *Backup) WipeAfter(last *Backup, wasLost bool) *Wipe {
 	if !b.isCounted() || !last.isCounted() {
 		return nil
 	}
 	before := last.Keys.KeyStats
 	e := &Wipe{KeysBefore: before.Keys, Sketch: before.Sketch, KeysNow: b.Keys.KeyStats.Keys}
-	if b.wipeSince([]*Backup{last}) != nil || (wasLost && !b.ends(e, nil)) {
+	if b.wipeSince([]*Backup{last}) != nil || last.shrinksIn(b) || (wasLost && !b.ends(e, nil)) {
 		return e
 	}
 	return nil
@@ -387,6 +412,9 @@ func (s SuccessionFacts) findWipes(counted []*Backup) Wipes {
 			if b.Name == e.After || (mayReplace && b.Keys.KeyStats.hasMostOf(e.KeysBefore)) {
 				e.Last = b
 			}
+			if b.Name == e.Fuller {
+				e.BeforeFall = b
+			}
 		}
 	}
 	return open
@@ -415,9 +443,22 @@ func (h *History) NeedForWipe() Need {
 		return n
 	}
 	for _, e := range h.Wipes() {
-		n = n.or(func() Need { return h.needBefore(e) })
+		n = n.or(func() Need { return h.needBefore(e) }).or(func() Need { return h.needFuller(e) })
 	}
 	return n
+}
+
+// needFuller asks for the backup before a fall, and for the one before that, unless a writer has recorded where the fall began.
+func (h *History) needFuller(e *Wipe) Need {
+	listed := h.t.facts.Listed
+	i := slices.Index(listed, cmp.Or(e.Fuller, e.After))
+	switch {
+	case i < 0:
+		return Need{}
+	case e.First == nil:
+		return Need{Backups: h.t.Unread(listed[i])}
+	}
+	return Need{Backups: h.t.Unread(listed[max(0, i-1)])}
 }
 
 // needBefore asks for the last backup before a Wipe, and for those from which the cluster may have been restored.
@@ -479,6 +520,7 @@ func (n *planner) keepBeforeWipe() {
 		} else {
 			n.keepFor(Emptied, e.Last)
 		}
+		n.keepFor(BeforeFall, e.BeforeFall)
 	}
 }
 

@@ -37,6 +37,7 @@ type Backup struct {
 	// Joined are the lineages that the writer has proven to have this history, and Apart those that it has found to contradict it.
 	// Supersedes are those that an operator has given up.
 	Joined, Apart, Supersedes []string
+	Overtaken                 string // the lineage whose writes it is proven to lack, although its revision is not lower
 	UndisputedSince           string // see Timeline.UndisputedSince
 	FromArchiver              bool
 	Required                  bool // no earlier base and the log can replace it, for example because of new encryption keys
@@ -50,6 +51,8 @@ type Backup struct {
 	Oldest                    int64  // the first revision that can be restored from it, 0 if that is unknown
 	RaftIndex                 uint64 // 0 if it is unknown, or if the revision is not exact
 	Keys                      *Keys  // nil without a fingerprint
+
+	Destroyed []DestroyedValue
 
 	Files  Files
 	OfNode bool // its files include those of a distribution

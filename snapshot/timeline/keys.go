@@ -20,7 +20,8 @@ type Key struct {
 type Keys struct {
 	Kubernetes    bool      // the keys are its objects
 	Transient     []int64   // create revisions of keys that are deleted already, or that nobody would miss
-	VanishedAfter string    // the name of the previous backup, if the writer has found none of its keys
+	Leased        []int64   // those of them that exist, and have a lease
+	VanishedAfter string    // the name of the previous backup, if the writer has found that its keys have vanished
 	KeyStats      *KeyStats // nil if the keys were not counted
 
 	below  int64 // the revision up to which oldest is complete, 0 if that is unknown
@@ -69,7 +70,18 @@ func (k *Keys) countLastingIn(later *Keys) (n int) {
 func (k *Keys) keyLastsIn(key Key, later *Keys) bool {
 	there, found := later.find(key.Created)
 	isSame := there.Name == key.Name || key.Name == NoMark || there.Name == NoMark
-	return found && isSame && k.isLasting(key) && later.isLasting(there)
+	return found && isSame && k.isLasting(key) && (later.isLasting(there) || slices.Contains(later.Leased, there.Created))
+}
+
+// getLeasesIn reports whether most lasting keys still exist in a later fingerprint, but with a lease.
+func (k *Keys) getLeasesIn(later *Keys) bool {
+	leased := 0
+	for _, created := range later.Leased {
+		if key, found := k.find(created); found && k.keyLastsIn(key, later) {
+			leased++
+		}
+	}
+	return 2*leased > k.countLastingIn(k)
 }
 
 // withoutNames returns the fingerprint for a comparison with one of another cluster, whose marks differ.

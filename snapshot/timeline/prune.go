@@ -57,6 +57,9 @@ const (
 	Drained                      // see History.DrainedAfter
 	Accepted                     // the same for a cluster that is not a queue
 	ShowsRollback                // see History.RollbackWitnesses
+	BeforeFall                   // see Wipe
+	BeforeDamage                 // see DestroyedValue
+	DatesDamage                  // the Grace of BeforeDamage begins with it
 )
 
 // Plan says what a prune does.
@@ -90,7 +93,7 @@ func (p Pruning) newPlanner() *planner {
 // stepsWithoutLog returns the steps of a plan whose backups keep no log. They come last, after the log was cut.
 func stepsWithoutLog() []func(*planner) {
 	return []func(*planner){
-		(*planner).keepBeforeWipe, (*planner).keepBeforeDrain, (*planner).keepBeforeVanishedKeys,
+		(*planner).keepBeforeWipe, (*planner).keepBeforeDrain, (*planner).keepBeforeVanishedKeys, (*planner).keepBeforeDamage,
 		(*planner).keepFiles, (*planner).keepBeforeRollback, (*planner).keepRollbackWitnesses,
 	}
 }

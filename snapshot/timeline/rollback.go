@@ -3,7 +3,8 @@ package timeline
 import "slices"
 
 // Rollback is another history that went further than the cluster after it. Members that lose their disks start empty with the same
-// cluster ID, and the next backup makes this state the latest.
+// cluster ID, and the next backup makes this state the latest. If the cluster has passed the old revision by then, only the record
+// of that backup's writer shows it, see IsOvertakenBy.
 //
 // It ends with a restore of a backup from before it, or when an operator accepts it. A higher revision brings no write back, so it
 // only ends a Rollback whose first backup has no sketch: earlier releases have judged those, and their verdict stands.
@@ -69,7 +70,20 @@ func (h *History) beginnings() (first []*Backup) {
 func (b *Backup) isBehind(end *End) bool {
 	earlier := end.Latest.History()
 	isInOrder := !b.Arrived.Before(earlier.last.Arrived) || slices.ContainsFunc(b.History().apart(), earlier.Has)
-	return b.HasSketch() && b.isBelow(end.Archived) && isInOrder
+	return earlier.Has(b.Overtaken) || (b.HasSketch() && b.isBelow(end.Archived) && isInOrder)
+}
+
+// IsOvertakenBy reports whether a backup that is proven to have another history has lost the writes of b, although its revision
+// is not lower. Only its writer may ask: the answer of a reader would change with pruning.
+func (b *Backup) IsOvertakenBy(next *Backup) bool {
+	return b.Earliest > lockRevisions && next.Earliest >= b.Earliest && next.RaftIndex > 0 && !next.IsRestoredSince(b)
+}
+
+// IsRestoredSince reports whether a restore lies between an earlier backup and b. Only a restore brings revisions that the raft
+// log has not created.
+func (b *Backup) IsRestoredSince(earlier *Backup) bool {
+	restored := func(b *Backup) int64 { return b.Earliest - int64(b.RaftIndex) }
+	return restored(b) > 0 && (earlier.RaftIndex == 0 || restored(b) > restored(earlier))
 }
 
 // IsRolledBackIn reports whether a later backup shows that the cluster has lost the writes of b.

@@ -22,8 +22,8 @@ func graceAfter(b, later *Backup) (until time.Time, witness *Backup) {
 	return b.savedAt().Add(graceSlack + Grace), nil
 }
 
-// Vanishing says that the next backup has none of the oldest keys of one. They were deleted, or the cluster was reinstalled
-// without a contradiction.
+// Vanishing says that the next backup has none of the oldest keys of one, or lacks most of them and half of all keys. They were
+// deleted, or the cluster was reinstalled without a contradiction.
 type Vanishing struct {
 	Last  *Backup
 	Until time.Time // when its Grace ends
@@ -34,10 +34,22 @@ type Vanishing struct {
 
 func (b *Backup) showsKeys() bool { return b.isGood() && b.Keys != nil }
 
-// losesKeysIn reports whether the next backup has none of the lasting oldest keys of b. One that has no later revision proves
-// nothing, because it may come from a member that had not yet received these keys.
+// losesKeysIn reports whether the next backup shows a Vanishing. One that has no later revision proves nothing, because it may
+// come from a member that had not yet received these keys.
 func (b *Backup) losesKeysIn(next *Backup) bool {
-	return next.Latest > b.Earliest && b.Keys.hasLasting() && !b.Keys.lastsIn(next.Keys)
+	losesAll := b.Keys.hasLasting() && !b.Keys.lastsIn(next.Keys)
+	return next.Latest > b.Earliest && (losesAll || b.shrinksIn(next))
+}
+
+// shrinksIn reports whether the next backup lacks half of the keys of b, and most of the oldest ones.
+func (b *Backup) shrinksIn(next *Backup) bool {
+	return b.isCounted() && next.isCounted() && b.losesMostIn(next) && b.losesOldestIn(next)
+}
+
+// mayLoseKeysUntil is losesKeysIn for a backup that may not be the next one, so that other keys may have been added.
+func (b *Backup) mayLoseKeysUntil(later *Backup) bool {
+	lacksMost := 2*b.Keys.countLastingIn(later.Keys) < b.Keys.countLastingIn(b.Keys)
+	return b.losesKeysIn(later) || (later.Latest > b.Earliest && lacksMost)
 }
 
 // withKeys returns the good backups that have a fingerprint, oldest first. h can be nil.
@@ -48,7 +60,7 @@ func (h *History) withKeys() []*Backup {
 	return slices.DeleteFunc(slices.Clone(h.Backups), func(b *Backup) bool { return !b.showsKeys() })
 }
 
-// KeysBefore returns the predecessor of a new backup if that has lost all its oldest keys, else nil. isUsual means that these
+// KeysBefore returns the predecessor of a new backup if that shows a Vanishing, else nil. isUsual means that these
 // keys had only just appeared, as in a queue.
 func (b *Backup) KeysBefore() (last *Backup, isUsual bool) {
 	all := b.History().withKeys()
@@ -119,7 +131,7 @@ func (h *History) NeedForVanishings(now time.Time) Need {
 	last := &Backup{Keys: &Keys{}}
 	for _, next := range h.withKeys() {
 		// Unlike losesKeysIn, this does not require lasting keys in last: a backup between the two may have had some.
-		mayHaveLost := next.Latest > last.Earliest && !last.Keys.lastsIn(next.Keys)
+		mayHaveLost := (next.Latest > last.Earliest && !last.Keys.lastsIn(next.Keys)) || last.mayLoseKeysUntil(next)
 		mayBeInGrace := now.Sub(next.savedAt()) < Grace+graceSlack
 		if mayHaveLost && mayBeInGrace && len(h.t.Backups) < mostSearched {
 			if between := h.t.unreadBetween(last.Name, next.Name); len(between) > 0 {
@@ -136,7 +148,7 @@ func (h *History) NeedForVanishings(now time.Time) Need {
 func (h *History) NeedToKeep(toDelete map[*Backup]bool, now time.Time) (n Need) {
 	all := h.withKeys()
 	for i := 1; i < len(all); i++ {
-		if last, next := all[i-1], all[i]; toDelete[last] && last.losesKeysIn(next) {
+		if last, next := all[i-1], all[i]; toDelete[last] && last.mayLoseKeysUntil(next) {
 			between := h.t.unreadBetween(last.Name, next.Name)
 			// Only the backup directly after last decides whether last is a Vanishing.
 			n.Backups = append(n.Backups, between[:min(1, len(between))]...)

@@ -28,6 +28,9 @@ func (f *Flags) refuseToChoose(s *source) error {
 	var choices []string
 	if before := refusal.BeforeLoss; before != nil {
 		choices = append(choices, fmt.Sprintf("for the data from before the loss (backup of %s):%s", output.Time(before.Created), f.commandFor(s.from, before)))
+		if before.Fuller != "" {
+			choices = append(choices, "if the deletion began before that backup:"+f.command(s.from.ByID(before.Cluster, before.Fuller)))
+		}
 	}
 	if refusal.SearchLog {
 		choices = append(choices, repository.AdviseBeforeDeletion(s.from.In(m.ClusterID).Whole().String()))
