@@ -142,6 +142,40 @@ func TestThePrintedRepairEndsAMismatch(t *testing.T) {
 	}
 }
 
+// follow runs the command twice, and the second time must not move the next key of that name.
+func TestThePrintedMoveOfAKeyDropsNoLine(t *testing.T) {
+	t.Parallel()
+	_, two, three := threeKeys()
+	sameName := two.with(key{two.name(), someSecret}).active()
+	for name, test := range map[string]struct {
+		own          ring
+		lineEnd, end string
+	}{
+		"different names":      {three, "\n", "\n"},
+		"two keys of one name": {sameName, "\n", "\n"},
+		"no last line end":     {sameName, "\n", ""},
+		"an empty last line":   {sameName, "\n", "\n\n"},
+		"line ends of Windows": {sameName, "\r\n", "\r\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			written := func(r ring) string {
+				return strings.ReplaceAll(strings.TrimSpace(string(r.text())), "\n", test.lineEnd) + test.end
+			}
+			c := newCluster(t, 3)
+			own := c.nodes[2]
+			c.nodes[0].configureByHand(string(two.text()))
+			c.nodes[1].configureByHand(string(two.text()))
+			own.configureByHand(written(test.own))
+			own.follow(own.compare().Repair)
+			// The staged form has the same lines, and writes with the key of the others.
+			if got, want := own.read(File), written(test.own.staged()); got != want {
+				t.Errorf("got\n%s\nwant\n%s", got, want)
+			}
+		})
+	}
+}
+
 func TestARestartThatKeepsItsKeys(t *testing.T) {
 	t.Parallel()
 	one, two, three := threeKeys()

@@ -23,12 +23,8 @@ func (c comparison) shareKey(lacking []server) Mismatch {
 			{Where: where, Why: "load it; with automatic reload, you can wait a minute instead", Command: distro.RestartCommand},
 		}}
 	case c.own.isActive && c.canRead(lacking, c.own.staged()):
-		line := "/name: " + c.own.name() + ",/"
 		return Mismatch{
-			Repair: hint.Steps{{
-				Where: hint.On(hint.ThisNode), Why: "move that key to the end, where it only decrypts",
-				Command: "sed -i '" + line + "{$!{h;d}};${" + line + "!G}' " + File,
-			}},
+			Repair:    hint.Steps{{Where: hint.On(hint.ThisNode), Why: "move that key to the end, where it only decrypts", Command: stageCommand(c.own)}},
 			Afterward: hint.Steps{{Where: hint.On(hint.ThisNode), Why: "when all API servers run, bring the key to the others, and encrypt with it", Command: distro.EncryptCommand}},
 		}
 	}
@@ -36,6 +32,12 @@ func (c comparison) shareKey(lacking []server) Mismatch {
 		Where: where, Command: distro.RestartCommand,
 		Why: "add the providers in " + c.file + " of this node to the end of the API server's --" + flagFile + ", or after identity in a new file; then restart one node at a time",
 	}}}
+}
+
+// stageCommand moves the first line with the name of the newest key behind identity. It only swaps two parts of File, so it
+// drops no key, even if two have that name. Unless identity comes last, it changes nothing, so it can be repeated.
+func stageCommand(r ring) string {
+	return `sed -i -E ':a;N;$!ba;s/(\n[^\n]*name: ` + r.name() + `,[^\n]*)(\n.*identity: ..\r?)(\s*)$/\2\1\3/' ` + File
 }
 
 // canRead reports whether some API servers, whose configurations are known, have the key with which a ring writes.
