@@ -70,12 +70,14 @@ func keyWarnings(r *Report, config *kube.EncryptionConfig) (warnings []string) {
 
 // keySteps say how to make the current objects readable again.
 func keySteps(r *Report, config *kube.EncryptionConfig) (steps []Step) {
-	const then = ", after the current key, and restart the API servers one at a time; until then, they cannot read or list these objects"
+	const then = ", and restart the API servers one at a time; until then, they cannot read or list these objects"
 	if names, _ := missingKeys(r, config, Live); len(names) > 0 {
-		steps = append(steps, Step{Why: "add " + joinWithCommas(names) + " back to the configuration" + then})
+		steps = append(steps, Step{Why: "add " + joinWithCommas(names) + " back to the configuration, after the current key" + then})
 	}
 	if names, _ := keysIn(r.wrongKeys, Live); len(names) > 0 {
-		steps = append(steps, Step{Why: "if " + joinWithCommas(names) + " was replaced, add the earlier key back to the configuration under the same name" + then})
+		// The other API servers may lack the replacement, so it must not stay the key that writes.
+		steps = append(steps, Step{Why: "if " + joinWithCommas(names) + " was replaced, add the earlier key back to the configuration under the same name. " +
+			"Of these two keys, put the earlier one first, and keep the replacement after it" + then})
 	}
 	return steps
 }

@@ -95,10 +95,15 @@ func TestTheScanTriesEveryKeyOfAName(t *testing.T) {
 	}
 	want(0, "done: ", provider(original))
 	want(3, "add the earlier key back", provider(replacement))
+	want(3, "put the earlier one first, and keep the replacement after it", provider(replacement))
 	want(0, `WARNING: the configuration has key "key1" of secretbox, but it cannot decrypt 1 object`, provider(replacement), backup)
 	want(3, "do not decrypt 1 stored value", provider(replacement), backup, "--decrypt-check")
 
-	// The advice of the scan, in both of its forms. The object still needs the earlier key.
+	// The advice of the scan, in both of its forms.
+	for _, both := range []string{provider(original, replacement), provider(original) + ", " + provider(replacement)} {
+		want(0, "done: ", both)
+	}
+	// In the other order, the object still needs the earlier key.
 	for _, both := range []string{provider(replacement, original), provider(replacement) + ", " + provider(original)} {
 		want(0, "stale (1)", both)
 		want(0, "decrypted 1 value, 0 failed", both, "--decrypt-check")
