@@ -190,7 +190,7 @@ func (s state) target(g goal) (ring, error) {
 			continue
 		}
 		if !r.covers(s.own) {
-			return ring{}, hint.With(refuse("%s has the key %s, which the file of %s lacks, and no key is ever removed", File, s.own.name(), s.claim.node),
+			return ring{}, hint.With(refuse("%s has the key %s, which %s lacks, and no key is ever removed", File, s.own.name(), s.claimedFile()),
 				"if no API server has ever encrypted with that key, move the file away, and run the command again; otherwise, add all keys to the files of all nodes by hand")
 		}
 		if r.staged().hash() == s.claim.hash || s.isLoadedAnywhere(r) {
@@ -213,6 +213,9 @@ func (s state) awaitFile() decision {
 			{Where: hint.OnNodes(from), Why: "copy its file to this node; if that lacks the key, first repeat the command there", Command: copyCommand(s.servers[0])},
 		},
 	}}
+	if s.isOwnClaim() {
+		d.wait = s.awaitOwnFile()
+	}
 	switch creator := s.othersWhere(func(other server) bool { return other.name == from }); {
 	case creator == nil:
 		d.wait.Next = d.wait.Next.Or(hint.Step{
@@ -229,11 +232,38 @@ func (s state) awaitFile() decision {
 	case s.own.covers(s.received):
 		problem = fmt.Errorf("it is an older file, whose newest key is %s", s.received.name())
 	default:
-		problem = errors.New("it has other keys than the file of " + from)
+		problem = errors.New("it has other keys than " + s.claimedFile())
 	}
 	d.wait.Reason = fmt.Sprintf("cannot take the key %s from %s: %v", s.claim.key, ReceivedFile, problem)
 	d.obstacle = hint.WithSteps(refuse("%s", d.wait.Reason), d.wait.Next...)
 	return d
+}
+
+func (s state) isOwnClaim() bool { return s.claim.node == s.servers[0].name }
+
+// claimedFile describes the file that has the key of the claim.
+func (s state) claimedFile() string {
+	if s.isOwnClaim() {
+		return "the file with the announced key"
+	}
+	return "the file of " + s.claim.node
+}
+
+// awaitOwnFile is the wait of the node that has announced a key, and whose file was edited or lost since.
+func (s state) awaitOwnFile() Waiting {
+	w := Waiting{Reason: "this node lacks the key " + s.claim.key + ", which it has created"}
+	if differing := s.othersWhere(func(other server) bool { return other.err == nil && other.hash != "" && other.hash != s.own.hash() }); differing != nil {
+		w.Nodes = []string{differing[0].name}
+		w.Next = hint.Steps{{Where: placeOf(differing[:1]), Why: "copy its file to this node, if it has that key", Command: copyCommand(s.servers[0])}}
+	}
+	w.Next = w.Next.Or(hint.Step{Why: "put the file that you have stored outside the cluster at " + ReceivedFile})
+	if slices.ContainsFunc(s.own.keys, func(k key) bool { return k.name == s.claim.key }) {
+		w.Reason = "the file of this node has changed since it announced the key " + s.claim.key + ": a key was replaced or removed"
+		if s.claim.isDone {
+			w.Next = hint.Steps{{If: "you are removing an old key", Why: "first finish that, until all API servers have loaded the same file"}}.Or(w.Next...)
+		}
+	}
+	return w
 }
 
 // awaitServers holds up all changes while an API server cannot be asked, or has a configuration that target does not explain.
@@ -248,9 +278,14 @@ func (s state) awaitServers(target ring, creates bool) (d decision, isHeld bool)
 	}
 	switch {
 	case foreign != nil:
-		d = waitFor(target, foreign, "the API server of %s has loaded an encryption configuration that this node does not have", hint.Step{
-			Where: hint.OnNodes(foreign[0].name), Why: "if its file has all keys of this node and a newer one, copy it here, and run the command again", Command: copyCommand(s.servers[0]),
-		}, hint.Step{Or: true, If: "the files differ in another way", Why: "make them equal by hand, without dropping a key"})
+		next := hint.Steps{{Why: "unless it is only reloading, add the keys that it has loaded to " + File + " by hand, without dropping a key"}}
+		if i := slices.IndexFunc(foreign, func(one server) bool { return one.address != s.servers[0].address }); i >= 0 {
+			next = hint.Steps{
+				{Where: hint.OnNodes(foreign[i].name), Why: "if its file has all keys of this node and a newer one, copy it here, and run the command again", Command: copyCommand(s.servers[0])},
+				{Or: true, If: "the files differ in another way", Why: "make them equal by hand, without dropping a key"},
+			}
+		}
+		d = waitFor(target, foreign, "the API server of %s has loaded an encryption configuration that this node does not have", next...)
 		if s.receivedErr != nil {
 			d.wait.Reason += fmt.Sprintf("; cannot use %s: %v", ReceivedFile, s.receivedErr)
 		}

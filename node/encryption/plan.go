@@ -172,7 +172,7 @@ func (p *Plan) planFrom(ctx context.Context, s state) error {
 		p.Steps = []Step{describe(CreateKey, "")}
 	case d.target.isEmpty():
 		p.Key = s.claim.key
-		p.Steps = []Step{{Wait, "wait until the file of " + s.claim.node + " is at " + ReceivedFile}}
+		p.Steps = []Step{{Wait, "wait until " + s.claimedFile() + " is at " + ReceivedFile}}
 	}
 	if p.Rotate && d.action != CreateKey {
 		p.Notes = append(p.Notes, "the change to the key "+p.Key+" is not finished, so this run continues it, and creates no key")

@@ -415,3 +415,48 @@ func TestRotateAfterAnOldKeyWasRemovedByHand(t *testing.T) {
 	c.encrypt()
 	c.wantEncrypted(2)
 }
+
+// loadByHand replaces the file, and lets the API server load it.
+func (n *mockNode) loadByHand(r ring) {
+	n.loaded = r.text()
+	n.write(File, string(n.loaded))
+}
+
+func TestNoNodeIsToldToCopyFromItself(t *testing.T) {
+	t.Parallel()
+	replaced := func(r ring) ring { return ring{keys: r.keys[:1]}.with(key{r.name(), someSecret}).active() }
+	for name, test := range map[string]struct {
+		nodes  int
+		change func(creator *mockNode, r ring)
+		want   string
+	}{
+		"the key is replaced":   {3, func(n *mockNode, r ring) { n.loadByHand(replaced(r)) }, "on cp2, "},
+		"an old key is removed": {3, func(n *mockNode, r ring) { n.loadByHand(ring{keys: r.keys[1:]}.active()) }, "you are removing an old key"},
+		"the only node has not loaded a replacement": {1, func(n *mockNode, r ring) {
+			n.isStuck = true
+			n.write(File, string(replaced(r).text()))
+		}, "stored outside the cluster"},
+		"only this API server has another file": {3, func(n *mockNode, r ring) { n.isStuck, n.loaded = true, replaced(r).text() }, "without dropping a key"},
+		"this API server and another one": {3, func(n *mockNode, r ring) {
+			n.isStuck, n.loaded = true, replaced(r).text()
+			n.nodes[2].loadByHand(replaced(r))
+		}, "on cp3, "},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, test.nodes)
+			c.encrypt()
+			c.encrypt()
+			creator := c.nodes[0]
+			r, _ := parseRing([]byte(creator.read(File)))
+			test.change(creator, r)
+			c.seen.Reset()
+			_, _ = creator.try(t.Context(), Options{NoWait: true, Deadline: time.Nanosecond}) // seen has the plan, and a refusal
+			_, err := creator.try(t.Context(), Options{Deadline: time.Nanosecond})
+			got := strings.Join(strings.Fields(fmt.Sprint(err, " ", hint.Of(err))), " ")
+			if strings.Contains(got, "on cp1, ") || !strings.Contains(got, test.want) || strings.Contains(c.seen.String(), "file of cp1") {
+				t.Errorf("got %s\nwant %q, and nothing from cp1", got, test.want)
+			}
+		})
+	}
+}
