@@ -32,7 +32,17 @@ type key struct {
 func newKey() key {
 	secret := make([]byte, keyBytes)
 	_, _ = rand.Read(secret) // it never fails
+	return keyWith(secret)
+}
+
+func keyWith(secret []byte) key {
 	return key{name: "key-" + hashOf(secret)[:10], secret: base64.StdEncoding.EncodeToString(secret)}
+}
+
+// isHandMade reports whether the name of a key does not come from its secret, as after a replacement of that.
+func (k key) isHandMade() bool {
+	secret, err := base64.StdEncoding.DecodeString(k.secret)
+	return err != nil || keyWith(secret) != k
 }
 
 func (k key) line() string {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/maintain"
@@ -244,7 +245,12 @@ func (r *run) create(ctx context.Context, s state) error {
 }
 
 func (r *run) announce(ctx context.Context, s state, target ring) error {
-	return r.api.writeClaim(ctx, claim{key: target.name(), node: s.servers[0].name, hash: target.staged().hash(), version: s.claim.version})
+	c := claim{key: target.name(), node: s.servers[0].name, hash: target.staged().hash(), version: s.claim.version}
+	// The removal of an old key changes the hash, but begins no change of the key. A name proves nothing about a hand-made key.
+	if s.claim.isDone && s.claim.key == c.key && !slices.ContainsFunc(target.keys, key.isHandMade) {
+		c.isStored, c.isDone = s.claim.isStored, true
+	}
+	return r.api.writeClaim(ctx, c)
 }
 
 // install writes File, and then deletes the copies that it makes needless.

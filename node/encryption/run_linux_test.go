@@ -460,3 +460,32 @@ func TestNoNodeIsToldToCopyFromItself(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAnotherKeyIsConfirmedAgain(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		change func(ring) ring
+		asks   bool
+	}{
+		"an old key is removed": {func(r ring) ring { return ring{keys: r.keys[1:]} }, false},
+		"the key is replaced":   {func(r ring) ring { return ring{}.with(key{r.name(), someSecret}) }, true},
+		"a replacement is kept": {func(r ring) ring { return ring{}.with(key{r.name(), someSecret}).with(r.keys[1]) }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, 2)
+			c.encrypt()
+			c.encrypt()
+			both, _ := parseRing([]byte(c.nodes[0].read(File)))
+			for _, n := range c.nodes {
+				n.loadByHand(test.change(both).active())
+			}
+			if left := c.nodes[0].step(Options{}).Left; (left != nil) != test.asks {
+				t.Errorf("it waits for %+v", left)
+			}
+			if key := c.nodes[0].step(Options{Rotate: true}).Key; (key == both.name()) != test.asks {
+				t.Errorf("a rotation from %s has the key %s", both.name(), key)
+			}
+		})
+	}
+}
