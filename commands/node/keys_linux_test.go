@@ -55,15 +55,15 @@ func TestNoAPIServerStartsWithAKeyThatAnotherOneLacks(t *testing.T) {
 		m.encryptWith(withKeys("A"))
 	}
 	m := all[1]
-	const lacks, dryRun = "lacks the key key-B", " --dry-run"
-	m.want(0, restart+dryRun, "!lacks")
+	const bothLack, lacks, dryRun = "servers of cp1, cp3 lack the key key-B", "lacks the key key-B", " --dry-run"
+	m.want(0, restart+dryRun, "!lack")
 
 	m.write(encryptionFile, withKeys("B", "A"))
-	m.refuses(restart, lacks, "sed -i", "etcdkit secrets encrypt")
-	m.want(0, restart+dryRun+" --force", lacks)
+	m.refuses(restart, bothLack, "sed -i", "etcdkit secrets encrypt")
+	m.want(0, restart+dryRun+" --force", bothLack)
 	m.write(loadedKeys, withKeys("B", "A")) // the harm is done, and a restart adds none
-	m.want(0, restart+dryRun, lacks)
-	m.refuses(rejoin, lacks)
+	m.want(0, restart+dryRun, bothLack)
+	m.refuses(rejoin, bothLack)
 	m.awaitFinding("api-server-keys-differ")
 
 	m.want(0, stop)

@@ -166,8 +166,13 @@ func (a api) askAlone(ctx context.Context, s *server) error {
 
 func (c comparison) judge(others []server) Mismatch {
 	if lacking, _ := c.known.without(c.keys[0], others); lacking != nil {
+		slices.SortFunc(lacking, func(a, b server) int { return cmp.Compare(a.name, b.name) })
+		subject := "the API server of " + lacking[0].name + " lacks"
+		if len(lacking) > 1 {
+			subject = "the API servers of " + placeOf(lacking).String() + " lack"
+		}
 		found := c.shareKey(lacking)
-		found.Evidence = fmt.Sprintf("the API server of %s lacks %s, with which that of this node is set to write Secrets", placeOf(lacking), describeKey(c.keys[0]))
+		found.Evidence = fmt.Sprintf("%s %s, with which that of this node is set to write Secrets", subject, describeKey(c.keys[0]))
 		return found
 	}
 	for _, other := range others {

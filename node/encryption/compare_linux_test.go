@@ -176,6 +176,16 @@ func TestThePrintedMoveOfAKeyDropsNoLine(t *testing.T) {
 	}
 }
 
+func TestAMismatchSortsItsNodes(t *testing.T) {
+	t.Parallel()
+	one, two, _ := threeKeys()
+	c := comparison{file: File, keys: two.keySet(), own: two, known: two.catalog()}
+	got := c.judge([]server{{name: "cp3", hash: one.hash()}, {name: "cp2", hash: one.hash()}}).Evidence
+	if want := "the API servers of cp2, cp3 lack the key key-B,"; !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestARestartThatKeepsItsKeys(t *testing.T) {
 	t.Parallel()
 	one, two, three := threeKeys()
