@@ -301,7 +301,7 @@ func (s *databaseScan) addPlaces(changed bool) {
 
 func (s *databaseScan) finish() *Report {
 	s.tally.finish(s.opts)
-	s.report.Next = stepsForFiles(s.report)
+	s.report.Next = append(keepKeySteps(s.report, s.opts.Config), stepsForFiles(s.report)...)
 	return s.report
 }
 

@@ -82,6 +82,19 @@ func keySteps(r *Report, config *kube.EncryptionConfig) (steps []Step) {
 	return steps
 }
 
+// keepKeySteps are for a backup or a data directory that has failed the decrypt check, as before the removal of a key.
+func keepKeySteps(r *Report, config *kube.EncryptionConfig) []Step {
+	names, _ := missingKeys(r, config, Live)
+	wrong, _ := keysIn(r.wrongKeys, Live)
+	for _, name := range wrong {
+		names = append(names, "the earlier "+name)
+	}
+	if r.NotOpened == 0 || len(names) == 0 {
+		return nil
+	}
+	return []Step{{Why: "keep " + joinWithCommas(names) + " as long as you may have to restore this copy; the steps for the API servers apply only if the running cluster fails this check, too"}}
+}
+
 // keyName describes a key in use.
 func keyName(provider, key string) string {
 	if key == "" {

@@ -66,6 +66,7 @@ func TestAMissingKeyFailsOnlyForCurrentObjectsOfALiveCluster(t *testing.T) {
 	want(3, `add key "old"`, onlyNew+"- resources: [configmaps]\n"+providersWith("old"))
 	want(0, `WARNING: the configuration lacks key "old"`, onlyNew, backup)
 	want(0, `warning: the configuration lacks key "old"`, onlyNew, backup, "--quiet")
+	want(3, `keep key "old" of aescbc as long as you may have to restore this copy`, onlyNew, backup, "--decrypt-check")
 
 	s.Put("/registry/secrets/shop/db", encryptedWith("new"))
 	want(0, "cannot decrypt 1 old revision", onlyNew, "--place", "live,history")
@@ -98,6 +99,7 @@ func TestTheScanTriesEveryKeyOfAName(t *testing.T) {
 	want(3, "put the earlier one first, and keep the replacement after it", provider(replacement))
 	want(0, `WARNING: the configuration has key "key1" of secretbox, but it cannot decrypt 1 object`, provider(replacement), backup)
 	want(3, "do not decrypt 1 stored value", provider(replacement), backup, "--decrypt-check")
+	want(3, `keep the earlier key "key1" of secretbox as long as you may have to restore this copy`, provider(replacement), backup, "--decrypt-check")
 
 	// The advice of the scan, in both of its forms.
 	for _, both := range []string{provider(original, replacement), provider(original) + ", " + provider(replacement)} {
