@@ -121,7 +121,7 @@ func (sh *GuideShell) Here(line string) string {
 	line = regexp.MustCompile(`/[0-9a-f]{16}/[0-9a-f]{8} `).ReplaceAllString(line, "/latest ") // a backup that a plan names
 	line = regexp.MustCompile(`(/mnt/m\d\S*/etcd( |$))+`).ReplaceAllString(line, "m1 ")
 	return strings.NewReplacer(
-		"s3://", "bucket/", "/var/backups/", "directory/", "/var/lib/etcd", "m1", "/root/", "", "/etc/kubernetes/encryption.yaml", "encryption.yaml", "/etc/etcdkit/sign.key", "etcd.key", "age1...", sh.Recipient,
+		"s3://", "bucket/", "/var/backups/", "directory/", "/var/lib/etcd", "m1", "/root/without-old-key.yaml", "encryption.yaml", "/root/", "", "/etc/etcdkit/sign.key", "etcd.key", "age1...", sh.Recipient,
 		"SOURCE", "backup.db", "kube writers", "kube writers --for 2s",
 	).Replace(line)
 }
