@@ -74,6 +74,10 @@ func TestNoAPIServerStartsWithAKeyThatAnotherOneLacks(t *testing.T) {
 	all[0].want(0, "node stop --yes")
 	all[0].write(apiManifest, all[0].read("/etc/kubernetes/stopped-manifests/kube-apiserver.yaml"))
 	m.awaitFinding(lacks) // no member answers to this node, as after a rebuild of another one
+	_, _, out := m.run("health --sample 0")
+	if repair := strings.Index(out, "ssh 10.0.0.1 "); repair < 0 || repair > strings.Index(out, "etcdkit node start") {
+		t.Errorf("the repair of the keys does not come before the start:\n%s", out)
+	}
 }
 
 func TestARestoreOfClearTextEndsWithTheEncryption(t *testing.T) {

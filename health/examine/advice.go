@@ -2,11 +2,13 @@ package examine
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/health/advice"
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/peerports"
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -24,6 +26,23 @@ func advise(e *evidence, problems []problem.Problem) []problem.Problem {
 		advised[i].Advice = a.adviceFor(p)
 	}
 	return advised
+}
+
+// withKeysFirst puts the repair of the keys before the advice to start or rejoin the node, which refuses until then. The
+// problem gets the severity of the one that it holds up, so the verdict stays the same.
+func withKeysFirst(problems []problem.Problem) []problem.Problem {
+	problem.Sort(problems)
+	at := slices.IndexFunc(problems, func(p problem.Problem) bool { return p.Code == problem.APIServerKeysDiffer })
+	heldUp := slices.IndexFunc(problems, func(p problem.Problem) bool {
+		next := p.Advice.String()
+		return strings.Contains(next, distro.RejoinCommand) || strings.Contains(next, "etcdkit node start")
+	})
+	if heldUp < 0 || at <= heldUp {
+		return problems
+	}
+	keys := problems[at]
+	keys.Severity = problems[heldUp].Severity
+	return slices.Insert(slices.Delete(problems, at, at+1), heldUp, keys)
 }
 
 type adviser struct {

@@ -95,7 +95,7 @@ func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []s
 	if err != nil {
 		return report, err
 	}
-	report.Problems, report.Gaps = advise(e, find(e)), append(report.Gaps, e.gaps...)
+	report.Problems, report.Gaps = withKeysFirst(advise(e, find(e))), append(report.Gaps, e.gaps...)
 	report.Conclude()
 	failure := cmp.Or(report.Err(opts.Strict), e.explainedOutage())
 	if x.IsJob && failure != nil && e.known.State == thisnode.Silent && e.files().WasStopped(x.Node.Etcd) {
