@@ -31,7 +31,8 @@ func (c *Contents) Unpruned(ctx context.Context) (u Unpruned) {
 	}
 	for _, old := range several.backups {
 		hasReplaced := func(b *Backup) bool {
-			return c.views[b.ClusterID] != nil && several.beganAfter(b.ClusterID, old) && b.hasAddressOf(old, nil)
+			isOther := b.ClusterID != old.ClusterID // the names of two backups of one second can be in either order
+			return isOther && c.views[b.ClusterID] != nil && several.beganAfter(b.ClusterID, old) && b.hasAddressOf(old, nil)
 		}
 		if several.Succession.Successor(old.ClusterID) != "" || !slices.ContainsFunc(several.backups, hasReplaced) {
 			continue
