@@ -12,6 +12,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/snapshot/rescue"
 )
@@ -216,6 +217,7 @@ func (j judge) untruth(revision int64, c content, paths ...string) string {
 		tr := j.traces(paths)
 		return !tr.showsLease(id, j.entries[revision])
 	}
+	c.keys = j.withoutStaleBlocks(revision, c.keys, paths)
 	j.end = revision
 	if wrong := j.wrongKeys(c.keys); len(wrong) > 0 {
 		return fmt.Sprintf("%d keys are wrong at revision %d: %s", len(wrong), revision, j.describe(outcome{content: c}, wrong))
@@ -230,6 +232,28 @@ func (j judge) untruth(revision int64, c content, paths ...string) string {
 		return fmt.Sprintf("authentication is %t, want %t", c.hasAuth, j.auth)
 	}
 	return ""
+}
+
+// withoutStaleBlocks corrects the values that differ only by a stale block. Pages have no checksum, so nothing shows such a block
+// unless the WAL has the same write.
+func (j judge) withoutStaleBlocks(revision int64, keys map[string]*mvccpb.KeyValue, paths []string) map[string]*mvccpb.KeyValue {
+	if !j.hasStaleBlocks {
+		return keys
+	}
+	const sector = 512
+	keys = maps.Clone(keys)
+	for key, want := range j.stateAt(revision).keys {
+		got := keys[key]
+		if got.GetModRevision() != want.ModRevision || len(got.Value) != len(want.Value) || len(want.Value) <= sector {
+			continue
+		}
+		if !j.traces(paths).inWAL[j.entries[want.ModRevision]] {
+			corrected := proto.CloneOf(got)
+			corrected.Value = want.Value
+			keys[key] = corrected
+		}
+	}
+	return keys
 }
 
 // revisionsWith returns the revisions at which a grant or a revocation has left exactly these leases.

@@ -41,9 +41,10 @@ func (b *Backup) losesKeysIn(next *Backup) bool {
 	return next.Latest > b.Earliest && (losesAll || b.shrinksIn(next))
 }
 
-// shrinksIn reports whether the next backup lacks half of the keys of b, and most of the oldest ones.
+// shrinksIn reports whether the next backup lacks half of the keys of b, and most of the oldest ones. That is usual
+// for a queue.
 func (b *Backup) shrinksIn(next *Backup) bool {
-	return b.isCounted() && next.isCounted() && b.losesMostIn(next) && b.losesOldestIn(next)
+	return b.isCounted() && next.isCounted() && !next.Keys.KeyStats.Queue && b.losesMostIn(next) && b.losesOldestIn(next)
 }
 
 // mayLoseKeysUntil is losesKeysIn for a backup that may not be the next one, so that other keys may have been added.
