@@ -100,7 +100,7 @@ func (s *Saved) judgeZeros(previous *repository.Manifest) {
 		case !v.IsImpossible && !hadNoZeros && known < 0:
 			found.Own = append(found.Own, v.Revision)
 			continue
-		case known < 0:
+		case known < 0 || !before.Destroyed[known].IsOpen():
 			found.Destroyed = append(found.Destroyed, timeline.DestroyedValue{Revision: v.Revision, IntactIn: intact})
 		default:
 			found.Destroyed = append(found.Destroyed, timeline.DestroyedValue{Revision: v.Revision, IntactIn: before.Destroyed[known].IntactIn})

@@ -135,8 +135,12 @@ func TestOnlyTheZerosOfAKubernetesObjectFailTheFirstSave(t *testing.T) {
 	client, zeros := etcdtest.Client(t, g.Endpoints()...), string(make([]byte, 4096))
 	must(client.Put(t.Context(), "/padded", `{"apiVersion":"v1"}`+zeros))(t)
 	g.save("own zeros")
+	must(client.Put(t.Context(), "/registry/secrets/a/b", "k8s:enc:aescbc:v1:key:x"))(t)
+	g.save("intact")
 	must(client.Put(t.Context(), "/registry/secrets/a/b", "k8s:enc:aescbc:v1:key:"+zeros+"x"))(t)
 	g.run(3, "snapshot", "save", t.TempDir()+"/")
+	_, errs := g.run(3, "snapshot", "save", g.repo)
+	g.run(0, strings.Fields(regexp.MustCompile(`db put-back .* --force --dry-run`).FindString(errs)+" --yes")...)
 	must(client.Delete(t.Context(), "/registry/secrets/a/b"))(t)
 	g.save("deleted, but not compacted")
 }

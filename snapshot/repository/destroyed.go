@@ -72,15 +72,19 @@ func (e *DestroyedError) IntactIn(location string) string {
 
 // Advice says how to repair the member, or the key. intact is the source with the value from before the damage, or "".
 func (e *DestroyedError) Advice(intact string) string {
-	text := "check that disk. If the cluster has other members, give this one their data; run this on its machine:" + hint.Command("etcdkit", "node", "rejoin")
+	text := "check that disk. The first save after a repair ends this failure\n" +
+		"if the cluster has other members, give this one their data; run this on its machine:" + hint.Command("etcdkit", "node", "rejoin")
 	switch {
 	case intact == "":
 		return text + "\notherwise write the key again, or delete it; each save names it"
 	case e.Key == nil || kube.ShownKey(e.Key) != string(e.Key):
 		return text + "\notherwise put the key back from " + intact + ", which stays; each save names the key"
 	}
-	return text + "\notherwise put the key back. Run this, and if it lists no other key, repeat it without --dry-run:" +
-		hint.Command("etcdkit", "db", "put-back", intact, "--prefix", string(e.Key), "--overwrite", "--dry-run")
+	putBack := []string{"etcdkit", "db", "put-back", intact, "--prefix", string(e.Key), "--overwrite"}
+	if f := e.backup.Fingerprint; f != nil && f.Kubernetes { // the API server cannot update an object that it cannot read
+		putBack = append(putBack, "--force")
+	}
+	return text + "\notherwise put the key back. Run this, and if it lists no other key, repeat it without --dry-run:" + hint.Command(append(putBack, "--dry-run")...)
 }
 
 // warnOfDestroyed adds to the warning about a backup with a destroyed value. location ends with a slash.

@@ -22,8 +22,8 @@ func graceAfter(b, later *Backup) (until time.Time, witness *Backup) {
 	return b.savedAt().Add(graceSlack + Grace), nil
 }
 
-// Vanishing says that the next backup has none of the oldest keys of one, or lacks most of them and half of all keys. They were
-// deleted, or the cluster was reinstalled without a contradiction.
+// Vanishing says that the next backup has none of the oldest keys of one, or lacks most of them and half of all keys without a
+// Wipe. They were deleted, or the cluster was reinstalled without a contradiction.
 type Vanishing struct {
 	Last  *Backup
 	Until time.Time // when its Grace ends
@@ -38,7 +38,8 @@ func (b *Backup) showsKeys() bool { return b.isGood() && b.Keys != nil }
 // come from a member that had not yet received these keys.
 func (b *Backup) losesKeysIn(next *Backup) bool {
 	losesAll := b.Keys.hasLasting() && !b.Keys.lastsIn(next.Keys)
-	return next.Latest > b.Earliest && (losesAll || b.shrinksIn(next))
+	losesMost := b.shrinksIn(next) && next.wipeSince([]*Backup{b}) == nil
+	return next.Latest > b.Earliest && (losesAll || losesMost)
 }
 
 // shrinksIn reports whether the next backup lacks half of the keys of b, and most of the oldest ones. That is usual
@@ -50,7 +51,7 @@ func (b *Backup) shrinksIn(next *Backup) bool {
 // mayLoseKeysUntil is losesKeysIn for a backup that may not be the next one, so that other keys may have been added.
 func (b *Backup) mayLoseKeysUntil(later *Backup) bool {
 	lacksMost := 2*b.Keys.countLastingIn(later.Keys) < b.Keys.countLastingIn(b.Keys)
-	return b.losesKeysIn(later) || (later.Latest > b.Earliest && lacksMost)
+	return later.Latest > b.Earliest && (lacksMost || b.shrinksIn(later))
 }
 
 // withKeys returns the good backups that have a fingerprint, oldest first. h can be nil.
