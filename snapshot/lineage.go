@@ -268,7 +268,7 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 	last := heads(all)
 	for i, b := range slices.Backward(last) {
 		found, why := s.relationTo(b, answers)
-		if i == 0 && found == another && b.Facts().IsOvertakenBy(m.Facts()) {
+		if i == 0 && found == another && endsWith(all, b.Lineage) && b.Facts().IsOvertakenBy(m.Facts()) {
 			m.Overtaken = b.Lineage
 		}
 		switch {
@@ -285,6 +285,17 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 	if len(last) == 0 && len(all) > 0 && all[len(all)-1].Unreadable {
 		m.Unproven = all[len(all)-1].Name
 	}
+}
+
+// endsWith reports whether the last backup with quorum has a lineage. Otherwise the new history may have begun with that backup,
+// and readers look only at its first one.
+func endsWith(all []*repository.Backup, lineage string) bool {
+	for _, b := range slices.Backward(all) {
+		if b.Quorum {
+			return b.Lineage == lineage
+		}
+	}
+	return false
 }
 
 // relationTo compares the new backup with an earlier one, and returns the reason if their

@@ -36,7 +36,7 @@ const (
 )
 
 // rareSeeds have found faults that the first seeds miss. A new step in the simulation changes what they generate.
-var rareSeeds = []int{459, 1218, 1337, 6213, 21592, 23832, 100755, 100837, 104853, 600144, 910010}
+var rareSeeds = []int{459, 1218, 1337, 6213, 21592, 23832, 100755, 100837, 104853, 600144, 910010, 1201116}
 
 // TestModel generates repositories, and compares the answers of all commands with each other and with the true history. To see
 // one repository again, run it with -first-seed SEED -seeds 1.
