@@ -30,7 +30,9 @@ func (r relation) isForeign() bool { return !r.sharesMember && !r.sharesHistory 
 
 // relate compares a source that has been read with the data and the settings of this node.
 func (m *Machine) relate(ctx context.Context, source Source) relation {
-	own, contents := m.oldestKeys(ctx), source.Contents
+	contents := source.Contents
+	history := m.historyOf(ctx, contents)
+	own := history.oldest
 	r := relation{
 		members: ondisk.PeersOf(source.Members), clusterID: contents.ClusterID, nodeHasData: len(own) > 0,
 		sourceRole: roleOf(contents.oldest, m.keyPrefix("")), nodeRole: roleOf(own, m.keyPrefix("")),
@@ -40,8 +42,23 @@ func (m *Machine) relate(ctx context.Context, source Source) relation {
 	}
 	known := slices.Concat([]Peer{{Name: m.MemberName, PeerURLs: m.PeerURLs}}, ondisk.PeersOf(m.files().Members(ctx)), m.files().InitialPeers())
 	r.sharesMember = shareMember(known, r.members)
-	r.sharesHistory = shareHistory(own, contents.oldest) || contents.ClusterID == output.ID(m.files().Identity(ctx).Cluster)
+	r.sharesHistory = history.isShared
 	return r
+}
+
+// ownHistory is what the data of this node says about a source.
+type ownHistory struct {
+	oldest   []mvccdb.Origin
+	isShared bool
+}
+
+// historyOf reads the whole database of this node, but only once for a source.
+func (m *Machine) historyOf(ctx context.Context, c *Contents) *ownHistory {
+	if c.own == nil {
+		oldest := m.oldestKeys(ctx)
+		c.own = &ownHistory{oldest, shareHistory(oldest, c.oldest) || c.ClusterID == output.ID(m.files().Identity(ctx).Cluster)}
+	}
+	return c.own
 }
 
 func shareMember(ours, theirs []Peer) bool {

@@ -29,6 +29,7 @@ type Contents struct {
 	secrets    []apiserver.Sample
 	apiServers []string
 	leased     leased.Keys
+	own        *ownHistory // see historyOf
 }
 
 // ReadKeys completes the contents from the keys of the source. prefix is that of its objects of Kubernetes, or "".

@@ -30,10 +30,10 @@ a change log, a snapshot file, or a data directory, also the node's own. Name,
 peer URL, directories and owner come from the node. The old data stays as
 member.old-TIME. The other nodes follow with "node rejoin".
 
-Begin with --dry-run, which checks the whole source before it reports running
-members. The command refuses while an etcd or an API server answers on another
-node: run "node stop" there. A node that does not answer at all must be named
-with --lost.
+Begin with --dry-run, which checks the whole source, counts what comes back, is
+lost and is reverted, and then reports running members. The command refuses while
+an etcd or an API server answers on another node: run "node stop" there. A node
+that does not answer at all must be named with --lost.
 
 If latest is from after a loss of data, or a change log continues it, the command
 refuses before it stops anything, and prints a command for each choice.
@@ -67,6 +67,9 @@ type restoreOptions struct {
 	// checked and contents are nil until the source was read.
 	checked  *restore.Restored
 	contents *node.Contents
+
+	compares bool         // the plan says what the source changes
+	changes  *changesView // nil until then
 }
 
 func newRestoreCmd(a *app.App) *cobra.Command {
@@ -134,6 +137,7 @@ func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machin
 	if isOwn && o.from.SourceWALDir == "" {
 		o.from.SourceWALDir = m.WALDir
 	}
+	o.compares = !isOwn && (o.dryRun || !a.Global.Yes)
 	isChanging := isOwn && damage.InUse(m.DataDir)
 	if !job.IsDone(distro.RestoreData) && !isChanging {
 		if err := o.inspect(ctx, a, m); err != nil {
@@ -315,7 +319,7 @@ func (o *restoreOptions) revisionChange(ctx context.Context, m *node.Machine, jo
 }
 
 func (o *restoreOptions) view() *sourceView {
-	v := &sourceView{Name: o.pinned.Source, Revision: o.pinned.Revision, Time: o.pinned.Taken}
+	v := &sourceView{Name: o.pinned.Source, Revision: o.pinned.Revision, Time: o.pinned.Taken, Changes: o.changes}
 	if o.checked != nil {
 		v.Checked, v.Revision, v.Keys = true, o.checked.SourceRevision, o.checked.Report.LiveKeys
 	}

@@ -56,7 +56,7 @@ func TestLongACorrectRestoreOnATerminal(t *testing.T) {
 	const tell = "etcdkit node rejoin --endpoints https://10.0.0."
 	cp2.wantScreen("node stop", 10, "stop etcd", "stop all but one of cp1, cp3: etcdkit node stop")
 	cp3.wantScreen("node stop", 12, "has no quorum", "on cp1, restore it: etcdkit node restore SOURCE")
-	cp1.wantScreen("node restore /var/lib/backups/latest", 28, "set the old data aside", "on cp2, cp3, join this cluster: "+tell+"1:2379")
+	cp1.wantScreen("node restore /var/lib/backups/latest", 33, "set the old data aside", "on cp2, cp3, join this cluster: "+tell+"1:2379")
 	cp1.refuses(rejoin, "this node is done", "yet to join: cp2, cp3", "on cp2, cp3, join this cluster", "!node restore")
 	cp1.await(lenientHealth, "DEGRADED", "yet to join: cp2, cp3", tell+"1:2379")
 	cp3.want(0, stop, "the cluster of cp1 has the right data", "etcdkit node rejoin", "!node restore")

@@ -32,7 +32,13 @@ func (o *restoreOptions) inspect(ctx context.Context, a *app.App, m *node.Machin
 			NodeFiles:  func(ctx context.Context) ([]bundle.File, error) { return o.nodeFiles(ctx, a) },
 			WriteFiles: slices.Concat([]string{"etcdkit", "snapshot", "restore", o.pinned.Source, "--files-to", "DIRECTORY"}, o.access),
 		}
-		return m.ReadKeys(ctx, o.contents, keys, r.Kubernetes)
+		if err := m.ReadKeys(ctx, o.contents, keys, r.Kubernetes); err != nil {
+			return err
+		}
+		if o.compares {
+			o.changes = o.compare(ctx, a, m, node.Replacement{Contents: o.contents, Keys: keys, Revision: r.SourceRevision, Prefix: r.Kubernetes})
+		}
+		return nil
 	})
 }
 

@@ -47,6 +47,8 @@ type sourceView struct {
 	Revision int64     `json:"revision"`      // 0 if unknown
 	Keys     int       `json:"keys"`          // 0 unless it was checked
 	Time     time.Time `json:"time,omitzero"` // of its data
+	// Changes compares it with the data of this node. It is missing if no plan was shown, and if the source is that data.
+	Changes *changesView `json:"changes,omitempty"`
 
 	revisionChange string
 }
@@ -104,10 +106,11 @@ func (v nodeView) subject() string { return cmp.Or(v.Name, "this node") }
 
 func screenOfErrors(a *app.App) io.Writer { return output.Screen(a.Err, a.ErrWidth) }
 
+const labelWidth = 10
+
 func row(w io.Writer, label, text string) {
-	const width = 10
 	if text != "" {
-		output.Lead(w, width, output.Strong, label, strings.Repeat(" ", width-len(label))+output.Printable(text))
+		output.Lead(w, labelWidth, output.Strong, label, strings.Repeat(" ", labelWidth-len(label))+output.Printable(text))
 	}
 }
 
@@ -138,6 +141,7 @@ func (v nodeView) plan(w io.Writer) {
 		v.facts(w)
 	}
 	if v.Source != nil {
+		v.Source.Changes.write(w)
 		row(w, "revision", v.Source.revisionChange)
 	}
 	for _, note := range v.Notes {

@@ -40,6 +40,10 @@ even if no --keep-* rule keeps it, the list says why, and until when.
 The ID is the end of the name. Other commands accept REPO/ID or REPO/NAME. If REPO
 has several clusters, --context or --endpoints selects one of them.
 
+On a terminal, KEYS counts the keys without a lease; ~ marks an estimate. In a
+pipe, the columns begin with the name, but with --no-headers, with the ID and
+then the name.
+
 ` + sources.DefaultRepositoryHelp + `
 
 Exit codes: 0 listed; 1 REPO, or a backup in it, could not be read; 2 wrong
@@ -185,6 +189,7 @@ func writeBackupsByCluster(w io.Writer, found *repository.Contents, stays exempt
 	all := found.Backups
 	header, rows := withShortIDs(listTable(found, now))
 	header, rows = withLabels(header, rows, all)
+	header, rows = withKeyCounts(header, rows, all)
 	column := slices.Index(header, "cluster")
 	for i, row := range rows {
 		rows[i] = slices.Delete(row, column, column+1)
@@ -231,6 +236,18 @@ func withShortIDs(header []string, rows [][]string) ([]string, [][]string) {
 		rows[i] = slices.Insert(row, 0, repository.ShortID(row[0]))
 	}
 	return slices.Insert(header, 0, "id"), rows
+}
+
+// withKeyCounts adds the number of keys before the size, if any backup has it. Only a terminal gets it, because scripts count columns.
+func withKeyCounts(header []string, rows [][]string, all []*repository.Backup) ([]string, [][]string) {
+	if !slices.ContainsFunc(all, func(b *repository.Backup) bool { return b.Fingerprint != nil && b.Fingerprint.KeyStats != nil }) {
+		return header, rows
+	}
+	column := slices.Index(header, "size")
+	for i, b := range all {
+		rows[i] = slices.Insert(rows[i], column, b.KeyCount())
+	}
+	return slices.Insert(header, column, "keys"), rows
 }
 
 // withLabels adds a column for labels if any backup has one.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
@@ -34,6 +35,30 @@ type Pinned struct {
 // IsSame reports whether two sources select the same data.
 func (p *Pinned) IsSame(other *Pinned) bool {
 	return cmp.Or(p.Backup, p.Source) == cmp.Or(other.Backup, other.Source) && p.Revision == other.Revision && p.Modified.Equal(other.Modified)
+}
+
+// Short returns a SOURCE for the same data that is easier to read, and includes the revision.
+func (p *Pinned) Short() string {
+	cluster, isInRepository := strings.CutSuffix(p.Source, p.Backup)
+	switch {
+	case p.Backup == "" || !isInRepository:
+		return p.Source
+	case p.Revision > 0:
+		return fmt.Sprintf("%s@%d", cluster, p.Revision)
+	}
+	return cluster + repository.ShortID(p.Backup)
+}
+
+// WithPrevious returns a pinned backup, and the good one before it. That is nil if there is none, or if it cannot be read.
+func (f *Flags) WithPrevious(ctx context.Context, a *app.App, p *Pinned) (own, before *repository.Backup) {
+	if p.Backup == "" || p.Revision > 0 {
+		return nil, nil
+	}
+	from, err := f.resolve(ctx, a, p.Source, sources.Stored)
+	if err != nil {
+		return nil, nil
+	}
+	return repository.WithPrevious(ctx, from.Store, p.ClusterID, p.Backup)
 }
 
 // Pin resolves a SOURCE. It does not open a data directory, whose member may still run.
