@@ -210,14 +210,15 @@ func (f *Freshness) noteLostQuorum(all []*Backup) {
 // proven one.
 const provenTries = 3 * Readers
 
-// loadProven reads older backups that have a verification until one among some is proven. It
+// loadProven reads older backups that have a verification until the newest proven one among some is known. It
 // reads all of them that are newer than limit, and at least provenTries.
 func (v *View) loadProven(ctx context.Context, among func() []*Backup, limit time.Time) error {
 	verified := slices.DeleteFunc(slices.Clone(v.listing.Manifests), func(o Object) bool { return len(v.listing.Records[o.Base]) == 0 })
 	tried := 0
 	return v.Load(ctx, func() timeline.Need {
-		if _, proven := datedBackups(among(), nil); len(proven) > 0 {
-			return timeline.Need{}
+		_, proven := datedBackups(among(), nil)
+		for _, d := range proven { // another question may have read an old one
+			verified = slices.DeleteFunc(verified, func(o Object) bool { return o.Base <= d.name })
 		}
 		var need timeline.Need
 		for len(verified) > 0 && len(need.Backups) < FirstBatch {

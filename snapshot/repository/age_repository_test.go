@@ -257,3 +257,12 @@ func TestTheVerificationBeforeARestoreCountsForTheNewCluster(t *testing.T) {
 type withClock struct{ store.Store }
 
 func (withClock) URL() string { return "s3://bucket/" }
+
+// The check for lost data reads the oldest backup, which snapshot init has verified.
+func TestAnOldVerificationDoesNotHideANewerOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, ageCase{verified: 8 * day, newest: 1, deepest: 6, change: func(t *testing.T, s *repositorytest.Memory, b []*repository.Manifest) {
+		addVerification(t, s, b[0], repository.ResultOK, repository.LevelDecoded)
+		addVerification(t, s, b[6], repository.ResultOK, repository.LevelDecoded)
+	}}.check)
+}
