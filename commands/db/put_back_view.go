@@ -39,6 +39,9 @@ func putBackResult(a *app.App, p *mirror.PutBack, dryRun bool, saved string) out
 		create, replace = p.Planned()
 	}
 	undo := []string{"etcdkit", "db", "put-back", saved, "--prefix", "", "--overwrite"}
+	if a.Global.Force { // the same guard would refuse the same keys
+		undo = append(undo, "--force")
+	}
 	v := putBackView{
 		Context: a.Global.ReachedContext(), Endpoints: etcd.Shown(p.To.Client.Endpoints()), undo: a.Connected(hint.ShellLine(undo...)),
 		DryRun: dryRun, Created: p.Created, Replaced: p.Replaced, Same: p.Same, Different: p.Different, SavedTo: saved,
