@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/changelog"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/timeline"
 	"github.com/etcdkit/etcdkit/test/support/screens"
 )
 
@@ -53,6 +54,7 @@ func sampleBackups() []*repository.Backup {
 			Name: name, CreatedAt: at, ClusterID: "205599e4597a96bb", Quorum: true, Revision: int64(4200 + i), EtcdVersion: "3.7.3",
 			SnapshotBytes: 48 << 20, StoredBytes: int64(9+i) << 20, MemberName: "m1", MemberID: "9068250378499157", Endpoint: "https://10.0.0.1:2379",
 		}
+		b.Fingerprint = &repository.Fingerprint{KeyStats: &timeline.KeyStats{Keys: int64(31_000 + 9000*i), Step: int64(1 + i)}}
 		if i == 0 {
 			b.Verified = &repository.Verification{Level: repository.LevelDecoded, Result: repository.ResultOK, At: at.Add(time.Hour)}
 		}
