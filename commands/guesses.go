@@ -134,7 +134,7 @@ func flagOfOthers(line string) string {
 		return "to test the repository without saving a backup:\n  etcdkit snapshot check-store REPO\n" +
 			"to see what the --keep-* rules would delete:\n  etcdkit snapshot prune REPO --dry-run"
 	case "snapshot init --cron", "job set --cron":
-		return "set the time with --schedule 'daily 02:00'; etcdkit installs a timer, or a cron line on a host without systemd\n" + ownCronHint
+		return "set the times with --schedule '0 2 * * *'; etcdkit installs a timer, or a cron line on a host without systemd\n" + scheduler.OwnCronHint
 	case "secrets scan --data-dir":
 		return "the data directory is the argument:\n  etcdkit secrets scan DIR"
 	case "disk check --data-dir":
@@ -174,7 +174,7 @@ const scanNamesHint = "to list the namespace and name of each finding:\n" +
 func refuseGuessedArguments(cmd *cobra.Command, args []string) error {
 	var guess error
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		guess = cmp.Or(guess, valueOfOthers(cmd, f))
+		guess = cmp.Or(guess, valueOfOthers(cmd, f), unquotedCron(f, args))
 		for _, arg := range args {
 			guess = cmp.Or(guess, valueOfSwitch(cmd, f.Name, arg))
 		}
@@ -210,28 +210,17 @@ func valueOfSwitch(cmd *cobra.Command, flag, value string) error {
 
 // valueOfOthers explains a value that a flag accepts only in other tools. Otherwise it returns nil.
 func valueOfOthers(cmd *cobra.Command, flag *pflag.Flag) error {
-	switch {
-	case flag.Name == "schedule":
-		return refuseCronExpression(flag.Value.String())
-	case flag.Name == "output" && app.PathOf(cmd) == "secrets scan" && cmd.Flag("write-out").Value.String() == string(output.Name):
+	if flag.Name == "output" && app.PathOf(cmd) == "secrets scan" && cmd.Flag("write-out").Value.String() == string(output.Name) {
 		return hint.With(errors.New(`invalid output format "name" for secrets scan`), "%s", scanNamesHint)
 	}
 	return nil
 }
 
-// refuseCronExpression explains a schedule in the syntax of cron, and translates a daily one.
-func refuseCronExpression(schedule string) error {
-	fields := strings.Fields(schedule)
-	_, err := scheduler.ParseSchedule(schedule)
-	if err == nil || len(fields) != 5 {
+// unquotedCron explains a cron expression that the shell has split into arguments. Otherwise it returns nil.
+func unquotedCron(flag *pflag.Flag, args []string) error {
+	const otherFields = 4
+	if flag.Name != "schedule" || len(args) < otherFields || !regexp.MustCompile(`^[\d*/,-]+$`).MatchString(flag.Value.String()) {
 		return nil
 	}
-	err = fmt.Errorf("invalid --schedule %w", err)
-	if at, parseErr := time.Parse("4 15 * * *", strings.Join(fields, " ")); parseErr == nil {
-		return hint.With(err, "instead of this cron expression, use --schedule 'daily %s'", at.Format("15:04"))
-	}
-	return hint.With(err, ownCronHint)
+	return hint.With(fmt.Errorf("invalid --schedule %q: the shell has split the cron expression", flag.Value), "put it in quotes, as in --schedule '0 */6 * * *'")
 }
-
-// ownCronHint is for a schedule that --schedule cannot express, and for cron on a host with systemd.
-const ownCronHint = "to use your own cron line, set up the job, disable its schedule with --schedule off, and let cron run:\n  etcdkit job run NAME --quiet"

@@ -107,16 +107,21 @@ func (in *Installation) Alerts() []string {
 	return s.alerts()
 }
 
-// Scheduled returns the schedule that the job has or gets, in the words of the operator. A cron line alone does not show
-// whether its time of day was asked for.
+// Scheduled returns the schedule that the job has or gets, in the words of the operator.
 func (in *Installation) Scheduled() scheduler.Schedule {
 	if in.Schedule != "" {
 		return in.Schedule
 	}
+	return in.scheduleOf(in.After)
+}
+
+// scheduleOf returns the schedule of a status as the file spells it. A scheduler alone does not show whether its times were
+// asked for, or in which words.
+func (in *Installation) scheduleOf(status scheduler.Status) scheduler.Schedule {
 	if file, err := in.d.readJobs(); err == nil && file.Has(in.name) {
-		if s, _ := in.d.resolve(file, in.name, nil); in.After.Has(s.schedule) {
+		if s, _ := in.d.resolve(file, in.name, nil); status.Has(s.schedule) {
 			return s.schedule
 		}
 	}
-	return in.After.Schedule
+	return status.Schedule
 }

@@ -62,7 +62,7 @@ func (in *Installation) compareFiles(before, after *jobfile.File) (named []strin
 func (in *Installation) differsInSchedule() {
 	var was string
 	if in.Existed() {
-		was = cmp.Or(in.Before.Schedule.String(), in.Before.Times)
+		was = cmp.Or(in.scheduleOf(in.Before).String(), in.Before.Times)
 	}
 	in.differs("%s", output.Change(jobfile.KeySchedule, was, in.Schedule.String()))
 }
@@ -79,6 +79,7 @@ func (in *Installation) compareScheduler(ctx context.Context) error {
 	files, err := in.schedulerFiles(ctx)
 	hasOtherTimes := !in.Before.Has(in.Schedule)
 	isOperatorsTimes := in.Before.RecordsRuns && len(files) == 0 // a drop-in of the operator wins
+	hasOtherDelay := len(files) > 0 && in.scheduleOf(in.Before) != in.Schedule // as between hourly and "0 * * * *"
 	switch {
 	case err != nil:
 		return err
@@ -86,7 +87,7 @@ func (in *Installation) compareScheduler(ctx context.Context) error {
 		in.differsInSchedule()
 	case in.Before.Form != in.Form:
 		in.differs("it now uses %s", scheduler.JobsFile)
-	case hasOtherTimes && !isOperatorsTimes:
+	case hasOtherTimes && !isOperatorsTimes, hasOtherDelay:
 		in.differsInSchedule()
 	default:
 		for _, file := range files {

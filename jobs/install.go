@@ -300,7 +300,7 @@ func (in *Installation) writeLimit() error {
 		return err
 	}
 	limit := variables.Values[scheduler.MaxAgeVariable]
-	if limit != "" && in.Schedule.Interval() == in.Before.Schedule.Interval() {
+	if limit != "" && in.Schedule.LongestGap() == in.Before.Schedule.LongestGap() {
 		return nil
 	}
 	if limit != "" && limit != in.Schedule.MaxAge() {

@@ -178,12 +178,12 @@ func (d Directory) addOverdue(r *Report, s jobSettings, status scheduler.Status)
 		timerDelay = 11 * time.Minute // the longest random delay, and the accuracy
 		summerTime = time.Hour
 	)
-	interval := status.Schedule.Interval()
+	interval := status.Schedule.LongestGap()
 	installed, err := os.Stat(d.stateOf(r.Name).basisFile())
 	if err != nil { // an earlier release has installed it
 		installed, err = os.Stat(d.Path(scheduler.JobsFile))
 	}
-	if interval == 0 || err != nil { // the operator's own times can have any gaps
+	if interval == 0 || err != nil { // times that no schedule has can have any gaps
 		return
 	}
 	times := []time.Time{installed.ModTime()}

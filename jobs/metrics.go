@@ -53,8 +53,8 @@ func (d Directory) metricsFiles(s jobSettings) []string {
 
 // jobMetrics adds the interval and the labels of a job to gauges.
 func (d Directory) jobMetrics(name string, kind scheduler.Kind, schedule scheduler.Schedule, gauges ...metricsfile.Gauge) []metricsfile.Gauge {
-	if interval := schedule.Interval(); interval > 0 {
-		gauges = append(gauges, metricsfile.One("etcdkit_job_interval_seconds", "Time between two scheduled runs.", interval.Seconds()))
+	if interval := schedule.LongestGap(); interval > 0 {
+		gauges = append(gauges, metricsfile.One("etcdkit_job_interval_seconds", "Longest time between two scheduled runs.", interval.Seconds()))
 	}
 	metricsfile.Label(gauges, nameLabel, d.Machine.Label(d.job(name)))
 	metricsfile.Label(gauges, "kind", string(kind))

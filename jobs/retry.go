@@ -64,12 +64,12 @@ func (r runner) executeWithRetries(ctx context.Context, s jobSettings, run *reco
 	}
 }
 
-// retryWindow returns how long after its start a run may begin another try. Half of the interval leaves room for that try,
+// retryWindow returns how long after its start a run may begin another try. Half of the shortest gap leaves room for that try,
 // and for the random delay of a timer, before the next run.
 func (s jobSettings) retryWindow() time.Duration {
 	window := min(s.retryFor, s.timeLimit/2)
-	if interval := s.schedule.Interval(); interval > 0 {
-		window = min(window, interval/2)
+	if gap := s.schedule.ShortestGap(); gap > 0 {
+		window = min(window, gap/2)
 	}
 	return window
 }

@@ -255,6 +255,9 @@ func (d Directory) warnAfterSet(in *Installation, s jobSettings) {
 	if in.creates && !isSet("no-prune") && !slices.ContainsFunc(strings.Fields(retention.RuleNames), isSet) {
 		d.Log.Warn("job %s has no retention rules, and never deletes a backup; to add one, run:%s", s.name, d.Command("set", s.name)+" -- --keep-last 24")
 	}
+	if s.kind == scheduler.Backup && s.schedule.IsCron() {
+		d.Log.Note("job %s: %s", s.name, s.schedule.ExplainMaxAge())
+	}
 	if in.NewLimit != "" {
 		d.Log.Note("if another machine checks the age of the backups, set %s=%s in its %s", scheduler.MaxAgeVariable, in.NewLimit, scheduler.VariablesFile)
 	}

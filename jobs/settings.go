@@ -187,7 +187,7 @@ func (d Directory) ageLimit(file *jobfile.File, s jobSettings) (limit, source st
 		if kind, _ := kindOf(name, own); kind != scheduler.Backup || name == scheduler.Main || s.sharesRepository(main) {
 			continue
 		}
-		if other, _ := d.resolve(file, name, nil); s.sharesRepository(other) && other.schedule.Interval() > 0 {
+		if other, _ := d.resolve(file, name, nil); s.sharesRepository(other) && other.schedule.LongestGap() > 0 {
 			return other.schedule.MaxAge(), "schedule of job " + name
 		}
 	}

@@ -40,7 +40,7 @@ func (s *initRun) saveAndDrill(ctx context.Context, job jobView) error {
 		}
 	}
 	s.backup = repository.ShortID(saved.Name)
-	s.plan.CheckRoom(ctx, s.name, job.located.Keep, saved, s.job.Scheduled().Interval())
+	s.plan.CheckRoom(ctx, s.name, job.located.Keep, saved, s.job.Scheduled().AverageGap())
 	canVerify := s.plan.Finish(ctx, saved.ClusterID)
 	if err := s.report(nil); err != nil || !canVerify {
 		return err

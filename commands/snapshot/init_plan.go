@@ -74,7 +74,7 @@ func (s *initRun) decide(ctx context.Context, args []string) (err error) {
 	if s.flags.schedule != "" {
 		schedule, err = scheduler.ParseSchedule(s.flags.schedule)
 		if err != nil {
-			return cli.Usagef("invalid --schedule %v", err)
+			return cli.Usage(fmt.Errorf("invalid --schedule %w", err))
 		}
 	}
 	if err := s.read(); err != nil {

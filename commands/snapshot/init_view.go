@@ -34,7 +34,7 @@ type setupReport struct {
 	NewKey     bool              `json:"newKey"`             // this run creates the key
 	Backup     string            `json:"backup,omitempty"`   // the ID of the backup that was taken, or of the last one if nothing has changed
 	Drilled    bool              `json:"drilled"`            // an etcd has started from that backup
-	Schedule   string            `json:"schedule,omitempty"` // as --schedule takes it; missing without a job, or if its times are uneven
+	Schedule   string            `json:"schedule,omitempty"` // as --schedule takes it; missing without a job, or if no schedule has its times
 	Job        *jobReport        `json:"job,omitempty"`      // missing without a job
 	Alerts     []string          `json:"alerts,omitempty"`   // chat and ping, as far as the job has them, or will when it is scheduled
 	CheckLines []string          `json:"checkLines"`         // for cron on the machine that checks the backups
@@ -78,7 +78,7 @@ func (s *initRun) limit() string {
 	if s.flags.dryRun && s.job.Installs() {
 		return s.job.Schedule.MaxAge()
 	}
-	if s.isFurther() && s.job.After.Schedule.Interval() > 0 {
+	if s.isFurther() && s.job.After.Schedule.LongestGap() > 0 {
 		return s.job.After.Schedule.MaxAge()
 	}
 	return cmp.Or(s.variables.Values[scheduler.MaxAgeVariable], scheduler.Hourly.MaxAge())
@@ -140,6 +140,9 @@ func (s *initRun) rows(r setupReport) (rows [][]string) {
 	add("schedule", s.describeSchedule(r.Job))
 	if r.Job == nil {
 		return rows
+	}
+	if schedule := s.job.Scheduled(); schedule.IsCron() {
+		add("max age", schedule.ExplainMaxAge())
 	}
 	if s.job.Existed() {
 		add("last run", s.describeLastRun(r.Job))

@@ -215,8 +215,7 @@ func (t *cronTable) Name() string {
 // Status implements Scheduler.
 func (t *cronTable) Status(_ context.Context, now time.Time) (Status, error) {
 	entry, _ := t.entry()
-	runs := parseCronTimes(entry.times)
-	status := runs.status()
+	status := cronStatus(entry.times)
 	status.Times, status.Twice = entry.times, t.timer
 	status.Output = "cron mails it, if this machine can send mail"
 	if found := regexp.MustCompile(`(?:^|; )(?:(/[^\s'"$]+)|'(/[^']+)') (?:job run|snapshot save) `).FindStringSubmatch(entry.command); found != nil {
@@ -231,7 +230,7 @@ func (t *cronTable) Status(_ context.Context, now time.Time) (Status, error) {
 	case t.machine.lacksCronProcess():
 		status.Problem = "cron is not running"
 	default:
-		status.Next = runs.next(now)
+		status.Next = status.runs.next(now)
 	}
 	return status, nil
 }
@@ -262,9 +261,9 @@ func (t *cronTable) Plan(_ context.Context, s Schedule, f Form) ([]string, error
 // scheduled returns the lines with the job. A line that already has this schedule keeps its time of day.
 func (t *cronTable) scheduled(s Schedule, f Form) []string {
 	entry, i := t.entryAs(f)
-	if !parseCronTimes(entry.times).status().Has(s) {
+	if !cronStatus(entry.times).Has(s) {
 		// The nodes of a cluster, and the jobs of a node, seldom get the same minute.
-		entry.times = s.cronTimes(int(crc32.ChecksumIEEE([]byte(t.job.Host+strings.TrimPrefix(t.job.Name, Main))) % 60))
+		entry.times = s.cronExpression(int(crc32.ChecksumIEEE([]byte(t.job.Host+strings.TrimPrefix(t.job.Name, Main))) % 60))
 	}
 	if before, _ := t.entry(); entry == before {
 		return t.lines

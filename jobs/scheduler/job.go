@@ -92,8 +92,8 @@ type Scheduler interface {
 
 // Status is what a scheduler knows about a job.
 type Status struct {
-	Schedule Schedule // Off without a job; "" if somebody has given it other times
-	exact    Schedule // with the time of day
+	Schedule Schedule // Off without a job; "" if somebody has given it times that no schedule has
+	runs weeklyRuns // nil if they are unknown
 	Form     Form
 	Twice    string    // another scheduler that also runs the job, or ""
 	Times    string    // in the words of the scheduler
@@ -119,7 +119,7 @@ const (
 
 // Has reports whether the scheduler runs the job on a schedule.
 func (s Status) Has(schedule Schedule) bool {
-	return schedule != "" && (schedule == s.Schedule || schedule == s.exact)
+	return schedule != "" && (schedule == s.Schedule || (schedule.hasTimes() && slices.Equal(s.runs, schedule.runs())))
 }
 
 // asTest turns the job in a command line or a unit into a test run. A build that lacks the flags fails, and so does not prune either.

@@ -11,8 +11,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/duration"
 )
 
-// Schedule says when a job runs, as ParseSchedule spells it: "6h", "daily", "daily 03:30" or "sun 03:30". The zero value
-// means that it is not known or not given.
+// Schedule says when a job runs, as ParseSchedule spells it: "6h", "daily", "daily 03:30", "sun 03:30" or
+// "17 2 * * 1-5". The zero value means that it is not known or not given.
 type Schedule string
 
 // The schedules that have a name.
@@ -23,7 +23,10 @@ const (
 	Weekly Schedule = "weekly"
 )
 
-const week = 7 * duration.Day
+const (
+	week        = 7 * duration.Day
+	minInterval = 5 * time.Minute
+)
 
 // every returns the schedule with an interval.
 func every(interval time.Duration) Schedule {
@@ -43,7 +46,7 @@ func intervals() (all []Schedule) {
 	return all
 }
 
-// ParseSchedule reads a named schedule, an interval, or a day with a time.
+// ParseSchedule reads a named schedule, an interval, a day with a time, or a cron expression.
 func ParseSchedule(text string) (Schedule, error) {
 	words := strings.ToLower(strings.Join(strings.Fields(text), " "))
 	if s := Schedule(words); s == Off || slices.Contains(intervals(), s) {
@@ -55,8 +58,26 @@ func ParseSchedule(text string) (Schedule, error) {
 	if s := parseDayAndTime(words); s != "" {
 		return s, nil
 	}
+	if fields := cronFields(words); len(fields) == 5 || (len(fields) > 1 && strings.Contains(words, "*")) {
+		s, err := parseExpression(words)
+		if err != nil {
+			return "", fmt.Errorf("%q: %w", text, err)
+		}
+		return s, nil
+	}
 	return "", fmt.Errorf("%q: want hourly, daily, weekly, off, a day with a time such as 'daily 04:30' or 'sun 04:30', "+
-		"or an interval from 5m that divides an hour or a day, such as 15m or 6h", text)
+		"an interval from 5m that divides an hour or a day, such as 15m or 6h, or a cron expression such as '0 */6 * * *'", text)
+}
+
+// parseExpression reads a cron expression as a schedule, which keeps its spelling.
+func parseExpression(expression string) (Schedule, error) {
+	if _, err := parseCronTimes(expression); err != nil {
+		return "", err
+	}
+	if shortest, _ := runsOf(expression).gaps(); shortest < minInterval {
+		return "", fmt.Errorf("two of its runs are only %s apart; want at least %s", hoursAndMinutes(shortest), hoursAndMinutes(minInterval))
+	}
+	return Schedule(strings.Join(cronFields(expression), " ")), nil
 }
 
 // parseDayAndTime returns "" for words of another form.
@@ -95,8 +116,45 @@ func (s Schedule) start() (day time.Weekday, clock time.Time, hasTime bool) {
 	return day, clock, hasTime
 }
 
-// Interval returns the time between two runs, or zero without runs.
-func (s Schedule) Interval() time.Duration {
+// IsCron reports whether the schedule is a cron expression.
+func (s Schedule) IsCron() bool { return strings.Count(string(s), " ") == 4 }
+
+// hasTimes reports whether the schedule names the times of its runs, and does not leave them to the scheduler.
+func (s Schedule) hasTimes() bool { return strings.Contains(string(s), " ") }
+
+// runs returns those of a schedule that hasTimes.
+func (s Schedule) runs() weeklyRuns { return runsOf(s.cronExpression(0)) }
+
+// gaps returns the shortest and the longest time between two runs. They are zero without runs.
+func (s Schedule) gaps() (shortest, longest time.Duration) {
+	if s.IsCron() {
+		return s.runs().gaps()
+	}
+	return s.interval(), s.interval()
+}
+
+// ShortestGap returns the shortest time between two runs, or zero without runs.
+func (s Schedule) ShortestGap() time.Duration {
+	shortest, _ := s.gaps()
+	return shortest
+}
+
+// LongestGap returns the longest time between two runs, or zero without runs.
+func (s Schedule) LongestGap() time.Duration {
+	_, longest := s.gaps()
+	return longest
+}
+
+// AverageGap returns the average time between two runs, or zero without runs.
+func (s Schedule) AverageGap() time.Duration {
+	if s.IsCron() {
+		return week / time.Duration(max(1, len(s.runs())))
+	}
+	return s.interval()
+}
+
+// interval returns the time between two runs of a schedule that is not a cron expression, or zero without runs.
+func (s Schedule) interval() time.Duration {
 	switch first, _, hasTime := strings.Cut(string(s), " "); {
 	case s == Hourly:
 		return time.Hour
@@ -120,8 +178,13 @@ func (s Schedule) Phrase() string {
 	return s.String()
 }
 
-// MaxAge returns the age of the newest backup at which the check fails: the interval, and two hours for a save.
-func (s Schedule) MaxAge() string { return hoursAndMinutes(s.Interval() + 2*time.Hour) }
+// MaxAge returns the age of the newest backup at which the check fails: the longest gap, and two hours for a save.
+func (s Schedule) MaxAge() string { return hoursAndMinutes(s.LongestGap() + 2*time.Hour) }
+
+// ExplainMaxAge returns the MaxAge with its reason, which a cron expression does not show.
+func (s Schedule) ExplainMaxAge() string {
+	return fmt.Sprintf("up to %s pass between two backups, so the age check must allow %s", hoursAndMinutes(s.LongestGap()), s.MaxAge())
+}
 
 func hoursAndMinutes(d time.Duration) (text string) {
 	if hours := d / time.Hour; hours > 0 {
@@ -135,8 +198,11 @@ func hoursAndMinutes(d time.Duration) (text string) {
 
 // calendar returns the value of OnCalendar, in the form in which systemd shows it.
 func (s Schedule) calendar() string {
+	if times, err := parseCronTimes(string(s)); err == nil {
+		return times.calendar()
+	}
 	day, clock, _ := s.start()
-	switch interval := s.Interval(); {
+	switch interval := s.interval(); {
 	case interval < time.Hour:
 		return fmt.Sprintf("*-*-* *:00/%d:00", interval/time.Minute)
 	case interval == time.Hour:
@@ -149,22 +215,25 @@ func (s Schedule) calendar() string {
 	return day.String()[:3] + " *-*-* " + clock.Format(time.TimeOnly)
 }
 
-// parseCalendar is the reverse of calendar. Midnight has two spellings, of which exact is the one with a time.
-func parseCalendar(calendar string) (s, exact Schedule) {
-	exact = parseDayAndTime(strings.ToLower(strings.Replace(strings.TrimSuffix(calendar, ":00"), "*-*-* ", "", 1)))
+// parseCalendar is the reverse of calendar. Of several schedules with the same times, it returns the simplest. It returns "" if there is none.
+func parseCalendar(calendar string) Schedule {
 	if i := slices.IndexFunc(intervals(), func(s Schedule) bool { return s.calendar() == calendar }); i >= 0 {
-		return intervals()[i], exact
+		return intervals()[i]
 	}
-	return exact, exact
+	expression, _ := parseExpression(cronExpressionOf(calendar)) // the operator's own times need not be a schedule
+	return cmp.Or(parseDayAndTime(strings.ToLower(strings.Replace(strings.TrimSuffix(calendar, ":00"), "*-*-* ", "", 1))), expression)
 }
 
-// cronTimes returns the five fields of a line for cron. Without a time of day, it has a run in this minute of an hour.
-func (s Schedule) cronTimes(minute int) string {
+// cronExpression returns the five fields of a line for cron. Without a time of day, it has a run in this minute of an hour.
+func (s Schedule) cronExpression(minute int) string {
+	if times, err := parseCronTimes(string(s)); err == nil {
+		return strings.Join(append(cronFields(string(s))[:4], times.dayField()), " ")
+	}
 	day, clock, hasTime := s.start()
 	if hasTime {
 		minute = clock.Minute()
 	}
-	switch interval := s.Interval(); {
+	switch interval := s.interval(); {
 	case interval < time.Hour:
 		step := int(interval / time.Minute)
 		return fmt.Sprintf("%d-59/%d * * * *", minute%step, step)

@@ -103,7 +103,7 @@ func (t *timer) Status(ctx context.Context, _ time.Time) (Status, error) {
 		calendars = append(calendars, found[1])
 	}
 	status.Times = strings.Join(calendars, " and ")
-	status.Schedule, status.exact = parseCalendar(status.Times)
+	status.Schedule, status.runs = parseCalendar(status.Times), runsOf(cronExpressionOf(status.Times))
 	if !t.callsJobRun() {
 		status.Form = Direct
 	}

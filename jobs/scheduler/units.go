@@ -154,10 +154,13 @@ func (t *timer) settings(s Schedule, f Form) contents {
 }
 
 // timerLines returns the times of a timer. The usual random delay, which keeps the nodes of a cluster from running at once,
-// is too long for a short interval and for a time of day.
+// is too long for a short interval and for a time of day. A cron expression gets no delay, as under cron.
 func timerLines(s Schedule) string {
 	lines := "OnCalendar=" + s.calendar() + "\n"
-	if _, _, hasTime := s.start(); hasTime || s.Interval() < time.Hour {
+	switch {
+	case s.IsCron():
+		lines += "RandomizedDelaySec=0\nAccuracySec=1s\n"
+	case s.hasTimes() || s.interval() < time.Hour:
 		lines += "RandomizedDelaySec=1min\n"
 	}
 	return lines

@@ -59,6 +59,27 @@ func (m *machine) cronJob() {
 	m.run("systemctl stop cron-of-the-test; etcdkit job remove copy; rm -r /var/backups/copy; ! grep -s 'job run' /etc/cron.d/etcdkit")
 }
 
+func TestATimerWithACronExpressionFires(t *testing.T) {
+	beforeARelease(t)
+	m := useSite(t).cp2
+	// The job is due in the third minute from now, which leaves time for its test run, and again on the next day.
+	due := strings.TrimSpace(m.run("echo $(( $(date +%s) / 60 * 60 + 180 ))"))
+	expression := strings.TrimSpace(m.run("echo \"$(date -d @" + due + " '+%-M %-H * * %a'),$(date -d @$((" + due + " + 86400)) +%w)\""))
+	set := "etcdkit job set copy --kind backup --repository /var/backups/copy/ --schedule '" + expression + "'"
+	m.run(set, "a test run has succeeded", "etcdkit-job-copy.timer", "must allow 146h")
+	m.run(set, "copy: unchanged")
+	const newest = "etcdkit snapshot list /var/backups/copy/ -o name | tail -1"
+	before := m.run(newest)
+
+	m.run("until [ $(date +%s) -ge " + due + " ]; do sleep 1; done")
+	m.await("etcdkit job list copy | grep 'last run:.*, succeeded'")
+	m.run(`late=$(( $(date +%s -d "$(systemctl show -P LastTriggerUSec etcdkit-job-copy.timer)") - ` + due + ` )); echo "$late s late"; ((late >= 0 && late < 60))`)
+	if m.run(newest) == before {
+		m.t.Error("the timer has stored no backup")
+	}
+	m.run("etcdkit job list copy --strict; etcdkit job remove copy; rm -r /var/backups/copy")
+}
+
 // defragJob installs that job, and runs it in the sandbox of its service: once with success, and once with a mistake in the file.
 func (m *machine) defragJob() {
 	m.run(block(m.t, "maintenance.md", "set defrag"), "etcdkit-defrag.timer", "sun 04:30", "cannot check the free disk space")

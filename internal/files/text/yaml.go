@@ -103,6 +103,9 @@ func explain(err error, raw []byte) *SyntaxError {
 	if strings.Contains(found[2], "unknown anchor") { // the library quotes the name, which may be a password
 		return &SyntaxError{line, "a value that begins with * names an unknown anchor; put the value in quotes, or define the anchor before it"}
 	}
+	if strings.Contains(found[2], "expected alphabetic or numeric character") { // as for the cron expression */5 * * * *
+		return &SyntaxError{line, "a value that begins with * or & needs quotes"}
+	}
 	return &SyntaxError{line, "not valid YAML: " + found[2]}
 }
 
