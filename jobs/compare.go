@@ -78,7 +78,7 @@ func (in *Installation) compareScheduler(ctx context.Context) error {
 	}
 	files, err := in.schedulerFiles(ctx)
 	hasOtherTimes := !in.Before.Has(in.Schedule)
-	isOperatorsTimes := in.Before.RecordsRuns && len(files) == 0 // a drop-in of the operator wins
+	isOperatorsTimes := in.Before.RecordsRuns && len(files) == 0               // a drop-in of the operator wins
 	hasOtherDelay := len(files) > 0 && in.scheduleOf(in.Before) != in.Schedule // as between hourly and "0 * * * *"
 	switch {
 	case err != nil:

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/files/owner"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -54,7 +55,7 @@ const (
 type Report struct {
 	Name        string            `json:"name"`
 	Kind        scheduler.Kind    `json:"kind,omitempty"`
-	Status      Status            `json:"status"`              // active, off, not installed, stopped (its scheduler), broken (its binary or its repository is gone), overdue, invalid (its settings) or unknown
+	Status      Status            `json:"status"`              // active, off, not installed, stopped (its scheduler), broken (its binary or its repository is gone, or it cannot record its runs), overdue, invalid (its settings) or unknown
 	Schedule    string            `json:"schedule,omitempty"`  // that of the scheduler if the job is installed, else that of the file
 	Scheduler   string            `json:"scheduler,omitempty"` // the timer, or the place with the cron line; missing unless the job is installed
 	Managed     bool              `json:"managed"`             // false for a job that does not use jobs.yaml, such as a shipped timer
@@ -158,6 +159,7 @@ func (d Directory) describe(ctx context.Context, file *jobfile.File, name string
 			"it goes on as it is. To take it over:"+d.Command("set", name))
 	case isInFile:
 		d.addSettings(&r, file, status)
+		d.addUnwritableState(&r, status)
 	case isInstalled && file == nil:
 		r.Status = StatusInvalid
 	case isInstalled:
@@ -169,6 +171,21 @@ func (d Directory) describe(ctx context.Context, file *jobfile.File, name string
 		r.note("the job cannot start, because "+status.Program+" is gone", "install it with the present binary:"+d.Command("set", name))
 	}
 	return r, exists
+}
+
+// addUnwritableState explains why the last run may be outdated. systemd records the scheduled runs itself, so there the status
+// stays: the directory may be read-only only in the sandbox of the caller.
+func (d Directory) addUnwritableState(r *Report, status scheduler.Status) {
+	directory := filepath.Dir(d.stateOf(r.Name).recordFile())
+	err := owner.CheckWritable(directory)
+	if err == nil || errors.Is(err, os.ErrNotExist) || r.Status != StatusActive {
+		return
+	}
+	if !status.RecordsRuns {
+		r.Status = StatusBroken
+	}
+	r.note(fmt.Sprintf("cannot write to %s: %v; a run that cannot record its result fails, and may be missing here", directory, err),
+		"make the directory writable, and run the job:"+d.Command("run", r.Name))
 }
 
 // addOverdue looks for a run that should have ended by now. The scheduler starts one in each interval, as long as the machine

@@ -56,7 +56,7 @@ func (r runner) executeWithRetries(ctx context.Context, s jobSettings, run *reco
 		}
 		run.Retries = Retries{Tries: max(run.Tries, 1), RetryCause: try.Message}
 		_ = state.write(*run) // for job list, also after a kill; the end of the run reports a record that cannot be written
-		r.Log.Note("trying again in %s: %s", output.Duration(pause), try.Message)
+		r.Log.Note("trying again in %s, for up to %s in all: %s", output.Duration(pause), output.Duration(s.retryWindow()), try.Message)
 		if err := sleep.For(ctx, pause); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/health/peerports"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -51,6 +52,7 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 }
 
 // lookBeforeStop notes if the stop ends the quorum. It returns how a restore goes on from here, or nil for a single node.
+// For a node whose member was removed, it sets the next step itself.
 func (m *Machine) lookBeforeStop(ctx context.Context, p *Plan) hint.Steps {
 	own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs})
 	cluster, peers := own.Cluster, m.others(own.Members)
@@ -62,9 +64,14 @@ func (m *Machine) lookBeforeStop(ctx context.Context, p *Plan) hint.Steps {
 	if v := votingAtPeerPorts(own.Members, running); own.Err == nil && !v.Serves() {
 		p.note("without this node, the cluster has no quorum and serves no requests: %d of %s would run", v.Alive, output.Count(v.Voters, "voter"))
 	}
+	listsThisNode := func(seen peerports.Observation) bool { return seen.Lists(m.PeerURLs) }
 	restore := hint.Step{If: distro.IsRestoring, Where: hint.On(hint.AnyNode), Why: "restore it", Command: "etcdkit node restore SOURCE"}
 	switch {
 	case len(peers) == 0:
+		return nil
+	case len(running) > 0 && !slices.ContainsFunc(running, listsThisNode):
+		p.Next = hint.Steps{{If: distro.NodeIsLeaving, Why: "remove its jobs, or they go on alerting", Command: "etcdkit job remove NAME"}}.
+			Or(hint.Step{Why: "see why the other nodes do not list its member", Command: checkHealth().Command})
 		return nil
 	case len(running) == 0 && len(answered) > 0:
 		return hint.Steps{joinInstead(answered)}

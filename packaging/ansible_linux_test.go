@@ -210,6 +210,11 @@ func changeTheSettings(t *testing.T, n *ansibleNode) {
 		t.Error("check mode has changed the node")
 	}
 	n.play(0, "-e etcdkit_remove_unlisted=true", "schedule is now 6h", "job health: removed")
+
+	n.vars["etcdkit_jobs"] = map[string]any{"backup": map[string]any{"schedule": "*/30 8-18 * * 1-5", "chat-url": "none"}}
+	n.play(0, "", "schedule is now */30 8-18 * * 1-5 (was 6h)")
+	n.play(0, "", "changed=0")
+	n.run(0, "grep -x BACKUP_MAX_AGE=63h30m /etc/etcdkit/backup.env")
 }
 
 func changeTheRules(t *testing.T, n *ansibleNode) {

@@ -150,6 +150,9 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		out, err = maintain.Replace(ctx, tools, endpoints, opts)
 	}
 	printErr := a.Print(report.result(out, err))
+	if err == nil && len(out.Steps) > 0 && pod == nil {
+		a.Note("if the old machine has left the cluster but still runs, remove its jobs there, or they go on alerting:%s", hint.Command("etcdkit", "job", "remove", "NAME"))
+	}
 	if err == nil && !opts.DryRun && a.ListsEndpointsInContext() {
 		noteStaleContext(ctx, a, tools.Doors, endpoints)
 	}

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 	"github.com/etcdkit/etcdkit/test/support/guide"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 func TestARunWaitsForEtcdAndPingsOnce(t *testing.T) {
@@ -24,7 +26,7 @@ func TestARunWaitsForEtcdAndPingsOnce(t *testing.T) {
 	m.run(0, "(set +e; etcdkit job run backup; echo code=$?) >out 2>&1 & until grep -qs -e 'trying again' -e code= out; do sleep 0.1; done")
 	wantPings("")
 	proxy.Set(faultproxy.Faults{})
-	m.run(0, "until grep -q code= out; do sleep 0.1; done; cat out", "trying again", "Saved", "code=0")
+	m.run(0, "until grep -q code= out; do sleep 0.1; done; cat out", "trying again in 2 s, for up to 10 min in all", "Saved", "code=0")
 	wantPings("ok")
 	m.run(0, "etcdkit job list backup --strict", "succeeded tries:", "the last reason to try again", proxy.Addr())
 }
@@ -62,6 +64,15 @@ func TestTheListLooksAtTheMachine(t *testing.T) {
 
 	m.run(0, "echo \"BACKUP_FLAGS='--label a=b'\" >>etc/etcdkit/backup.env; etcdkit job list backup", "BACKUP_FLAGS")
 	m.run(2, "etcdkit job set backup --unset label", "BACKUP_FLAGS")
+}
+
+func TestTheListNoticesThatRunsCannotBeRecorded(t *testing.T) {
+	t.Parallel()
+	need.Granted(t, need.Namespaces, exec.CommandContext(t.Context(), "unshare", "--mount", "true").Run())
+	m := newMachine(t, "cron", startEtcd(t))
+	m.run(0, "etcdkit job set backup; etcdkit job run backup")
+	m.run(3, "unshare --mount sh -c 'mount --bind -r var/lib/etcdkit var/lib/etcdkit && ! etcdkit job run backup && etcdkit job list --strict'",
+		"broken", "read-only file system; a run that cannot record its result fails")
 }
 
 func TestADefragJobSaysThatTheQuotaIsStillNear(t *testing.T) {

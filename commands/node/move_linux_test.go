@@ -31,7 +31,7 @@ func TestAMemberMovesToANewMachineWhileTheReplacementWaits(t *testing.T) {
 	old.await("member list", "https://10.0.0.2:2380")
 	fresh.want(0, rejoin+" --endpoints https://10.0.0.1:2379")
 	replacement.Wait()
-	if code != 0 || !hasAll(out, []string{"etcdkit node rejoin --endpoints", "etcdkit job apply", "endpoints of clients", "cp2 has replaced cp1"}) {
+	if code != 0 || !hasAll(out, []string{"etcdkit node rejoin --endpoints", "etcdkit job apply", "endpoints of clients", "cp2 has replaced cp1", "etcdkit job remove NAME"}) {
 		t.Fatalf("the replacement has ended with exit code %d", code)
 	}
 	wantVoters(t, "first", fresh)

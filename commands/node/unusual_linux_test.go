@@ -206,7 +206,7 @@ func TestLongARejoinRefusesAMemberListWithLocalhost(t *testing.T) {
 	all := newCluster(t, 3, false)
 	cp1, cp2, cp3 := all[0], all[1], all[2]
 	cp1.await("member remove cp3 --yes", "kubeadm reset", "etcdkit node rejoin")
-	cp3.want(0, "node stop --yes")
+	cp3.want(0, "node stop --yes", "etcdkit job remove NAME", "!restor")
 	cp1.want(0, "snapshot save /var/lib/backup.db")
 	cp2.want(0, "node stop --yes")
 	cp1.whileStopped(func() {

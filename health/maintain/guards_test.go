@@ -57,6 +57,7 @@ func TestWhichChangesOfMembersAreRefused(t *testing.T) {
 	}{
 		"add a fourth voter":                      {nil, add(false), 4, 3, nil, ""},
 		"add a second voter":                      {only, add(false), 2, 1, ErrRefused, "add it as a learner"},
+		"add a voter while a voter is down":       {deadC, add(false), 4, 2, ErrRefused, "start or repair these voters first: c"},
 		"add a learner to one voter":              {only, add(true), 1, 1, nil, ""},
 		"add a learner while a voter is down":     {deadC, add(true), 3, 2, ErrRefused, "etcdkit member remove 0000000000000003"},
 		"add a learner without quorum":            {func(f *cluster.Facts) { alone(f); f.Members[0].Reads = &cluster.Reads{Error: "timeout"} }, add(true), 3, 0, ErrRefused, "start or resume etcd on b or c"},

@@ -46,7 +46,11 @@ func GuardAdd(facts cluster.Facts, learner bool) (Change, error) {
 	if !learner {
 		c.After = c.Before.With(false)
 	}
-	if err := c.guard(facts, "add the voter", "add it as a learner and promote it once it has caught up"); err != nil {
+	next := "add it as a learner and promote it once it has caught up"
+	if !hasRoom(facts) { // etcd would refuse a learner, too
+		next = cluster.AliveFirst(facts) + ", or remove them with member remove"
+	}
+	if err := c.guard(facts, "add the voter", next); err != nil {
 		return c, err
 	}
 	return c, roomForMember(facts)

@@ -30,8 +30,8 @@ func roomForLearner(members []cluster.Member) error {
 		hint.Command("etcdkit", "member", "promote", learners[0].IDHex, "--wait"), hint.Command("etcdkit", "member", "remove", learners[0].IDHex))
 }
 
-// roomForMember returns ErrRefused if etcd would refuse another member, learner or not.
-func roomForMember(facts cluster.Facts) error {
+// hasRoom reports whether etcd would accept another member, learner or not.
+func hasRoom(facts cluster.Facts) bool {
 	voting := cluster.VotingOf(facts.Members)
 	var versions []string
 	for _, m := range facts.Members {
@@ -39,7 +39,12 @@ func roomForMember(facts cluster.Facts) error {
 			versions = append(versions, m.Status.Version)
 		}
 	}
-	if etcd.HasRoom(voting.Alive, voting.Voters, versions...) {
+	return etcd.HasRoom(voting.Alive, voting.Voters, versions...)
+}
+
+// roomForMember returns ErrRefused unless the cluster hasRoom.
+func roomForMember(facts cluster.Facts) error {
+	if hasRoom(facts) {
 		return nil
 	}
 	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.Listed && !m.Learner && !m.Life().Alive })
@@ -48,7 +53,7 @@ func roomForMember(facts cluster.Facts) error {
 		return hint.With(fmt.Errorf("%w: etcd accepts no new member while a voter is down, and this host cannot see %s: %s", ErrRefused, down.Named(), down.Life().Evidence),
 			"run this command on a host that can reach the advertised URLs of the members; if the member runs, --force continues")
 	}
-	return hint.With(fmt.Errorf("%w: etcd accepts no new member while %s is down: %s (%s)", ErrRefused, down.Named(), down.Life().Evidence, voting),
+	return hint.With(fmt.Errorf("%w: etcd accepts no new member while %s is down: %s (%s)", ErrRefused, down.Named(), down.Life().Evidence, cluster.VotingOf(facts.Members)),
 		"start it, or remove it first:%s\n--force continues, for servers that run with --strict-reconfig-check=false",
 		hint.Command("etcdkit", "member", "remove", down.IDHex))
 }

@@ -28,6 +28,7 @@ const (
 	NodeIsOnlyStopped    hint.Condition = "you have only stopped the node"
 	NodeHasSettings      hint.Condition = "the node still has the settings of etcd"
 	NodeIsNew            hint.Condition = "the node is new, or was reset"
+	NodeIsLeaving        hint.Condition = "the node is to leave the cluster"
 	NodeWasReset         hint.Condition = "a node was reset"
 	NodeStartedEmpty     hint.Condition = "a node has started empty"
 	ManifestIsLost       hint.Condition = "the manifest is lost"

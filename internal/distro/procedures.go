@@ -96,7 +96,7 @@ func (n Node) ToRetire(name string) hint.Steps {
 		return nil
 	}
 	there := hint.OnNodes(name)
-	return hint.Steps{{If: "the node is to leave the cluster", Where: there, Why: "drain it, and reset it", Command: "kubeadm reset"}, deleteNode(name)}.Or(Rejoin(there)...)
+	return hint.Steps{{If: NodeIsLeaving, Where: there, Why: "drain it, and reset it", Command: "kubeadm reset"}, deleteNode(name)}.Or(Rejoin(there)...)
 }
 
 // ToForget returns the step that removes a member whose node has lost etcd.

@@ -52,7 +52,10 @@ func ParseRetention(text string) (Retention, error) {
 		}
 	}
 	d, err := sum(terms)
-	return Retention{Length: d}, err
+	if err != nil {
+		return Retention{}, errors.New("want a number with the unit s, min, h, d or w, such as 36h or 365d; m means months")
+	}
+	return Retention{Length: d}, nil
 }
 
 // A term is a number with its unit.

@@ -92,8 +92,8 @@ type Scheduler interface {
 
 // Status is what a scheduler knows about a job.
 type Status struct {
-	Schedule Schedule // Off without a job; "" if somebody has given it times that no schedule has
-	runs weeklyRuns // nil if they are unknown
+	Schedule Schedule   // Off without a job; "" if somebody has given it times that no schedule has
+	runs     weeklyRuns // nil if they are unknown
 	Form     Form
 	Twice    string    // another scheduler that also runs the job, or ""
 	Times    string    // in the words of the scheduler

@@ -1,6 +1,9 @@
 package scheduler
 
 import (
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"

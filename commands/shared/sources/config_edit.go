@@ -105,6 +105,9 @@ func absoluteFolder(location string) (string, error) {
 	if strings.HasPrefix(location, "@") || store.BeginsLikeURL(location) {
 		return "", errors.New("invalid URL: want a directory or s3://BUCKET/PREFIX/")
 	}
+	if location == "-" {
+		return "", hint.With(errors.New("invalid repository -: want a directory or s3://BUCKET/PREFIX/"), "only snapshot save can write to standard output; for a directory with that name, write ./-")
+	}
 	if err := store.CheckPath(location); err != nil {
 		return "", err
 	}

@@ -43,3 +43,6 @@ func isKubernetesVolume(dir string) bool {
 	_, err := os.Readlink(filepath.Join(dir, "..data"))
 	return err == nil && errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS)
 }
+
+// CheckWritable returns why this process cannot write in a directory, or nil.
+func CheckWritable(dir string) error { return unix.Access(dir, unix.W_OK) }

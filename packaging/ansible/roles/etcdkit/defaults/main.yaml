@@ -44,6 +44,7 @@ etcdkit_variables: {}
 etcdkit_chat_url: ""
 
 # The jobs of jobs.yaml. A job with only default settings is written as NAME: {}; without a value, it fails the play.
+# A schedule can also be a cron expression, in quotes: "0 */6 * * *".
 etcdkit_jobs:
   backup:
     schedule: hourly
