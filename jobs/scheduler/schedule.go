@@ -148,7 +148,7 @@ func (s Schedule) LongestGap() time.Duration {
 // AverageGap returns the average time between two runs, or zero without runs.
 func (s Schedule) AverageGap() time.Duration {
 	if s.IsCron() {
-		return week / time.Duration(max(1, len(s.runs())))
+		return week / time.Duration(len(s.runs()))
 	}
 	return s.interval()
 }
