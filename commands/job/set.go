@@ -80,7 +80,7 @@ func newSetCmd(a *app.App) *cobra.Command {
 		return errors.Join(a.Print(setResult(d, report, change, opts.DryRun)), err)
 	}))
 	fs.String(jobfile.KeyKind, "", "what the job does: "+strings.Join(scheduler.Kinds(), ", ")+" (default NAME)")
-	fs.String(jobfile.KeySchedule, "", "when the job runs: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', 'sun 04:30', a cron expression such as '0 */6 * * *', or off")
+	fs.String(jobfile.KeySchedule, "", "when the job runs: hourly, daily, weekly, an interval such as 6h, 'sun 04:30', a cron expression, or off")
 	fs.String(jobfile.KeyRepository, "", "directory, bucket or @NAME (default that of --context, else @main); config set-repository changes the retention of @NAME")
 	fs.String(jobfile.KeyPingURL, "", "URL to call after success, or with /fail appended after failure; may be env:NAME or file:PATH")
 	fs.String(jobfile.KeyFailURL, "", "URL to call after failure, in place of the ping URL with /fail; may be env:NAME or file:PATH")

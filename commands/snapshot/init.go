@@ -83,7 +83,7 @@ func newSnapshotInitCmd(a *app.App) *cobra.Command {
 	})
 	f.BindSettings(cmd)
 	fs := cmd.Flags()
-	fs.StringVar(&f.schedule, "schedule", "", "how often to take a backup: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', a cron expression such as '0 */6 * * *', or off")
+	fs.StringVar(&f.schedule, "schedule", "", "when to back up: hourly, daily, weekly, an interval such as 6h, 'daily 04:30', a cron expression, or off")
 	fs.StringVar(&f.pingURL, "ping-url", "", "URL to call after each backup, with /fail appended after a failure; may be env:NAME or file:PATH")
 	fs.StringVar(&f.chatURL, "chat-url", "", "webhook of Slack, Mattermost or Google Chat for the failures of all jobs; may be env:NAME or file:PATH")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the job, but change nothing")
